@@ -272,6 +272,7 @@ export class Group {
       checkpoints,
       leaseMs,
       floor,
+      watched: () => this.clients.watchers.places(),
       send: message => this.send(message),
       sendAsk: (to, ask) => links.send(to, { type: 'snapshotAsk', group, ask }),
       sendPiece: (to, piece) => links.send(to, { type: 'snapshotPiece', group, piece }),

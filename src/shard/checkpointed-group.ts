@@ -18,7 +18,7 @@ export interface CheckpointedGroupHost {
   readonly raft: Raft
   readonly log: GroupLog
   readonly machine: ApplyMachine
-  readonly storage: Pick<ReplicaHost, 'engine' | 'wal' | 'checkpoints'>
+  readonly storage: Pick<ReplicaHost, 'engine' | 'wal' | 'checkpoints' | 'watched'>
   /** Undefined if this replica has never given or needed a snapshot. */
   exchange(): SnapshotExchange | undefined
   stopped(): boolean
@@ -121,6 +121,7 @@ export class CheckpointedGroup implements CheckpointMember {
       before: at => log.before(at),
       tailBytes: storage.checkpoints.bytesBetween,
       held: this.host.exchange()?.source.holds?.index,
+      watched: storage.watched?.() ?? [],
     })
   }
 }

@@ -369,18 +369,22 @@ export interface LogView {
   readonly tailBytes: number
   /** A snapshot of this entry is being sent, so its receiver will need the entries after it. */
   readonly held: Index | undefined
+  /** Watchers on this peer will read the entries after these. */
+  readonly watched: Iterable<Index>
 }
 
 /**
  * The last entry that the log may drop. The log keeps what is not applied, a tail if there are
- * other members, what active followers still need (up to a limit), and what follows a retained
- * snapshot.
+ * other members, what watchers still need of that tail, what active followers still need (up to a
+ * limit), and what follows a retained snapshot.
  */
-export function chooseBase({ status, endLsn, before, tailBytes, held }: LogView): Index {
+export function chooseBase({ status, endLsn, before, tailBytes, held, watched }: LogView): Index {
   const { firstIndex, applied, role, progress, configuration } = status
   const alone = membersOf(configuration).length <= 1
   const behind = (bytes: number): Index => before(lsn(Math.max(0, endLsn - bytes)))
-  let base: number = alone ? applied : Math.min(applied, behind(tailBytes))
+  const tail = behind(tailBytes)
+  let base: number = alone ? applied : Math.min(applied, tail)
+  for (const place of watched) if (place >= tail) base = Math.min(base, place)
   if (role === 'leader') {
     const patience = behind(tailBytes * patienceTails)
     for (const { match, active } of progress) if (active && match >= patience) base = Math.min(base, match)

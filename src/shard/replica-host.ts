@@ -23,6 +23,8 @@ export interface ReplicaHost {
   readonly leaseMs: number
   /** All versions in this group are newer (`space-rows.ts`). Default: 0. */
   readonly floor?: Timestamp | undefined
+  /** The entries after which watchers continue to read the log. Default: none. */
+  watched?(): Iterable<Index>
   send(message: Message): void
   sendAsk(to: PeerId, ask: SnapshotAsk): void
   sendPiece(to: PeerId, piece: SnapshotPiece): void

@@ -7,7 +7,9 @@
  * WATCH1  Commits arrive whole, in log order, and at most once. None is missing between two of
  *       them, unless a `resync` stands between them.
  * WATCH2  A commit is reported after it was applied here, so a local read can see it.
- * WATCH3  A watcher's position is an index of the log. Nothing else is retained for it.
+ * WATCH3  A watcher's position is an index of the log. No memory is retained for it.
+ * WATCH4  A checkpoint does not cut the log in front of a watcher that is less than a tail behind
+ *       (`chooseBase` in `shard/checkpoints.ts`).
  */
 import { compareBytes } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
@@ -72,6 +74,11 @@ export class Watchers {
 
   get size(): number {
     return this.all.size
+  }
+
+  /** For each watcher that is behind, the entry after which it still needs the log. */
+  *places(): Iterable<Index> {
+    for (const { needsLogAfter } of this.all) if (needsLogAfter !== undefined) yield needsLogAfter
   }
 
   /**
@@ -223,6 +230,11 @@ export class Watcher {
     this.ranges = ranges
     this.place = from
     this.behind = behind
+  }
+
+  /** Undefined while the watcher has received everything, or waits for a `resync`. */
+  get needsLogAfter(): Index | undefined {
+    return this.parked ? undefined : this.place
   }
 
   /** Waits for the next commits, or for `hurry`. Call it again only after `done`. */

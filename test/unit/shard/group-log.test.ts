@@ -128,9 +128,10 @@ describe('how much of the log may be dropped', () => {
   })
   /** 1000 entries of 10 bytes, 900 of them applied, and a tail of 1000 bytes. */
   function chosen(
-    status: Partial<Pick<RaftStatus, 'role' | 'progress' | 'firstIndex' | 'configuration'>>,
+    status: Partial<Pick<RaftStatus, 'role' | 'progress' | 'firstIndex' | 'applied'>>,
     held?: number,
     configuration: Configuration = three,
+    watched: readonly number[] = [],
   ): number {
     return chooseBase({
       status: { firstIndex: index(1), applied: index(900), role: 'follower', progress: [], configuration, ...status },
@@ -138,11 +139,14 @@ describe('how much of the log may be dropped', () => {
       before: at => Math.floor(at / 10) as Index,
       tailBytes: 1000,
       held: held === undefined ? undefined : index(held),
+      watched: watched.map(index),
     })
   }
 
   it.each([
     ['alone: to what is applied', chosen({}, undefined, alone), 900],
+    ['alone: the slowest watcher within a tail', chosen({ applied: index(990) }, undefined, alone, [950, 920]), 920],
+    ['not a watcher behind the tail', chosen({ applied: index(990) }, undefined, alone, [899, 950]), 950],
     ['in company: a tail stays', chosen({}), 900],
     ['a longer tail than what is applied', chosen({ firstIndex: index(1) }, 950), 900],
     ['a living follower keeps what it needs', chosen({ role: 'leader', progress: [follower(700, true)] }), 700],
