@@ -18,11 +18,11 @@ import type { LogBegin } from './state-machine/checkpoint-note.ts'
 /** Bytes of log that a restart may have to replay before a checkpoint is made. */
 const checkpointBytesDefault = 32 * 1024 * 1024
 /**
- * A checkpoint is made after a quarter of that if it is cheap: if the pages that it has to write
+ * A checkpoint is made after an eighth of that if it is cheap: if the pages that it has to write
  * are at most this many times as large as the log that it saves.
  */
-const soonerShare = 4
-const cheapPages = 2
+const soonerShare = 8
+const cheapPages = 4
 /** If there is less log than this when the store closes, the next start replays it instead. */
 const checkpointBytesAtClose = 64 * 1024
 /**
