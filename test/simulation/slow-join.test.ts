@@ -5,17 +5,20 @@ import { World } from '../../platform/simulation/world.ts'
 import { Host, hosts } from './simulated-host.ts'
 
 it('a join lasts as long as the data of the room are on their way', async () => {
-  const cluster = simulate('slow', { network: { bytesPerMs: 150 } })
-  const room = cluster.peer('room', { checkpointBytes: 2_000_000 })
+  // Each piece takes ten seconds, so the newcomer repeats its first requests.
+  const cluster = simulate('slow', { network: { bytesPerMs: 50 } })
+  const room = cluster.peer('room', { checkpointBytes: 700_000 })
   await room.open()
   await room.join()
-  for (let n = 0; n < 20; n++) await cluster.run(room.db.put(['photo', n], new Uint8Array(500_000)))
+  for (let n = 0; n < 7; n++) await cluster.run(room.db.put(['photo', n], new Uint8Array(500_000)))
   const late = cluster.peer('late')
   await late.open()
   const beganMs = cluster.nowMs
   await late.join()
   expect(cluster.nowMs - beganMs).toBeGreaterThan(60_000)
-  expect(await cluster.run(late.db.scan({ prefix: 'photo' }, { keysOnly: true }).toArray())).toHaveLength(20)
+  // Three pieces are sent twice at most.
+  expect(cluster.nowMs - beganMs).toBeLessThan(110_000)
+  expect(await cluster.run(late.db.scan({ prefix: 'photo' }, { keysOnly: true }).toArray())).toHaveLength(7)
 })
 
 it('a join lasts as long as the log of the room is on its way', () => {

@@ -6,14 +6,15 @@
  * One request is pending at a time, and the next one follows when the piece is written, so neither
  * side holds more than one piece. A request that is not answered within `patienceMs` is repeated,
  * to the current leader. The interval doubles each time, because over a slow link the same piece
- * would otherwise be sent again and again. The request is repeated at once over a new link, or when
- * a leader appears where there was none. Another leader has another snapshot, so the file starts
- * again.
+ * would otherwise be sent again and again. It starts anew when the answer to an earlier request
+ * arrives, because the awaited piece is behind that one. The request is repeated at once over a new
+ * link, or when a leader appears where there was none. Another leader has another snapshot, so the
+ * file starts again.
  *
  * Whatever the leader sends is checked first. A snapshot with an invalid note or invalid rows is
  * refused, and requested again after `refusalMs`, or from another leader. While the snapshot is
- * being installed, or a piece takes long to write, the leader is told every `keepMs` that the
- * snapshot is still needed.
+ * being installed, or a piece takes long to arrive or to be written, the leader is told every
+ * `keepMs` that the snapshot is still needed.
  *
  * Format of the file: records, each u32 length of the rows | u32 CRC-32C of the rows | rows
  * (`shard/snapshot/wire.ts`). In an encrypted store the rows are encrypted, with their offset bound
@@ -83,7 +84,10 @@ export class SnapshotSink {
   private active = false
   /** Incremented by each `end`. Callbacks of earlier sessions are ignored. */
   private session = 0
-  private askedMs = 0
+  /** Since when `patience` counts. */
+  private waitsSinceMs = 0
+  /** When the leader was last sent anything. */
+  private toldMs = 0
   private asked: PeerId | undefined
   private patience = patienceMs
   private number = 0
@@ -132,7 +136,7 @@ export class SnapshotSink {
     const leader = host.leader()
     if (asked !== leader) this.patience = patienceMs
     if (asked === undefined && leader !== undefined) return this.ask()
-    if (host.clock.now() - this.askedMs <= this.patience) return
+    if (host.clock.now() - this.waitsSinceMs <= this.patience) return this.keep()
     // The longer interval stays for the next pieces, because they come over the same link.
     if (asked !== undefined) this.patience = Math.min(patienceMsMax, this.patience * 2)
     this.ask()
@@ -143,7 +147,11 @@ export class SnapshotSink {
     if (!this.active || this.busy || this.stopped) return
     if (!host.wants(piece.base)) return this.end()
     const first = piece.after === undefined
-    if (piece.snapshot !== this.number ? !first || piece.note === undefined : !equal(piece.after, this.after)) return
+    if (piece.snapshot !== this.number && (!first || piece.note === undefined)) return
+    if (piece.snapshot === this.number && !equal(piece.after, this.after)) {
+      this.waitsSinceMs = host.clock.now()
+      return
+    }
     if (crc32c(piece.rows) !== piece.crc) return this.ask()
     const rows = unpackRows(piece.rows)
     const problem = rows === undefined ? 'its rows are malformed' : this.problemWith(piece, rows)
@@ -201,8 +209,8 @@ export class SnapshotSink {
   private keep(): void {
     const { host } = this
     const leader = host.leader()
-    if (leader === undefined || this.number === 0 || host.clock.now() - this.askedMs <= keepMs) return
-    this.askedMs = host.clock.now()
+    if (leader === undefined || this.number === 0 || host.clock.now() - this.toldMs <= keepMs) return
+    this.toldMs = host.clock.now()
     host.send(leader, stillNeeded(this.number))
   }
 
@@ -226,7 +234,8 @@ export class SnapshotSink {
   }
 
   private ask(): void {
-    this.askedMs = this.host.clock.now()
+    this.toldMs = this.host.clock.now()
+    this.waitsSinceMs = this.toldMs
     const leader = this.host.leader()
     this.asked = leader
     if (leader !== undefined)
