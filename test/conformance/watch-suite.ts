@@ -128,7 +128,9 @@ export function watchSuite(name: string, open: Opening): void {
       expected.push('end')
       await reading
       expect(seen).toEqual(expected)
-      const late = await take(slow, 401)
+      const late = await take(slow, 1)
+      expect(late[0]?.resync).toBe(false)
+      late.push(...(await take(slow, 400)))
       expect(late.map(({ events }) => events[0]?.value)).toEqual(expected)
       await slow.return?.()
     })

@@ -40,6 +40,8 @@ export class SpaceWatch implements Watching {
     this.ranges = ranges
     this.current = current
     this.isBehind = isBehind
+    // The log of a new space is kept for this watch, even if its consumer asks much later.
+    if (current === undefined && !isBehind) this.follow()
   }
 
   next(done: Next): void {
@@ -71,24 +73,35 @@ export class SpaceWatch implements Watching {
   }
 
   private await(done: Next): void {
-    const { present } = this.space
     const unusable = this.space.unusable()
     if (unusable !== undefined) return done(unusable)
-    if (present === undefined) {
-      this.waiting = done
-      if (this.isFollowing) return
-      this.isFollowing = true
-      return this.space.whenChanged(() => {
-        this.isFollowing = false
-        const { waiting } = this
-        this.waiting = undefined
-        if (waiting !== undefined) this.await(waiting)
-      })
-    }
-    const { watchers } = present.clients
+    if (this.attach()) return this.next(done)
+    this.waiting = done
+    this.follow()
+  }
+
+  /** Attaches once the space exists, and then continues a waiting call of `next`. */
+  private follow(): void {
+    if (this.isFollowing) return
+    this.isFollowing = true
+    this.space.whenChanged(() => {
+      this.isFollowing = false
+      const { waiting } = this
+      this.waiting = undefined
+      if (waiting !== undefined) return this.await(waiting)
+      if (this.isClosed || this.current !== undefined || this.space.unusable() !== undefined) return
+      if (!this.attach()) this.follow()
+    })
+  }
+
+  /** False if the space does not exist. */
+  private attach(): boolean {
+    const { present: group } = this.space
+    if (group === undefined) return false
     // From the space's first commit on, if its log still has it.
-    this.current = { group: present, watching: watchers.open(this.ranges, { from: index(0), behind: timestamp(0) }) }
-    this.next(done)
+    const watching = group.clients.watchers.open(this.ranges, { from: index(0), behind: timestamp(0) })
+    this.current = { group, watching }
+    return true
   }
 }
 
