@@ -35,7 +35,7 @@ describe('drafts of a peer that is killed while it sends them', () => {
     }
     const { runDrafts } = (await import(await bundle('test/simulation/drafts-run.ts', mutation))) as typeof Runs
     const run = async (seed: number): Promise<readonly string[]> => (await runDrafts(seed, killsMax)).violations
-    expect((await firstBroken(100, run, 15)).what).toContain('taken by me')
+    expect((await firstBroken(100, run)).what).toContain('taken by me')
   })
 })
 

@@ -85,7 +85,8 @@ test('a write is not repeated in a new space if the drop follows right behind a 
   for (let n = 0; n < 10 || firstIndex() <= behind!.replica!.applied + 5; n++) await cluster.run(fill(n))
   cluster.heal()
   while ((behind!.replica!.receivedBytes ?? 0) === 0) await cluster.advance(0.1)
-  late.slowSyncMs = 800
+  // The drop arrives during the installation, which ends before the leader forgets the space.
+  late.slowSyncMs = 200
   group!.post(noSession, 0, { type: 'dissolve', into: insideOf(leader)!.cluster })
   while (!group!.isOver) await cluster.advance(0.1)
   expect([behind!.isOver, behind!.replica!.receivedBytes]).toEqual([false, expect.any(Number)])

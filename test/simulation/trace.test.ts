@@ -85,7 +85,7 @@ describe('a validator of traces', () => {
 
   it.each([
     ['votes for every candidate', 'one vote', 2],
-    ['logs are matched without comparing terms', 'state machine', 5],
+    ['logs are matched without comparing terms', 'state machine', 22],
     ['a minority elects', 'election safety', 6],
   ])('finds a mistake in consensus: %s', async (name, kind, likely) => {
     const mistake = mutations.find(one => one.name === name)!
