@@ -56,7 +56,9 @@ export interface ClusterOptions {
 export interface PeerOptions<
   C extends CollectionDefinitions = CollectionDefinitions,
   M = Readonly<Record<string, never>>,
-> extends Pick<OpenOptions<C, M>, 'cacheBytes' | 'collections' | 'encryptionKey' | 'history' | 'mutators' | 'onEvent'> {
+> extends Pick<OpenOptions<C, M>, 'collections' | 'encryptionKey' | 'history' | 'mutators' | 'onEvent'> {
+  /** Memory for pages, as in `open`. Default: 4 MiB. */
+  readonly cacheBytes?: number | undefined
   /**
    * Peers of one profile are tabs of one browser: they share a founding lock, and run each other's
    * replicas when some tabs are gone. Default: a machine of its own.
@@ -86,6 +88,11 @@ const room = 'simulation'
 const secret = 'hs1_simulationsimulationsimulation'
 /** Virtual time; longer than the default timeout of any call. */
 const limitMsDefault = 120_000
+/**
+ * Tests open many peers with little data. V8 marks the whole heap after each 64 MiB of new buffers,
+ * so with the cache of a real database it would do so for each peer.
+ */
+const cacheBytesDefault = 4 * 1024 * 1024
 
 export class SimulatedPeer<C extends CollectionDefinitions = NoNames, M = NoNames> {
   readonly name: string
@@ -147,15 +154,15 @@ export class SimulatedPeer<C extends CollectionDefinitions = NoNames, M = NoName
     const { encrypted = unchanged } = this
     const directory = encrypted(process.directory)
     const slots = process.slots && encryptedSlots(process.slots, encrypted)
-    const { cacheBytes, history, historyBytes = historyBytesOf(history), mutators, onEvent } = this.options
-    const { checkpointBytes, messageBytesMax } = this.options
+    const { history, historyBytes = historyBytesOf(history), mutators, onEvent } = this.options
+    const { cacheBytes = cacheBytesDefault, checkpointBytes, messageBytesMax } = this.options
     const core = await this.openCore({
       platform,
       directory,
       storageKind: 'simulation',
       durability: 'strict',
       historyBytes,
-      ...(cacheBytes === undefined ? {} : { cacheBytes }),
+      cacheBytes,
       ...(checkpointBytes === undefined ? {} : { checkpointBytes }),
       ...(messageBytesMax === undefined ? {} : { limits: { messageBytesMax } }),
       ...(slots === undefined ? {} : { slots }),
