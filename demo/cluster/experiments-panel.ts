@@ -107,7 +107,7 @@ export function createExperimentsPanel(page: PageContext): ExperimentsPanel {
       setText(
         callNote,
         other === undefined
-          ? 'Press one here and the other in another tab within two seconds, or both here.'
+          ? 'Press one here and the other in another tab, or both here.'
           : `Tab ${shortId(other.tab)} locks the ${other.side}. Press the other button here.`,
       )
       for (const each of sides) setData(each.button, 'called', String(other !== undefined && other.side !== each.side))

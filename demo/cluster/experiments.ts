@@ -5,6 +5,7 @@
  */
 import { isHarmonyError } from 'harmonydb'
 import type { Database, Isolation, Key, TransactionOptions } from '../../src/database/types.ts'
+import { pause } from '../page/pace.ts'
 
 const checking: Key = ['bank', 'joint', 'checking']
 const savings: Key = ['bank', 'joint', 'savings']
@@ -27,7 +28,7 @@ export async function withdrawTwice(db: Database, isolation: Isolation, lookMs: 
       async tx => {
         const [a = 0, b = 0] = await tx.getMany<number>([checking, savings])
         // Long enough for a visitor to watch.
-        await new Promise(resolve => setTimeout(resolve, lookMs))
+        await pause(lookMs)
         if (a + b < jointWithdrawal) return false
         tx.put(from, (from === checking ? a : b) - jointWithdrawal)
         return true
@@ -54,7 +55,20 @@ export const readCall = (db: Database): Promise<Call | undefined> => db.get<Call
 export type DeadlockPolicy = NonNullable<TransactionOptions['deadlocks']>
 export type StepKind = 'wait' | 'has' | 'lost' | 'done'
 
-/** Locks both, one after the other, and holds the first for a while. Reports each step. */
+/** A visitor needs time to find another tab, and its button. */
+const answerMsMax = 20_000
+const lookEveryMs = 100
+
+/** Waits until a transaction locks in the opposite order, or the visitor seems to start none. */
+async function untilAnswered(db: Database, side: Side): Promise<void> {
+  const untilMs = performance.now() + answerMsMax
+  while (performance.now() < untilMs && (await readCall(db))?.side === side) await pause(lookEveryMs)
+}
+
+/**
+ * Locks both, one after the other. It holds the first until another transaction has begun in the
+ * opposite order, and then for `holdMs`. Reports each step.
+ */
 export async function lockBoth(
   db: Database,
   side: Side,
@@ -64,6 +78,8 @@ export async function lockBoth(
 ): Promise<void> {
   const order = side === 'lamp first' ? ['lamp', 'chair'] : ['chair', 'lamp']
   const tab = db.cluster.status().self
+  const before = await readCall(db)
+  const isAnswer = before !== undefined && before.side !== side
   await db.put(call, { side, tab } satisfies Call)
   let attempts = 0
   try {
@@ -79,7 +95,12 @@ export async function lockBoth(
             throw error
           }
           told('has', `has the ${what}`)
-          if (i === 0) await new Promise(resolve => setTimeout(resolve, attempts === 1 ? holdMs : holdMs / 5))
+          if (i > 0) continue
+          if (attempts === 1 && !isAnswer) {
+            told('wait', 'waits for the other button')
+            await untilAnswered(db, side)
+          }
+          await pause(attempts === 1 ? holdMs : holdMs / 5)
         }
         for (const what of order) tx.put(['bank', 'goods', what], tab)
       },
