@@ -181,6 +181,16 @@ async function runPart(part, isAlone) {
 /** What `hang-watch-thread.mjs` printed. */
 const hangNotice = output => /\nA test has computed for .*(\n {4}at .*)*/.exec(output)?.[0] ?? ''
 
+/**
+ * Node 20 parses all root certificates at each start if extra ones are named, which takes four
+ * times as long as the rest of its start. The tests start hundreds of processes, and only npm needs
+ * the certificates (`npm.ts`).
+ */
+function inherited() {
+  const { NODE_EXTRA_CA_CERTS: certificates, ...others } = process.env
+  return { ...others, HARMONYDB_TEST_CA_CERTS: certificates }
+}
+
 const running = new Set()
 
 /** Every part prints a sign for each test, so one that is silent for longer hangs. */
@@ -197,7 +207,7 @@ function run(command, args, env, isAlone) {
     const child = spawn(process.execPath, [command, ...args], {
       cwd: root,
       stdio: ['ignore', isWatched ? 'inherit' : 'pipe', isWatched ? 'inherit' : 'pipe'],
-      env: { ...process.env, ...env },
+      env: { ...inherited(), ...env },
     })
     running.add(child)
     const output = []

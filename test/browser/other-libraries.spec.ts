@@ -2,13 +2,14 @@
  * Live results in React 18, Svelte 5 and Solid, which are installed outside the checkout, and only
  * with DEEP=1.
  */
-import { execFileSync } from 'node:child_process'
+
 import { mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from '@playwright/test'
 import { build, type Plugin } from 'esbuild'
+import { npm } from '../npm.ts'
 import { startPageServer } from './page-server.ts'
 
 const packages = ['react@18.3.1', 'react-dom@18.3.1', 'svelte@5.61.1', 'solid-js@1.9.21']
@@ -51,7 +52,7 @@ test('React 18, Svelte and Solid show live results, and leave no listener behind
   const server = await startPageServer()
   try {
     writeFileSync(join(folder, 'package.json'), '{"private":true}')
-    execFileSync('npm', ['install', '--no-audit', '--no-fund', '--prefer-offline', ...packages], { cwd: folder })
+    npm(['install', '--no-audit', '--no-fund', '--prefer-offline', ...packages], folder)
     const { outputFiles } = await build({
       stdin: { contents: program, resolveDir: fileURLToPath(new URL('../..', import.meta.url)) },
       plugins: [installedIn(folder)],

@@ -5,6 +5,7 @@ import { execFileSync } from 'node:child_process'
 import { cpSync, existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
+import { npm } from '../npm.ts'
 import { temporaryFolder } from './cli-kit.ts'
 
 test('installs the build tools with NODE_ENV=production, too', () => {
@@ -14,10 +15,10 @@ test('installs the build tools with NODE_ENV=production, too', () => {
     mkdirSync(folder.in('tool'))
     writeFileSync(folder.in('tool/package.json'), '{"name":"tool","version":"1.0.0"}')
     writeFileSync(folder.in('package.json'), '{"name":"clone","devDependencies":{"tool":"file:tool"}}')
-    const options = { cwd: folder.path, stdio: 'pipe' } as const
-    execFileSync('npm', ['install', '--package-lock-only', '--include=dev'], options)
+    npm(['install', '--package-lock-only', '--include=dev', '--no-audit'], folder.path)
     const program = `import('./scripts/install-packages.mjs').then(scripts => scripts.installPackages())`
-    execFileSync(process.execPath, ['-e', program], { ...options, env: { ...process.env, NODE_ENV: 'production' } })
+    const env = { ...process.env, NODE_ENV: 'production', npm_config_update_notifier: 'false' }
+    execFileSync(process.execPath, ['-e', program], { cwd: folder.path, stdio: 'pipe', env })
     expect(existsSync(folder.in('node_modules/tool/package.json'))).toBe(true)
   } finally {
     folder.remove()

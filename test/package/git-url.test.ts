@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, expect, it } from 'vitest'
+import { npm } from '../npm.ts'
 import { manifest, nodeProgram } from './consumer.ts'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
@@ -34,7 +35,7 @@ function install(project: string): string {
   mkdirSync(project)
   writeFileSync(join(project, 'package.json'), manifest)
   const options = ['--omit=dev', '--no-audit', '--no-fund', '--prefer-offline']
-  command('npm', ['install', ...options, `git+file://${repository}`], project)
+  npm(['install', ...options, `git+file://${repository}`], project)
   return join(project, 'node_modules/harmonydb/dist')
 }
 

@@ -1,8 +1,8 @@
 /** Packs the existing build, and installs it in projects outside the checkout. */
-import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { npm } from '../npm.ts'
 import { manifest } from './consumer.ts'
 
 export const root = fileURLToPath(new URL('../..', import.meta.url))
@@ -10,10 +10,6 @@ export const root = fileURLToPath(new URL('../..', import.meta.url))
 export interface Packed {
   readonly filename: string
   readonly files: readonly { readonly path: string }[]
-}
-
-function npm(args: readonly string[], cwd: string): string {
-  return execFileSync('npm', [...args], { cwd, encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] })
 }
 
 /** Without the scripts, which would build again: the other tests use this build, too. */
