@@ -50,7 +50,7 @@ export default defineConfig({
     diff: { truncateThreshold: comparedLinesMax },
     // The default leaves one core idle, but most tests wait more than they compute.
     maxWorkers: '100%',
-    setupFiles: ['test/property-setup.ts'],
+    setupFiles: ['test/property-setup.ts', 'test/byte-equality.ts'],
     testTimeout: hangMs,
     hookTimeout: hangMs,
     expect: { poll: { timeout: 60_000 } },
