@@ -193,12 +193,18 @@ test.describe('failures', () => {
   test('leaving the page closes the database', async ({ context }) => {
     const page = await tab(context)
     await call(page, 'start', durable)
-    // As in the back/forward cache of Safari, the worker does not run any more.
-    const frozen = page.workers()[0]!.evaluate(() => {
+    // As in the back/forward cache of Safari, the worker does not run any more. It stops in a task
+    // of its own, because Chromium does not end a worker while a debugger's call runs in it.
+    const frozen = page.waitForEvent('console', message => message.text() === 'frozen')
+    const freezing = page.workers()[0]!.evaluate(() => {
       const { buffer } = new WebAssembly.Memory({ initial: 1, maximum: 1, shared: true })
-      Atomics.wait(new Int32Array(buffer), 0, 0)
+      setTimeout(() => {
+        console.log('frozen')
+        Atomics.wait(new Int32Array(buffer), 0, 0)
+      })
     })
-    frozen.catch(() => {})
+    freezing.catch(() => {})
+    await frozen
     expect(await call(page, 'leavePage')).toEqual(['CLOSED'])
     await expect.poll(() => call(page, 'locksHeld')).toEqual([])
   })
