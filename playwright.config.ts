@@ -26,8 +26,5 @@ export default defineConfig({
   use: {
     launchOptions: { executablePath },
     screenshot: 'only-on-failure',
-    // The trace contains actions and console messages. Screenshots of every tab would take a fifth
-    // of the CPU time; `--trace retain-on-failure` turns them on.
-    trace: { mode: 'retain-on-failure', screenshots: false, snapshots: false },
   },
 })

@@ -2,10 +2,12 @@
  * A booking application as the README's readers write it, over a day: visitors come, close the
  * browser, and others come with another browser. The server is there to stay.
  */
+
 import { readFile } from 'node:fs/promises'
 import http from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { type Browser, chromium, expect, type Page, test } from '@playwright/test'
+import { secret } from '../room-secret.ts'
 import { type DemoSite, harmonydb, startNodePeer, startSite } from './demo-kit.ts'
 
 const root = new URL('../../', import.meta.url)
@@ -73,7 +75,7 @@ test.afterAll(async () => {
 
 test('a room with a server outlives the browsers of its visitors', async ({ launchOptions }) => {
   test.slow()
-  const [room, secret] = [`cinema-${process.pid}`, 'a secret for this test only']
+  const room = `cinema-${process.pid}`
   const settings = new URLSearchParams({ room, secret, signaling: site.signalUrl })
   const peer = await startNodePeer(site, `${site.url}?${new URLSearchParams({ room, secret })}`)
   const { port } = server.address() as AddressInfo

@@ -24,7 +24,6 @@ async function countWrongTotals(page: Page): Promise<() => Promise<number>> {
 test('two tabs move money between two banks, a teller crashes in the middle, and the total stays', async ({
   context,
 }) => {
-  test.setTimeout(150_000)
   const page = await context.newPage()
   await page.goto(`${site.url}bank.html`)
   const total = page.getByTestId('total')

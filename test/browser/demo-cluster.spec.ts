@@ -71,7 +71,6 @@ test('after one tab crashes the leader, another leads, no write is lost, and it 
   await expect(leader.part('revive')).toBeVisible()
   await expect
     .poll(async () => (await Promise.all(others.map(tab => tab.isLeader()))).filter(Boolean).length, {
-      timeout: 30_000,
       intervals: [20],
     })
     .toBe(1)
@@ -97,9 +96,9 @@ test('after one tab crashes the leader, another leads, no write is lost, and it 
 test('a tab that is closed and reopened is the same peer with its data', async ({ context }) => {
   const address = room()
   const alone = await DemoTab.open(context, address)
-  await expect(alone.part('health')).toHaveAttribute('data-health', /ok|solo/, { timeout: 20_000 })
+  await expect(alone.part('health')).toHaveAttribute('data-health', /ok|solo/)
   await alone.put('kept', '"over the reopening"')
-  await alone.expectResult('done', '"over the reopening"', 15_000)
+  await alone.expectResult('done', '"over the reopening"')
   const id = await alone.id()
   await alone.page.close({ runBeforeUnload: true })
   const again = await DemoTab.open(context, address)
@@ -145,7 +144,7 @@ test('a disconnected leader steps down, and the others elect a new one', async (
   const rest = tabs.filter(tab => tab !== leader)
   await leader.click('cut')
   const next = await leaderOf(rest)
-  await expect(leader.part('role')).not.toHaveAttribute('data-role', 'leader', { timeout: 5_000 })
+  await expect(leader.part('role')).not.toHaveAttribute('data-role', 'leader')
   await next.put('new', '"leader"')
   await next.expectResult('done', '"leader"')
   await leader.click('cut')
@@ -195,7 +194,6 @@ test('ten tabs opened at the same moment form one cluster', async ({ context }) 
 })
 
 test('the data set loads, and every tab can search cities', async ({ context }) => {
-  test.setTimeout(150_000)
   const address = room()
   const [loader, other] = (await openTabs(context, address, 2)) as [DemoTab, DemoTab]
   const peer = await startNodePeer(site, address)
@@ -226,7 +224,6 @@ test('the data set loads, and every tab can search cities', async ({ context }) 
 })
 
 test('a paused load continues in another tab without duplicates', async ({ context }) => {
-  test.setTimeout(240_000)
   const [first, second] = (await openTabs(context, room(), 2)) as [DemoTab, DemoTab]
   await first.part('load-size').selectOption('60000')
   await first.click('load')
@@ -252,7 +249,7 @@ test('two browsers on one machine meet through WebSocket signalling', async ({ c
   const elsewhere = await chromium.launch(launchOptions)
   try {
     const here = await DemoTab.open(context, address)
-    await expect(here.members()).toHaveCount(1, { timeout: 15_000 })
+    await expect(here.members()).toHaveCount(1)
     const there = await DemoTab.open(await elsewhere.newContext(), address)
     for (const tab of [here, there]) await tab.settled(2)
     await there.put('from', '"another browser"')
@@ -279,7 +276,7 @@ test('with no signalling server and no network, tabs of one origin still meet', 
 
 test('the form refuses invalid keys, works from the keyboard, and deletes', async ({ context }) => {
   const tab = await DemoTab.open(context, room())
-  await expect(tab.part('put-button')).toBeEnabled({ timeout: 15_000 })
+  await expect(tab.part('put-button')).toBeEnabled()
   await tab.part('put-value').fill('1')
   await tab.part('put-value').press('Enter')
   await tab.expectResult('refused', '')
@@ -289,7 +286,7 @@ test('the form refuses invalid keys, works from the keyboard, and deletes', asyn
   await expect(tab.part('result')).toContainText('strings, numbers and booleans')
   await tab.part('put-key').fill('["<b>", 1]')
   await tab.page.keyboard.press('Enter')
-  await tab.expectResult('done', '1', 15_000)
+  await tab.expectResult('done', '1')
   const row = tab.row('["<b>", 1]')
   await expect(row).toHaveCount(1)
   // On a phone, too, the value has room.
@@ -340,9 +337,9 @@ test('without a mouse, the focus stays where rows change, and moves on where a r
 
 test('write skew happens at snapshot isolation only', async ({ context }) => {
   const tab = await DemoTab.open(context, room())
-  await expect(tab.part('skew-run')).toBeEnabled({ timeout: 15_000 })
+  await expect(tab.part('skew-run')).toBeEnabled()
   await tab.click('skew-run')
-  await expect(tab.part('skew-result')).toHaveAttribute('data-state', 'kept', { timeout: 15_000 })
+  await expect(tab.part('skew-result')).toHaveAttribute('data-state', 'kept')
   await expect(tab.part('skew-result')).toContainText('one was granted')
   await tab.part('isolation').selectOption('snapshot')
   await tab.click('skew-run')
@@ -357,8 +354,7 @@ test('a deadlock of two tabs is resolved: one is aborted, names the other, and b
   // The other tab shows which button to press.
   await expect(b.part('lock-chair-first')).toHaveAttribute('data-called', 'true')
   await b.click('lock-chair-first')
-  for (const tab of [a, b])
-    await expect(tab.part('lock-steps').locator('[data-kind="done"]')).toHaveCount(1, { timeout: 20_000 })
+  for (const tab of [a, b]) await expect(tab.part('lock-steps').locator('[data-kind="done"]')).toHaveCount(1)
   const lost = async (tab: DemoTab) => tab.part('lock-steps').locator('[data-kind="lost"]').allTextContents()
   const [ofA, ofB] = [await lost(a), await lost(b)]
   expect([ofA.length, ofB.length].sort()).toEqual([0, 1])

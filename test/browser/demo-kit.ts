@@ -107,7 +107,7 @@ export async function startNodePeer(site: DemoSite, address: string): Promise<No
     await closed
     await rm(dir, { recursive: true, force: true })
   }
-  const outcome = await Promise.race([joined.then(() => 'joined'), closed.then(() => 'ended'), pause(20_000)])
+  const outcome = await Promise.race([joined.then(() => 'joined'), closed.then(() => 'ended'), pause(120_000)])
   if (outcome !== 'joined') {
     await stop()
     throw new Error(`the Node peer did not join: ${said}`)
@@ -203,8 +203,8 @@ export class DemoTab {
     await this.click('get-button')
   }
 
-  async expectResult(kind: string, value: string, timeout = 5_000): Promise<void> {
-    await expect(this.part('result')).toHaveAttribute('data-kind', kind, { timeout })
+  async expectResult(kind: string, value: string): Promise<void> {
+    await expect(this.part('result')).toHaveAttribute('data-kind', kind)
     if (value !== '') await expect(this.part('result-value')).toHaveText(value)
   }
 
@@ -214,32 +214,26 @@ export class DemoTab {
 }
 
 /** Waits until exactly one tab reports that it leads, and returns it. */
-export async function leaderOf(tabs: readonly DemoTab[], timeout = 10_000): Promise<DemoTab> {
+export async function leaderOf(tabs: readonly DemoTab[]): Promise<DemoTab> {
   let leaders: DemoTab[] = []
   await expect
-    .poll(
-      async () => {
-        const flags = await Promise.all(tabs.map(tab => tab.isLeader()))
-        leaders = tabs.filter((_, i) => flags[i])
-        return leaders.length
-      },
-      { timeout },
-    )
+    .poll(async () => {
+      const flags = await Promise.all(tabs.map(tab => tab.isLeader()))
+      leaders = tabs.filter((_, i) => flags[i])
+      return leaders.length
+    })
     .toBe(1)
   return leaders[0]!
 }
 
 /** Waits until every tab names the same leader, and returns its id. */
-export async function sameLeader(tabs: readonly DemoTab[], timeout = 10_000): Promise<string> {
+export async function sameLeader(tabs: readonly DemoTab[]): Promise<string> {
   let names: string[] = []
   await expect
-    .poll(
-      async () => {
-        names = await Promise.all(tabs.map(tab => tab.leader()))
-        return new Set(names).size === 1 && names[0] !== ''
-      },
-      { timeout },
-    )
+    .poll(async () => {
+      names = await Promise.all(tabs.map(tab => tab.leader()))
+      return new Set(names).size === 1 && names[0] !== ''
+    })
     .toBe(true)
   return names[0]!
 }

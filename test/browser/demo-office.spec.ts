@@ -21,7 +21,7 @@ const told = (page: Page, kind: string): Locator => page.locator(`[data-testid="
 const act = (page: Page, name: 'both' | 'away' | 'close'): Promise<void> => page.getByTestId(`act-${name}`).click()
 
 async function ready(page: Page, tills: number): Promise<void> {
-  await expect(page.locator('[data-testid="till"][data-state="ready"]')).toHaveCount(tills, { timeout: 40_000 })
+  await expect(page.locator('[data-testid="till"][data-state="ready"]')).toHaveCount(tills)
 }
 
 /** Waits until all tills show the same holders of this many seats. */
@@ -32,7 +32,7 @@ async function agreed(page: Page, sold: number): Promise<void> {
       .evaluateAll(all =>
         all.map(one => [...one.querySelectorAll<HTMLElement>('.seat')].map(seat => seat.dataset.person).join()),
       )
-  await expect.poll(async () => new Set(await seats()).size, { timeout: 20_000 }).toBe(1)
+  await expect.poll(async () => new Set(await seats()).size).toBe(1)
   await expect(page.getByTestId('total')).toHaveAttribute('data-sold', String(sold))
 }
 
@@ -45,10 +45,8 @@ test('no seat is sold twice: at the same moment, after an absence, and when the 
   await agreed(page, 1)
 
   await act(page, 'away')
-  await expect(page.locator('.seat[data-state="waiting"]')).toHaveCount(3, { timeout: 10_000 })
-  await expect(told(page, 'refused')).toHaveText(/^Seat 35: taken by (Ada|Bob|Cleo) while you were away\.$/, {
-    timeout: 20_000,
-  })
+  await expect(page.locator('.seat[data-state="waiting"]')).toHaveCount(3)
+  await expect(told(page, 'refused')).toHaveText(/^Seat 35: taken by (Ada|Bob|Cleo) while you were away\.$/)
   await agreed(page, 4)
 
   // Without the check, both customers believe that they have the seat.
@@ -60,7 +58,7 @@ test('no seat is sold twice: at the same moment, after an absence, and when the 
 
   await act(page, 'close')
   await expect(page.locator('[data-testid="till"][data-state="closed"]')).toHaveCount(1)
-  await expect(page.getByTestId('total')).toHaveAttribute('data-sold', '6', { timeout: 30_000 })
+  await expect(page.getByTestId('total')).toHaveAttribute('data-sold', '6')
   await page.getByRole('button', { name: /^Open .* till$/ }).click()
   await ready(page, 3)
   await agreed(page, 6)
@@ -129,7 +127,7 @@ test('a visitor without the secret is refused what the rules do not allow', asyn
     const attempt = async (name: string): Promise<string> => {
       await page.getByRole('button', { name }).press('Enter')
       const answer = page.locator('li', { has: page.getByRole('button', { name }) }).locator('output')
-      await expect(answer).toHaveAttribute('data-kind', 'refused', { timeout: 20_000 })
+      await expect(answer).toHaveAttribute('data-kind', 'refused')
       await expect(page.getByRole('button', { name })).toBeFocused()
       return (await answer.textContent()) ?? ''
     }

@@ -1,10 +1,12 @@
 /**
  * Runs in the page: an app that books seats with drafts. `drafts.spec.ts` calls these functions.
  */
+
 import { isHarmonyError, open } from '../../platform/browser/page/entry.ts'
 import type { Mutator } from '../../src/database/types.ts'
+import { secret } from '../room-secret.ts'
 
-const cluster = { room: 'hall', secret: 'the secret of the hall' }
+const cluster = { room: 'hall', secret }
 
 const book: Mutator<{ seat: number; by: string }> = async (tx, { seat, by }) => {
   const holder = await tx.get(['seat', seat])

@@ -32,7 +32,7 @@ test('tabs share an outbox, which survives a reload and is sent once the room is
 
   const office = await tab(context)
   await call(office, 'found', 2)
-  for (const page of [a, b]) await expect.poll(() => call(page, 'drafts'), { timeout: 30_000 }).toEqual([refused])
+  for (const page of [a, b]) await expect.poll(() => call(page, 'drafts')).toEqual([refused])
   const sold = [
     [1, 'a'],
     [2, 'ada'],

@@ -2,6 +2,7 @@
  * A booking page for everyone, written from docs/guests.md: visitors read why they do not get what
  * they want.
  */
+
 import { type ChildProcess, spawn } from 'node:child_process'
 import { generateKeyPairSync, sign } from 'node:crypto'
 import { once } from 'node:events'
@@ -12,6 +13,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type Browser, expect, type Page, test } from '@playwright/test'
+import { secret } from '../room-secret.ts'
 import { harmonydb } from './demo-kit.ts'
 
 const root = new URL('../../', import.meta.url)
@@ -91,7 +93,7 @@ test.beforeAll(async () => {
   await writeFile(`${folder}/rules.js`, rules)
   const where = ['--dir', `${folder}/data`, '--port', '0', '--room', 'cinema', '--rules', `${folder}/rules.js`]
   host = spawn(process.execPath, [fileURLToPath(new URL('dist/node/cli.js', root)), 'serve', ...where], {
-    env: { ...process.env, HARMONYDB_SECRET: 'hs1_abcdefghijklmnopqrstuvwxyz' },
+    env: { ...process.env, HARMONYDB_SECRET: secret },
     stdio: ['ignore', 'pipe', 'inherit'],
   })
   let said = ''

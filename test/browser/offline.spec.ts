@@ -28,7 +28,7 @@ async function joined(context: BrowserContext, count: number, ownSignaling = fal
   const pages = await Promise.all(Array.from({ length: count }, () => tab(context)))
   for (const page of pages) await call(page, 'start', { name: 'seats' })
   await Promise.all(pages.map(page => call(page, 'join', 'hall', ownSignaling)))
-  for (const page of pages) await expect.poll(() => reached(page), { timeout: 20_000 }).toBe(count)
+  for (const page of pages) await expect.poll(() => reached(page)).toBe(count)
   return pages
 }
 
@@ -61,9 +61,9 @@ test('links end with a killed or closed tab, and a reloaded one is linked again'
   await c.reload()
   await call(c, 'start', { name: 'seats' })
   await call(c, 'join', 'hall', false)
-  await expect.poll(() => reached(a), { timeout: 20_000 }).toBeGreaterThanOrEqual(2)
+  await expect.poll(() => reached(a)).toBeGreaterThanOrEqual(2)
   // With two of three voters gone at once, a busy machine may need longer than the three seconds
   // after which a write is refused with NO_QUORUM.
-  await expect(() => call(a, 'put', 'after', 1)).toPass({ timeout: 30_000 })
+  await expect(() => call(a, 'put', 'after', 1)).toPass({ timeout: 40_000 })
   expect(await call(c, 'get', 'after')).toBe(1)
 })

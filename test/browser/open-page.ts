@@ -1,7 +1,9 @@
 /** Runs in the page: the functions that `open.spec.ts` calls there, through the public entry. */
+
 import { isHarmonyError, open } from '../../platform/browser/page/entry.ts'
 import { openSharedOutbox } from '../../platform/browser/page/shared-outbox.ts'
 import type { Database, DatabaseEvent, OpenOptions, Signaling } from '../../src/database/types.ts'
+import { secret } from '../room-secret.ts'
 
 const databases: Database[] = []
 const workers: Worker[] = []
@@ -249,7 +251,7 @@ const ownSignaling: Signaling = {
 }
 
 export async function join(room: string, own: boolean) {
-  await database().cluster.join({ room, secret: 'the secret of the room', ...(own ? { signaling: ownSignaling } : {}) })
+  await database().cluster.join({ room, secret, ...(own ? { signaling: ownSignaling } : {}) })
   return database().cluster.status()
 }
 
@@ -267,7 +269,7 @@ export async function joinByOwnConnection(room: string): Promise<number> {
   const [a, b] = [database(0).cluster, database(1).cluster]
   await a.adopt(b.status().self, first)
   const early = await codeOf(a.adopt(b.status().self, first))
-  const options = { room, secret: 'the secret of the room', signaling: silent }
+  const options = { room, secret, signaling: silent }
   await a.join({ ...options, bootstrap: true })
   const joining = b.join({ ...options, bootstrap: false })
   await b.adopt(a.status().self, second)

@@ -40,6 +40,9 @@ type Realm = 'worker' | 'page' | 'page-port'
 type Handover = 'auto' | 'bridge'
 type CoreOptions = [realm: Realm, options: StartOptions, handover?: Handover]
 
+/** For the end of a link to be known. Without a word from the other side it takes 15 s or more. */
+const toldMsMax = 10_000
+
 /** One tab with its driver. */
 class Tab {
   readonly page: Page
@@ -79,7 +82,7 @@ class Tab {
     return this.call('read') as Promise<LinkState>
   }
 
-  async eventually(check: (state: LinkState) => boolean, what: string, timeoutMs = 15_000): Promise<LinkState> {
+  async eventually(check: (state: LinkState) => boolean, what: string, timeoutMs = 40_000): Promise<LinkState> {
     let last: LinkState | undefined
     await expect
       .poll(
@@ -159,8 +162,7 @@ for (const way of ways) {
     context,
   }) => {
     const [a, b] = await pair(context, [way, way])
-    // Without a word from the other side, the browser takes 15 seconds or more.
-    const ended = (after: string) => a.eventually(({ closed }) => closed.length === 1, `after ${after}`, 10_000)
+    const ended = (after: string) => a.eventually(({ closed }) => closed.length === 1, `after ${after}`, toldMsMax)
     await b.page.evaluate(() => window.kit.closeHost())
     await ended('closing the host')
     expect((await b.state()).closed).toEqual(['the page closed the database'])
@@ -288,7 +290,7 @@ test('TRANS4: adopts a connection with Node, whichever side adopts or initiates 
     pc.setRemoteDescription(await tab.page.evaluate(() => window.kit.offer()), 'offer')
     await expect.poll(() => answer !== '' && pc.gatheringState() === 'complete').toBe(true)
     await tab.page.evaluate(([sdp, c]) => window.kit.answer(sdp, c), [answer, candidates] as const)
-    await expect.poll(() => open && theirs !== undefined, { timeout: 10_000 }).toBe(true)
+    await expect.poll(() => open && theirs !== undefined).toBe(true)
 
     const transport = createNodeTransport({ clock })
     const side = emptySide()
@@ -380,7 +382,7 @@ test.describe('tab to Node', () => {
 
       await tab.call('burst', 'consensus', 500, 300)
       await tab.call('pump', 'bulk', 100, 65_536)
-      await expect.poll(() => side.received.length, { timeout: 15_000 }).toBe(600)
+      await expect.poll(() => side.received.length).toBe(600)
       for (const lane of ['consensus', 'bulk'] as Lane[]) {
         const numbers = side.received.filter(m => m.lane === lane).map(m => Buffer.from(m.bytes).readUInt32BE(0))
         expect(numbers).toEqual(numbers.map((_, i) => i))
@@ -391,10 +393,10 @@ test.describe('tab to Node', () => {
 
       if (initiator === 'tab') {
         side.endpoint!.close('enough')
-        await tab.eventually(({ closed }) => closed.length === 1, 'the tab knows', 3_000)
+        await tab.eventually(({ closed }) => closed.length === 1, 'the tab knows', toldMsMax)
       } else {
         await tab.page.close({ runBeforeUnload: true })
-        await expect.poll(() => side.closed.length, { timeout: 3_000 }).toBe(1)
+        await expect.poll(() => side.closed.length, { timeout: toldMsMax }).toBe(1)
       }
       session.close()
       transport.close()

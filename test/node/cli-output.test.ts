@@ -1,10 +1,12 @@
 /** What commands print, and their exit status when nobody can read it. */
+
 import { spawnSync } from 'node:child_process'
 import { existsSync, writeFileSync } from 'node:fs'
 import http from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { open } from '../../platform/node/entry.ts'
+import { secret } from '../room-secret.ts'
 import { type Bundle, bundle, runHere, type TemporaryFolder, temporaryFolder, Watched } from './cli-kit.ts'
 
 let built: Bundle
@@ -71,7 +73,7 @@ test('texts of others do not control the terminal', async () => {
 test('serve prints what a rule throws, in lines that look like no event', async () => {
   const rule = 'prefix: "a", allow: (who, { value }) => { throw new Error("oops " + value) }'
   writeFileSync(folder.in('rules.mjs'), `export default { version: 1, write: { one: { ${rule} } } }`)
-  const room = ['--room', 'shop', '--secret', 'hs1_abcdefghijklmnopqrstuvwxyz', '--rules', folder.in('rules.mjs')]
+  const room = ['--room', 'shop', '--secret', secret, '--rules', folder.in('rules.mjs')]
   const host = new Watched(built.cli, ['serve', '--port', '0', '--dir', folder.in('served'), ...room])
   try {
     const guest = await host.line(line => /ws:.*#hg1_.*/.exec(line)?.[0], 'its address')

@@ -1,6 +1,7 @@
 /**
  * `harmonydb serve` as users run it: processes, ports, rooms, and commands that use a running peer.
  */
+
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import http from 'node:http'
 import net from 'node:net'
@@ -8,6 +9,7 @@ import { text } from 'node:stream/consumers'
 import { afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
 import { open, startSignalingServer } from '../../platform/node/entry.ts'
+import { secret } from '../room-secret.ts'
 import {
   type Bundle,
   bundle,
@@ -24,7 +26,6 @@ import {
 } from './cli-kit.ts'
 
 const testMsMax = 90_000
-const secret = 'correct horse battery staple'
 
 let built: Bundle
 let folder: TemporaryFolder
@@ -399,7 +400,7 @@ describe('serves in one room', () => {
 })
 
 describe('serve --rules', () => {
-  const generated = ['--secret', 'hs1_abcdefghijklmnopqrstuvwxyz']
+  const generated = ['--secret', secret]
 
   test(
     'admits guests, also after a restart, and shows the public nothing of the cluster',
@@ -473,7 +474,7 @@ describe('serve --rules', () => {
     expect(await refused('export const rules = 1', ...room)).toContain('export default')
     expect(await refused('export default { version: 1, reads: 1 }', ...room)).toContain('did you mean "read"?')
     expect(await refused('throw new Error("oops")', ...room)).toContain('oops')
-    const phrase = ['--room', 'shop', '--secret', secret]
+    const phrase = ['--room', 'shop', '--secret', 'correct horse battery staple']
     expect(await refused('export default { version: 1 }', ...phrase)).toContain('generated secret')
   })
 })

@@ -1,6 +1,7 @@
 /**
  * Starts a host for guests on this machine: a database in memory, an HTTP server, and its rules.
  */
+
 import http from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { open } from '../../platform/node/entry.ts'
@@ -20,8 +21,7 @@ import type {
 import type { Rules } from '../../src/guests/rules.ts'
 import { createLivePage } from '../../src/live/live-page.ts'
 import { openLoneCore } from '../lone-core.ts'
-
-export const secret = 'hs1_abcdefghijklmnopqrstuvwxyz'
+import { secret } from '../room-secret.ts'
 
 export interface TestHost {
   readonly db: Database

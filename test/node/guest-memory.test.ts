@@ -1,4 +1,5 @@
 /** Guests that are slow to read what they have asked for. */
+
 import { expect, it } from 'vitest'
 import { nextTurn, nodeClock, nodeRandom } from '../../platform/node/host.ts'
 import { createDatabase } from '../../src/database/database.ts'
@@ -8,7 +9,7 @@ import { openGuestCore, type SocketEvents } from '../../src/guests/guest-core.ts
 import { GuestHost } from '../../src/guests/guest-host.ts'
 import { createLivePage } from '../../src/live/live-page.ts'
 import { openLoneCore } from '../lone-core.ts'
-import { secret } from './guest-kit.ts'
+import { secret } from '../room-secret.ts'
 
 it('commits wait while the messages of all guests take more memory than they may', async () => {
   const core = await openLoneCore()

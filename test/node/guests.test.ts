@@ -1,9 +1,11 @@
 /** Guests as users have them: a host with rules, and pages that read from it. */
+
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { open } from '../../platform/node/entry.ts'
 import type { Live } from '../../src/database/types.ts'
 import { parseGuestAddress } from '../../src/guests/guest-address.ts'
 import { encodeGuestKey } from '../../src/mesh/guest-key.ts'
+import { secret } from '../room-secret.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 
 let host: TestHost
@@ -78,7 +80,7 @@ describe('a guest', () => {
       () => db.cluster.remove('0'.repeat(32)),
       () => db.cluster.recover({ confirmDataLoss: true }),
       () => db.cluster.transferLeadership(),
-      () => db.cluster.join({ room: 'shop', secret: 'hs1_abcdefghijklmnopqrstuvwxyz' }),
+      () => db.cluster.join({ room: 'shop', secret }),
       () => db.compact(),
       () => db.at('00000000000001'),
     ]
@@ -137,7 +139,6 @@ describe('a guest', () => {
 
   it('refuses addresses and secrets in the place of each other, and addresses without TLS', async () => {
     const key = host.address.split('#')[1]!
-    const secret = 'hs1_abcdefghijklmnopqrstuvwxyz'
     const opening = (guest: string) => open({ name: 'guest', cluster: { guest } })
     await expect(opening(`wss://shop.example/guest#${secret}`)).rejects.toThrow(/never publish/)
     await expect(opening(`ws://shop.example/guest#${key}`)).rejects.toThrow(/wss/)

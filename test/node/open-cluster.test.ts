@@ -2,6 +2,7 @@
  * `open` and `join` in Node over native WebRTC: several peers in one process, and the lifetime of a
  * process in a room.
  */
+
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import {
   type Database,
@@ -13,11 +14,11 @@ import {
   startSignalingServer,
   type Transaction,
 } from '../../platform/node/entry.ts'
+import { secret } from '../room-secret.ts'
 import { type Bundle, bundle, runHere, runText, type TemporaryFolder, temporaryFolder } from './cli-kit.ts'
 import { application, until } from './network-kit.ts'
 
 const testMsMax = 60_000
-const secret = 'correct horse battery staple'
 
 let folder: TemporaryFolder
 let server: SignalingServer

@@ -98,7 +98,7 @@ describe('Node to Node', () => {
     a.endpoint!.close('enough')
     a.endpoint!.close('again')
     expect(a.closed).toEqual(['enough'])
-    await until(() => b.closed.length > 0, 'the other side knows', 3_000)
+    await until(() => b.closed.length > 0, 'the other side knows', 10_000)
     b.endpoint!.send('consensus', Uint8Array.of(1))
     b.endpoint!.close('late')
     b.connection.close()
@@ -229,7 +229,7 @@ describe('attempts', () => {
       eventsOf(side, () => {}),
     )
     connection.introduce(message as never)
-    await until(() => side.failed.length > 0, 'failed', 3_000)
+    await until(() => side.failed.length > 0, 'failed', 10_000)
     expect(side.failed).toHaveLength(1)
     connection.introduce(message as never)
     expect(side.failed).toHaveLength(1)

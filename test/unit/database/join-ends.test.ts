@@ -1,11 +1,13 @@
 /** A join can be refused at once, bounded and given up. */
+
 import { expect, test } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import type { JoinOptions } from '../../../src/database/types.ts'
 import { MemoryCore } from '../../conformance/memory-core.ts'
+import { secret } from '../../room-secret.ts'
 
-const room = { room: 'r', secret: 'a secret of the room' }
+const room = { room: 'r', secret }
 
 class SlowCore extends MemoryCore {
   readonly calls: string[] = []

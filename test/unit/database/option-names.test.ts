@@ -1,13 +1,15 @@
 /** A misspelt option must not be ignored: the caller would believe that it holds. */
+
 import { expect, test } from 'vitest'
 import { createDatabase } from '../../../src/database/database.ts'
 import { openOptions } from '../../../src/database/open-options.ts'
 import type { Database, OpenTransaction } from '../../../src/database/types.ts'
 import { MemoryCore } from '../../conformance/memory-core.ts'
+import { secret } from '../../room-secret.ts'
 
 // What a program in JavaScript can pass.
 const any = (options: object): never => options as never
-const room = { room: 'r', secret: 'a secret of the room' }
+const room = { room: 'r', secret }
 const tx = async (db: Database, run: (tx: OpenTransaction) => unknown): Promise<void> => {
   await using open = await db.begin()
   await run(open)
