@@ -65,6 +65,14 @@ async function untilAnswered(db: Database, side: Side): Promise<void> {
   while (performance.now() < untilMs && (await readCall(db))?.side === side) await pause(lookEveryMs)
 }
 
+/** Returns whether this call answers another one. Of two at the same moment, one does. */
+const putCall = (db: Database, own: Call): Promise<boolean> =>
+  db.transaction(async tx => {
+    const before = await tx.get<Call>(call)
+    tx.put(call, own)
+    return before !== undefined && before.side !== own.side
+  })
+
 /**
  * Locks both, one after the other. It holds the first until another transaction has begun in the
  * opposite order, and then for `holdMs`. Reports each step.
@@ -78,9 +86,7 @@ export async function lockBoth(
 ): Promise<void> {
   const order = side === 'lamp first' ? ['lamp', 'chair'] : ['chair', 'lamp']
   const tab = db.cluster.status().self
-  const before = await readCall(db)
-  const isAnswer = before !== undefined && before.side !== side
-  await db.put(call, { side, tab } satisfies Call)
+  const isAnswer = await putCall(db, { side, tab })
   let attempts = 0
   try {
     await db.transaction(
