@@ -4,7 +4,7 @@
  */
 import { expect } from 'vitest'
 
-/** Undefined leaves all else to Vitest, also a Buffer that is compared with a plain array. */
+/** Undefined leaves all else to Vitest, also a Buffer that is compared with a Uint8Array. */
 function areSameBytes(a: unknown, b: unknown): boolean | undefined {
   if (!(a instanceof Uint8Array && b instanceof Uint8Array) || a.constructor !== b.constructor) return undefined
   return Buffer.compare(a, b) === 0

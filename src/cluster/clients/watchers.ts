@@ -7,9 +7,9 @@
  * WATCH1  Commits arrive whole, in log order, and at most once. None is missing between two of
  *       them, unless a `resync` stands between them.
  * WATCH2  A commit is reported after it was applied here, so a local read can see it.
- * WATCH3  A watcher's position is an index of the log. No memory is retained for it.
- * WATCH4  A checkpoint does not cut the log in front of a watcher that is less than a tail behind
- *       (`chooseBase` in `shard/checkpoints.ts`).
+ * WATCH3  A watcher's position is an index of the log. Only the log is retained for it.
+ * WATCH4  A checkpoint keeps the entries that an open watcher has not read, if they are within the
+ *       last 32 MiB of the log (`chooseBase` in `shard/checkpoints.ts`).
  */
 import { compareBytes } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
