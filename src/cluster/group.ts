@@ -276,6 +276,7 @@ export class Group {
       send: message => this.send(message),
       sendAsk: (to, ask) => links.send(to, { type: 'snapshotAsk', group, ask }),
       sendPiece: (to, piece) => links.send(to, { type: 'snapshotPiece', group, piece }),
+      bulkBytesFrom: peer => links.bulkBytesFrom(peer),
       onReplaced: () => this.clients.started(),
       onInstalled: () => this.onInstalled(replica),
       onRefused: problem => host.onSnapshotRefused(problem),

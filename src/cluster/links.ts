@@ -156,6 +156,10 @@ export class Links {
   list(): readonly LinkInfo[] {
     return this.mesh?.links() ?? []
   }
+  /** Changes while a part of a snapshot, or another large message, arrives from this peer. */
+  bulkBytesFrom(peer: PeerId | undefined): number {
+    return this.list().find(({ id }) => id === peer)?.bulkBytesReceived ?? 0
+  }
   counters(): MeshCounters {
     return this.mesh?.counters() ?? noFrames
   }

@@ -89,6 +89,8 @@ export class Link {
   private readonly startedMs: number
   /** The protocol version that both sides agreed on in the handshake. */
   version = 1
+  /** As in `LinkInfo`. */
+  bulkBytesReceived = 0
   private repeatedMs = Number.NEGATIVE_INFINITY
   private proof: Uint8Array | undefined
   private doomed: string | undefined
@@ -297,6 +299,7 @@ export class Link {
       case 'first':
       case 'more': {
         if (this.state !== 'linked') return this.early(frame)
+        if (lane === 'bulk') this.bulkBytesReceived += frame.bytes.length
         const message = this.inbox.accept(lane, frame, channelBytes)
         if (message === 'malformed') return this.end(`malformed: fragments of the ${lane} lane`, false)
         if (message !== undefined) this.host.onMessage(this, lane, message)

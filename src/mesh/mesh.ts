@@ -129,10 +129,11 @@ class RunningMesh implements Mesh, LinkHost {
     const infos: LinkInfo[] = []
     for (const { id, link, attempt, adopted } of this.remotes.all()) {
       if (link !== undefined) {
-        const { kind, medium, rttMs, bufferedBytes } = link
-        infos.push({ id, state: 'linked', kind, medium, rttMs, bufferedBytes })
+        const { kind, medium, rttMs, bufferedBytes, bulkBytesReceived } = link
+        infos.push({ id, state: 'linked', kind, medium, rttMs, bufferedBytes, bulkBytesReceived })
       } else if (attempt !== undefined || adopted !== undefined) {
-        infos.push({ id, state: 'connecting', kind: 'unknown', medium: undefined, rttMs: undefined, bufferedBytes: 0 })
+        const unknown = { medium: undefined, rttMs: undefined, bufferedBytes: 0, bulkBytesReceived: 0 }
+        infos.push({ id, state: 'connecting', kind: 'unknown', ...unknown })
       }
     }
     return infos

@@ -96,6 +96,8 @@ export interface LinkInfo {
   readonly medium: LinkMedium | undefined
   readonly rttMs: number | undefined
   readonly bufferedBytes: number
+  /** Also those of an unfinished message, so it grows while a large one crosses a slow link. */
+  readonly bulkBytesReceived: number
 }
 
 /**

@@ -28,6 +28,8 @@ export interface ReplicaHost {
   send(message: Message): void
   sendAsk(to: PeerId, ask: SnapshotAsk): void
   sendPiece(to: PeerId, piece: SnapshotPiece): void
+  /** Changes while a piece from this peer is arriving. Default: pieces arrive at once. */
+  bulkBytesFrom?(peer: PeerId): number
   /** The state is that of a snapshot now. Called before any read can see it. */
   onReplaced(): void
   /** That state is durable: the entries that it covers were not applied one by one. */

@@ -4,21 +4,25 @@ import { simulate } from '../../platform/simulation/entry.ts'
 import { World } from '../../platform/simulation/world.ts'
 import { Host, hosts } from './simulated-host.ts'
 
-it('a join lasts as long as the data of the room are on their way', async () => {
-  // Each piece takes ten seconds, so the newcomer repeats its first requests.
-  const cluster = simulate('slow', { network: { bytesPerMs: 50 } })
-  const room = cluster.peer('room', { checkpointBytes: 700_000 })
+it.each([
+  [50, 7, 500_000],
+  // Each piece takes longer than a join, or the leader's snapshot, waits for anything.
+  [12, 2, 900_000],
+])('a join lasts as long as the data of the room are on their way: %i KB/s', async (bytesPerMs, photos, bytes) => {
+  const cluster = simulate('slow', { network: { bytesPerMs } })
+  const room = cluster.peer('room', { checkpointBytes: 400_000 })
   await room.open()
   await room.join()
-  for (let n = 0; n < 7; n++) await cluster.run(room.db.put(['photo', n], new Uint8Array(500_000)))
+  for (let n = 0; n < photos; n++) await cluster.run(room.db.put(['photo', n], new Uint8Array(bytes)))
   const late = cluster.peer('late')
   await late.open()
   const beganMs = cluster.nowMs
-  await late.join()
-  expect(cluster.nowMs - beganMs).toBeGreaterThan(60_000)
-  // Three pieces are sent twice at most.
-  expect(cluster.nowMs - beganMs).toBeLessThan(110_000)
-  expect(await cluster.run(late.db.scan({ prefix: 'photo' }, { keysOnly: true }).toArray())).toHaveLength(7)
+  await cluster.run(late.enter(), 600_000)
+  const tookMs = cluster.nowMs - beganMs
+  expect(tookMs).toBeGreaterThan(60_000)
+  // No piece is sent twice.
+  expect(Math.floor((tookMs * bytesPerMs) / bytes)).toBe(photos)
+  expect(await cluster.run(late.db.scan({ prefix: 'photo' }, { keysOnly: true }).toArray())).toHaveLength(photos)
 })
 
 it('a join lasts as long as the log of the room is on its way', () => {

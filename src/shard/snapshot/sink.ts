@@ -4,12 +4,10 @@
  * the leader or this peer costs nothing but time.
  *
  * One request is pending at a time, and the next one follows when the piece is written, so neither
- * side holds more than one piece. A request that is not answered within `patienceMs` is repeated,
- * to the current leader. The interval doubles each time, because over a slow link the same piece
- * would otherwise be sent again and again. It starts anew when the answer to an earlier request
- * arrives, because the awaited piece is behind that one. The request is repeated at once over a new
- * link, or when a leader appears where there was none. Another leader has another snapshot, so the
- * file starts again.
+ * side holds more than one piece. A request is repeated, to the current leader, if no part of a
+ * piece has arrived for `patienceMs`. The interval doubles each time. The request is repeated at
+ * once over a new link, or when a leader appears where there was none. Another leader has another
+ * snapshot, so the file starts again.
  *
  * Whatever the leader sends is checked first. A snapshot with an invalid note or invalid rows is
  * refused, and requested again after `refusalMs`, or from another leader. While the snapshot is
@@ -35,6 +33,8 @@ import { afterNote, areInOrder, type SnapshotAsk, type SnapshotPiece, stillNeede
 
 const patienceMs = 2_000
 const patienceMsMax = 16_000
+/** If more than this arrives without the piece, it belongs to other groups: the piece is lost. */
+const aheadBytesMax = 32 * 1024 * 1024
 /**
  * Much shorter than the time after which the leader releases a snapshot
  * (`shard/snapshot/source.ts`).
@@ -65,6 +65,8 @@ export interface SnapshotSinkHost {
   /** Whether a snapshot of this index is newer than what the peer has. */
   wants(base: LogBase): boolean
   send(to: PeerId, ask: SnapshotAsk): void
+  /** Changes while a piece from this peer is arriving. */
+  bulkBytesFrom(peer: PeerId): number
   /** The snapshot is complete. The replica calls `end` when it no longer needs the file. */
   received(snapshot: ReceivedSnapshot): void
   /** The leader sent an invalid snapshot, for this reason. */
@@ -86,6 +88,9 @@ export class SnapshotSink {
   private session = 0
   /** Since when `patience` counts. */
   private waitsSinceMs = 0
+  /** `bulkBytesFrom` the leader at the last tick, and at the last request. */
+  private arrivedBytes = 0
+  private askedAtBytes = 0
   /** When the leader was last sent anything. */
   private toldMs = 0
   private asked: PeerId | undefined
@@ -136,10 +141,20 @@ export class SnapshotSink {
     const leader = host.leader()
     if (asked !== leader) this.patience = patienceMs
     if (asked === undefined && leader !== undefined) return this.ask()
-    if (host.clock.now() - this.waitsSinceMs <= this.patience) return this.keep()
+    if (leader !== undefined && leader === asked) this.notice(host.bulkBytesFrom(leader))
+    if (host.clock.now() - this.waitsSinceMs <= this.patience) return
     // The longer interval stays for the next pieces, because they come over the same link.
     if (asked !== undefined) this.patience = Math.min(patienceMsMax, this.patience * 2)
     this.ask()
+  }
+
+  /** Over a slow link, a repeated request would only queue a copy of the piece that is arriving. */
+  private notice(arrivedBytes: number): void {
+    const isArriving = arrivedBytes > this.arrivedBytes && arrivedBytes - this.askedAtBytes < aheadBytesMax
+    this.arrivedBytes = arrivedBytes
+    if (!isArriving) return
+    this.waitsSinceMs = this.host.clock.now()
+    this.keep()
   }
 
   arrived(piece: SnapshotPiece): void {
@@ -147,11 +162,7 @@ export class SnapshotSink {
     if (!this.active || this.busy || this.stopped) return
     if (!host.wants(piece.base)) return this.end()
     const first = piece.after === undefined
-    if (piece.snapshot !== this.number && (!first || piece.note === undefined)) return
-    if (piece.snapshot === this.number && !equal(piece.after, this.after)) {
-      this.waitsSinceMs = host.clock.now()
-      return
-    }
+    if (piece.snapshot !== this.number ? !first || piece.note === undefined : !equal(piece.after, this.after)) return
     if (crc32c(piece.rows) !== piece.crc) return this.ask()
     const rows = unpackRows(piece.rows)
     const problem = rows === undefined ? 'its rows are malformed' : this.problemWith(piece, rows)
@@ -209,7 +220,7 @@ export class SnapshotSink {
   private keep(): void {
     const { host } = this
     const leader = host.leader()
-    if (leader === undefined || this.number === 0 || host.clock.now() - this.toldMs <= keepMs) return
+    if (leader === undefined || host.clock.now() - this.toldMs <= keepMs) return
     this.toldMs = host.clock.now()
     host.send(leader, stillNeeded(this.number))
   }
@@ -238,8 +249,10 @@ export class SnapshotSink {
     this.waitsSinceMs = this.toldMs
     const leader = this.host.leader()
     this.asked = leader
-    if (leader !== undefined)
-      this.host.send(leader, { snapshot: this.number, after: this.number === 0 ? undefined : this.after })
+    if (leader === undefined) return
+    this.askedAtBytes = this.host.bulkBytesFrom(leader)
+    this.arrivedBytes = this.askedAtBytes
+    this.host.send(leader, { snapshot: this.number, after: this.number === 0 ? undefined : this.after })
   }
 
   private open(then: (file: LogFile) => void): void {

@@ -86,7 +86,7 @@ export class SnapshotSource {
   asked(from: PeerId, ask: SnapshotAsk): void {
     const { held, host } = this
     if (isStillNeeded(ask)) {
-      if (held?.number === ask.snapshot) held.usedMs = host.clock.now()
+      if (held !== undefined && (ask.snapshot === held.number || ask.snapshot === 0)) held.usedMs = host.clock.now()
       return
     }
     if (held !== undefined && (ask.snapshot === held.number || host.reaches(held.base))) {

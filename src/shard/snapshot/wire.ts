@@ -39,7 +39,7 @@ export interface SnapshotAsk {
 
 const needed = Uint8Array.of(0)
 
-/** Asks the leader not to release the snapshot. */
+/** Asks the leader not to release the snapshot. 0: the one whose first piece is on its way. */
 export const stillNeeded = (snapshot: number): SnapshotAsk => ({ snapshot, after: needed })
 export const isStillNeeded = ({ after }: SnapshotAsk): boolean => after?.length === 1 && after[0] === 0
 

@@ -9,7 +9,7 @@ import { crc32c } from '../../../src/base/checksum.ts'
 import { clusterId, groupId, index, type PeerId, peerId, term, timestamp } from '../../../src/base/ids.ts'
 import { type ReceivedSnapshot, SnapshotSink } from '../../../src/shard/snapshot/sink.ts'
 import { SnapshotSource } from '../../../src/shard/snapshot/source.ts'
-import { type SnapshotAsk, type SnapshotPiece, stillNeeded } from '../../../src/shard/snapshot/wire.ts'
+import { isStillNeeded, type SnapshotAsk, type SnapshotPiece, stillNeeded } from '../../../src/shard/snapshot/wire.ts'
 import { encodeNote } from '../../../src/shard/state-machine/apply-note.ts'
 import { noSettlements } from '../../../src/shard/state-machine/settlements.ts'
 import type { Change } from '../../../src/storage/engine.ts'
@@ -104,6 +104,7 @@ function travel(noteBytes: number, rows: number): Sent {
     onFatal,
   })
   const sink: SnapshotSink = new SnapshotSink({
+    bulkBytesFrom: () => 0,
     clock,
     directory,
     group: groupId(0),
@@ -155,6 +156,7 @@ describe('a snapshot in transit', () => {
     let leader = here
     const asked: PeerId[] = []
     const sink = new SnapshotSink({
+      bulkBytesFrom: () => 0,
       clock,
       directory,
       group: groupId(0),
@@ -178,6 +180,21 @@ describe('a snapshot in transit', () => {
     leader = there
     world.run(2100)
     expect(asked.at(-1)).toBe(there)
+  })
+
+  it('is not requested again while data arrive, unless they are too many to be a piece, or the leader changes', () => {
+    const world = new World(1)
+    const { sink, asks, state } = sinkOf(world, () => world.nowMs * 1000)
+    const requests = (): number => asks.filter(ask => !isStillNeeded(ask)).length
+    sink.needed()
+    world.run(30_000)
+    expect(requests()).toBe(1)
+    expect(asks.filter(isStillNeeded)).toHaveLength(7)
+    world.run(10_000)
+    expect(requests()).toBe(2)
+    state.leader = there
+    world.run(2100)
+    expect(requests()).toBe(3)
   })
 
   it('is requested at once over a new link, and when there is a leader again', () => {
@@ -237,7 +254,7 @@ function sourceOf(world: World) {
   return { source, sent, state }
 }
 
-function sinkOf(world: World) {
+function sinkOf(world: World, bulkBytesFrom = (): number => 0) {
   const { platform, directory } = world.process('p')
   const { clock } = platform
   const asks: SnapshotAsk[] = []
@@ -245,6 +262,7 @@ function sinkOf(world: World) {
   const refused: string[] = []
   const state: { leader: PeerId | undefined } = { leader: here }
   const sink = new SnapshotSink({
+    bulkBytesFrom,
     clock,
     directory,
     group: groupId(0),
