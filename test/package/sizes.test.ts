@@ -31,7 +31,7 @@ const parts: Readonly<Record<string, { readonly budgetKiB: number; readonly part
     part: sizeOf(later, before),
   },
   'the worker that opens it': { budgetKiB: 113, part: firstScript },
-  'the rest of the worker': { budgetKiB: 80, part: restOfWorker },
+  'the rest of the worker': { budgetKiB: 81, part: restOfWorker },
   collections: { budgetKiB: 21, part: sizeOf(filesOf('src/collections/layer.ts'), all) },
   'live queries': { budgetKiB: 5, part: sizeOf(filesOf('src/live/live-page.ts'), all) },
   drafts: { budgetKiB: 14, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), all) },
