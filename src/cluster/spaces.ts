@@ -16,7 +16,7 @@
  */
 import { HarmonyError } from '../base/errors.ts'
 import { type ClusterId, type GroupId, type Index, type PeerId, timestamp } from '../base/ids.ts'
-import type { Clock } from '../platform.ts'
+import type { Cancel, Clock } from '../platform.ts'
 import { membersOf, votersOf } from '../raft/configuration.ts'
 import { readSpaces, type SpaceRow } from '../shard/space-rows.ts'
 import type { GroupEngine } from '../storage/engine.ts'
@@ -81,7 +81,7 @@ export class Spaces implements SpaceClientsHost {
   private isFresh = false
   private isRefreshing = false
   private revisions = 0
-  private waiting: (() => void)[] = []
+  private waiting = new Set<() => void>()
   /** Since when the rows of dropped spaces should be gone. */
   private readonly overSinceMs = new Map<GroupId, number>()
   private readonly catchingUp = new Set<Group>()
@@ -203,8 +203,9 @@ export class Spaces implements SpaceClientsHost {
     return this.closed ?? this.host.home.refusal()
   }
 
-  whenChanged(run: () => void): void {
-    this.waiting.push(run)
+  whenChanged(run: () => void): Cancel {
+    const waiting = this.waiting.add(run)
+    return () => void waiting.delete(run)
   }
 
   /** The encoded names of all spaces, with a linearizable read. */
@@ -255,7 +256,7 @@ export class Spaces implements SpaceClientsHost {
     if (spaces.byName.size === 0) return
     if (!this.isFresh && isCurrent && [...spaces.byName.values()].some(row => !this.isHere(row))) this.refresh()
     // Clients that wait for a space learn that there is no quorum.
-    if (this.waiting.length > 0 && this.refusal() !== undefined) this.changed()
+    if (this.waiting.size > 0 && this.refusal() !== undefined) this.changed()
     this.settlement.tick()
     const now = this.host.clock.now()
     const isActive = this.host.inactive() === undefined
@@ -330,7 +331,7 @@ export class Spaces implements SpaceClientsHost {
   private changed(): void {
     this.revisions++
     const { waiting } = this
-    this.waiting = []
+    this.waiting = new Set()
     for (const run of waiting) run()
     this.host.shared.onChange()
   }

@@ -6,7 +6,7 @@
 import { HarmonyError } from '../../base/errors.ts'
 import { index, type Timestamp, timestamp } from '../../base/ids.ts'
 import { type LockAnswer, type LockWish, transactionEnded } from '../../locks/locks.ts'
-import type { Done } from '../../platform.ts'
+import type { Cancel, Done } from '../../platform.ts'
 import type { Prepare } from '../../shard/state-machine/phase.ts'
 import type { FoundHeld, Kept } from '../../shard/state-machine/prepared.ts'
 import { hasFound } from '../../shard/versioned.ts'
@@ -303,8 +303,8 @@ export class SpaceClients implements DataClients, WatchedSpace {
     })
   }
 
-  whenChanged(run: () => void): void {
-    this.host.whenChanged(run)
+  whenChanged(run: () => void): Cancel {
+    return this.host.whenChanged(run)
   }
 
   unusable(): HarmonyError | undefined {
@@ -370,19 +370,19 @@ export class SpaceClients implements DataClients, WatchedSpace {
   /** The space exists, and its group is about to start here. */
   private whenRunning(byMs: number, done: (found: Found) => void): void {
     const { clientClock: clock } = this.host
-    let isCalled = false
+    let stopLooking: Cancel | undefined
     const look = (): void => {
-      if (isCalled) return
       const refusal = this.group === undefined ? this.host.refusal() : this.group.refusal()
       const found = this.present ?? refusal ?? (this.isAbsent ? undefined : 'starting')
-      if (found === 'starting') return this.host.whenChanged(look)
-      isCalled = true
+      if (found === 'starting') {
+        stopLooking = this.host.whenChanged(look)
+        return
+      }
       cancel()
       done(found)
     }
     const cancel = clock.after(this.left(byMs), () => {
-      if (isCalled) return
-      isCalled = true
+      stopLooking?.()
       done(new HarmonyError('TIMEOUT', 'this space did not start here in time; try again'))
     })
     look()

@@ -7,7 +7,7 @@
  */
 import { HarmonyError } from '../../base/errors.ts'
 import type { ClusterId, GroupId } from '../../base/ids.ts'
-import type { Clock, Done } from '../../platform.ts'
+import type { Cancel, Clock, Done } from '../../platform.ts'
 import type { SpaceRow } from '../../shard/space-rows.ts'
 import { group0 } from '../../store/group-replay.ts'
 import type { Directory } from '../directory.ts'
@@ -28,7 +28,7 @@ export interface SpaceEndHost {
   readonly changes: Pick<DirectoryChanges, 'remove'>
   readonly settlement: Pick<Settlement, 'freeze'>
   /** Calls back when a space or its group has come or gone, and when the peer stops. */
-  whenChanged(run: () => void): void
+  whenChanged(run: () => void): Cancel
   /** The group of a space that exists. Undefined while it starts. */
   groupOf(row: SpaceRow): Group | undefined
   cluster(): ClusterId
@@ -64,15 +64,11 @@ export function endSpace(host: SpaceEndHost, name: Uint8Array, group: Group, byM
     if (clock.now() >= byMs) return done(new HarmonyError('TIMEOUT', 'no leader ended the space in time'))
     if (undecidedIn(group) === 0) propose()
     else if (!isLocking) lock()
-    let isCalled = false
     const again = (): void => {
-      if (isCalled) return
-      isCalled = true
-      cancel()
+      for (const cancel of cancels) cancel()
       step()
     }
-    const cancel = clock.after(proposeEveryMs, again)
-    host.whenChanged(again)
+    const cancels = [clock.after(proposeEveryMs, again), host.whenChanged(again)]
   }
   step()
 }

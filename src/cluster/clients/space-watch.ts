@@ -4,6 +4,7 @@
  */
 import { HarmonyError } from '../../base/errors.ts'
 import { index, timestamp } from '../../base/ids.ts'
+import type { Cancel } from '../../platform.ts'
 import type { Group } from '../group.ts'
 import { spaceEnded } from '../refusals.ts'
 import type { Watching } from './clients.ts'
@@ -13,7 +14,7 @@ export interface WatchedSpace {
   /** The group, if the space exists and its replica here has caught up once. */
   readonly present: Group | undefined
   /** Calls back when a space or its group comes or goes, and when the peer stops. */
-  whenChanged(run: () => void): void
+  whenChanged(run: () => void): Cancel
   /** Why every operation is refused. */
   unusable(): HarmonyError | undefined
 }
@@ -27,8 +28,8 @@ export class SpaceWatch implements Watching {
   private isClosed = false
   /** A call of `next` that waits until the space exists. */
   private waiting: Next | undefined
-  /** `whenChanged` will call back. */
-  private isFollowing = false
+  /** Set while `whenChanged` will call back. */
+  private stopFollowing: Cancel | undefined
 
   constructor(
     space: WatchedSpace,
@@ -67,6 +68,7 @@ export class SpaceWatch implements Watching {
 
   close(): void {
     this.isClosed = true
+    this.stopFollowing?.()
     this.current?.watching.close()
     this.waiting?.(closed)
     this.waiting = undefined
@@ -82,14 +84,12 @@ export class SpaceWatch implements Watching {
 
   /** Attaches once the space exists, and then continues a waiting call of `next`. */
   private follow(): void {
-    if (this.isFollowing) return
-    this.isFollowing = true
-    this.space.whenChanged(() => {
-      this.isFollowing = false
+    this.stopFollowing ??= this.space.whenChanged(() => {
+      this.stopFollowing = undefined
       const { waiting } = this
       this.waiting = undefined
       if (waiting !== undefined) return this.await(waiting)
-      if (this.isClosed || this.current !== undefined || this.space.unusable() !== undefined) return
+      if (this.current !== undefined || this.space.unusable() !== undefined) return
       if (!this.attach()) this.follow()
     })
   }

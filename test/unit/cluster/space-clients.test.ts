@@ -4,22 +4,62 @@ import { HarmonyError } from '../../../src/base/errors.ts'
 import type { Watching } from '../../../src/cluster/clients/clients.ts'
 import { SpaceClients, type SpaceClientsHost } from '../../../src/cluster/clients/space-clients.ts'
 
-test('a watch that is hurried answers each call once, and waits for the space once', () => {
-  const changes: (() => void)[] = []
-  let closed: HarmonyError | undefined
+/** A space whose group does not run here. `changes` are the callbacks that wait for one. */
+function withoutGroup(more: object = {}) {
+  const changes = new Set<() => void>()
   const host = {
     clientClock: { now: () => 0, after: () => () => {} },
     home: { read: (...[, , , done]: [unknown, unknown, unknown, (result: undefined) => void]) => done(undefined) },
     directory: { isCurrent: true, find: () => undefined, whenCurrent: (run: () => void) => run() },
     revision: 0,
-    whenChanged: (run: () => void) => changes.push(run),
-    unusable: () => closed,
+    whenChanged(run: () => void) {
+      changes.add(run)
+      return () => changes.delete(run)
+    },
+    groupOf: () => undefined,
+    refusal: () => undefined,
+    unusable: () => undefined,
+    ...more,
   } as unknown as SpaceClientsHost
+  return { space: new SpaceClients(Uint8Array.of(1), host), changes }
+}
+
+function watchOf(space: SpaceClients): Watching {
   const started: Watching[] = []
-  new SpaceClients(Uint8Array.of(1), host).watch([], undefined, 1000, result => {
+  space.watch([], undefined, 1000, result => {
     if (!(result instanceof HarmonyError)) started.push(result.watching)
   })
-  const [watching] = started as [Watching]
+  return started[0]!
+}
+
+test('a closed watch no longer waits for its space', () => {
+  const { space, changes } = withoutGroup()
+  const [idle, asking] = [watchOf(space), watchOf(space)]
+  asking.next(() => {})
+  expect(changes.size).toBe(2)
+  idle.close()
+  asking.close()
+  expect(changes.size).toBe(0)
+})
+
+test('a read that has timed out no longer waits for its space to start', () => {
+  const timers: (() => void)[] = []
+  const { space, changes } = withoutGroup({
+    clientClock: { now: () => 0, after: (_ms: number, run: () => void) => timers.push(run) },
+    directory: { isCurrent: true, find: () => ({}), whenCurrent: (run: () => void) => run() },
+  })
+  const results: unknown[] = []
+  space.prepared(1000, result => results.push(result))
+  expect(changes.size).toBe(1)
+  for (const run of timers) run()
+  expect(results).toMatchObject([{ code: 'TIMEOUT' }])
+  expect(changes.size).toBe(0)
+})
+
+test('a watch that is hurried answers each call once, and waits for the space once', () => {
+  let closed: HarmonyError | undefined
+  const { space, changes } = withoutGroup({ unusable: () => closed })
+  const watching = watchOf(space)
   const answers: string[] = []
   for (const call of ['first', 'second']) {
     watching.next(() => answers.push(call))
@@ -27,7 +67,7 @@ test('a watch that is hurried answers each call once, and waits for the space on
   }
   watching.next(result => answers.push(result instanceof HarmonyError ? result.code : 'commits'))
   expect(answers).toEqual(['first', 'second'])
-  expect(changes).toHaveLength(1)
+  expect(changes.size).toBe(1)
   closed = new HarmonyError('CLOSED', 'the database was closed')
   for (const run of changes) run()
   expect(answers).toEqual(['first', 'second', 'CLOSED'])
