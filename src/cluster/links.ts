@@ -158,7 +158,7 @@ export class Links {
   }
   /** Changes while a part of a snapshot, or another large message, arrives from this peer. */
   bulkBytesFrom(peer: PeerId | undefined): number {
-    return this.list().find(({ id }) => id === peer)?.bulkBytesReceived ?? 0
+    return (peer && this.mesh?.bulkBytesFrom(peer)) ?? 0
   }
   counters(): MeshCounters {
     return this.mesh?.counters() ?? noFrames

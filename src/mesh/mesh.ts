@@ -129,14 +129,17 @@ class RunningMesh implements Mesh, LinkHost {
     const infos: LinkInfo[] = []
     for (const { id, link, attempt, adopted } of this.remotes.all()) {
       if (link !== undefined) {
-        const { kind, medium, rttMs, bufferedBytes, bulkBytesReceived } = link
-        infos.push({ id, state: 'linked', kind, medium, rttMs, bufferedBytes, bulkBytesReceived })
+        const { kind, medium, rttMs, bufferedBytes } = link
+        infos.push({ id, state: 'linked', kind, medium, rttMs, bufferedBytes })
       } else if (attempt !== undefined || adopted !== undefined) {
-        const unknown = { medium: undefined, rttMs: undefined, bufferedBytes: 0, bulkBytesReceived: 0 }
-        infos.push({ id, state: 'connecting', kind: 'unknown', ...unknown })
+        infos.push({ id, state: 'connecting', kind: 'unknown', medium: undefined, rttMs: undefined, bufferedBytes: 0 })
       }
     }
     return infos
+  }
+
+  bulkBytesFrom(peer: PeerId): number {
+    return this.remotes.get(peer)?.link?.bulkBytesReceived ?? 0
   }
 
   unresolved(): number {

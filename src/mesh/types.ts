@@ -96,8 +96,6 @@ export interface LinkInfo {
   readonly medium: LinkMedium | undefined
   readonly rttMs: number | undefined
   readonly bufferedBytes: number
-  /** Also those of an unfinished message, so it grows while a large one crosses a slow link. */
-  readonly bulkBytesReceived: number
 }
 
 /**
@@ -129,6 +127,11 @@ export interface Mesh {
    */
   send(to: PeerId, lane: Lane, bytes: Uint8Array): SendResult
   links(): readonly LinkInfo[]
+  /**
+   * Bytes received on the lane `bulk` of the link to this peer; 0 without a link. Those of an
+   * unfinished message count, so the number grows while a large one crosses a slow link.
+   */
+  bulkBytesFrom(peer: PeerId): number
   /**
    * Number of announced or connecting peers without a link or a failure so far. The founding of a
    * room waits for them.

@@ -121,7 +121,7 @@ export class CheckpointedGroup implements CheckpointMember {
       before: at => log.before(at),
       tailBytes: storage.checkpoints.bytesBetween,
       held: this.host.exchange()?.source.holds?.index,
-      watched: storage.watched?.() ?? [],
+      watched: storage.watched(),
     })
   }
 }

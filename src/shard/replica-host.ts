@@ -23,13 +23,13 @@ export interface ReplicaHost {
   readonly leaseMs: number
   /** All versions in this group are newer (`space-rows.ts`). Default: 0. */
   readonly floor?: Timestamp | undefined
-  /** The entries after which watchers continue to read the log. Default: none. */
-  watched?(): Iterable<Index>
+  /** The entries after which watchers continue to read the log. */
+  watched(): Iterable<Index>
   send(message: Message): void
   sendAsk(to: PeerId, ask: SnapshotAsk): void
   sendPiece(to: PeerId, piece: SnapshotPiece): void
-  /** Changes while a piece from this peer is arriving. Default: pieces arrive at once. */
-  bulkBytesFrom?(peer: PeerId): number
+  /** Changes while a piece from this peer is arriving. */
+  bulkBytesFrom(peer: PeerId): number
   /** The state is that of a snapshot now. Called before any read can see it. */
   onReplaced(): void
   /** That state is durable: the entries that it covers were not applied one by one. */

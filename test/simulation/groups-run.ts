@@ -255,6 +255,8 @@ export class GroupsRun {
       },
       sendAsk: (to, ask) => send(to, one => one.snapshotAsked(self, ask)),
       sendPiece: (to, piece) => send(to, one => one.snapshotArrived(piece)),
+      bulkBytesFrom: () => 0,
+      watched: () => [],
       onPhases: () => {},
       onReplaced: () => {},
       onInstalled: () => {

@@ -87,6 +87,8 @@ function replicaOf(
     send: () => {},
     sendAsk: () => {},
     sendPiece: () => {},
+    bulkBytesFrom: () => 0,
+    watched: () => [],
     onReplaced: () => {},
     onInstalled: () => {},
     onRefused: problem => refused.push(problem),

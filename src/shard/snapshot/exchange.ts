@@ -66,7 +66,7 @@ export class SnapshotExchange {
       cluster,
       wants: base => base.index > raft.status().commit,
       send: (to, ask) => host.sendAsk(to, ask),
-      bulkBytesFrom: peer => host.bulkBytesFrom?.(peer) ?? 0,
+      bulkBytesFrom: peer => host.bulkBytesFrom(peer),
       received: snapshot => this.installer.install(snapshot),
       refused: problem => host.onRefused(problem),
       onFatal: failed,
