@@ -10,6 +10,7 @@ import { nextTurn, nodeRandom } from '../../platform/node/host.ts'
 import { openNodeCore } from '../../platform/node/open.ts'
 import { createDatabase } from '../../src/database/database.ts'
 import { createLivePage } from '../../src/live/live-page.ts'
+import { secret } from '../room-secret.ts'
 import { type Measured, measure } from './measure.ts'
 
 const changesPerSecond = 100
@@ -49,7 +50,7 @@ async function host(dir: string): Promise<(order: Order) => Promise<void>> {
     random: nodeRandom,
     nextTurn,
     room: 'bench',
-    secret: 'hs1_abcdefghijklmnopqrstuvwxyz',
+    secret,
     rules: {
       version: 1,
       read: () => ['seat'],

@@ -9,7 +9,8 @@ import { Handshake, type HandshakeOptions, type HandshakeStep } from '../../../s
 import { makeIdentity } from '../../../src/mesh/identity.ts'
 import { deriveRoomKey, hashRoom, lazyRoomKey } from '../../../src/mesh/room-key.ts'
 import type { Identity } from '../../../src/mesh/types.ts'
-import { identityOf, patterned, secret } from './mesh-kit.ts'
+import { secret } from '../../room-secret.ts'
+import { identityOf, patterned } from './mesh-kit.ts'
 
 const binding = patterned(32, 7)
 const key = deriveRoomKey('room', secret)

@@ -7,8 +7,8 @@ import { makeIdentity } from '../../../src/mesh/identity.ts'
 import { startMesh } from '../../../src/mesh/mesh.ts'
 import type { Advert, Identity, Mesh, MeshOptions } from '../../../src/mesh/types.ts'
 import type { Lane, Rendezvous, RendezvousEvents } from '../../../src/platform.ts'
+import { secret } from '../../room-secret.ts'
 
-export const secret = 'hs1_abcdefghijklmnopqrstuvwxyz'
 const cluster: ClusterId = clusterId('c'.repeat(32))
 export const advert: Advert = { kind: 'node', cluster, standing: 'newcomer', hasData: false, server: false }
 

@@ -13,7 +13,8 @@ import type { Traffic } from '../../../src/mesh/outbox.ts'
 import { deriveRoomKey, hashRoom } from '../../../src/mesh/room-key.ts'
 import type { Advert } from '../../../src/mesh/types.ts'
 import type { Clock, Endpoint, EndpointEvents, Lane } from '../../../src/platform.ts'
-import { advert, identityOf, patterned, secret } from './mesh-kit.ts'
+import { secret } from '../../room-secret.ts'
+import { advert, identityOf, patterned } from './mesh-kit.ts'
 
 const key = deriveRoomKey('room', secret)
 const lowWaterBytes = 65_536
