@@ -34,11 +34,11 @@ export class LeafFilters {
   private readonly filterBytes: number
   private readonly bitMask: number
   private readonly slots: number
+  private readonly table: PageTable
   // The memory is allocated with the first filter: while all pages fit in memory, there is none.
   private bits = new Uint8Array(0)
   private pages = new Uint32Array(0)
   private asked = new Uint8Array(0)
-  private table = new PageTable(1, new ArrayBuffer(PageTable.bytesFor(1)), 0)
   /** Slots that are empty again. */
   private readonly free: number[] = []
   /** The slots from here on were never used. */
@@ -56,6 +56,7 @@ export class LeafFilters {
     this.bitMask = this.filterBytes * 8 - 1
     this.slots = Math.max(1, Math.floor(bytesMax / this.filterBytes))
     this.bytesMax = this.slots * this.filterBytes
+    this.table = new PageTable(this.slots)
   }
 
   /** Whether a leaf that leaves the cache gets a filter. */
@@ -147,7 +148,6 @@ export class LeafFilters {
     this.bits = new Uint8Array(this.bytesMax)
     this.pages = new Uint32Array(slots)
     this.asked = new Uint8Array(slots)
-    this.table = new PageTable(slots, new ArrayBuffer(PageTable.bytesFor(slots)), 0)
   }
 
   private remove(slot: number): void {

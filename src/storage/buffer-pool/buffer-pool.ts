@@ -1,8 +1,7 @@
 /**
  * The buffer pool: a fixed number of frames, each of which holds one page in memory. It makes no
- * object per frame and no garbage: frames, header words and the page table are typed arrays over
- * one piece of memory. That is a SharedArrayBuffer where the host allows one, so that other threads
- * can read the pages.
+ * object per frame and no garbage: frames, header words and the page table are typed arrays. If
+ * other threads read the pages, all of them lie in one SharedArrayBuffer.
  *
  * To get a page, call `frameOf`. A missing page is read at once if the file answers at once.
  * Otherwise `frameOf` throws the pool's `miss`, and the driver of the operation calls
@@ -127,7 +126,7 @@ export class BufferPool {
     this.control = control
     this.shared = shared ? { memory: memory as SharedArrayBuffer, frames, pageBytes: source.pageBytes } : undefined
     this.signals = shared ? new ReaderSignals(control, slots) : undefined
-    this.table = new PageTable(frames, memory, tableOffset)
+    this.table = new PageTable(frames, this.shared?.memory, tableOffset)
     this.replacement = createReplacement(policy, used)
   }
 

@@ -1,7 +1,11 @@
 /**
- * Maps pages to frames: open addressing with linear probing over one typed array (in shared memory
- * if the pool is), without an object per page. It is at most half full, so probes are short;
- * deletion shifts the following entries back, so there are no tombstones.
+ * Maps pages to frames: open addressing with linear probing over one typed array, without an object
+ * per page. It is at most half full, so probes are short; deletion shifts the following entries
+ * back, so there are no tombstones.
+ *
+ * The table grows with its entries. One that is sized for a large cache would scatter the pages of
+ * a small database over megabytes, and most lookups would miss the processor's caches. Only a table
+ * in shared memory has its full size from the start, because other threads map it.
  *
  * Layout: pairs of u32 (page id, frame); page id 0 is an empty place.
  */
@@ -9,15 +13,15 @@ import { assert } from '../../base/assert.ts'
 import type { PageId } from './page-source.ts'
 
 export class PageTable {
-  private readonly places: Uint32Array
-  private readonly mask: number
+  private places: Uint32Array
+  private mask: number
   private used = 0
   private readonly most: number
 
-  /** `memory` must have `PageTable.bytesFor(most)` zero bytes at `offset`. */
-  constructor(most: number, memory: ArrayBufferLike, offset: number) {
-    const size = sizeFor(most)
-    this.places = new Uint32Array(memory, offset, 2 * size)
+  /** @param shared Has the table at `offset`: `PageTable.bytesFor(most)` bytes, zeros at first. */
+  constructor(most: number, shared?: ArrayBufferLike, offset = 0) {
+    const size = sizeFor(shared === undefined ? 1 : most)
+    this.places = shared === undefined ? new Uint32Array(2 * size) : new Uint32Array(shared, offset, 2 * size)
     this.mask = size - 1
     this.most = most
   }
@@ -53,13 +57,8 @@ export class PageTable {
   /** The page must not be in the table. */
   insert(page: PageId, frame: number): void {
     assert(this.used < this.most, 'the page table is full')
-    let place = this.home(page)
-    while (this.places[2 * place] !== 0) {
-      assert(this.places[2 * place] !== page, `page ${page} is in the pool already`)
-      place = (place + 1) & this.mask
-    }
-    this.places[2 * place + 1] = frame
-    this.places[2 * place] = page
+    if (2 * this.used > this.mask) this.grow()
+    this.place(page, frame)
     this.used++
   }
 
@@ -80,6 +79,23 @@ export class PageTable {
     }
     this.places[2 * hole] = 0
     this.used--
+  }
+
+  private place(page: PageId, frame: number): void {
+    let place = this.home(page)
+    while (this.places[2 * place] !== 0) {
+      assert(this.places[2 * place] !== page, 'a page is in the table only once')
+      place = (place + 1) & this.mask
+    }
+    this.places[2 * place + 1] = frame
+    this.places[2 * place] = page
+  }
+
+  private grow(): void {
+    const old = this.places
+    this.places = new Uint32Array(2 * old.length)
+    this.mask = old.length - 1
+    for (let at = 0; at < old.length; at += 2) if (old[at] !== 0) this.place(old[at] as PageId, old[at + 1]!)
   }
 
   private home(page: PageId): number {

@@ -6,7 +6,7 @@
  *
  *   arena     frames × pageBytes
  *   header    frames × four i32: page id (0: none) | pins | flags | version
- *   table     the page table (`storage/buffer-pool/page-table.ts`)
+ *   table     the page table (`storage/buffer-pool/page-table.ts`); unused unless shared
  *   used      frames × u8: 1 if the frame was used since the clock's hand last passed
  *   control   16 i32, below
  *   slots     `slotsMax` × 64 bytes, an i32 each: the owner changes them before it changes anything

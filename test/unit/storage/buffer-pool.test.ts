@@ -214,12 +214,15 @@ describe('buffer pool', () => {
     for (const page of pages) expect(frameOf(pool, source, page)).toBeGreaterThanOrEqual(0)
   })
 
-  it('the page table equals a map for any order of insertions and deletions', () => {
+  it.each(['growing', 'shared'])('a %s page table equals a map for any order of insertions and deletions', kind => {
     fc.assert(
       fc.property(fc.nat(), seed => {
         const random = seededRandom(seed)
         const most = 1 + random.below(150)
-        const table = new PageTable(most, new ArrayBuffer(PageTable.bytesFor(most)), 0)
+        const memory = kind === 'shared' ? new SharedArrayBuffer(PageTable.bytesFor(most)) : undefined
+        const table = new PageTable(most, memory)
+        // Another thread maps a shared table once, and must find every later entry.
+        const mapped = memory === undefined ? table : new PageTable(most, memory)
         const model = new Map<PageId, number>()
         for (let step = 0; step < 500; step++) {
           const page = (1 + random.below(200)) as PageId
@@ -233,7 +236,7 @@ describe('buffer pool', () => {
             model.set(page, step)
           }
         }
-        for (const [page, frame] of model) expect(table.find(page)).toBe(frame)
+        for (const [page, frame] of model) expect(mapped.find(page)).toBe(frame)
       }),
     )
   })
