@@ -37,7 +37,12 @@ export interface CompactSummary extends Compacted {
 export function compact(store: PageStore, options: CompactOptions, done: Completion<CompactSummary>): void {
   const { pagesPerRoundMax = 256, freeShare = 0 } = options
   const bytesBefore = store.stats.fileBytes
-  const roundsNeeded = Math.ceil(store.pagesBeyond(store.packedEnd).length / pagesPerRoundMax) + roundsMore
+  /**
+   * The pages to move, the last of the file first. Finding them walks the whole page table, so the
+   * rounds share one list until it ends or a page stays where it is.
+   */
+  let listed = store.pagesBeyond(store.packedEnd)
+  const roundsNeeded = Math.ceil(listed.length / pagesPerRoundMax) + roundsMore
   const roundsMax = Math.min(roundsNeeded, options.roundsMax ?? roundsNeeded)
   let pagesMoved = 0
   /**
@@ -47,7 +52,8 @@ export function compact(store: PageStore, options: CompactOptions, done: Complet
   let idleRounds = 0
   const round = (next: Completion<'more' | 'enough'>): void => {
     const end = store.packedEnd
-    const tail = store.pagesBeyond(end).slice(0, pagesPerRoundMax)
+    if (listed.length === 0) listed = store.pagesBeyond(end)
+    const tail = listed.splice(0, pagesPerRoundMax)
     store.rewriteTablesBeyond(end)
     let movedNow = 0
     const move = (i: number, one: Done): void =>
@@ -61,6 +67,7 @@ export function compact(store: PageStore, options: CompactOptions, done: Complet
       options.checkpoint(error => {
         if (error !== undefined) return next({ ok: false, error })
         pagesMoved += movedNow
+        if (movedNow < tail.length) listed = []
         idleRounds = store.trim() > 0 || movedNow > 0 ? 0 : idleRounds + 1
         const { fileBytes, usedBytes } = store.stats
         const isDone = idleRounds === 2 || (freeShare > 0 && fileBytes - usedBytes <= freeShare * fileBytes)

@@ -326,7 +326,7 @@ export class PageStore implements PageSource {
    * Pages of the newest state whose extents end past this sector, the last ones first. For
    * `compact`.
    */
-  pagesBeyond(sector: number): readonly PageId[] {
+  pagesBeyond(sector: number): PageId[] {
     const found: Numbered[] = []
     this.table.forEach((id, extent) => {
       if (extent.sector + extent.sectors > sector) found.push({ id, extent })

@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { nodeWebAssembly } from '../../../platform/node/host.ts'
 import { equalBytes } from '../../../src/base/bytes.ts'
 import { crc32c } from '../../../src/base/checksum.ts'
@@ -320,6 +320,22 @@ describe('page store, compact', () => {
       expect(verify(pages, store).findings).toEqual([])
     },
   )
+
+  it('does not walk the whole page table in every round', () => {
+    const pages = new TestPages()
+    const { store } = mustOpenStore(pages)
+    const ids = Array.from({ length: 1000 }, () => store.allocate())
+    for (const page of ids) store.write(page, content(page), 'current')
+    checkpoint(pages, store, someMeta(1))
+    for (const page of ids.slice(0, 500)) store.free(page)
+    checkpoint(pages, store, someMeta(2))
+    const [walks, rounds] = [vi.spyOn(store, 'pagesBeyond'), vi.spyOn(store, 'beginCheckpoint')]
+    compacted(pages, store, 5)
+    expect(rounds.mock.calls.length).toBeGreaterThan(90)
+    expect(walks.mock.calls.length).toBeLessThan(20)
+    expect(pages.bytes).toBeLessThan(store.stats.usedBytes * 1.1 + 2048)
+    for (const page of ids.slice(500)) expect(readPage(pages, store, page)).toEqual(content(page))
+  })
 
   it('ends after the rounds that its caller allows', () => {
     const pages = new TestPages()
