@@ -5,6 +5,7 @@
  * the store works on meanwhile. It stops when a round no longer shortens the file.
  */
 import type { Completion, Done } from '../../platform.ts'
+import type { PageId } from '../buffer-pool/page-source.ts'
 import type { Compacted } from '../engine.ts'
 import { forEachBelow } from './load.ts'
 import type { PageStore } from './page-store.ts'
@@ -41,9 +42,9 @@ export function compact(store: PageStore, options: CompactOptions, done: Complet
    * The pages to move, the last of the file first. Finding them walks the whole page table, so the
    * rounds share one list until it ends or a page stays where it is.
    */
-  let listed = store.pagesBeyond(store.packedEnd)
-  const roundsNeeded = Math.ceil(listed.length / pagesPerRoundMax) + roundsMore
-  const roundsMax = Math.min(roundsNeeded, options.roundsMax ?? roundsNeeded)
+  let listed: PageId[] = []
+  let rounds = 0
+  let { roundsMax = Number.POSITIVE_INFINITY } = options
   let pagesMoved = 0
   /**
    * Rounds in a row that cut nothing. One is usual, because the root and the tables stay behind
@@ -67,7 +68,11 @@ export function compact(store: PageStore, options: CompactOptions, done: Complet
       options.checkpoint(error => {
         if (error !== undefined) return next({ ok: false, error })
         pagesMoved += movedNow
-        if (movedNow < tail.length) listed = []
+        if (rounds === 0) {
+          // Only now is the work known: this checkpoint wrote all that the pool had changed.
+          listed = store.pagesBeyond(store.packedEnd)
+          roundsMax = Math.min(roundsMax, Math.ceil(listed.length / pagesPerRoundMax) + roundsMore)
+        } else if (movedNow < tail.length) listed = []
         idleRounds = store.trim() > 0 || movedNow > 0 ? 0 : idleRounds + 1
         const { fileBytes, usedBytes } = store.stats
         const isDone = idleRounds === 2 || (freeShare > 0 && fileBytes - usedBytes <= freeShare * fileBytes)
@@ -75,7 +80,6 @@ export function compact(store: PageStore, options: CompactOptions, done: Complet
       })
     })
   }
-  let rounds = 0
   // A round may complete before it returns: the next one then starts in this loop, not inside it.
   const go = (): void => {
     let again = true

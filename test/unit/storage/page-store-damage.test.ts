@@ -271,7 +271,8 @@ describe('page store, pins', () => {
 })
 
 describe('page store, compact', () => {
-  function compacted(pages: TestPages, store: PageStore, pagesPerRoundMax: number): void {
+  /** @param changed Pages that the first checkpoint writes, as a pool does with its dirty ones. */
+  function compacted(pages: TestPages, store: PageStore, pagesPerRoundMax: number, changed: PageId[] = []): void {
     let outcome: unknown
     let metas = 100
     compact(
@@ -279,6 +280,7 @@ describe('page store, compact', () => {
       {
         pagesPerRoundMax,
         checkpoint: done => {
+          for (const page of changed.splice(0)) store.write(page, content(page), 'current')
           store.beginCheckpoint()
           store.finishCheckpoint(someMeta(metas++), done)
         },
@@ -320,6 +322,17 @@ describe('page store, compact', () => {
       expect(verify(pages, store).findings).toEqual([])
     },
   )
+
+  it('also moves the pages that its first checkpoint writes to the end of the file', () => {
+    const pages = new TestPages()
+    const { store } = mustOpenStore(pages)
+    const ids = Array.from({ length: 500 }, () => store.allocate())
+    for (const page of ids) store.write(page, content(page), 'current')
+    checkpoint(pages, store, someMeta(1))
+    compacted(pages, store, 5, [...ids])
+    expect(pages.bytes).toBeLessThan(store.stats.usedBytes * 1.1 + 2048)
+    for (const page of ids) expect(readPage(pages, store, page)).toEqual(content(page))
+  })
 
   it('does not walk the whole page table in every round', () => {
     const pages = new TestPages()
