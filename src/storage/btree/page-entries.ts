@@ -184,6 +184,7 @@ export class PageEntries {
       else bytes.set(buffer.subarray(from, from + tail), to)
     }
     view.setUint32(base + 12, heap, true)
+    bytes.fill(0, slotAt, base + heap)
   }
 
   private sizeOf(a: number, b: number): number {

@@ -27,6 +27,9 @@
  * local part) are stored in the page, without the shared prefix. Keys under child i of a branch are
  * ≥ separator i-1 and < separator i.
  *
+ * Writers clear the bytes that a page no longer uses, because zeros take almost no space on disk.
+ * Readers must not rely on that: pages of earlier builds have leftovers.
+ *
  * Invariant: a cell takes, without prefix compression and with its slot, at most a quarter of the
  * page. So a page that overflows by one cell can be split into two that fit. Caveat: nothing here
  * checks the bytes, because the store has verified their checksum; `storage/btree/verify.ts` does.
@@ -299,14 +302,24 @@ export class Pages {
     this.bury(base, this.cell(base, slot))
     const count = this.count(base)
     const from = base + pageHeaderBytes + slotBytes * slot
-    this.bytes.copyWithin(from, from + slotBytes, base + pageHeaderBytes + slotBytes * count)
+    const end = base + pageHeaderBytes + slotBytes * count
+    this.bytes.copyWithin(from, from + slotBytes, end)
+    this.clear(end - slotBytes, end)
     this.view.setUint16(base + 2, count - 1, true)
   }
 
   private bury(base: number, cell: number): void {
     const length = this.cellBytes(base, cell)
+    this.clear(cell, cell + length)
     if (cell - base === this.heap(base)) this.view.setUint32(base + 12, cell - base + length, true)
     else this.view.setUint32(base + 16, this.dead(base) + length, true)
+  }
+
+  /** For four bytes or more. A loop, because `fill` calls into the host. */
+  private clear(from: number, to: number): void {
+    const { view } = this
+    for (let at = from; at < to - 4; at += 4) view.setInt32(at, 0)
+    view.setInt32(to - 4, 0)
   }
 
   private writeCell(base: number, slot: number, cell: Cell): void {

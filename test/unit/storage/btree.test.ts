@@ -7,6 +7,7 @@ import { describe, expect, it } from 'vitest'
 import { concatBytes } from '../../../src/base/bytes.ts'
 import { fnv1a } from '../../../src/base/fnv1a.ts'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
+import { kindBranch, kindLeaf, pageHeaderBytes, slotBytes } from '../../../src/storage/btree/page.ts'
 import { BTree, type BTreeSnapshot } from '../../../src/storage/btree.ts'
 import type { BufferPool } from '../../../src/storage/buffer-pool/buffer-pool.ts'
 import type { PageId } from '../../../src/storage/buffer-pool/page-source.ts'
@@ -80,6 +81,22 @@ function verify({ source, pool, tree, model }: World, kept = true): void {
     expect(tree.held.pages).toBe(all.size - report.pages.size)
   }
   expect([...source.allocated].sort()).toEqual([...all].sort())
+  const hasLeftovers = (page: PageId): boolean => drive(tree, pool, source, () => leftoverBytes(tree, page)) > 0
+  expect([...report.pages].filter(hasLeftovers)).toEqual([])
+}
+
+/** How many unused bytes of a leaf or branch are not zero. They would take space on disk. */
+function leftoverBytes({ core: { pages, pool } }: BTree, page: PageId): number {
+  const frame = pool.frameOf(page)
+  const base = frame * pool.pageBytes
+  if (pages.kind(base) !== kindLeaf && pages.kind(base) !== kindBranch) return 0
+  const unused = pool.bytes(frame).slice(0, pool.pageBytes - pages.prefixBytes(base))
+  unused.fill(0, 0, pageHeaderBytes + slotBytes * pages.count(base))
+  for (let slot = 0; slot < pages.count(base); slot++) {
+    const cell = pages.cell(base, slot)
+    unused.fill(0, cell - base, cell - base + pages.cellBytes(base, cell))
+  }
+  return unused.filter(byte => byte !== 0).length
 }
 
 function scans({ source, pool, tree, model }: World, random: SeededRandom, style: number): void {
