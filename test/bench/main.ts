@@ -10,7 +10,7 @@ import type { Line } from './lines.ts'
 import { endReplication, replicationEngineNames, runReplication } from './replication.ts'
 import { replicationCaseNames } from './replication-cases.ts'
 import { table } from './report.ts'
-import { runScale, scaleTables } from './scale.ts'
+import { runScale, scaleRecords, scaleTables } from './scale.ts'
 import { endRunning, runStorage } from './storage.ts'
 import { browserCaseNames, browserEngineNames, endBrowser, runStorageBrowser } from './storage-browser.ts'
 import { caseNames } from './storage-cases.ts'
@@ -136,9 +136,9 @@ All but threads and guests measure the build in dist/ through its public interfa
   --records N       number of records; repeatable. Default:
                     ${defaults('records')}
   --all             measure with 100000 and with 1000000 records
-  --scale           storage only: what each operation costs with 100000 and with 1000000 records, of
-                    100 bytes and (a twentieth as many) of 10 KiB, and how the costs grow.
-                    For more, add --records 100000 --records 5000000
+  --scale           storage only: what each operation costs with 100000, 1000000 and 5000000 records,
+                    of 100 bytes and (a twentieth as many) of 10 KiB, and how the costs grow.
+                    Takes ten minutes and 5 GiB of memory; choose smaller sizes with --records
   --case NAME       run only this case; repeatable, or --cases NAME,NAME
   --engine NAME     run only this engine; repeatable, or --engines NAME,NAME
   --rounds N        number of rounds, over which medians are taken (default: 3, endurance 1)
@@ -337,8 +337,8 @@ function parse(args: readonly string[]) {
         return `there is no engine ${name}; there are: ${suite.engineNames.join(', ')}`
     }
     if (values.scale === true && suite !== suites['storage']) return '--scale belongs to the suite storage'
-    const isAll = values.all === true || (values.scale === true && values.records === undefined)
-    const records = isAll ? [100_000, 1_000_000] : (values.records?.map(Number) ?? [suite.records])
+    const usual = values.scale === true ? scaleRecords : [suite.records]
+    const records = values.all === true ? [100_000, 1_000_000] : (values.records?.map(Number) ?? usual)
     const rounds = Number(values.rounds ?? suite.rounds ?? 3)
     const seconds = Number(values.seconds ?? suite.seconds)
     if (!records.every(n => Number.isInteger(n) && n >= 100 && n <= recordsMax)) {

@@ -11,6 +11,7 @@ import { type CostName, costNames } from './scale-run.ts'
 import { run } from './storage.ts'
 import type { Outcome, SuiteOptions } from './suite-options.ts'
 
+export const scaleRecords = [100_000, 1_000_000, 5_000_000]
 const engines = ['harmonydb', 'lmdb']
 const valueSizes = [100, 10_240]
 /** There are fewer records with long values, by this factor. */
