@@ -157,8 +157,8 @@ export class Links {
     return this.mesh?.links() ?? []
   }
   /** Changes while a part of a snapshot, or another large message, arrives from this peer. */
-  bulkBytesFrom(peer: PeerId | undefined): number {
-    return (peer && this.mesh?.bulkBytesFrom(peer)) ?? 0
+  bulkBytesFrom(peer: PeerId): number {
+    return this.mesh?.bulkBytesFrom(peer) ?? 0
   }
   counters(): MeshCounters {
     return this.mesh?.counters() ?? noFrames

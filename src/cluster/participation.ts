@@ -142,7 +142,7 @@ export class Participation {
       catchUp: () => ({
         healthy: host.health() === 'ok',
         // A small room is sent as its log. A peer that turns to another cluster has nothing of it.
-        received: links.bulkBytesFrom(this.replica?.leader) + (this.replica?.status().lastIndex ?? 0),
+        received: this.replica?.received ?? 0,
         settled: () => this.administration.steward.isSettled(this.replica?.status()),
         barrier: done => group.clients.reads.barrier(5000, done),
         onCaughtUp: () => group.caughtUp(),

@@ -89,7 +89,7 @@ export class Link {
   private readonly startedMs: number
   /** The protocol version that both sides agreed on in the handshake. */
   version = 1
-  /** As in `LinkInfo`. */
+  /** See `Mesh.bulkBytesFrom`. */
   bulkBytesReceived = 0
   private repeatedMs = Number.NEGATIVE_INFINITY
   private proof: Uint8Array | undefined

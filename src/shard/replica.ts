@@ -261,6 +261,13 @@ export class Replica {
     return this.exchange?.sink.receivedBytes
   }
 
+  /** Changes while this replica is catching up, be it from a snapshot or from the log. */
+  get received(): number {
+    const { leader } = this
+    const isUseful = leader !== undefined && this.exchange?.sink.isInVain !== true
+    return (isUseful ? this.host.bulkBytesFrom(leader) : 0) + this.status().lastIndex
+  }
+
   /**
    * On the leader only. `body` is an encoded command body that takes `stamps` timestamps. The
    * caller must have decoded it once, because a malformed entry would stop every replica. A leader

@@ -1,7 +1,8 @@
 /** A newcomer that receives more than the network carries in a minute. */
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { simulate } from '../../platform/simulation/entry.ts'
 import { World } from '../../platform/simulation/world.ts'
+import { SnapshotSink } from '../../src/shard/snapshot/sink.ts'
 import { Host, hosts } from './simulated-host.ts'
 
 it.each([
@@ -23,6 +24,32 @@ it.each([
   // No piece is sent twice.
   expect(Math.floor((tookMs * bytesPerMs) / bytes)).toBe(photos)
   expect(await cluster.run(late.db.scan({ prefix: 'photo' }, { keysOnly: true }).toArray())).toHaveLength(photos)
+})
+
+it.each([
+  [1, 'joined'],
+  [Number.POSITIVE_INFINITY, 'NO_QUORUM'],
+])('a join ends if the leader sends %d invalid snapshots: %s', async (invalid, outcome) => {
+  const { arrived } = SnapshotSink.prototype
+  let count = 0
+  const spy = vi.spyOn(SnapshotSink.prototype, 'arrived').mockImplementation(function (this: SnapshotSink, piece) {
+    const configuration = { ...piece.base.configuration, voters: [] }
+    arrived.call(this, count++ < invalid ? { ...piece, base: { ...piece.base, configuration } } : piece)
+  })
+  onTestFinished(() => spy.mockRestore())
+  // A valid snapshot takes longer than a join waits without progress.
+  const cluster = simulate('slow', { network: { bytesPerMs: 50 } })
+  const room = cluster.peer('room', { checkpointBytes: 400_000 })
+  await room.open()
+  await room.join()
+  for (let n = 0; n < 7; n++) await cluster.run(room.db.put(['photo', n], new Uint8Array(500_000)))
+  const late = cluster.peer('late')
+  await late.open()
+  const ended = late.enter().then(
+    () => 'joined',
+    ({ code }) => code,
+  )
+  expect(await cluster.run(ended, 600_000)).toBe(outcome)
 })
 
 it('a join lasts as long as the log of the room is on its way', () => {

@@ -100,8 +100,10 @@ export class SnapshotSink {
   private note: ByteWriter | undefined
   private after: Uint8Array | undefined
   private bytes = 0
-  /** Sender and time of the last refused snapshot. */
-  private refusal: { readonly from: PeerId | undefined; readonly atMs: number } | undefined
+  /** The last snapshot, if it was refused. `isRepeated`: so was the one before, from that peer. */
+  private refusal:
+    | { readonly from: PeerId | undefined; readonly atMs: number; readonly isRepeated: boolean }
+    | undefined
 
   constructor(host: SnapshotSinkHost) {
     this.host = host
@@ -112,6 +114,11 @@ export class SnapshotSink {
   /** Bytes received so far; undefined if no snapshot is being received. */
   get receivedBytes(): number | undefined {
     return this.active ? this.bytes : undefined
+  }
+
+  /** The leader keeps sending invalid snapshots, so what arrives from it is no progress. */
+  get isInVain(): boolean {
+    return this.refusal?.isRepeated === true && this.refusal.from === this.host.leader()
   }
 
   /** The leader says that this peer needs a snapshot. */
@@ -142,7 +149,7 @@ export class SnapshotSink {
     if (asked !== leader) this.patience = patienceMs
     if (asked === undefined && leader !== undefined) return this.ask()
     if (leader !== undefined && leader === asked) this.notice(host.bulkBytesFrom(leader))
-    if (host.clock.now() - this.waitsSinceMs <= this.patience) return
+    if (host.clock.now() - this.waitsSinceMs <= this.patience) return this.keep()
     // The longer interval stays for the next pieces, because they come over the same link.
     if (asked !== undefined) this.patience = Math.min(patienceMsMax, this.patience * 2)
     this.ask()
@@ -152,9 +159,7 @@ export class SnapshotSink {
   private notice(arrivedBytes: number): void {
     const isArriving = arrivedBytes > this.arrivedBytes && arrivedBytes - this.askedAtBytes < aheadBytesMax
     this.arrivedBytes = arrivedBytes
-    if (!isArriving) return
-    this.waitsSinceMs = this.host.clock.now()
-    this.keep()
+    if (isArriving) this.waitsSinceMs = this.host.clock.now()
   }
 
   arrived(piece: SnapshotPiece): void {
@@ -211,8 +216,9 @@ export class SnapshotSink {
   }
 
   private refuse(problem: string): void {
-    const { host } = this
-    this.refusal = { from: host.leader(), atMs: host.clock.now() }
+    const { host, refusal } = this
+    const from = host.leader()
+    this.refusal = { from, atMs: host.clock.now(), isRepeated: refusal !== undefined && refusal.from === from }
     this.end()
     host.refused(problem)
   }
@@ -288,6 +294,7 @@ export class SnapshotSink {
     if (note.value.cluster !== this.host.cluster || note.value.applied !== base.index) {
       return this.refuse('its note belongs to another cluster or entry')
     }
+    this.refusal = undefined
     let at = 0
     const { end } = file
     this.host.received({

@@ -163,7 +163,7 @@ describe('a snapshot in transit', () => {
       cluster,
       leader: () => leader,
       wants: () => true,
-      send: to => asked.push(to),
+      send: (to, ask) => void (isStillNeeded(ask) || asked.push(to)),
       received: () => {},
       refused: () => {},
       onFatal: () => {},
@@ -195,6 +195,24 @@ describe('a snapshot in transit', () => {
     state.leader = there
     world.run(2100)
     expect(requests()).toBe(3)
+  })
+
+  it('continues where it was when two of three pieces are lost', () => {
+    const world = new World(3)
+    const { source, sent } = sourceOf(world)
+    const { sink, asks, received } = sinkOf(world)
+    const snapshots = new Set<number>()
+    let count = 0
+    sink.needed()
+    while (received.length === 0 && world.nowMs < 600_000) {
+      for (const ask of asks.splice(0)) source.asked(there, ask)
+      for (const piece of sent.splice(0)) {
+        snapshots.add(piece.snapshot)
+        if (++count % 3 === 0) sink.arrived(piece)
+      }
+      world.run(50)
+    }
+    expect([received.length, snapshots.size]).toEqual([1, 1])
   })
 
   it('is requested at once over a new link, and when there is a leader again', () => {
