@@ -5,11 +5,8 @@ import { World } from '../../platform/simulation/world.ts'
 import { SnapshotSink } from '../../src/shard/snapshot/sink.ts'
 import { Host, hosts } from './simulated-host.ts'
 
-it.each([
-  [50, 7, 500_000],
-  // Each piece takes longer than a join, or the leader's snapshot, waits for anything.
-  [12, 2, 900_000],
-])('a join lasts as long as the data of the room are on their way: %i KB/s', async (bytesPerMs, photos, bytes) => {
+/** The newcomer has not joined yet, and will need a snapshot of the photos. */
+async function roomAndNewcomer(bytesPerMs: number, photos: number, bytes: number) {
   const cluster = simulate('slow', { network: { bytesPerMs } })
   const room = cluster.peer('room', { checkpointBytes: 400_000 })
   await room.open()
@@ -17,6 +14,15 @@ it.each([
   for (let n = 0; n < photos; n++) await cluster.run(room.db.put(['photo', n], new Uint8Array(bytes)))
   const late = cluster.peer('late')
   await late.open()
+  return { cluster, late }
+}
+
+it.each([
+  [50, 7, 500_000],
+  // Each piece takes longer than a join, or the leader's snapshot, waits for anything.
+  [12, 2, 900_000],
+])('a join lasts as long as the data of the room are on their way: %i KB/s', async (bytesPerMs, photos, bytes) => {
+  const { cluster, late } = await roomAndNewcomer(bytesPerMs, photos, bytes)
   const beganMs = cluster.nowMs
   await cluster.run(late.enter(), 600_000)
   const tookMs = cluster.nowMs - beganMs
@@ -38,13 +44,7 @@ it.each([
   })
   onTestFinished(() => spy.mockRestore())
   // A valid snapshot takes longer than a join waits without progress.
-  const cluster = simulate('slow', { network: { bytesPerMs: 50 } })
-  const room = cluster.peer('room', { checkpointBytes: 400_000 })
-  await room.open()
-  await room.join()
-  for (let n = 0; n < 7; n++) await cluster.run(room.db.put(['photo', n], new Uint8Array(500_000)))
-  const late = cluster.peer('late')
-  await late.open()
+  const { cluster, late } = await roomAndNewcomer(50, 7, 500_000)
   const ended = late.enter().then(
     () => 'joined',
     ({ code }) => code,

@@ -271,6 +271,16 @@ describe('page store, pins', () => {
 })
 
 describe('page store, compact', () => {
+  /** After one checkpoint. Each page has `content` of its own id. */
+  function storeWith(count: number) {
+    const pages = new TestPages()
+    const { store } = mustOpenStore(pages)
+    const ids = Array.from({ length: count }, () => store.allocate())
+    for (const page of ids) store.write(page, content(page), 'current')
+    checkpoint(pages, store, someMeta(1))
+    return { pages, store, ids }
+  }
+
   /** @param changed Pages that the first checkpoint writes, as a pool does with its dirty ones. */
   function compacted(pages: TestPages, store: PageStore, pagesPerRoundMax: number, changed: PageId[] = []): void {
     let outcome: unknown
@@ -324,22 +334,14 @@ describe('page store, compact', () => {
   )
 
   it('also moves the pages that its first checkpoint writes to the end of the file', () => {
-    const pages = new TestPages()
-    const { store } = mustOpenStore(pages)
-    const ids = Array.from({ length: 500 }, () => store.allocate())
-    for (const page of ids) store.write(page, content(page), 'current')
-    checkpoint(pages, store, someMeta(1))
+    const { pages, store, ids } = storeWith(500)
     compacted(pages, store, 5, [...ids])
     expect(pages.bytes).toBeLessThan(store.stats.usedBytes * 1.1 + 2048)
     for (const page of ids) expect(readPage(pages, store, page)).toEqual(content(page))
   })
 
   it('does not walk the whole page table in every round', () => {
-    const pages = new TestPages()
-    const { store } = mustOpenStore(pages)
-    const ids = Array.from({ length: 1000 }, () => store.allocate())
-    for (const page of ids) store.write(page, content(page), 'current')
-    checkpoint(pages, store, someMeta(1))
+    const { pages, store, ids } = storeWith(1000)
     for (const page of ids.slice(0, 500)) store.free(page)
     checkpoint(pages, store, someMeta(2))
     const [walks, rounds] = [vi.spyOn(store, 'pagesBeyond'), vi.spyOn(store, 'beginCheckpoint')]
@@ -351,11 +353,7 @@ describe('page store, compact', () => {
   })
 
   it('ends after the rounds that its caller allows', () => {
-    const pages = new TestPages()
-    const { store } = mustOpenStore(pages)
-    const ids = Array.from({ length: 60 }, () => store.allocate())
-    for (const page of ids) store.write(page, content(page), 'current')
-    checkpoint(pages, store, someMeta(1))
+    const { pages, store, ids } = storeWith(60)
     for (const page of ids.slice(0, 30)) store.free(page)
     checkpoint(pages, store, someMeta(2))
     let rounds = 0
@@ -416,11 +414,7 @@ describe('page store, compact', () => {
   })
 
   it('pages move only while no checkpoint is running', () => {
-    const pages = new TestPages()
-    const { store } = mustOpenStore(pages)
-    const ids = Array.from({ length: 12 }, () => store.allocate())
-    for (const page of ids) store.write(page, content(page), 'current')
-    checkpoint(pages, store, someMeta(1))
+    const { pages, store, ids } = storeWith(12)
     for (const page of ids.slice(0, 10)) store.free(page)
     checkpoint(pages, store, someMeta(2))
     const last = ids[11] as PageId
