@@ -7,7 +7,7 @@ import { HarmonyError } from '../base/errors.ts'
 import type { ClusterId, PeerId } from '../base/ids.ts'
 import { makeIdentity } from '../mesh/identity.ts'
 import { startMesh } from '../mesh/mesh.ts'
-import type { Advert, LinkInfo, Mesh, MeshCounters } from '../mesh/types.ts'
+import type { Advert, HeardPeer, LinkInfo, Mesh, MeshCounters } from '../mesh/types.ts'
 import type { Lane, OwnKey, Platform } from '../platform.ts'
 import type { PeerEvent, PeerJoin } from './peer-types.ts'
 import { decodePeerMessage, encodePeerMessage, type PeerMessage } from './wire.ts'
@@ -75,12 +75,12 @@ export class Links {
       },
       {
         onLinked: (peer, said) => {
-          this.heard(peer, said)
+          this.remember(peer, said)
           onEvent({ type: 'link', peer, up: true, message: `linked (${said.kind})` })
           this.host.onChange(peer)
         },
         onAdvert: (peer, said) => {
-          this.heard(peer, said)
+          this.remember(peer, said)
           this.host.onChange(undefined)
         },
         onUnlinked: (peer, reason) => {
@@ -144,6 +144,9 @@ export class Links {
   isAnswered(): boolean {
     return this.mesh?.isAnswered() ?? false
   }
+  heard(): readonly HeardPeer[] {
+    return this.mesh?.heard() ?? []
+  }
   neighboursOf(peer: PeerId): ReadonlySet<PeerId> {
     return this.mesh?.neighboursOf(peer) ?? new Set()
   }
@@ -191,7 +194,7 @@ export class Links {
     this.known.clear()
   }
 
-  private heard(peer: PeerId, advert: Advert): void {
+  private remember(peer: PeerId, advert: Advert): void {
     this.known.set(peer, advert)
     this.latest.delete(peer)
     this.latest.set(peer, advert)

@@ -60,7 +60,7 @@ export class Joins {
         reject(error)
       }
       const onAbort = (): void => stop(aborted(signal!, false))
-      const late = `the room was not joined within ${timeoutMs} ms; check that its signaling server and a member can be reached`
+      const late = `the room was not joined within ${timeoutMs} ms; check that its signaling server and a member can be reached. Between networks, that takes UDP, and STUN or TURN in rtc.iceServers`
       const cancel =
         timeoutMs === undefined
           ? undefined

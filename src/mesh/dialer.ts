@@ -72,10 +72,11 @@ export class Dialer {
     if (signal.type === 'bye') return this.onBye(remote, signal.instance)
     if (typeof way === 'number') {
       remote.heardMs.set(way, now)
-      if (!isPublic) remote.metMs = now
+      if (!isPublic) remote.onMet(way, now)
     }
     if (remote.instance !== signal.instance) this.onRestarted(remote, signal.instance)
     if (signal.type === 'intro') return this.onIntro(remote, way, signal)
+    remote.isNewcomer = signal.newcomer === true
     if (!signal.reply && typeof way === 'number') this.reply(remote, way)
     if (signal.unlinked === true) this.doubt(remote)
     this.onHere(remote)
@@ -94,10 +95,10 @@ export class Dialer {
 
   /** The link closed, and the other side did not say why. */
   onLost(remote: Remote): void {
-    const { presence, instance } = this.options
+    const { presence } = this.options
     if (this.dials(remote)) return
     // The other side has to dial, and may not notice for seconds that the link is dead.
-    const signal: Signal = { type: 'here', instance, reply: false, unlinked: true }
+    const signal: Signal = { ...presence.here(false), unlinked: true }
     for (const way of remote.ways(open => presence.isOpen(open)))
       if (typeof way === 'number' && presence.send(way, remote.id, signal)) return
   }
@@ -149,7 +150,7 @@ export class Dialer {
     const growing = timing.retryMs * 2 ** Math.min(remote.failures, 16)
     // A refusal lasts until a user changes a secret or updates a peer.
     const delayMs = remote.refused ? refusedFactor * timing.retryMsMax : Math.min(timing.retryMsMax, growing)
-    remote.onFailure(clock.now(), delayMs * (0.5 + 0.5 * unit()))
+    remote.onFailure(clock.now(), delayMs * (0.5 + 0.5 * unit()), reason)
   }
 
   /**
@@ -174,7 +175,7 @@ export class Dialer {
     }
     if (!remote.resolved && remote.isIdle && now - remote.firstHeardMs >= timing.answerMsMax) remote.resolved = true
     this.consider(remote)
-    if (remote.isIdle && !remote.isAnnounced(now, timing)) remotes.delete(remote.id)
+    if (remote.isIdle && !remote.isAnnounced(now, timing) && !remote.isPresent) remotes.delete(remote.id)
   }
 
   private dials(remote: Remote): boolean {
@@ -201,12 +202,12 @@ export class Dialer {
   }
 
   private reply(remote: Remote, way: number): void {
-    const { clock, presence, instance } = this.options
+    const { clock, presence } = this.options
     const now = clock.now()
     const settled = remote.link !== undefined && !isStale(remote)
     if (settled || now - remote.repliedMs < replyEveryMs) return
     remote.repliedMs = now
-    presence.send(way, remote.id, { type: 'here', instance, reply: true })
+    presence.send(way, remote.id, presence.here(true))
   }
 
   /** The peer restarted, or a signal claims so. Attempts to reach its former instance are void. */

@@ -4,8 +4,9 @@
  * client of the rendezvous can send one in any peer's name. So a signal can only cause a bounded
  * number of connection attempts.
  *
- *   { t: 'here', v: 1, i, re, un }       the sender is in the room; `re`: this is an answer;
- *                                        `un`: it has lost its link to the receiver
+ *   { t: 'here', v: 1, i, re, un, nc }   the sender is in the room; `re`: this is an answer;
+ *                                        `un`: it has lost its link to the receiver;
+ *                                        `nc`: it is a newcomer, and not a member yet
  *   { t: 'bye', v: 1, i }                the sender leaves
  *   { t: 'intro', v: 1, i, f, s, n, p }  introduction `n` (0, 1…) of session `s`, with payload `p`
  *
@@ -24,10 +25,15 @@ const version = 1
 /** Enough for one description and dozens of candidates. */
 export const introductionsPerSessionMax = 256
 
-export type Signal =
-  | { readonly type: 'here'; readonly instance: string; readonly reply: boolean; readonly unlinked?: true }
-  | { readonly type: 'bye'; readonly instance: string }
-  | SignalIntroduction
+export type Signal = SignalHere | { readonly type: 'bye'; readonly instance: string } | SignalIntroduction
+
+export interface SignalHere {
+  readonly type: 'here'
+  readonly instance: string
+  readonly reply: boolean
+  readonly unlinked?: true
+  readonly newcomer?: true
+}
 
 export interface SignalIntroduction {
   readonly type: 'intro'
@@ -42,7 +48,14 @@ export function encodeSignal(signal: Signal): unknown {
   const { type: t, instance: i } = signal
   switch (signal.type) {
     case 'here':
-      return { t, v: version, i, re: signal.reply, ...(signal.unlinked && { un: true }) }
+      return {
+        t,
+        v: version,
+        i,
+        re: signal.reply,
+        ...(signal.unlinked && { un: true }),
+        ...(signal.newcomer && { nc: true }),
+      }
     case 'bye':
       return { t, v: version, i }
     case 'intro':
@@ -64,10 +77,13 @@ export function decodeSignal(message: unknown): Signal | undefined {
 
 function decode(message: unknown): Signal | undefined {
   if (!isRecord(message)) return undefined
-  const { t, v, i, re, un, f, s, n, p } = message
+  const { t, v, i, re, un, nc, f, s, n, p } = message
   if (v !== version || !isInstance(i)) return undefined
-  if (t === 'here' && typeof re !== 'boolean') return undefined
-  if (t === 'here') return { type: 'here', instance: i, reply: re as boolean, ...(un === true && { unlinked: true }) }
+  if (t === 'here') {
+    if (typeof re !== 'boolean') return undefined
+    const here = { type: 'here', instance: i, reply: re } as const
+    return { ...here, ...(un === true && { unlinked: true }), ...(nc === true && { newcomer: true }) }
+  }
   if (t === 'bye') return { type: 'bye', instance: i }
   if (t !== 'intro' || !isRecord(p) || !(f === '' || isInstance(f))) return undefined
   if (!isCount(s, 0xffff_ffff) || s === 0 || !isCount(n, introductionsPerSessionMax - 1)) return undefined

@@ -34,7 +34,17 @@ import type { Traffic } from './outbox.ts'
 import { Presence } from './presence.ts'
 import { type Remote, Remotes } from './remotes.ts'
 import { type RoomForm, roomForms } from './room-key.ts'
-import type { Advert, LinkInfo, Mesh, MeshCounters, MeshEvents, MeshOptions, MeshTiming, SendResult } from './types.ts'
+import type {
+  Advert,
+  HeardPeer,
+  LinkInfo,
+  Mesh,
+  MeshCounters,
+  MeshEvents,
+  MeshOptions,
+  MeshTiming,
+  SendResult,
+} from './types.ts'
 
 export const defaultTiming: MeshTiming = {
   pingEveryMs: 500,
@@ -94,6 +104,7 @@ class RunningMesh implements Mesh, LinkHost {
       instance: this.instance,
       everyMs: this.timing.presenceEveryMs,
       isCut: () => this.cut,
+      isNewcomer: () => this.advert.standing === 'newcomer',
       onSignal: (way, from, signal) => this.dialer.onSignal(way, from, signal),
       onState: (state, reason) => events.onRendezvous(state, reason),
     })
@@ -150,6 +161,18 @@ class RunningMesh implements Mesh, LinkHost {
     return this.remotes.all().some(({ link, resolved, attempt }) => !link && !resolved && attempt?.answered)
   }
 
+  heard(): readonly HeardPeer[] {
+    return this.remotes
+      .all()
+      .filter(({ isPresent, link, refused }) => isPresent && link === undefined && !refused)
+      .map(({ id, isNewcomer, firstHeardMs, failure }) => ({
+        id,
+        standing: isNewcomer ? 'newcomer' : 'member',
+        ageMs: this.clock.now() - firstHeardMs,
+        failure,
+      }))
+  }
+
   neighboursOf(peer: PeerId): ReadonlySet<PeerId> {
     return this.remotes.get(peer)?.via ?? new Set()
   }
@@ -163,8 +186,11 @@ class RunningMesh implements Mesh, LinkHost {
   }
 
   advertise(advert: Advert): void {
+    const isNews = advert.standing !== this.advert.standing
     this.advert = advert
     for (const { link } of this.remotes.linked()) link!.advertise()
+    // A newcomer without a link to this peer may be about to found the room.
+    if (isNews && this.heard().some(({ standing }) => standing === 'newcomer')) this.presence.announce()
   }
 
   require(version: number): void {
@@ -366,6 +392,7 @@ class RunningMesh implements Mesh, LinkHost {
 
   private tickRemote(remote: Remote): void {
     const { link, attempt, adopted } = remote
+    remote.listen(tickEveryMs, way => this.presence.isOpen(way), this.timing)
     link?.tick()
     for (const one of [attempt, adopted]) if (one?.link !== link) one?.link?.tick()
     const { challenger } = remote

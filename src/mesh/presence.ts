@@ -7,7 +7,7 @@ import { isId128, type PeerId, peerId } from '../base/ids.ts'
 import type { Clock, Rendezvous, RendezvousSession } from '../platform.ts'
 import type { Way } from './attempt.ts'
 import { Budget } from './budget.ts'
-import { decodeSignal, encodeSignal, type Signal } from './introduction.ts'
+import { decodeSignal, encodeSignal, type Signal, type SignalHere } from './introduction.ts'
 
 const firstDelaysMs = [250, 1000, 3000] as const
 const signalsBurstMax = 4096
@@ -22,6 +22,7 @@ export interface PresenceOptions {
   readonly instance: string
   readonly everyMs: number
   isCut(): boolean
+  isNewcomer(): boolean
   onSignal(way: number, from: PeerId, signal: Signal): void
   onState(state: 'open' | 'down', reason: string): void
 }
@@ -94,6 +95,12 @@ export class Presence {
     return typeof way === 'number' && this.places[way]?.isPublic === true
   }
 
+  /** This peer's announcement. */
+  here(reply: boolean): SignalHere {
+    const { instance, isNewcomer } = this.options
+    return { type: 'here', instance, reply, ...(isNewcomer() && { newcomer: true }) }
+  }
+
   /** Sends a signal to one peer, or to all. Returns false if the rendezvous is down. */
   send(way: number, to: PeerId | '*', signal: Signal): boolean {
     const place = this.places[way]
@@ -122,11 +129,11 @@ export class Presence {
   }
 
   private speak(place: Place): void {
-    const { clock, unit, everyMs, instance, isCut } = this.options
+    const { clock, unit, everyMs, isCut } = this.options
     const delayMs = firstDelaysMs[place.said] ?? everyMs
     place.said++
     place.nextMs = clock.now() + delayMs * (0.8 + 0.4 * unit())
-    if (!isCut()) place.session?.send('*', encodeSignal({ type: 'here', instance, reply: false }))
+    if (!isCut()) place.session?.send('*', encodeSignal(this.here(false)))
   }
 
   private receive(way: number, place: Place, from: string, message: unknown): void {

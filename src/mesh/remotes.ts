@@ -24,6 +24,10 @@ export class Remote {
   readonly heardMs = new Map<number, number>()
   /** When it was last heard where only members meet. */
   metMs = Number.NEGATIVE_INFINITY
+  /** By its latest announcement. Earlier builds do not tell, and count as members. */
+  isNewcomer = false
+  /** Where it was last heard among members, and how long this peer has listened there since. */
+  private presence: { readonly way: number; silentMs: number } | undefined
   /** Linked peers that report a link to it. */
   readonly via = new Set<PeerId>()
   link: Link | undefined
@@ -45,6 +49,8 @@ export class Remote {
   /** The latest session number that this peer assigned as the dialler, in its current instance. */
   session = 0
   failures = 0
+  /** Why the latest attempt failed. */
+  failure: string | undefined
   retryAtMs = 0
   repliedMs = Number.NEGATIVE_INFINITY
   /** An attempt failed or timed out, so the founding of a room need not wait for this peer. */
@@ -67,6 +73,27 @@ export class Remote {
     return this.metMs > Number.NEGATIVE_INFINITY || this.via.size > 0 || this.link !== undefined
   }
 
+  /** It was heard among members, and has neither said goodbye nor fallen silent (REACH1). */
+  get isPresent(): boolean {
+    return this.presence !== undefined
+  }
+
+  onMet(way: number, nowMs: number): void {
+    this.metMs = nowMs
+    this.presence = { way, silentMs: 0 }
+  }
+
+  /**
+   * Counts the peer's silence in ticks. While this process is frozen, or the rendezvous is down,
+   * silence says nothing about the peer.
+   */
+  listen(tickMs: number, isOpen: (rendezvous: number) => boolean, timing: MeshTiming): void {
+    const { presence } = this
+    if (presence === undefined || !isOpen(presence.way)) return
+    presence.silentMs += tickMs
+    if (presence.silentMs > timing.presenceMsMax) this.presence = undefined
+  }
+
   isAnnounced(nowMs: number, timing: MeshTiming): boolean {
     if (this.via.size > 0) return true
     for (const heard of this.heardMs.values()) if (nowMs - heard <= timing.presenceMsMax) return true
@@ -82,10 +109,12 @@ export class Remote {
   forgetWays(): void {
     this.heardMs.clear()
     this.via.clear()
+    this.presence = undefined
   }
 
-  onFailure(nowMs: number, delayMs: number): void {
+  onFailure(nowMs: number, delayMs: number, reason: string): void {
     this.failures++
+    this.failure = reason
     this.retryAtMs = nowMs + delayMs
     this.resolved = true
   }

@@ -88,6 +88,16 @@ export interface MeshEvents {
   onRendezvous(state: 'open' | 'down', reason: string): void
 }
 
+/** A peer that announces itself where members meet, and to which there is no link. */
+export interface HeardPeer {
+  readonly id: PeerId
+  readonly standing: Advert['standing']
+  /** Since its first signal. */
+  readonly ageMs: number
+  /** Why the latest attempt to connect failed. Undefined if none has ended yet. */
+  readonly failure: string | undefined
+}
+
 export interface LinkInfo {
   readonly id: PeerId
   readonly state: 'connecting' | 'linked'
@@ -139,6 +149,8 @@ export interface Mesh {
   unresolved(): number
   /** One of these has answered, and the connection to it is being made. */
   isAnswered(): boolean
+  /** Without those that said goodbye, refused the handshake, or were silent for a minute. */
+  heard(): readonly HeardPeer[]
   /** Linked peers that report a link to this one. */
   neighboursOf(peer: PeerId): ReadonlySet<PeerId>
   /** The peers without a link to which linked peers report one. */

@@ -218,7 +218,7 @@ test('a peer whose first cluster went over into another one can join another roo
   for (const peer of [...peers, other]) await peer.open()
   await other.join({ room: 'second' })
   cluster.partition(['a'], ['b'])
-  for (const peer of peers) await peer.join()
+  for (const peer of peers) await peer.join({ bootstrap: true })
   const founded = peers.map(({ db }) => db.cluster.status().clusterId)
   expect(founded[0]).not.toBe(founded[1])
   cluster.heal()

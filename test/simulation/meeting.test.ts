@@ -4,13 +4,13 @@ import { World } from '../../platform/simulation/world.ts'
 import { Host, hosts } from './simulated-host.ts'
 
 /**
- * Both hear each other over signalling, but no connection opens, as between tabs without a network.
+ * Both are told to found the room. They hear each other over signalling, but no connection opens.
  */
 function apart(seed: number, minutes = 0): { world: World; a: Host; b: Host } {
   const world = new World(seed)
   const [a, b] = hosts(world, 2, 'browser') as [Host, Host]
   world.network.partition(['h0'], ['h1'])
-  for (const host of [a, b]) host.startJoin()
+  for (const host of [a, b]) host.startJoin({ bootstrap: true })
   expect(world.runUntil(() => a.joinError === undefined && b.joinError === undefined, 60_000)).toBe(true)
   world.run(minutes * 60_000)
   expect(a.status.cluster).not.toBe(b.status.cluster)
@@ -52,7 +52,7 @@ describe('a cluster that meets a stranger with other data', () => {
     const host = new Host(world, 'stranger', 'elsewhere').open()
     const names = others.map(other => other.name)
     world.network.partition([host.name], names)
-    expect(host.join()).toBeUndefined()
+    expect(host.join({ bootstrap: true })).toBeUndefined()
     expect(host.put('seat', 'stranger')).toBe('ok')
     world.network.heal()
     return host

@@ -17,6 +17,13 @@ function joined(seed: number, count: number): { world: World; all: Host[] } {
 const codeOf = (answer: unknown): unknown => (answer instanceof HarmonyError ? answer.code : answer)
 const leaderOf = (all: readonly Host[]): Host => all.find(host => host.status.raft.role === 'leader') as Host
 
+/** Two pairs of hosts without a way to each other, of which each is told to found the room. */
+function foundApart(world: World, all: readonly Host[]): void {
+  world.network.partition(['h0', 'h1'], ['h2', 'h3'])
+  for (const [i, host] of all.entries()) host.startJoin({ bootstrap: i % 2 === 0 })
+  expect(world.runUntil(() => all.every(host => host.joinError === undefined), 60_000)).toBe(true)
+}
+
 describe('rooms', () => {
   for (const profile of [undefined, 'tabs of one origin']) {
     it(`ten peers that open at the same moment found one cluster (${profile ?? 'strangers'})`, () => {
@@ -61,9 +68,7 @@ describe('rooms', () => {
   it('merge two clusters without data when they meet', () => {
     const world = new World(3)
     const all = hosts(world, 4)
-    world.network.partition(['h0', 'h1'], ['h2', 'h3'])
-    for (const host of all) host.startJoin()
-    expect(world.runUntil(() => all.every(host => host.joinError === undefined), 60_000)).toBe(true)
+    foundApart(world, all)
     expect(new Set(all.map(host => host.status.cluster)).size).toBe(2)
     world.network.heal()
     expect(world.runUntil(() => new Set(all.map(host => host.status.cluster)).size === 1, 60_000)).toBe(true)
@@ -74,9 +79,7 @@ describe('rooms', () => {
   it('dissolve a cluster without data into one with data', () => {
     const world = new World(4)
     const all = hosts(world, 4)
-    world.network.partition(['h0', 'h1'], ['h2', 'h3'])
-    for (const host of all) host.startJoin()
-    expect(world.runUntil(() => all.every(host => host.joinError === undefined), 60_000)).toBe(true)
+    foundApart(world, all)
     expect(all[2]?.put('mine', 'kept')).toBe('ok')
     const survivor = all[2]?.status.cluster
     world.network.heal()
@@ -88,7 +91,7 @@ describe('rooms', () => {
     const world = new World(5)
     const [a, b] = hosts(world, 2) as [Host, Host]
     world.network.partition(['h0'], ['h1'])
-    expect([a.startJoin(), b.startJoin()].length).toBe(2)
+    for (const host of [a, b]) host.startJoin({ bootstrap: true })
     world.runUntil(() => a.joinError === undefined && b.joinError === undefined, 60_000)
     expect([a.put('k', 'a'), b.put('k', 'b')]).toEqual(['ok', 'ok'])
     world.network.heal()

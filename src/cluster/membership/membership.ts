@@ -45,10 +45,14 @@
  *       frozen, closing its files, waiting for disk space, or stopped by a failure, if it cannot be
  *       met. The peer waits without a limit until it answers or has ended, and then asks for the
  *       founding lock again, so that it finds what a closed tab has left (ADOPT10).
+ * REACH1 A peer founds no room while it hears a member there, even one that it cannot link to. It
+ *       looks on, or fails and names the network. It also lets a newcomer with a lower id go first,
+ *       so that two which cannot link do not both found the room. This holds neither for
+ *       `bootstrap: true` nor for a peer with this room's data.
  */
 import { HarmonyError } from '../../base/errors.ts'
 import type { ClusterId, PeerId } from '../../base/ids.ts'
-import type { Advert } from '../../mesh/types.ts'
+import type { Advert, HeardPeer } from '../../mesh/types.ts'
 import type { Cancel, Clock, FoundingLock } from '../../platform.ts'
 import { AwakeClock } from '../awake-clock.ts'
 import type { Wish } from '../wire.ts'
@@ -68,6 +72,8 @@ export interface MembershipOptions {
   readonly hasMoved?: boolean | undefined
   /** It has left the room of its cluster, in which others remained. */
   readonly hasLeft?: boolean | undefined
+  /** It has been a member of this room. */
+  readonly isAtHome?: boolean | undefined
   readonly onConflict: 'fail' | 'discard-local'
   /** This peer is there to stay (ROOM5). */
   readonly server?: boolean | undefined
@@ -87,6 +93,7 @@ export interface MembershipHost {
   /** As in `Mesh`: announced peers without a link, and whether one of them has answered. */
   unresolved(): number
   isAnswered(): boolean
+  heard(): readonly HeardPeer[]
   reachable(): boolean
   advertise(standing: Advert['standing']): void
   askAdmission(peer: PeerId, wish: Wish): void
@@ -111,6 +118,8 @@ const discoveryMs = { withLock: 800, withoutLock: 1200 } as const
  */
 const discoveryMsMax = { silent: 6000, answered: 12_000 } as const
 const founderPatienceMs = 5000
+/** A newcomer that may found the room has done so, and said so, by this time. */
+const foundingMsMax = discoveryMsMax.answered + founderPatienceMs + 3000
 /** How long a newcomer waits for a leader to admit it, if there is another cluster. */
 const admissionPatienceMs = 10_000
 /** A peer that holds the founding lock for longer is frozen, or cannot reach its signalling. */
@@ -151,7 +160,8 @@ export class Membership {
   private lock: OwnLock | undefined
   /** The founder for which this peer has last released the lock. */
   private passedTo: PeerId | undefined
-  private readonly conflicts = new Set<ClusterId>()
+  /** Reported once each: the conflict with a cluster, and that members are out of reach. */
+  private readonly conflicts = new Set<ClusterId | 'no way'>()
   /** Only for a newcomer without a former cluster. */
   private readonly silent: SilentMembers | undefined
   private stopped = false
@@ -335,6 +345,9 @@ export class Membership {
     // It must not say that somebody should create the room: that would be another one (ROOM13).
     if (this.options.bootstrap === false && !own.hasData && this.silent?.areNone() === false) return
     const isLate = now - this.lookingSinceMs > lookingMsMax
+    const heard = own.hasData && this.options.isAtHome === true ? [] : this.host.heard()
+    const members = heard.filter(({ standing }) => standing === 'member')
+    if (members.length > 0) return isLate ? this.reportNoWay(members) : undefined
     if (isLate && this.options.isPatient?.() === true) this.warn(own, now)
     else if (isLate && (this.options.bootstrap === false || this.reachableSinceMs === undefined)) {
       this.stop()
@@ -356,6 +369,7 @@ export class Membership {
     // The last holder may have founded the room, and not be linked yet.
     const heldMs = now - (lock?.release === undefined ? this.startedMs : lock.grantedMs)
     if (lookedMs < neededMs || (this.host.unresolved() > 0 && Math.min(lookedMs, heldMs) < this.discoveryMsMax)) return
+    if (heard.some(({ id, ageMs }) => id < own.id && ageMs < foundingMsMax)) return
     this.discoveredMs ??= now
     const first = founder(own, this.host.linked())
     if (first === own.id || now - this.discoveredMs > founderPatienceMs) {
@@ -366,6 +380,15 @@ export class Membership {
     this.passedTo = first
     this.unlock()
     this.lockFounding()
+  }
+
+  /** Fails the join. A peer that looks without a time limit reports it once instead (REACH1). */
+  private reportNoWay(members: readonly HeardPeer[]): void {
+    const stays = this.options.isPatient?.() === true
+    if (!stays) this.stop()
+    else if (this.conflicts.has('no way')) return
+    this.conflicts.add('no way')
+    this.host.onConflict(noWayTo(members, this.options.room), stays)
   }
 
   /** If nobody has created the room, this peer looks for it for ever. */
@@ -463,6 +486,16 @@ export class Membership {
     lock?.release?.()
     lock?.cancel()
   }
+}
+
+function noWayTo(members: readonly HeardPeer[], room: string): HarmonyError {
+  const found = members.length === 1 ? '1 member, but no way to it' : `${members.length} members, but no way to them`
+  const failures = new Set(members.map(({ failure }) => failure ?? 'no connection was made'))
+  return new HarmonyError(
+    'TIMEOUT',
+    `the room "${room}" could not be joined: found ${found} (signalling works; WebRTC: ${[...failures].join('; ')}). ` +
+      'Check that no firewall blocks UDP. Between networks, rtc.iceServers needs a STUN server, and behind strict routers a TURN server',
+  )
 }
 
 /** The standing with which a peer enters a room. */

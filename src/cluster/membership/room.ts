@@ -271,6 +271,7 @@ export class Room {
         bootstrap,
         hasMoved,
         hasLeft,
+        isAtHome: isAtHome(home, room),
         server,
         onConflict,
         room: room.normalize(),
@@ -284,6 +285,7 @@ export class Room {
         linked: () => links.adverts,
         unresolved: () => links.unresolved(),
         isAnswered: () => links.isAnswered(),
+        heard: () => links.heard(),
         reachable: () => links.reachable(),
         advertise: standing => this.advertise(standing),
         askAdmission: (peer, wished) => {

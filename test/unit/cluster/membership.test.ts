@@ -36,6 +36,7 @@ function bench(own: Partial<Own> = {}, options: Partial<MembershipOptions> = {})
       linked: () => linked,
       unresolved: () => unresolved,
       isAnswered: () => isAnswered,
+      heard: () => [],
       reachable: () => reachable,
       advertise: standing => did.push(`advertise ${standing}`),
       askAdmission: peer => did.push(`ask ${peer[0]}`),

@@ -140,3 +140,38 @@ it('a peer that meets members takes no refusal of a stranger for one of the room
   for (const { refused } of members) expect(refused).toMatchObject([{ peer: stranger.id, isStranger: true }])
   expect(stranger.refused.map(({ isStranger }) => isStranger)).toEqual([false, false])
 })
+
+it('REACH1 a stranger is not heard as a member', () => {
+  const { room, start, said } = publicRoom(6)
+  const { mesh } = start('a')
+  room.world.run(10)
+  said('a', identityOf('b').id, here(1))
+  expect(mesh.unresolved()).toBe(1)
+  expect(mesh.heard()).toEqual([])
+})
+
+it('REACH1 an announcement without a standing is that of a member, until a minute of silence', () => {
+  const room = new Room(7)
+  const puppet = new PuppetRendezvous()
+  const { mesh } = room.start('a', { rendezvous: [puppet] })
+  room.world.run(10)
+  puppet.events!.onMessage(identityOf('b').id, here(1))
+  room.world.run(30_000)
+  puppet.events!.onState('down', 'the server is away')
+  room.world.run(120_000)
+  puppet.events!.onState('open', 'the server is back')
+  room.world.run(29_000)
+  expect(mesh.heard()).toMatchObject([{ standing: 'member', failure: 'timed out' }])
+  room.world.run(2000)
+  expect(mesh.heard()).toEqual([])
+})
+
+it('REACH1 a peer with another secret is not heard after its handshake', () => {
+  const room = new Room(8)
+  const nodes = [room.start('a'), room.start('b', { secret: 'hs1_zzzzzzzzzzzzzzzzzzzzzzzzzz' })]
+  room.world.run(5000)
+  expect(nodes.map(({ refused, mesh }) => [refused.length, mesh.heard()])).toEqual([
+    [1, []],
+    [1, []],
+  ])
+})
