@@ -7,7 +7,7 @@
  * difference between the two, as if it was a commit.
  */
 import { equalBytes } from '../base/bytes.ts'
-import { HarmonyError } from '../base/errors.ts'
+import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { KeyMap } from '../base/key-map.ts'
 import type {
   CoreDecide,
@@ -266,14 +266,24 @@ export class DraftedCore implements SpaceCore {
     const after = to.state.writes
     const ops = after.ops.filter(op => !isSame(before.get(op.key), op))
     const gone = before.values.map(({ key }) => key).filter(key => after.get(key) === undefined)
-    if (gone.length === 0) return ops
-    const reader = new EntryReader(await this.core.getMany(gone, inState(local, state.name)))
-    for (const key of gone) {
-      reader.next()
-      const { bytes, valueFrom, valueTo } = reader
-      ops.push(reader.present ? { type: 'put', key, value: bytes.slice(valueFrom, valueTo) } : { type: 'delete', key })
+    return gone.length === 0 ? ops : [...ops, ...(await this.stored(gone, state))]
+  }
+
+  /** What is stored under these keys. A guest's draft may write keys that are closed to it. */
+  private async stored(keys: readonly Uint8Array[], state: CoreSnapshot): Promise<readonly CoreOp[]> {
+    try {
+      const reader = new EntryReader(await this.core.getMany(keys, inState(local, state.name)))
+      return keys.map(key => {
+        reader.next()
+        const { bytes, valueFrom, valueTo } = reader
+        return reader.present ? { type: 'put', key, value: bytes.slice(valueFrom, valueTo) } : { type: 'delete', key }
+      })
+    } catch (error) {
+      if (!isHarmonyError(error, 'FORBIDDEN')) throw error
+      if (keys.length === 1) return keys.map(key => ({ type: 'delete', key }))
+      const half = keys.length >> 1
+      return [...(await this.stored(keys.slice(0, half), state)), ...(await this.stored(keys.slice(half), state))]
     }
-    return ops
   }
 }
 
