@@ -19,6 +19,7 @@ import {
 } from '../collections/layout.ts'
 import { type StoredBytes, storedFields } from '../collections/stored-document.ts'
 import type { CoreOp } from '../database/core.ts'
+import { decodeKey } from '../database/encoding/key.ts'
 import type { ByteRange } from '../database/encoding/range.ts'
 import { EntryPacker, EntryReader, type PackedEntries } from '../database/entries.ts'
 import { invalid, isArray, shown } from '../database/options.ts'
@@ -68,8 +69,8 @@ export class DocumentRights {
   }
 
   /**
-   * @param isWatched Commits are cut to what is readable (`changes`). A page is not, so the catalog
-   *   can only be read by its key.
+   * @param isWatched Commits are cut to what is readable (`changes`). A page is cut only if it has
+   *   room for one document: how far a longer one reaches would tell of the others.
    */
   refusesRange({ from, to }: ByteRange, isWatched: boolean): HarmonyError | undefined {
     if (from === undefined || to === undefined) return closed(undefined)
@@ -84,7 +85,7 @@ export class DocumentRights {
     }
     const { index, collection, definition } = place
     if (!within(prefixOf(index?.number ?? collection.number))) return closed(undefined)
-    if (scopes === 'all' || (isWatched && index === undefined)) return undefined
+    if (scopes === 'all' || (index === undefined && (isWatched || isOneDocument(from, to)))) return undefined
     // The entries of a failed index are outdated, and lead to documents that have left the scope.
     if ((isWatched || index?.state !== 'failed') && this.prefixesIn(place).some(within)) return undefined
     // The guest asks for everything because it cannot use the index either.
@@ -112,6 +113,26 @@ export class DocumentRights {
         const value = catalogFor(decodeCatalog(bytes, valueFrom, valueTo), this.documents.definitions)
         packer.add(key, key.length, reader.timestamp(), value, 0, value.length)
       } else packer.add(key, key.length, reader.timestamp(), bytes, valueFrom, valueTo)
+    }
+    return packer.finish()
+  }
+
+  /** Whether a range that this guest may read can have a document that is closed to it. */
+  hidesIn({ from }: ByteRange): boolean {
+    const place = from !== undefined && isRow(from) ? this.documents.placeOf(from) : undefined
+    return place !== undefined && place.index === undefined && this.scopes.get(place.definition.name) !== 'all'
+  }
+
+  /** Leaves closed documents out of a page that was read with its values. */
+  visibleIn(page: PackedEntries, keysOnly: boolean): PackedEntries {
+    const packer = new EntryPacker()
+    const reader = new EntryReader(page)
+    while (reader.next()) {
+      const { present, bytes, valueFrom, valueTo } = reader
+      const key = present ? reader.key() : undefined
+      if (key === undefined) packer.absent()
+      else if (this.mayRead(key, reader))
+        packer.add(key, key.length, reader.timestamp(), bytes, valueFrom, keysOnly ? valueFrom : valueTo)
     }
     return packer.finish()
   }
@@ -245,6 +266,12 @@ function scopesOf(definition: Definition, wanted: Exclude<ReadScope[string], tru
     const columns = values.map((value, i) => encodePart(value, `read.${name}.${indexName}[${i}]`))
     return { index, columns: concatBytes(...columns) }
   })
+}
+
+/** Whether the range begins at an id, and ends before the next one. */
+function isOneDocument(from: Uint8Array, to: Uint8Array): boolean {
+  const id = decodeKey(from.subarray(prefixBytes))
+  return id.ok && id.value.length === 1 && compareBytes(to, concatBytes(from, behindAll)) <= 0
 }
 
 const beginsWith = (key: Uint8Array, prefix: Uint8Array): boolean =>

@@ -18,8 +18,7 @@ import type {
   CoreWatching,
   CoreWrite,
 } from '../database/core.ts'
-import { encodeValue } from '../database/encoding/value-encode.ts'
-import { EntryPacker, EntryReader, isPacked, type PackedEntries } from '../database/entries.ts'
+import { EntryReader, isPacked, type PackedEntries } from '../database/entries.ts'
 import { readDefaults } from '../database/reader.ts'
 import type { DatabaseEvent, Who } from '../database/types.ts'
 import { packBatches, unpackBatches } from '../database/watch-batches.ts'
@@ -27,6 +26,7 @@ import { outboxOf } from '../drafts/executed-mark.ts'
 import { makeIdentity } from '../mesh/identity.ts'
 import { hasFound, parseVersion, versionOf } from '../shard/versioned.ts'
 import { type CallRequest, type StateWish, visitorName, watchRangesMax } from './door.ts'
+import { withMark } from './draft-mark.ts'
 import { parseGuestAddress } from './guest-address.ts'
 import { guestMirror } from './guest-mirror.ts'
 import { historyIn } from './history-mark.ts'
@@ -125,9 +125,19 @@ export class GuestCore implements Core {
   }
 
   async getMany(keys: readonly Uint8Array[], options: CoreReadOptions): Promise<PackedEntries> {
-    const [first] = keys
-    const outbox = first && outboxOf(first)
-    if (outbox !== undefined) return markEntry(first!, (await this.done(outbox, options)).serial)
+    const markAt = keys.findIndex(key => outboxOf(key) !== undefined)
+    const mark = keys[markAt]
+    if (mark === undefined) return this.entriesOf(keys, options)
+    // The mark of an outbox has a request of its own.
+    const others = keys.filter((_, i) => i !== markAt)
+    const [{ serial }, entries] = await Promise.all([
+      this.done(outboxOf(mark)!, options),
+      others.length === 0 ? undefined : this.getMany(others, options),
+    ])
+    return withMark(entries, markAt, mark, serial)
+  }
+
+  private async entriesOf(keys: readonly Uint8Array[], options: CoreReadOptions): Promise<PackedEntries> {
     const { at, epoch } = this.wish(options)
     const { timeoutMs } = options
     const answer = await this.inState(epoch, () =>
@@ -439,18 +449,6 @@ const closed = (): HarmonyError => new HarmonyError('CLOSED', 'this database was
 
 const wrongAnswer = (): HarmonyError =>
   new HarmonyError('VERSION_MISMATCH', 'the host has answered something else; reload the page')
-
-/**
- * Drafts that run for the screen look whether they have taken effect. For members, that is a row of
- * the database, which is read by itself.
- */
-function markEntry(key: Uint8Array, serial: number): PackedEntries {
-  const packer = new EntryPacker()
-  const value = encodeValue(serial)
-  if (serial === 0) packer.absent()
-  else packer.add(key, key.length, 1, value, 0, value.length)
-  return packer.finish()
-}
 
 const nameOf = (state: number, { history, epoch }: HostLink): string => `${history}.${state}@${epoch}`
 

@@ -78,19 +78,21 @@ export class GuestReads {
     }
   }
 
-  async page({ at, range, reverse, keysOnly, limit, keep, after, catalog, follow }: Request<'page'>): Promise<Answer> {
+  async page(request: Request<'page'>, { documents }: ReadRights): Promise<Answer> {
+    const { at, range, reverse, keysOnly, limit, keep, after, catalog, follow } = request
     const state = at.state === 0 ? await this.take(at) : this.states.use(at.state)
     let isKept = at.state !== 0
     try {
       if (range.from !== undefined && isRow(range.from)) await this.assertKnown(state, at)
       const place = follow && range.from !== undefined ? this.documents?.placeOf(range.from) : undefined
+      const cut = documents?.hidesIn(range) ? documents : undefined
       const { entries, done, last }: CorePage = await this.core.scan({
         ...inState(newest, state.name),
         ...(catalog ? { with: [catalogKey] } : {}),
         ...(place?.index === undefined ? {} : { follow: prefixOf(place.collection.number) }),
         ...range,
         reverse,
-        keysOnly,
+        keysOnly: keysOnly && cut === undefined,
         limit,
         continuation: after && { snapshot: state.name, after },
       })
@@ -99,7 +101,8 @@ export class GuestReads {
         number = this.states.keep(state, true)
         isKept = true
       }
-      return { type: 'page', version: numberOf(state), state: number, done, last, entries }
+      const visible = cut?.visibleIn(entries, keysOnly) ?? entries
+      return { type: 'page', version: numberOf(state), state: number, done, last, entries: visible }
     } finally {
       if (!isKept) this.core.release(state.name)
     }

@@ -304,7 +304,7 @@ export class GuestSession {
       case 'get':
         return this.reads.get(request, this.rights!.current)
       case 'page':
-        return this.reads.page(request)
+        return this.reads.page(request, this.rights!.current)
       case 'hold':
         return this.reads.hold(request)
       case 'watch':

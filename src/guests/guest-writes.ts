@@ -297,6 +297,7 @@ async function checkConditions(
   for (const [i, { from, to, count, at }] of ranges.entries()) {
     const failed = (): ForGuest =>
       new ForGuest(refusalOf({ type: 'conflict', check: checks.length + i, found: at }, checks))
+    const cut = documents?.hidesIn({ from, to }) ? documents : undefined
     let left = count
     let after: { snapshot: string; after: Uint8Array } | undefined
     for (;;) {
@@ -306,14 +307,15 @@ async function checkConditions(
           from,
           to,
           reverse: false,
-          keysOnly: true,
+          keysOnly: cut === undefined,
           limit: Math.min(rangeKeysAtOnce, left + 1),
           continuation: after,
         },
         undefined,
       )
-      left -= page.entries.count
-      const reader = new EntryReader(page.entries)
+      const entries = cut?.visibleIn(page.entries, true) ?? page.entries
+      left -= entries.count
+      const reader = new EntryReader(entries)
       while (reader.next()) if (reader.timestamp() > at) throw failed()
       if (left < 0 || (page.done && left > 0)) throw failed()
       if (page.done) break
