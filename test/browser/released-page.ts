@@ -1,8 +1,10 @@
 /** Runs in the page: opens the store of an earlier release and continues it. */
 import { open } from '../../platform/browser/page/entry.ts'
+import type { Build } from '../released/app.ts'
 import { differences, goOn, hasGoneOn } from '../released/content.ts'
+import * as profile from '../released/profile.ts'
 
-export { putBackDatabases, putBackFiles } from '../released/browser-stores.ts'
+export { putBackDatabases, putBackFiles, putBackProfile } from '../released/browser-stores.ts'
 
 /** Returns everything that is wrong. */
 export async function openReleased(storage: 'opfs' | 'indexeddb'): Promise<string[]> {
@@ -15,3 +17,7 @@ export async function openReleased(storage: 'opfs' | 'indexeddb'): Promise<strin
   await again.close()
   return found
 }
+
+/** Calls a function of `profile.ts` with this build. */
+export const inProfile = (name: keyof typeof profile, ...args: unknown[]): unknown =>
+  (({ ...profile })[name] as (build: Build, ...args: unknown[]) => unknown)({ open }, ...args)

@@ -6,15 +6,34 @@
 export type StoredFiles = Readonly<Record<string, string>>
 
 export interface StoredRecord {
-  readonly key: string | [string, number]
-  /** Bytes as base64, or a plain object. */
-  readonly value: string | object
+  readonly key: string | number | [string, number]
+  /** Bytes as base64, a number, or a plain object. */
+  readonly value: string | number | object
 }
 
 export interface StoredDatabase {
   readonly name: string
   readonly version: number
   readonly stores: Readonly<Record<string, readonly StoredRecord[]>>
+  /** The stores whose keys IndexedDB generates. */
+  readonly counting?: readonly string[]
+}
+
+/** All that an origin has stored. */
+export interface StoredProfile {
+  readonly files: StoredFiles
+  readonly databases: readonly StoredDatabase[]
+  readonly local: Readonly<Record<string, string>>
+}
+
+export async function copyProfile(): Promise<StoredProfile> {
+  return { files: await copyFiles(), databases: await copyDatabases(), local: { ...localStorage } }
+}
+
+export async function putBackProfile({ files, databases, local }: StoredProfile): Promise<void> {
+  await putBackFiles(files)
+  await putBackDatabases(databases)
+  for (const [key, text] of Object.entries(local)) localStorage.setItem(key, text)
 }
 
 export async function copyFiles(): Promise<StoredFiles> {
@@ -46,8 +65,10 @@ export async function copyDatabases(): Promise<StoredDatabase[]> {
   for (const { name = '', version = 1 } of await indexedDB.databases()) {
     const database = await settled(indexedDB.open(name))
     const stores: Record<string, StoredRecord[]> = {}
+    const counting: string[] = []
     for (const store of database.objectStoreNames) {
       const objects = database.transaction(store).objectStore(store)
+      if (objects.autoIncrement) counting.push(store)
       const [keys, values] = await Promise.all([settled(objects.getAllKeys()), settled(objects.getAll())])
       stores[store] = keys.map((key, i) => ({
         key: key as StoredRecord['key'],
@@ -55,16 +76,17 @@ export async function copyDatabases(): Promise<StoredDatabase[]> {
       }))
     }
     database.close()
-    copies.push({ name, version, stores })
+    copies.push({ name, version, stores, counting })
   }
   return copies
 }
 
 export async function putBackDatabases(databases: readonly StoredDatabase[]): Promise<void> {
-  for (const { name, version, stores } of databases) {
+  for (const { name, version, stores, counting = [] } of databases) {
     const opening = indexedDB.open(name, version)
     opening.onupgradeneeded = () => {
-      for (const store of Object.keys(stores)) opening.result.createObjectStore(store)
+      for (const store of Object.keys(stores))
+        opening.result.createObjectStore(store, { autoIncrement: counting.includes(store) })
     }
     const database = await settled(opening)
     const transaction = database.transaction(Object.keys(stores), 'readwrite')

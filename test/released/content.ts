@@ -3,6 +3,7 @@
  * tests compare it with what the current build reads. It runs in Node and in browsers.
  */
 import type { Database, Key, OpenOptions, Signaling } from '../../src/database/types.ts'
+import { Findings, textOf } from './findings.ts'
 
 /** Values of every kind, and some that are easily changed on the way. */
 const values = new Map<Key, unknown>([
@@ -39,20 +40,16 @@ export async function fill(db: Database): Promise<void> {
 
 /** Returns the differences between the database and what `fill` has written. */
 export async function differences(db: Database): Promise<string[]> {
-  const found: string[] = []
-  const compare = (what: string, actual: unknown, expected: unknown): void => {
-    if (textOf(actual) !== textOf(expected))
-      found.push(`${what}: ${textOf(actual).slice(0, 100)} instead of ${textOf(expected).slice(0, 100)}`)
-  }
-  for (const [key, value] of values) compare(textOf(key), await db.get(key), value)
+  const found = new Findings()
+  for (const [key, value] of values) found.compare(textOf(key), await db.get(key), value)
   const left = Array.from({ length: rows }, (_, row) => row).filter(row => !isDeleted(row))
   const entries = await db.scan<{ n: number; text: string }>({ prefix: 'row' }).toArray()
-  compare(
+  found.compare(
     'the rows',
     entries.map(({ value }) => value),
     left.map(n => ({ n, text: `row ${n}` })),
   )
-  return found
+  return found.lines
 }
 
 /**
@@ -95,17 +92,4 @@ export function roomOptions(): NonNullable<OpenOptions['cluster']> {
     },
   }
   return { room: 'released', secret: 'released-room-secret-of-this-fixture-1', signaling }
-}
-
-/** Equal for equal values only: tells -0, undefined fields, types and lone surrogates apart. */
-function textOf(value: unknown): string {
-  if (Object.is(value, -0)) return '-0'
-  if (typeof value === 'string') return JSON.stringify(value)
-  if (typeof value !== 'object' || value === null) return `${typeof value} ${String(value)}`
-  const name = value.constructor.name
-  if (value instanceof Date) return `Date ${value.getTime()}`
-  if (Array.isArray(value) || value instanceof Set || ArrayBuffer.isView(value))
-    return `${name} [${Array.from(value as Iterable<unknown>, textOf)}]`
-  const entries = value instanceof Map ? [...value] : Object.entries(value)
-  return `${name} {${entries.map(([key, field]) => `${textOf(key)}: ${textOf(field)}`)}}`
 }

@@ -2,7 +2,7 @@
  * Stores of released builds as small files: a value that `v8.serialize` accepts, compressed. Such a
  * file holds a directory's files by path, or the records of an IndexedDB database.
  */
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative, sep } from 'node:path'
 import { deserialize, serialize } from 'node:v8'
 import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib'
@@ -11,6 +11,11 @@ import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib'
 export const releases = readdirSync(import.meta.dirname, { withFileTypes: true })
   .filter(entry => entry.isDirectory())
   .map(({ name }) => name)
+  .sort()
+
+/** Those that have this fixture: earlier ones could not store what it holds. */
+export const releasesWith = (name: string): string[] =>
+  releases.filter(release => existsSync(join(import.meta.dirname, release, `${name}.br`)))
 
 export type Files = Readonly<Record<string, Uint8Array>>
 

@@ -10,16 +10,21 @@
  *                  and three members of a room with a prepared transaction
  *   opfs.br        the same content, written by Chromium to the origin private file system
  *   indexeddb.br   the same, in IndexedDB
+ *   app.br         what the application of `app.ts` stores in Node (`make-app.ts`)
+ *   *-profile.br   what it stores in a browser profile with several tabs (`profile.ts`)
+ *   package.br     the code for Node, without comments and indentation
  *   *.d.ts         the types of the package
  */
 import { fork } from 'node:child_process'
-import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import http from 'node:http'
+import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { build } from 'esbuild'
+import { build, transform } from 'esbuild'
 import { chromium } from 'playwright-core'
 import { findChromium } from '../browser/find-chromium.mjs'
+import '../typescript-loader.mjs'
 
 const here = import.meta.dirname
 const [packageFolder, release, killedFolder] = process.argv.slice(2)
@@ -27,45 +32,72 @@ if (packageFolder === undefined || release === undefined) {
   console.error('usage: node test/released/make.mjs PACKAGE RELEASE')
   process.exit(2)
 }
-const { open } = await import(pathToFileURL(join(resolve(packageFolder), 'dist/node/index.js')).href)
+const dist = join(resolve(packageFolder), 'dist')
+const released = await import(pathToFileURL(join(dist, 'node/index.js')).href)
+const { open } = released
+const { fill, roomOptions } = await import('./content.ts')
 
-async function bundled(name) {
-  const { outputFiles } = await build({
-    entryPoints: [join(here, name)],
-    bundle: true,
-    write: false,
-    format: 'esm',
-    platform: 'neutral',
-    external: ['node:*'],
-    target: 'es2022',
-    define: { 'import.meta.dirname': JSON.stringify(here) },
-  })
-  return outputFiles[0].text
+async function bundled(name, external = []) {
+  const entryPoints = [join(here, name)]
+  const options = { bundle: true, write: false, format: 'esm', target: 'es2022', external }
+  return (await build({ entryPoints, absWorkingDir: here, ...options })).outputFiles[0].text
 }
-
-const load = async name => import(`data:text/javascript,${encodeURIComponent(await bundled(name))}`)
-const { fill, roomOptions } = await load('content.ts')
 
 if (killedFolder === undefined) await makeAll()
 else await writeUntilKilled(killedFolder)
 
 async function makeAll() {
-  const { filesIn, writeFixture } = await load('fixture.ts')
+  const { filesIn, writeFixture } = await import('./fixture.ts')
+  const { makeApp, makeHost } = await import('./make-app.ts')
   const target = join(here, release)
-  const folder = mkdtempSync(join(here, 'new-'))
+  const folder = mkdtempSync(join(tmpdir(), 'harmonydb-release-'))
+  mkdirSync(target, { recursive: true })
   try {
-    await makeSolo(join(folder, 'solo'))
-    await makeKilled(join(folder, 'killed'))
-    await makeRoom(join(folder, 'room'))
-    mkdirSync(target, { recursive: true })
-    writeFixture(join(target, 'node'), filesIn(folder))
+    await makeSolo(join(folder, 'node/solo'))
+    await makeKilled(join(folder, 'node/killed'))
+    await makeRoom(join(folder, 'node/room'))
+    writeFixture(join(target, 'node'), filesIn(join(folder, 'node')))
+    await makeApp(released, join(folder, 'app'))
+    await inChromium(async (browser, url) => {
+      const visitors = []
+      const appCode = await bundled('app.ts', ['zod'])
+      await makeHost(released, dist, appCode, join(folder, 'app/host'), async guest => {
+        for (const storage of ['opfs', 'indexeddb']) visitors.push(await visit(browser, url, storage, guest))
+      })
+      for (const { storage, page } of visitors) {
+        writeFixture(join(target, storage), await makeStore(browser, url, storage))
+        writeFixture(join(target, `${storage}-profile`), await makeProfile(page, storage))
+      }
+    })
+    writeFixture(join(target, 'app'), filesIn(join(folder, 'app')))
   } finally {
     rmSync(folder, { recursive: true })
   }
-  for (const [kind, content] of Object.entries(await makeInChromium())) writeFixture(join(target, kind), content)
-  for (const entry of ['node', 'simulation'])
-    copyFileSync(join(packageFolder, `dist/${entry}/index.d.ts`), join(target, `${entry}.d.ts`))
+  writeFixture(join(target, 'package'), await nodeCode())
+  copyTypes(target)
   process.exit(0)
+}
+
+async function nodeCode() {
+  const files = {}
+  for (const name of readdirSync(join(dist, 'node')).filter(name => name.endsWith('.js'))) {
+    const { code } = await transform(readFileSync(join(dist, 'node', name)), { minifyWhitespace: true })
+    files[name] = new TextEncoder().encode(code)
+  }
+  return files
+}
+
+function copyTypes(target) {
+  const sources = Object.fromEntries([
+    ...['node', 'browser', 'simulation', 'level'].map(entry => [entry, `${entry}/index.d.ts`]),
+    ...['react', 'vue'].map(entry => [entry, `bindings/${entry}.d.ts`]),
+    ['bindings', `bindings/${readdirSync(join(dist, 'bindings')).find(name => /-.*\.d\.ts$/.test(name))}`],
+  ])
+  for (const [name, source] of Object.entries(sources)) {
+    // The types that both bindings share are in a file with a generated name.
+    const text = readFileSync(join(dist, source), 'utf8').replace(/from '\.\/.*\.js'/, "from './bindings.js'")
+    writeFileSync(join(target, `${name}.d.ts`), text)
+  }
 }
 
 async function makeSolo(dir) {
@@ -102,38 +134,69 @@ async function makeRoom(folder) {
   for (const db of peers.reverse()) await db.close()
 }
 
-async function makeInChromium() {
-  const own = new Map([
-    ['/content.js', await bundled('content.ts')],
-    ['/browser-stores.js', await bundled('browser-stores.ts')],
-  ])
+async function inChromium(run) {
+  const own = new Map()
+  for (const name of ['content', 'browser-stores', 'profile']) own.set(`/${name}.js`, await bundled(`${name}.ts`))
   const server = http.createServer(({ url }, response) => {
     const isPage = url === '/'
     const body = isPage
       ? '<!doctype html><link rel="icon" href="data:,">'
-      : (own.get(url) ?? readFileSync(join(packageFolder, 'dist/browser', url)))
+      : (own.get(url) ?? readFileSync(join(dist, 'browser', url)))
     response.writeHead(200, { 'content-type': isPage ? 'text/html' : 'text/javascript' }).end(body)
   })
   await new Promise(done => server.listen(0, '127.0.0.1', done))
   const browser = await chromium.launch({ executablePath: findChromium() })
-  const stores = {}
   try {
-    for (const storage of ['opfs', 'indexeddb']) {
-      const page = await (await browser.newContext()).newPage()
-      await page.goto(`http://127.0.0.1:${server.address().port}/`)
-      stores[storage] = await page.evaluate(async storage => {
-        const { open } = await import('/index.js')
-        const { fill } = await import('/content.js')
-        const { copyDatabases, copyFiles } = await import('/browser-stores.js')
-        const db = await open({ name: 'released', storage })
-        await fill(db)
-        await db.close()
-        return storage === 'opfs' ? copyFiles() : copyDatabases()
-      }, storage)
-    }
+    await run(browser, `http://127.0.0.1:${server.address().port}/`)
   } finally {
     await browser.close()
     server.close()
   }
-  return stores
+}
+
+async function tab(context, url) {
+  const page = await context.newPage()
+  await page.goto(url)
+  return page
+}
+
+async function makeStore(browser, url, storage) {
+  const page = await tab(await browser.newContext(), url)
+  return page.evaluate(async storage => {
+    const { open } = await import('/index.js')
+    const { fill } = await import('/content.js')
+    const { copyDatabases, copyFiles } = await import('/browser-stores.js')
+    const db = await open({ name: 'released', storage })
+    await fill(db)
+    await db.close()
+    return storage === 'opfs' ? copyFiles() : copyDatabases()
+  }, storage)
+}
+
+/** Calls a function of `profile.ts` with the released build. */
+function call(page, name, ...args) {
+  return page.evaluate(
+    async ([name, args]) => (await import('/profile.js'))[name](await import('/index.js'), ...args),
+    [name, args],
+  )
+}
+
+/** Begins a profile while the host runs. */
+async function visit(browser, url, storage, guest) {
+  const page = await tab(await browser.newContext(), url)
+  await call(page, 'visitHost', storage, guest)
+  return { storage, page }
+}
+
+async function makeProfile(first, storage) {
+  await call(first, 'leaveGuestDrafts')
+  const tabs = [first, await tab(first.context(), first.url()), await tab(first.context(), first.url())]
+  for (const [at, page] of tabs.entries()) await call(page, 'fillOwnSlot', storage, at)
+  for (const [at, page] of tabs.entries()) await call(page, 'joinTabs', storage, at === 0)
+  await call(first, 'fillRoom')
+  for (const page of tabs) await call(page, 'catchUp')
+  for (const page of tabs.toReversed()) await call(page, 'closeAll')
+  await call(first, 'leaveRoomDrafts', storage)
+  await call(first, 'fillEncrypted', storage)
+  return first.evaluate(async () => (await import('/browser-stores.js')).copyProfile())
 }

@@ -1,21 +1,40 @@
 /**
  * Programs written for a release still compile. The compiler checks it here: each function takes
- * the arguments of then, and returns what the program expects. Add two imports and an entry for
+ * the arguments of then, and returns what the program expects. Add the imports and an entry for
  * each release.
  *
  * New versions may add error codes and events. What takes them as arguments, or tells them apart,
  * is checked without them: programs import those types from the package, and get the longer lists.
  */
+import * as react from '../../platform/bindings/react.ts'
+import * as vue from '../../platform/bindings/vue.ts'
+import type * as browser from '../../platform/browser/page/entry.ts'
+import * as level from '../../platform/level/entry.ts'
 import * as node from '../../platform/node/entry.ts'
 import * as simulation from '../../platform/simulation/entry.ts'
+import type * as bindings6f2f1293 from './6f2f1293/bindings.d.ts'
+import type * as browser6f2f1293 from './6f2f1293/browser.d.ts'
+import type * as level6f2f1293 from './6f2f1293/level.d.ts'
+import type * as node6f2f1293 from './6f2f1293/node.d.ts'
+import type * as react6f2f1293 from './6f2f1293/react.d.ts'
+import type * as simulation6f2f1293 from './6f2f1293/simulation.d.ts'
+import type * as vue6f2f1293 from './6f2f1293/vue.d.ts'
 import type * as node68e9031 from './68e9031/node.d.ts'
 import type * as simulation68e9031 from './68e9031/simulation.d.ts'
+import type { Arguments, collections } from './app.ts'
 
 /** The exports of this build, as the programs of each release see them. */
 export const released = {
   '68e9031': [
     node satisfies Functions<typeof node68e9031>,
     simulation satisfies Record<keyof typeof simulation68e9031, unknown>,
+  ],
+  '6f2f1293': [
+    node satisfies Omit<Functions<typeof node6f2f1293>, 'collection'> & Record<keyof typeof node6f2f1293, unknown>,
+    simulation satisfies Record<keyof typeof simulation6f2f1293, unknown>,
+    level satisfies Record<keyof typeof level6f2f1293, unknown>,
+    react satisfies typeof react6f2f1293,
+    vue satisfies typeof vue6f2f1293,
   ],
 } as const
 
@@ -26,6 +45,8 @@ export type Known = [
   Expect<node68e9031.ErrorCode, node.ErrorCode>,
   Expect<node68e9031.DatabaseEvent['type'], node.DatabaseEvent['type']>,
   Expect<typeof node.isHarmonyError, (error: unknown, code?: node68e9031.ErrorCode) => boolean>,
+  Expect<node6f2f1293.ErrorCode, node.ErrorCode>,
+  Expect<node6f2f1293.DatabaseEvent['type'], node.DatabaseEvent['type']>,
 ]
 /** Options that a program of then passes. */
 export type Taken = [
@@ -33,6 +54,15 @@ export type Taken = [
   Expect<Omit<simulation68e9031.PeerOptions, 'onEvent'>, simulation.PeerOptions>,
   Expect<node68e9031.JoinOptions, node.JoinOptions>,
   Expect<node68e9031.TransactionOptions, node.TransactionOptions>,
+  Expect<Omit<node6f2f1293.OpenOptions, 'onEvent'>, node.OpenOptions>,
+  Expect<Omit<simulation6f2f1293.PeerOptions, 'onEvent'>, simulation.PeerOptions>,
+  Expect<node6f2f1293.JoinOptions, node.JoinOptions>,
+  Expect<node6f2f1293.GuestOptions, node.GuestOptions>,
+  Expect<node6f2f1293.TransactionOptions, node.TransactionOptions>,
+  Expect<node6f2f1293.Rules, node.Rules>,
+  Expect<node6f2f1293.RulesTest, node.RulesTest>,
+  Expect<level6f2f1293.HarmonyLevelOptions<string, string>, level.HarmonyLevelOptions<string, string>>,
+  Expect<Parameters<typeof node6f2f1293.collection>, Parameters<typeof node.collection>>,
 ]
 /** Objects that a program of then receives and passes on. */
 export type Returned = [
@@ -45,7 +75,17 @@ export type Returned = [
   Expect<Methods<simulation.SimulatedCluster>, Omit<Methods<simulation68e9031.SimulatedCluster>, 'peer' | 'peers'>>,
   Expect<simulation.SimulatedPeer['db'], simulation68e9031.SimulatedPeer['db']>,
   Expect<Methods<simulation.SimulatedPeer>, Methods<simulation68e9031.SimulatedPeer>>,
+  Expect<node.Database, node6f2f1293.Database>,
+  Expect<node.Database<Collections, Arguments>, node6f2f1293.Database<Collections, Arguments>>,
+  Expect<node.Transaction<Collections>, node6f2f1293.Transaction<Collections>>,
+  Expect<node.Document<Collections['people']>, node6f2f1293.Document<Collections['people']>>,
+  Expect<node.Status, node6f2f1293.Status>,
+  Expect<node.Live<number>, bindings6f2f1293.L<number>>,
+  Expect<keyof typeof browser6f2f1293, keyof typeof browser>,
+  Expect<Methods<simulation.SimulatedCluster>, Omit<Methods<simulation6f2f1293.SimulatedCluster>, 'peer' | 'peers'>>,
+  Expect<Methods<simulation.SimulatedPeer>, Methods<simulation6f2f1293.SimulatedPeer>>,
 ]
+type Collections = typeof collections
 type Expect<Given extends Wanted, Wanted> = [Given, Wanted]
 /**
  * The methods of a class, without their results: the compiler tells classes with private members

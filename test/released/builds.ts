@@ -1,0 +1,59 @@
+/**
+ * Runs builds of HarmonyDB beside each other: unpacks the code of a release, and starts `serve`
+ * with the application's rules in a project that has one of the builds installed.
+ */
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { bundlesOf } from '../node/bundles.ts'
+import { eventOf, type Listening, startServe, type Watched } from '../node/cli-kit.ts'
+import { type Build, room } from './app.ts'
+import { type Files, putFiles, readFixture } from './fixture.ts'
+
+/** The paths of a build's entries for Node. */
+export interface Entries {
+  readonly index: string
+  readonly cli: string
+}
+
+const modules = join(import.meta.dirname, '../../node_modules')
+const unpacked = new Map<string, Entries>()
+
+/** The code of a release takes its dependencies from this checkout. */
+export function entriesOf(release: string): Entries {
+  if (!unpacked.has(release)) {
+    const bundles = bundlesOf(process.ppid)
+    mkdirSync(bundles, { recursive: true })
+    const folder = mkdtempSync(join(bundles, `${release}-`))
+    putFiles(folder, readFixture<Files>(release, 'package'))
+    writeFileSync(join(folder, 'package.json'), '{ "type": "module" }')
+    unpacked.set(release, { index: join(folder, 'index.js'), cli: join(folder, 'cli.js') })
+  }
+  return unpacked.get(release)!
+}
+
+export const buildOf = (release: string): Promise<Build> => import(pathToFileURL(entriesOf(release).index).href)
+
+export type Host = Watched & Listening & { readonly guest: string }
+
+/**
+ * Resolves once the host is in its room.
+ * @param project A folder with `rules.js` and `app.js`. The database is in its folder `data`.
+ */
+export async function startHost({ index, cli }: Entries, project: string, ...args: string[]): Promise<Host> {
+  const installed = join(project, 'node_modules/harmonydb')
+  rmSync(join(project, 'node_modules'), { recursive: true, force: true })
+  mkdirSync(installed, { recursive: true })
+  writeFileSync(join(installed, 'package.json'), '{ "type": "module", "exports": "./index.js" }')
+  writeFileSync(join(installed, 'index.js'), `export * from ${JSON.stringify(pathToFileURL(index).href)}`)
+  symlinkSync(join(modules, 'zod'), join(project, 'node_modules/zod'), 'junction')
+  const options = { cwd: project, env: { HARMONYDB_SECRET: room.secret } }
+  const host = await startServe(cli, ['--dir', 'data', '--room', room.room, '--rules', 'rules.js', ...args], options)
+  try {
+    await host.line(line => eventOf(line, 'joined'), 'the join')
+    return host as Host
+  } catch (error) {
+    await host.stop()
+    throw error
+  }
+}
