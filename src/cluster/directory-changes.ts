@@ -14,14 +14,12 @@ import {
   rowKey,
   type SpaceRow,
   type SpaceRows,
+  spacesMax,
   unchanged,
 } from '../shard/space-rows.ts'
 import { noMembers } from '../store/group-replay.ts'
 import type { Clients } from './clients/clients.ts'
 import type { WriteRequest } from './clients/writes.ts'
-
-/** Every peer is in every space, and a peer that leaves has to leave them all. */
-export const spacesMax = 64
 
 export interface DirectoryChangesHost {
   readonly clock: Pick<Clock, 'now'>

@@ -20,6 +20,7 @@ export function collectionLayer<C extends CollectionDefinitions>(
 ): CollectionLayer<C> {
   const definitions = definitionsOf(given)
   return {
+    declared: definitions,
     in(access) {
       const space = new CollectionSpace(access, definitions, onEvent, builds)
       const made = definitions.map(definition => [definition.name, new DocumentCollection(space, definition)] as const)

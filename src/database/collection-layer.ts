@@ -9,7 +9,17 @@ import type { LiveResult, OpenLive } from './live-result.ts'
 import type { ReadSource } from './reader.ts'
 import type { OwnChange } from './transaction/own-writes.ts'
 
+/** What stored documents have to agree with, for an app to read them. */
+export interface DeclaredCollection {
+  readonly name: string
+  /** The field with the id. */
+  readonly key: string
+  /** Of the schema. */
+  readonly version: number
+}
+
 export interface CollectionLayer<C> {
+  readonly declared: readonly DeclaredCollection[]
   /** Called once for each handle of a space. */
   in(space: SpaceAccess): SpaceDocuments<C>
 }

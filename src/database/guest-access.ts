@@ -19,6 +19,8 @@ const expiresInMsMax = 10 * 365 * expiresInMsDefault
  */
 export const blockedRow = (id: string): Uint8Array => concatBytes(Uint8Array.of(0x60, 0, 4), encodeText(id))
 
+export const isGuestId = (id: string): boolean => /^[^:]+:./s.test(id) && id.length <= idLengthMax
+
 const rooms = new WeakMap<Core, Pick<JoinOptions, 'room' | 'secret'>>()
 
 /** Remembers what invitations are signed with. */
@@ -62,7 +64,7 @@ export async function signedInvitation(
 
 /** @throws VALIDATION, and as a write. */
 export async function revokeGuest(core: Core, id: string): Promise<void> {
-  if (typeof id !== 'string' || !/^[^:]+:./s.test(id) || id.length > idLengthMax)
+  if (typeof id !== 'string' || !isGuestId(id))
     throw invalid(`a guest's id looks like "visitor:…" or "shop:ada" (cluster.status().guest.id), not ${shown(id)}`)
   const ops = [{ type: 'put' as const, key: blockedRow(id), value: encodeValue(core.clock.wall()) }]
   await core.write({ ops, checks: [], idempotencyKey: undefined, timeoutMs: timeoutMsDefault })

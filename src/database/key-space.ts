@@ -318,7 +318,8 @@ export abstract class CoreKeySpace<C extends SpaceCore> implements KeySpace, Rea
     this.assertOpen()
     const { core, whole } = this
     const { spool } = this.layers
-    await importInto({ core, whole, spool, ended: () => this.ended() }, file, options)
+    const declared = this.layers.collections?.declared ?? []
+    await importInto({ core, whole, spool, declared, ended: () => this.ended() }, file, options)
   }
 
   get isDirect(): boolean {

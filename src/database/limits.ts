@@ -2,6 +2,8 @@
 
 /** For an encoded key. */
 export const keyBytesMax = 2048
+/** For the encoded name of a space. */
+export const spaceNameBytesMax = 1000
 /** For an encoded value. */
 export const valueBytesMax = 16 * 1024 * 1024
 /** For the keys of one `getMany`. */

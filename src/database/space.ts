@@ -6,19 +6,21 @@ import type { Core, SpaceCore } from './core.ts'
 import { encodeKey, partsOf } from './encoding/key.ts'
 import { CoreKeySpace } from './key-space.ts'
 import type { Layers } from './layers-above.ts'
+import { spaceNameBytesMax } from './limits.ts'
 import { callNames, optionsOf } from './option-names.ts'
 import { signalOf, timeoutOf } from './options.ts'
 import { rememberPlace } from './places.ts'
 import type { TransactionNumbers } from './transaction/runner.ts'
 import type { CallOptions, Key, KeyPart, Space } from './types.ts'
 
-const nameBytesMax = 1000
-
 /** @throws INVALID_KEY, TOO_LARGE */
 export function encodeSpaceName(name: Key): Uint8Array {
   const encoded = encodeKey(name, 'name')
-  if (encoded.length <= nameBytesMax) return encoded
-  throw new HarmonyError('TOO_LARGE', `the name of a space takes at most ${nameBytesMax} bytes, not ${encoded.length}`)
+  if (encoded.length <= spaceNameBytesMax) return encoded
+  throw new HarmonyError(
+    'TOO_LARGE',
+    `the name of a space takes at most ${spaceNameBytesMax} bytes, not ${encoded.length}`,
+  )
 }
 
 export interface SpaceOptions {

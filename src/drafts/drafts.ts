@@ -101,7 +101,10 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     if (live === undefined) return layers
     const { core, elsewhere } = this.options
     const { mutators } = this
-    const previewed = collections && { in: (space: SpaceAccess) => collections.in({ ...space, isPreview: true }) }
+    const previewed = collections && {
+      ...collections,
+      in: (space: SpaceAccess) => collections.in({ ...space, isPreview: true }),
+    }
     const drafted = new DraftedCore(core, {
       mark: this.sender.mark,
       mutators,

@@ -32,6 +32,9 @@ const behindRows = Uint8Array.of(tag + 1)
 /** The range of all these rows. */
 export const spaceRows = { from: counterKey, to: behindRows } as const
 
+/** Every peer is in every space, and a peer that leaves has to leave them all. */
+export const spacesMax = 64
+
 export interface SpaceRow {
   /** The encoded name. */
   readonly name: Uint8Array

@@ -153,6 +153,11 @@ const exceptions: readonly Exception[] = [
     why: 'exports as text have documents; both are loaded only when a database is exported or imported',
   },
   {
+    from: 'src/database/backup/check.ts',
+    to: /^src\/collections\/saved-rows\.ts$/,
+    why: 'an import checks the documents of a file; both are loaded only then',
+  },
+  {
     from: 'platform/browser/page/open.ts',
     to: /^platform\/browser\/worker\/(open-core|entry|inline)\.ts$/,
     why: '`worker: false` runs on the page what otherwise runs in the worker; `auto` names the worker to start',

@@ -36,7 +36,7 @@ export function exportFrom(core: SpaceCore, whole: Core | undefined, options: Ex
 }
 
 export async function importInto(
-  target: Pick<Importing, 'core' | 'whole' | 'ended' | 'spool'>,
+  target: Pick<Importing, 'core' | 'whole' | 'ended' | 'spool' | 'declared'>,
   stream: unknown,
   options: ImportOptions | undefined,
 ): Promise<void> {

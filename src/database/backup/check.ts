@@ -1,9 +1,24 @@
 /** Reads an export without storing it, to find what is wrong before anything depends on it. */
 import { HarmonyError } from '../../base/errors.ts'
+import { KeyMap } from '../../base/key-map.ts'
+import { SavedRows, usableCollections } from '../../collections/saved-rows.ts'
+import { spacesMax } from '../../shard/space-rows.ts'
+import type { DeclaredCollection } from '../collection-layer.ts'
+import { spaceNameBytesMax } from '../limits.ts'
+import { invalid } from '../options.ts'
 import { openSource } from './open-source.ts'
+import { isCatalog } from './rows.ts'
 import { SeenKeys } from './seen-keys.ts'
 import type { Batch } from './source.ts'
 import { chunksOf } from './streams.ts'
+
+/** Where a file is to be stored. */
+export interface Destination {
+  /** The collections of the app. A tool has none, and takes documents of any version. */
+  readonly declared: readonly DeclaredCollection[]
+  /** False for a single space. */
+  readonly hasSpaces: boolean
+}
 
 export interface ExportReport {
   readonly entries: number
@@ -14,32 +29,71 @@ export interface ExportReport {
 
 /**
  * @param onProgress Called now and then with what was read so far.
- * @throws CORRUPT, VERSION_MISMATCH, VALIDATION, UNIQUE (see `sameValues`), ABORTED (the stream
- *   failed).
+ * @throws CORRUPT, VERSION_MISMATCH, VALIDATION, TOO_LARGE, UNIQUE (see `sameValues`), ABORTED (the
+ *   stream failed).
  */
-export async function checkExport(
+export async function checkExport(stream: unknown, onProgress?: (report: ExportReport) => void): Promise<ExportReport> {
+  const { report } = await checkFor({ declared: [], hasSpaces: true }, stream, onProgress)
+  return report
+}
+
+/**
+ * Also finds what the destination could not store or read.
+ * @throws As `checkExport`.
+ */
+export async function checkFor(
+  destination: Destination,
   stream: unknown,
   onProgress: (report: ExportReport) => void = () => {},
-): Promise<ExportReport> {
+): Promise<{ readonly report: ExportReport; readonly isBlank: boolean }> {
   const { all, cancel } = chunksOf(stream)
   let bytes = 0
   let entries = 0
   const seen = new SeenKeys()
+  const spaces = new KeyMap<SavedRows>()
+  const rowsOf = (space: Uint8Array): SavedRows => {
+    const rows = spaces.get(space) ?? new SavedRows(destination.declared)
+    spaces.set(space, rows)
+    assertSpace(destination, space)
+    // The database itself is one of them.
+    if (spaces.size - 1 <= spacesMax) return rows
+    throw new HarmonyError('TOO_LARGE', `the file has more than ${spacesMax} spaces, the limit of a database`)
+  }
   try {
     const source = await openSource(all, more => {
       bytes += more
     })
     const { savedAtMs } = source
+    for (const space of [new Uint8Array(), ...source.spaces]) rowsOf(space)
     for await (const batch of source.batches()) {
-      const { space, absent, before, count } = batch
+      const { space, ops, absent, before, count } = batch
+      const rows = rowsOf(space)
+      for (const op of ops) rows.check(op)
       for (const key of absent) if (!seen.add(space, key)) throw sameValues(batch)
       entries = before + count
       onProgress({ entries, bytes, savedAtMs })
     }
-    return { entries, bytes, savedAtMs }
+    return { report: { entries, bytes, savedAtMs }, isBlank: source.isBlank }
   } finally {
     cancel()
   }
+}
+
+/** @throws VALIDATION, TOO_LARGE */
+export function assertSpace({ hasSpaces }: Destination, name: Uint8Array): void {
+  if (name.length > 0 && !hasSpaces)
+    throw invalid('the file has several spaces; import it with the method of the database')
+  if (name.length <= spaceNameBytesMax) return
+  const message = `the name of a space takes at most ${spaceNameBytesMax} bytes, and one in the file has ${name.length}`
+  throw new HarmonyError('TOO_LARGE', message)
+}
+
+/** The part of the checks that an import repeats for each batch. @throws As `checkExport`. */
+export function assertFits(destination: Destination, { space, ops }: Batch): void {
+  assertSpace(destination, space)
+  const { declared } = destination
+  if (declared.length === 0) return
+  for (const op of ops) if (op.type === 'put' && isCatalog(op)) usableCollections(op.value, declared)
 }
 
 /** Text can have documents that exclude each other. */

@@ -11,7 +11,7 @@ import { PieceWriter } from './format.ts'
 import { savedRanges } from './rows.ts'
 import { releaseStates, type SavedState, takeStates } from './states.ts'
 import type { Chunked } from './stream-of.ts'
-import { LineWriter } from './text.ts'
+import { emptyLine, LineWriter } from './text.ts'
 
 /** A page ends earlier if its entries are large. Small pages keep a busy peer responsive. */
 const pageEntries = 2_000
@@ -73,8 +73,8 @@ async function* textOf(saving: Saving): AsyncGenerator<Uint8Array> {
     isEmpty = false
     yield encodeText(lines)
   }
-  // A file without any bytes may be one that was never written.
-  if (isEmpty) yield encodeText('\n')
+  // A blank file may be one that was never written.
+  if (isEmpty) yield encodeText(`${emptyLine}\n`)
 }
 
 interface SavedPage extends Pick<CorePage, 'entries'> {

@@ -1,6 +1,6 @@
 /**
  * `Database.import()`: writes the entries of a file in batches. If it replaces other data, it first
- * reads the whole file, because damage must not cost the data that was there.
+ * reads the whole file, because a wrong file must not cost the data that was there (`check.ts`).
  *
  * Each space has a row (`rows.ts`) with the progress of the import there, which changes in the same
  * write as the data. So an interrupted import can continue, a write whose outcome is unknown can be
@@ -12,7 +12,6 @@
  * collections, so nobody builds an index of a part of the documents.
  */
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
-import { equalBytes } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { type Timestamp, timestamp } from '../../base/ids.ts'
 import { keyText } from '../../base/key-map.ts'
@@ -20,17 +19,19 @@ import { parseVersion } from '../../shard/versioned.ts'
 import { unlessAborted } from '../abort.ts'
 import type { Core, CoreOp, SpaceCore } from '../core.ts'
 import { partsOf } from '../encoding/key.ts'
+import type { ByteRange } from '../encoding/range.ts'
 import { EntryReader } from '../entries.ts'
-import { invalid } from '../options.ts'
 import { readDefaults, shownKey } from '../reader.ts'
 import type { AbortSignalLike, ImportProgress } from '../types.ts'
-import { checkExport, sameValues } from './check.ts'
+import { withoutOlderBlocks } from './blocks.ts'
+import { assertFits, assertSpace, checkFor, type Destination, sameValues } from './check.ts'
 import { openSource } from './open-source.ts'
-import { catalogRow, importRow, savedRanges } from './rows.ts'
+import { catalogRow, dataRanges, importRow, isCatalog } from './rows.ts'
 import type { Batch, Source } from './source.ts'
 import { memorySpool, type OpenSpool, type Spool } from './spool.ts'
 import { spaceNames } from './states.ts'
 import { chunksOf } from './streams.ts'
+import { blankFile } from './text.ts'
 
 const writeTimeoutMs = 10_000
 /** How long a batch is tried again while there is no quorum. */
@@ -48,6 +49,7 @@ export interface Importing {
    * because the peer had no data, and could not store any yet.
    */
   readonly lineage: string | undefined
+  readonly declared: Destination['declared']
   readonly replace: boolean
   readonly signal: AbortSignalLike | undefined
   readonly onProgress: ((progress: ImportProgress) => void) | undefined
@@ -58,19 +60,43 @@ export interface Importing {
 
 export async function importFrom(given: unknown, importing: Importing): Promise<void> {
   const { replace, signal, spool = memorySpool } = importing
-  if (isReadableTwice(given)) {
-    if (replace) await unlessAborted(checkExport(given.stream()), signal, false)
+  const check = (stream: unknown) => unlessAborted(checkFor(destinationOf(importing), stream), signal, false)
+  if (!replace) {
+    if (!isReadableTwice(given)) return importStream(given, importing)
+    // Documents come last in a file, and an app that cannot read them could not finish the import.
+    if ('size' in given && importing.declared.length > 0) await check(given.stream()).catch(unlessDamage)
     return importStream(given.stream(), importing)
   }
-  if (!replace) return importStream(given, importing)
+  if (isReadableTwice(given)) {
+    const { report, isBlank } = await check(given.stream())
+    return isBlank ? importBlank(importing, report) : importStream(given.stream(), importing)
+  }
   const { all, cancel } = chunksOf(given)
   const copy = await spool()
   try {
-    await unlessAborted(checkExport(copied(all, copy)), signal, false).finally(cancel)
-    await importStream(copy.chunks(), importing)
+    const { report, isBlank } = await check(copied(all, copy)).finally(cancel)
+    await (isBlank ? importBlank(importing, report) : importStream(copy.chunks(), importing))
   } finally {
     await copy.end()
   }
+}
+
+const destinationOf = ({ declared, whole }: Importing): Destination => ({ declared, hasSpaces: whole !== undefined })
+
+/** Without `replace`, the part of a file before its damage is imported. */
+function unlessDamage(error: unknown): void {
+  if (!isHarmonyError(error, 'CORRUPT')) throw error
+}
+
+/** A blank file may stand for an empty database, but that is too uncertain to delete anything. */
+async function importBlank(importing: Importing, { entries, bytes }: ImportProgress): Promise<void> {
+  if (!(await isEmpty(importing))) throw blankFile()
+  importing.onProgress?.({ entries, bytes })
+}
+
+async function isEmpty({ core, whole }: Importing): Promise<boolean> {
+  for (const range of dataRanges) if ((await keysIn(core, range, 1)).length > 0) return false
+  return whole === undefined || (await spaceNames(whole, readDefaults)).length === 0
 }
 
 /** Whether it is a blob, or something like it. */
@@ -92,7 +118,9 @@ async function importStream(stream: unknown, importing: Importing): Promise<void
     const { value, done } = await unlessAborted(batches.next(), signal, true)
     const end = ended()
     if (end !== undefined) throw end
-    return done === true ? undefined : value
+    if (done === true) return undefined
+    assertFits(destinationOf(importing), value)
+    return value
   }
   try {
     const opening = openSource(all, more => {
@@ -157,12 +185,13 @@ class Import {
   /** @throws EXISTS */
   async begin(): Promise<void> {
     const { importing, source } = this
-    if (importing.whole === undefined) this.assertOne(source.spaces)
+    for (const name of source.spaces) assertSpace(destinationOf(importing), name)
     const main = await this.target(new Uint8Array())
     this.lineage ??= main.core.lineage?.()
     const { row } = main
     const continues = row !== undefined && !importing.replace && this.isOf(row)
-    if (!continues && !importing.replace && !(await this.isEmpty())) throw row === undefined ? hasData() : otherFile()
+    if (!continues && !importing.replace && !(await isEmpty(importing)))
+      throw row === undefined ? hasData() : otherFile()
     const start = { position: 0, mark: this.mark, clearing: false }
     if (!continues || row.clearing) {
       if (importing.replace || continues) {
@@ -185,7 +214,6 @@ class Import {
 
   async write(batch: Batch): Promise<void> {
     const { space, ops, count, before, mark } = batch
-    if (this.importing.whole === undefined) this.assertOne([space])
     this.mark = mark
     const target = await this.target(space)
     for (const op of ops) if (isCatalog(op)) target.catalog = op
@@ -200,7 +228,10 @@ class Import {
       )
     // Only binary files, in which each entry is one row, are continued within a batch.
     const rest = ops.slice(Math.max(0, position - before))
-    const rows = rest.filter(op => !isCatalog(op))
+    const rows = await withoutOlderBlocks(
+      target.core,
+      rest.filter(op => !isCatalog(op)),
+    )
     await this.put(target, rows, { position: to, mark, clearing: false }, batch)
   }
 
@@ -220,11 +251,6 @@ class Import {
     return file === undefined ? position === 0 || !mark.includes('.') : mark === file
   }
 
-  private assertOne(spaces: readonly Uint8Array[]): void {
-    if (spaces.some(name => name.length > 0))
-      throw invalid('the file has several spaces; import it with the method of the database')
-  }
-
   private target(name: Uint8Array): Promise<Target> {
     const text = keyText(name)
     const known = this.targets.get(text)
@@ -234,12 +260,6 @@ class Import {
     const made = readRow(of).then(found => ({ core: of, ...found }))
     this.targets.set(text, made)
     return made
-  }
-
-  private async isEmpty(): Promise<boolean> {
-    const { core, whole } = this.importing
-    for (const range of savedRanges) if ((await keysIn(core, range, 1)).length > 0) return false
-    return whole === undefined || (await spaceNames(whole, readDefaults)).length === 0
   }
 
   /** What a prepared transaction has locked cannot be deleted, so the import would stop halfway. */
@@ -258,7 +278,7 @@ class Import {
     const spaces = whole === undefined ? [] : await spaceNames(whole, readDefaults)
     const drop = async (name: Uint8Array) => whole?.dropSpace(name, writeTimeoutMs, lineage)
     for (const name of spaces) await patiently(main.core.clock, () => drop(name))
-    for (const range of savedRanges) {
+    for (const range of dataRanges) {
       for (;;) {
         const keys = await keysIn(main.core, range, deletedAtOnce)
         if (keys.length === 0) break
@@ -342,16 +362,10 @@ function isPrepared(id: string, space: Uint8Array | undefined): HarmonyError {
   return new HarmonyError('CONFLICT', message, { retryable: true })
 }
 
-const isCatalog = ({ key }: CoreOp): boolean => equalBytes(key, catalogRow)
-
 const isSame = (a: Row | undefined, b: Row | undefined): boolean =>
   a?.position === b?.position && a?.mark === b?.mark && a?.clearing === b?.clearing
 
-async function keysIn(
-  core: SpaceCore,
-  range: (typeof savedRanges)[number],
-  limit: number,
-): Promise<readonly Uint8Array[]> {
+async function keysIn(core: SpaceCore, range: ByteRange, limit: number): Promise<readonly Uint8Array[]> {
   const { name } = await core.snapshot(readDefaults)
   try {
     const page = { ...range, reverse: false, keysOnly: true, limit, continuation: undefined }

@@ -48,6 +48,7 @@ class BinarySource implements Source {
   readonly file: string
   readonly spaces: readonly Uint8Array[]
   readonly savedAtMs: number
+  readonly isBlank = false
   private readonly pieces: PieceReader
 
   constructor({ cluster, spaces, savedAtMs }: Head, pieces: PieceReader) {
@@ -84,9 +85,9 @@ function opsOf(entries: PackedEntries): readonly CoreOp[] {
   while (reader.next()) {
     const { keyFrom, keyTo, valueFrom, valueTo } = reader
     const key = bytes.subarray(keyFrom, keyTo)
-    const isSound = isUsers(key)
-      ? isSaved(key) && decodeKey(key, 0, key.length, true).ok && decodeValue(bytes, valueFrom, valueTo, true).ok
-      : isSaved(key)
+    const value = isUsers(key) ? decodeValue(bytes, valueFrom, valueTo, true) : undefined
+    if (value?.ok === false && value.error.code === 'VERSION_MISMATCH') throw value.error
+    const isSound = isSaved(key) && (value === undefined || (value.ok && decodeKey(key, 0, key.length, true).ok))
     if (!isSound) throw damaged('it has an entry that cannot be stored')
     ops.push({ type: 'put', key, value: bytes.subarray(valueFrom, valueTo) })
   }

@@ -1,18 +1,30 @@
 /**
  * Which rows an export has. Rows with the tag 60 belong to no key of the user: the catalog of the
  * collections is 60 0000, and their documents and indexes begin at 60 0010. Those in between belong
- * to a living database, not to its data: drafts, guests, and the progress of an import.
+ * to a living database, not to its data: drafts, guests, and the progress of an import. Of these,
+ * only the blocked guests are saved (60 0004).
  */
-import { compareBytes } from '../../base/bytes.ts'
+import { compareBytes, equalBytes } from '../../base/bytes.ts'
 import { type ByteRange, collectionsTag as tag } from '../encoding/range.ts'
 
-export const savedRanges: readonly ByteRange[] = [
-  { from: Uint8Array.of(0x10), to: Uint8Array.of(tag, 0, 1) },
-  { from: Uint8Array.of(tag, 0, 0x10), to: Uint8Array.of(0xff) },
-]
+const keysAndCatalog: ByteRange = { from: Uint8Array.of(0x10), to: Uint8Array.of(tag, 0, 1) }
+const blocks: ByteRange = { from: Uint8Array.of(tag, 0, 4), to: Uint8Array.of(tag, 0, 5) }
+const documents: ByteRange = { from: Uint8Array.of(tag, 0, 0x10), to: Uint8Array.of(0xff) }
+
+/** What an import replaces, and what an empty database does not have. */
+export const dataRanges: readonly ByteRange[] = [keysAndCatalog, documents]
+
+export const savedRanges: readonly ByteRange[] = [keysAndCatalog, blocks, documents]
+
+/** Whether a row is that of a blocked guest. Its id follows these bytes. */
+export const isBlock = (bytes: Uint8Array, keyFrom = 0): boolean =>
+  bytes[keyFrom] === tag && bytes[keyFrom + 1] === 0 && bytes[keyFrom + 2] === 4
+export const blockPrefixBytes = 3
 
 /** The catalog of the collections. */
 export const catalogRow = Uint8Array.of(tag, 0, 0)
+
+export const isCatalog = ({ key }: { readonly key: Uint8Array }): boolean => equalBytes(key, catalogRow)
 
 /** The row of an import that is under way, or was interrupted. */
 export const importRow = Uint8Array.of(tag, 0, 0x0f)

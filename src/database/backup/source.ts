@@ -22,6 +22,11 @@ export interface Source {
   readonly savedAtMs: number | undefined
   /** The spaces that the file has, even empty ones, as far as its head names them. */
   readonly spaces: readonly Uint8Array[]
+  /**
+   * Known after the last batch: the file is a line feed. Earlier versions wrote that as the text of
+   * an empty database, and so does a script whose download has failed.
+   */
+  readonly isBlank: boolean
   /** @throws CORRUPT, also at the end if that is missing. */
   batches(): AsyncGenerator<Batch>
 }

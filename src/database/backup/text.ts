@@ -1,6 +1,7 @@
 /**
  * Exports as text: a line `{"key":…,"value":…}` for each entry, and one with `collection` and
  * `document` for each document (`collections/text.ts`). Those of other spaces have a field `space`.
+ * A blocked guest is a line `{"blocked":…,"value":…}`, and a database without anything `emptyLine`.
  */
 import { concatBytes, equalBytes } from '../../base/bytes.ts'
 import { crc32c } from '../../base/checksum.ts'
@@ -11,12 +12,14 @@ import { DocumentReader, type DocumentRecord, type DocumentRows, DocumentWriter 
 import type { Result } from '../../platform.ts'
 import type { CoreOp } from '../core.ts'
 import { decodeKey, encodeKey } from '../encoding/key.ts'
+import { decodeValue } from '../encoding/value-decode.ts'
 import { encodeValue } from '../encoding/value-encode.ts'
 import { EntryReader, type PackedEntries } from '../entries.ts'
+import { blockedRow, isGuestId } from '../guest-access.ts'
 import { decodeEntry } from '../reader.ts'
 import { parseJson } from '../text/exact-json.ts'
 import { jsonOf, keyFromJson, valueFromJson } from '../text/tagged-json.ts'
-import { isUsers } from './rows.ts'
+import { blockPrefixBytes, isBlock, isUsers } from './rows.ts'
 import type { Batch, Source } from './source.ts'
 
 /** The largest value in base64, plus its key. */
@@ -24,6 +27,8 @@ const lineBytesMax = 32 * 1024 * 1024
 const batchBytesMax = 1024 * 1024
 const batchEntriesMax = 1_000
 const newline = 0x0a
+
+export const emptyLine = '{"empty":true}'
 
 /** The lines of one space. */
 export class LineWriter {
@@ -39,13 +44,15 @@ export class LineWriter {
     const reader = new EntryReader(entries)
     let text = ''
     while (reader.next()) {
-      const record = isUsers(reader.bytes, reader.keyFrom) ? entryOf(reader) : this.documentOf(reader)
+      const record = this.recordOf(reader)
       if (record !== undefined) text += `${JSON.stringify({ ...this.named, ...record })}\n`
     }
     return text
   }
 
-  private documentOf(reader: EntryReader): object | undefined {
+  private recordOf(reader: EntryReader): object | undefined {
+    if (isUsers(reader.bytes, reader.keyFrom)) return entryOf(reader)
+    if (isBlock(reader.bytes, reader.keyFrom)) return blockOf(reader)
     const record = this.documents.record(reader)
     return record && { ...record, document: jsonOf(record.document) }
   }
@@ -56,10 +63,16 @@ function entryOf(reader: EntryReader): object {
   return { key: key.map(jsonOf), value: jsonOf(value) }
 }
 
+function blockOf({ bytes, keyFrom, keyTo, valueFrom, valueTo }: EntryReader): object {
+  const blocked = decodeText(bytes.subarray(keyFrom + blockPrefixBytes, keyTo))
+  return { blocked, value: jsonOf(taken(decodeValue(bytes, valueFrom, valueTo))) }
+}
+
 export class TextSource implements Source {
   readonly file = undefined
   readonly savedAtMs = undefined
   readonly spaces = []
+  isBlank = true
   private readonly chunks: AsyncIterable<Uint8Array>
 
   constructor(chunks: AsyncIterable<Uint8Array>) {
@@ -84,9 +97,14 @@ export class TextSource implements Source {
       bytes = 0
       return batch
     }
+    let isLineFeed = false
     for await (const { number, line } of splitLines(this.chunks)) {
-      const record = recordOf(line, number, documents)
-      if (record === undefined) continue
+      isLineFeed = number === 1 && line.length === 0
+      const text = textOf(line, number)
+      if (text === '') continue
+      this.isBlank = false
+      if (text === emptyLine) continue
+      const record = recordOf(text, number, documents)
       let size = 0
       for (const { key, value } of record.ops) size += key.length + value.length
       const isOther = !equalBytes(record.space, space)
@@ -102,8 +120,12 @@ export class TextSource implements Source {
       crc = crc32c(line, crc)
     }
     if (ops.length > 0) yield finish()
+    if (this.isBlank && !isLineFeed) throw blankFile()
   }
 }
+
+export const blankFile = (): HarmonyError =>
+  new HarmonyError('CORRUPT', 'the file is blank, so it is no backup; nothing was deleted')
 
 interface Line {
   readonly number: number
@@ -139,21 +161,24 @@ interface TextRecord extends DocumentRows {
   readonly space: Uint8Array
 }
 
-/** Undefined for a line without text. */
-function recordOf(line: Uint8Array, number: number, documents: KeyMap<DocumentReader>): TextRecord | undefined {
+function textOf(line: Uint8Array, number: number): string {
   const text = decodeText(line)
   if (text === undefined) throw notARecord(number, 'it is not UTF-8')
-  const trimmed = text.replace(/^\ufeff/, '').trim()
-  if (trimmed === '') return undefined
-  const parsed = parseJson(trimmed)
+  return text.replace(/^\ufeff/, '').trim()
+}
+
+function recordOf(text: string, number: number, documents: KeyMap<DocumentReader>): TextRecord {
+  const parsed = parseJson(text)
   if (!parsed.ok) throw notARecord(number, parsed.error.message)
   const fields = parsed.value
   const has = (name: string): boolean => typeof fields === 'object' && fields !== null && Object.hasOwn(fields, name)
   const isDocument = has('collection') && has('document')
-  if (!isDocument && !(has('key') && has('value')))
+  const isEntry = has('key') && has('value')
+  if (!isDocument && !isEntry && !(has('blocked') && has('value')))
     throw notARecord(number, 'it has neither "key" and "value" nor "collection" and "document"')
   const { space: name } = fields as { readonly space?: unknown }
   try {
+    if (!isDocument && !isEntry) return { space: new Uint8Array(), ops: [blockRow(fields as JsonBlock)], absent: [] }
     const space = name === undefined ? new Uint8Array() : encodeKey(taken(keyFromJson(name)), 'space')
     if (!isDocument) return { space, ops: [entryRow(fields as JsonEntry)], absent: [] }
     const known = documents.get(space) ?? new DocumentReader()
@@ -177,6 +202,17 @@ const entryRow = ({ key, value }: JsonEntry): DocumentRows['ops'][number] => ({
   key: encodeKey(taken(keyFromJson(key))),
   value: encodeValue(taken(valueFromJson(value))),
 })
+
+interface JsonBlock {
+  readonly blocked: unknown
+  readonly value: unknown
+}
+
+function blockRow({ blocked, value }: JsonBlock): DocumentRows['ops'][number] {
+  if (typeof blocked !== 'string' || !isGuestId(blocked))
+    throw new HarmonyError('CORRUPT', '"blocked" is not the id of a guest')
+  return { type: 'put', key: blockedRow(blocked), value: encodeValue(taken(valueFromJson(value))) }
+}
 
 const notARecord = (number: number, why: string): HarmonyError =>
   new HarmonyError('CORRUPT', `line ${number} is no record of an export: ${why}`)
