@@ -68,7 +68,7 @@ it('a join ends where two clusters have no leader, also on a slow disk', () => {
   const all = hosts(world, 4) as [Host, Host, Host, Host]
   const [a, b, c, d] = all
   world.network.partition([a.name, b.name], [c.name, d.name])
-  for (const host of all) expect(host.join()).toBeUndefined()
+  for (const host of all) expect(host.join({ bootstrap: host === a || host === c })).toBeUndefined()
   for (const host of [a, c]) expect(host.put('k', host.name)).toBe('ok')
   world.run(3000)
   for (const host of all) if (host.status.raft.role === 'leader') host.crash()
