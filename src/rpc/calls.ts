@@ -3,6 +3,7 @@
  * often.
  */
 import { Gathered } from './gathered.ts'
+import { isCommitting } from './methods.ts'
 import { buffersOf } from './pack.ts'
 import { type Answer, type Call, opened, type RpcPort, type Service } from './protocol.ts'
 
@@ -12,8 +13,6 @@ interface Pending {
   /** If the other side ends before it answers, the call may have had an effect. */
   readonly mayCommit: boolean
 }
-
-const committing: ReadonlySet<keyof Service> = new Set(['write', 'prepare', 'decide', 'commitAcross', 'dropSpace'])
 
 export class Calls {
   private readonly calls: Gathered<Call>
@@ -37,7 +36,7 @@ export class Calls {
     method: M,
     args: Parameters<Service[M]>,
   ): Promise<Awaited<ReturnType<Service[M]>>> {
-    return this.expect(committing.has(method), id => this.post([id, space, method, args]))
+    return this.expect(isCommitting[method], id => this.post([id, space, method, args]))
   }
 
   /** @param send Sends the call with this number. */

@@ -9,7 +9,7 @@
  *       reach could be garbage-collected, and the call would hang.
  */
 import { copyBytes } from '../base/bytes.ts'
-import { errorFromRecord, HarmonyError } from '../base/errors.ts'
+import { type ErrorCode, errorFromRecord, HarmonyError } from '../base/errors.ts'
 import type {
   Core,
   CoreAcross,
@@ -49,9 +49,10 @@ export interface ConnectOptions {
   readonly transfer?: readonly Transferable[]
   /**
    * Reports that the other side is gone for good (the worker died), if the port itself does not.
-   * Called once, before anything is sent. `lost` may be called at any time, and repeatedly.
+   * Called once, before anything is sent. `lost` may be called at any time, and repeatedly. Calls
+   * then fail with its `code`, or with CLOSED.
    */
-  readonly watch?: (lost: (reason: string) => void) => void
+  readonly watch?: (lost: (reason: string, code?: ErrorCode) => void) => void
   /**
    * Creates the synchronous reader for `peek` from the result of the other side's `open`. Without
    * one, `peek` returns undefined.
@@ -100,7 +101,7 @@ class RemoteCore extends RemoteSpace implements Core {
   private latest: CoreMirror | undefined
   private peekHere: Peek | undefined
   private early: DatabaseEvent[] = []
-  private ended: string | undefined
+  private ended: { readonly reason: string; readonly code: ErrorCode } | undefined
   private signalings = 0
   private readonly endSignalings: (() => void)[] = []
   private closing: Promise<void> | undefined
@@ -126,7 +127,7 @@ class RemoteCore extends RemoteSpace implements Core {
     port.addEventListener('message', this.onMessage)
     port.addEventListener('messageerror', () => this.end('a message could not be read'))
     port.addEventListener('close', () => this.end('the connection to its worker ended'))
-    options.watch?.(reason => this.end(reason))
+    options.watch?.((reason, code) => this.end(reason, code))
     port.start?.()
   }
 
@@ -268,7 +269,8 @@ class RemoteCore extends RemoteSpace implements Core {
 
   private closedError(maybeCommitted: boolean): HarmonyError {
     const effect = maybeCommitted ? '; this write may still be committed' : ''
-    return new HarmonyError('CLOSED', `the database is closed: ${this.ended}${effect}`, { maybeCommitted })
+    const { reason, code } = this.ended!
+    return new HarmonyError(code, `the database is closed: ${reason}${effect}`, { maybeCommitted })
   }
 
   private onPush({ mirror, events }: Push): void {
@@ -283,9 +285,9 @@ class RemoteCore extends RemoteSpace implements Core {
     for (const listener of [...this.mirrorListeners]) listener(mirror)
   }
 
-  private end(reason: string): void {
+  private end(reason: string, code: ErrorCode = 'CLOSED'): void {
     if (this.ended !== undefined) return
-    this.ended = reason
+    this.ended = { reason, code }
     this.calls.close()
     for (const endOne of this.endSignalings) endOne()
     this.port.removeEventListener('message', this.onMessage)

@@ -21,7 +21,7 @@ export class Gathered<T> {
   private quietSteps = 0
   private isWaiting = false
 
-  /** @param fail Called for each item of a message that cannot be cloned. */
+  /** @param fail Called for an item that the port refuses: it cannot be cloned, or is too large. */
   constructor(port: RpcPort, messageOf: (items: readonly T[]) => unknown, fail: (item: T, error: unknown) => void) {
     this.port = port
     this.messageOf = messageOf
@@ -45,10 +45,15 @@ export class Gathered<T> {
     if (items.length === 0) return
     this.items = []
     this.buffers = []
+    this.send(items, buffers)
+  }
+
+  private send(items: readonly T[], buffers: Transferable[]): void {
     try {
       this.port.postMessage(this.messageOf(items), buffers)
     } catch (error) {
-      for (const item of items) this.fail(item, error)
+      if (items.length === 1) this.fail(items[0]!, error)
+      else for (const item of items) this.send([item], [])
     }
   }
 

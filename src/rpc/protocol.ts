@@ -61,9 +61,13 @@ export async function enveloped<T>(run: () => T | Promise<T>): Promise<Envelope<
   try {
     return { ok: true, value: await run() }
   } catch (error) {
-    if (isHarmonyError(error)) return { ok: false, error: errorToRecord(error) }
-    return { ok: false, fault: error instanceof Error ? (error.stack ?? error.message) : String(error) }
+    return failure(error)
   }
+}
+
+export function failure(error: unknown): Envelope<never> {
+  if (isHarmonyError(error)) return { ok: false, error: errorToRecord(error) }
+  return { ok: false, fault: error instanceof Error ? (error.stack ?? error.message) : String(error) }
 }
 
 /** @throws The error of the other side. */

@@ -6,7 +6,15 @@ import type { Core, SpaceCore } from '../database/core.ts'
 import { ownEntries } from '../database/entries.ts'
 import { Gathered } from './gathered.ts'
 import { buffersOf, unpackKeys, unpackWrite } from './pack.ts'
-import { type Answer, type Call, enveloped, type PeerService, type RpcPort, type SpaceService } from './protocol.ts'
+import {
+  type Answer,
+  type Call,
+  enveloped,
+  failure,
+  type PeerService,
+  type RpcPort,
+  type SpaceService,
+} from './protocol.ts'
 
 /** All other methods are those of the core, with the same arguments and results. */
 const converted: {
@@ -51,8 +59,7 @@ export function answerCalls(
   const answers = new Gathered<Answer>(
     port,
     gathered => ({ harmonydb: 'answers', answers: gathered }),
-    ([id], error) =>
-      port.postMessage({ harmonydb: 'answers', answers: [[id, { ok: false, fault: String(error) }]] }, []),
+    ([id], error) => port.postMessage({ harmonydb: 'answers', answers: [[id, failure(error)]] }, []),
   )
   // A promise here may resolve with another one: the code for spaces can come late.
   const spaceOf = async (name: Uint8Array | undefined): Promise<SpaceCore> =>

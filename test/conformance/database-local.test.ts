@@ -5,6 +5,7 @@ import { connectCore } from '../../src/rpc/connect.ts'
 import { exposeCore } from '../../src/rpc/expose.ts'
 import type { RpcPort } from '../../src/rpc/protocol.ts'
 import { openLoneCore } from '../lone-core.ts'
+import { serveControl } from '../served-control.ts'
 import { acrossSuite } from './across-suite.ts'
 import { databaseSuite } from './database-suite.ts'
 import { lockingSuite } from './locking-suite.ts'
@@ -27,19 +28,36 @@ const behindPort = async () => {
   return createDatabase(core)
 }
 
+const throughServe = async () => {
+  const core = await openLoneCore({ historyBytes })
+  const served = await serveControl(core)
+  return createDatabase(await served.connect(), () => {
+    served.close()
+    void core.close()
+  })
+}
+
 acrossSuite('transactions across spaces over a peer', here)
 acrossSuite('transactions across spaces over a peer behind a port', behindPort)
+acrossSuite('transactions across spaces over a peer that is served', throughServe)
 databaseSuite('the database over a peer', here)
 databaseSuite('the database over a peer behind a port', behindPort)
+databaseSuite('the database over a peer that is served', throughServe)
 transactionSuite('transactions over a peer', here)
 transactionSuite('transactions over a peer behind a port', behindPort)
+transactionSuite('transactions over a peer that is served', throughServe)
 lockingSuite('locks over a peer', here)
 lockingSuite('locks over a peer behind a port', behindPort)
+lockingSuite('locks over a peer that is served', throughServe)
 watchSuite('watching over a peer', here)
 watchSuite('watching over a peer behind a port', behindPort)
+watchSuite('watching over a peer that is served', throughServe)
 preparedSuite('prepared transactions over a peer', here)
 preparedSuite('prepared transactions over a peer behind a port', behindPort)
+preparedSuite('prepared transactions over a peer that is served', throughServe)
 pastSuite('past versions over a peer', here)
 pastSuite('past versions over a peer behind a port', behindPort)
+pastSuite('past versions over a peer that is served', throughServe)
 watchAllSuite('watching several spaces of a peer', here)
 watchAllSuite('watching several spaces of a peer behind a port', behindPort)
+watchAllSuite('watching several spaces of a peer that is served', throughServe)

@@ -5,20 +5,11 @@
 import assert from 'node:assert'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import {
-  decodeRequest,
-  decodeResponse,
-  encodeAnswer,
-  encodeFailure,
-  encodeRequest,
-  type Request,
-} from '../../platform/node/cli/control-wire.ts'
+import { decodeFrame, encodeFrame } from '../../platform/node/cli/control-port.ts'
 import { parseRecord } from '../../platform/node/cli/import-records.ts'
 import { type Line, linesOf } from '../../platform/node/cli/lines.ts'
 import { decodeServeFile } from '../../platform/node/cli/serve-file.ts'
 import { HarmonyError } from '../../src/base/errors.ts'
-import { timestamp } from '../../src/base/ids.ts'
-import { EntryPacker } from '../../src/database/entries.ts'
 import {
   keyFromJson,
   keyToText,
@@ -206,124 +197,29 @@ describe('lines of an import', () => {
 })
 
 describe('the control endpoint', () => {
-  const bytes = fc.uint8Array({ maxLength: 12 })
-  const optional = fc.option(bytes, { nil: undefined })
-  const options = fc.record({
-    consistency: fc.constantFrom('linearizable', 'bounded', 'session', 'local'),
-    maxStalenessMs: fc.nat(),
-    timeoutMs: fc.integer({ min: 1, max: 2 ** 31 - 1 }),
-  })
-  const text = fc.string({ maxLength: 14 })
-  const request: fc.Arbitrary<Request> = fc.oneof(
-    fc.record({ verb: fc.constant('read' as const), keys: fc.array(bytes), options }),
-    fc.record({
-      verb: fc.constant('scan' as const),
-      scan: fc
-        .tuple(
-          options,
-          fc.record({
-            from: optional,
-            to: optional,
-            reverse: fc.boolean(),
-            keysOnly: fc.boolean(),
-            limit: fc.integer({ min: 1 }),
-            continuation: fc.option(fc.record({ snapshot: text, after: bytes }), { nil: undefined }),
-          }),
-        )
-        .map(([first, second]) => ({ ...first, ...second })),
-    }),
-    fc.record({
-      verb: fc.constant('write' as const),
-      write: fc.record({
-        ops: fc.array(
-          fc.oneof(
-            fc.record({ type: fc.constant('put' as const), key: bytes, value: bytes }),
-            fc.record({ type: fc.constant('delete' as const), key: bytes }),
-          ),
-        ),
-        checks: fc.array(fc.record({ key: bytes, at: fc.maxSafeNat().map(timestamp) })),
-        idempotencyKey: fc.option(text, { nil: undefined }),
-        timeoutMs: fc.integer({ min: 1, max: 2 ** 31 - 1 }),
-      }),
-    }),
-    fc.constant({ verb: 'mirror' as const }),
-    fc.record({ verb: fc.constant('prepared' as const), timeoutMs: fc.integer({ min: 1, max: 2 ** 31 - 1 }) }),
-    fc.record({
-      verb: fc.constant('decide' as const),
-      decision: fc.record({
-        id: fc.string(),
-        commit: fc.boolean(),
-        timeoutMs: fc.integer({ min: 1, max: 2 ** 31 - 1 }),
-      }),
-    }),
-    fc.record({
-      verb: fc.constant('order' as const),
-      order: fc.constantFrom('promote', 'remove', 'everyone', 'servers'),
-      id: text,
-    }),
-    fc.record({
-      verb: fc.constant('transfer' as const),
-      to: fc.option(fc.string({ minLength: 1 }), { nil: undefined }),
-    }),
-    fc.constant({ verb: 'leave' as const }),
+  const call = fc.tuple(
+    fc.nat(),
+    fc.option(fc.uint8Array({ maxLength: 12 }), { nil: undefined }),
+    fc.constantFrom('write', 'scan', 'close'),
+    fc.array(value, { maxLength: 2 }),
   )
+  const calls = fc.record({ harmonydb: fc.constant('calls'), calls: fc.array(call, { maxLength: 3 }) })
 
-  it('a request comes back from its frame; cut, lengthened or changed it is refused or another request, never a throw', () => {
+  it('pitfall 43: a frame that is cut, damaged or made up is a message or nothing; never a throw', () => {
     fc.assert(
-      fc.property(request, fc.nat(), fc.integer({ min: 1, max: 255 }), (given, at, change) => {
-        const frame = encodeRequest(given)
-        expect(decodeRequest(frame)).toEqual(given)
-        expect(decodeRequest(frame.subarray(0, at % frame.length))).toBeUndefined()
-        expect(decodeRequest(Uint8Array.of(...frame, 0))).toBeUndefined()
-        const changed = frame.slice()
-        changed[at % frame.length]! ^= change
-        decodeRequest(changed)
+      fc.property(calls, fc.nat(), fc.nat(7), fc.uint8Array(), (message, at, bit, madeUp) => {
+        const frame = encodeFrame(message)
+        expect(decodeFrame(frame)).toMatchObject({ calls: { length: message.calls.length } })
+        expect(decodeFrame(frame.subarray(0, at % frame.length))).toBeUndefined()
+        frame[at % frame.length]! ^= 1 << bit
+        for (const bad of [frame, madeUp]) decodeFrame(bad)
       }),
       deep,
     )
   })
 
-  it('pitfall 43: frames of any bytes are refused without a throw', () => {
-    fc.assert(
-      fc.property(
-        fc.uint8Array({ maxLength: 200 }),
-        fc.constantFrom('read', 'scan', 'write', 'mirror'),
-        (frame, verb) => {
-          decodeRequest(frame)
-          decodeResponse(verb, frame)
-          decodeResponse(verb, Uint8Array.of(0, ...frame))
-          decodeResponse(verb, Uint8Array.of(1, ...frame))
-        },
-      ),
-      deep,
-    )
-  })
-
-  it('answers and failures come back from their frames', () => {
-    const packed = (absent: boolean) => {
-      const packer = new EntryPacker()
-      packer.add(Uint8Array.of(1), 1, 2 ** 40 + 10, Uint8Array.of(2, 3), 0, 2)
-      if (absent) packer.absent()
-      return packer.finish()
-    }
-    const answers = [
-      { verb: 'read', entries: packed(true) },
-      { verb: 'scan', page: { entries: packed(false), snapshot: 's', done: true } },
-      { verb: 'write', version: '0b' },
-      { verb: 'decide', version: '0b' },
-      { verb: 'prepared', transactions: [{ id: 'x', keys: 2, preparedAtMs: 1e12, holdMs: 60_000 }] },
-    ] as const
-    for (const answer of answers) expect(decodeResponse(answer.verb, encodeAnswer(answer))).toEqual(answer)
-    const holed = { verb: 'scan', page: { entries: packed(true), snapshot: 's', done: true } } as const
-    expect(decodeResponse('scan', encodeAnswer(holed))).toBeUndefined()
-    const failure = decodeResponse('write', encodeFailure(new HarmonyError('COMMIT_UNKNOWN', 'who knows')))
-    expect(failure).toMatchObject({
-      code: 'COMMIT_UNKNOWN',
-      message: 'who knows',
-      maybeCommitted: true,
-      retryable: false,
-    })
-    expect(decodeResponse('mirror', Uint8Array.of(0, 2, 0x7b, 0x7d))).toBeUndefined()
+  it.each(['constructor', 'space', 'mirror', 'toString'])('a call of %s is no message', method => {
+    expect(decodeFrame(encodeFrame({ calls: [[1, undefined, method, []]] }))).toBeUndefined()
   })
 
   it('serve.json is an address of this machine with a token, or nothing', () => {

@@ -1,6 +1,6 @@
 /**
- * Untrusted input of the command line and its control endpoint: keys, values, lines of an import,
- * control frames, `.serve.json`, addresses of web files. Decoders are total: any input gives a
+ * Untrusted input of the command line: keys, values, lines of an import,
+ * `.serve.json`, addresses of web files. Decoders are total: any input gives a
  * value or a typed error, and none throws.
  */
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -9,22 +9,11 @@ import type { AddressInfo } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
 import fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import {
-  type Answer,
-  decodeRequest,
-  decodeResponse,
-  encodeAnswer,
-  encodeFailure,
-  encodeRequest,
-  type Request,
-} from '../../platform/node/cli/control-wire.ts'
 import { parseRecord } from '../../platform/node/cli/import-records.ts'
 import { type Line, linesOf } from '../../platform/node/cli/lines.ts'
 import { decodeServeFile } from '../../platform/node/cli/serve-file.ts'
 import { webFiles } from '../../platform/node/cli/web-files.ts'
-import { errorCodes, HarmonyError } from '../../src/base/errors.ts'
-import { timestamp } from '../../src/base/ids.ts'
-import { EntryPacker } from '../../src/database/entries.ts'
+import { HarmonyError } from '../../src/base/errors.ts'
 import { keyToText, parseKey, parseValue, valueToText } from '../../src/database/text/tagged-json.ts'
 import { type TemporaryFolder, temporaryFolder } from './cli-kit.ts'
 
@@ -217,133 +206,6 @@ describe('lines', () => {
       { number: 4, problem: 'not valid UTF-8' },
       { number: 5, text: 'c' },
     ])
-  })
-})
-
-describe('control frames', () => {
-  const options = fc.record({
-    consistency: fc.constantFrom('linearizable', 'bounded', 'session', 'local'),
-    maxStalenessMs: fc.nat(),
-    timeoutMs: fc.integer({ min: 1, max: 2 ** 31 - 1 }),
-  })
-  const text = fc.string()
-  const entry = fc.record({ key: bytes, value: bytes, version: fc.nat({ max: Number.MAX_SAFE_INTEGER }) })
-  const packed = (entries: fc.Arbitrary<{ key: Uint8Array; value: Uint8Array; version: number } | undefined>) =>
-    fc.array(entries).map(list => {
-      const packer = new EntryPacker()
-      for (const one of list) {
-        if (one === undefined) packer.absent()
-        else packer.add(one.key, one.key.length, one.version, one.value, 0, one.value.length)
-      }
-      return packer.finish()
-    })
-  const requests: fc.Arbitrary<Request> = fc.oneof(
-    fc.record({ verb: fc.constant('read'), keys: fc.array(bytes), options }),
-    fc.record({
-      verb: fc.constant('scan'),
-      scan: fc
-        .tuple(
-          options,
-          fc.record({
-            from: fc.option(bytes, { nil: undefined }),
-            to: fc.option(bytes, { nil: undefined }),
-            reverse: fc.boolean(),
-            keysOnly: fc.boolean(),
-            limit: fc.integer({ min: 1 }),
-            continuation: fc.option(fc.record({ snapshot: text, after: bytes }), { nil: undefined }),
-          }),
-        )
-        .map(([one, two]) => ({ ...one, ...two })),
-    }),
-    fc.record({
-      verb: fc.constant('write'),
-      write: fc.record({
-        ops: fc.array(
-          fc.oneof(
-            fc.record({ type: fc.constant('put'), key: bytes, value: bytes }),
-            fc.record({ type: fc.constant('delete'), key: bytes }),
-          ),
-        ),
-        checks: fc.array(fc.record({ key: bytes, at: fc.maxSafeNat().map(timestamp) })),
-        idempotencyKey: fc.option(text, { nil: undefined }),
-        timeoutMs: fc.integer({ min: 1, max: 2 ** 31 - 1 }),
-      }),
-    }),
-    fc.record({ verb: fc.constant('mirror') }),
-    fc.record(
-      {
-        verb: fc.constant('prepared'),
-        timeoutMs: fc.integer({ min: 1, max: 2 ** 31 - 1 }),
-        withParts: fc.constant(true),
-      },
-      { requiredKeys: ['verb', 'timeoutMs'] },
-    ),
-    fc.record({
-      verb: fc.constant('decide'),
-      decision: fc.record({ id: text, commit: fc.boolean(), timeoutMs: fc.integer({ min: 1, max: 2 ** 31 - 1 }) }),
-    }),
-  ) as fc.Arbitrary<Request>
-  const answers: fc.Arbitrary<Answer> = fc.oneof(
-    fc.record({ verb: fc.constant('read'), entries: packed(fc.option(entry, { nil: undefined })) }),
-    fc.record({
-      verb: fc.constant('scan'),
-      page: fc.record({ snapshot: text, done: fc.boolean(), entries: packed(entry) }),
-    }),
-    fc.record({ verb: fc.constant('write'), version: text }),
-    fc.record({ verb: fc.constant('decide'), version: text }),
-    fc.record({
-      verb: fc.constant('prepared'),
-      transactions: fc.array(fc.record({ id: text, keys: fc.nat(), preparedAtMs: fc.maxSafeNat(), holdMs: fc.nat() })),
-    }),
-  ) as fc.Arbitrary<Answer>
-  const failures = fc
-    .record({
-      code: fc.constantFrom(...errorCodes),
-      message: text,
-      retryable: fc.boolean(),
-      maybeCommitted: fc.boolean(),
-    })
-    .map(({ code, message, ...effect }) => new HarmonyError(code, message, effect))
-
-  test('requests, answers and failures survive a round trip', () => {
-    fc.assert(
-      fc.property(requests, answers, failures, (request, answer, failure) => {
-        expect(decodeRequest(encodeRequest(request))).toEqual(request)
-        expect(decodeResponse(answer.verb, encodeAnswer(answer))).toEqual(answer)
-        const { code, message, retryable, maybeCommitted } = failure
-        expect(decodeResponse('read', encodeFailure(failure))).toMatchObject({
-          code,
-          message,
-          retryable,
-          maybeCommitted,
-        })
-      }),
-    )
-  })
-
-  test('pitfall 43: decoding a truncated, extended or damaged frame never throws', () => {
-    const frames = fc.oneof(
-      requests.map(encodeRequest),
-      answers.map(encodeAnswer),
-      failures.map(encodeFailure),
-      fc.uint8Array({ maxLength: 100 }),
-    )
-    const damages = fc.record({ at: fc.nat(200), bit: fc.nat(7), cut: fc.nat(200) })
-    fc.assert(
-      fc.property(frames, damages, (frame, { at, bit, cut }) => {
-        const flipped = frame.slice()
-        if (at < flipped.length) flipped[at] = (flipped[at] as number) ^ (1 << bit)
-        const longer = new Uint8Array(frame.length + 1)
-        longer.set(frame)
-        for (const bad of [flipped, frame.subarray(0, cut), longer]) {
-          decodeRequest(bad)
-          for (const verb of ['read', 'scan', 'write', 'mirror'] as const) decodeResponse(verb, bad)
-        }
-        // Extra bytes after the end are invalid.
-        expect(decodeRequest(longer) === undefined || decodeRequest(frame) === undefined).toBe(true)
-      }),
-      { numRuns: 1_000 },
-    )
   })
 })
 

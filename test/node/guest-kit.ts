@@ -30,7 +30,7 @@ export interface TestHost {
   /** What guests are not told. */
   readonly reports: unknown[]
   guest<M = NoNames, C extends CollectionDefinitions = NoNames>(
-    mutators?: Mutators<M>,
+    mutators?: Mutators<M, C>,
     collections?: C,
   ): Promise<Database<C, M>>
   invite(guest: GuestInvitation): Promise<string>
@@ -74,7 +74,7 @@ export async function startHost(rules: Rules, served = (db: Database): Database 
     core,
     address,
     reports,
-    async guest<M, C extends CollectionDefinitions>(mutators?: Mutators<M>, collections?: C) {
+    async guest<M, C extends CollectionDefinitions>(mutators?: Mutators<M, C>, collections?: C) {
       const options = { name: 'guest', cluster: { guest: address }, mutators, collections }
       const guest = await open(options as unknown as OpenOptions<C, M>)
       opened.push(guest)

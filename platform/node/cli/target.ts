@@ -5,7 +5,7 @@
 import { webcrypto } from 'node:crypto'
 import { readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { createDatabase, type Database, type HarmonyError, isHarmonyError } from '../../../src/index.ts'
+import { createDatabase, createLivePage, type Database, type HarmonyError, isHarmonyError } from '../../../src/index.ts'
 import type { Directory } from '../../../src/platform.ts'
 import { directoryOf, encryptionOf, openNodeCore } from '../open.ts'
 import { openDirectory } from '../storage/directory.ts'
@@ -73,7 +73,7 @@ export async function openTarget(
           if (event.type === 'repaired') note(`repaired: ${event.message}`)
         },
       })
-      const db = createDatabase(core)
+      const db = createDatabase(core, undefined, { live: createLivePage })
       return { db, dir, through: 'directory', close: () => db.close() }
     } catch (error) {
       if (!isHarmonyError(error, 'LOCKED') || performance.now() > deadline) throw error as HarmonyError
@@ -88,7 +88,7 @@ async function reach(dir: string): Promise<Target | undefined> {
   const { connectControl } = await import('./control-client.ts')
   const core = await connectControl(address)
   if (core === undefined) return undefined
-  const db = createDatabase(core)
+  const db = createDatabase(core, undefined, { live: createLivePage })
   return { db, dir, through: 'peer', close: () => db.close() }
 }
 

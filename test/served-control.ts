@@ -1,0 +1,32 @@
+/** Offers a core to commands, as `serve` does. */
+import { once } from 'node:events'
+import http from 'node:http'
+import type { AddressInfo, Socket } from 'node:net'
+import { connectControl } from '../platform/node/cli/control-client.ts'
+import { attachControl } from '../platform/node/cli/control-server.ts'
+import type { Core } from '../src/database/core.ts'
+
+export interface ServedControl {
+  readonly url: string
+  readonly sockets: readonly Socket[]
+  connect(): Promise<Core>
+  close(): void
+}
+
+export async function serveControl(core: Core, idleMs?: number): Promise<ServedControl> {
+  const server = http.createServer().listen(0, '127.0.0.1')
+  const sockets: Socket[] = []
+  server.on('connection', socket => sockets.push(socket))
+  await once(server, 'listening')
+  const control = attachControl(server, core, 'token', idleMs)
+  const url = `ws://127.0.0.1:${(server.address() as AddressInfo).port}/control`
+  return {
+    url,
+    sockets,
+    connect: async () => (await connectControl({ url, token: 'token' }))!,
+    close() {
+      control.close()
+      server.close()
+    },
+  }
+}
