@@ -74,9 +74,10 @@ export interface GuestOptions {
   guest: string
   /**
    * Returns a token of your login, or one of `cluster.invite`. It is called for each connection,
-   * so return a fresh one. Without it, the guest is a visitor without a name.
+   * so return a fresh one. Without it, or if it returns `null`, the guest is a visitor without a
+   * name.
    */
-  token?: (() => string | Promise<string>) | undefined
+  token?: (() => string | null | undefined | Promise<string | null | undefined>) | null | undefined
 }
 
 /** A caller, as the rules and the functions of an app see it. */

@@ -1,12 +1,16 @@
 /** What members do for guests and against them: invitations, and blocking. */
 import { concatBytes } from '../base/bytes.ts'
+import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { isGeneratedSecret } from '../base/secret.ts'
 import { encodeText } from '../base/text.ts'
-import type { Core } from './core.ts'
+import type { Core, SpaceCore } from './core.ts'
+import { decodeValue } from './encoding/value-decode.ts'
 import { encodeValue } from './encoding/value-encode.ts'
+import { EntryReader } from './entries.ts'
 import { loadPart } from './load-part.ts'
 import { optionsOf } from './option-names.ts'
 import { invalid, record, shown, timeoutMsDefault } from './options.ts'
+import { readDefaults } from './reader.ts'
 import type { GuestInvitation, JoinOptions } from './types.ts'
 
 const idLengthMax = 512
@@ -20,6 +24,20 @@ const expiresInMsMax = 10 * 365 * expiresInMsDefault
 export const blockedRow = (id: string): Uint8Array => concatBytes(Uint8Array.of(0x60, 0, 4), encodeText(id))
 
 export const isGuestId = (id: string): boolean => /^[^:]+:./s.test(id) && id.length <= idLengthMax
+
+/** The row with the `ClockLead` of a guest's login: 60 0009 | name of the login. */
+export const leadRow = (id: string): Uint8Array =>
+  concatBytes(Uint8Array.of(0x60, 0, 9), encodeText(id.slice(0, id.indexOf(':'))))
+
+/** How far a token's time of issue was ahead of the clock of a host, and when the host saw that. */
+export interface ClockLead {
+  readonly leadMs: number
+  readonly atMs: number
+}
+
+/** Hosts renew a lead for as long as they see it. */
+const leadValidMs = 24 * 60 * 60 * 1000
+const attemptsMax = 20
 
 const rooms = new WeakMap<Core, Pick<JoinOptions, 'room' | 'secret'>>()
 
@@ -35,6 +53,7 @@ const newName = (core: Core): string =>
 
 /** @throws VALIDATION */
 export async function inviteGuest(core: Core, given: GuestInvitation): Promise<string> {
+  assertMember(core)
   const room = rooms.get(core)
   if (room === undefined) throw invalid('only members of a room can invite guests; join it first')
   return signedInvitation(room, { sub: newName(core), ...given }, core.clock.wall())
@@ -64,8 +83,57 @@ export async function signedInvitation(
 
 /** @throws VALIDATION, and as a write. */
 export async function revokeGuest(core: Core, id: string): Promise<void> {
+  assertMember(core)
   if (typeof id !== 'string' || !isGuestId(id))
     throw invalid(`a guest's id looks like "visitor:…" or "shop:ada" (cluster.status().guest.id), not ${shown(id)}`)
-  const ops = [{ type: 'put' as const, key: blockedRow(id), value: encodeValue(core.clock.wall()) }]
-  await core.write({ ops, checks: [], idempotencyKey: undefined, timeoutMs: timeoutMsDefault })
+  await changeRow(core, blockedRow(id), [leadRow(id)], ([before, value]) => {
+    const nowMs = core.clock.wall()
+    const lead = value as ClockLead | undefined
+    const leadMs = lead !== undefined && nowMs - lead.atMs < leadValidMs ? lead.leadMs : 0
+    // Hosts tell a new block by its greater time (`guests/blocked-guests.ts`).
+    return Math.max(nowMs + leadMs, typeof before === 'number' ? before + 1 : 0)
+  })
+}
+
+function assertMember(core: Core): void {
+  if (core.mirror().status.storage.kind === 'guest')
+    throw new HarmonyError('FORBIDDEN', 'guests cannot invite or block guests; only members of the room can')
+}
+
+async function readRows(core: SpaceCore, keys: readonly Uint8Array[]) {
+  const reader = new EntryReader(await core.getMany(keys, readDefaults))
+  return keys.map(key => {
+    reader.next()
+    const decoded = reader.present ? decodeValue(reader.bytes, reader.valueFrom, reader.valueTo) : undefined
+    return { key, at: reader.timestamp(), value: decoded?.ok ? decoded.value : undefined }
+  })
+}
+
+/** Undefined for a row that is absent. */
+export const valuesOfRows = async (core: SpaceCore, keys: readonly Uint8Array[]): Promise<unknown[]> =>
+  (await readRows(core, keys)).map(({ value }) => value)
+
+/**
+ * Changes a row atomically.
+ * @param change Gets the value of the row, and those of `others`. Undefined: the row stays.
+ */
+export async function changeRow(
+  core: SpaceCore,
+  key: Uint8Array,
+  others: readonly Uint8Array[],
+  change: (values: readonly unknown[]) => unknown,
+): Promise<void> {
+  for (let attempt = 1; ; attempt++) {
+    const rows = await readRows(core, [key, ...others])
+    const changed = change(rows.map(({ value }) => value))
+    if (changed === undefined) return
+    const ops = [{ type: 'put' as const, key, value: encodeValue(changed) }]
+    const checks = rows.map(row => ({ key: row.key, at: row.at }))
+    try {
+      await core.write({ ops, checks, idempotencyKey: undefined, timeoutMs: timeoutMsDefault })
+      return
+    } catch (error) {
+      if (!isHarmonyError(error, 'CONFLICT') || attempt === attemptsMax) throw error
+    }
+  }
 }

@@ -105,7 +105,7 @@ export function isGuest(cluster: OpenOptions['cluster']): cluster is GuestOption
 
 function assertGuest(cluster: GuestOptions): void {
   const { token } = optionsOf(cluster, guestNames, 'cluster')
-  if (token !== undefined && typeof token !== 'function')
+  if (token !== undefined && token !== null && typeof token !== 'function')
     throw invalid(`token must be a function that returns a token, not ${shown(token)}`)
 }
 

@@ -39,6 +39,8 @@ import { decodeKey } from '../database/encoding/key.ts'
 import type { ByteRange } from '../database/encoding/range.ts'
 import { decodeValue } from '../database/encoding/value-decode.ts'
 import { keyBytesMax } from '../database/limits.ts'
+import { tokenBytesMax } from '../mesh/guest-handshake.ts'
+import { signatureBytes } from '../mesh/identity.ts'
 import type { RangeCheck, WriteCheck } from '../shard/state-machine/command.ts'
 import { isCatalog, isRow } from './rows.ts'
 
@@ -76,6 +78,8 @@ export const visitorName = (visitor: string): string => `visitor:${visitor}`
 
 export const helloType = 1
 export const proofType = 2
+/** Of that message, whatever `messageBytes` is. */
+export const proofBytesMax = 1 + signatureBytes + tokenBytesMax
 
 export const keysMax = 10_000
 export const pageEntriesMax = 10_000

@@ -3,7 +3,7 @@
  * results are those of every database. Calls that guests do not have fail with FORBIDDEN, and
  * nothing is sent.
  */
-import { HarmonyError, isHarmonyError } from '../base/errors.ts'
+import { type ErrorCode, HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { hexEncode } from '../base/hex.ts'
 import { keyText } from '../base/key-map.ts'
 import { historyOf } from '../database/conflicts.ts'
@@ -34,6 +34,12 @@ import { HostLink, type HostLinkOptions } from './host-link.ts'
 
 /** Reads that may be stale see at most what a host may answer without its leader. */
 const staleMsMax = 10_000
+
+/**
+ * What a watch outlasts: a lost connection, other rights, and a host that is busy, has no leader,
+ * or is stopping.
+ */
+const interruptions: ReadonlySet<ErrorCode> = new Set(['SNAPSHOT_TOO_OLD', 'TIMEOUT', 'NO_QUORUM', 'CLOSED'])
 
 interface Watched {
   readonly ranges: CoreWatch['ranges']
@@ -256,12 +262,11 @@ export class GuestCore implements Core {
           return await this.commitsOf(watched)
         } catch (error) {
           if (watched.isOver) throw new HarmonyError('CLOSED', 'this watch has ended')
-          // The connection was lost, or the guest may read other things. The watch starts again
-          // after the last commit.
-          if (!isHarmonyError(error, 'SNAPSHOT_TOO_OLD') && !isHarmonyError(error, 'TIMEOUT')) throw error
+          if (this.isClosed || !isHarmonyError(error) || !interruptions.has(error.code)) throw error
+          // The watch starts again after the last commit.
           watched.at = undefined
           // The host refuses for a moment: asking again at once would only take longer.
-          if (isHarmonyError(error, 'TIMEOUT'))
+          if (error.code !== 'SNAPSHOT_TOO_OLD')
             await new Promise<void>(resolve => void this.clock.after(againMs, resolve))
         }
       }

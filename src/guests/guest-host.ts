@@ -13,21 +13,22 @@ import { Budget } from '../mesh/budget.ts'
 import { deriveGuestIdentity, encodeGuestKey } from '../mesh/guest-key.ts'
 import { deriveInviteIdentity } from '../mesh/invite.ts'
 import type { Random } from '../platform.ts'
-import { blockedOf } from './blocked-guests.ts'
+import { type Admitted, blockedOf, blockToken } from './blocked-guests.ts'
 import { GuestCalls } from './guest-calls.ts'
 import { GuestQueue } from './guest-queue.ts'
 import { type GuestLink, GuestSession, type SessionHost } from './guest-session.ts'
 import { HostDocuments } from './host-documents.ts'
 import { type GuestLimits, limitsOf } from './limits.ts'
-import type { CheckSignature } from './logins.ts'
+import { keysOfInvitations, type TokenVerifier } from './logins.ts'
 import { OldRows } from './old-rows.ts'
 import { checkedRules, type Rules } from './rules.ts'
 import { RulesGuard } from './rules-guard.ts'
 import { SharedWatches } from './shared-watches.ts'
 import { WriteRules } from './write-rules.ts'
 
+export { proofBytesMax } from './door.ts'
 export { explainWrite } from './explain.ts'
-export type { CheckSignature } from './logins.ts'
+export type { TokenCheck, TokenKeys, TokenVerifier } from './logins.ts'
 export type { Verdict } from './write-rules.ts'
 
 /** How long a host waits for new indexes before it admits guests. */
@@ -48,7 +49,8 @@ export interface GuestHostOptions {
   readonly rules: Rules
   /** Of their text: hosts with the same version have the same one. */
   readonly rulesHash: string
-  readonly checkSignature: CheckSignature
+  /** Without it, only `Rules.authenticate` signs users in. */
+  readonly tokens?: TokenVerifier
   /** Receives what guests are not told: errors of rules, and of the database. */
   readonly report: (error: unknown) => void
 }
@@ -71,13 +73,15 @@ export class GuestHost {
   private readonly oldRows: OldRows
   /** Collections of which the operator knows that newer code has changed them. */
   private readonly outdated = new Set<string>()
+  /** Blocked guests whose rows may not refuse their tokens yet. */
+  private readonly blockedTokens = new Set<Admitted>()
   /** The data in which the rules of this host are in force. */
   private admitsTo: { readonly lineage: string | undefined } | undefined
   private isClosed = false
 
   /** @throws VALIDATION */
   constructor(options: GuestHostOptions) {
-    const { db, core, random, nextTurn, room, secret, rules, rulesHash, checkSignature, report } = options
+    const { db, core, random, nextTurn, room, secret, rules, rulesHash, tokens, report } = options
     if (!isGeneratedSecret(secret)) {
       throw invalid(
         'a room with guests needs a generated secret (generateSecret): with a pass phrase, every visitor could try out guesses',
@@ -107,8 +111,8 @@ export class GuestHost {
       handshakes: new Budget(handshakesPerSecond, handshakesPerSecond, core.clock.now()),
       memory: { bytes: 0 },
       report,
-      inviteKey: deriveInviteIdentity(room, secret).publicKey,
-      checkSignature,
+      inviteKeys: keysOfInvitations(deriveInviteIdentity(room, secret).publicKey),
+      tokens,
       writeRules: new WriteRules(checked, this.limits, core.clock, report),
       calls: new GuestCalls(checked, this.limits, core.clock, report),
       inForce,
@@ -216,7 +220,16 @@ export class GuestHost {
     const guests = [...this.sessions].flatMap(session =>
       session.admitted === undefined ? [] : [{ ...session.admitted, session }],
     )
-    for (const { session } of await blockedOf(this.host.core, guests)) session.end()
+    const { core } = this.host
+    const blocked = await blockedOf(core, guests)
+    for (const { session } of blocked) session.end()
+    for (const guest of blocked) this.blockedTokens.add(guest)
+    // After a failure, the guard calls again. A guest that comes back before the row is raised sees
+    // another new block then.
+    for (const guest of this.blockedTokens) {
+      await blockToken(core, guest)
+      this.blockedTokens.delete(guest)
+    }
   }
 }
 

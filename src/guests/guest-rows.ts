@@ -8,6 +8,7 @@
  *   60 0004 | who.id              this guest is blocked (`database/guest-access.ts`)
  *   60 0006 | who.id | 00 | key   an `idempotencyKey` that this guest has used, and the day. The
  *                                 version of the row is that of the write.
+ *   60 0009 | name of a login     how far its clock is ahead (`blocked-guests.ts`)
  *
  * The values are encoded like those of users. A write of a guest checks and changes these rows
  * together with its data.

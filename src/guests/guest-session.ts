@@ -28,14 +28,24 @@ import {
   guestTranscript,
   ownVersions,
   proveHost,
+  tokenTooLarge,
 } from '../mesh/guest-handshake.ts'
 import { idOfKey } from '../mesh/identity.ts'
 import type { Identity } from '../mesh/types.ts'
 import type { Random } from '../platform.ts'
 import { parseVersion } from '../shard/versioned.ts'
 import { type Answer, encodeHostMessage, type HostMessage } from './answers.ts'
-import { type Admitted, blockedOf } from './blocked-guests.ts'
-import { decodeRequest, type GuestRequest, helloType, lookupsOf, proofType, requests, visitorName } from './door.ts'
+import { type Admitted, admission } from './blocked-guests.ts'
+import {
+  decodeRequest,
+  type GuestRequest,
+  helloType,
+  lookupsOf,
+  proofBytesMax,
+  proofType,
+  requests,
+  visitorName,
+} from './door.ts'
 import { errorAnswer, ForGuest, overLimit } from './errors.ts'
 import type { GuestQueue } from './guest-queue.ts'
 import { GuestReads } from './guest-reads.ts'
@@ -77,7 +87,9 @@ export interface SessionHost
 const floodFactor = 10
 const handshakeMs = 10_000
 const idleMs = 60_000
-/** A new token is asked for this long before the old one expires. */
+/**
+ * A new token is asked for this long before the old one expires, unless the token is short-lived.
+ */
 const renewMs = 60_000
 const delayMsMax = 2 ** 31 - 1
 /** How long commits wait while the messages of all guests take too much memory. */
@@ -148,7 +160,7 @@ export class GuestSession {
     if (this.stage === 'over') return
     const nowMs = this.host.core.clock.now()
     this.heardMs = nowMs
-    const isSized = bytes.length > 0 && bytes.length <= this.host.limits.messageBytes
+    const isSized = bytes.length > 0 && (this.stage === 'proof' || bytes.length <= this.host.limits.messageBytes)
     if (!isSized || !this.flood.take(nowMs) || this.isFormer) return this.end()
     switch (this.stage) {
       case 'hello':
@@ -200,6 +212,7 @@ export class GuestSession {
 
   private onProof(bytes: Uint8Array): void {
     const { publicKey, transcript, run, visitor } = this.hello!
+    if (bytes.length > proofBytesMax) return this.refuse('UNAUTHORIZED', tokenTooLarge)
     const proof = bytes[0] === proofType ? checkedGuestProof(bytes.subarray(1), transcript, publicKey) : undefined
     if (proof === undefined) return this.end()
     this.stage = 'rights'
@@ -217,15 +230,16 @@ export class GuestSession {
     const signed = token.length === 0 ? undefined : await signedIn(decodeText(token) ?? '', host)
     if (this.stage !== 'rights') return
     const who = signed?.who ?? { id: visitorName(visitor), claims: {} }
-    const admitted = { id: who.id, issuedMs: signed?.issuedMs ?? 0 }
-    this.admitted = admitted
+    this.admitted = { id: who.id, issuedMs: signed?.issuedMs ?? 0 }
     this.guest = who
     const rights = new RightsWatch(host, who, () => this.watches.check(rights))
     this.rights = rights
     await rights.start()
     const { name, version } = await core.snapshot(readDefaults)
     core.release(name)
-    if ((await blockedOf(core, [admitted])).length > 0) throw blockedGuest()
+    const admitted = await admission(core, this.admitted)
+    if (admitted === undefined) throw blockedGuest()
+    this.admitted = admitted
     if (this.stage !== 'rights') return rights.close()
     this.writes = new GuestWrites(host, { ...admitted, who, visitor, run, rights })
     this.stage = 'open'
@@ -241,7 +255,7 @@ export class GuestSession {
     if (signed === undefined) return
     // The guest comes back at once, with a new token.
     const leftMs = signed.expiresMs - clock.wall()
-    this.cancelRenewal = clock.after(Math.min(leftMs > renewMs ? leftMs - renewMs : leftMs, delayMsMax), () =>
+    this.cancelRenewal = clock.after(Math.min(leftMs > 2 * renewMs ? leftMs - renewMs : leftMs, delayMsMax), () =>
       this.end(),
     )
   }

@@ -8,6 +8,7 @@ import { HarmonyError } from '../base/errors.ts'
 import { hexEncode } from '../base/hex.ts'
 import { encodeText } from '../base/text.ts'
 import { conflict } from '../database/conflicts.ts'
+import type { GuestOptions } from '../database/types.ts'
 import {
   commonVersion,
   decodeHostHello,
@@ -17,6 +18,8 @@ import {
   isHostProof,
   ownVersions,
   proveGuest,
+  tokenBytesMax,
+  tokenTooLarge,
 } from '../mesh/guest-handshake.ts'
 import type { Identity } from '../mesh/types.ts'
 import type { Cancel, Clock, Random } from '../platform.ts'
@@ -24,6 +27,7 @@ import { type Answer, decodeHostMessage, type HostMessage, type Welcome } from '
 import { encodeRequest, type GuestRequest, helloType, proofType } from './door.ts'
 import type { GuestAddress } from './guest-address.ts'
 import { historyIn } from './history-mark.ts'
+import { isOutage } from './outage.ts'
 
 /** What a WebSocket has in browsers and in Node. */
 export interface GuestSocket {
@@ -44,7 +48,7 @@ export interface HostLinkOptions {
   readonly clock: Pick<Clock, 'now' | 'after'>
   readonly random: Random
   /** For users who have signed in. Called for each connection. */
-  readonly token?: (() => string | Promise<string>) | undefined
+  readonly token?: GuestOptions['token']
   readonly openSocket: (url: string, events: SocketEvents) => GuestSocket
   /** The connection is up, or has gone. */
   readonly onChange: () => void
@@ -137,6 +141,7 @@ export class HostLink {
    * Resolves when the host has admitted this guest. Rejects if it does not, or cannot be reached.
    */
   ready(timeoutMs: number): Promise<void> {
+    if (this.ended !== undefined) return Promise.reject(this.ended)
     if (this.host !== undefined) return Promise.resolve()
     return new Promise((resolve, reject) => {
       const settle = (error?: HarmonyError): void => {
@@ -297,20 +302,19 @@ export class HostLink {
       return false
     }
     shake.peer = decoded.peer
-    const prove = (text: string): void => {
-      if (this.socket === socket && this.shake === shake)
-        socket?.send(concatBytes(Uint8Array.of(proofType), proveGuest(visitor, transcript, encodeText(text))))
+    const prove = (bytes: Uint8Array): void => {
+      if (this.shake === shake)
+        socket?.send(concatBytes(Uint8Array.of(proofType), proveGuest(visitor, transcript, bytes)))
     }
     const { token } = this.options
-    if (token === undefined) prove('')
+    if (!token) prove(new Uint8Array(0))
     else {
-      Promise.resolve()
-        .then(token)
-        .then(prove)
-        .catch(cause => {
-          this.fail(new HarmonyError('UNAUTHORIZED', `the function token has failed: ${cause}`, { cause }))
-          socket?.close()
-        })
+      tokenOf(token).then(prove, (error: HarmonyError) => {
+        // A later connection may be up by now.
+        if (this.shake !== shake) return
+        this.fail(error)
+        socket?.close()
+      })
     }
     return true
   }
@@ -394,6 +398,29 @@ export class HostLink {
   }
 }
 
+/**
+ * Empty for a visitor. @throws UNAUTHORIZED, or a retryable TIMEOUT during an outage of the login.
+ */
+async function tokenOf(token: NonNullable<GuestOptions['token']>): Promise<Uint8Array> {
+  let text: unknown
+  try {
+    text = (await token()) ?? ''
+  } catch (cause) {
+    const why = cause instanceof Error ? cause.message : typeof cause === 'string' ? cause : 'see the cause'
+    throw new HarmonyError(isOutage(cause) ? 'TIMEOUT' : 'UNAUTHORIZED', `the function token has failed: ${why}`, {
+      cause,
+    })
+  }
+  if (typeof text !== 'string')
+    throw new HarmonyError(
+      'UNAUTHORIZED',
+      `the function token must return a string or null, not a value of type ${typeof text}`,
+    )
+  const bytes = encodeText(text)
+  if (bytes.length > tokenBytesMax) throw new HarmonyError('UNAUTHORIZED', tokenTooLarge)
+  return bytes
+}
+
 /** Sent, it would only end the connection, and be sent again over the next one. */
 function refusalOf(
   { bytes: { length }, history, user }: Pick<Pending, 'bytes' | 'history' | 'user'>,
@@ -409,7 +436,10 @@ function refusalOf(
 }
 
 export const otherUser = (): HarmonyError =>
-  new HarmonyError('UNAUTHORIZED', 'another user has signed in; close this database, and open it again')
+  new HarmonyError(
+    'UNAUTHORIZED',
+    'the user has signed out, or another user has signed in; close this database, and open it again',
+  )
 
 const unknown = (why: string): HarmonyError =>
   new HarmonyError(

@@ -2,92 +2,120 @@
  * Finds out whom a token belongs to: an invitation (`mesh/invite.ts`), a login of the rules, or
  * what their function `authenticate` says.
  */
-import { isSignature } from '../base/ed25519.ts'
+import { base64UrlEncode } from '../base/base64.ts'
 import { HarmonyError } from '../base/errors.ts'
 import type { Who } from '../database/types.ts'
 import { inviteIssuer } from '../mesh/invite.ts'
 import type { Clock } from '../platform.ts'
 import { ForGuest } from './errors.ts'
-import { decodeJwt, type Jwt } from './jwt.ts'
+import { isOutage } from './outage.ts'
 import type { Login, Rules } from './rules.ts'
 
-/** Checks the signature of a login's token. The key decides the algorithm, never the token. */
-export type CheckSignature = (jwt: Jwt, login: Login) => Promise<boolean>
+type Claims = Who['claims']
+export type TokenKeys = Login['jwks']
+
+export type TokenCheck =
+  | { readonly type: 'valid' | 'expired' }
+  /** The key server has failed. */
+  | { readonly type: 'no keys' }
+  /** The guest is told why. */
+  | { readonly type: 'refused'; readonly why: string }
+
+/** What a platform knows about JSON Web Tokens. */
+export interface TokenVerifier {
+  /** Nothing is verified yet. Undefined for a text that is no JWT. */
+  claimsOf(token: string): Claims | undefined
+  /** Checks the header, the signature, and the claims about times. */
+  verify(token: string, keys: TokenKeys, nowMs: number, toleranceMs: number): Promise<TokenCheck>
+}
 
 export interface SignedIn {
   readonly who: Who
+  /** By the clock of the login. 0 if the token does not say. */
   readonly issuedMs: number
   readonly expiresMs: number
 }
 
-/** Clocks of servers differ. */
+/** How far the clock of a login may be ahead. */
 const toleranceMs = 60_000
 const subLengthMax = 256
 
 export interface LoginsHost {
   readonly rules: Rules
-  /** The public half of the key of invitations. */
-  readonly inviteKey: Uint8Array
-  readonly checkSignature: CheckSignature
+  /** From `keysOfInvitations`. */
+  readonly inviteKeys: TokenKeys
+  /** Undefined: no JWT is accepted. */
+  readonly tokens: TokenVerifier | undefined
   readonly clock: Pick<Clock, 'wall'>
   readonly report: (error: unknown) => void
 }
 
-/** @throws ForGuest with UNAUTHORIZED. */
+export const keysOfInvitations = (publicKey: Uint8Array): TokenKeys => ({
+  keys: [{ kty: 'OKP', crv: 'Ed25519', x: base64UrlEncode(publicKey) }],
+})
+
+/**
+ * @throws ForGuest with UNAUTHORIZED, or with a retryable TIMEOUT during an outage of the login.
+ */
 export async function signedIn(token: string, host: LoginsHost): Promise<SignedIn> {
   try {
     return await heldBy(token, host)
   } catch (error) {
     if (error instanceof ForGuest) throw error
     host.report(error)
-    throw refused('it could not be checked')
+    throw isOutage(error) ? unavailable() : refused('it could not be checked')
   }
 }
 
-async function heldBy(token: string, { rules, inviteKey, checkSignature, clock }: LoginsHost): Promise<SignedIn> {
-  const nowMs = clock.wall()
+async function heldBy(token: string, { rules, inviteKeys, tokens, clock }: LoginsHost): Promise<SignedIn> {
   if (rules.authenticate !== undefined) {
     const { sub, claims = {}, expiresMs } = await rules.authenticate(token)
     // Without its time, a token of a blocked user is never accepted again.
-    return checked('token', { sub, exp: expiresMs / 1000, iat: claims.iat }, claims, nowMs)
+    return checked('token', { sub, exp: expiresMs / 1000, iat: claims.iat }, claims, clock.wall())
   }
-  const jwt = decodeJwt(token)
-  if (jwt === undefined) throw refused('it is no JWT')
-  const { iss, aud } = jwt.payload
-  if (iss === inviteIssuer) {
-    if (!isSignature(jwt.signature, jwt.signed, inviteKey)) throw refused('it is not signed by this room')
-    return checked('invite', jwt.payload, jwt.payload, nowMs)
+  const claims = tokens?.claimsOf(token)
+  if (tokens === undefined || claims === undefined) throw refused('it is no JWT')
+  const [name, keys] = claims.iss === inviteIssuer ? ['invite', inviteKeys] : loginOf(claims, rules)
+  const check = await tokens.verify(token, keys, clock.wall(), toleranceMs)
+  switch (check.type) {
+    case 'valid':
+      return checked(name, claims, claims, clock.wall())
+    case 'expired':
+      throw expired()
+    case 'no keys':
+      throw unavailable()
+    case 'refused':
+      throw refused(check.why)
   }
-  for (const [name, login] of Object.entries(rules.logins ?? {})) {
-    const isFor = Array.isArray(aud) ? aud.includes(login.audience) : aud === login.audience
-    if (iss !== login.issuer || !isFor) continue
-    if (!(await checkSignature(jwt, login))) throw refused('its signature is wrong')
-    return checked(name, jwt.payload, jwt.payload, nowMs)
-  }
-  throw refused('it is of no login that the rules know')
 }
 
-function checked(
-  login: string,
-  { sub, exp, nbf, iat }: Readonly<Record<string, unknown>>,
-  claims: Readonly<Record<string, unknown>>,
-  nowMs: number,
-): SignedIn {
+function loginOf({ iss, aud, azp }: Claims, { logins = {} }: Rules): readonly [name: string, keys: TokenKeys] {
+  const ofIssuer = Object.entries(logins).filter(([, { issuer }]) => issuer === iss)
+  if (ofIssuer.length === 0) throw refused('it is of no login that the rules know (iss)')
+  // Clerk names no audience, only the page that has asked for the token.
+  const meant = [aud ?? azp].flat()
+  const found = ofIssuer.find(([, { audience }]) => [audience].flat().some(one => meant.includes(one)))
+  if (found === undefined) throw refused('it is meant for another app (aud, or azp without it)')
+  return [found[0], found[1].jwks]
+}
+
+function checked(login: string, { sub, exp, iat }: Claims, claims: Claims, nowMs: number): SignedIn {
   if (typeof sub !== 'string' || sub === '' || sub.length > subLengthMax) throw refused('it names no user (sub)')
   // Rows of guests have it between the id and what follows (`guest-rows.ts`).
   if (sub.includes('\0')) throw refused('the name of its user has a zero character (sub)')
   if (typeof exp !== 'number' || !Number.isFinite(exp)) throw refused('it never expires (exp)')
-  if (exp * 1000 <= nowMs)
-    throw new ForGuest(new HarmonyError('UNAUTHORIZED', 'your sign-in has expired; sign in again'))
-  const starts = Math.max(typeof nbf === 'number' ? nbf : 0, typeof iat === 'number' ? iat : 0)
-  if (starts * 1000 > nowMs + toleranceMs) throw refused('it is not valid yet')
-  return {
-    who: { id: `${login}:${sub}`, claims },
-    // Not a number would be after each block.
-    issuedMs: typeof iat === 'number' && iat > 0 ? iat * 1000 : 0,
-    expiresMs: exp * 1000,
-  }
+  if (exp * 1000 <= nowMs) throw expired()
+  // Not a number would be after each block.
+  const issuedMs = typeof iat === 'number' && iat > 0 ? iat * 1000 : 0
+  if (issuedMs > nowMs + toleranceMs) throw refused('it is not valid yet')
+  return { who: { id: `${login}:${sub}`, claims }, issuedMs, expiresMs: exp * 1000 }
 }
 
 const refused = (why: string): ForGuest =>
   new ForGuest(new HarmonyError('UNAUTHORIZED', `your sign-in was not accepted: ${why}`))
+
+const expired = (): ForGuest =>
+  new ForGuest(new HarmonyError('UNAUTHORIZED', 'your sign-in has expired; sign in again'))
+
+const unavailable = (): ForGuest =>
+  new ForGuest(new HarmonyError('TIMEOUT', 'your sign-in cannot be checked while its login server is away; retry'))

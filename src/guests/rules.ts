@@ -60,8 +60,8 @@ type Readable = readonly (Key | ReadScope)[] | ReadScope
 export interface Login {
   /** `iss` of its tokens. */
   readonly issuer: string
-  /** `aud` of its tokens. */
-  readonly audience: string
+  /** `aud` of its tokens, or `azp` of those that have no `aud`. Of a list, one has to match. */
+  readonly audience: string | readonly string[]
   /** The address of its keys (JWKS), or the keys. */
   readonly jwks: string | { readonly keys: readonly object[] }
 }
@@ -89,6 +89,8 @@ export interface Rules {
   readonly logins?: Readonly<Record<string, Login>>
   /**
    * For tokens of other kinds, in the place of `logins`. Their users are called `token:` and `sub`.
+   * It throws to refuse a token. After a network error, or one with `retryable: true`, the guest
+   * tries again.
    */
   readonly authenticate?: (token: string) => Promise<{
     readonly sub: string
@@ -159,7 +161,8 @@ export function checkedRules(rules: Rules): Rules {
     const { issuer, audience, jwks } = optionsOf(login, { issuer: 1, audience: 1, jwks: 1 }, `logins.${name}`)
     if (takenNames.includes(name) || name.includes(':') || name === '')
       throw invalid(`a login cannot have the name ${shown(name)}`)
-    if (typeof issuer !== 'string' || typeof audience !== 'string')
+    const audiences = [audience].flat()
+    if (typeof issuer !== 'string' || audiences.length === 0 || audiences.some(one => typeof one !== 'string'))
       throw invalid(`logins.${name} needs the issuer and the audience of its tokens`)
     if (typeof jwks === 'string' ? !keyAddress.test(jwks) : !isArray(jwks?.keys))
       throw invalid(`logins.${name}.jwks must be an https: address, or an object with keys`)

@@ -29,7 +29,9 @@ import type { Identity } from './types.ts'
 export const guestProtocolVersion = 1
 export const guestProtocolVersionMin = 1
 export const guestNonceBytes = 32
-export const tokenBytesMax = 8 * 1024
+/** A token that lists the groups of a user can have more than 10 KB. */
+export const tokenBytesMax = 32 * 1024
+export const tokenTooLarge = `your sign-in was not accepted: its token has more than ${tokenBytesMax} bytes`
 
 const transcriptLabel = encodeText('harmonydb guest transcript v1')
 const hostLabel = encodeText('harmonydb host proof v1')

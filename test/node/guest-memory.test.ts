@@ -20,7 +20,7 @@ it('commits wait while the messages of all guests take more memory than they may
   const memoryBytes = 200_000
   const rules = { version: 1, read: () => [['a']], guests: { limits: { memoryBytes } } }
   const rest = { random: nodeRandom, nextTurn, room: 'shop', secret, rulesHash: 'a', report() {} }
-  const host = new GuestHost({ db, core, rules, checkSignature: async () => false, ...rest })
+  const host = new GuestHost({ db, core, rules, ...rest })
   await host.start()
   let held = 0
   let heldMax = 0

@@ -1,10 +1,7 @@
 /** Guests who write: rules, races, logins, invitations, and blocked guests. */
 import { generateKeyPairSync, type KeyObject, sign } from 'node:crypto'
-import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import { afterEach, describe, expect, it } from 'vitest'
 import { defineRules, open, testRules } from '../../platform/node/entry.ts'
-import { createSignatureCheck } from '../../platform/node/guests/signatures.ts'
 import { openNodeSocket } from '../../platform/node/guests/socket.ts'
 import { nodeClock, nodeRandom } from '../../platform/node/host.ts'
 import { type ErrorCode, errorCodes, HarmonyError } from '../../src/base/errors.ts'
@@ -299,30 +296,6 @@ describe('users with a token', () => {
       jwt(privateKey, 'EdDSA', { sub: 'ada\0' }),
     ]
     for (const token of wrong) await expect(signedIn(token), token).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
-  })
-
-  it('ask the login for its keys once, however many tokens come with unknown ones', async () => {
-    host = await startHost(shop)
-    let asked = 0
-    const server = createServer((_request, response) => {
-      response.statusCode = asked++ === 0 ? 500 : 200
-      response.end('{"keys":[]}')
-    })
-    await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))
-    const jwks = `http://127.0.0.1:${(server.address() as AddressInfo).port}/keys`
-    let nowMs = 0
-    const isSigned = createSignatureCheck(() => nowMs)
-    const nothing = new Uint8Array(64)
-    const jwt = { header: { alg: 'EdDSA', kid: 'x' }, payload: {}, signed: nothing, signature: nothing }
-    const check = () => isSigned(jwt, { issuer: 'i', audience: 'a', jwks })
-    const results = await Promise.allSettled(Array.from({ length: 10 }, check))
-    expect(results.filter(({ status }) => status === 'fulfilled')).toEqual([])
-    await expect(check()).rejects.toThrow()
-    expect(asked).toBe(1)
-    nowMs += 3000
-    expect(await check()).toBe(false)
-    server.close()
-    expect(asked).toBe(2)
   })
 
   it('stay blocked with a token of another kind, unless a newer one is known to be newer', async () => {

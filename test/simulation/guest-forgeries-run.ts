@@ -1,6 +1,6 @@
 /** What guests and hosts must not believe: each forgery that is believed is a violation. */
 import { generateKeyPairSync } from 'node:crypto'
-import { createSignatureCheck } from '../../platform/node/guests/signatures.ts'
+import { createTokenVerifier } from '../../platform/node/guests/tokens.ts'
 import { coreOf, type SimulatedPeer, simulate } from '../../platform/simulation/cluster.ts'
 import { HarmonyError } from '../../src/base/errors.ts'
 import { encodeText } from '../../src/base/text.ts'
@@ -8,7 +8,7 @@ import { encodeKey } from '../../src/database/encoding/key.ts'
 import { EntryReader } from '../../src/database/entries.ts'
 import { readDefaults } from '../../src/database/reader.ts'
 import { errorAnswer } from '../../src/guests/errors.ts'
-import { decodeJwt } from '../../src/guests/jwt.ts'
+import { keysOfInvitations, signedIn } from '../../src/guests/logins.ts'
 import type { Login, Rules } from '../../src/guests/rules.ts'
 import { checkedGuestProof, guestTranscript, proveGuest } from '../../src/mesh/guest-handshake.ts'
 import { makeIdentity } from '../../src/mesh/identity.ts'
@@ -30,8 +30,15 @@ export async function runForgeries(): Promise<readonly string[]> {
   // A token names its own algorithm.
   const { publicKey } = generateKeyPairSync('ed25519')
   const login: Login = { issuer: 'a', audience: 'b', jwks: { keys: [publicKey.export({ format: 'jwk' })] } }
-  const token = decodeJwt(`${part({ alg: 'none' })}.${part({ sub: 'ada' })}.`)!
-  if (await createSignatureCheck()(token, login)) believed('a token without a signature')
+  const token = `${part({ alg: 'none' })}.${part({ iss: 'a', aud: 'b', sub: 'ada', exp: 60 })}.`
+  const signingIn = signedIn(token, {
+    rules: { version: 1, logins: { login } },
+    inviteKeys: keysOfInvitations(visitor.publicKey),
+    tokens: createTokenVerifier(() => {}),
+    clock: { wall: () => 0 },
+    report: () => {},
+  })
+  if (await signingIn.catch(() => undefined)) believed('a token without a signature')
 
   const told = errorAnswer(new HarmonyError('CONFLICT', 'version 17 of a closed key'), () => {})
   if (told.message.includes('17')) believed('an error with a closed version')

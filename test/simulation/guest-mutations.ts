@@ -24,15 +24,9 @@ export const guestMutations: readonly GuestMutation[] = [
     run: 'forgeries',
   },
   {
-    name: "the token's header chooses the algorithm",
-    file: 'platform/node/guests/signatures.ts',
-    edits: [
-      ['algorithm === header.alg && ', ''],
-      [
-        'isSignedBy(key, algorithm, signed, signature))',
-        "header.alg === 'none' || isSignedBy(key, algorithm, signed, signature))",
-      ],
-    ],
+    name: 'a token is believed although its check has failed',
+    file: 'src/guests/logins.ts',
+    edits: [['throw refused(check.why)', 'return checked(name, claims, claims, clock.wall())']],
     run: 'forgeries',
   },
   {

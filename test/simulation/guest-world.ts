@@ -58,7 +58,6 @@ export class GuestWorld {
       secret,
       rules,
       rulesHash,
-      checkSignature: async () => false,
       report: error => this.reports.push(error),
     })
     this.key = host.key

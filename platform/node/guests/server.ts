@@ -5,10 +5,10 @@
 import type http from 'node:http'
 import type { Duplex } from 'node:stream'
 import { type WebSocket, WebSocketServer } from 'ws'
-import { GuestHost, type GuestHostOptions, rulesOf } from '../../../src/guests/guest-host.ts'
+import { GuestHost, type GuestHostOptions, proofBytesMax, rulesOf } from '../../../src/guests/guest-host.ts'
 import type { CollectionLayer, DatabaseEvent, NoNames, Rules } from '../../../src/index.ts'
 import { networkOf, refuseUpgrade } from '../signaling/server.ts'
-import { createSignatureCheck } from './signatures.ts'
+import { createTokenVerifier } from './tokens.ts'
 
 export const guestPath = '/guest'
 
@@ -19,10 +19,11 @@ export interface GuestServer {
   close(): void
 }
 
-export function attachGuests(server: http.Server, options: Omit<GuestHostOptions, 'checkSignature'>): GuestServer {
-  const host = new GuestHost({ ...options, checkSignature: createSignatureCheck() })
+export function attachGuests(server: http.Server, options: Omit<GuestHostOptions, 'tokens'>): GuestServer {
+  const host = new GuestHost({ ...options, tokens: createTokenVerifier(options.report) })
   const { links, linksPerAddress, messageBytes } = host.limits
-  const acceptor = new WebSocketServer({ noServer: true, maxPayload: messageBytes, perMessageDeflate: false })
+  const maxPayload = Math.max(messageBytes, proofBytesMax)
+  const acceptor = new WebSocketServer({ noServer: true, maxPayload, perMessageDeflate: false })
   const perAddress = new Map<string, number>()
   const sockets = new Set<WebSocket>()
 
