@@ -240,24 +240,10 @@ export abstract class CoreKeySpace<C extends SpaceCore> implements KeySpace, Rea
 
   private liveResults(): Lives {
     this.assertOpen()
-    this.lives ??= this.newLives(false)
-    return this.lives
-  }
-
-  /**
-   * Live results of their own. No other results and no writes wait for them, and they may show
-   * another commit.
-   * @throws CLOSED
-   */
-  livesApart(): Lives {
-    this.assertOpen()
-    return this.newLives(true)
-  }
-
-  private newLives(isApart: boolean): Lives {
     const { core, layers, documents } = this
     if (layers.live === undefined) throw invalid('live results need a database that open has returned')
-    return new Lives({ core, documents, ended: () => this.ended() }, layers.live, isApart)
+    this.lives ??= new Lives({ core, documents, ended: () => this.ended() }, layers.live)
+    return this.lives
   }
 
   /** @throws NO_QUORUM, TIMEOUT, ABORTED, CLOSED. */

@@ -54,15 +54,12 @@ export class Lives {
   private readonly host: LiveHost
   private readonly byId = new Map<string, LiveResult>()
   private page: LivePage | undefined
-  private readonly isApart: boolean
   /** Used while the page is being loaded. */
   private readonly early = new Set<LiveResult>()
   private isLoading = false
 
-  /** @param isApart Writes do not wait for these results. */
-  constructor(host: Omit<LiveHost, 'drop'>, start: StartLive, isApart = false) {
+  constructor(host: Omit<LiveHost, 'drop'>, start: StartLive) {
     this.start = start
-    this.isApart = isApart
     this.host = {
       ...host,
       drop: result => {
@@ -97,15 +94,6 @@ export class Lives {
     return result
   }
 
-  /** As `LivePage.shows`. */
-  shows(
-    written: Pick<CoreWrite, 'ops' | 'idempotencyKey'>,
-    version: string,
-    untilMs: number,
-  ): Promise<void> | undefined {
-    return this.page?.shows(written, version, untilMs)
-  }
-
   private use(result: LiveResult): void {
     if (!this.byId.has(result.id)) this.byId.set(result.id, result)
     if (this.page !== undefined) return this.page.use(result)
@@ -119,7 +107,7 @@ export class Lives {
 
   private readonly begin = (page: LivePage): void => {
     this.page = page
-    if (!this.isApart) pages.set(this.host.core, page)
+    pages.set(this.host.core, page)
     for (const result of this.early) page.use(result)
     this.early.clear()
   }

@@ -156,6 +156,7 @@ export type GuestRequest =
   | { readonly type: 'bye' }
 
 export type RequestType = GuestRequest['type']
+export type ReadRequest = GuestRequest & { readonly type: 'get' | 'page' | 'watch' }
 export type WriteRequest = GuestRequest & { readonly type: 'write' }
 export type CallRequest = GuestRequest & { readonly type: 'call' }
 

@@ -41,3 +41,9 @@ export function errorAnswer(error: unknown, report: (error: unknown) => void): A
   report(error)
   return { type: 'error', code: 'TIMEOUT', retryable: true, message: 'the host cannot answer at the moment; retry' }
 }
+
+/** Errors of the database, in contrast to those of a rule. */
+export const isPassing = (error: unknown): boolean =>
+  (['NO_QUORUM', 'TIMEOUT', 'CONFLICT', 'SNAPSHOT_TOO_OLD', 'CLOSED'] as const).some(code =>
+    isHarmonyError(error, code),
+  )

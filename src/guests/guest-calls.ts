@@ -12,8 +12,8 @@ import { refusalOf } from '../drafts/refusal.ts'
 import type { Clock } from '../platform.ts'
 import type { CallRequest } from './door.ts'
 import { ForGuest } from './errors.ts'
+import { inTime } from './in-time.ts'
 import type { GuestLimits } from './limits.ts'
-import { inTime } from './rights-watch.ts'
 import type { Rules } from './rules.ts'
 
 type Call = (tx: Transaction, args: unknown) => unknown

@@ -21,6 +21,7 @@ import { HostDocuments } from './host-documents.ts'
 import { type GuestLimits, limitsOf } from './limits.ts'
 import { keysOfInvitations, type TokenVerifier } from './logins.ts'
 import { OldRows } from './old-rows.ts'
+import { ReadRule } from './read-rule.ts'
 import { checkedRules, type Rules } from './rules.ts'
 import { RulesGuard } from './rules-guard.ts'
 import { SharedWatches } from './shared-watches.ts'
@@ -113,6 +114,13 @@ export class GuestHost {
       report,
       inviteKeys: keysOfInvitations(deriveInviteIdentity(room, secret).publicKey),
       tokens,
+      readRule: new ReadRule({
+        clock: core.clock,
+        rules: checked,
+        limits: this.limits,
+        documents: this.documents,
+        report,
+      }),
       writeRules: new WriteRules(checked, this.limits, core.clock, report),
       calls: new GuestCalls(checked, this.limits, core.clock, report),
       inForce,

@@ -6,16 +6,17 @@ import type { CorePage, CoreReadOptions, CoreSnapshot, SpaceCore } from '../data
 import { decodeValue } from '../database/encoding/value-decode.ts'
 import { inState } from '../database/options.ts'
 import { onlyOf } from '../database/reader.ts'
+import { CoreStateReader } from '../database/snapshot.ts'
 import { parseVersion } from '../shard/versioned.ts'
 import type { Answer } from './answers.ts'
-import { restoring } from './document-rights.ts'
+import { type DocumentRights, restoring } from './document-rights.ts'
 import type { GuestRequest, StateWish } from './door.ts'
 import { ForGuest, overLimit } from './errors.ts'
 import { type VisitorRecord, visitorRow } from './guest-rows.ts'
 import type { HostDocuments } from './host-documents.ts'
 import { KeptStates } from './kept-states.ts'
 import type { GuestLimits } from './limits.ts'
-import type { ReadRights } from './read-rights.ts'
+import type { RightsWatch } from './rights-watch.ts'
 import { isRow } from './rows.ts'
 
 /** How long the host waits for a state that is new enough. */
@@ -44,10 +45,40 @@ export class GuestReads {
     this.states = new KeptStates(core, limits)
   }
 
-  get({ at, keys }: Request<'get'>, rights: ReadRights): Promise<Answer> {
+  /** @throws ForGuest, and the errors of reads. */
+  async read(request: Request<'get' | 'page'>, rights: RightsWatch): Promise<Answer> {
+    for (;;) {
+      await rights.allow(request)
+      const { current } = rights
+      const numbering = this.documents?.numbering
+      const answer = await (request.type === 'get' ? this.get(request, rights) : this.page(request, rights))
+      // The host may have waited, and the guest may read other things by now, or rows may belong to
+      // other collections.
+      if (rights.current === current && this.documents?.numbering === numbering) return answer
+    }
+  }
+
+  /**
+   * U13: the request needs the right in the state that it reads, and now.
+   * @returns What decides about documents: each of these has to allow one.
+   */
+  private async allowIn(
+    state: CoreSnapshot,
+    request: Request<'get' | 'page'>,
+    rights: RightsWatch,
+  ): Promise<readonly DocumentRights[]> {
+    const then = await rights.in(state.version, new CoreStateReader(this.core, state, () => undefined))
+    const { current } = rights
+    const refusal = current.refuses(request) ?? (then !== current && then.refuses(request) ? closedThen() : undefined)
+    if (refusal !== undefined) throw new ForGuest(refusal)
+    return [...new Set([then, current])].flatMap(({ documents }) => documents ?? [])
+  }
+
+  private get(request: Request<'get'>, rights: RightsWatch): Promise<Answer> {
+    const { at, keys } = request
     return this.reading(at, async state => {
       if (keys.some(isRow)) await this.assertKnown(state, at)
-      const bytes = await this.collect(keys, rights, inState(newest, state.name))
+      const bytes = await this.collect(keys, await this.allowIn(state, request, rights), inState(newest, state.name))
       return { type: 'entries', version: numberOf(state), entries: { count: keys.length, bytes } }
     })
   }
@@ -55,7 +86,7 @@ export class GuestReads {
   /** What is collected counts as memory of guests before it is sent, too. */
   private async collect(
     keys: readonly Uint8Array[],
-    { documents }: ReadRights,
+    documents: readonly DocumentRights[],
     options: CoreReadOptions,
   ): Promise<Uint8Array> {
     const { memory, limits } = this
@@ -65,7 +96,7 @@ export class GuestReads {
       for (let i = 0; i < keys.length; i += keysAtOnce) {
         const some = keys.slice(i, i + keysAtOnce)
         const found = await this.core.getMany(some, options)
-        const part = documents === undefined ? found : documents.visible(some, found)
+        const part = documents.reduce((left, rights) => rights.visible(some, left), found)
         parts.push(part.bytes)
         bytes += part.bytes.length
         memory.bytes += part.bytes.length
@@ -78,21 +109,21 @@ export class GuestReads {
     }
   }
 
-  async page(request: Request<'page'>, { documents }: ReadRights): Promise<Answer> {
+  private async page(request: Request<'page'>, rights: RightsWatch): Promise<Answer> {
     const { at, range, reverse, keysOnly, limit, keep, after, catalog, follow } = request
     const state = at.state === 0 ? await this.take(at) : this.states.use(at.state)
     let isKept = at.state !== 0
     try {
       if (range.from !== undefined && isRow(range.from)) await this.assertKnown(state, at)
+      const cuts = (await this.allowIn(state, request, rights)).filter(documents => documents.hidesIn(range))
       const place = follow && range.from !== undefined ? this.documents?.placeOf(range.from) : undefined
-      const cut = documents?.hidesIn(range) ? documents : undefined
       const { entries, done, last }: CorePage = await this.core.scan({
         ...inState(newest, state.name),
         ...(catalog ? { with: [catalogKey] } : {}),
         ...(place?.index === undefined ? {} : { follow: prefixOf(place.collection.number) }),
         ...range,
         reverse,
-        keysOnly: keysOnly && cut === undefined,
+        keysOnly: keysOnly && cuts.length === 0,
         limit,
         continuation: after && { snapshot: state.name, after },
       })
@@ -101,7 +132,7 @@ export class GuestReads {
         number = this.states.keep(state, true)
         isKept = true
       }
-      const visible = cut?.visibleIn(entries, keysOnly) ?? entries
+      const visible = cuts.reduce((left, cut, i) => cut.visibleIn(left, keysOnly && i === cuts.length - 1), entries)
       return { type: 'page', version: numberOf(state), state: number, done, last, entries: visible }
     } finally {
       if (!isKept) this.core.release(state.name)
@@ -161,6 +192,10 @@ export class GuestReads {
 const newest: CoreReadOptions = { consistency: 'linearizable', maxStalenessMs: 0, timeoutMs: readMs, isWhole: true }
 
 const numberOf = ({ version }: CoreSnapshot): number => parseVersion(version) ?? 0
+
+/** Transactions and live results read again after this code. */
+const closedThen = (): HarmonyError =>
+  new HarmonyError('SNAPSHOT_TOO_OLD', 'this state is from before the rules let this guest read that; read again')
 
 const tooLarge = (): ForGuest =>
   new ForGuest(new HarmonyError('TOO_LARGE', 'a host sends at most 16 MiB in one answer; read fewer keys at once'))

@@ -12,7 +12,7 @@
  * The guest comes back, and reads everything again.
  */
 
-import { copyBytes, keyBehind } from '../base/bytes.ts'
+import { copyBytes } from '../base/bytes.ts'
 import { HarmonyError } from '../base/errors.ts'
 import { decodeText } from '../base/text.ts'
 import type { SpaceCore } from '../database/core.ts'
@@ -50,7 +50,7 @@ import { errorAnswer, ForGuest, overLimit } from './errors.ts'
 import type { GuestQueue } from './guest-queue.ts'
 import { GuestReads } from './guest-reads.ts'
 import { GuestWatches } from './guest-watches.ts'
-import { blockedGuest, GuestWrites, refusalOfConditions, type WritesHost } from './guest-writes.ts'
+import { blockedGuest, GuestWrites, type WritesHost } from './guest-writes.ts'
 import { type LoginsHost, signedIn } from './logins.ts'
 import { type RightsHost, RightsWatch } from './rights-watch.ts'
 import type { SharedWatches } from './shared-watches.ts'
@@ -64,13 +64,14 @@ export interface GuestLink {
 }
 
 export interface SessionHost
-  extends Omit<RightsHost, 'clock'>,
+  extends Omit<RightsHost, 'rules'>,
     Omit<WritesHost, 'db' | 'clock' | 'queue'>,
     Omit<LoginsHost, 'clock'> {
   readonly db: Database
   readonly core: SpaceCore
   readonly clock: SpaceCore['clock']
   readonly random: Random
+  readonly report: (error: unknown) => void
   readonly watches: SharedWatches
   readonly queue: GuestQueue
   /** The key pair behind the guest key (`mesh/guest-key.ts`). */
@@ -261,7 +262,7 @@ export class GuestSession {
   }
 
   private onRequest(request: GuestRequest, nowMs: number): void {
-    const { cost, needs } = requests[request.type]
+    const { cost } = requests[request.type]
     switch (request.type) {
       case 'bye':
         return this.end()
@@ -289,90 +290,29 @@ export class GuestSession {
       default: {
         const refusal =
           (cost > 0 ? this.overload(request, nowMs) : undefined) ??
-          (request.type === 'write' || request.type === 'call' ? this.writeOverload(nowMs) : undefined) ??
-          (needs === 'none' ? undefined : this.refusal(request))
-        this.answerWith(request.number, refusal === undefined ? this.read(request) : Promise.reject(refusal))
+          (request.type === 'write' || request.type === 'call' ? this.writeOverload(nowMs) : undefined)
+        this.answerWith(request.number, refusal === undefined ? this.execute(request) : Promise.reject(refusal))
       }
     }
   }
 
-  /**
-   * The host may have waited for a state, and the guest may read other things by now, or rows may
-   * belong to other collections.
-   */
-  private async read(request: Executed): Promise<Answer> {
-    const { documents } = this.host
-    for (;;) {
-      const { current } = this.rights!
-      const numbering = documents?.numbering
-      const answer = await this.execute(request)
-      const isRead = request.type === 'get' || request.type === 'page'
-      if (!isRead || (this.rights!.current === current && documents?.numbering === numbering)) return answer
-      const refusal = this.refusal(request)
-      if (refusal !== undefined) throw refusal
-    }
-  }
-
-  private execute(request: Executed): Promise<Answer> {
+  private async execute(request: Executed): Promise<Answer> {
+    const rights = this.rights!
     switch (request.type) {
       case 'get':
-        return this.reads.get(request, this.rights!.current)
       case 'page':
-        return this.reads.page(request, this.rights!.current)
+        return this.reads.read(request, rights)
       case 'hold':
         return this.reads.hold(request)
       case 'watch':
-        return this.watches
-          .start(request.ranges, request.since, this.rights!)
-          .then(started => ({ type: 'watching', ...started }))
+        await rights.allow(request)
+        return { type: 'watching', ...(await this.watches.start(request.ranges, request.since, rights)) }
       case 'write':
       case 'call':
         return this.writes!.write(request)
       case 'done':
         return this.reads.done(request, this.hello!.visitor)
     }
-  }
-
-  /** U11: the request has to lie within what the guest may read. */
-  private refusal(request: GuestRequest): ForGuest | undefined {
-    const rights = this.rights!.current
-    const refuse = (error: HarmonyError | undefined): ForGuest | undefined => error && new ForGuest(error)
-    switch (request.type) {
-      case 'get':
-        for (const key of request.keys) {
-          const refusal = rights.refusesKey(key)
-          if (refusal !== undefined) return refuse(refusal)
-        }
-        return undefined
-      case 'page': {
-        const { range, after, reverse } = request
-        if (after === undefined) return refuse(rights.refusesRange(range))
-        // A scan that continues reads from there, even if that is outside of its range.
-        const rest = reverse ? { from: range.from, to: after } : { from: after, to: range.to }
-        return refuse(
-          rights.refusesRange(range) ??
-            rights.refusesRange({ from: after, to: keyBehind(after) }) ??
-            rights.refusesRange(rest),
-        )
-      }
-      case 'watch':
-        for (const range of request.ranges) {
-          const refusal = rights.refusesRange(range, true)
-          if (refusal !== undefined) return refuse(refusal)
-        }
-        return undefined
-      case 'write':
-        return this.writeRefusal(request)
-      default:
-        return undefined
-    }
-  }
-
-  private writeRefusal(request: GuestRequest & { readonly type: 'write' }) {
-    const { valueBytes } = this.host.limits
-    if (request.ops.some(op => op.type === 'put' && op.value.length > valueBytes))
-      return new ForGuest(new HarmonyError('TOO_LARGE', `guests write values of at most ${valueBytes} bytes`))
-    return refusalOfConditions(request, this.rights!.current)
   }
 
   private writeOverload(nowMs: number): ForGuest | undefined {

@@ -4,24 +4,33 @@
  * When the guest may read other things than before, all its watches end: for good if their keys are
  * closed now. Otherwise the guest starts them again (`guest-core.ts`), and learns from the mark of
  * its rights that it has to read again. After a lost connection it is the same.
+ *
+ * U13 for commits: one that the guest could not watch in its own version is left out. A `resync`
+ * takes its place.
  */
 import { HarmonyError } from '../base/errors.ts'
 import { type ByteRange, isInRange } from '../database/encoding/range.ts'
-import { type CoreBatch, packBatches } from '../database/watch-batches.ts'
+import { type CoreBatch, packBatches, unpackBatches } from '../database/watch-batches.ts'
 import type { Clock } from '../platform.ts'
 import type { DocumentRights } from './document-rights.ts'
 import { watchRangesMax } from './door.ts'
 import { ForGuest, overLimit } from './errors.ts'
 import type { GuestQueue } from './guest-queue.ts'
 import type { GuestLimits } from './limits.ts'
-import type { Rights } from './rights-watch.ts'
+import { firstOf, type ReadRights } from './read-rights.ts'
+import type { RightsWatch } from './rights-watch.ts'
 import { isRow } from './rows.ts'
 import type { SharedWatch, SharedWatches } from './shared-watches.ts'
 
 const pauseMsMax = 60_000
 
+export type Rights = Pick<RightsWatch, 'current' | 'mark' | 'during' | 'reach' | 'lookBack'>
+
 /** The next commits, packed, or why there are none. */
 type Reply = (commits: Uint8Array | { readonly error: unknown }) => void
+
+/** Commits, packed if many guests get the same. */
+type Found = Uint8Array | readonly CoreBatch[]
 
 export interface WatchesHost {
   readonly core: { readonly clock: Pick<Clock, 'now' | 'after'> }
@@ -33,7 +42,9 @@ export interface WatchesHost {
 interface Watched {
   readonly shared: SharedWatch
   readonly ranges: readonly ByteRange[]
-  /** The mark of the rights that decide which parts of a commit the guest gets. */
+  readonly rights: Rights
+  /** The rights with which the watch has started, and their mark. */
+  readonly allowed: ReadRights
   readonly mark: number
   /** Undefined: the guest watches no collections. */
   readonly documents: DocumentRights | undefined
@@ -80,12 +91,14 @@ export class GuestWatches {
     this.starting++
     this.startingRanges += ranges.length
     try {
+      const { mark, current: allowed } = rights
+      const refusal = refusalOf(ranges, allowed)
+      if (refusal !== undefined) throw new ForGuest(refusal)
       const isOfRows = ranges.some(({ from }) => from !== undefined && isRow(from))
-      const documents = isOfRows ? rights.current.documents : undefined
-      const { mark } = rights
+      const documents = isOfRows ? allowed.documents : undefined
       const shared = await this.host.watches.open(documents?.watched(ranges) ?? ranges, since)
       const watch = this.next++
-      this.watches.set(watch, { ...idle, shared, ranges, mark, documents })
+      this.watches.set(watch, { ...idle, shared, ranges, rights, allowed, mark, documents })
       if (this.isOver) this.end(watch)
       this.check(rights)
       return { watch, version: shared.version, rights: mark }
@@ -138,16 +151,23 @@ export class GuestWatches {
   }
 
   private deliver(watched: Watched): void {
-    const { shared, end, documents, ranges } = watched
+    const { shared, end, documents, rights, allowed } = watched
     if (end !== undefined) return watched.reply?.({ error: end })
+    const from = shared.version + 1
     const packed = documents === undefined ? shared.packed() : undefined
-    if (packed !== undefined) return watched.reply?.(packed)
-    if (watched.isHurried) shared.hurry()
-    const next = shared.next()
-    const readable = documents === undefined ? next : next.then(commits => readableIn(commits, documents, ranges))
+    const isAllowed = (): boolean => rights.during(from, shared.version) === allowed
+    if (packed !== undefined && isAllowed()) return watched.reply?.(packed)
+    if (packed === undefined && watched.isHurried) shared.hurry()
+    const readable =
+      packed === undefined
+        ? shared.next().then(commits => readableIn(commits, watched))
+        : rights
+            .reach(shared.version)
+            .then<Found>(() => (isAllowed() ? packed : readableIn(unpackBatches(packed), watched)))
     readable.then(
       found => {
         if (watched.end !== undefined) watched.reply?.({ error: watched.end })
+        else if (found instanceof Uint8Array) watched.reply?.(found)
         else if (found.length > 0 || watched.isHurried) watched.reply?.(packBatches(found))
         else {
           // Nothing in these commits was for this guest.
@@ -180,8 +200,7 @@ export class GuestWatches {
   check({ current, mark }: Rights): void {
     for (const watched of this.watches.values()) {
       if (watched.mark === mark || watched.end !== undefined) continue
-      const refusals = watched.ranges.map(range => current.refusesRange(range, true))
-      watched.end = new ForGuest(refusals.find(refusal => refusal !== undefined) ?? otherRights())
+      watched.end = new ForGuest(refusalOf(watched.ranges, current) ?? otherRights())
       watched.wake?.()
       watched.shared.close()
     }
@@ -196,12 +215,34 @@ export class GuestWatches {
 const otherRights = (): HarmonyError =>
   new HarmonyError('SNAPSHOT_TOO_OLD', 'the rules let this guest read other things now; read again')
 
+const refusalOf = (ranges: readonly ByteRange[], rights: ReadRights): HarmonyError | undefined =>
+  firstOf(ranges, range => rights.refusesRange(range, true))
+
 /** What the guest may read of these commits, without those in which that is nothing. */
-async function readableIn(
-  commits: readonly CoreBatch[],
-  documents: DocumentRights,
-  ranges: readonly ByteRange[],
-): Promise<readonly CoreBatch[]> {
-  const cut = await documents.readable(commits, key => ranges.some(range => isInRange(key, range)))
-  return cut.filter(({ ops, resync }) => resync || ops.length > 0)
+async function readableIn(commits: readonly CoreBatch[], watched: Watched): Promise<readonly CoreBatch[]> {
+  const { documents, ranges, rights } = watched
+  const isAsked = (key: Uint8Array): boolean => ranges.some(range => isInRange(key, range))
+  const cut = documents === undefined ? commits : await documents.readable(commits, isAsked)
+  const [oldest, newest] = [commits[0], commits.at(-1)]
+  if (oldest === undefined || newest === undefined) return []
+  await rights.lookBack(oldest.version)
+  await rights.reach(newest.version)
+  const found: CoreBatch[] = []
+  for (const commit of cut) {
+    const { version, resync, ops } = commit
+    if (!resync && ops.length === 0) continue
+    if (ops.length === 0 || couldWatch(rights.during(version, version), watched)) found.push(commit)
+    else {
+      // One stands for all that follow each other.
+      if (found.at(-1)?.ops.length === 0) found.pop()
+      found.push({ version, resync: true, ops: [] })
+    }
+  }
+  return found
+}
+
+/** Whether these rights give the guest the same parts of a commit as those of its watch. */
+function couldWatch(rights: ReadRights | undefined, { allowed, ranges, documents }: Watched): boolean {
+  if (rights === undefined || rights === allowed) return rights !== undefined
+  return (documents === undefined || rights.documents?.text === documents.text) && !refusalOf(ranges, rights)
 }

@@ -43,7 +43,8 @@ import {
 } from './guest-rows.ts'
 import type { HostDocuments } from './host-documents.ts'
 import type { GuestLimits } from './limits.ts'
-import type { ReadRights } from './read-rights.ts'
+import { firstOf, type ReadRights } from './read-rights.ts'
+import { noRights } from './read-rule.ts'
 import type { RightsWatch } from './rights-watch.ts'
 import { isRow } from './rows.ts'
 import type { WriteRules } from './write-rules.ts'
@@ -68,7 +69,7 @@ export interface Writer extends Admitted {
   readonly who: Who
   readonly visitor: string
   readonly run: string
-  readonly rights: Pick<RightsWatch, 'current' | 'follows'>
+  readonly rights: Pick<RightsWatch, 'in' | 'reach'>
 }
 
 type Written = Answer & { readonly type: 'written' }
@@ -96,6 +97,10 @@ export class GuestWrites {
   /** Writes of a tab are executed one after the other. */
   write(request: WriteRequest | CallRequest): Promise<Written> {
     const { writing, limits } = this.host
+    if (request.type === 'write' && request.ops.some(op => op.type === 'put' && op.value.length > limits.valueBytes)) {
+      const message = `guests write values of at most ${limits.valueBytes} bytes (limit valueBytes)`
+      return Promise.reject(new ForGuest(new HarmonyError('TOO_LARGE', message)))
+    }
     if (writing.count >= limits.writesInFlight)
       return Promise.reject(overLimit('writesInFlight', 'the host is busy with writes of other guests'))
     writing.count++
@@ -133,16 +138,14 @@ export class GuestWrites {
   }
 
   private async attempt(request: WriteRequest | CallRequest, timeoutMs: number): Promise<Written> {
-    const untilMs = this.host.clock.now() + timeoutMs
     const tx = (await this.host.db.begin({ timeoutMs })) as unknown as CoreTransaction
     try {
       const before = await this.fill(tx, request)
       if (before !== undefined) return { type: 'written', version: before }
-      const { ops } = tx.writes
-      const { version } = await tx.commit()
-      // What the guest may read from now on may depend on its own write.
-      await this.writer.rights.follows(ops, version, untilMs)
-      return { type: 'written', version: parseVersion(version) ?? 0 }
+      const version = parseVersion((await tx.commit()).version) ?? 0
+      // Its live results are to show what it may read after its own write. That stands in any case.
+      await this.writer.rights.reach(version).catch(() => {})
+      return { type: 'written', version }
     } finally {
       await tx.rollback()
     }
@@ -209,15 +212,12 @@ export class GuestWrites {
   private async applyWrite(tx: CoreTransaction, request: WriteRequest): Promise<void> {
     const { who } = this.writer
     const { documents, writeRules } = this.host
-    // Earlier writes of the guest came first, and it may have lost rights since.
-    const refusal = refusalOfConditions(request, this.writer.rights.current)
+    const hasConditions = request.checks.length + request.ranges.length > 0
+    // U13: conditions tell of the state of this transaction.
+    const rights = hasConditions ? await this.writer.rights.in(tx.reads.version!, tx) : noRights
+    const refusal = refusalOfConditions(request, rights)
     if (refusal !== undefined) throw refusal
-    const taken = await checkConditions(
-      tx,
-      request,
-      conditionsOf(documents, request.checks),
-      this.writer.rights.current,
-    )
+    const taken = await checkConditions(tx, request, conditionsOf(documents, request.checks), rights)
     const changed = await documentOpsOf(documents, request.ops, taken, tx)
     const ops = request.ops.filter(({ key }) => !isRow(key))
     await writeRules.check(who, ops, tx, changed)
@@ -231,12 +231,10 @@ const concernsRows = ({ ops, checks, ranges }: WriteRequest): boolean =>
   [...ops, ...checks].some(({ key }) => isRow(key)) || ranges.some(({ from }) => from !== undefined && isRow(from))
 
 /** U12: a condition tells what there is, so it needs the right to read. */
-export function refusalOfConditions({ ops, checks, ranges }: WriteRequest, rights: ReadRights): ForGuest | undefined {
-  const refusals = [
-    ...checks.filter(check => !isInsert(check, ops)).map(({ key }) => rights.refusesKey(key)),
-    ...ranges.map(range => rights.refusesRange(range)),
-  ]
-  const refusal = refusals.find(one => one !== undefined)
+function refusalOfConditions({ ops, checks, ranges }: WriteRequest, rights: ReadRights): ForGuest | undefined {
+  const refusal =
+    firstOf(checks, check => (isInsert(check, ops) ? undefined : rights.refusesKey(check.key))) ??
+    firstOf(ranges, range => rights.refusesRange(range))
   return refusal && new ForGuest(refusal)
 }
 

@@ -15,6 +15,7 @@ import { invalid, isArray, shown } from '../database/options.ts'
 import { shownKey } from '../database/reader.ts'
 import type { Key } from '../database/types.ts'
 import { DocumentRights } from './document-rights.ts'
+import type { ReadRequest } from './door.ts'
 import type { HostDocuments } from './host-documents.ts'
 import { isRow } from './rows.ts'
 import type { ReadScope } from './rules.ts'
@@ -61,6 +62,17 @@ export class ReadRights {
     this.text = JSON.stringify([this.documents?.text ?? '', ...this.prefixes.map(({ from }) => keyText(from))])
   }
 
+  /** Undefined if all that the request names is readable. */
+  refuses(request: ReadRequest): HarmonyError | undefined {
+    if (request.type === 'get') return firstOf(request.keys, key => this.refusesKey(key))
+    if (request.type === 'watch') return firstOf(request.ranges, range => this.refusesRange(range, true))
+    const { range, after, reverse } = request
+    if (after === undefined) return this.refusesRange(range)
+    // A scan that continues reads from there, even if that is outside of its range.
+    const rest = reverse ? { from: range.from, to: after } : { from: after, to: range.to }
+    return firstOf([range, { from: after, to: keyBehind(after) }, rest], one => this.refusesRange(one))
+  }
+
   /** Undefined if the guest may read the key. */
   refusesKey(key: Uint8Array): HarmonyError | undefined {
     if (isRow(key)) return this.documents === undefined ? forbidden('this key') : this.documents.refusesKey(key)
@@ -89,6 +101,18 @@ export class ReadRights {
     }
     return this.prefixes[low - 1]
   }
+}
+
+/** Stops at the first refusal: thousands of errors, each with its stack, would take long. */
+export function firstOf<T>(
+  items: readonly T[],
+  refuses: (item: T) => HarmonyError | undefined,
+): HarmonyError | undefined {
+  for (const item of items) {
+    const refusal = refuses(item)
+    if (refusal !== undefined) return refusal
+  }
+  return undefined
 }
 
 const isScope = (given: unknown): given is ReadScope =>

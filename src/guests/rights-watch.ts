@@ -1,73 +1,93 @@
 /**
- * Runs the rule `read` for one guest, and again when something changes that it has read. If it
- * fails, everything is closed. Each guest has live results of its own for that, so that nobody else
- * waits for a slow rule.
+ * Follows what one guest may read: runs the rule `read` again when something changes that it has
+ * read. Each guest has a watch of its own for that, so that nobody else waits for a slow rule.
+ *
+ * U13  A guest gets a state or a commit only if its rule allows that in the same version. What is
+ *      newer than the last run of the rule waits until the rights in its version are known.
  *
  * The *mark* of the rights tells a guest whether what it has read is still what it may read, also
  * after it has come back to another host.
  */
 import { hmac } from '@noble/hashes/hmac.js'
 import { sha256 } from '@noble/hashes/sha2.js'
-import { HarmonyError } from '../base/errors.ts'
+import { keyBehind } from '../base/bytes.ts'
+import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { encodeText } from '../base/text.ts'
-import type { CoreOp, SpaceCore } from '../database/core.ts'
-import type { CoreDatabase } from '../database/core-database.ts'
-import type { Lives } from '../database/lives.ts'
+import type { CoreReadOptions, SpaceCore } from '../database/core.ts'
+import type { ByteRange } from '../database/encoding/range.ts'
+import { blockedRow } from '../database/guest-access.ts'
+import { readOptions, timeoutMsDefault } from '../database/options.ts'
+import { RangeSet } from '../database/range-set.ts'
+import { readDefaults } from '../database/reader.ts'
 import type { Reader, Who } from '../database/types.ts'
+import { unpackBatches } from '../database/watch-batches.ts'
+import { RecordedState } from '../live/recorded-state.ts'
 import type { Identity } from '../mesh/types.ts'
-import type { Cancel, Clock } from '../platform.ts'
+import { parseVersion, versionOf } from '../shard/versioned.ts'
+import type { ReadRequest } from './door.ts'
 import { ForGuest } from './errors.ts'
+import { rulesRow } from './guest-rows.ts'
 import { markOf } from './history-mark.ts'
-import type { HostDocuments } from './host-documents.ts'
-import type { GuestLimits } from './limits.ts'
-import { ReadRights } from './read-rights.ts'
-import { RuleReader } from './rule-reader.ts'
+import type { ReadRights } from './read-rights.ts'
+import { noRights, type ReadRule } from './read-rule.ts'
+import { RightsHistory, type Span, unchangedSince } from './rights-history.ts'
 import type { Rules } from './rules.ts'
 
 export interface RightsHost {
-  readonly db: Reader
-  /** Below `db`. */
-  readonly core: Pick<SpaceCore, 'lineage'>
-  readonly clock: Pick<Clock, 'after'>
-  readonly rules: Rules
-  readonly limits: GuestLimits
-  readonly documents: HostDocuments | undefined
+  readonly core: SpaceCore
+  readonly rules: Pick<Rules, 'version'>
+  readonly readRule: ReadRule
   /** All hosts of the room have the same one. */
   readonly room: Pick<Identity, 'seed'>
-  /** Tells the operator what a guest is not told. */
-  readonly report: (error: unknown) => void
 }
 
-const none = new ReadRights([])
-/** The rule has not answered in time. It will be asked again. */
-const unknown = new ReadRights([])
+const local = readOptions({ consistency: 'local' })
+const forever = Number.POSITIVE_INFINITY
+/** Until a rule that has not decided is asked again. */
 const againMsMin = 1_000
 const againMsMax = 30_000
+/** After a failure of the database, for example while its peer is replaced. */
+const pauseMs = 200
 
-/** What one guest may read at the moment. */
-export interface Rights {
-  readonly current: ReadRights
-  readonly mark: number
+/** One run of the rule. */
+interface Run {
+  readonly version: number
+  /** Undefined: it has not decided. */
+  readonly rights: ReadRights | undefined
+  /** What it has read. */
+  readonly ranges: readonly ByteRange[]
 }
 
-export class RightsWatch implements Rights {
+interface Waiter {
+  readonly version: number
+  readonly resolve: () => void
+  readonly reject: (error: unknown) => void
+}
+
+export class RightsWatch {
   private readonly host: RightsHost
   private readonly who: Who
   private readonly onChange: () => void
-  /** Undefined while the rights depend on nothing in the database. */
-  private lives: Lives | undefined
-  private stop: (() => void) | undefined
-  private cancelAgain: Cancel = () => {}
+  private history = new RightsHistory({ from: 0, to: 0, rights: noRights })
+  /** The rights at admission, and what they depend on. Undefined once their beginning is known. */
+  private first: { readonly span: Span; readonly ranges: readonly ByteRange[] } | undefined
+  private waiters: readonly Waiter[] = []
+  /** On what the rule has read. */
+  private watch: string | undefined
   private againMs = againMsMin
   private isOver = false
   private changes = 0
   private known: { readonly rights: ReadRights; readonly mark: number } | undefined
-  current = none
 
   constructor(host: RightsHost, who: Who, onChange: () => void) {
     this.host = host
     this.who = who
     this.onChange = onChange
+  }
+
+  /** After the last run of the rule. The database may have changed since. */
+  get current(): ReadRights {
+    return this.history.newest.rights
   }
 
   /**
@@ -92,72 +112,167 @@ export class RightsWatch implements Rights {
   }
 
   async start(): Promise<void> {
-    const { rights, reads } = await this.run(this.host.db)
-    this.current = rights
-    if (reads > 0 || rights === unknown) await this.follow(0)
+    const run = await this.run(readDefaults)
+    const span = { from: run.version, to: endOf(run), rights: run.rights ?? noRights }
+    // Earlier, other rules may have been in force, or the guest may have been blocked.
+    const rows = [rulesRow, blockedRow(this.who.id)].map(from => ({ from, to: keyBehind(from) }))
+    this.first = { span, ranges: [...run.ranges, ...rows] }
+    this.history = new RightsHistory(span)
+    void this.follow(run)
   }
 
-  /** @param late How often the rule has not answered in time. */
-  private async follow(late: number): Promise<void> {
-    const { db, report, clock } = this.host
-    if (this.isOver) return
-    this.lives ??= (db as CoreDatabase).livesApart()
-    const live = this.lives.live([late], async state => (await this.run(state)).rights)
-    await live.ready.catch(report)
-    if (this.isOver) return
-    this.stop?.()
-    this.stop = live.subscribe(value => {
-      const rights = value as ReadRights | undefined
-      this.cancelAgain()
-      // It may not have read everything on which it depends, so only another result helps.
-      if (rights === unknown) this.cancelAgain = clock.after(this.againMs, () => void this.follow(late + 1))
-      this.againMs = rights === unknown ? Math.min(againMsMax, 2 * this.againMs) : againMsMin
-      const now = live.error === undefined ? (rights ?? none) : none
-      if (now.text === this.current.text) return
-      this.changes++
-      this.current = now
-      this.onChange()
+  /** Undefined unless the rights are known by now, and the same, in all these versions. */
+  during(from: number, to: number): ReadRights | undefined {
+    return this.history.during(from, to)
+  }
+
+  /**
+   * Resolves when the rule has taken in all commits up to this one, which this peer has applied.
+   * @throws TIMEOUT
+   */
+  async reach(version: number): Promise<void> {
+    if (version <= this.history.newest.to) return
+    if (this.isOver) throw undecided()
+    await new Promise<void>((resolve, reject) => {
+      this.waiters = [...this.waiters, { version, resolve, reject }]
+      if (this.watch !== undefined) this.host.core.hurry(this.watch)
     })
   }
 
   /**
-   * Resolves when the rights are those after a write of this guest, but at `untilMs` at the latest.
+   * U11. Before it refuses, the rule takes in the newest commits: one of them may give the right.
+   * @throws ForGuest, and the errors of reads.
    */
-  async follows(ops: readonly CoreOp[], version: string, untilMs: number): Promise<void> {
-    await this.lives?.shows({ ops, idempotencyKey: undefined }, version, untilMs)
+  async allow(request: ReadRequest): Promise<void> {
+    if (this.current.refuses(request) === undefined) return
+    if (this.history.newest.to !== forever) {
+      const { core } = this.host
+      const { name, version } = await core.snapshot(readDefaults)
+      core.release(name)
+      await this.reach(parseVersion(version) ?? 0)
+    }
+    const refusal = this.current.refuses(request)
+    if (refusal !== undefined) throw new ForGuest(refusal)
+  }
+
+  /** Finds out whether the rights at admission held in an earlier version already. */
+  async lookBack(version: number): Promise<void> {
+    const { first } = this
+    if (first === undefined || version >= first.span.from) return
+    const since = await unchangedSince(this.host.core, first.ranges, version, first.span.from)
+    first.span.from = Math.min(first.span.from, since)
+    if (since > version) this.first = undefined
+  }
+
+  /**
+   * The rights in a state that the host has taken for this guest.
+   * @throws TIMEOUT
+   */
+  async in(version: string, state: Reader): Promise<ReadRights> {
+    const at = parseVersion(version) ?? 0
+    await this.reach(at)
+    const rights = this.during(at, at) ?? (await this.host.readRule.run(this.who, state))
+    if (rights === undefined) throw undecided()
+    return rights
   }
 
   close(): void {
     this.isOver = true
-    this.cancelAgain()
-    this.stop?.()
+    if (this.watch !== undefined) this.host.core.unwatch(this.watch)
+    this.fail()
   }
 
-  private async run(reader: Reader): Promise<{ readonly rights: ReadRights; readonly reads: number }> {
-    const { rules, limits, documents, clock, report } = this.host
-    const counted = new RuleReader(reader, limits.ruleReads)
-    if (rules.read === undefined) return { rights: none, reads: 0 }
-    try {
-      const prefixes = await inTime(clock, limits.ruleMs, 'the rule "read"', async () =>
-        rules.read?.(this.who, counted),
-      )
-      return { rights: new ReadRights(prefixes, documents), reads: counted.reads.length }
-    } catch (error) {
-      report(error)
-      const isLate = error instanceof ForGuest && error.error.code === 'TIMEOUT'
-      return { rights: isLate ? unknown : none, reads: counted.reads.length }
+  private async follow(first: Run): Promise<void> {
+    const { clock } = this.host.core
+    let last: Run | undefined = first
+    while (!this.isOver && this.history.newest.to !== forever) {
+      try {
+        if (last !== undefined) await this.untilChanged(last)
+        last = undefined
+        if (!this.isOver) last = await this.renew()
+      } catch (error) {
+        // A watch also ends when its peer is replaced. A closed database has no states either.
+        if (last === undefined && isHarmonyError(error, 'CLOSED')) this.close()
+        last = undefined
+        this.fail()
+        if (!this.isOver) await new Promise<void>(resolve => void clock.after(pauseMs, resolve))
+      }
     }
   }
+
+  /** Extends the newest rights over the commits that leave alone what the rule has read. */
+  private async untilChanged({ version, rights, ranges }: Run): Promise<void> {
+    const { core } = this.host
+    const { watch } = await core.watch({ ranges, since: versionOf(version as never), timeoutMs: timeoutMsDefault })
+    this.watch = watch
+    let isDue = false
+    const again = (): void => {
+      isDue = true
+      core.hurry(watch)
+    }
+    // A rule that has not decided may not have read everything on which it depends.
+    const cancel = rights === undefined ? core.clock.after(this.againMs, again) : undefined
+    this.againMs = rights === undefined ? Math.min(againMsMax, 2 * this.againMs) : againMsMin
+    try {
+      while (!this.isOver && !isDue) {
+        const wanted = Math.max(0, ...this.waiters.map(waiter => waiter.version))
+        const next = core.watched(watch)
+        if (wanted > 0) core.hurry(watch)
+        const [change] = unpackBatches(await next)
+        if (change?.resync) return
+        const { newest } = this.history
+        newest.to = Math.max(newest.to, change === undefined ? wanted : change.version - 1)
+        this.wake()
+        if (change !== undefined) return
+      }
+    } finally {
+      cancel?.()
+      this.watch = undefined
+      core.unwatch(watch)
+    }
+  }
+
+  private async renew(): Promise<Run> {
+    const { history, current } = this
+    const run = await this.run(local)
+    const from = await unchangedSince(this.host.core, run.ranges, history.newest.to, run.version)
+    const rights = run.rights ?? noRights
+    const isSame = rights.text === current.text
+    history.add({ from, to: endOf(run), rights: isSame ? current : rights })
+    if (!isSame) {
+      this.changes++
+      this.onChange()
+    }
+    this.wake()
+    return run
+  }
+
+  private async run(options: CoreReadOptions): Promise<Run> {
+    const { core, readRule } = this.host
+    const { name, version } = await core.snapshot(options)
+    const state = new RecordedState({ core, documents: undefined }, name)
+    const rights = await readRule.run(this.who, state).finally(() => {
+      state.end()
+      core.release(name)
+    })
+    if (state.isLost) throw undecided()
+    return { version: parseVersion(version) ?? 0, rights, ranges: new RangeSet(state.ranges).ranges }
+  }
+
+  private wake(): void {
+    const { to } = this.history.newest
+    for (const { version, resolve } of this.waiters) if (version <= to) resolve()
+    this.waiters = this.waiters.filter(({ version }) => version > to)
+  }
+
+  private fail(): void {
+    for (const { reject } of this.waiters) reject(undecided())
+    this.waiters = []
+  }
 }
 
-/**
- * Rejects with TIMEOUT if the code of the app takes longer.
- * @param what Names it, for the guest and the operator.
- */
-export function inTime<T>(clock: Pick<Clock, 'after'>, ms: number, what: string, run: () => Promise<T>): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const message = `${what} has taken longer than ${ms} ms (limit ruleMs)`
-    const cancel = clock.after(ms, () => reject(new ForGuest(new HarmonyError('TIMEOUT', message))))
-    run().finally(cancel).then(resolve, reject)
-  })
-}
+/** The last version for which a run holds, as far as the run itself tells. */
+const endOf = ({ version, rights, ranges }: Run): number =>
+  rights !== undefined && ranges.length === 0 ? forever : version
+
+const undecided = (): HarmonyError => new HarmonyError('TIMEOUT', 'it is not known what this guest may read')

@@ -12,9 +12,9 @@ import { decodeValue } from '../database/encoding/value-decode.ts'
 import { encodeValue } from '../database/encoding/value-encode.ts'
 import { onlyOf, readDefaults } from '../database/reader.ts'
 import { unpackBatches } from '../database/watch-batches.ts'
+import { isPassing } from './errors.ts'
 import { type RulesInForce, rulesRow, watchedRows } from './guest-rows.ts'
 import { isCatalog } from './rows.ts'
-import { isPassing } from './write-rules.ts'
 
 const pauseMs = 1_000
 const ofCatalog = { from: catalogKey, to: keyBehind(catalogKey) }

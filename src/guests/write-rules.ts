@@ -6,7 +6,7 @@
  * U7  Only `true` allows. A text is the reason that the guest is told. What a rule throws refuses,
  *     and is told to the operator alone.
  */
-import { HarmonyError, isHarmonyError } from '../base/errors.ts'
+import { HarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
 import type { CoreOp } from '../database/core.ts'
 import { decodeKey, encodeKey } from '../database/encoding/key.ts'
@@ -15,9 +15,9 @@ import { shownKey } from '../database/reader.ts'
 import type { Key, KeyPart, Range, Reader, Who } from '../database/types.ts'
 import type { Clock } from '../platform.ts'
 import type { DocumentOp } from './document-writes.ts'
-import { ForGuest } from './errors.ts'
+import { ForGuest, isPassing } from './errors.ts'
+import { inTime } from './in-time.ts'
 import type { GuestLimits } from './limits.ts'
-import { inTime } from './rights-watch.ts'
 import { RuleReader } from './rule-reader.ts'
 import { type Change, prefixBytes, type RuleRead, type Rules, type WriteRule } from './rules.ts'
 
@@ -163,9 +163,3 @@ const documentChange = ({ definition, id, document, before }: DocumentOp): Omit<
 })
 
 const forbidden = (message: string): ForGuest => new ForGuest(new HarmonyError('FORBIDDEN', message))
-
-/** Errors of the database, in contrast to those of a rule. */
-export const isPassing = (error: unknown): boolean =>
-  (['NO_QUORUM', 'TIMEOUT', 'CONFLICT', 'SNAPSHOT_TOO_OLD', 'CLOSED'] as const).some(code =>
-    isHarmonyError(error, code),
-  )

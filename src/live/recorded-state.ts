@@ -25,7 +25,7 @@ export class RecordedState implements LiveState, ReadSource {
   private readonly reader = new EntriesReader(this, noConsistency)
 
   /** @param snapshot Its name. */
-  constructor({ core, documents }: LiveHost, snapshot: string) {
+  constructor({ core, documents }: Pick<LiveHost, 'core' | 'documents'>, snapshot: string) {
     this.core = core
     this.documents = documents
     this.snapshot = snapshot

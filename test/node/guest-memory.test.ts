@@ -14,14 +14,14 @@ import { secret } from '../room-secret.ts'
 it('commits wait while the messages of all guests take more memory than they may', async () => {
   const core = await openLoneCore()
   const db = createDatabase(core, undefined, { live: createLivePage })
-  const { version } = await db.put(['a', 0], 0)
-  for (let i = 1; i <= 9; i++) await db.put(['a', i], new Uint8Array(100_000))
-
   const memoryBytes = 200_000
   const rules = { version: 1, read: () => [['a']], guests: { limits: { memoryBytes } } }
   const rest = { random: nodeRandom, nextTurn, room: 'shop', secret, rulesHash: 'a', report() {} }
   const host = new GuestHost({ db, core, rules, ...rest })
   await host.start()
+  const { version } = await db.put(['a', 0], 0)
+  for (let i = 1; i <= 9; i++) await db.put(['a', i], new Uint8Array(100_000))
+
   let held = 0
   let heldMax = 0
   const unsent: (() => void)[] = []

@@ -222,7 +222,7 @@ describe('a rule that reads the database', () => {
     const db = await host.guest()
     const refusal = expect.objectContaining({ code: 'FORBIDDEN', message: expect.not.stringContaining('marker') })
     await expect(db.get('a')).rejects.toEqual(refusal)
-    expect(host.reports).toEqual([expect.objectContaining({ message: 'marker' })])
+    expect(host.reports).toMatchObject([{ cause: { message: 'marker' } }])
     await host.close()
   })
 })

@@ -7,7 +7,7 @@ import type { Mutation } from '../mutated-bundle.ts'
 export interface GuestMutation extends Mutation {
   readonly name: string
   /** The run that reveals it (`guest-runs.ts`). */
-  readonly run: 'forgeries' | 'rules' | 'secrets'
+  readonly run: 'forgeries' | 'rights' | 'rules' | 'secrets'
 }
 
 export const guestMutations: readonly GuestMutation[] = [
@@ -47,7 +47,7 @@ export const guestMutations: readonly GuestMutation[] = [
   {
     name: 'checks need no read access',
     file: 'src/guests/guest-writes.ts',
-    edits: [['.map(({ key }) => rights.refusesKey(key)),', '.map(() => undefined),']],
+    edits: [['isInsert(check, ops) ? undefined : rights.refusesKey(check.key)', 'void check']],
     run: 'secrets',
   },
   {
@@ -59,8 +59,28 @@ export const guestMutations: readonly GuestMutation[] = [
   {
     name: 'documents are read by their id alone',
     file: 'src/guests/guest-reads.ts',
-    edits: [['documents === undefined ? found : documents.visible(some, found)', 'found']],
+    edits: [['documents.reduce((left, rights) => rights.visible(some, left), found)', 'found']],
     run: 'secrets',
+  },
+  {
+    name: 'a state is read with the last rights that are known',
+    file: 'src/guests/guest-reads.ts',
+    edits: [
+      ['await rights.in(state.version, new CoreStateReader(this.core, state, () => undefined))', 'rights.current'],
+    ],
+    run: 'rights',
+  },
+  {
+    name: 'commits are sent with the last rights that are known',
+    file: 'src/guests/guest-watches.ts',
+    edits: [['couldWatch(rights.during(version, version), watched)', 'couldWatch(rights.current, watched)']],
+    run: 'rights',
+  },
+  {
+    name: 'rights have held since the version that a guest names',
+    file: 'src/guests/rights-history.ts',
+    edits: [['        since = version\n', '']],
+    run: 'rights',
   },
   {
     name: 'what a rule reads is not checked',

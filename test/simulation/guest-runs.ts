@@ -1,11 +1,13 @@
 /** The simulations of guests, as the test of mutations bundles them. */
 import { runForgeries } from './guest-forgeries-run.ts'
+import { runRights } from './guest-rights-run.ts'
 import { runRules } from './guest-rules-run.ts'
 import { runSecrets } from './guest-secrets-run.ts'
 
 /** By name. Each returns the violations of a seed. */
 export const guestRuns = {
   forgeries: () => runForgeries(),
+  rights: async (seed: number) => (await runRights(seed)).violations,
   rules: async (seed: number) => (await runRules(seed)).violations,
   secrets: async (seed: number) => (await runSecrets(seed)).violations,
 }

@@ -3,6 +3,7 @@ import { expect, it } from 'vitest'
 import { seedsOf } from '../seeds.ts'
 import { runClients } from './guest-clients-run.ts'
 import { runForgeries } from './guest-forgeries-run.ts'
+import { runRights } from './guest-rights-run.ts'
 import { runRules } from './guest-rules-run.ts'
 import { runSecrets } from './guest-secrets-run.ts'
 
@@ -26,6 +27,14 @@ it('guests receive the same bytes from databases that differ in what is closed t
     all += answers
   }
   expect(all).toBeGreaterThan(10)
+})
+
+it('U13 guests get no version in which they did not have the right', async () => {
+  for (const seed of seedsOf(2, 500)) {
+    const { violations, seen } = await runRights(seed)
+    expect(violations, `seed ${seed}`).toEqual([])
+    expect(seen).toBeGreaterThan(0)
+  }
 })
 
 it.each(['bank', 'list-append'] as const)('%s: transactions of guests and members are serializable', async name => {

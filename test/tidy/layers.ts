@@ -57,7 +57,7 @@ const allowed: Readonly<Record<Area, readonly Area[]>> = {
   'src/rpc': [...peer, 'src/cluster', 'src/database'],
   'src/drafts': [...ports, 'src/shard', 'src/database', 'src/live'],
   // Guests are clients of the database: nothing that they send reaches consensus or members.
-  'src/guests': [...ports, 'src/mesh', 'src/shard', 'src/database', 'src/collections', 'src/drafts'],
+  'src/guests': [...ports, 'src/mesh', 'src/shard', 'src/database', 'src/collections', 'src/live', 'src/drafts'],
   'src/index.ts': layers,
   'platform/network': ports,
   'platform/checkers': ['src/base'],

@@ -14,7 +14,7 @@ import { GuestCalls } from '../../../src/guests/guest-calls.ts'
 import { openGuestCore } from '../../../src/guests/guest-core.ts'
 import { GuestQueue } from '../../../src/guests/guest-queue.ts'
 import { GuestReads } from '../../../src/guests/guest-reads.ts'
-import { GuestWatches } from '../../../src/guests/guest-watches.ts'
+import { GuestWatches, type Rights } from '../../../src/guests/guest-watches.ts'
 import { HostLink, type SocketEvents } from '../../../src/guests/host-link.ts'
 import { defaultLimits } from '../../../src/guests/limits.ts'
 import { ReadRights } from '../../../src/guests/read-rights.ts'
@@ -169,6 +169,11 @@ it('a guest gives back what its host has opened too late', async () => {
   link.close()
 })
 
+/** Rights that depend on nothing in the database. */
+function fixed(current: ReadRights, mark: number): Rights {
+  return { current, mark, during: () => current, reach: async () => {}, lookBack: async () => {} }
+}
+
 it('a watch that has failed makes room for the next one', async () => {
   const watch = async () => ({ watch: 'a', version: '00000000000001' })
   const watched = () => Promise.reject(new HarmonyError('TIMEOUT', 'busy'))
@@ -176,7 +181,7 @@ it('a watch that has failed makes room for the next one', async () => {
   const limits = { ...defaultLimits, watches: 1 }
   const queue = new GuestQueue(nodeClock, nextTurn, 5)
   const watches = new GuestWatches({ core, watches: new SharedWatches(core), queue, limits }, () => 0)
-  const start = () => watches.start([encodeRange({ prefix: 'a' })], 1, { current: new ReadRights([[]]), mark: 1 })
+  const start = () => watches.start([encodeRange({ prefix: 'a' })], 1, fixed(new ReadRights([[]]), 1))
   const first = await start()
   await new Promise<unknown>(resolve => void watches.ask(first.watch, resolve))
   await expect(start()).resolves.toMatchObject({ version: 1 })
@@ -238,7 +243,7 @@ it('watches that are being started count, too', async () => {
   const host = { core, watches: new SharedWatches(core), queue, limits: defaultLimits }
   const watches = new GuestWatches(host, () => 0)
   const ranges = Array.from({ length: 600 }, (_, i) => encodeRange({ prefix: i }))
-  const start = () => watches.start(ranges, undefined, { current: new ReadRights([[]]), mark: 1 })
+  const start = () => watches.start(ranges, undefined, fixed(new ReadRights([[]]), 1))
   const [first, second] = await Promise.allSettled([start(), start()])
   expect([first.status, second.status]).toEqual(['fulfilled', 'rejected'])
   watches.close()
@@ -254,13 +259,14 @@ it('a guest that waits for commits gets none of what was closed to it meanwhile'
   const documents = { watched: (ranges: unknown) => ranges, changes: (batch: unknown) => batch }
   const current = { documents, refusesRange: () => undefined } as unknown as ReadRights
   const row = Uint8Array.of(0x60, 0, 16, 1)
-  const { watch: name } = await watches.start([{ from: row, to: Uint8Array.of(0x60, 0, 17) }], undefined, {
-    current,
-    mark: 1,
-  })
+  const { watch: name } = await watches.start(
+    [{ from: row, to: Uint8Array.of(0x60, 0, 17) }],
+    undefined,
+    fixed(current, 1),
+  )
   const answer = new Promise<unknown>(resolve => void watches.ask(name, resolve))
   await new Promise<void>(nextTurn)
-  watches.check({ current, mark: 2 })
+  watches.check(fixed(current, 2))
   commit([{ version: 2, resync: false, ops: [{ type: 'put', key: row, value: Uint8Array.of(1) }] }])
   expect(await answer).toMatchObject({ error: { error: { code: 'SNAPSHOT_TOO_OLD' } } })
   watches.close()

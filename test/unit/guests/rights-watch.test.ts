@@ -5,6 +5,7 @@ import { encodeKey } from '../../../src/database/encoding/key.ts'
 import type { LocalCore } from '../../../src/database/local/local-core.ts'
 import type { Database, Who } from '../../../src/database/types.ts'
 import { defaultLimits } from '../../../src/guests/limits.ts'
+import { ReadRule } from '../../../src/guests/read-rule.ts'
 import { RightsWatch } from '../../../src/guests/rights-watch.ts'
 import type { RuleRead } from '../../../src/guests/rules.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'
@@ -26,7 +27,6 @@ afterEach(() => db.close())
 /** Resolves after each change of the guest's rights. */
 async function watch(id: string, read: Read, ruleMs: number) {
   const host = {
-    db,
     core,
     clock: core.clock,
     rules: { version: 1, read },
@@ -36,7 +36,7 @@ async function watch(id: string, read: Read, ruleMs: number) {
     report: (error: unknown) => reports.push(error),
   }
   let isChanged = (): void => {}
-  const rights = new RightsWatch(host, { id, claims: {} }, () => isChanged())
+  const rights = new RightsWatch({ ...host, readRule: new ReadRule(host) }, { id, claims: {} }, () => isChanged())
   await rights.start()
   const mayRead = (key: string): boolean => rights.current.refusesKey(encodeKey(key)) === undefined
   const changed = () =>
@@ -92,4 +92,20 @@ it('neither live results, nor writes, nor other guests wait for a slow rule', as
   expect(slow.mayRead('board')).toBe(true)
   stop()
   for (const { rights } of [slow, quick]) rights.close()
+})
+
+it('a flat list with the id of the guest is valid, and the operator is warned', async () => {
+  for (const read of [() => ['news', 'seat'], ({ id }: Who) => ['news', ['order', id]]])
+    (await watch('ada', async who => read(who) as string[], 60_000)).rights.close()
+  expect(reports).toEqual([])
+
+  const { rights, mayRead, changed } = await watch(
+    'ada',
+    async ({ id }, state) => ((await state.get('more')) ? ['order', id, 'more'] : ['order', id]),
+    60_000,
+  )
+  expect([mayRead('order'), mayRead('ada')]).toEqual([true, true])
+  await Promise.all([changed(), db.put('more', true)])
+  expect(reports.map(String)).toEqual([expect.stringMatching(/WARNING.* return \[\['order', who.id\]\]/)])
+  rights.close()
 })
