@@ -254,6 +254,21 @@ describe('web files', () => {
     for (const name of [...ofDatabase, 'db/page.html', 'db/pages/index.html', 'secret', 'secrets.html'])
       writeFileSync(folder.in(`web/${name}`), name)
     symlinkSync(folder.in('web/db'), folder.in('web/sub/data'))
+    for (const name of ['.git', '.well-known', 'app', 'node_modules/.pnpm/lib'])
+      mkdirSync(folder.in(`web/${name}`), { recursive: true })
+    for (const name of [
+      '.env',
+      '.git/config',
+      'sub/.npmrc',
+      '.well-known/a',
+      '.well-known/.b',
+      'app/index.html',
+      'a%20.wasm',
+      'node_modules/.pnpm/lib/a.js',
+    ])
+      writeFileSync(folder.in(`web/${name}`), name)
+    symlinkSync(folder.in('web/.git'), folder.in('web/git'))
+    symlinkSync(folder.in('web/node_modules/.pnpm/lib'), folder.in('web/node_modules/lib'))
     const closed = { dir: folder.in('web/db'), secretFile: folder.in('web/secret') }
     server = http.createServer(webFiles(folder.in('web'), closed))
     await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))
@@ -286,6 +301,39 @@ describe('web files', () => {
     expect(await asked('/sub/a%20b.js?v=1')).toMatchObject({ status: 200, type: 'text/javascript; charset=utf-8' })
     expect(await asked('/', 'HEAD')).toMatchObject({ status: 200, body: '' })
     expect(await asked('/', 'POST')).toMatchObject({ status: 405 })
+  })
+
+  test('are served in ranges, and not again while they are unchanged', async () => {
+    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/a%2520.wasm`
+    const part = await fetch(url, { headers: { range: 'bytes=1-3' } })
+    expect([part.status, await part.text()]).toEqual([206, '%20'])
+    expect(Object.fromEntries(part.headers)).toMatchObject({
+      'content-type': 'application/wasm',
+      'cache-control': 'no-cache',
+    })
+    const headers = { 'if-none-match': String(part.headers.get('etag')), 'cache-control': 'max-age=0' }
+    expect((await fetch(url, { headers })).status).toBe(304)
+  })
+
+  test('of a folder get a slash, on the same site', async () => {
+    const { port } = server.address() as AddressInfo
+    const { status, headers } = await fetch(`http://127.0.0.1:${port}//app?a=1`, { redirect: 'manual' })
+    expect([status, headers.get('location')]).toEqual([301, '/app/?a=1'])
+  })
+
+  test('are not served if a name in their path begins with a dot', async () => {
+    for (const path of [
+      '/.env',
+      '/%2eenv',
+      '/.git/config',
+      '/git/config',
+      '/sub/.npmrc',
+      '/sub%2f.npmrc',
+      '/.well-known/.b',
+    ])
+      expect(await asked(path), path).toMatchObject({ status: 404 })
+    for (const path of ['/.well-known/a', '/node_modules/lib/a.js'])
+      expect(await asked(path), path).toMatchObject({ status: 200 })
   })
 
   test('are not served if they belong to the peer', async () => {

@@ -1,26 +1,12 @@
 /**
- * Serves the files of one folder over HTTP, for pages beside a peer (the demo). It only reads, and
- * only inside the folder.
+ * Serves the files of one folder over HTTP, for pages beside a peer. This file decides what is
+ * public. `send` does the rest: content types, ranges and conditional requests.
  */
-import { createReadStream } from 'node:fs'
 import { realpath, stat } from 'node:fs/promises'
 import type http from 'node:http'
-import { basename, dirname, extname, join, resolve, sep } from 'node:path'
-import { pipeline } from 'node:stream/promises'
+import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path'
+import send from 'send'
 import { isOfDatabase } from '../storage/directory.ts'
-
-const contentTypes: Readonly<Record<string, string>> = {
-  '.html': 'text/html; charset=utf-8',
-  '.js': 'text/javascript; charset=utf-8',
-  '.mjs': 'text/javascript; charset=utf-8',
-  '.css': 'text/css; charset=utf-8',
-  '.json': 'application/json; charset=utf-8',
-  '.map': 'application/json; charset=utf-8',
-  '.svg': 'image/svg+xml',
-  '.png': 'image/png',
-  '.ico': 'image/x-icon',
-  '.txt': 'text/plain; charset=utf-8',
-}
 
 export type Handler = (request: http.IncomingMessage, response: http.ServerResponse) => void
 
@@ -35,10 +21,7 @@ export interface Closed {
 export function webFiles(folder: string, closed: Closed = {}): Handler {
   const root = resolve(folder)
   return (request, response) => {
-    void respond(root, closed, request, response).catch(() => {
-      // The client disconnected in the middle of a file.
-      response.destroy()
-    })
+    respond(root, closed, request, response).catch(() => response.destroy())
   }
 }
 
@@ -48,37 +31,47 @@ async function respond(
   request: http.IncomingMessage,
   response: http.ServerResponse,
 ): Promise<void> {
-  if (request.method !== 'GET' && request.method !== 'HEAD') return end(response, 405)
-  const path = await fileOf(root, closed, request.url ?? '/')
-  if (path === undefined) return end(response, 404)
-  const { size } = await stat(path)
-  response.writeHead(200, {
-    'content-type': contentTypes[extname(path)] ?? 'application/octet-stream',
-    'content-length': size,
-    // The files may have been rebuilt a moment ago.
-    'cache-control': 'no-cache',
-    'x-content-type-options': 'nosniff',
-  })
-  if (request.method === 'HEAD') {
-    response.end()
-    return
+  if (request.method !== 'GET' && request.method !== 'HEAD') return end(response, 405, { allow: 'GET, HEAD' })
+  const [, escaped = '', query = ''] = /^([^?#]*)(\?[^#]*)?/.exec(request.url ?? '/') ?? []
+  const names = namesIn(escaped)
+  if (names === undefined || isHidden(names)) return end(response, 404)
+  const isFolder = escaped.endsWith('/')
+  const index = [...names, 'index.html']
+  const file = await publicFile(root, closed, isFolder ? index : names)
+  if (file === undefined) {
+    if (isFolder || (await publicFile(root, closed, index)) === undefined) return end(response, 404)
+    // Relative links of the page need the slash.
+    return end(response, 301, { location: `/${names.map(encodeURIComponent).join('/')}/${query}` })
   }
-  await pipeline(createReadStream(path), response)
+  // The files may have been rebuilt a moment ago.
+  response.setHeader('cache-control', 'no-cache').setHeader('x-content-type-options', 'nosniff')
+  send(request, encodeURIComponent(basename(file)), { root: dirname(file), dotfiles: 'ignore' }).pipe(response)
+}
+
+/** The parts of a path. Undefined if it is malformed. */
+function namesIn(escaped: string): string[] | undefined {
+  try {
+    const path = decodeURIComponent(escaped)
+    return path.includes('\0') || path.includes('\\') ? undefined : path.split('/').filter(name => name !== '')
+  } catch {
+    return undefined
+  }
 }
 
 /**
- * The file for an address. Undefined if there is none, for a folder without index.html, for what is
- * closed, and outside the root.
+ * Such as `.env`, `.git/config` and `..`. Certificates and apps need `/.well-known/` (RFC 8615).
  */
-async function fileOf(root: string, closed: Closed, address: string): Promise<string | undefined> {
-  const [escaped = ''] = address.split(/[?#]/, 1)
+const isHidden = (names: readonly string[]): boolean =>
+  names.some((name, i) => name.startsWith('.') && !(i === 0 && name === '.well-known'))
+
+/** The real path of a file that may be served. A symbolic link opens nothing that is closed. */
+async function publicFile(root: string, closed: Closed, names: readonly string[]): Promise<string | undefined> {
   try {
-    const path = decodeURIComponent(escaped)
-    if (path.includes('\0') || path.includes('\\')) return undefined
-    const asked = join(root, path.endsWith('/') ? `${path}index.html` : path)
-    // Resolves symbolic links first, because a link may point outside the root.
-    const [real, realRoot] = await Promise.all([realpath(asked), realpath(root)])
-    if (!real.startsWith(realRoot + sep) || (await isClosed(real, closed))) return undefined
+    const [real, realRoot] = await Promise.all([realpath(join(root, ...names)), realpath(root)])
+    const inRoot = relative(realRoot, real)
+    // pnpm links packages to `node_modules/.pnpm`.
+    const realNames = inRoot.split(sep).filter((name, i, all) => name !== '.pnpm' || all[i - 1] !== 'node_modules')
+    if (isAbsolute(inRoot) || isHidden(realNames) || (await isClosed(real, closed))) return undefined
     return (await stat(real)).isFile() ? real : undefined
   } catch {
     return undefined
@@ -92,6 +85,6 @@ async function isClosed(path: string, { dir, secretFile, keyFile }: Closed): Pro
   return (await isAt(path, secretFile)) || isAt(path, keyFile)
 }
 
-function end(response: http.ServerResponse, status: number): void {
-  response.writeHead(status, { 'content-type': 'text/plain; charset=utf-8' }).end(`${status}\n`)
+function end(response: http.ServerResponse, status: number, headers: http.OutgoingHttpHeaders = {}): void {
+  response.writeHead(status, { 'content-type': 'text/plain; charset=utf-8', ...headers }).end(`${status}\n`)
 }
