@@ -1,6 +1,6 @@
 /** What members do for guests and against them: invitations, and blocking. */
 import { concatBytes } from '../base/bytes.ts'
-import { HarmonyError, isHarmonyError } from '../base/errors.ts'
+import { isHarmonyError } from '../base/errors.ts'
 import { isGeneratedSecret } from '../base/secret.ts'
 import { encodeText } from '../base/text.ts'
 import type { Core, SpaceCore } from './core.ts'
@@ -8,6 +8,7 @@ import { decodeValue } from './encoding/value-decode.ts'
 import { encodeValue } from './encoding/value-encode.ts'
 import { EntryReader } from './entries.ts'
 import { loadPart } from './load-part.ts'
+import { assertMember } from './members-only.ts'
 import { optionsOf } from './option-names.ts'
 import { invalid, record, shown, timeoutMsDefault } from './options.ts'
 import { readDefaults } from './reader.ts'
@@ -53,7 +54,7 @@ const newName = (core: Core): string =>
 
 /** @throws VALIDATION */
 export async function inviteGuest(core: Core, given: GuestInvitation): Promise<string> {
-  assertMember(core)
+  assertMember(core, 'invite guests')
   const room = rooms.get(core)
   if (room === undefined) throw invalid('only members of a room can invite guests; join it first')
   return signedInvitation(room, { sub: newName(core), ...given }, core.clock.wall())
@@ -83,7 +84,7 @@ export async function signedInvitation(
 
 /** @throws VALIDATION, and as a write. */
 export async function revokeGuest(core: Core, id: string): Promise<void> {
-  assertMember(core)
+  assertMember(core, 'block guests')
   if (typeof id !== 'string' || !isGuestId(id))
     throw invalid(`a guest's id looks like "visitor:…" or "shop:ada" (cluster.status().guest.id), not ${shown(id)}`)
   await changeRow(core, blockedRow(id), [leadRow(id)], ([before, value]) => {
@@ -93,11 +94,6 @@ export async function revokeGuest(core: Core, id: string): Promise<void> {
     // Hosts tell a new block by its greater time (`guests/blocked-guests.ts`).
     return Math.max(nowMs + leadMs, typeof before === 'number' ? before + 1 : 0)
   })
-}
-
-function assertMember(core: Core): void {
-  if (core.mirror().status.storage.kind === 'guest')
-    throw new HarmonyError('FORBIDDEN', 'guests cannot invite or block guests; only members of the room can')
 }
 
 async function readRows(core: SpaceCore, keys: readonly Uint8Array[]) {

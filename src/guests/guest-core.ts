@@ -19,6 +19,7 @@ import type {
   CoreWrite,
 } from '../database/core.ts'
 import { EntryReader, isPacked, type PackedEntries } from '../database/entries.ts'
+import { forbiddenToGuests } from '../database/members-only.ts'
 import { readDefaults } from '../database/reader.ts'
 import type { DatabaseEvent, Who } from '../database/types.ts'
 import { packBatches, unpackBatches } from '../database/watch-batches.ts'
@@ -238,7 +239,7 @@ export class GuestCore implements Core {
   }
 
   async watch({ ranges: asked, since, spaces, timeoutMs }: CoreWatch): Promise<CoreWatching> {
-    if (spaces !== undefined) throw refusal('use spaces')
+    if (spaces !== undefined) throw forbiddenToGuests('use spaces')
     // The marks of drafts are closed. A page hears from its outbox what becomes of them.
     const ranges = asked.filter(({ from }) => from === undefined || outboxOf(from) === undefined)
     const after = since === undefined ? undefined : parseVersion(since)
@@ -375,11 +376,11 @@ export class GuestCore implements Core {
   unlock(): void {}
 
   partition(): void {
-    throw refusal('administer the room')
+    throw forbiddenToGuests('administer the room')
   }
 
   space(): never {
-    throw refusal('use spaces')
+    throw forbiddenToGuests('use spaces')
   }
 
   private wish({ consistency, maxStalenessMs, snapshot }: CoreReadOptions): { at: StateWish; epoch?: number } {
@@ -445,10 +446,7 @@ export class GuestCore implements Core {
   }
 }
 
-const refusal = (what: string): HarmonyError =>
-  new HarmonyError('FORBIDDEN', `guests cannot ${what}; only members of the room can, who know its secret`)
-
-const forbidden = (what: string) => (): Promise<never> => Promise.reject(refusal(what))
+const forbidden = (what: string) => (): Promise<never> => Promise.reject(forbiddenToGuests(what))
 
 const closed = (): HarmonyError => new HarmonyError('CLOSED', 'this database was closed; open it again')
 

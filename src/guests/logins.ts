@@ -93,8 +93,9 @@ function loginOf({ iss, aud, azp }: Claims, { logins = {} }: Rules): readonly [n
   const ofIssuer = Object.entries(logins).filter(([, { issuer }]) => issuer === iss)
   if (ofIssuer.length === 0) throw refused('it is of no login that the rules know (iss)')
   // Clerk names no audience, only the page that has asked for the token.
-  const meant = [aud ?? azp].flat()
-  const found = ofIssuer.find(([, { audience }]) => [audience].flat().some(one => meant.includes(one)))
+  const found = ofIssuer.find(([, { audience, authorizedParties = [] }]) =>
+    aud === undefined ? [audience, ...authorizedParties].some(party => party === azp) : [aud].flat().includes(audience),
+  )
   if (found === undefined) throw refused('it is meant for another app (aud, or azp without it)')
   return [found[0], found[1].jwks]
 }

@@ -60,8 +60,10 @@ type Readable = readonly (Key | ReadScope)[] | ReadScope
 export interface Login {
   /** `iss` of its tokens. */
   readonly issuer: string
-  /** `aud` of its tokens, or `azp` of those that have no `aud`. Of a list, one has to match. */
-  readonly audience: string | readonly string[]
+  /** `aud` of its tokens, or `azp` of those that have no `aud`. */
+  readonly audience: string
+  /** Further values of `azp` that are accepted in tokens without `aud`. */
+  readonly authorizedParties?: readonly string[]
   /** The address of its keys (JWKS), or the keys. */
   readonly jwks: string | { readonly keys: readonly object[] }
 }
@@ -158,12 +160,14 @@ export function checkedRules(rules: Rules): Rules {
   for (const [name, call] of Object.entries(record(calls, 'calls')))
     if (typeof call !== 'function') throw invalid(`calls.${name} must be a function, not ${shown(call)}`)
   for (const [name, login] of Object.entries(record(logins, 'logins'))) {
-    const { issuer, audience, jwks } = optionsOf(login, { issuer: 1, audience: 1, jwks: 1 }, `logins.${name}`)
+    const names = { issuer: 1, audience: 1, authorizedParties: 1, jwks: 1 }
+    const { issuer, audience, authorizedParties = [], jwks } = optionsOf(login, names, `logins.${name}`)
     if (takenNames.includes(name) || name.includes(':') || name === '')
       throw invalid(`a login cannot have the name ${shown(name)}`)
-    const audiences = [audience].flat()
-    if (typeof issuer !== 'string' || audiences.length === 0 || audiences.some(one => typeof one !== 'string'))
+    if (typeof issuer !== 'string' || typeof audience !== 'string')
       throw invalid(`logins.${name} needs the issuer and the audience of its tokens`)
+    if (!isArray(authorizedParties) || authorizedParties.some(one => typeof one !== 'string'))
+      throw invalid(`logins.${name}.authorizedParties must be a list of strings, not ${shown(authorizedParties)}`)
     if (typeof jwks === 'string' ? !keyAddress.test(jwks) : !isArray(jwks?.keys))
       throw invalid(`logins.${name}.jwks must be an https: address, or an object with keys`)
   }

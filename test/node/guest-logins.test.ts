@@ -62,8 +62,9 @@ describe('a token', () => {
   })
 
   it('without aud is for the page in its azp', async () => {
-    await start({ audience: ['https://shop.example', 'http://localhost:5173'] })
-    expect(idOf(await guest(signer.token({ aud: undefined, azp: 'http://localhost:5173' })))).toBe('shop:ada')
+    await start({ audience: 'https://shop.example', authorizedParties: ['http://localhost:5173'] })
+    for (const azp of ['https://shop.example', 'http://localhost:5173'])
+      expect(idOf(await guest(signer.token({ aud: undefined, azp })))).toBe('shop:ada')
     const wrong = [{ azp: 'https://other.example' }, {}, { aud: 'other', azp: 'https://shop.example' }]
     for (const claims of wrong)
       await expect(guest(signer.token({ aud: undefined, ...claims }))).rejects.toMatchObject(unauthorized('azp'))
@@ -175,9 +176,12 @@ describe('revoke', () => {
     await (await guest(signer.token())).put(['own', 'shop:ada'], 2)
   })
 
-  it('and invite are forbidden to guests', async () => {
+  it('is forbidden to guests at once, like the other calls of members', async () => {
     await start()
-    const { cluster } = await guest(null)
+    const db = await guest(null)
+    const { cluster } = db
+    expect(() => cluster.guests()).toThrow(expect.objectContaining({ code: 'FORBIDDEN' }))
+    await expect(db.import(new Blob(['']))).rejects.toMatchObject({ code: 'FORBIDDEN' })
     await expect(cluster.revoke('shop:bob')).rejects.toMatchObject({ code: 'FORBIDDEN' })
     await expect(cluster.invite()).rejects.toMatchObject({ code: 'FORBIDDEN' })
   })

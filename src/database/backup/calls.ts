@@ -4,6 +4,7 @@
  */
 import type { Core, SpaceCore } from '../core.ts'
 import { partOf } from '../load-part.ts'
+import { assertMember } from '../members-only.ts'
 import { exportNames, importNames, optionsOf } from '../option-names.ts'
 import { flag, invalid, oneOf, readOptions, shown, signalOf } from '../options.ts'
 import type { ExportOptions, ExportStream, ImportOptions } from '../types.ts'
@@ -40,6 +41,7 @@ export async function importInto(
   stream: unknown,
   options: ImportOptions | undefined,
 ): Promise<void> {
+  assertMember(target.core, 'import data')
   const given = optionsOf(options, importNames)
   const replace = flag(given.replace, 'replace')
   const { onProgress } = given
