@@ -121,7 +121,10 @@ function connectSession(
       }
     }
     // A close event always follows.
-    opened.onerror = () => {}
+    opened.onerror = (event: { readonly message?: unknown } | undefined) => {
+      const refusal = describeStatus(event?.message)
+      if (refusal !== undefined) lost(opened, refusal)
+    }
     opened.onclose = (event: { readonly code?: unknown; readonly reason?: unknown }) =>
       lost(opened, describeClose(event.code, event.reason, state === 'open'))
   }
@@ -190,6 +193,15 @@ function discard(socket: SocketLike): void {
   } catch {
     // Already closed.
   }
+}
+
+/** `ws` tells the HTTP status of a failed upgrade. Browsers do not. */
+function describeStatus(message: unknown): string | undefined {
+  const status = /^Unexpected server response: (\d+)/.exec(String(message))?.[1]
+  if (status === '429')
+    return 'the server has too many connections from this address (HTTP 429, limit connectionsPerAddressMax)'
+  if (status === '503') return 'the server is full (HTTP 503, limit connectionsMax), or its proxy cannot reach it'
+  return status && `the server has answered with HTTP ${status}, not with a WebSocket`
 }
 
 function describeClose(code: unknown, reason: unknown, wasOpen: boolean): string {

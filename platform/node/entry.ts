@@ -45,6 +45,8 @@ const signalingNames: { readonly [Name in keyof Required<SignalingServerOptions>
   framesBurstMax: 1,
   framesPerSecondMax: 1,
   backlogBytesMax: 1,
+  trustProxy: 1,
+  onLimit: 1,
 }
 
 /**

@@ -13,6 +13,8 @@ import { Budget } from '../mesh/budget.ts'
 import { deriveGuestIdentity, encodeGuestKey } from '../mesh/guest-key.ts'
 import { deriveInviteIdentity } from '../mesh/invite.ts'
 import type { Random } from '../platform.ts'
+import { Allowances } from './allowances.ts'
+import { encodeHostMessage } from './answers.ts'
 import { type Admitted, blockedOf, blockToken } from './blocked-guests.ts'
 import { GuestCalls } from './guest-calls.ts'
 import { GuestQueue } from './guest-queue.ts'
@@ -50,6 +52,8 @@ export interface GuestHostOptions {
   readonly rules: Rules
   /** Of their text: hosts with the same version have the same one. */
   readonly rulesHash: string
+  /** The same for the modules that they import. */
+  readonly importsHash?: string
   /** Without it, only `Rules.authenticate` signs users in. */
   readonly tokens?: TokenVerifier
   /** Receives what guests are not told: errors of rules, and of the database. */
@@ -110,6 +114,7 @@ export class GuestHost {
       room: identity,
       self: () => db.cluster.status().self,
       handshakes: new Budget(handshakesPerSecond, handshakesPerSecond, core.clock.now()),
+      allowances: new Allowances(core.clock, this.limits),
       memory: { bytes: 0 },
       report,
       inviteKeys: keysOfInvitations(deriveInviteIdentity(room, secret).publicKey),
@@ -131,6 +136,7 @@ export class GuestHost {
     this.guard = new RulesGuard({
       core,
       own: inForce,
+      importsHash: options.importsHash,
       onChange: (isInForce, lineage) => {
         this.admitsTo = isInForce ? { lineage } : undefined
         for (const session of [...this.sessions]) if (!isInForce || session.isFormer) session.end()
@@ -160,7 +166,8 @@ export class GuestHost {
     return {
       onMessage: bytes => {
         // Messages come faster than they are processed.
-        if (memory.bytes + bytes.length > 2 * this.limits.memoryBytes) return session.end()
+        if (memory.bytes + bytes.length > 2 * this.limits.memoryBytes)
+          return session.cut('memoryBytes', 'the host is busy with other guests')
         memory.bytes += bytes.length
         this.queue.add(() => {
           memory.bytes -= bytes.length
@@ -240,6 +247,10 @@ export class GuestHost {
     }
   }
 }
+
+/** The message for a guest whose connection is not accepted. It tries again later. */
+export const turnedAway = (message: string): Uint8Array =>
+  encodeHostMessage({ type: 'refused', code: 'TIMEOUT', message })
 
 /** The rules of a module, as `export default defineRules(…)` has them. @throws VALIDATION */
 export function rulesOf(module: unknown, name: string): Rules {

@@ -3,7 +3,8 @@
  * numbers free, so no key of a user and no request of a guest can name them.
  *
  *   60 0002 | visitor's id        its newest tabs, and how much it has written today
- *   60 0003                       the rules in force: version, and hash of the file. Also the
+ *   60 0002 | who.id              the same without tabs, for a user who has signed in
+ *   60 0003                       the rules in force: version, and hashes of the files. Also the
  *                                 version of the newest write of all visitors whose rows are gone
  *   60 0004 | who.id              this guest is blocked (`database/guest-access.ts`)
  *   60 0006 | who.id | 00 | key   an `idempotencyKey` that this guest has used, and the day. The
@@ -35,6 +36,11 @@ export const usedKeyRows = { from: rowKey(6), to: rowKey(7) }
 export interface RulesInForce {
   readonly version: number
   readonly hash: string
+  /**
+   * Of the modules that the rules import. Hosts of earlier releases record none, and leave that of
+   * former rules in the row. So it names its version.
+   */
+  readonly imports?: { readonly version: number; readonly hash: string }
   /** See `VisitorRecord.forgotten`. Default: 0. */
   readonly forgotten?: number
 }

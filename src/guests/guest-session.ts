@@ -34,6 +34,7 @@ import { idOfKey } from '../mesh/identity.ts'
 import type { Identity } from '../mesh/types.ts'
 import type { Random } from '../platform.ts'
 import { parseVersion } from '../shard/versioned.ts'
+import type { Allowance, Allowances } from './allowances.ts'
 import { type Answer, encodeHostMessage, type HostMessage } from './answers.ts'
 import { type Admitted, admission } from './blocked-guests.ts'
 import {
@@ -80,6 +81,7 @@ export interface SessionHost
   readonly self: () => string
   /** All handshakes of this host. */
   readonly handshakes: Budget
+  readonly allowances: Allowances
   /** Memory for the messages of all guests. */
   readonly memory: { bytes: number }
 }
@@ -114,14 +116,13 @@ export class GuestSession {
   private readonly onEnd: () => void
   /** Of the data that this guest reads. */
   private readonly lineage: string | undefined
-  private readonly rate: Budget
   private readonly flood: Budget
-  private readonly writeRate: Budget
-  private readonly sent: Budget
   private readonly reads: GuestReads
   private readonly watches: GuestWatches
   private stage: 'hello' | 'proof' | 'rights' | 'open' | 'over' = 'hello'
   private hello: Hello | undefined
+  /** Undefined until the guest is admitted. */
+  private allowance: Allowance | undefined
   private rights: RightsWatch | undefined
   private writes: GuestWrites | undefined
   private cancelRenewal: () => void = () => {}
@@ -135,15 +136,12 @@ export class GuestSession {
   constructor(host: SessionHost, link: GuestLink, onEnd: () => void) {
     const { core, clock, limits } = host
     const nowMs = core.clock.now()
-    const { requestsBurst, requestsPerSecond, bytesBurst, bytesPerSecond } = limits
+    const { requestsBurst, requestsPerSecond } = limits
     this.host = host
     this.link = link
     this.onEnd = onEnd
     this.lineage = core.lineage?.()
-    this.rate = new Budget(requestsBurst, requestsPerSecond, nowMs)
     this.flood = new Budget(requestsBurst * floodFactor, requestsPerSecond * floodFactor, nowMs)
-    this.writeRate = new Budget(limits.writesBurst, limits.writesPerSecond, nowMs)
-    this.sent = new Budget(bytesBurst, bytesPerSecond, nowMs)
     this.reads = new GuestReads(core, limits, host.memory, host.documents)
     this.watches = new GuestWatches(host, () => this.commitsWaitMs())
     this.heardMs = nowMs
@@ -157,12 +155,21 @@ export class GuestSession {
     return this.stage === 'open' ? this.guest : undefined
   }
 
+  get tab(): string {
+    return `${this.hello?.visitor}/${this.hello?.run}`
+  }
+
+  held(): { readonly watches: number; readonly requests: number } {
+    return { watches: this.watches.count, requests: this.inFlight }
+  }
+
   onMessage(bytes: Uint8Array): void {
     if (this.stage === 'over') return
     const nowMs = this.host.core.clock.now()
     this.heardMs = nowMs
     const isSized = bytes.length > 0 && (this.stage === 'proof' || bytes.length <= this.host.limits.messageBytes)
-    if (!isSized || !this.flood.take(nowMs) || this.isFormer) return this.end()
+    if (!isSized || this.isFormer) return this.end()
+    if (!this.flood.take(nowMs)) return this.cut('requestsPerSecond', 'far too many requests')
     switch (this.stage) {
       case 'hello':
         return this.onHello(bytes, nowMs)
@@ -187,8 +194,14 @@ export class GuestSession {
     this.rights?.close()
     this.watches.close()
     this.reads.states.close()
+    this.allowance?.spenders.delete(this)
     this.link.close()
     this.onEnd()
+  }
+
+  /** Ends the connection because of a limit. Requests that time out meanwhile name it. */
+  cut(limit: string, meaning: string): void {
+    this.refuse('TIMEOUT', overLimit(limit, meaning).message)
   }
 
   private onHello(bytes: Uint8Array, nowMs: number): void {
@@ -201,7 +214,7 @@ export class GuestSession {
       return this.refuse('VERSION_MISMATCH', `the guest speaks version ${hello.version}, its host ${ours}`)
     }
     if (!handshakes.take(nowMs))
-      return this.refuse('TIMEOUT', `the host admits ${limits.handshakesPerSecond} guests a second; retry`)
+      return this.cut('handshakesPerSecond', `the host admits ${limits.handshakesPerSecond} guests a second`)
     const nonce = new Uint8Array(guestNonceBytes)
     random.fill(nonce)
     const own = encodeHostHello({ ...ownVersions, peer: self() as never, nonce })
@@ -242,6 +255,8 @@ export class GuestSession {
     if (admitted === undefined) throw blockedGuest()
     this.admitted = admitted
     if (this.stage !== 'rights') return rights.close()
+    this.allowance = host.allowances.join(who.id, this)
+    this.reads.states.countIn(this.allowance.snapshots)
     this.writes = new GuestWrites(host, { ...admitted, who, visitor, run, rights })
     this.stage = 'open'
     this.send({
@@ -317,26 +332,29 @@ export class GuestSession {
 
   private writeOverload(nowMs: number): ForGuest | undefined {
     const { writesPerSecond, writesBurst } = this.host.limits
-    return this.writeRate.take(nowMs)
+    return this.allowance!.writes.take(nowMs)
       ? undefined
       : overLimit('writesPerSecond', `a guest has ${writesPerSecond} writes a second, ${writesBurst} in a burst`)
   }
 
   private overload(request: GuestRequest, nowMs: number): ForGuest | undefined {
     const { limits, memory } = this.host
-    const { requestsPerSecond, requestsBurst, bytesPerSecond, memoryBytes } = limits
+    const { requestsPerSecond, requestsBurst, bytesPerSecond, memoryBytes, watches } = limits
+    const allowance = this.allowance!
     const lookups = lookupsOf(request)
     if (lookups > lookupsMax)
       return new ForGuest(new HarmonyError('TOO_LARGE', `a request of a guest looks at most at ${lookupsMax} keys`))
-    if (!this.rate.take(nowMs))
+    if (!allowance.requests.take(nowMs))
       return overLimit(
         'requestsPerSecond',
         `a guest has ${requestsPerSecond} requests a second, ${requestsBurst} in a burst`,
       )
-    this.rate.spend(nowMs, Math.floor(lookups / lookupsPerRequest))
-    if (this.inFlight >= requestsBurst)
+    allowance.requests.spend(nowMs, Math.floor(lookups / lookupsPerRequest))
+    if (allowance.held('requests') >= requestsBurst)
       return overLimit('requestsBurst', `a guest has at most ${requestsBurst} requests at a time`)
-    if (this.sent.waitMs(nowMs) > 0)
+    if (request.type === 'watch' && allowance.held('watches') >= watches)
+      return overLimit('watches', `a guest has at most ${watches} watches at a time`)
+    if (allowance.sent.waitMs(nowMs) > 0)
       return overLimit('bytesPerSecond', `a guest receives ${bytesPerSecond} bytes a second`)
     return memory.bytes > memoryBytes ? overLimit('memoryBytes', 'the host is busy with other guests') : undefined
   }
@@ -366,7 +384,7 @@ export class GuestSession {
     const { limits, memory, core } = this.host
     const bytes = encodeHostMessage(message)
     const { length } = bytes
-    this.sent.spend(core.clock.now(), length)
+    this.allowance?.sent.spend(core.clock.now(), length)
     this.unsentBytes += length
     memory.bytes += length
     this.link.send(bytes, () => {
@@ -385,7 +403,7 @@ export class GuestSession {
   /** Requests are refused above the same limits. */
   private commitsWaitMs(): number {
     const { core, memory, limits } = this.host
-    const waitMs = this.sent.waitMs(core.clock.now())
+    const waitMs = this.allowance!.sent.waitMs(core.clock.now())
     return memory.bytes > limits.memoryBytes ? Math.max(waitMs, crowdedMs) : waitMs
   }
 

@@ -76,16 +76,18 @@ export class GuestWatches {
     this.debtMs = debtMs
   }
 
+  /** With those that are starting. */
+  get count(): number {
+    return this.watches.size + this.starting
+  }
+
   /** @param rights Asked again when the watch has started. */
   async start(
     ranges: readonly ByteRange[],
     since: number | undefined,
     rights: Rights,
   ): Promise<{ watch: number; version: number; rights: number }> {
-    const { watches } = this.host.limits
     const inUse = [...this.watches.values()].reduce((sum, watched) => sum + watched.ranges.length, this.startingRanges)
-    if (this.watches.size + this.starting >= watches)
-      throw overLimit('watches', `a guest has at most ${watches} watches at a time`)
     if (inUse + ranges.length > watchRangesMax)
       throw overLimit('watches', `the watches of a guest have at most ${watchRangesMax} keys and ranges`)
     this.starting++

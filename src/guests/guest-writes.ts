@@ -27,7 +27,7 @@ import type { Answer } from './answers.ts'
 import { type Admitted, isBlockedBy } from './blocked-guests.ts'
 import { restoring } from './document-rights.ts'
 import { conditionsOf, documentOpsOf, isInsert, writeDocuments } from './document-writes.ts'
-import type { CallRequest, WriteRequest } from './door.ts'
+import { type CallRequest, visitorName, type WriteRequest } from './door.ts'
 import { ForGuest, overLimit } from './errors.ts'
 import type { GuestCalls } from './guest-calls.ts'
 import type { GuestQueue } from './guest-queue.ts'
@@ -159,8 +159,11 @@ export class GuestWrites {
     const run = request.type === 'call' ? request.run : this.writer.run
     const idempotencyKey = request.type === 'call' ? undefined : request.idempotencyKey
     const used = idempotencyKey === undefined ? undefined : usedKeyRow(who.id, idempotencyKey)
-    const keys = [rulesRow, blockedRow(who.id), visitorRow(visitor), ...(used === undefined ? [] : [used])]
-    const [rules, blocked, own, use] = rowsOf(new EntryReader(await tx.entriesOf(keys, readDefaults, undefined)))
+    const isVisitor = who.id === visitorName(visitor)
+    // A user who has signed in has one quota for all devices.
+    const quotaRow = visitorRow(isVisitor ? visitor : who.id)
+    const keys = [rulesRow, blockedRow(who.id), visitorRow(visitor), quotaRow, ...(used === undefined ? [] : [used])]
+    const [rules, blocked, own, quota, use] = rowsOf(new EntryReader(await tx.entriesOf(keys, readDefaults, undefined)))
     // Its conditions mean nothing in the room that the peer has joined. The guest comes back there.
     if (this.host.core.lineage?.() !== this.lineage) throw new ForGuest(restoring())
     const record = (own?.value as VisitorRecord | undefined) ?? newVisitor
@@ -185,10 +188,13 @@ export class GuestWrites {
     const day = dayOf(clock.wall())
     const bytes = tx.writes.ops.reduce((sum, op) => sum + bytesOf(op), used?.length ?? 0)
     if (bytes > limits.bytesPerDay) throw tooLarge(limits)
-    if ((record.day === day ? record.bytes : 0) + bytes > limits.bytesPerDay)
+    const spent = (quota?.value as VisitorRecord | undefined) ?? newVisitor
+    const today = (spent.day === day ? spent.bytes : 0) + bytes
+    if (today > limits.bytesPerDay)
       throw overLimit('bytesPerDay', `a guest writes at most ${limits.bytesPerDay} bytes a day`)
-    const next = afterWrite(record, own?.at ?? 0, { run, serial, at: 0 }, day, bytes)
+    const next = afterWrite(record, own?.at ?? 0, { run, serial, at: 0 }, day, isVisitor ? bytes : 0)
     tx.change({ type: 'put', key: visitorRow(visitor), value: encodeValue(next) })
+    if (!isVisitor) tx.change({ type: 'put', key: quotaRow, value: encodeValue({ ...newVisitor, day, bytes: today }) })
     if (used !== undefined) tx.change({ type: 'put', key: used, value: encodeValue(day) })
     return undefined
   }

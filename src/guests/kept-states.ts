@@ -4,8 +4,9 @@
  */
 import { HarmonyError } from '../base/errors.ts'
 import type { CoreSnapshot, SpaceCore } from '../database/core.ts'
-import { ForGuest, overLimit } from './errors.ts'
+import { ForGuest } from './errors.ts'
 import type { GuestLimits } from './limits.ts'
+import { SnapshotPlaces } from './snapshot-places.ts'
 
 /** Of scans and their cursors. The oldest is released for a new one. */
 const scansMax = 8
@@ -20,16 +21,19 @@ export class KeptStates {
   private readonly core: SpaceCore
   private readonly limits: GuestLimits
   private readonly kept = new Map<number, Kept>()
-  /** Callers that wait until a held state is released. */
-  private readonly waiting = new Set<(error?: ForGuest) => void>()
-  /** Held states that are being taken. */
-  private reserved = 0
+  private places: SnapshotPlaces
   private next = 1
   private isOver = false
 
   constructor(core: SpaceCore, limits: GuestLimits) {
     this.core = core
     this.limits = limits
+    this.places = new SnapshotPlaces(core.clock, limits)
+  }
+
+  /** Shares the limit with the guest's other connections. Call it before the first `hold`. */
+  countIn(places: SnapshotPlaces): void {
+    this.places = places
   }
 
   /** @throws SNAPSHOT_TOO_OLD */
@@ -39,49 +43,22 @@ export class KeptStates {
     throw new ForGuest(
       new HarmonyError(
         'SNAPSHOT_TOO_OLD',
-        `this state has expired: hosts keep one for a guest for ${this.limits.snapshotMs / 1000} s; read again from the beginning`,
+        `this state has expired: hosts keep one for a guest for ${this.limits.snapshotMs / 1000} s (limit snapshotMs); read again from the beginning`,
       ),
     )
   }
 
   /**
-   * Takes a state and keeps it. Waits for a place first, at most as long as a snapshot may live.
+   * Takes a state and keeps it. Waits for a place first.
    * @throws TIMEOUT, and the errors of `take`.
    */
   async hold(take: () => Promise<CoreSnapshot>): Promise<{ readonly state: CoreSnapshot; readonly number: number }> {
-    await this.reserve()
-    try {
-      const state = await take()
-      return { state, number: this.keep(state, false) }
-    } catch (error) {
-      for (const settle of this.waiting) {
-        settle()
-        break
-      }
+    await this.places.take()
+    const state = await take().catch(error => {
+      this.places.free()
       throw error
-    } finally {
-      this.reserved--
-    }
-  }
-
-  private async reserve(): Promise<void> {
-    const { snapshots, snapshotMs } = this.limits
-    while (this.held >= snapshots) {
-      if (this.waiting.size >= this.limits.requestsBurst)
-        throw overLimit('snapshots', 'too many snapshots are waited for')
-      await new Promise<void>((resolve, reject) => {
-        const settle = (error?: ForGuest): void => {
-          cancel()
-          this.waiting.delete(settle)
-          if (error === undefined) resolve()
-          else reject(error)
-        }
-        const late = overLimit('snapshots', `a guest has at most ${snapshots} snapshots at a time`)
-        const cancel = this.core.clock.after(snapshotMs, () => settle(late))
-        this.waiting.add(settle)
-      })
-    }
-    this.reserved++
+    })
+    return { state, number: this.keep(state, false) }
   }
 
   /** Keeps the state until it is released, or expires. Returns its number. */
@@ -89,6 +66,7 @@ export class KeptStates {
     const number = this.next++
     if (this.isOver) {
       this.core.release(state.name)
+      if (!isScan) this.places.free()
       return number
     }
     const expire = this.core.clock.after(this.limits.snapshotMs, () => this.release(number))
@@ -104,18 +82,11 @@ export class KeptStates {
     this.kept.delete(number)
     kept.expire()
     this.core.release(kept.state.name)
-    for (const settle of this.waiting) return settle()
+    if (!kept.isScan) this.places.free()
   }
 
   close(): void {
     this.isOver = true
     for (const number of [...this.kept.keys()]) this.release(number)
-    for (const settle of [...this.waiting]) settle()
-  }
-
-  private get held(): number {
-    let held = this.reserved
-    for (const { isScan } of this.kept.values()) if (!isScan) held++
-    return held
   }
 }

@@ -22,6 +22,8 @@ const ofCatalog = { from: catalogKey, to: keyBehind(catalogKey) }
 export interface RulesGuardOptions {
   readonly core: SpaceCore
   readonly own: RulesInForce
+  /** Of the modules that the rules import. Undefined: they are not compared. */
+  readonly importsHash?: string | undefined
   /**
    * Called with false when other rules are in force, and with true when those of this host are.
    * @param lineage Of the data that say so.
@@ -97,25 +99,31 @@ export class RulesGuard {
   }
 
   private async compare(): Promise<void> {
-    const { core, own, report } = this.options
+    const { core, own, importsHash, report } = this.options
     const lineage = core.lineage?.()
     const row = onlyOf(await core.getMany([rulesRow], readDefaults))
     const decoded = row && decodeValue(row.bytes, row.valueFrom, row.valueTo)
     if (decoded?.ok === false) throw decoded.error
     const inForce = decoded?.value as RulesInForce | undefined
-    if (inForce === undefined || inForce.version < own.version) {
+    const isSameFile = inForce?.version === own.version && inForce.hash === own.hash
+    const recorded = inForce?.imports?.version === own.version ? inForce.imports.hash : undefined
+    // An earlier release has put these rules in force. The first host that knows their imports adds
+    // them.
+    const addsImports = isSameFile && recorded === undefined && importsHash !== undefined
+    if (inForce === undefined || inForce.version < own.version || addsImports) {
+      const imports = importsHash === undefined ? {} : { imports: { version: own.version, hash: importsHash } }
       const checks = [{ key: rulesRow, at: row === undefined ? timestamp(0) : row.timestamp() }]
-      const ops = [{ type: 'put' as const, key: rulesRow, value: encodeValue({ ...inForce, ...own }) }]
+      const ops = [{ type: 'put' as const, key: rulesRow, value: encodeValue({ ...inForce, ...own, ...imports }) }]
       const bound = row === undefined ? undefined : lineage
       await core.write({ ops, checks, lineage: bound, idempotencyKey: undefined, timeoutMs: 10_000 })
       return this.tell(true, lineage)
     }
-    const isSame = inForce.version === own.version && inForce.hash === own.hash
+    const isSame = isSameFile && (importsHash === undefined || importsHash === recorded)
     if (!isSame && this.told !== false) {
       const why =
         inForce.version > own.version
           ? `the room has version ${inForce.version} of the rules, and this host only version ${own.version}`
-          : `version ${own.version} of the rules is in force with another text; give the changed rules a greater version`
+          : `version ${own.version} of the rules is in force with another text${isSameFile ? ' of a module that they import' : ''}; give the changed rules a greater version`
       report(new HarmonyError('VERSION_MISMATCH', `no guests are admitted here: ${why}`))
     }
     this.tell(isSame, lineage)

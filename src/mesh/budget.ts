@@ -35,6 +35,11 @@ export class Budget {
     return this.left >= 1 ? 0 : ((1 - this.left) / this.perSecond) * 1000
   }
 
+  isFull(nowMs: number): boolean {
+    this.refill(nowMs)
+    return this.left === this.burst
+  }
+
   private refill(nowMs: number): void {
     this.left = Math.min(this.burst, this.left + ((nowMs - this.atMs) / 1000) * this.perSecond)
     this.atMs = nowMs

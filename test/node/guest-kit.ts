@@ -44,7 +44,11 @@ export interface TestHost {
 }
 
 /** @param served What the host serves in the place of the database, for faults. */
-export async function startHost(rules: Rules, served = (db: Database): Database => db): Promise<TestHost> {
+export async function startHost(
+  rules: Rules,
+  served = (db: Database): Database => db,
+  trustProxy?: readonly string[],
+): Promise<TestHost> {
   const core = await openLoneCore()
   rememberRoom(core, { room: 'shop', secret })
   const collections = await collectionsOf(rules, () => {})
@@ -61,6 +65,7 @@ export async function startHost(rules: Rules, served = (db: Database): Database 
       secret,
       rules: given,
       rulesHash: 'a',
+      trustProxy,
       report: error => reports.push(error),
     })
     await guests.open()

@@ -25,10 +25,10 @@ export class RawGuest {
   private readonly visitor = makeIdentity(filled(32))
   private wake: () => void = () => {}
 
-  constructor(address: string) {
+  constructor(address: string, headers: Readonly<Record<string, string>> = {}) {
     const { publicKey } = this.visitor
     this.hello = encodeGuestHello({ ...ownVersions, publicKey, nonce: filled(32), run: '0'.repeat(32) })
-    this.socket = new WebSocket(address.split('#')[0]!, { perMessageDeflate: false })
+    this.socket = new WebSocket(address.split('#')[0]!, { perMessageDeflate: false, headers })
     this.socket.on('message', (data: Buffer) => {
       this.bytes.push(new Uint8Array(data))
       const message = decodeHostMessage(new Uint8Array(data))

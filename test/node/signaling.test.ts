@@ -16,9 +16,10 @@ import {
 } from '../../platform/network/signal-wire.ts'
 import { createSocketRendezvous, type SocketLike, signalingUrl } from '../../platform/network/socket-rendezvous.ts'
 import { startSignalingServer as startPublicServer } from '../../platform/node/entry.ts'
+import { networkOf } from '../../platform/node/proxies.ts'
 import { createNodeTransport } from '../../platform/node/rtc/transport.ts'
 import { createNodeRendezvous } from '../../platform/node/signaling/client.ts'
-import { attachSignaling, networkOf, startSignalingServer } from '../../platform/node/signaling/server.ts'
+import { attachSignaling, startSignalingServer } from '../../platform/node/signaling/server.ts'
 import { isHarmonyError } from '../../src/base/errors.ts'
 import type { PeerId } from '../../src/base/ids.ts'
 import type { Clock, Introduction, RendezvousSession } from '../../src/platform.ts'
@@ -26,6 +27,18 @@ import { clock, emptySide, eventsOf, idA, idB, idC, random, until } from './netw
 import { closeAll, member, open, server, toClose, upgradeStatus } from './signaling-kit.ts'
 
 afterEach(closeAll)
+
+describe('a server that is up, and refuses', () => {
+  it.each(['connectionsMax', 'connectionsPerAddressMax'])('names %s to its client and its operator', async limit => {
+    const notices: string[] = []
+    const { url } = await server({ [limit]: 1, onLimit: message => notices.push(message) })
+    await open(member(url, 'room', idA))
+    const refused = [member(url, 'room', idB), member(url, 'room', idC)]
+    await until(() => refused.every(({ states }) => states.length > 0), 'refused')
+    expect(refused[0]).toMatchObject({ states: ['down'], reasons: [expect.stringContaining(`limit ${limit}`)] })
+    expect(notices).toEqual([expect.stringContaining(`(limit ${limit})`)])
+  })
+})
 
 describe('relay', () => {
   it("relays to one peer or to all others, and states the sender's id itself", async () => {

@@ -56,11 +56,14 @@ export function createProgram(
     )
     .option('--port <number>', 'port to listen on; 0 takes any free port', port, 8787)
     .option('--host <address>', 'address to listen on; 0.0.0.0 for all interfaces', '127.0.0.1')
+    .option(...trustProxy)
     .option('--json', 'print events as JSON lines', false)
-    .action(async ({ json, ...options }: { port: number; host: string; json: boolean }) => {
+    .action(async ({ json, ...options }: { port: number; host: string; json: boolean; trustProxy?: string[] }) => {
       const stopped = untilStopped()
       const { startSignalingServer } = await import('../signaling/server.ts')
-      const server = await startSignalingServer(options)
+      const onLimit = (message: string): void =>
+        void output.line(json ? JSON.stringify({ event: 'limit', message }) : message).catch(() => {})
+      const server = await startSignalingServer({ ...options, onLimit })
       await output.line(
         json
           ? JSON.stringify({ event: 'listening', signal: `${server.url}/signal` })
@@ -336,7 +339,13 @@ function addServe(program: Command, output: Output, untilStopped: () => Promise<
     .option('--port <number>', 'port to listen on; 0 takes any free port', port, 8787)
     .option('--host <address>', 'address to listen on; 0.0.0.0 for all interfaces', '127.0.0.1')
     .option('--web <folder>', 'serve the files of this folder as web pages')
-    .option('--rules <file>', 'admit guests, who do not know the secret, under the rules of this module')
+    .option(
+      '--rules <file>',
+      'admit guests, who do not know the secret, under the rules of this JavaScript or TypeScript module',
+    )
+    .option(...trustProxy)
+    .option('--metrics-port <number>', 'serve /metrics on this port, also with --rules', port)
+    .option('--metrics-host <address>', 'address of that port', '127.0.0.1')
     .addOption(
       new Option('--role <role>', 'role of this peer in the room; only servers vote while a room has any')
         .choices(['server', 'auto', 'voter', 'learner'])
@@ -404,6 +413,12 @@ const repeated = (value: string, before: readonly string[] = []): readonly strin
 const partsOf = (key: string): readonly KeyPart[] => taken(parseKey(key)) as readonly KeyPart[]
 
 const keyFile = ['--key-file <file>', 'the file with the key of an encrypted database'] as const
+
+const trustProxy = [
+  '--trust-proxy <addresses>',
+  "proxies that may tell a client's address: addresses, networks or loopback, with commas between",
+  (list: string, before: string[] = []): string[] => [...before, ...list.split(',').map(one => one.trim())],
+] as const
 
 const place = (command: Command): Command =>
   command

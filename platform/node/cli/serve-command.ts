@@ -5,7 +5,7 @@
  *   /signal    WebSocket: introductions (`signaling/server.ts`)
  *   /control   WebSocket: commands of this machine (`control-server.ts`)
  *   /health    JSON: the peer's state and signalling's counters; with --rules, only that it is up
- *   /metrics   the peer's numbers for Prometheus; not with --rules
+ *   /metrics   the peer's numbers for Prometheus; with --rules, only on --metrics-port
  *   /guest     WebSocket: guests, with --rules (`guests/server.ts`)
  *   /…         files of --web
  *
@@ -26,9 +26,10 @@ import {
   isHarmonyError,
   type JoinOptions,
 } from '../../../src/index.ts'
-import { attachGuests, collectionsOf, guestPath } from '../guests/server.ts'
+import { attachGuests, collectionsOf, type GuestServer, guestPath } from '../guests/server.ts'
 import { nextTurn, nodeRandom } from '../host.ts'
 import { openNodeCore } from '../open.ts'
+import { socketOriginOf } from '../proxies.ts'
 import { attachSignaling, declineUpgrade } from '../signaling/server.ts'
 import { attachControl, controlPath } from './control-server.ts'
 import { describe } from './exit-status.ts'
@@ -50,6 +51,9 @@ export interface ServeOptions extends Place {
   readonly port: number
   readonly host: string
   readonly web: string | undefined
+  readonly trustProxy: readonly string[] | undefined
+  readonly metricsPort: number | undefined
+  readonly metricsHost: string
   readonly role: 'auto' | 'server' | 'voter' | 'learner'
   readonly voters: 'servers' | 'everyone' | undefined
   readonly bootstrap: boolean
@@ -63,6 +67,7 @@ export interface ServeOptions extends Place {
 }
 
 const signalPath = '/signal'
+const metricsType = 'text/plain; version=0.0.4'
 const rejoinPauseMs = 1_000
 const unlimited = 'past versions are kept without a limit: set one with --history <mebibytes>, or delete them with 0'
 
@@ -87,35 +92,35 @@ export async function serve(options: ServeOptions, output: Output, stopped: Prom
   const collections = await collectionsOf(rules?.rules, onEvent)
   const db = createDatabase(core, undefined, { collections, live: createLivePage })
   const token = newToken()
-  let undo: () => void = () => {}
+  const closers: (() => void)[] = []
+  let guests: GuestServer | undefined
   try {
     const { server, port } = await listen(options)
-    const signaling = attachSignaling(server, { path: signalPath })
+    closers.push(() => stopListening(server))
+    const { room = '', secret = '', trustProxy } = options
+    const onLimit = (message: string): void => tell('limit', { message }, [`signalling: ${message}`])
+    const signaling = attachSignaling(server, { path: signalPath, trustProxy, onLimit })
+    closers.push(signaling.close)
     const control = attachControl(server, core, token)
-    const { room = '', secret = '' } = options
+    closers.push(() => control.close())
     const report = (error: unknown): void => {
       const message = withCause(error)
       tell('guests', { message }, [`guests: ${message}`])
     }
-    const guests =
-      rules && attachGuests(server, { db, core, random: nodeRandom, nextTurn, room, secret, ...rules, report })
-    undo = () => {
-      guests?.close()
-      control.close()
-      signaling.close()
-      server.close()
-      server.closeAllConnections()
-    }
+    guests =
+      rules &&
+      attachGuests(server, { db, core, random: nodeRandom, nextTurn, room, secret, ...rules, trustProxy, report })
     // A host is open to the public, which must not see the cluster.
     const health = () =>
       guests === undefined
         ? { service: 'harmonydb', ...db.cluster.status(), signaling: signaling.stats() }
         : { service: 'harmonydb', up: true }
-    const metrics = guests === undefined ? () => metricsOf(db) : undefined
+    const metrics = (): string => metricsOf(db, guests?.stats())
     // `--web .` is the folder in which the data and the secret are, too.
     const { web, secretFile, keyFile } = options
     const files = web === undefined ? undefined : webFiles(web, { dir, secretFile, keyFile })
-    server.on('request', router(files, health, metrics, guests?.key))
+    server.on('request', router(files, health, guests === undefined ? metrics : undefined, guests?.key))
+    const metricsUrl = await serveMetrics(options, metrics, closers)
     const host = urlHost(options.host)
     const url = `http://${host}:${port}/`
     const signal = `ws://${host}:${port}${signalPath}`
@@ -123,12 +128,13 @@ export async function serve(options: ServeOptions, output: Output, stopped: Prom
     await writeServeFile(dir, { pid: process.pid, url: `${local}${controlPath}`, token })
     const { self, clusterId } = db.cluster.status()
     const guest = guests && `ws://${host}:${port}${guestPath}#${guests.key}`
-    tell('listening', { url, signal, dir, peer: self, cluster: clusterId, guest }, [
+    tell('listening', { url, signal, dir, peer: self, cluster: clusterId, guest, metrics: metricsUrl }, [
       `HarmonyDB peer ${self}`,
       `  directory   ${dir}`,
       `  address     ${url}`,
       `  signalling  ${signal}`,
       ...(guest === undefined ? [] : [`  guests      ${guest}`]),
+      ...(metricsUrl === undefined ? [] : [`  metrics     ${metricsUrl}`]),
     ])
     const kept = history === undefined ? db.status().history : undefined
     if (kept !== undefined) tell('history', { bytes: kept.bytes }, [unlimited])
@@ -140,10 +146,13 @@ export async function serve(options: ServeOptions, output: Output, stopped: Prom
     await Promise.race([ended, joining, failed])
     unsubscribe()
   } finally {
+    // Guests go first: they come back after a lost connection, but would take the errors of a
+    // closing database for final.
+    guests?.close()
     await removeServeFile(dir, token).catch(() => {})
     // Closing a failed storage fails too, and the original error is reported already.
     await db.close().catch(error => tell('error', { message: describe(error) }, [`closing: ${describe(error)}`]))
-    undo()
+    for (const close of closers.reverse()) close()
   }
 }
 
@@ -267,17 +276,30 @@ function router(
     if (path === '/health' || (files === undefined && path === '/'))
       answer(response, 'application/json', () => `${JSON.stringify(health())}\n`)
     else if (path === '/guest.json' && guestKey !== undefined) {
-      const { host = '', 'x-forwarded-proto': protocol } = request.headers
-      // Each of several proxies may add what it was reached with. The page has used the first one.
-      const isSecure = String(protocol).split(',', 1)[0] === 'https'
-      const guest = `${isSecure ? 'wss' : 'ws'}://${host}${guestPath}#${guestKey}`
+      const guest = `${socketOriginOf(request)}${guestPath}#${guestKey}`
       // Nothing in it is secret, and the page may be on another site.
       response.setHeader('access-control-allow-origin', '*')
       answer(response, 'application/json', () => `${JSON.stringify({ guest })}\n`)
-    } else if (path === '/metrics' && metrics !== undefined) answer(response, 'text/plain; version=0.0.4', metrics)
+    } else if (path === '/metrics' && metrics !== undefined) answer(response, metricsType, metrics)
     else if (files !== undefined) files(request, response)
     else response.writeHead(404, { 'content-type': 'text/plain' }).end('404\n')
   }
+}
+
+/** Returns the address of the metrics, if they have a port of their own. */
+async function serveMetrics(
+  { metricsHost, metricsPort }: ServeOptions,
+  metrics: () => string,
+  closers: (() => void)[],
+): Promise<string | undefined> {
+  if (metricsPort === undefined) return undefined
+  const server = http.createServer((request, response) => {
+    if (request.url?.split('?', 1)[0] === '/metrics') answer(response, metricsType, metrics)
+    else response.writeHead(404, { 'content-type': 'text/plain' }).end('404\n')
+  })
+  const port = await bind(server, metricsHost, metricsPort, '--metrics-port')
+  closers.push(() => stopListening(server))
+  return `http://${urlHost(metricsHost)}:${port}/metrics`
 }
 
 function answer(response: http.ServerResponse, type: string, text: () => string): void {
@@ -301,16 +323,26 @@ async function listen({ port, host, rules }: ServeOptions): Promise<{ server: ht
     if (path !== signalPath && path !== controlPath && (path !== guestPath || !hasGuests))
       declineUpgrade(server, request, socket)
   })
-  await new Promise<void>((resolve, reject) => {
-    server.once('error', (cause: NodeJS.ErrnoException) => reject(listenError(cause, host, port)))
-    server.listen(port, host, resolve)
-  })
-  return { server, port: (server.address() as AddressInfo).port }
+  return { server, port: await bind(server, host, port, '--port') }
 }
 
-function listenError(cause: NodeJS.ErrnoException, host: string, port: number): HarmonyError {
+/** Returns the port that the server has got. */
+async function bind(server: http.Server, host: string, port: number, flag: string): Promise<number> {
+  await new Promise<void>((resolve, reject) => {
+    server.once('error', (cause: NodeJS.ErrnoException) => reject(listenError(cause, host, port, flag)))
+    server.listen(port, host, resolve)
+  })
+  return (server.address() as AddressInfo).port
+}
+
+function stopListening(server: http.Server): void {
+  server.close()
+  server.closeAllConnections()
+}
+
+function listenError(cause: NodeJS.ErrnoException, host: string, port: number, flag: string): HarmonyError {
   if (cause.code === 'EADDRINUSE')
-    return new HarmonyError('LOCKED', `port ${port} on ${host} is in use; choose another with --port (0 takes any)`, {
+    return new HarmonyError('LOCKED', `port ${port} on ${host} is in use; choose another with ${flag} (0 takes any)`, {
       cause,
     })
   return new HarmonyError('VALIDATION', `cannot listen on ${host} port ${port}: ${cause.code ?? cause.message}`, {

@@ -5,27 +5,46 @@
 import type http from 'node:http'
 import type { Duplex } from 'node:stream'
 import { type WebSocket, WebSocketServer } from 'ws'
-import { GuestHost, type GuestHostOptions, proofBytesMax, rulesOf } from '../../../src/guests/guest-host.ts'
-import type { CollectionLayer, DatabaseEvent, NoNames, Rules } from '../../../src/index.ts'
-import { networkOf, refuseUpgrade } from '../signaling/server.ts'
+import { GuestHost, type GuestHostOptions, proofBytesMax, rulesOf, turnedAway } from '../../../src/guests/guest-host.ts'
+import { type CollectionLayer, type DatabaseEvent, HarmonyError, type NoNames, type Rules } from '../../../src/index.ts'
+import { limitNotices } from '../limit-notices.ts'
+import { addressesBehind } from '../proxies.ts'
+import { refuseUpgrade } from '../signaling/server.ts'
+import { readsRefusals } from './socket.ts'
 import { createTokenVerifier } from './tokens.ts'
 
 export const guestPath = '/guest'
 
+export interface GuestServerOptions extends Omit<GuestHostOptions, 'tokens'> {
+  /** Proxies that may tell a guest's address (`proxies.ts`). */
+  readonly trustProxy?: readonly string[] | undefined
+}
+
+export interface GuestStats {
+  readonly isAdmitting: boolean
+  readonly connections: number
+  /** Connections, by limit. */
+  readonly refused: { readonly links: number; readonly linksPerAddress: number }
+}
+
 export interface GuestServer {
   readonly key: string
+  stats(): GuestStats
   /** Guests are refused until then: they may come back in a moment. */
   open(): Promise<void>
   close(): void
 }
 
-export function attachGuests(server: http.Server, options: Omit<GuestHostOptions, 'tokens'>): GuestServer {
+export function attachGuests(server: http.Server, options: GuestServerOptions): GuestServer {
+  const addressOf = addressesBehind(options.trustProxy)
   const host = new GuestHost({ ...options, tokens: createTokenVerifier(options.report) })
   const { links, linksPerAddress, messageBytes } = host.limits
   const maxPayload = Math.max(messageBytes, proofBytesMax)
   const acceptor = new WebSocketServer({ noServer: true, maxPayload, perMessageDeflate: false })
   const perAddress = new Map<string, number>()
   const sockets = new Set<WebSocket>()
+  const refused = { links: 0, linksPerAddress: 0 }
+  const notice = limitNotices(message => options.report(new HarmonyError('TIMEOUT', message)))
 
   function accept(socket: WebSocket, address: string): void {
     // An error event without a listener would end the process. The close event follows it.
@@ -34,11 +53,7 @@ export function attachGuests(server: http.Server, options: Omit<GuestHostOptions
     perAddress.set(address, (perAddress.get(address) ?? 0) + 1)
     const guest = host.accept({
       send: (bytes, sent) => socket.send(bytes, () => sent()),
-      close: () => {
-        socket.close()
-        // Frames that the guest does not read would keep the socket open.
-        setTimeout(() => socket.terminate(), 1_000).unref()
-      },
+      close: () => closeSoon(socket),
     })
     socket.on('message', (data, isBinary) => {
       if (isBinary) guest.onMessage(data as Buffer)
@@ -56,15 +71,36 @@ export function attachGuests(server: http.Server, options: Omit<GuestHostOptions
   function onUpgrade(request: http.IncomingMessage, socket: Duplex, head: Buffer): void {
     if ((request.url ?? '').split('?', 1)[0] !== guestPath) return
     socket.on('error', () => {})
-    const address = networkOf(request.socket.remoteAddress)
-    if (!host.isAdmitting || sockets.size >= links) return refuseUpgrade(socket, '503 Service Unavailable')
-    if ((perAddress.get(address) ?? 0) >= linksPerAddress) return refuseUpgrade(socket, '429 Too Many Requests')
+    const refuse = (status: string, why: string): void => {
+      // A page cannot see the status of a failed upgrade, so it gets the reason as a message.
+      if (request.headers.origin === undefined && request.headers[readsRefusals] === undefined)
+        return refuseUpgrade(socket, status)
+      acceptor.handleUpgrade(request, socket, head, webSocket => {
+        webSocket.on('error', () => {}).send(turnedAway(`${why}; retry later`))
+        closeSoon(webSocket)
+      })
+    }
+    const overLimit = (limit: keyof typeof refused, status: string, meaning: string, advice = ''): void => {
+      refused[limit]++
+      notice(limit, `guests are refused: ${meaning} (limit ${limit})${advice}`)
+      refuse(status, `${meaning} (limit ${limit})`)
+    }
+    const address = addressOf(request)
+    if (!host.isAdmitting)
+      return refuse('503 Service Unavailable', 'the host admits no guests: it is starting, or the room has other rules')
+    if (sockets.size >= links) return overLimit('links', '503 Service Unavailable', `the host has ${links} connections`)
+    if ((perAddress.get(address) ?? 0) >= linksPerAddress) {
+      const meaning = `the host has ${linksPerAddress} connections from one network address`
+      const advice = `; it is ${address}. If that is a proxy, name it in --trust-proxy`
+      return overLimit('linksPerAddress', '429 Too Many Requests', meaning, advice)
+    }
     acceptor.handleUpgrade(request, socket, head, webSocket => accept(webSocket, address))
   }
   server.on('upgrade', onUpgrade)
 
   return {
     key: host.key,
+    stats: () => ({ isAdmitting: host.isAdmitting, connections: sockets.size, refused: { ...refused } }),
     open: () => host.start(),
     close() {
       server.off('upgrade', onUpgrade)
@@ -73,6 +109,12 @@ export function attachGuests(server: http.Server, options: Omit<GuestHostOptions
       acceptor.close()
     },
   }
+}
+
+function closeSoon(socket: WebSocket): void {
+  socket.close()
+  // Frames that the guest does not read would keep the socket open.
+  setTimeout(() => socket.terminate(), 1_000).unref()
 }
 
 /**

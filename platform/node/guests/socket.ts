@@ -3,8 +3,11 @@ import { WebSocket } from 'ws'
 import type { GuestSocket, SocketEvents } from '../../../src/guests/guest-core.ts'
 import { socketOptions } from '../signaling/client.ts'
 
+/** A header. It asks a host that refuses the connection to say why in a message, as to a page. */
+export const readsRefusals = 'harmonydb-reads-refusals'
+
 export function openNodeSocket(url: string, events: SocketEvents): GuestSocket {
-  const socket = new WebSocket(url, socketOptions)
+  const socket = new WebSocket(url, { ...socketOptions, headers: { [readsRefusals]: '1' } })
   socket.binaryType = 'arraybuffer'
   socket.on('open', () => events.onOpen())
   socket.on('message', (data, isBinary) => {

@@ -31,6 +31,8 @@ import {
   heartbeatFrame,
   heartbeatIntervalMs,
 } from '../../network/signal-wire.ts'
+import { limitNotices } from '../limit-notices.ts'
+import { addressesBehind } from '../proxies.ts'
 
 export interface SignalingLimits {
   /** Connections in total; further ones get HTTP 503. Default 10,000. */
@@ -39,8 +41,8 @@ export interface SignalingLimits {
   readonly connectionsPerRoomMax?: number
   /**
    * Connections from one address, or one /64 network in IPv6; further ones get HTTP 429. Default
-   * 1,024. Many tabs may share an address, and all clients behind a reverse proxy do: then raise it
-   * to `connectionsMax`.
+   * 1,024. Many tabs may share an address, and all clients behind a reverse proxy do, unless it is
+   * named in `trustProxy`.
    */
   readonly connectionsPerAddressMax?: number
   /**
@@ -58,6 +60,13 @@ export interface SignalingOptions extends SignalingLimits {
   readonly path?: string
   /** Default 15,000; tests take less. */
   readonly heartbeatIntervalMs?: number
+  /**
+   * Reverse proxies that may tell a client's address in `X-Forwarded-For`: addresses, networks such
+   * as `10.0.0.0/8`, or `loopback`. Default: none.
+   */
+  readonly trustProxy?: readonly string[] | undefined
+  /** Hears that a limit refuses connections, at most once a minute for each limit. */
+  readonly onLimit?: ((message: string) => void) | undefined
 }
 
 export interface SignalingStats {
@@ -111,6 +120,10 @@ export function attachSignaling(server: http.Server, options: SignalingOptions =
   const perAddress = new Map<string, number>()
   let framesRelayed = 0
   let refused = 0
+  const addressOf = addressesBehind(options.trustProxy)
+  const notice = limitNotices(message => options.onLimit?.(message))
+  const overLimit = (limit: keyof SignalingLimits, meaning: string): void =>
+    notice(limit, `connections are refused: ${meaning} (limit ${limit})`)
 
   const acceptor = new WebSocketServer({ noServer: true, maxPayload: frameBytesMax, perMessageDeflate: false })
 
@@ -182,7 +195,10 @@ export function attachSignaling(server: http.Server, options: SignalingOptions =
       if (left > 0) perAddress.set(address, left)
       else perAddress.delete(address)
     })
-    if (members.size >= connectionsPerRoomMax) return cut(client, closeCodes.roomFull, 'the room is full')
+    if (members.size >= connectionsPerRoomMax) {
+      overLimit('connectionsPerRoomMax', `a room has ${connectionsPerRoomMax}`)
+      return cut(client, closeCodes.roomFull, 'the room is full')
+    }
     for (const other of members) if (other.retained !== undefined && other.id !== id) deliver(client, other.retained)
     rooms.set(room, members.add(client))
     socket.on('pong', () => {
@@ -196,10 +212,16 @@ export function attachSignaling(server: http.Server, options: SignalingOptions =
     if (asked !== path) return
     socket.on('error', () => {})
     const join = decodeJoin(query)
-    const address = networkOf(request.socket.remoteAddress)
+    const address = addressOf(request)
     if (join === undefined) return refuse(socket, '400 Bad Request')
-    if (clients.size >= connectionsMax) return refuse(socket, '503 Service Unavailable')
-    if ((perAddress.get(address) ?? 0) >= connectionsPerAddressMax) return refuse(socket, '429 Too Many Requests')
+    if (clients.size >= connectionsMax) {
+      overLimit('connectionsMax', `the server has ${connectionsMax}`)
+      return refuse(socket, '503 Service Unavailable')
+    }
+    if ((perAddress.get(address) ?? 0) >= connectionsPerAddressMax) {
+      overLimit('connectionsPerAddressMax', `${connectionsPerAddressMax} come from ${address}`)
+      return refuse(socket, '429 Too Many Requests')
+    }
     acceptor.handleUpgrade(request, socket, head, webSocket => accept(webSocket, join.room, join.id, address))
   }
 
@@ -236,19 +258,6 @@ export function attachSignaling(server: http.Server, options: SignalingOptions =
       acceptor.close()
     },
   }
-}
-
-/**
- * What the limits of one address hold for: in IPv6 the first 64 bits, because every client has all
- * addresses that begin with them.
- */
-export function networkOf(address = 'unknown'): string {
-  if (!address.includes(':') || address.includes('.')) return address
-  const [before = '', behind] = address.split('::')
-  const groups = before === '' ? [] : before.split(':')
-  const last = behind === undefined || behind === '' ? [] : behind.split(':')
-  while (groups.length + last.length < 8) groups.push('0')
-  return `${[...groups, ...last].slice(0, 4).join(':')}::/64`
 }
 
 /**
