@@ -23,6 +23,7 @@ import {
   withNewerSchema,
 } from './catalog.ts'
 import type { Definition } from './definitions.ts'
+import { pathRefusal } from './dotted-names.ts'
 import { assertReadable, type KnownCatalog } from './known-catalog.ts'
 import { catalogKey, entryKeys, type Fields, isMissing, prefixBytes, prefixOf, strictEntryKeys } from './layout.ts'
 import { encodeDocument, type StoredBytes, storedFields } from './stored-document.ts'
@@ -160,6 +161,8 @@ function targetOf(catalog: Catalog, to: string, entry: Uint8Array, id: Uint8Arra
  */
 export function assertIndexable({ name, indexes }: Definition, document: Fields, id: Uint8Array): void {
   for (const index of indexes) {
+    const refusal = pathRefusal(name, index, document)
+    if (refusal !== undefined) throw refusal
     try {
       strictEntryKeys({ ...index, number: 0 }, document, id)
     } catch (error) {

@@ -9,13 +9,15 @@ import { EntriesReader } from '../database/reader.ts'
 import { CoreStateReader } from '../database/snapshot.ts'
 import type { Live, ReadOptions } from '../database/types.ts'
 import type { Definition } from './definitions.ts'
+import { deleteOf, type Edit, insertOf, putOf, updateOf } from './edits.ts'
 import { encodeId, type Fields } from './layout.ts'
 import { LiveDocuments, type LiveDocumentsOptions } from './live-query.ts'
 import { type GivenQuery, planOf } from './query.ts'
 import { countIn, encodeIds, findIn, getIn, type State } from './read.ts'
 import { countAtOnce, findAtOnce, peekDocuments, type ReadAtOnce } from './read-at-once.ts'
 import type { CollectionSpace } from './space.ts'
-import { deleteFrom, insertInto, putInto, updateIn, type WriteTarget } from './write.ts'
+import type { Soon } from './validation.ts'
+import { copyOf } from './values.ts'
 
 type Written = WrittenDocument<Fields>
 
@@ -45,7 +47,8 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
   }
 
   /** @throws VALIDATION for a query that is none, and as `Database.scan`. */
-  find(query?: GivenQuery, options?: ReadOptions): Promise<Fields[]> {
+  async find(given?: GivenQuery, options?: ReadOptions): Promise<Fields[]> {
+    const query = copyOf(given)
     return this.query(
       options,
       read => findAtOnce(read, query),
@@ -54,7 +57,8 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
   }
 
   /** @throws As `find`. */
-  count(query?: GivenQuery, options?: ReadOptions): Promise<number> {
+  async count(given?: GivenQuery, options?: ReadOptions): Promise<number> {
+    const query = copyOf(given)
     return this.query(
       options,
       read => countAtOnce(read, query),
@@ -63,23 +67,23 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
   }
 
   /** @throws VALIDATION, EXISTS, UNIQUE (with `issues`), and as `Database.put`. */
-  async insert(document: unknown, options?: DocumentWriteOptions): Promise<Written> {
-    return this.space.noticed(this.definition.name, insertInto(this.writing(options), this.definition, document))
+  insert(document: unknown, options?: DocumentWriteOptions): Promise<Written> {
+    return this.write(options, key => insertOf(this.definition, document, this.space.defaultsFor(key)))
   }
 
   /** @throws VALIDATION, UNIQUE, and as `Database.put`. */
-  async put(document: unknown, options?: DocumentWriteOptions): Promise<Written> {
-    return this.space.noticed(this.definition.name, putInto(this.writing(options), this.definition, document))
+  put(document: unknown, options?: DocumentWriteOptions): Promise<Written> {
+    return this.write(options, key => putOf(this.definition, document, this.space.defaultsFor(key)))
   }
 
   /** @throws ABSENT, VALIDATION, UNIQUE, what the function throws, and as `Database.put`. */
-  async update(id: unknown, change: unknown, options?: DocumentWriteOptions): Promise<Written> {
-    return this.space.noticed(this.definition.name, updateIn(this.writing(options), this.definition, id, change))
+  update(id: unknown, change: unknown, options?: DocumentWriteOptions): Promise<Written> {
+    return this.write(options, () => updateOf(this.definition, id, change))
   }
 
   /** @throws As `Database.delete`. */
   async delete(id: unknown, options?: DocumentWriteOptions): Promise<void> {
-    await this.space.noticed(this.definition.name, deleteFrom(this.writing(options), this.definition, id))
+    await this.write(options, () => deleteOf(this.definition, id))
   }
 
   /** @throws VALIDATION, INVALID_KEY, TOO_LARGE for a query that is none. */
@@ -149,13 +153,15 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
     return this.space.noticed(definition.name, unlessAborted(reading, signal, false))
   }
 
-  private writing(options: DocumentWriteOptions | undefined): WriteTarget {
+  private async write(
+    options: DocumentWriteOptions | undefined,
+    editOf: (idempotencyKey: string | undefined) => Soon<Edit>,
+  ): Promise<Written> {
+    const { space, definition } = this
     this.reader.assertOpen()
     const given = optionsOf(options, documentWriteNames)
-    return this.space.writing({
-      idempotencyKey: idempotencyKeyOf(given),
-      timeoutMs: timeoutOf(given),
-      signal: signalOf(given),
-    })
+    const limits = { idempotencyKey: idempotencyKeyOf(given), timeoutMs: timeoutOf(given), signal: signalOf(given) }
+    const writing = space.order.add(space, definition, editOf(limits.idempotencyKey), limits)
+    return space.noticed(definition.name, writing)
   }
 }

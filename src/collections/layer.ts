@@ -7,6 +7,7 @@ import { definitionsOf } from './definitions.ts'
 import { CatalogMemory } from './known-catalog.ts'
 import { CollectionSpace } from './space.ts'
 import { documentsIn, readersIn } from './transaction.ts'
+import { WriteOrder } from './write-order.ts'
 
 /**
  * @param onEvent Called with `duplicate` events.
@@ -19,10 +20,12 @@ export function collectionLayer<C extends CollectionDefinitions>(
   builds = true,
 ): CollectionLayer<C> {
   const definitions = definitionsOf(given)
+  // A database forgets the handles of spaces, so it can have several for one space.
+  const order = new WriteOrder()
   return {
     declared: definitions,
     in(access) {
-      const space = new CollectionSpace(access, definitions, onEvent, builds)
+      const space = new CollectionSpace(access, definitions, onEvent, builds, order)
       const made = definitions.map(definition => [definition.name, new DocumentCollection(space, definition)] as const)
       // A state may have another catalog than the newest.
       const catalogsHere = () => {

@@ -1,32 +1,37 @@
 /** What the collections in the data of one space share: the catalog, and the way of a write. */
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { timestamp } from '../base/ids.ts'
-import { unlessAborted } from '../database/abort.ts'
 import type { SpaceAccess } from '../database/collection-layer.ts'
 import { EntryReader } from '../database/entries.ts'
 import { writeVisibly } from '../database/lives.ts'
-import { aborted, readOptions, timeoutMsDefault } from '../database/options.ts'
-import type { AbortSignalLike, DatabaseEvent } from '../database/types.ts'
+import { readOptions, timeoutMsDefault } from '../database/options.ts'
+import { TransactionDefaults } from '../database/transaction/defaults.ts'
+import type { DatabaseEvent } from '../database/types.ts'
 import type { RangeCheck } from '../shard/state-machine/command.ts'
 import { hasFound } from '../shard/versioned.ts'
 import { IndexBuilder } from './builder.ts'
 import { heldPauseMs, type Planned } from './change.ts'
+import type { DefaultsIn } from './defaults.ts'
 import type { Definition } from './definitions.ts'
 import { CatalogMemory, type KnownCatalog } from './known-catalog.ts'
 import { ChangedDocuments } from './live-changes.ts'
 import { LiveCollection } from './live-collection.ts'
 import { keysOf } from './references.ts'
 import type { WriteTarget } from './write.ts'
+import type { WriteOrder } from './write-order.ts'
 
-const background = { idempotencyKey: undefined, timeoutMs: timeoutMsDefault, signal: undefined }
+const defaultsKept = 256
+const background = { idempotencyKey: undefined, timeoutMs: timeoutMsDefault }
 
 interface Writing {
   readonly idempotencyKey: string | undefined
   readonly timeoutMs: number
-  readonly signal: AbortSignalLike | undefined
 }
 
 export class CollectionSpace {
+  /** As `Place.name`. */
+  readonly name: string
+  readonly order: WriteOrder
   readonly core: SpaceAccess['core']
   readonly source: SpaceAccess['source']
   readonly catalogs: CatalogMemory
@@ -36,17 +41,24 @@ export class CollectionSpace {
   /** The write under way that creates a collection. All others would conflict with it. */
   private creating: Promise<unknown> | undefined
 
+  private readonly isGuest: boolean
+  /** Of the latest calls with idempotency keys, by key. */
+  private readonly defaults = new Map<string, TransactionDefaults>()
   private readonly builder: IndexBuilder
   private readonly onEvent: (event: DatabaseEvent) => void
   /** Collections whose schema is newer than this code. */
   private readonly outdated = new Set<string>()
 
   constructor(
-    { core, source, live, isPreview = false }: SpaceAccess,
+    { name, core, source, live, isPreview = false }: SpaceAccess,
     definitions: readonly Definition[],
     onEvent: (event: DatabaseEvent) => void,
     builds: boolean,
+    order: WriteOrder,
   ) {
+    this.name = name
+    this.order = order
+    this.isGuest = !builds
     this.core = core
     this.source = source
     this.live = live
@@ -70,6 +82,17 @@ export class CollectionSpace {
     const shown = this.shown.get(definition) ?? new LiveCollection(this.changes, definition)
     this.shown.set(definition, shown)
     return shown
+  }
+
+  /** A call that is repeated with its idempotency key gets the defaults of the first one. */
+  defaultsFor(idempotencyKey: string | undefined): DefaultsIn | undefined {
+    if (idempotencyKey === undefined) return undefined
+    const defaults = new TransactionDefaults()
+    defaults.earlier = this.defaults.get(idempotencyKey)?.made() ?? []
+    this.defaults.set(idempotencyKey, defaults)
+    const [oldest] = this.defaults.keys()
+    if (this.defaults.size > defaultsKept) this.defaults.delete(oldest!)
+    return { defaults, space: this.name }
   }
 
   /** A transaction has read this catalog. An app may do all its work in transactions. */
@@ -98,8 +121,8 @@ export class CollectionSpace {
     this.onEvent({ type: 'outdated', collection: name })
   }
 
-  /** The way of one call that writes, within its time. */
-  writing({ idempotencyKey, timeoutMs, signal }: Writing): WriteTarget {
+  /** The way of one write, within its time. */
+  writing({ idempotencyKey, timeoutMs }: Writing): WriteTarget {
     const { core, catalogs } = this
     const untilMs = core.clock.now() + timeoutMs
     const leftMs = (): number => Math.max(1, untilMs - core.clock.now())
@@ -109,13 +132,10 @@ export class CollectionSpace {
       { ops, checks, creates }: Planned,
       ranges: readonly RangeCheck[],
     ): Promise<string | undefined> => {
-      // Validation, or an earlier attempt, may have taken a while.
-      if (signal?.aborted === true) throw aborted(signal, false)
       const bound = hasFound({ checks, ranges }) && lineage !== '' ? lineage : undefined
       try {
         const request = { ops, checks, ranges, lineage: bound, idempotencyKey, timeoutMs: leftMs() }
-        const writing = writeVisibly(core, request)
-        return (await unlessAborted(writing, signal, true)).version
+        return (await writeVisibly(core, request)).version
       } catch (error) {
         if (!isHarmonyError(error, 'CONFLICT')) throw error
         const isLate = core.clock.now() >= untilMs
@@ -133,21 +153,22 @@ export class CollectionSpace {
       catalogs,
       peek: key => core.peek(key),
       looksFirst: false,
+      isGuest: this.isGuest,
       look: async keys => {
         lineage = catalogs.lineage()
-        return unlessAborted(core.getMany(keys, readOptions({ timeoutMs: leftMs() })), signal, false)
+        return core.getMany(keys, readOptions({ timeoutMs: leftMs() }))
       },
       async lookAt(from, to) {
         const options = readOptions({ timeoutMs: leftMs() })
         const request = { ...options, from, to, limit: 2, reverse: false, keysOnly: true, continuation: undefined }
-        const { entries } = await unlessAborted(core.scan({ ...request, once: true }), signal, false)
+        const { entries } = await core.scan({ ...request, once: true })
         const reader = new EntryReader(entries)
         let at = timestamp(0)
         while (reader.next()) if (reader.timestamp() > at) at = reader.timestamp()
         return { keys: keysOf(entries), check: { from, to, count: entries.count, at } }
       },
       write: (planned, ranges) =>
-        planned.creates ? this.create(() => send(planned, ranges), { leftMs, signal }) : send(planned, ranges),
+        planned.creates ? this.create(() => send(planned, ranges), leftMs) : send(planned, ranges),
     }
   }
 
@@ -155,17 +176,14 @@ export class CollectionSpace {
    * Writes unless another write creates a collection at the moment: then, that one comes first.
    * Each call waits for it no longer than its own time.
    */
-  private async create(
-    send: () => Promise<string | undefined>,
-    { leftMs, signal }: Pick<Writing, 'signal'> & { readonly leftMs: () => number },
-  ): Promise<string | undefined> {
+  private async create(send: () => Promise<string | undefined>, leftMs: () => number): Promise<string | undefined> {
     const { creating } = this
     if (creating !== undefined) {
       let cancel = (): void => {}
       const late = new Promise<'late'>(resolve => {
         cancel = this.core.clock.after(leftMs(), () => resolve('late'))
       })
-      const first = await unlessAborted(Promise.race([creating, late]), signal, false).finally(cancel)
+      const first = await Promise.race([creating, late]).finally(cancel)
       if (first !== 'late') return undefined
       throw new HarmonyError('TIMEOUT', 'another write that creates a collection took all the time; try again')
     }

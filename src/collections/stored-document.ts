@@ -12,7 +12,9 @@ import type { EntryReader } from '../database/entries.ts'
 import { shown } from '../database/options.ts'
 import type { Definition } from './definitions.ts'
 import { encodeId, type Fields } from './layout.ts'
-import { invalidDocument, validated } from './validation.ts'
+import { upgraded } from './revision.ts'
+import { carriedOut, invalidDocument } from './validation.ts'
+import { copyOf } from './values.ts'
 
 /** Where an entry's value is. */
 export type StoredBytes = Pick<EntryReader, 'bytes' | 'valueFrom' | 'valueTo'>
@@ -54,7 +56,8 @@ export function documentOf(stored: StoredBytes, definition: Definition): Fields 
 async function migrated(fields: Fields, from: number, definition: Definition): Promise<Fields> {
   const { name, key, migrate } = definition
   try {
-    const document = await validated(definition, migrate === undefined ? fields : migrate(fields, from))
+    const given = migrate === undefined ? fields : await migrate(copyOf(fields), from)
+    const document = await carriedOut(upgraded(definition, fields, given))
     // It stays where it is, so under another id nobody would find it.
     if (equalBytes(encodeId(document[key], key), encodeId(fields[key], key))) return document
     throw invalidDocument(name, [{ message: 'a migration cannot change the id', path: [key] }])

@@ -18,13 +18,16 @@ import type { ReadOptions } from '../database/types.ts'
 import { versionOf } from '../shard/versioned.ts'
 import type { Planned } from './change.ts'
 import type { Definition } from './definitions.ts'
+import { deleteOf, type Edit, insertOf, putOf, storeOf, updateOf } from './edits.ts'
 import type { CatalogMemory } from './known-catalog.ts'
 import type { Fields } from './layout.ts'
 import { catalogKey } from './layout.ts'
 import type { GivenQuery } from './query.ts'
 import { countIn, encodeIds, findIn, getIn, type State } from './read.ts'
 import { keysOf } from './references.ts'
-import { deleteFrom, insertInto, putInto, updateIn, type WriteTarget } from './write.ts'
+import type { Soon } from './validation.ts'
+import { copyOf } from './values.ts'
+import { applyEdit, type WriteTarget } from './write.ts'
 import { WriteQueue } from './write-queue.ts'
 
 type Options = ReadOptions & LockOption
@@ -101,39 +104,49 @@ class DocumentsInTransaction implements TransactionCollection<Fields, Fields, un
   }
 
   /** @throws As `Transaction.getMany`. */
-  getMany(ids: readonly unknown[], options?: Options): Promise<(Fields | undefined)[]> {
-    const encoded = (): readonly Uint8Array[] => encodeIds(ids, this.definition.key)
-    return this.read(options, state => getIn(state, this.definition, encoded()))
+  async getMany(ids: readonly unknown[], options?: Options): Promise<(Fields | undefined)[]> {
+    const encoded = encodeIds(ids, this.definition.key)
+    return this.read(options, state => getIn(state, this.definition, encoded))
   }
 
   /** @throws VALIDATION for a query that is none, and as `Transaction.scan`. */
-  find(query?: GivenQuery, options?: Options): Promise<Fields[]> {
+  async find(given?: GivenQuery, options?: Options): Promise<Fields[]> {
+    const query = copyOf(given)
     return this.read(options, state => findIn(state, this.definition, query))
   }
 
   /** @throws As `find`. */
-  count(query?: GivenQuery, options?: Options): Promise<number> {
+  async count(given?: GivenQuery, options?: Options): Promise<number> {
+    const query = copyOf(given)
     return this.read(options, state => countIn(state, this.definition, query))
   }
 
   /** @throws VALIDATION, EXISTS, UNIQUE (with `issues`), and as `Transaction.put`. */
   insert(document: unknown): Promise<Fields> {
-    return this.write(async target => (await insertInto(target, this.definition, document)).document)
+    return this.write(() => insertOf(this.definition, document, this.part.access.defaults))
   }
 
   /** @throws VALIDATION, UNIQUE, and as `Transaction.put`. */
   put(document: unknown): Promise<Fields> {
-    return this.write(async target => (await putInto(target, this.definition, document)).document)
+    return this.write(() => putOf(this.definition, document, this.part.access.defaults))
+  }
+
+  /**
+   * For hosts of guests: like `put`, for a document that has been validated. No schema runs.
+   * @throws UNIQUE, ABSENT, and as `Transaction.put`.
+   */
+  store(document: Fields): Promise<Fields> {
+    return this.write(() => storeOf(this.definition, document))
   }
 
   /** @throws ABSENT, VALIDATION, UNIQUE, what the function throws, and as `Transaction.put`. */
   update(id: unknown, change: unknown): Promise<Fields> {
-    return this.write(async target => (await updateIn(target, this.definition, id, change)).document)
+    return this.write(() => updateOf(this.definition, id, change))
   }
 
   /** @throws As `Transaction.delete`. */
   delete(id: unknown): Promise<void> {
-    return this.write(target => deleteFrom(target, this.definition, id))
+    return this.write(() => deleteOf(this.definition, id))
   }
 
   private async read<T>(options: Options | undefined, run: (state: State) => Promise<T>): Promise<T> {
@@ -144,11 +157,22 @@ class DocumentsInTransaction implements TransactionCollection<Fields, Fields, un
     return this.heard(run({ source, options: read, lock, catalogs, isOne: access.readsOneState }))
   }
 
-  private write<T>(run: (target: WriteTarget) => Promise<T>): Promise<T> {
+  /** @param editOf Called at once, so that it takes the arguments as they are now. */
+  private write<T>(editOf: () => Soon<Edit>): Promise<T> {
     const { access, queue, target } = this.part
-    return queue.add(async () => {
+    let edit: Soon<Edit>
+    try {
       access.assertWritable()
-      return this.heard(run(target))
+      edit = editOf()
+    } catch (error) {
+      edit = Promise.reject(error)
+    }
+    // Its turn comes later, and reports the error.
+    if (edit instanceof Promise) edit.catch(() => {})
+    return queue.add(async () => {
+      const made = edit instanceof Promise ? await edit : edit
+      access.assertWritable()
+      return this.heard(applyEdit(target, this.definition, made)) as Promise<T>
     })
   }
 

@@ -1,23 +1,25 @@
 /**
- * Writes of documents: validate, plan, write, and after a conflict look at the newest state and
- * plan again. A database sends the conditions with the write, and reads only if there is a
- * conflict. A transaction reads first, and its commit checks the conditions.
+ * Writes of documents: decide, plan, write, and after a conflict look at the newest state and plan
+ * again. A database sends the conditions with the write, and reads only if there is a conflict. A
+ * transaction reads first, and its commit checks the conditions.
+ *
+ * Several edits of one document go out as one write. It stores the last result, under the
+ * conditions of all of them, so each edit succeeds or fails as it would alone.
  */
-import { concatBytes, equalBytes } from '../base/bytes.ts'
-import { HarmonyError } from '../base/errors.ts'
-import { KeyMap } from '../base/key-map.ts'
+import { concatBytes } from '../base/bytes.ts'
+import { KeyMap, keyText } from '../base/key-map.ts'
+import type { CoreOp } from '../database/core.ts'
 import { EntryReader, type PackedEntries } from '../database/entries.ts'
-import { invalid, isArray, shown } from '../database/options.ts'
-import { noRanges, type RangeCheck } from '../shard/state-machine/command.ts'
+import type { RangeCheck } from '../shard/state-machine/command.ts'
 import { versionOf } from '../shard/versioned.ts'
 import { collectionIn } from './catalog.ts'
 import { assertIndexable, type Planned, planChange, type Seen, type SeenEntry, type StoredDocument } from './change.ts'
 import type { Definition } from './definitions.ts'
+import { type Edit, rewriteOf } from './edits.ts'
 import { type CatalogMemory, readWithCatalog } from './known-catalog.ts'
-import { encodeId, type Fields, prefixOf } from './layout.ts'
+import { type Fields, prefixOf } from './layout.ts'
 import { assertNotReferred, type RangeTarget } from './references.ts'
 import { documentOf, isOutdated } from './stored-document.ts'
-import { invalidDocument, validated, validatedOver } from './validation.ts'
 
 export interface WriteTarget extends RangeTarget {
   readonly catalogs: CatalogMemory
@@ -29,62 +31,43 @@ export interface WriteTarget extends RangeTarget {
   peek?(key: Uint8Array): PackedEntries | undefined
   /** All conditions have to be read before `write`. */
   readonly looksFirst: boolean
+  /** The write goes to a host, whose rules have to see the result of each edit. */
+  readonly isGuest?: boolean
 }
 
-export interface Stored {
-  readonly document: Fields
+/** The edits that one write is for. */
+export interface Batch {
+  /** At least one, all of the same document. Those at the end may be left for another write. */
+  readonly edits: readonly Edit[]
+  /** Waits for the app's code in the edit at this position. Undefined: it takes too long. */
+  awaited?<T>(work: Promise<T>, position: number): Promise<{ readonly value: T } | undefined>
+  /** Sends the write for the edits with these outcomes. Undefined: they are planned again. */
+  send?(outcomes: readonly Outcome[], write: () => Promise<string | undefined>): Promise<string | undefined>
+  /** The caller of this edit no longer waits for it. */
+  isWithdrawn?(position: number): boolean
+}
+
+export type Outcome = { readonly document: Fields | undefined } | { readonly error: unknown }
+
+export interface Applied {
+  /** Of the write. Empty if there was nothing to write. */
   readonly version: string
+  /** For the first edits of the batch. */
+  readonly outcomes: readonly Outcome[]
 }
 
-/** Returns what to store in place of the document that there is. Undefined: nothing. */
-type Decide = (stored: Fields | undefined) => Fields | undefined | Promise<Fields | undefined>
+/** A write of a guest has at most this many results of one document, and ends at this size. */
+const guestResultsMax = 32
+const guestBytesMax = 64 * 1024
 
-/** @throws VALIDATION, EXISTS, UNIQUE, and the errors of the target. */
-export async function insertInto(target: WriteTarget, definition: Definition, given: unknown): Promise<Stored> {
-  const { name, key } = definition
-  const document = await validated(definition, given)
-  const decide: Decide = stored => {
-    if (stored === undefined) return document
-    const message = `"${name}" already has a document with the ${key} ${shown(document[key])}`
-    throw new HarmonyError('EXISTS', message, { issues: [{ message: 'is taken', path: [key] }] })
-  }
-  const { version } = await change(target, definition, idOf(definition, document), decide, 'new')
-  return { document, version }
-}
-
-/** @throws VALIDATION, UNIQUE, and the errors of the target. */
-export async function putInto(target: WriteTarget, definition: Definition, given: unknown): Promise<Stored> {
-  const valid = await validated(definition, given)
-  let document = valid
-  const decide: Decide = async stored => {
-    document = stored === undefined ? valid : await validatedOver(definition, stored, valid)
-    return document
-  }
-  const { version, present } = await change(target, definition, idOf(definition, valid), decide, 'replaced')
-  return { document: present ?? document, version }
-}
-
-/** @throws ABSENT, VALIDATION, UNIQUE, what the function throws, and the errors of the target. */
-export async function updateIn(
-  target: WriteTarget,
-  definition: Definition,
-  id: unknown,
-  given: unknown,
-): Promise<Stored> {
-  const { name, key } = definition
-  const encoded = encodeId(id, key)
-  if (typeof given !== 'function' && (typeof given !== 'object' || given === null || isArray(given)))
-    throw invalid(`update takes an object with the changed fields, or a function, not ${shown(given)}`)
-  let document: Fields = {}
-  const { version, present } = await change(target, definition, encoded, async stored => {
-    if (stored === undefined) throw new HarmonyError('ABSENT', `"${name}" has no document with the ${key} ${shown(id)}`)
-    const changed: unknown = typeof given === 'function' ? await given({ ...stored }) : { ...stored, ...given }
-    document = await validatedOver(definition, stored, changed as Fields)
-    if (equalBytes(encoded, idOf(definition, document))) return document
-    const message = 'an update cannot change the id; delete the document, and insert another one'
-    throw invalidDocument(name, [{ message, path: [key] }])
-  })
-  return { document: present ?? document, version }
+/**
+ * Applies one edit, and returns the document as it is stored.
+ * @throws What the edit throws, UNIQUE, ABSENT, REFERENCED, and the errors of the target.
+ */
+export async function applyEdit(target: WriteTarget, definition: Definition, edit: Edit): Promise<Fields | undefined> {
+  const outcome = (await applyEdits(target, definition, { edits: [edit] })).outcomes[0]!
+  if ('error' in outcome) throw outcome.error
+  return outcome.document
 }
 
 /**
@@ -94,49 +77,14 @@ export async function updateIn(
  */
 export async function rewriteIn(target: WriteTarget, definition: Definition, id: Uint8Array): Promise<void> {
   const seen = await look(target, definition, id, [])
-  if (seen.stored === undefined || !isOutdated(seen.stored, definition)) return
-  await change(target, definition, id, stored => stored, 'rewritten')
+  if (seen.stored !== undefined && isOutdated(seen.stored, definition))
+    await applyEdit(target, definition, rewriteOf(id))
 }
 
-/** @throws REFERENCED, and the errors of the target. */
-export async function deleteFrom(target: WriteTarget, definition: Definition, id: unknown): Promise<void> {
-  await change(target, definition, encodeId(id, definition.key), undefined)
-}
-
-/** @throws VALIDATION */
-function idOf({ name, key }: Definition, document: Fields): Uint8Array {
-  try {
-    return encodeId(Object.hasOwn(document, key) ? document[key] : undefined, key)
-  } catch (error) {
-    throw invalidDocument(name, [{ message: (error as Error).message, path: [key] }])
-  }
-}
-
-interface Changed {
-  /** Of the write. Empty if there was nothing to do. */
-  readonly version: string
-  /**
-   * The document that is there, if an earlier write with the same idempotency key has taken effect
-   * instead of this one.
-   */
-  readonly present?: Fields
-}
-
-/**
- * Writes what `decide` makes of the document with this id.
- * @param decide Undefined: deletes it, also if it cannot be migrated.
- * @param as `new`: the first attempt assumes that there is no such document. `rewritten`: it stays,
- *   even if one of the indexes cannot hold it. `replaced`: one that cannot be migrated counts as
- *   absent.
- */
-async function change(
-  target: WriteTarget,
-  definition: Definition,
-  id: Uint8Array,
-  decide: Decide | undefined,
-  as: 'new' | 'changed' | 'rewritten' | 'replaced' = 'changed',
-): Promise<Changed> {
-  const isNew = as === 'new'
+/** @throws The errors of the target. Those of single edits are in the outcomes. */
+export async function applyEdits(target: WriteTarget, definition: Definition, batch: Batch): Promise<Applied> {
+  const { id, kind } = batch.edits[0]!
+  const isNew = kind === 'insert'
   // A guest may not be allowed to look whether there is such a document.
   if (isNew && target.peek !== undefined && target.catalogs.newest === undefined)
     await readWithCatalog(
@@ -150,35 +98,98 @@ async function change(
   let isAssumed = seen !== undefined
   seen ??= await look(target, definition, id, [])
   for (;;) {
-    let planned: Planned
-    let ranges = noRanges
-    try {
-      const { stored } = seen
-      const former = stored && decide && (await formerOf(stored, definition, as === 'replaced'))
-      const document = await decide?.(former)
-      if (document === undefined && stored === undefined) return { version: '' }
-      if (document !== undefined && as !== 'rewritten') assertIndexable(definition, document, id)
-      planned = planChange(definition, seen, id, document, target.looksFirst)
-      if (document === undefined) ranges = await assertNotReferred(target, definition, seen.known.catalog, id)
-    } catch (error) {
-      if (!isAssumed) throw error
+    const { outcomes, plans, ranges } = await decided(target, definition, batch, seen)
+    if (plans.length === 0) {
+      if (!isAssumed) return { version: '', outcomes }
       isAssumed = false
       seen = await look(target, definition, id, [])
       continue
     }
+    // The write checks the version of the document, so it also confirms the errors of other edits.
+    const planned = plans.length === 1 ? plans[0]! : merged(plans, target.isGuest === true)
     const { checks, unseen } = planned
-    const version = unseen.length > 0 ? undefined : await target.write(planned, ranges)
+    const write = () => target.write(planned, ranges)
+    const version = unseen.length > 0 ? undefined : await (batch.send?.(outcomes, write) ?? write())
     if (version !== undefined) {
       const { stored } = seen
-      // In a transaction, nothing has a version yet.
+      // An earlier write with the same idempotency key has taken effect instead of this one. In a
+      // transaction, nothing has a version yet.
       const isRepeat = !target.looksFirst && stored !== undefined && version <= versionOf(stored.at)
-      return isRepeat ? { version, present: await documentOf(stored, definition) } : { version }
+      if (!isRepeat || kind === 'delete') return { version, outcomes }
+      return { version, outcomes: [{ document: await documentOf(stored, definition) }] }
     }
-    const [, , ...entries] = checks
     isAssumed = false
-    seen = await look(target, definition, id, [...entries.map(({ key }) => key), ...unseen])
+    // An edit that was refused has no conditions here, but has to find the same entries again.
+    const entries: Uint8Array[] = [...checks.slice(2).map(({ key }) => key), ...unseen]
+    seen = await look(target, definition, id, batch.edits.length > 1 ? [...seen.keys, ...entries] : entries)
     // Nothing was sent yet. If it repeats an earlier insert, only the write itself can tell.
-    if (isNew && unseen.length > 0 && !target.looksFirst) seen = { ...seen, stored: undefined }
+    if (isNew && unseen.length > 0 && !target.looksFirst && batch.edits.length === 1)
+      seen = { ...seen, stored: undefined }
+  }
+}
+
+interface Decided {
+  readonly outcomes: readonly Outcome[]
+  /** For each edit that changes something: the write from the stored document to its result. */
+  readonly plans: readonly Planned[]
+  readonly ranges: readonly RangeCheck[]
+}
+
+/** Runs the edits one after the other, each on the result of those before. */
+async function decided(target: WriteTarget, definition: Definition, batch: Batch, seen: Seen): Promise<Decided> {
+  const { stored } = seen
+  const outcomes: Outcome[] = []
+  const plans: Planned[] = []
+  let ranges: readonly RangeCheck[] = []
+  let current: Fields | undefined
+  let bytes = 0
+  for (const [position, { id, kind, decide }] of batch.edits.entries()) {
+    if (target.isGuest === true && (plans.length >= guestResultsMax || bytes >= guestBytesMax)) break
+    if (batch.isWithdrawn?.(position) === true) {
+      outcomes.push({ error: undefined })
+      continue
+    }
+    try {
+      const isFirst = plans.length === 0
+      if (isFirst)
+        current = stored && kind !== 'delete' ? await formerOf(stored, definition, kind === 'put') : undefined
+      let document = decide(current)
+      if (document instanceof Promise) {
+        const result = await (batch.awaited?.(document, position) ?? document.then(value => ({ value })))
+        if (result === undefined) break
+        document = result.value
+      }
+      if (document !== undefined || (isFirst ? stored : current) !== undefined) {
+        if (document !== undefined && kind !== 'rewrite') assertIndexable(definition, document, id)
+        const planned = planChange(definition, seen, id, document, target.looksFirst)
+        if (document === undefined) ranges = await assertNotReferred(target, definition, seen.known.catalog, id)
+        const row = rowOf(planned)
+        bytes += row.type === 'put' ? row.value.length : 0
+        plans.push(planned)
+        current = document
+      }
+      outcomes.push({ document })
+    } catch (error) {
+      outcomes.push({ error })
+    }
+  }
+  return { outcomes, plans, ranges }
+}
+
+/** The operation on the document itself. */
+const rowOf = ({ ops, entriesFrom }: Planned): CoreOp => ops[entriesFrom - 1]!
+
+/** The last plan, with the conditions of all. */
+function merged(plans: readonly Planned[], sendsAll: boolean): Planned {
+  const last = plans.at(-1)!
+  const earlier = sendsAll ? plans.slice(0, -1).map(rowOf) : []
+  const checks = new Map(plans.flatMap(plan => plan.checks).map(check => [keyText(check.key), check]))
+  return {
+    ...last,
+    ops: [...earlier, ...last.ops],
+    entriesFrom: earlier.length + last.entriesFrom,
+    checks: [...checks.values()],
+    unseen: plans.flatMap(plan => plan.unseen),
   }
 }
 
@@ -196,23 +207,28 @@ async function formerOf(
   }
 }
 
+interface Looked extends Seen {
+  /** Of the entries. */
+  readonly keys: readonly Uint8Array[]
+}
+
 /**
  * What the first attempt can assume without a read: the catalog that is known, and the document if
  * it is in memory. The write checks the versions of both.
  */
-function assumed(target: WriteTarget, { name }: Definition, id: Uint8Array, isNew: boolean): Seen | undefined {
+function assumed(target: WriteTarget, { name }: Definition, id: Uint8Array, isNew: boolean): Looked | undefined {
   const known = target.catalogs.newest
   if (known === undefined || target.peek === undefined) return undefined
   // Live results may have read a catalog that only a draft would write.
   if (known.at === 0 && known.catalog.collections.length > 0) return undefined
-  if (isNew) return { known, stored: undefined, entries: new KeyMap() }
+  if (isNew) return { known, stored: undefined, entries: new KeyMap(), keys: [] }
   const collection = collectionIn(known.catalog, name)
   const entries = collection && target.peek(concatBytes(prefixOf(collection.number), id))
   if (entries === undefined) return undefined
   const reader = new EntryReader(entries)
   // An absent document may have been written a moment ago.
   if (!reader.next() || !reader.present) return undefined
-  return { known, stored: storedIn(reader), entries: new KeyMap() }
+  return { known, stored: storedIn(reader), entries: new KeyMap(), keys: [] }
 }
 
 /** Reads the catalog, the document and these index entries from one state. */
@@ -220,12 +236,13 @@ async function look(
   target: WriteTarget,
   definition: Definition,
   id: Uint8Array,
-  entries: readonly Uint8Array[],
-): Promise<Seen> {
+  keys: readonly Uint8Array[],
+): Promise<Looked> {
+  const entries = [...new Map(keys.map(key => [keyText(key), key])).values()]
   const { known, collection, reader } = await readWithCatalog(
     target.catalogs,
     definition,
-    keys => target.look(keys),
+    all => target.look(all),
     prefix => (prefix === undefined ? entries : [concatBytes(prefix, id), ...entries]),
   )
   if (collection !== undefined) reader.next()
@@ -236,7 +253,7 @@ async function look(
     const owner = reader.present ? reader.bytes.slice(reader.valueFrom, reader.valueTo) : null
     found.set(key, { owner, at: reader.timestamp() })
   }
-  return { known, stored, entries: found }
+  return { known, stored, entries: found, keys: entries }
 }
 
 function storedIn(reader: EntryReader): StoredDocument {

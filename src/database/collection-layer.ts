@@ -7,6 +7,7 @@ import type { SpaceCore } from './core.ts'
 import type { PackedEntries } from './entries.ts'
 import type { LiveResult, OpenLive } from './live-result.ts'
 import type { ReadSource } from './reader.ts'
+import type { TransactionDefaults } from './transaction/defaults.ts'
 import type { OwnChange } from './transaction/own-writes.ts'
 
 /** What stored documents have to agree with, for an app to read them. */
@@ -46,6 +47,8 @@ export interface TransactionDocuments<C> {
 
 /** A key space as the layer above sees it: in bytes. */
 export interface SpaceAccess {
+  /** As `Place.name`. */
+  readonly name: string
   readonly core: SpaceCore
   /** Reads the newest data that the options allow. */
   readonly source: ReadSource
@@ -65,6 +68,8 @@ export interface TransactionAccess {
   /** Reads for the application, as its isolation level and locking say. */
   readonly source: ReadSource
   readonly readsOneState: boolean
+  /** Undefined where nothing can be written. `space` is the `Place.name` of this part. */
+  readonly defaults?: { readonly defaults: TransactionDefaults; readonly space: string }
   /** Reads without a lock. The commit checks at every isolation level that nothing has changed. */
   look(keys: readonly Uint8Array[]): PackedEntries | Promise<PackedEntries>
   /** Reads the first keys of a range. The commit checks at every level that it is unchanged. */

@@ -60,7 +60,7 @@ export interface CollectionOptions<S extends StandardSchemaV1, K, I, R> {
    * of the old documents: `migrate: (old: { id: string }) => …`.
    */
   // A method, because only the parameters of methods may have a narrower type.
-  migrate?(document: Record<string, unknown>, from: number): Input<S>
+  migrate?(document: Record<string, unknown>, from: number): Input<S> | Promise<Input<S>>
 }
 
 /** A collection as `open` takes it. Create one with `collection`. */

@@ -31,6 +31,7 @@ import {
   timeoutOf,
 } from './options.ts'
 import { changesOf } from './past.ts'
+import { placeOf } from './places.ts'
 import { PreparedFacade } from './prepared.ts'
 import { decodeEntry, EntriesReader, onlyOf, type ReadSource, readDefaults, tooMany } from './reader.ts'
 import { CoreStateReader } from './snapshot.ts'
@@ -92,6 +93,7 @@ export abstract class CoreKeySpace<C extends SpaceCore> implements KeySpace, Rea
 
   protected get documents(): SpaceDocuments<unknown> | undefined {
     this.inSpace ??= this.layers.collections?.in({
+      name: placeOf(this).name,
       core: this.core,
       source: this,
       live: (id, open, first) => this.liveResults().get(id, { open }, this.layers.hasDrafts?.() ? undefined : first),

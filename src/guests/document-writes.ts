@@ -8,8 +8,8 @@ import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
 import type { Definition } from '../collections/definitions.ts'
 import { encodeId, type Fields, prefixBytes } from '../collections/layout.ts'
+import { acceptedOutput } from '../collections/revision.ts'
 import { schemaVersionOf, storedFields } from '../collections/stored-document.ts'
-import { validated } from '../collections/validation.ts'
 import type { CoreOp } from '../database/core.ts'
 import { decodeKey } from '../database/encoding/key.ts'
 import type { CoreTransaction } from '../database/transaction/transaction.ts'
@@ -22,7 +22,7 @@ import { isCatalog, isRow } from './rows.ts'
 /** The part of a transaction's collection that this needs, for documents of any type. */
 interface Documents {
   get(id: unknown): Promise<Fields | undefined>
-  put(document: unknown): Promise<Fields>
+  store(document: Fields): Promise<Fields>
   delete(id: unknown): Promise<void>
 }
 
@@ -61,6 +61,8 @@ export async function documentOpsOf(
   tx: CoreTransaction,
 ): Promise<DocumentOp[]> {
   const found: DocumentOp[] = []
+  /** A burst of calls is one write with several results of a document. */
+  const written = new Map<string, Fields | undefined>()
   for (const op of ops) {
     if (!isRow(op.key) || isCatalog(op.key)) continue
     const place = documents?.placeOf(op.key)
@@ -72,8 +74,10 @@ export async function documentOpsOf(
     if (!parts.ok || parts.value.length !== 1)
       throw new ForGuest(new HarmonyError('INVALID_KEY', 'this is no id of a document'))
     const id = parts.value[0]!
-    const document = op.type === 'delete' ? undefined : await telling(documentIn(op, definition))
-    const before = taken.has(keyText(op.key)) ? undefined : await documentAt(id, definition, tx)
+    const text = keyText(op.key)
+    const before = written.has(text) || taken.has(text) ? written.get(text) : await documentAt(id, definition, tx)
+    const document = op.type === 'delete' ? undefined : await telling(documentIn(op, definition, before))
+    written.set(text, document)
     found.push({ definition, id, document, before })
   }
   return found
@@ -95,14 +99,18 @@ async function documentAt(id: KeyPart, definition: Definition, tx: CoreTransacti
  * The document of a row, valid. It must have the id of the row: the rules decide about that id, and
  * the document is stored under its own.
  */
-async function documentIn({ key, value }: CoreOp & { type: 'put' }, definition: Definition): Promise<Fields> {
+async function documentIn(
+  { key, value }: CoreOp & { type: 'put' },
+  definition: Definition,
+  before: Fields | undefined,
+): Promise<Fields> {
   const stored = { bytes: value, valueFrom: 0, valueTo: value.length }
   const version = schemaVersionOf(stored)
   if (version > definition.version) {
     const message = `this host has version ${definition.version} of "${definition.name}", and the page version ${version}; retry when the host is up to date`
     throw new ForGuest(new HarmonyError('NO_QUORUM', message))
   }
-  const document = await validated(definition, storedFields(stored, definition.name))
+  const document = await acceptedOutput(definition, storedFields(stored, definition.name), before)
   const id = encodeId(document[definition.key], definition.key)
   if (equalBytes(id, key.subarray(prefixBytes))) return document
   throw new HarmonyError('INVALID_KEY', `the ${definition.key} of this document is not that of its row`)
@@ -111,7 +119,7 @@ async function documentIn({ key, value }: CoreOp & { type: 'put' }, definition: 
 export async function writeDocuments(tx: CoreTransaction, ops: readonly DocumentOp[]): Promise<void> {
   for (const { definition, id, document } of ops) {
     const documents = documentsOf(tx, definition)
-    await telling<unknown>(document === undefined ? documents.delete(id) : documents.put(document))
+    await telling<unknown>(document === undefined ? documents.delete(id) : documents.store(document))
   }
 }
 

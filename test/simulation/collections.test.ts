@@ -30,14 +30,15 @@ const mutations: readonly Mutation[] = [
     ],
   },
   {
-    file: 'src/collections/validation.ts',
+    file: 'src/collections/edits.ts',
     edits: [
-      [
-        'const valid = await validated(definition, given)',
-        `const valid = ${without('K5')} ? given : await validated(definition, given)`,
-      ],
-      ['[...fields, ...unknown]', `[...fields, ...(${without('K6')} ? [] : unknown)]`],
+      ['let made = yield* validated(', `let made = ${without('K5')} ? withoutUndefined(given) : yield* validated(`],
+      ['const made = yield* validated(', `const made = ${without('K5')} ? given : yield* validated(`],
     ],
+  },
+  {
+    file: 'src/collections/unknown-fields.ts',
+    edits: [['|| isRemoved) continue', `|| isRemoved || ${without('K6')}) continue`]],
   },
   {
     file: 'src/collections/read.ts',

@@ -26,6 +26,7 @@ import type {
 } from '../types.ts'
 import type { AttemptOptions } from './attempt.ts'
 import { callerOf } from './callers.ts'
+import type { TransactionDefaults } from './defaults.ts'
 import { LockedReads } from './locked-reads.ts'
 import type { OwnLocks } from './own-locks.ts'
 import { OwnWrites, type WritesThen } from './own-writes.ts'
@@ -34,6 +35,7 @@ import { type ReadingTransaction, TransactionReads } from './transaction-reads.t
 
 /** The transaction that this is a part of. */
 export interface WholeTransaction extends ReadingTransaction {
+  readonly defaults: TransactionDefaults
   /** The locks in all spaces. */
   ownLocks(): OwnLocks
   lockOf(options: (ReadOptions & LockOption) | undefined): LockMode | undefined
@@ -72,7 +74,15 @@ export class SpacePart implements Transaction, ReadSource {
   get collections(): TransactionCollections<NoNames> {
     const { place, reads, writes, whole, isolation } = this
     const assertWritable = (): void => whole.assertWritable()
-    this.inSpace ??= documentsOf({ place, source: this, reads, writes, isolation, assertWritable })
+    this.inSpace ??= documentsOf({
+      place,
+      source: this,
+      reads,
+      writes,
+      isolation,
+      defaults: whole.defaults,
+      assertWritable,
+    })
     return this.inSpace.collections
   }
 

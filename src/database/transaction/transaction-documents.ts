@@ -3,6 +3,7 @@ import type { TransactionDocuments } from '../collection-layer.ts'
 import type { Place } from '../places.ts'
 import { type ReadSource, readDefaults } from '../reader.ts'
 import type { Isolation } from '../types.ts'
+import type { TransactionDefaults } from './defaults.ts'
 import type { OwnWrites } from './own-writes.ts'
 import type { TransactionReads } from './transaction-reads.ts'
 
@@ -14,6 +15,7 @@ export interface DocumentsPart {
   readonly reads: TransactionReads
   readonly writes: OwnWrites
   readonly isolation: Isolation
+  readonly defaults: TransactionDefaults
   /** @throws READ_ONLY, or the error that ended the transaction. */
   assertWritable(): void
 }
@@ -25,12 +27,14 @@ export function documentsOf({
   reads,
   writes,
   isolation,
+  defaults,
   assertWritable,
 }: DocumentsPart): TransactionDocuments<unknown> {
   const documents = place.documents?.()?.within({
     noConsistency,
     source,
     readsOneState: isolation !== 'read-committed',
+    defaults: { defaults, space: place.name },
     look: keys => reads.entriesOf(keys, readDefaults, true),
     lookAt: async (from, to, limit) => {
       const request = { ...readDefaults, from, to, limit, reverse: false, keysOnly: true, continuation: undefined }

@@ -58,6 +58,7 @@ import type { Attempt, AttemptHost, AttemptOptions, PlaceState } from './attempt
 import { callerOf } from './callers.ts'
 import type { Touched } from './contended-keys.ts'
 import type { Expiring } from './deadlines.ts'
+import { TransactionDefaults } from './defaults.ts'
 import { LockedReads } from './locked-reads.ts'
 import { OwnLocks } from './own-locks.ts'
 import { OwnWrites, type WritesThen } from './own-writes.ts'
@@ -89,6 +90,7 @@ export class CoreTransaction implements OpenTransaction, Expiring, WholeTransact
   /** Its parts in other spaces. */
   private others: Map<string, SpacePart> | undefined
   private inHome: TransactionDocuments<unknown> | undefined
+  private filled: TransactionDefaults | undefined
   private onEnded: ((error: HarmonyError) => void) | undefined
   private readonly onAbort: (() => void) | undefined
 
@@ -121,12 +123,19 @@ export class CoreTransaction implements OpenTransaction, Expiring, WholeTransact
     return callerOf(this)
   }
 
+  /** What schemas have filled into its documents, in all spaces. */
+  get defaults(): TransactionDefaults {
+    this.filled ??= new TransactionDefaults()
+    return this.filled
+  }
+
   /** The documents of its home, inside this transaction. */
   get collections(): TransactionCollections<NoNames> {
-    const { reads, writes, host, options } = this
+    const { reads, writes, host, options, defaults } = this
     const place = placeOf(host.home)
     const assertWritable = (): void => this.assertWritable()
-    this.inHome ??= documentsOf({ place, source: this, reads, writes, isolation: options.isolation, assertWritable })
+    const { isolation } = options
+    this.inHome ??= documentsOf({ place, source: this, reads, writes, isolation, defaults, assertWritable })
     return this.inHome.collections
   }
 

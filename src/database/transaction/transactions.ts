@@ -123,16 +123,17 @@ class Transactions implements TransactionRunner {
         resolve,
         reject,
       }
-      void this.carryOut(call, 0, undefined)
+      void this.carryOut(call, undefined, undefined)
     })
   }
 
   private async carryOut<T>(
     call: Call<T>,
-    startOrder: number,
+    previous: CoreTransaction | undefined,
     moment: readonly PlaceState[] | undefined,
   ): Promise<void> {
-    const tx = this.attempt(call.run, startOrder, call.deadlineMs, moment)
+    const tx = this.attempt(call.run, previous?.startOrder ?? 0, call.deadlineMs, moment)
+    if (previous !== undefined) tx.defaults.earlier = previous.defaults.made()
     call.tx = tx
     // A timeout, a signal or another call may end the transaction while `fn` is still running.
     tx.whenEnded(error => void this.failed(call, tx, error))
@@ -158,7 +159,7 @@ class Transactions implements TransactionRunner {
       const wasReading = !tx.hasWritten || why !== error || isHarmonyError(error, 'SNAPSHOT_TOO_OLD')
       call.misread = wasReading ? call.misread + 1 : 0
       const moment = await this.beforeRetry(call, tx, why)
-      void this.carryOut(call, tx.startOrder, moment)
+      void this.carryOut(call, tx, moment)
     } catch (reason) {
       this.leaveTurn(call)
       call.reject(call.mayBeCommitted ? afterUnknown(reason) : reason)

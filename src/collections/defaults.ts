@@ -1,0 +1,88 @@
+/**
+ * Defaults such as a random id, for code that runs again: a transaction after a conflict, a draft
+ * after its preview, a call with the same idempotency key.
+ *
+ * K9  A write that is repeated gets the values that the schema filled in the first time.
+ */
+import { crc32c } from '../base/checksum.ts'
+import { isArray } from '../database/options.ts'
+import type { FilledDefaults, TransactionDefaults } from '../database/transaction/defaults.ts'
+import type { Definition } from './definitions.ts'
+import type { Fields } from './layout.ts'
+import { probed, type Steps, validated } from './validation.ts'
+import { copyOf, encoded, fieldOf, isRecord, isSame, type Path, valueAt, withValueAt } from './values.ts'
+
+/** The defaults of one run, for the writes to one space. */
+export interface DefaultsIn {
+  readonly defaults: TransactionDefaults
+  readonly space: string
+}
+
+type Filled = FilledDefaults['fields']
+
+/**
+ * Like `validated`, for the input of `insert` and `put`.
+ * @param given A copy that nobody changes.
+ */
+export function* validatedWithDefaults(
+  definition: Definition,
+  given: unknown,
+  { defaults, space }: DefaultsIn,
+): Steps<Fields> {
+  const { name: collection, key } = definition
+  const digests = () => ({ input: digestOf(given), id: digestOf(fieldOf(given, key)) })
+  // Before any wait, so that the order of the calls decides.
+  const wanted = defaults.earlier.length === 0 ? undefined : { space, collection, ...digests() }
+  const earlier = wanted && defaults.claim(wanted)
+  let fields: Filled = []
+  defaults.note(() => (fields.length === 0 ? earlier : { space, collection, ...digests(), fields }))
+  let made = yield* validated(definition, given)
+  if (earlier !== undefined && earlier.input === wanted?.input) made = withAll(made, earlier.fields)
+  else if (earlier !== undefined) made = yield* withRandomDefaults(definition, given, made, earlier.fields)
+  if (defaults.newId !== undefined && fieldOf(given, key) === undefined && earlier === undefined) {
+    const other = (yield* probed(definition, given)).made
+    if (!isSame(other?.[key], made[key])) {
+      const id = defaults.newId(collection, made[key])
+      made = yield* withRandomDefaults(definition, given, made, [[[key], id]])
+    }
+  }
+  fields = copyOf(filledIn(made, given))
+  return made
+}
+
+/** For another input than the first time. What follows from the input is computed anew. */
+function* withRandomDefaults(definition: Definition, given: unknown, made: Fields, fields: Filled): Steps<Fields> {
+  const other = (yield* probed(definition, given)).made
+  const random = fields.filter(
+    ([path]) => valueAt(given, path) === undefined && !isSame(valueAt(made, path), valueAt(other, path)),
+  )
+  if (random.length === 0) return made
+  const fed = (yield* probed(definition, withAll(given, random))).made
+  // A default that is also transformed must not go through the schema again.
+  const isTransformed =
+    fed === undefined || !isSame(filledIn(fed, given), filledIn((yield* probed(definition, fed)).made, given))
+  return isTransformed ? withAll(made, random) : fed
+}
+
+const withAll = <T>(whole: T, fields: Filled): T =>
+  fields.reduce((result, [path, value]) => withValueAt(result, path, copyOf(value)), whole)
+
+/** The values of a schema's output that its input lacks. */
+export function filledIn(made: unknown, given: unknown, path: Path = [], found: [Path, unknown][] = []): Filled {
+  const isList = isArray(made) && isArray(given) && made.length === given.length
+  if (!isList && !(isRecord(made) && isRecord(given))) return found
+  for (const name of Object.keys(made as Fields)) {
+    const [value, input] = [(made as Fields)[name], fieldOf(given, name)]
+    if (value === undefined || (input !== undefined && typeof value !== 'object')) continue
+    const at = [...path, isList ? Number(name) : name]
+    if (input === undefined) found.push([at, value])
+    else filledIn(value, input, at, found)
+  }
+  return found
+}
+
+/** 0 for no value, and for one that cannot be encoded. */
+function digestOf(value: unknown): number {
+  const bytes = value === undefined ? undefined : encoded(value)
+  return bytes === undefined ? 0 : crc32c(bytes)
+}

@@ -1,0 +1,148 @@
+/**
+ * What `insert`, `put`, `update` and `delete` do to a document. An edit takes its arguments when it
+ * is made, so the caller may change them right after the call.
+ */
+import { equalBytes } from '../base/bytes.ts'
+import { HarmonyError, isHarmonyError } from '../base/errors.ts'
+import { invalid, isArray, shown } from '../database/options.ts'
+import { type DefaultsIn, validatedWithDefaults } from './defaults.ts'
+import type { Definition } from './definitions.ts'
+import { assertNoPaths } from './dotted-names.ts'
+import { encodeId, type Fields } from './layout.ts'
+import { revised } from './revision.ts'
+import { awaited, carriedOut, invalidDocument, type Soon, type Steps, validated } from './validation.ts'
+import { copyOf, fieldOf, isRecord, isSame, withoutUndefined } from './values.ts'
+
+type Compute = (stored: Fields) => unknown
+
+export interface Edit {
+  /** Encoded. */
+  readonly id: Uint8Array
+  /**
+   * - `insert`: the first attempt assumes that there is no such document.
+   * - `put`, `delete`: a document that cannot be migrated counts as absent.
+   * - `rewrite`: the document stays, even if one of the indexes cannot hold it.
+   */
+  readonly kind: 'insert' | 'put' | 'update' | 'delete' | 'rewrite'
+  /** Returns what to store in place of the document that there is. Undefined: nothing. */
+  decide(stored: Fields | undefined): Soon<Fields | undefined>
+}
+
+/** @throws VALIDATION. The edit throws EXISTS. */
+export const insertOf = (definition: Definition, input: unknown, defaults?: DefaultsIn): Soon<Edit> =>
+  carriedOut(inserting(definition, input, defaults))
+
+function* inserting(definition: Definition, input: unknown, defaults: DefaultsIn | undefined): Steps<Edit> {
+  const { name, key } = definition
+  const document = withoutUndefined(
+    yield* defaults === undefined
+      ? validated(definition, input)
+      : validatedWithDefaults(definition, copyOf(input), defaults),
+  )
+  const decide = (stored: Fields | undefined): Fields => {
+    if (stored === undefined) return document
+    const message = `"${name}" already has a document with the ${key} ${shown(document[key])}`
+    throw new HarmonyError('EXISTS', message, { issues: [{ message: 'is taken', path: [key] }] })
+  }
+  return { id: idOf(definition, document), kind: 'insert', decide }
+}
+
+/** @throws VALIDATION, and so does the edit. */
+export const putOf = (definition: Definition, input: unknown, defaults?: DefaultsIn): Soon<Edit> =>
+  carriedOut(putting(definition, input, defaults))
+
+function* putting(definition: Definition, input: unknown, defaults: DefaultsIn | undefined): Steps<Edit> {
+  const copy = copyOf(input)
+  // A schema may take an instance of a class.
+  const given = isRecord(copy) ? copy : copyOf({ ...(input as Fields) })
+  const made = yield* defaults === undefined
+    ? validated(definition, copy)
+    : validatedWithDefaults(definition, copy, defaults)
+  // The id is that of the stored document in any case, whether it is an input or not.
+  const isPassed = (name: string): boolean => name !== definition.key
+  const decide = (stored: Fields | undefined): Soon<Fields> =>
+    stored === undefined ? withoutUndefined(made) : carriedOut(revised(definition, { stored, given, made, isPassed }))
+  return { id: idOf(definition, made), kind: 'put', decide }
+}
+
+/** Stores a document that has been validated. */
+export const storeOf = (definition: Definition, document: Fields): Edit => ({
+  id: idOf(definition, document),
+  kind: 'put',
+  decide: () => document,
+})
+
+/**
+ * @throws INVALID_KEY, VALIDATION. The edit throws ABSENT, VALIDATION, and what the function
+ *   throws.
+ */
+export function updateOf(definition: Definition, id: unknown, change: unknown): Edit {
+  const { name, key } = definition
+  const encoded = encodeId(id, key)
+  if (typeof change !== 'function' && (typeof change !== 'object' || change === null || isArray(change)))
+    throw invalid(`update takes an object with the changed fields, or a function, not ${shown(change)}`)
+  const taken = (typeof change === 'function' ? change : copyOf({ ...change })) as Fields | Compute
+  function* updating(stored: Fields): Steps<Fields> {
+    const document = yield* typeof taken === 'function'
+      ? computed(definition, stored, taken)
+      : patched(definition, stored, taken)
+    if (equalBytes(encoded, idOf(definition, document))) return document
+    const message = 'an update cannot change the id; delete the document, and insert another one'
+    throw invalidDocument(name, [{ message, path: [key] }])
+  }
+  /** The app's code runs again only for another document. */
+  let last: { readonly stored: Fields; readonly result: Soon<Fields> } | undefined
+  const decide = (stored: Fields | undefined): Soon<Fields> => {
+    if (stored === undefined) throw new HarmonyError('ABSENT', `"${name}" has no document with the ${key} ${shown(id)}`)
+    if (last === undefined || !isSame(last.stored, stored)) last = { stored, result: carriedOut(updating(stored)) }
+    return last.result
+  }
+  return { id: encoded, kind: 'update', decide }
+}
+
+function* computed(definition: Definition, stored: Fields, change: Compute): Steps<Fields> {
+  const given = (yield* awaited(change(copyOf(stored)))) as Fields
+  const made = yield* validated(definition, given)
+  return yield* revised(definition, { stored, given, made, isPassed: () => false })
+}
+
+/** `undefined` removes a field. A field with a default cannot be absent, so it stays as it is. */
+function* patched(definition: Definition, stored: Fields, patch: Fields): Steps<Fields> {
+  let given = { ...stored, ...patch }
+  let made = yield* validated(definition, withoutUndefined(given))
+  const reset = Object.keys(patch).filter(
+    name => patch[name] === undefined && fieldOf(made, name) !== undefined && Object.hasOwn(stored, name),
+  )
+  for (const name of reset) {
+    const keeping = { ...given, [name]: stored[name] }
+    try {
+      made = yield* validated(definition, withoutUndefined(keeping))
+      given = keeping
+    } catch (error) {
+      // The stored value no longer fits the schema, so the default replaces it.
+      if (!isHarmonyError(error, 'VALIDATION')) throw error
+    }
+  }
+  assertNoPaths(definition, stored, patch, made)
+  const isPassed = (name: string): boolean => name !== definition.key && fieldOf(patch, name) !== undefined
+  return yield* revised(definition, { stored, given, made, isPassed })
+}
+
+/** @throws INVALID_KEY */
+export const deleteOf = ({ key }: Definition, id: unknown): Edit => ({
+  id: encodeId(id, key),
+  kind: 'delete',
+  decide: () => undefined,
+})
+
+/** Stores a document of an older version as this code reads it. */
+export const rewriteOf = (id: Uint8Array): Edit => ({ id, kind: 'rewrite', decide: stored => stored })
+
+/** @throws VALIDATION */
+function idOf({ name, key }: Definition, document: Fields): Uint8Array {
+  try {
+    return encodeId(fieldOf(document, key), key)
+  } catch (error) {
+    throw invalidDocument(name, [{ message: (error as Error).message, path: [key] }])
+  }
+}

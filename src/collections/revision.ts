@@ -1,0 +1,139 @@
+/**
+ * What replaces a stored document. The schema has to see the whole new document, so it also sees
+ * values that it has put out before. Most schemas leave those alone. One that turns euros into
+ * cents does not, and a schema can be run only as a whole.
+ *
+ * K8  A transform takes effect once for each input. Its second result never replaces a stored
+ *     value. Where an input cannot be told from an earlier output, the write is refused.
+ */
+import { HarmonyError } from '../base/errors.ts'
+import { shapeOf } from './declared-shape.ts'
+import type { Definition } from './definitions.ts'
+import type { Fields } from './layout.ts'
+import { partsOf, type Sides, withUnknownFields } from './unknown-fields.ts'
+import { carriedOut, listed, probed, type Steps, validated } from './validation.ts'
+import { areTimesInOrder, isSame, type Path, valueAt, withoutUndefined, withValueAt } from './values.ts'
+
+export interface Revision extends Omit<Sides<Fields>, 'again'> {
+  /** Whether the caller has passed this field. Otherwise it was taken over from `stored`. */
+  isPassed(name: string): boolean
+}
+
+/** @throws VALIDATION */
+export const revised = (definition: Definition, { isPassed, ...sides }: Revision): Steps<Fields> =>
+  replacing(definition, sides, ([name]) => (isPassed(String(name)) ? 'caller' : 'store'))
+
+/**
+ * What a migration stores. It keeps no unknown fields: a new version is how an app drops them.
+ * @throws VALIDATION
+ */
+export function* upgraded(definition: Definition, stored: Fields, given: unknown): Steps<Fields> {
+  const made = yield* validated(definition, given)
+  const sides = { stored, given: given as Fields, made, again: undefined }
+  return withoutUndefined(yield* onceTransformed(definition, sides, () => 'migration'))
+}
+
+/**
+ * What a host stores for a guest, which sends the output of its own schema. The host cannot know
+ * the input, so it accepts only values that its schema leaves alone, or changes once and for all.
+ * @throws VALIDATION
+ */
+export async function acceptedOutput(
+  definition: Definition,
+  sent: Fields,
+  before: Fields | undefined,
+): Promise<Fields> {
+  const made = await carriedOut(validated(definition, sent))
+  return carriedOut(replacing(definition, { stored: before ?? {}, given: sent, made }, () => 'guest'))
+}
+
+/** Where a value of the schema's input comes from. */
+type Source = 'store' | 'caller' | 'migration' | 'guest'
+
+function* replacing(
+  definition: Definition,
+  { stored, given, made }: Omit<Sides<Fields>, 'again'>,
+  sourceOf: (path: Path) => Source,
+): Steps<Fields> {
+  const again = Object.keys(stored).length === 0 ? undefined : (yield* probed(definition, stored)).made
+  const sides = { stored, given, made, again }
+  // The usual case: the schema neither strips nor changes anything in the stored document.
+  const isPlain = isSame(again, stored) && sourceOf([]) !== 'guest'
+  const once = isPlain ? made : yield* onceTransformed(definition, sides, sourceOf)
+  if (isPlain && shapeOf(definition.schema) === undefined) return withoutUndefined(once)
+  return withoutUndefined(yield* withUnknownFields(definition, { ...sides, made: once }))
+}
+
+/** A value that the schema has changed. */
+interface Transformed extends Sides {
+  readonly path: Path
+}
+
+function transformedIn(sides: Sides, path: Path, found: Transformed[]): Transformed[] {
+  if (sides.given === undefined || isSame(sides.made, sides.given)) return found
+  // A list that the stored document lacks has elements all the same.
+  const parts = partsOf({
+    ...sides,
+    stored: Array.isArray(sides.made) && !Array.isArray(sides.stored) ? [] : sides.stored,
+  })
+  if (parts === undefined) found.push({ ...sides, path })
+  else for (const part of parts) transformedIn(part, [...path, part.step], found)
+  return found
+}
+
+/** Returns `made`, with the stored values in place of those that were transformed a second time. */
+function* onceTransformed(
+  definition: Definition,
+  sides: Sides<Fields>,
+  sourceOf: (path: Path) => Source,
+): Steps<Fields> {
+  const suspects = transformedIn(sides, [], []).filter(
+    ({ given, stored, path }) => sourceOf(path) === 'guest' || isSame(given, stored),
+  )
+  if (suspects.length === 0) return sides.made
+  const next = (yield* probed(definition, sides.made)).made
+  const repeated = (yield* probed(definition, sides.given)).made
+  let result = sides.made
+  /** A value that has followed a change of other fields. */
+  let derived: Path | undefined
+  for (const { path, stored, given, made, again } of suspects) {
+    const source = sourceOf(path)
+    const [later, twin] = [valueAt(next, path), valueAt(repeated, path)]
+    // The schema takes it from the clock, whatever the input is.
+    if (areTimesInOrder(made, later, twin)) continue
+    const isUnchanged = isSame(given, stored)
+    const isFinal = next !== undefined && isSame(later, made)
+    const isAffected = isUnchanged && again !== undefined && !isSame(made, again) && isSame(made, twin)
+    if (isAffected && (isFinal || isSame(again, stored))) {
+      derived = path
+      continue
+    }
+    if (isFinal && isNormalized(given, made, source === 'store')) continue
+    if (!isUnchanged) throw refusal(definition, path, 'guests cannot write it directly; use a call or a mutator')
+    if (isAffected) throw refusal(definition, path, dependent)
+    if (source === 'caller' && !isFinal)
+      throw refusal(
+        definition,
+        path,
+        'the value equals the stored one, and may be either; use update, and leave it out',
+      )
+    result = withValueAt(result, path, stored)
+  }
+  if (derived !== undefined && result !== sides.made) throw refusal(definition, derived, dependent)
+  return result
+}
+
+/**
+ * Whether to take a result that the schema would not change again, such as trimmed text. Schemas
+ * also answer with `false` or 0 where they do not understand their own output.
+ */
+const isNormalized = (given: unknown, made: unknown, isLeftAlone: boolean): boolean =>
+  typeof given !== typeof made || (!isLeftAlone && made !== false && made !== 0)
+
+const dependent = 'this write would compute it from values that are transformed already; put a whole new input'
+
+function refusal({ name }: Definition, path: Path, why: string): HarmonyError {
+  const issues = [{ message: why, path }]
+  const message = `the schema of "${name}" changes its own output, and a transform must not run twice: ${listed(issues)}`
+  return new HarmonyError('VALIDATION', message, { issues })
+}

@@ -1,0 +1,303 @@
+/** What writes make of schemas, with three validators: transforms, defaults and unknown fields. */
+import type { StandardSchemaV1 } from '@standard-schema/spec'
+import { type } from 'arktype'
+import * as v from 'valibot'
+import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { z } from 'zod'
+import { definitionsOf } from '../../../src/collections/definitions.ts'
+import { collectionLayer } from '../../../src/collections/layer.ts'
+import { acceptedOutput } from '../../../src/collections/revision.ts'
+import type { Collection, CollectionDefinition } from '../../../src/database/collection-types.ts'
+import { createDatabase } from '../../../src/database/database.ts'
+import type { LocalCore } from '../../../src/database/local/local-core.ts'
+import { openLoneCore } from '../../lone-core.ts'
+
+type Row = Record<string, unknown>
+type Rows = CollectionDefinition<Row, Row, unknown, object>
+
+let core: LocalCore
+beforeEach(async () => {
+  core = await openLoneCore()
+})
+afterEach(() => core.close())
+
+const dbOf = (schema: StandardSchemaV1, more = {}) =>
+  createDatabase(core, undefined, { collections: collectionLayer({ rows: { schema, key: 'id', ...more } as Rows }) })
+const rowsOf = (schema: StandardSchemaV1, more = {}): Collection<Row, Row, unknown, object> =>
+  dbOf(schema, more).collections.rows
+/** Stores a document as it is. */
+const seed = (document: Row) => rowsOf(z.looseObject({})).put(document)
+const refused = (...path: (string | number)[]) => ({ code: 'VALIDATION', issues: [{ path }] })
+
+const cents = (euros: number): number => Math.round(euros * 100)
+const draw = (): string => crypto.randomUUID()
+
+const validators = {
+  zod: {
+    bill: z.object({
+      id: z.string(),
+      note: z.string(),
+      amount: z.number().transform(cents),
+      lines: z.array(z.object({ what: z.string(), price: z.number().transform(cents) })),
+    }),
+    shop: z.object({
+      id: z.string(),
+      site: z.url().optional(),
+      open: z.boolean().default(true),
+      address: z.object({ city: z.string(), floor: z.number().optional() }),
+      staff: z.array(z.object({ name: z.string(), hours: z.number() })),
+      extra: z.record(z.string(), z.unknown()).optional(),
+    }),
+    strict: z.strictObject({ id: z.string(), site: z.url().optional() }),
+    drawn: z.object({ id: z.string().default(draw), token: z.string().default(draw), n: z.number() }),
+  },
+  valibot: {
+    bill: v.object({
+      id: v.string(),
+      note: v.string(),
+      amount: v.pipe(v.number(), v.transform(cents)),
+      lines: v.array(v.object({ what: v.string(), price: v.pipe(v.number(), v.transform(cents)) })),
+    }),
+    shop: v.object({
+      id: v.string(),
+      site: v.optional(v.pipe(v.string(), v.url())),
+      open: v.optional(v.boolean(), true),
+      address: v.object({ city: v.string(), floor: v.optional(v.number()) }),
+      staff: v.array(v.object({ name: v.string(), hours: v.number() })),
+      extra: v.optional(v.record(v.string(), v.unknown())),
+    }),
+    strict: v.strictObject({ id: v.string(), site: v.optional(v.pipe(v.string(), v.url())) }),
+    drawn: v.object({ id: v.optional(v.string(), draw), token: v.optional(v.string(), draw), n: v.number() }),
+  },
+  arktype: {
+    bill: type({
+      id: 'string',
+      note: 'string',
+      amount: type('number').pipe(cents),
+      lines: type({ what: 'string', price: type('number').pipe(cents) }).array(),
+    }),
+    shop: type({
+      id: 'string',
+      'site?': 'string.url',
+      open: 'boolean = true',
+      address: { city: 'string', 'floor?': 'number' },
+      staff: type({ name: 'string', hours: 'number' }).array(),
+      'extra?': 'Record<string, unknown>',
+    }),
+    strict: type({ '+': 'reject', id: 'string', 'site?': 'string.url' }),
+    drawn: type({ id: type('string').default(draw), token: type('string').default(draw), n: 'number' }),
+  },
+}
+
+describe.each(Object.entries(validators))('%s', (_, { bill, shop, strict, drawn }) => {
+  const input = { id: 'a', note: 'lunch', amount: 12.5, lines: [{ what: 'soup', price: 4 }] }
+  const output = { id: 'a', note: 'lunch', amount: 1250, lines: [{ what: 'soup', price: 400 }] }
+
+  it('K8: a transform takes effect once in insert, put and update', async () => {
+    const db = dbOf(bill)
+    const { rows } = db.collections
+    await rows.insert(input)
+    expect((await rows.put(input)).document).toEqual(output)
+    expect((await rows.update('a', { note: 'tea' })).document).toEqual({ ...output, note: 'tea' })
+    expect((await rows.update('a', { amount: 3 })).document).toEqual({ ...output, note: 'tea', amount: 300 })
+    await db.transaction(tx =>
+      tx.collections.rows.update('a', old => {
+        const [soup] = old.lines as Row[]
+        return {
+          ...old,
+          lines: [
+            { what: 'bread', price: 1 },
+            { ...soup, what: 'stew' },
+          ],
+        }
+      }),
+    )
+    expect(await rows.get('a')).toMatchObject({ amount: 300, lines: [{ price: 100 }, { what: 'stew', price: 400 }] })
+  })
+
+  it('K8: a value that may be an input or the stored output is refused', async () => {
+    const rows = rowsOf(bill)
+    await rows.insert(input)
+    await expect(rows.put({ ...output, note: 'tea' })).rejects.toMatchObject(refused('amount'))
+    await expect(rows.update('a', { lines: output.lines })).rejects.toMatchObject(refused('lines', 0, 'price'))
+    expect(await rows.get('a')).toEqual(output)
+  })
+
+  it('K8: a migration transforms only what it changes', async () => {
+    await rowsOf(bill).insert(input)
+    expect(await rowsOf(bill, { version: 2 }).get('a')).toEqual(output)
+    const migrate = async (old: Row) => ({ ...old, amount: 7 })
+    expect(await rowsOf(bill, { version: 3, migrate }).get('a')).toEqual({ ...output, amount: 700 })
+  })
+
+  it('K8: a host accepts from a guest only what it need not transform', async () => {
+    const [definition] = definitionsOf({ rows: { schema: bill, key: 'id' } })
+    await expect(acceptedOutput(definition!, output, undefined)).rejects.toMatchObject(refused('amount'))
+    const added = { ...output, lines: [...output.lines, { what: 'tea', price: 200 }] }
+    await expect(acceptedOutput(definition!, added, output)).rejects.toMatchObject(refused('lines', 1, 'price'))
+    expect(await acceptedOutput(definition!, { ...output, note: 'x' }, output)).toEqual({ ...output, note: 'x' })
+  })
+
+  const [ada, bob] = [
+    { name: 'Ada', hours: 1, badge: 'A' },
+    { name: 'Bob', hours: 2, badge: 'B' },
+  ]
+  const newer = { id: 'a', open: false, stars: 5, address: { city: 'Oslo', zip: '0150' }, staff: [ada, bob] }
+
+  it('K6: older code keeps newer fields, however it writes', async () => {
+    const rows = rowsOf(shop)
+    await seed(newer)
+    const known = { id: 'a', open: false, address: { city: 'Oslo' }, staff: [ada, bob].map(({ badge, ...one }) => one) }
+    expect((await rows.put(structuredClone(newer))).document).toEqual(newer)
+    expect((await rows.put(known)).document).toEqual(newer)
+    expect((await rows.update('a', () => known)).document).toEqual(newer)
+    expect((await rows.update('a', { address: { city: 'Bodø' } })).document.address).toEqual({
+      city: 'Bodø',
+      zip: '0150',
+    })
+    const eve = { name: 'Eve', hours: 3 }
+    const moved = await rows.update('a', { staff: [eve, { name: 'Bob', hours: 9 }, { ...ada }] })
+    expect(moved.document.staff).toEqual([eve, { ...bob, hours: 9 }, ada])
+    const replaced = await rows.update('a', { staff: [eve, { name: 'Kim', hours: 4 }] })
+    expect(replaced.document.staff).toEqual([eve, { name: 'Kim', hours: 4 }])
+  })
+
+  it('K6: fields that the schema knows can be removed, also if their values no longer fit', async () => {
+    const rows = rowsOf(shop)
+    const clean = { ...newer, extra: { a: 1 } }
+    for (const [site, floor] of [
+      ['https://example.com', 1],
+      ['none yet', 'top'],
+    ]) {
+      const stored = { ...newer, site, address: { ...newer.address, floor }, extra: { a: 1, b: 2 } }
+      const changed = { address: { city: 'Oslo' }, extra: { a: 1 } }
+      for (const write of [
+        () => rows.update('a', { ...changed, site: undefined }),
+        () => rows.update('a', ({ site, ...old }) => ({ ...old, ...changed })),
+        () => rows.put({ id: 'a', open: false, staff: [ada, bob], ...changed }),
+      ]) {
+        await seed(stored)
+        await write()
+        expect(await rows.get('a')).toStrictEqual(clean)
+      }
+    }
+  })
+
+  it('K6: put with a strict schema keeps a newer field, and removes an invalid one', async () => {
+    await seed({ id: 'a', site: 'none yet', stars: 5 })
+    expect((await rowsOf(strict).put({ id: 'a' })).document).toEqual({ id: 'a', stars: 5 })
+  })
+
+  it('undefined in an update leaves a field with a default as it is, unless its value is invalid', async () => {
+    const rows = rowsOf(shop)
+    await seed(newer)
+    expect((await rows.update('a', { open: undefined })).document).toEqual(newer)
+    await expect(rows.update('a', { address: undefined })).rejects.toMatchObject(refused('address'))
+    await seed({ ...newer, open: 'yes' })
+    expect((await rows.update('a', { open: undefined })).document.open).toBe(true)
+  })
+
+  it('K9: a transaction that runs again gets the same defaults, also for another input', async () => {
+    const db = dbOf(drawn)
+    const runs: Row[][] = []
+    await db.transaction(async tx => {
+      const n = (await tx.get<number>('n')) ?? 0
+      const { rows } = tx.collections
+      runs.push(
+        await Promise.all([rows.insert({ n: -1 }), rows.insert({ n: -1 }), rows.put({ n }), rows.put({ id: 'a', n })]),
+      )
+      if (n < 2) await db.put('n', n + 1)
+    })
+    const drawnIn = (run: Row[]) => run.flatMap(({ id, token }) => [id, token])
+    expect(runs.map(drawnIn)).toEqual([0, 1, 2].map(() => drawnIn(runs[0]!)))
+    expect(new Set(drawnIn(runs[0]!)).size).toBe(8)
+    expect(await db.collections.rows.get('a')).toEqual({ ...runs[0]![3], n: 2 })
+  })
+
+  it('K9: an insert that is repeated with its idempotency key returns the document that is stored', async () => {
+    const rows = rowsOf(drawn)
+    const first = await rows.insert({ n: 1 }, { idempotencyKey: 'once' })
+    expect(await rows.insert({ n: 1 }, { idempotencyKey: 'once' })).toEqual(first)
+    expect(await rows.find()).toEqual([first.document])
+  })
+
+  it('arguments are taken at the call', async () => {
+    const db = dbOf(shop)
+    const { rows } = db.collections
+    const form = () => ({
+      id: 'a',
+      open: true,
+      address: { city: 'Oslo' },
+      staff: [],
+      extra: { at: new Date(5), bytes: Uint8Array.of(1) },
+    })
+    const spoiled = <T>(call: (given: ReturnType<typeof form>) => T): T => {
+      const given = form()
+      const result = call(given)
+      given.address.city = ''
+      given.extra.at.setTime(6)
+      given.extra.bytes[0] = 2
+      return result
+    }
+    for (const write of [
+      () => spoiled(given => rows.insert(given)),
+      () => spoiled(given => rows.put(given)),
+      () => spoiled(given => rows.update('a', given)),
+      () =>
+        db.transaction(tx => [tx.collections.rows.delete('a'), spoiled(given => tx.collections.rows.insert(given))]),
+    ]) {
+      await write()
+      expect(await rows.get('a')).toEqual(form())
+    }
+    const query = { gte: 'a', filter: () => true }
+    const found = rows.find(query)
+    query.gte = 'b'
+    expect(await found).toHaveLength(1)
+  })
+})
+
+it('K8: derived fields, trimmed text and times from the clock follow each write', async () => {
+  let now = 2e12
+  const schema = z
+    .object({ id: z.string(), name: z.string().trim(), lower: z.string().optional(), at: z.number().optional() })
+    .transform(row => ({ ...row, lower: row.name.toLowerCase(), at: now }))
+  const rows = rowsOf(schema)
+  await rows.insert({ id: 'a', name: ' Ada ' })
+  now++
+  expect((await rows.update('a', { name: ' Bob' })).document).toEqual({ id: 'a', name: 'Bob', lower: 'bob', at: now })
+  now++
+  const put = await rows.put({ ...(await rows.get('a')), name: 'Eve' })
+  expect(put.document).toEqual({ id: 'a', name: 'Eve', lower: 'eve', at: now })
+})
+
+it('K8: a salted hash, a checkbox and a changed id survive other changes', async () => {
+  const schema = z.object({
+    id: z.string().transform(id => `user:${id}`),
+    n: z.number(),
+    secret: z.string().transform(text => `${draw()}${text.length}`),
+    agreed: z.preprocess(value => value === 'on', z.boolean()),
+  })
+  const rows = rowsOf(schema)
+  const { document } = await rows.insert({ id: 'a', n: 1, secret: 'x', agreed: 'on' })
+  expect((await rows.update('user:a', { n: 2 })).document).toEqual({ ...document, agreed: true, n: 2 })
+})
+
+it('K8: a field that would be computed from a value transformed twice is refused', async () => {
+  const line = z.object({ id: z.string(), price: z.number().transform(cents), count: z.number(), note: z.string() })
+  const rows = rowsOf(line.transform(row => ({ ...row, total: row.price * row.count })))
+  await rows.insert({ id: 'a', price: 2, count: 1, note: '' })
+  await expect(rows.update('a', { count: 3 })).rejects.toMatchObject(refused('total'))
+  expect((await rows.update('a', { note: 'x' })).document).toMatchObject({ price: 200, count: 1, total: 200 })
+})
+
+it('K6: newer fields follow elements that the schema sorts, and not a change of the kind', async () => {
+  const list = z.array(z.object({ n: z.number() })).transform(all => all.sort((a, b) => a.n - b.n))
+  const shape = z.discriminatedUnion('kind', [
+    z.object({ kind: z.literal('circle'), radius: z.number() }),
+    z.object({ kind: z.literal('dot') }),
+  ])
+  await seed({ id: 'a', list: [{ n: 2, newer: true }], shape: { kind: 'circle', radius: 1, color: 'red' } })
+  const changed = { list: [{ n: 2 }, { n: 1 }], shape: { kind: 'dot' } }
+  const { document } = await rowsOf(z.object({ id: z.string(), list, shape })).update('a', changed)
+  expect(document).toEqual({ id: 'a', list: [{ n: 1 }, { n: 2, newer: true }], shape: { kind: 'dot', color: 'red' } })
+})
