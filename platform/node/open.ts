@@ -112,22 +112,32 @@ async function encryptedOutbox(outbox: Outbox, encryption: Encryption): Promise<
 /** A guest keeps the process running, like a member of a room. */
 async function openGuest<C extends CollectionDefinitions, M>(
   cluster: GuestOptions,
-  { name, mutators, onEvent }: OpenOptions<C, M>,
+  { name, storage, mutators, encryptionKey, onEvent }: OpenOptions<C, M>,
   collections: CollectionLayer<C> | undefined,
 ): Promise<Database<C, M>> {
   const { openGuestDrafts, openNodeGuest } = await import('./guests/open.ts')
   const keepAlive = new KeepAlive()
-  const core = await keepAlive.during(() => openNodeGuest(cluster))
+  const { openGuestStore } = await import('./guests/guest-store.ts')
+  // Not by default: guests with the same name, also in one process, are different visitors.
+  const keeps = mutators !== undefined && typeof storage === 'object'
+  const store = keeps ? await openGuestStore(storage.dir, await encryptionOf(encryptionKey)) : undefined
+  const core = await keepAlive
+    .during(() => openNodeGuest(cluster, store?.seed))
+    .catch(async error => {
+      await store?.close()
+      throw error
+    })
   keepAlive.hold()
   const tell = onEvent && outsideCore(nodeClock, onEvent)
   if (tell !== undefined) core.events(tell)
   const above = { collections, live: createLivePage }
-  const db = printable(
-    createDatabase<C, M>(core, () => keepAlive.close(), above),
-    name,
-  )
+  const onClosed = async (): Promise<void> => {
+    await store?.close()
+    keepAlive.close()
+  }
+  const db = printable(createDatabase<C, M>(core, onClosed, above), name)
   try {
-    if (mutators !== undefined) await openGuestDrafts(db, core, { mutators, onEvent: tell })
+    if (mutators !== undefined) await openGuestDrafts(db, core, { mutators, onEvent: tell }, store)
     return db
   } catch (error) {
     await db.close()

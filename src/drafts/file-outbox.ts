@@ -14,7 +14,6 @@ import type { Clock, Directory, Done, LogFile, Random } from '../platform.ts'
 import type { NewDraft, Outbox, StoredDraft } from './outbox.ts'
 import { decodeRecords, encodeRecord, type OutboxRecord } from './outbox-records.ts'
 
-const fileName = 'outbox'
 /** Below this size, a log is not worth shortening. */
 const compactBytes = 256 * 1024
 
@@ -46,8 +45,13 @@ export interface OutboxPace {
 }
 
 /** @throws HarmonyError CORRUPT, VERSION_MISMATCH, QUOTA, STORAGE_LOST. */
-export async function openFileOutbox(directory: Directory, random: Random, pace?: OutboxPace): Promise<Outbox> {
-  const outbox = new FileOutbox(directory, random, pace && new Turns(pace.clock, pace.nextTurn))
+export async function openFileOutbox(
+  directory: Directory,
+  random: Random,
+  pace?: OutboxPace,
+  fileName = 'outbox',
+): Promise<Outbox> {
+  const outbox = new FileOutbox(() => load(directory, fileName, random), pace && new Turns(pace.clock, pace.nextTurn))
   await outbox.open()
   return outbox
 }
@@ -56,8 +60,7 @@ class FileOutbox implements Outbox {
   id: Uint8Array = new Uint8Array(0)
   /** This process is the only user. */
   onChange = (): void => {}
-  private readonly directory: Directory
-  private readonly random: Random
+  private readonly readFile: () => Promise<Loaded>
   private readonly turns: Turns | undefined
   /** Undefined after a failure. */
   private loaded: Promise<Loaded> | undefined
@@ -70,9 +73,8 @@ class FileOutbox implements Outbox {
   private closed = false
   private user: Promise<void> = Promise.resolve()
 
-  constructor(directory: Directory, random: Random, turns: Turns | undefined) {
-    this.directory = directory
-    this.random = random
+  constructor(readFile: () => Promise<Loaded>, turns: Turns | undefined) {
+    this.readFile = readFile
     this.turns = turns
   }
 
@@ -90,6 +92,7 @@ class FileOutbox implements Outbox {
   }
 
   async drafts(): Promise<readonly StoredDraft[]> {
+    this.assertOpen()
     const { drafts } = await this.load()
     // The caller was told that these were not stored.
     return [...drafts.values()].filter(({ serial }) => !this.failed.includes(serial))
@@ -104,6 +107,7 @@ class FileOutbox implements Outbox {
   }
 
   async attempted(): Promise<number> {
+    this.assertOpen()
     return (await this.load()).attempted
   }
 
@@ -126,9 +130,13 @@ class FileOutbox implements Outbox {
     if (loaded !== undefined) await closeFile(loaded.file)
   }
 
+  /** Only for new calls: those that are queued already are still written. */
+  private assertOpen(): void {
+    if (this.closed) throw new HarmonyError('CLOSED', 'this database was closed; open it again')
+  }
+
   private load(): Promise<Loaded> {
-    if (this.closed) return Promise.reject(new HarmonyError('CLOSED', 'this database was closed; open it again'))
-    this.loaded ??= load(this.directory, this.random).catch(error => {
+    this.loaded ??= this.readFile().catch(error => {
       this.loaded = undefined
       throw error
     })
@@ -137,6 +145,7 @@ class FileOutbox implements Outbox {
 
   private write(record: Writing['record']): Promise<OutboxRecord> {
     return new Promise((done, fail) => {
+      this.assertOpen()
       this.queue.push({ record, done, fail })
       if (!this.isWriting) this.written = this.writeAll()
     })
@@ -187,7 +196,7 @@ class FileOutbox implements Outbox {
   }
 }
 
-async function load(directory: Directory, random: Random): Promise<Loaded> {
+async function load(directory: Directory, fileName: string, random: Random): Promise<Loaded> {
   const file = await new Promise<LogFile>((resolve, reject) => {
     directory.openLog(fileName, opened => (opened.ok ? resolve(opened.value) : reject(opened.error)))
   })

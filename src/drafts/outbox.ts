@@ -15,7 +15,8 @@
  * OUT6  `noteAttempt` resolves once the note survives a crash. A draft with it may have been
  *       committed although the answer was lost, so it cannot be withdrawn. Drafts are sent in
  *       order, so one note is enough.
- * OUT7  Errors are HarmonyErrors. After `close`, every call rejects with CLOSED.
+ * OUT7  Errors are HarmonyErrors. `close` completes the calls that were made before it. Every later
+ *       call rejects with CLOSED.
  */
 
 /** In place of the name of a mutator: only those with the key can read it. */

@@ -23,7 +23,7 @@ import { otherUser } from './host-link.ts'
 /** One text that survives the page, and that all its tabs share. */
 export interface Note {
   read(): string | null
-  write(text: string): void
+  write(text: string): void | Promise<void>
 }
 
 /** For an outbox in memory. */
@@ -53,7 +53,7 @@ export function draftsOf(core: GuestCore, note: Note = noteHere()): DraftsElsewh
     const done = await core.done(run)
     if (done.serial >= serial !== isRepeated) return untraceable()
     if (isRepeated) return { version: versionOf(done.version as never) }
-    note.write(`${sender} ${done.version}`)
+    await note.write(`${sender} ${done.version}`)
     return done.version
   }
 

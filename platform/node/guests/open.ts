@@ -1,4 +1,4 @@
-/** Opens a database as a guest, in Node. Each one is another visitor, and stores nothing. */
+/** Opens a database as a guest, in Node. It stores nothing but drafts (`guest-store.ts`). */
 
 import { openFileOutbox } from '../../../src/drafts/file-outbox.ts'
 import { type DraftsHost, openDrafts } from '../../../src/drafts/open-drafts.ts'
@@ -7,11 +7,10 @@ import { draftsOf } from '../../../src/guests/guest-drafts.ts'
 import type { GuestOptions } from '../../../src/index.ts'
 import { createMemoryDirectory } from '../../memory/directory.ts'
 import { nextTurn, nodeClock, nodeRandom } from '../host.ts'
+import { type GuestStore, newSeed } from './guest-store.ts'
 import { openNodeSocket } from './socket.ts'
 
-export function openNodeGuest({ guest, token }: GuestOptions): ReturnType<typeof openGuestCore> {
-  const seed = new Uint8Array(32)
-  nodeRandom.fill(seed)
+export function openNodeGuest({ guest, token }: GuestOptions, seed = newSeed()): ReturnType<typeof openGuestCore> {
   const options: Omit<GuestCoreOptions, 'address' | 'visitor'> = {
     clock: nodeClock,
     random: nodeRandom,
@@ -21,12 +20,15 @@ export function openNodeGuest({ guest, token }: GuestOptions): ReturnType<typeof
   return openGuestCore(guest, seed, options)
 }
 
-/** They are in memory, because the next `open` is another visitor. */
+/** @param store Undefined: they are in memory, and the next `open` is another visitor. */
 export async function openGuestDrafts(
   db: object,
   core: GuestCore,
   given: Pick<DraftsHost, 'mutators' | 'onEvent'>,
+  store: GuestStore | undefined,
 ): Promise<void> {
-  const outbox = await openFileOutbox(createMemoryDirectory(), nodeRandom, { clock: nodeClock, nextTurn })
-  await openDrafts(db, { ...given, core, outbox, random: nodeRandom, elsewhere: draftsOf(core) })
+  const stored = await store?.openOutbox(core.room, core.who().id)
+  const outbox =
+    stored?.outbox ?? (await openFileOutbox(createMemoryDirectory(), nodeRandom, { clock: nodeClock, nextTurn }))
+  await openDrafts(db, { ...given, core, outbox, random: nodeRandom, elsewhere: draftsOf(core, stored?.note) })
 }

@@ -1,0 +1,108 @@
+/**
+ * What a guest with drafts keeps in the folder `guest` of its directory:
+ *
+ *   visitor                32 bytes: the seed of this visitor's key
+ *   outbox-<hash>.*.log    an outbox (`file-outbox.ts`) for each room and user
+ *   outbox-<hash>.sent     the note of that outbox (`guest-drafts.ts`)
+ *
+ * The visitor is stored because the host remembers by visitor which drafts took effect.
+ */
+import { createHash } from 'node:crypto'
+import { open, readFile, rename } from 'node:fs/promises'
+import { dirname, join, resolve } from 'node:path'
+import { EncryptedOutbox } from '../../../src/drafts/encrypted-outbox.ts'
+import { openFileOutbox } from '../../../src/drafts/file-outbox.ts'
+import type { Outbox } from '../../../src/drafts/outbox.ts'
+import type { Note } from '../../../src/guests/guest-drafts.ts'
+import { HarmonyError } from '../../../src/index.ts'
+import type { Directory } from '../../../src/platform.ts'
+import { nextTurn, nodeClock, nodeRandom } from '../host.ts'
+import { openDirectory } from '../storage/directory.ts'
+import { systemCode, systemFiles } from '../storage/files.ts'
+import { unusable } from '../storage/unusable.ts'
+
+const seedBytes = 32
+
+export interface GuestStore {
+  readonly seed: Uint8Array
+  /** Call it once. @throws The errors of the outbox. */
+  openOutbox(room: string, user: string): Promise<{ readonly outbox: Outbox; readonly note: Note }>
+  /** After the outbox. */
+  close(): Promise<void>
+}
+
+export function newSeed(): Uint8Array {
+  const seed = new Uint8Array(seedBytes)
+  nodeRandom.fill(seed)
+  return seed
+}
+
+/** @throws HarmonyError LOCKED, CORRUPT, VERSION_MISMATCH, QUOTA, STORAGE_LOST. */
+export async function openGuestStore(dir: string, encrypt: (directory: Directory) => Directory): Promise<GuestStore> {
+  const path = resolve(dir, 'guest')
+  const directory = await new Promise<Directory>((done, fail) => {
+    openDirectory(path, opened => (opened.ok ? done(encrypt(opened.value)) : fail(opened.error)))
+  })
+  const close = (): Promise<void> => new Promise(done => directory.close(() => done()))
+  try {
+    const seed = await seedIn(join(path, 'visitor'))
+    return {
+      seed,
+      close,
+      async openOutbox(room, user) {
+        const name = `outbox-${createHash('sha256').update(`${room}/${user}`).digest('hex').slice(0, 24)}`
+        const note = await noteIn(join(path, `${name}.sent`))
+        const file = await openFileOutbox(directory, nodeRandom, { clock: nodeClock, nextTurn }, name)
+        const { encryption } = directory
+        return { outbox: encryption ? new EncryptedOutbox(file, encryption) : file, note }
+      },
+    }
+  } catch (error) {
+    await close()
+    throw error
+  }
+}
+
+async function seedIn(file: string): Promise<Uint8Array> {
+  const known = await contentOf(file)
+  if (known?.length === seedBytes) return Uint8Array.from(known)
+  if (known !== undefined)
+    throw new HarmonyError('CORRUPT', `${file} is damaged; delete it to go on as another visitor`)
+  const seed = newSeed()
+  await replace(file, seed)
+  return seed
+}
+
+async function noteIn(file: string): Promise<Note> {
+  let noted = (await contentOf(file))?.toString() ?? null
+  return {
+    read: () => noted,
+    async write(text) {
+      await replace(file, text)
+      noted = text
+    },
+  }
+}
+
+const contentOf = (file: string): Promise<Buffer | undefined> =>
+  readFile(file).catch(cause => {
+    if (systemCode(cause) === 'ENOENT') return undefined
+    throw unusable(file, cause)
+  })
+
+/** After a crash, the file has its old content or the new one. */
+async function replace(file: string, content: Uint8Array | string): Promise<void> {
+  try {
+    const handle = await open(`${file}.new`, 'w', 0o600)
+    try {
+      await handle.writeFile(content)
+      await handle.datasync()
+    } finally {
+      await handle.close()
+    }
+    await rename(`${file}.new`, file)
+    systemFiles.syncDirectory(dirname(file))
+  } catch (cause) {
+    throw unusable(file, cause)
+  }
+}

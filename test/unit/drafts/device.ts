@@ -1,0 +1,61 @@
+/** A database with drafts that wait until the test lets them be sent. */
+import { onTestFinished } from 'vitest'
+import { createMemoryDirectory } from '../../../platform/memory/directory.ts'
+import { nodeRandom } from '../../../platform/node/host.ts'
+import { collectionLayer } from '../../../src/collections/layer.ts'
+import type { Core } from '../../../src/database/core.ts'
+import { createDatabase } from '../../../src/database/database.ts'
+import type { CollectionDefinitions, Live, Mutators } from '../../../src/database/types.ts'
+import { openFileOutbox } from '../../../src/drafts/file-outbox.ts'
+import { openDrafts } from '../../../src/drafts/open-drafts.ts'
+import type { Outbox } from '../../../src/drafts/outbox.ts'
+import { createLivePage } from '../../../src/live/live-page.ts'
+import { openLoneCore } from '../../lone-core.ts'
+
+/** Each call of `start` is another run of the app, on the same data and outbox. */
+export async function offlineDevice<const C extends CollectionDefinitions, M>(
+  definitions: C,
+  mutators: Mutators<M, C>,
+) {
+  const shared: Core = await openLoneCore()
+  onTestFinished(() => shared.close())
+  const core = new Proxy(shared, {
+    get(target, name: keyof Core) {
+      const value = name === 'close' ? async () => {} : target[name]
+      return typeof value === 'function' ? value.bind(target) : value
+    },
+  })
+  const directory = createMemoryDirectory()
+  return async function start(wrap = (outbox: Outbox) => outbox) {
+    const db = createDatabase<C, M>(core, undefined, {
+      collections: collectionLayer(definitions),
+      live: createLivePage,
+    })
+    const outbox = await openFileOutbox(directory, nodeRandom)
+    const { promise: online, resolve: connect } = withResolver()
+    const exclusively = outbox.exclusively.bind(outbox)
+    outbox.exclusively = work => online.then(() => exclusively(work))
+    await openDrafts(db, { core, outbox: wrap(outbox), mutators, random: nodeRandom })
+    onTestFinished(() => db.close())
+    return { db, connect }
+  }
+}
+
+function withResolver(): { readonly promise: Promise<void>; readonly resolve: () => void } {
+  let resolve = (): void => {}
+  const promise = new Promise<void>(done => {
+    resolve = done
+  })
+  return { promise, resolve }
+}
+
+/** Resolves with the first value of the result that passes the test. */
+export function shownBy<T>(live: Live<T>, passes: (value: T) => boolean): Promise<T> {
+  return new Promise(resolve => {
+    const stop = live.subscribe(value => {
+      if (value === undefined || !passes(value)) return
+      resolve(value)
+      queueMicrotask(() => stop())
+    })
+  })
+}
