@@ -7,10 +7,10 @@
 import React from 'react'
 import type { Cluster, Key, Live } from '../../src/database/types.ts'
 import { type ClusterView, clusterStoreOf } from './cluster-view.ts'
-import { type LiveSource, liveValue } from './live-value.ts'
+import { type LiveSource, liveValueIfAny, type Skipped } from './live-value.ts'
 
 export type { ClusterView } from './cluster-view.ts'
-export type { LiveSource } from './live-value.ts'
+export type { LiveSource, Skipped } from './live-value.ts'
 
 export interface LiveOptions {
   /**
@@ -27,16 +27,19 @@ const wait: typeof React.use =
     throw new Error('useLive: { suspend: true } needs React 19')
   })
 
+const skipped = { current: undefined, error: undefined, subscribe: () => () => {} }
+
 /** Stands for the result on a server, and on the page until React has taken over its HTML. */
 const onServer = Symbol('on the server')
 
 /**
  * Returns the result, and renders the component again when it changes. `undefined` until there is
- * one. Errors of a live function go to the next error boundary.
+ * one, and for a query that is skipped. Errors of a live function go to the next error boundary.
  */
 export function useLive<T>(live: Live<T>, options: LiveOptions & { readonly suspend: true }): T
-export function useLive<T>(live: Live<T>, options?: LiveOptions): T | undefined
-export function useLive<T>(live: Live<T>, { suspend = false }: LiveOptions = {}): T | undefined {
+export function useLive<T>(live: Live<T> | Skipped, options?: LiveOptions): T | undefined
+export function useLive<T>(given: Live<T> | Skipped, { suspend = false }: LiveOptions = {}): T | undefined {
+  const live: Omit<Live<T>, 'ready'> = given || skipped
   const shown = React.useSyncExternalStore<T | typeof onServer | undefined>(
     live.subscribe,
     // An error is a change, too.
@@ -44,17 +47,21 @@ export function useLive<T>(live: Live<T>, { suspend = false }: LiveOptions = {})
     () => onServer,
   )
   // React wants this in every rendering of a component that suspends.
-  const first = suspend ? wait(fulfilled(live)) : undefined
+  const first = suspend && given ? wait(fulfilled(given)) : undefined
   if (live.error !== undefined) throw live.error
   return shown === onServer ? first : shown
 }
 
 /**
  * Returns the value of a key, and renders the component again when it changes. `undefined` if the
- * key is absent, or until it has been read.
+ * key is absent, until it has been read, or while `key` is `undefined` or `null`.
  */
-export function useValue<V = unknown>(db: LiveSource, key: Key, options?: LiveOptions): V | undefined {
-  return useLive(liveValue<V>(db, key), options)
+export function useValue<V = unknown>(
+  db: LiveSource,
+  key: Key | undefined | null,
+  options?: LiveOptions,
+): V | undefined {
+  return useLive(liveValueIfAny<V>(db, key), options)
 }
 
 /** Returns the state of the cluster and its members, and renders the component again with it. */

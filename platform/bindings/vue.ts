@@ -11,34 +11,52 @@ import {
 } from 'vue'
 import type { Cluster, Key, Live } from '../../src/database/types.ts'
 import { type ClusterView, clusterStoreOf } from './cluster-view.ts'
-import { type LiveSource, liveValue } from './live-value.ts'
+import { type LiveSource, liveValueIfAny, type Skipped } from './live-value.ts'
 
 export type { ClusterView } from './cluster-view.ts'
-export type { LiveSource } from './live-value.ts'
+export type { LiveSource, Skipped } from './live-value.ts'
 
 /**
  * Returns a ref of the result, until the component or effect scope ends. `undefined` until there is
- * one. Pass a function for a query that depends on props or refs.
+ * one, and for a query that is skipped. Pass a function for a query that depends on props or refs.
+ * Errors of the result go to `onErrorCaptured` and `app.config.errorHandler`.
  */
-export function useLive<T>(live: MaybeRefOrGetter<Live<T>>): Readonly<ShallowRef<T | undefined>> {
-  const value = shallowRef<T | undefined>(toValue(live).current)
-  if (isRenderedOnServer()) return value
+export function useLive<T>(live: MaybeRefOrGetter<Live<T> | Skipped>): Readonly<ShallowRef<T | undefined>> {
+  const first = toValue(live) || undefined
+  const value = shallowRef<T | undefined>(first?.current)
+  if (isRenderedOnServer()) {
+    if (first?.error !== undefined) throw first.error
+    return value
+  }
+  const error = shallowRef<unknown>()
+  // Vue passes on what a watcher throws. This one runs later, outside the listener of the result.
+  watch(error, thrown => {
+    if (thrown !== undefined) throw thrown
+  })
   watch(
-    () => toValue(live),
-    (now, _, onCleanup) =>
-      onCleanup(
-        now.subscribe(current => {
-          value.value = current
-        }),
-      ),
+    () => toValue(live) || undefined,
+    (now, _, onCleanup) => {
+      const show = (current: T | undefined): void => {
+        value.value = current
+        error.value = now?.error
+      }
+      if (now === undefined) show(undefined)
+      else onCleanup(now.subscribe(show))
+    },
     { immediate: true, flush: 'sync' },
   )
   return value
 }
 
-/** Returns a ref of the value of a key. `undefined` if it is absent, or until it has been read. */
-export function useValue<V = unknown>(db: LiveSource, key: MaybeRefOrGetter<Key>): Readonly<ShallowRef<V | undefined>> {
-  return useLive(() => liveValue<V>(db, toValue(key)))
+/**
+ * Returns a ref of the value of a key. `undefined` if it is absent, until it has been read, or
+ * while `key` is `undefined` or `null`.
+ */
+export function useValue<V = unknown>(
+  db: LiveSource,
+  key: MaybeRefOrGetter<Key | undefined | null>,
+): Readonly<ShallowRef<V | undefined>> {
+  return useLive(() => liveValueIfAny<V>(db, toValue(key)))
 }
 
 /** Returns a ref of the state of the cluster and its members. */
