@@ -9,6 +9,7 @@ import { isHarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
 import type { CoreOp, CoreSnapshot, SpaceCore } from '../database/core.ts'
 import type { EntryReader } from '../database/entries.ts'
+import { isEqual, markDrafted } from '../database/equal-results.ts'
 import type { LiveEffect, LiveQuery, LiveResult } from '../database/live-result.ts'
 import { readOptions } from '../database/options.ts'
 import { RangeSet } from '../database/range-set.ts'
@@ -51,7 +52,6 @@ export class LiveDocuments implements LiveQuery {
   /** There may be further documents after the last row. */
   private hasMore = false
   private hasChanged = false
-  private wasRead = false
   /** Others hold the same documents, so nothing may be released twice, or held after the end. */
   private isOver = false
   private failure: { readonly error: unknown } | undefined
@@ -96,7 +96,6 @@ export class LiveDocuments implements LiveQuery {
     if (this.isOver) return true
     this.group.set(this, this.failure === undefined ? this.plan : undefined)
     this.hasChanged = true
-    this.wasRead = true
     return true
   }
 
@@ -110,6 +109,8 @@ export class LiveDocuments implements LiveQuery {
     const isIn = place !== undefined && compareBytes(place, plan.from) >= 0 && compareBytes(place, plan.to) < 0
     // Most commits concern other results.
     if (old === undefined && !isIn) return 'none'
+    if (change.document !== undefined && this.core.isDrafted?.(change.document)) markDrafted(change.document)
+    if (old !== undefined && isEqual(old.document, change.document)) return 'none'
     if (old !== undefined) this.remove(old)
     if (isIn && change.document !== undefined)
       this.add({ owner: this, place, id: change.id, document: change.document })
@@ -118,20 +119,13 @@ export class LiveDocuments implements LiveQuery {
 
   show(): boolean {
     const { result, failure } = this
-    if (failure !== undefined) {
-      result.fail(failure.error)
-      return true
-    }
+    if (failure !== undefined) return result.fail(failure.error)
     if (!this.hasChanged) return false
     this.hasChanged = false
     const limit = this.plan?.limit ?? 0
     const value = this.view(this.rows.first(limit))
-    // What was read again may be what is shown already.
-    const wasRead = this.wasRead
-    this.wasRead = false
-    if (result.isReady && result.error === undefined) {
-      if (wasRead ? isSame(value, result.value) : Object.is(value, result.value)) return false
-    }
+    // It may have been read again, or later commits have undone earlier ones.
+    if (result.isReady && result.error === undefined && isEqual(value, result.value)) return false
     result.show(value)
     return true
   }
@@ -150,7 +144,13 @@ export class LiveDocuments implements LiveQuery {
       const known = this.group.rowOf(this, idIn(entry.bytes, entry.keyFrom, entry.keyTo))?.document
       if (known !== undefined && this.changes.versionOf(known) === at) return known
       const document = documentOf(entry, this.definition)
-      return document instanceof Promise || at === 0 ? document : this.changes.remember(document, at)
+      const kept = (read: Fields): Fields => {
+        // Only what drafts have written has no version.
+        if (at === 0) markDrafted(read)
+        const same = known !== undefined && isEqual(known, read) ? known : read
+        return at === 0 ? same : this.changes.remember(same, at)
+      }
+      return document instanceof Promise ? document.then(kept) : kept(document)
     }
     const reader = new CoreStateReader(this.core, snapshot, () => source.ended())
     const state = { source: reader, options: local, lock: undefined, catalogs, isOne: true, decode }
@@ -201,10 +201,4 @@ export class LiveDocuments implements LiveQuery {
 function watchedBy({ index, collection, from, to }: QueryPlan): { readonly from: Uint8Array; readonly to: Uint8Array } {
   const prefix = prefixOf(collection.number)
   return index === undefined ? { from, to } : { from: prefix, to: concatBytes(prefix, behindAll) }
-}
-
-/** Whether nothing would change on the screen. */
-function isSame(now: unknown, before: unknown): boolean {
-  if (!Array.isArray(now) || !Array.isArray(before)) return Object.is(now, before)
-  return now.length === before.length && !now.some((document, i) => document !== before[i])
 }

@@ -255,6 +255,8 @@ export interface SpaceCore {
   readonly clock: Pick<Clock, 'now' | 'wall' | 'after' | 'soon'>
   /** How many ranges live results may watch. More are joined. Default: 100. */
   readonly liveRangesMax?: number | undefined
+  /** For live results: whether a draft has written this value. */
+  readonly isDrafted?: (value: object) => boolean
   /**
    * Returns the entries in the order of the keys. Returns or throws synchronously if there is
    * nothing to wait for.

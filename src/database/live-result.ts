@@ -94,9 +94,12 @@ export class LiveResult implements Live<unknown> {
     this.first.resolve(value)
   }
 
-  fail(error: unknown): void {
+  /** Returns false if it has failed in this way already. The first error then stays. */
+  fail(error: unknown): boolean {
+    if (isRepeated(this.error, error)) return false
     this.error = error
     this.first.reject(error)
+    return true
   }
 
   /** As if it was new. */
@@ -106,6 +109,9 @@ export class LiveResult implements Live<unknown> {
     if (this.first.state !== 'open') this.first = new First()
   }
 }
+
+const isRepeated = (before: unknown, now: unknown): boolean =>
+  before instanceof Error && now instanceof Error && before.name === now.name && before.message === now.message
 
 class First {
   state: 'open' | 'resolved' | 'rejected' = 'open'

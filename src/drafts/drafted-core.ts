@@ -29,6 +29,7 @@ import { readDefaults } from '../database/reader.ts'
 import { type CoreBatch, packBatches, unpackBatches } from '../database/watch-batches.ts'
 import type { Cancel } from '../platform.ts'
 import { parseVersion, versionOf } from '../shard/versioned.ts'
+import { encodeArgument } from './arguments.ts'
 import type { Call } from './draft.ts'
 import { Preview, type PreviewHost } from './preview.ts'
 
@@ -53,6 +54,8 @@ export class DraftedCore implements SpaceCore {
   private readonly previews = new Map<string, Preview>()
   private shown: Preview | undefined
   private coming: Coming | undefined
+  /** The preview that was made last. The next one builds on it. */
+  private latest: Preview | undefined
   /** The drafts have changed, or what they have read. */
   private isStale = false
   private restUntil = 0
@@ -88,14 +91,23 @@ export class DraftedCore implements SpaceCore {
   }
 
   /** The draft whose change a value shows, as it was read from a live result. */
-  authorOf(value: Uint8Array): Call | undefined {
-    return this.shown?.authorOf(value)
+  authorOf(value: unknown): Call | undefined {
+    if (this.shown === undefined || this.shown.state.writes.size === 0) return undefined
+    try {
+      return this.shown.authorOf(encodeArgument(value))
+    } catch {
+      return undefined // It cannot have been stored.
+    }
   }
+
+  readonly isDrafted = (value: object): boolean => this.authorOf(value) !== undefined
 
   async snapshot(options: CoreReadOptions): Promise<CoreSnapshot> {
     const state = await this.core.snapshot(options)
     try {
       this.previews.set(state.name, await this.previewOf(state))
+      // Without a feed, everything that is shown next is read from this snapshot.
+      if (this.feed === undefined) this.take(this.coming)
       return state
     } catch (error) {
       this.core.release(state.name)
@@ -119,8 +131,6 @@ export class DraftedCore implements SpaceCore {
   }
 
   async watch(request: CoreWatch) {
-    // Everything that is shown was read from the latest snapshot.
-    if (this.feed === undefined) this.take(this.coming)
     const { ranges } = request
     const watching = await this.core.watch({ ...request, ranges: this.with(ranges) })
     if (this.feed !== undefined) this.core.unwatch(this.feed.inner)
@@ -159,6 +169,8 @@ export class DraftedCore implements SpaceCore {
       // Commits up to the coming preview are there already.
       if (this.coming !== undefined || this.isHurried) this.core.hurry(feed.inner)
       const commits = unpackBatches(await next)
+      // A guest may have other rights now, with the same data.
+      if (commits.some(({ resync }) => resync)) this.latest = undefined
       const { coming } = this
       const before = coming === undefined ? commits : commits.filter(({ version }) => version <= coming.version)
       if (coming === undefined) this.isStale ||= commits.some(commit => this.concerns(commit))
@@ -236,7 +248,8 @@ export class DraftedCore implements SpaceCore {
     this.isStale = false
     this.hasNew = false
     const startMs = this.clock.now()
-    const preview = await Preview.of(this.core, state, this.host)
+    const preview = await Preview.of(this.core, state, this.host, this.latest)
+    this.latest = preview
     const endMs = this.clock.now()
     this.restUntil = endMs - startMs > quickMs ? endMs + (endMs - startMs) * restFactor : 0
     const ops = await this.difference(this.shown, preview, state)

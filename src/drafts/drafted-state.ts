@@ -1,9 +1,11 @@
 /**
  * One state of the database with writes that are not committed. Transactions can run on it: their
- * commits add to these writes.
+ * commits go to `onWrite`, and nowhere else.
  */
 import { assert } from '../base/assert.ts'
-import { keyBehind } from '../base/bytes.ts'
+import { equalBytes, keyBehind } from '../base/bytes.ts'
+import { isHarmonyError } from '../base/errors.ts'
+import { KeyMap, keyText } from '../base/key-map.ts'
 import type {
   CoreOp,
   CorePage,
@@ -13,11 +15,11 @@ import type {
   CoreWrite,
   SpaceCore,
 } from '../database/core.ts'
-import type { ByteRange } from '../database/encoding/range.ts'
-import { EntryPacker, type PackedEntries } from '../database/entries.ts'
-import { inState } from '../database/options.ts'
+import { EntryPacker, EntryReader, type PackedEntries } from '../database/entries.ts'
+import { inState, readOptions } from '../database/options.ts'
 import { coveredBy, lastKey, mergedEntries, mergedPage } from '../database/transaction/merged-page.ts'
 import { OwnWrites } from '../database/transaction/own-writes.ts'
+import { digestOf, type ReadKey, Trace, valueAt } from './trace.ts'
 
 /** What transactions use of a core. */
 export type TransactionCore = Pick<
@@ -25,14 +27,20 @@ export type TransactionCore = Pick<
   'clock' | 'getMany' | 'scan' | 'snapshot' | 'release' | 'write' | 'lock' | 'unlock' | 'mirror'
 >
 
+const local = readOptions({ consistency: 'local' })
+const keysAtOnce = 500
+
 export class DraftedState implements TransactionCore {
   readonly writes = new OwnWrites(false)
-  /** What was read below the writes. */
-  readonly ranges: ByteRange[] = []
+  /** Records the reads of the draft that runs. Those of live results are not recorded. */
+  trace: Trace | undefined
   readonly snapshot: () => CoreSnapshot
   private readonly core: SpaceCore
   private readonly name: string
   private readonly packer = new EntryPacker()
+  /** What comparisons have read below the writes. Most drafts read the same keys and ranges. */
+  private readonly storedKeys = new KeyMap<Uint8Array | null>()
+  private readonly storedPages = new Map<string, CorePage>()
   /** Called with the writes of each transaction. */
   onWrite: (ops: readonly CoreOp[]) => void = () => {}
 
@@ -48,36 +56,111 @@ export class DraftedState implements TransactionCore {
   }
 
   async getMany(keys: readonly Uint8Array[], options: CoreReadOptions): Promise<PackedEntries> {
+    const { trace } = this
     const own = keys.map(key => this.writes.get(key))
     const others = keys.filter((_, i) => own[i] === undefined)
-    if (others.length === 0) return mergedEntries(this.packer, keys, own, undefined)
-    const entries = await this.core.getMany(others, inState(options, this.name))
-    // Not if the read fails: what is closed to a guest cannot be watched either.
-    for (const key of others) this.ranges.push({ from: key, to: keyBehind(key) })
-    return others.length === keys.length ? entries : mergedEntries(this.packer, keys, own, entries)
+    const stored =
+      others.length === 0
+        ? undefined
+        : await traced(trace, () => this.core.getMany(others, inState(options, this.name)))
+    const entries = stored && others.length === keys.length ? stored : mergedEntries(this.packer, keys, own, stored)
+    if (trace === undefined) return entries
+    const reader = new EntryReader(entries)
+    for (const [i, given] of keys.entries()) {
+      reader.next()
+      const op = own[i]
+      const key = op?.key ?? given.slice()
+      trace.keys.push({ key, value: op === undefined ? valueAt(reader) : writtenBy(op), isStored: op === undefined })
+      // Not if the read fails: what is closed to a guest cannot be watched either.
+      if (op === undefined) trace.ranges.push({ from: key, to: keyBehind(key) })
+    }
+    return entries
   }
 
   async scan(request: CoreScan): Promise<CorePage> {
     const { follow, count } = request
     const isPlain = follow === undefined && count === undefined && request.with === undefined
     assert(isPlain, 'drafts lie over plain scans only')
-    let asked = { ...request, snapshot: this.name }
+    const { trace } = this
+    const page = await traced(trace, () => this.pageOf(request, trace, asked => this.core.scan(asked)))
+    trace?.pages.push({ request, digest: digestOf(page) })
+    return page
+  }
+
+  /** Reads the stored keys of these traces together, so that `repeat` need not ask for each. */
+  async prepare(traces: readonly Trace[]): Promise<void> {
+    const wanted = new KeyMap<Uint8Array>()
+    for (const { keys } of traces) for (const { key, isStored } of keys) if (isStored) wanted.set(key, key)
+    const keys = wanted.values
+    // What a guest may not read any more fails again in `repeat`, for its draft alone.
+    for (let at = 0; at < keys.length; at += keysAtOnce)
+      await this.fetch(keys.slice(at, at + keysAtOnce)).catch(unlessForbidden)
+  }
+
+  /** Returns the trace that the same reads leave in this state; undefined if an answer differs. */
+  async repeat(former: Trace): Promise<Trace | undefined> {
+    const trace = new Trace()
+    try {
+      for (const read of former.keys) {
+        const { key } = read
+        const op = this.writes.get(key)
+        if (op === undefined && this.storedKeys.get(key) === undefined) await this.fetch([key])
+        if (!hasValue(read, op === undefined ? (this.storedKeys.get(key) ?? undefined) : writtenBy(op)))
+          return undefined
+        trace.keys.push({ ...read, isStored: op === undefined })
+        if (op === undefined) trace.ranges.push({ from: key, to: keyBehind(key) })
+      }
+      for (const read of former.pages) {
+        const page = await this.pageOf(read.request, trace, asked => this.storedPage(asked))
+        if (digestOf(page) !== read.digest) return undefined
+        trace.pages.push(read)
+      }
+      return trace
+    } catch (error) {
+      return unlessForbidden(error)
+    }
+  }
+
+  private async fetch(keys: readonly Uint8Array[]): Promise<void> {
+    const reader = new EntryReader(await this.core.getMany(keys, inState(local, this.name)))
+    for (const key of keys) {
+      reader.next()
+      this.storedKeys.set(key, valueAt(reader) ?? null)
+    }
+  }
+
+  private async storedPage(request: CoreScan): Promise<CorePage> {
+    const { from, to, continuation, reverse, keysOnly, limit } = request
+    const id = JSON.stringify([
+      [from, to, continuation?.after].map(key => key && keyText(key)),
+      reverse,
+      keysOnly,
+      limit,
+    ])
+    const page = this.storedPages.get(id) ?? (await this.core.scan({ ...request, ...inState(local, this.name) }))
+    this.storedPages.set(id, page)
+    return page
+  }
+
+  private async pageOf(request: CoreScan, trace: Trace | undefined, read: SpaceCore['scan']): Promise<CorePage> {
+    const snapshot = this.name
+    let after = request.continuation?.after
     for (;;) {
-      const page = await this.core.scan(asked)
+      const asked = { ...request, snapshot, continuation: after && { snapshot, after }, apart: false }
+      const page = await read(asked)
       const covered = coveredBy(asked, page)
-      this.ranges.push(covered)
+      trace?.ranges.push(covered)
       const own = this.writes.within(covered.from, covered.to)
       if (own.length === 0 && (page.entries.count > 0 || page.done)) return page
       if (request.reverse) own.reverse()
       const merged = mergedPage(this.packer, asked, page, own)
       if (merged.entries.count > 0 || merged.done) return merged
       // Everything in this page is deleted.
-      asked = { ...asked, continuation: { snapshot: this.name, after: lastKey(page.entries) } }
+      after = lastKey(page.entries)
     }
   }
 
   async write({ ops }: CoreWrite): Promise<{ readonly version: string }> {
-    for (const op of ops) this.writes.set(op)
     this.onWrite(ops)
     return this.snapshot()
   }
@@ -94,3 +177,23 @@ export class DraftedState implements TransactionCore {
     return this.core.mirror()
   }
 }
+
+/** Notes in the trace if the read fails. */
+async function traced<T>(trace: Trace | undefined, read: () => T | Promise<T>): Promise<T> {
+  try {
+    return await read()
+  } catch (error) {
+    if (trace !== undefined)
+      trace.reach = isHarmonyError(error, 'FORBIDDEN') && trace.reach !== 'none' ? 'this state' : 'none'
+    throw error
+  }
+}
+
+function unlessForbidden(error: unknown): undefined {
+  if (!isHarmonyError(error, 'FORBIDDEN')) throw error
+}
+
+const writtenBy = (op: CoreOp): Uint8Array | undefined => (op.type === 'put' ? op.value : undefined)
+
+const hasValue = ({ value }: ReadKey, now: Uint8Array | undefined): boolean =>
+  value === now || (value !== undefined && now !== undefined && equalBytes(value, now))

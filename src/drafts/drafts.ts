@@ -47,7 +47,9 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   /** The serial of the last draft that was sent here. All before it are decided. */
   private sentUpTo = 0
   private readonly listeners = new Set<() => void>()
+  /** Undefined if it may have changed. It is `former` again if it has not. */
   private list: readonly Draft[] | undefined
+  private former: readonly Draft[] = []
   private drafted: DraftedCore | undefined
   private readonly mutators: ReadonlyMap<string, AnyMutator>
   /** Drafts that this tab could not send when it was their turn: the id, and the code of why. */
@@ -80,16 +82,23 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   }
 
   get current(): readonly Draft[] {
-    this.list ??= [...this.calls.values()].sort(bySerial).map(({ shown }) => shown)
+    if (this.list !== undefined) return this.list
+    const now = [...this.calls.values()].sort(bySerial).map(({ shown }) => shown)
+    const { former } = this
+    this.list = now.length === former.length && now.every((draft, i) => draft === former[i]) ? former : now
+    this.former = this.list
     return this.list
   }
 
   /** A function of its own, because stores are passed on without their object. */
   readonly subscribe = (listener: (drafts: readonly Draft[]) => void): (() => void) => {
     if (typeof listener !== 'function') throw invalid(`subscribe takes a function, not ${shown(listener)}`)
-    listener(this.current) // first, so that a listener that throws is not subscribed
+    let told = this.current
+    listener(told) // first, so that a listener that throws is not subscribed
     const tell = outsideCore(this.options.core.clock, () => {
-      if (this.listeners.has(tell)) listener(this.current)
+      if (!this.listeners.has(tell) || told === this.current) return
+      told = this.current
+      listener(told)
     })
     this.listeners.add(tell)
     return () => void this.listeners.delete(tell)
@@ -119,12 +128,8 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   }
 
   draftOf(document: unknown): Draft | undefined {
-    try {
-      const call = this.drafted?.authorOf(encodeArgument(document))
-      return call === undefined || call.isDecided ? undefined : call.shown
-    } catch {
-      return undefined // It cannot have been stored.
-    }
+    const call = this.drafted?.authorOf(document)
+    return call === undefined || call.isDecided ? undefined : call.shown
   }
 
   /**
@@ -262,7 +267,10 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
 
   private add(stored: StoredDraft): void {
     const { id, reason } = stored
-    if (this.calls.has(id)) return
+    const known = this.calls.get(id)
+    // The sender may find a draft before `add` of the outbox has returned it.
+    if (known !== undefined) known.stored ??= stored
+    if (known !== undefined) return
     const call = new Call(this, stored, Promise.resolve())
     call.stored = stored
     if (reason !== undefined) call.refuse(reason)

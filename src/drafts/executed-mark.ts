@@ -3,11 +3,15 @@
  * that was committed. It is data of the database, under the key 60 0001 and the id of the outbox,
  * so that a draft and its mark are committed together.
  */
+import { keyBehind } from '../base/bytes.ts'
 import { HarmonyError } from '../base/errors.ts'
 import { hexEncode } from '../base/hex.ts'
-import type { Core, CoreReadOptions } from '../database/core.ts'
+import type { Core, CoreReadOptions, CoreSnapshot } from '../database/core.ts'
+import type { ByteRange } from '../database/encoding/range.ts'
 import { decodeValue } from '../database/encoding/value-decode.ts'
 import { encodeValue } from '../database/encoding/value-encode.ts'
+import type { PackedEntries } from '../database/entries.ts'
+import { inState } from '../database/options.ts'
 import { onlyOf, readDefaults } from '../database/reader.ts'
 import type { CoreTransaction } from '../database/transaction/transaction.ts'
 import type { Transaction } from '../database/types.ts'
@@ -36,12 +40,19 @@ export class ExecutedMark {
   async pass(tx: Transaction, serial: number): Promise<boolean> {
     // Transactions of the database are of this class.
     const bytes = tx as CoreTransaction
-    const found = onlyOf(await bytes.entriesOf([this.key], readDefaults, undefined))
-    const last = found === undefined ? undefined : decodeValue(found.bytes, found.valueFrom, found.valueTo)
-    if (last?.ok === false) throw last.error
-    if (typeof last?.value === 'number' && last.value >= serial) return false
+    const last = markIn(await bytes.entriesOf([this.key], readDefaults, undefined))
+    if (last.value >= serial) return false
     bytes.change({ type: 'put', key: this.key, value: encodeValue(serial) })
     return true
+  }
+
+  get range(): ByteRange {
+    return { from: this.key, to: keyBehind(this.key) }
+  }
+
+  /** The serial of the last draft that is part of a state; 0 if none is. */
+  async lastIn(core: Pick<Core, 'getMany'>, state: CoreSnapshot): Promise<number> {
+    return markIn(await core.getMany([this.key], inState(locally, state.name))).value
   }
 
   /** The version of the last draft, once its transaction has been committed. */
@@ -50,4 +61,12 @@ export class ExecutedMark {
     if (found === undefined) throw new HarmonyError('SNAPSHOT_TOO_OLD', 'this peer has other data now')
     return versionOf(found.timestamp())
   }
+}
+
+/** @throws CORRUPT, VERSION_MISMATCH */
+function markIn(entries: PackedEntries): { readonly value: number } {
+  const found = onlyOf(entries)
+  const decoded = found && decodeValue(found.bytes, found.valueFrom, found.valueTo)
+  if (decoded?.ok === false) throw decoded.error
+  return { value: typeof decoded?.value === 'number' ? decoded.value : 0 }
 }

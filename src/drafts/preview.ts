@@ -1,9 +1,12 @@
 /**
  * What the drafts would write. They run one after the other on one state of the database, as the
  * sender would run them. Nothing of it is committed.
+ *
+ * D8  A draft runs again only if something that it has read has changed. Otherwise the next preview
+ *     takes over its writes.
  */
 import { isHarmonyError } from '../base/errors.ts'
-import { KeyMap, keyText } from '../base/key-map.ts'
+import { keyText } from '../base/key-map.ts'
 import type { CoreOp, CoreSnapshot, SpaceCore } from '../database/core.ts'
 import { headOf } from '../database/encoding/document-head.ts'
 import { RangeSet } from '../database/range-set.ts'
@@ -14,6 +17,7 @@ import type { Call } from './draft.ts'
 import { DraftedState, type TransactionCore } from './drafted-state.ts'
 import type { ExecutedMark } from './executed-mark.ts'
 import type { AnyMutator, DraftsElsewhere } from './sender.ts'
+import { Trace } from './trace.ts'
 
 export interface PreviewHost {
   readonly mark: ExecutedMark
@@ -30,27 +34,49 @@ const runMs = 2000
 /** Calls whose mutator has not returned yet. They are not run again before it does. */
 const hanging = new WeakSet<Call>()
 
+/** One run of a draft. */
+interface Step {
+  readonly call: Call
+  readonly trace: Trace
+  /** None if it has failed. */
+  readonly ops: readonly CoreOp[]
+}
+
 export class Preview {
   readonly state: DraftedState
   /** What the drafts have read. */
   ranges = new RangeSet([])
-  /** The draft that wrote a key last. */
-  private readonly authors = new KeyMap<Call>()
+  /** Equal for previews of the same state of the database. */
+  private readonly base: string
+  private readonly steps: Step[] = []
+  /** The serial of the last draft that is part of that state. Undefined: it was not read. */
+  private executed: number | undefined
+  private db: Pick<Database, 'transaction'> | undefined
   /** The draft that wrote a value. Made when it is first needed. */
   private byValue: Map<string, Call> | undefined
 
-  private constructor(state: DraftedState) {
-    this.state = state
+  private constructor(core: SpaceCore, snapshot: CoreSnapshot) {
+    this.state = new DraftedState(core, snapshot)
+    this.base = `${core.lineage?.()} ${snapshot.version}`
   }
 
-  /** @throws SNAPSHOT_TOO_OLD, CLOSED, and other errors of the core. */
-  static async of(core: SpaceCore, snapshot: CoreSnapshot, host: PreviewHost): Promise<Preview> {
-    const preview = new Preview(new DraftedState(core, snapshot))
+  /**
+   * @param former An earlier preview, of any state.
+   * @throws SNAPSHOT_TOO_OLD, CLOSED, and other errors of the core.
+   */
+  static async of(core: SpaceCore, snapshot: CoreSnapshot, host: PreviewHost, former?: Preview): Promise<Preview> {
+    const preview = new Preview(core, snapshot)
     const calls = host.undecided()
     if (calls.length === 0) return preview
-    const db = host.over(preview.state)
-    for (const call of calls) await preview.run(db, call, host)
-    preview.ranges = new RangeSet(preview.state.ranges)
+    const isSameBase = former?.base === preview.base
+    // The state may have drafts already whose sender does not know that yet.
+    const executed = (isSameBase ? former.executed : undefined) ?? (await host.mark.lastIn(core, snapshot))
+    preview.executed = executed
+    const waiting = calls.filter(({ stored }) => stored === undefined || stored.serial > executed)
+    const steps = former?.steps ?? []
+    const same = isSameBase ? preview.takeSame(waiting, steps) : 0
+    await preview.takeOthers(waiting.slice(same), steps.slice(same), host)
+    preview.ranges = new RangeSet([host.mark.range, ...preview.steps.flatMap(({ trace }) => trace.ranges)])
     return preview
   }
 
@@ -58,29 +84,59 @@ export class Preview {
   authorOf(value: Uint8Array): Call | undefined {
     if (this.byValue === undefined) {
       this.byValue = new Map()
-      for (const op of this.state.writes.ops) {
-        const author = this.authors.get(op.key)
-        if (op.type !== 'put' || author === undefined) continue
-        const { value } = op
-        // Live results show a document without the version of its schema.
-        this.byValue.set(keyText(value.subarray(headOf(value, 0, value.length).from)), author)
+      for (const { call, ops } of this.steps) {
+        for (const op of ops) {
+          if (op.type !== 'put' || this.state.writes.get(op.key) !== op) continue
+          const { value } = op
+          // Live results show a document without the version of its schema.
+          this.byValue.set(keyText(value.subarray(headOf(value, 0, value.length).from)), call)
+        }
       }
     }
     return this.byValue.get(keyText(value))
   }
 
-  private async run(db: Pick<Database, 'transaction'>, call: Call, host: PreviewHost): Promise<void> {
-    const { mark, mutators, elsewhere } = host
-    const mutator = mutators.get(call.mutator)
-    if (mutator === undefined || hanging.has(call)) return
-    let running: Promise<unknown> | undefined
-    this.state.onWrite = (ops: readonly CoreOp[]) => {
-      for (const { key } of ops) this.authors.set(key, call)
+  /** Takes over the first steps of a preview of the same state, and returns how many. */
+  private takeSame(calls: readonly Call[], steps: readonly Step[]): number {
+    for (const [i, step] of steps.entries()) {
+      if (step.call !== calls[i] || step.trace.reach === 'none') break
+      this.take(step)
     }
+    return this.steps.length
+  }
+
+  /** @param steps Of drafts that have run on other data, or after other drafts. */
+  private async takeOthers(calls: readonly Call[], steps: readonly Step[], host: PreviewHost): Promise<void> {
+    const known = new Map(steps.filter(({ trace }) => trace.reach === 'any state').map(step => [step.call, step]))
+    await this.state.prepare(calls.flatMap(call => known.get(call)?.trace ?? []))
+    for (const call of calls) {
+      const step = known.get(call)
+      const trace = step && (await this.state.repeat(step.trace))
+      this.take(step && trace ? { ...step, trace } : await this.run(call, host))
+    }
+  }
+
+  private take(step: Step): void {
+    this.steps.push(step)
+    for (const op of step.ops) this.state.writes.set(op)
+  }
+
+  private async run(call: Call, host: PreviewHost): Promise<Step> {
+    const { mutators, elsewhere } = host
+    const mutator = mutators.get(call.mutator)
+    const trace = new Trace()
+    let ops: readonly CoreOp[] = []
+    if (hanging.has(call)) trace.reach = 'none'
+    if (mutator === undefined || hanging.has(call)) return { call, trace, ops }
+    let running: Promise<unknown> | undefined
+    this.state.trace = trace
+    this.state.onWrite = written => {
+      ops = written
+    }
+    this.db ??= host.over(this.state)
     try {
-      await db.transaction(
+      await this.db.transaction(
         async tx => {
-          if (call.stored !== undefined && !(await mark.pass(tx, call.stored.serial))) return
           running = Promise.resolve(mutator(calledBy(tx, elsewhere?.who()), decodeArgument(call.bytes)))
           await running
         },
@@ -88,13 +144,17 @@ export class Preview {
         { retries: 0, timeoutMs: runMs },
       )
     } catch (error) {
-      if (running !== undefined && isHarmonyError(error, 'TIMEOUT')) {
+      if (isHarmonyError(error, 'TIMEOUT')) {
+        trace.reach = 'none'
         hanging.add(call)
         const end = () => void hanging.delete(call)
-        running.then(end, end)
+        Promise.resolve(running).then(end, end)
       }
       // The sender reports all others, if they still hold then.
       if (isHarmonyError(error, 'SNAPSHOT_TOO_OLD') || isHarmonyError(error, 'CLOSED')) throw error
+    } finally {
+      this.state.trace = undefined
     }
+    return { call, trace, ops }
   }
 }

@@ -5,6 +5,7 @@
  */
 import { HarmonyError } from '../base/errors.ts'
 import type { CoreOp, CoreSnapshot } from '../database/core.ts'
+import { sharedWith } from '../database/equal-results.ts'
 import type { LiveEffect, LiveGroup, LiveQuery, LiveRead, LiveResult } from '../database/live-result.ts'
 import type { LiveHost } from '../database/lives.ts'
 import { timeoutMsDefault } from '../database/options.ts'
@@ -56,13 +57,11 @@ export class FunctionQuery implements LiveQuery {
     const { outcome, result } = this
     if (outcome === undefined) return false
     this.outcome = undefined
-    if ('error' in outcome) result.fail(outcome.error)
-    else {
-      const isSame = result.error === undefined && Object.is(result.value, outcome.value)
-      result.show(outcome.value)
-      return !isSame
-    }
-    return true
+    if ('error' in outcome) return result.fail(outcome.error)
+    const value = sharedWith(result.value, outcome.value, this.host.core.isDrafted)
+    const isSame = result.error === undefined && Object.is(result.value, value)
+    result.show(value)
+    return !isSame
   }
 
   end(): void {

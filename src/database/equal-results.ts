@@ -1,0 +1,166 @@
+/**
+ * Compares a live result with the one before it, and keeps the objects that are equal.
+ *
+ * L7  An equal result calls no listener, and equal parts of a changed one stay the same objects.
+ *     A document that a draft wrote differs from the committed one, because views mark it.
+ *
+ * Plain objects, arrays, maps, sets, dates and binary data are compared by content. Everything else
+ * is equal only to itself.
+ */
+import { equalBytes } from '../base/bytes.ts'
+import { isPlainObject } from './encoding/intrinsics.ts'
+
+type Fields = Readonly<Record<string, unknown>>
+
+/** A value that is nested deeper may have a cycle, and is left alone. */
+const depthMax = 64
+/** How many former objects with the same plain fields are tried for one that has moved. */
+const candidatesMax = 8
+
+const drafted = new WeakSet<object>()
+
+export const markDrafted = (document: object): void => void drafted.add(document)
+
+/** One of the two must be without cycles. */
+export function isEqual(a: unknown, b: unknown): boolean {
+  if (Object.is(a, b)) return true
+  if (!isObject(a) || !isObject(b) || Object.getPrototypeOf(a) !== Object.getPrototypeOf(b)) return false
+  if (Array.isArray(a)) return areEqual(a, b as readonly unknown[])
+  if (isFields(a)) {
+    const names = Object.keys(a)
+    if (!isFields(b) || drafted.has(a) !== drafted.has(b) || !areEqual(names, Object.keys(b))) return false
+    return names.every(name => isEqual(a[name], b[name]))
+  }
+  if (a instanceof Date) return Object.is(a.getTime(), (b as Date).getTime())
+  if (a instanceof Map || a instanceof Set) return areEqual([...a], [...(b as typeof a)])
+  if (a instanceof ArrayBuffer) return equalBytes(new Uint8Array(a), new Uint8Array(b as ArrayBuffer))
+  return ArrayBuffer.isView(a) && equalBytes(bytesOf(a), bytesOf(b as ArrayBufferView))
+}
+
+function areEqual(a: readonly unknown[], b: readonly unknown[]): boolean {
+  if (a.length !== b.length) return false
+  for (let i = 0; i < a.length; i++) if (a[i] !== b[i] ? !isEqual(a[i], b[i]) : !Object.is(a[i], b[i])) return false
+  return true
+}
+
+/**
+ * Returns `before` if the two are equal. Otherwise returns `now`, or a copy of it that has the
+ * objects of `before` in place of equal ones. Changes neither.
+ * @param isDrafted Whether a draft has written an object of `now`.
+ */
+export function sharedWith(before: unknown, now: unknown, isDrafted?: (document: object) => boolean): unknown {
+  try {
+    const isTree = eachObject(now, one => {
+      if (isDrafted?.(one) === true) drafted.add(one)
+    })
+    return isTree && isObject(before) ? new Sharing(before).of(before, now) : now
+  } catch {
+    return now // One of its getters has thrown, which is for the reader of the result to see.
+  }
+}
+
+class Sharing {
+  private readonly before: object
+  /** The plain objects of `before` by their signatures. Made when the first one is missed. */
+  private bySignature: Map<string, Fields[]> | undefined
+  /** Views may use objects as keys, so two that were different must not become one. */
+  private readonly used = new Set<unknown>()
+  private readonly results = new Map<object, unknown>()
+
+  constructor(before: object) {
+    this.before = before
+  }
+
+  /** @param there What was at the same place. */
+  of(there: unknown, now: unknown): unknown {
+    if (!isObject(now)) return now
+    let result = this.results.get(now)
+    if (result === undefined) {
+      result = this.equalTo(there, now) ?? this.withSharedParts(there, now)
+      this.used.add(result)
+      this.results.set(now, result)
+    }
+    return result
+  }
+
+  private equalTo(there: unknown, now: object): unknown {
+    const fits = (one: unknown): boolean => !this.used.has(one) && isEqual(now, one)
+    if (fits(there)) return there
+    return isFields(now) ? this.formerLike(now).find(fits) : undefined
+  }
+
+  private formerLike(now: Fields): readonly Fields[] {
+    if (this.bySignature === undefined) {
+      const all = new Map<string, Fields[]>()
+      eachObject(this.before, one => {
+        const signature = signatureOf(one)
+        const alike = all.get(signature)
+        if (alike === undefined) all.set(signature, [one])
+        else if (alike.length < candidatesMax) alike.push(one)
+      })
+      this.bySignature = all
+    }
+    return this.bySignature.get(signatureOf(now)) ?? []
+  }
+
+  private withSharedParts(there: unknown, now: object): object {
+    const parts = partsOf(now)
+    const shared = parts.map(([name, part]) => [name, this.of(partAt(there, name), part)] as const)
+    if (shared.every(([, part], i) => Object.is(part, parts[i]?.[1]))) return now
+    let copy: object
+    if (now instanceof Map) copy = new Map(shared)
+    else if (Array.isArray(now)) copy = shared.map(([, part]) => part)
+    else copy = Object.setPrototypeOf(Object.fromEntries(shared), Object.getPrototypeOf(now))
+    if (drafted.has(now)) drafted.add(copy)
+    return Object.isFrozen(now) ? Object.freeze(copy) : copy
+  }
+}
+
+/** Visits each plain object once. False if the value is nested too deeply. */
+function eachObject(value: unknown, visit: (one: Fields) => void): boolean {
+  const done = new Set<object>()
+  const walk = (one: unknown, depth: number): boolean => {
+    if (!isObject(one) || done.has(one)) return true
+    if (depth > depthMax) return false
+    const isPlain = isFields(one)
+    const isList = Array.isArray(one) || one instanceof Map || one instanceof Set
+    for (const part of isPlain ? Object.values(one) : isList ? one : []) if (!walk(part, depth + 1)) return false
+    done.add(one)
+    if (isPlain) visit(one)
+    return true
+  }
+  return walk(value, 0)
+}
+
+/** The parts of a container that can be copied, with their names or positions. */
+function partsOf(value: object): readonly (readonly [unknown, unknown])[] {
+  if (isFields(value)) return Object.entries(value)
+  const prototype: unknown = Object.getPrototypeOf(value)
+  const isCopyable = prototype === Array.prototype || prototype === Map.prototype
+  return isCopyable ? [...(value as readonly unknown[] | Map<unknown, unknown>).entries()] : []
+}
+
+function partAt(container: unknown, name: unknown): unknown {
+  if (container instanceof Map) return container.get(name)
+  return isObject(container) && typeof name !== 'object' ? (container as Fields)[name as string] : undefined
+}
+
+/** Equal for equal objects, and mostly different for documents with different ids. */
+function signatureOf(fields: Fields): string {
+  let text = ''
+  for (const part of Object.values(fields)) {
+    if (typeof part === 'string') text += part.length > 80 ? `${part.slice(0, 40)}${part.slice(-40)},` : `${part},`
+    else if (typeof part === 'number' || typeof part === 'bigint') text += `${part},`
+    else if (part instanceof Uint8Array) text += `${part.subarray(0, 32).join()},`
+    else if (part instanceof Date) text += `${part.getTime()},`
+  }
+  return text
+}
+
+const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null
+
+const isFields = (value: object): value is Fields =>
+  isPlainObject(value) && Object.getOwnPropertySymbols(value).length === 0
+
+const bytesOf = ({ buffer, byteOffset, byteLength }: ArrayBufferView): Uint8Array =>
+  new Uint8Array(buffer, byteOffset, byteLength)

@@ -1,0 +1,140 @@
+/** A waiting draft runs again only if something that it has read has changed. */
+import { describe, expect, it } from 'vitest'
+import { z } from 'zod'
+import { seededRandom } from '../../../src/base/random.ts'
+import { collection } from '../../../src/collections/define.ts'
+import type { Transaction } from '../../../src/database/types.ts'
+import { seedsOf } from '../../seeds.ts'
+import { offlineDevice, shownBy } from './device.ts'
+
+const rows = collection({
+  schema: z.object({ id: z.number(), group: z.number(), rank: z.number() }),
+  key: 'id',
+  indexes: { byGroup: ['group'] },
+})
+type Tx = Transaction<{ rows: typeof rows }>
+
+async function counting() {
+  const runs: number[] = []
+  const start = await offlineDevice(
+    { rows },
+    {
+      async add(tx: Tx, id: number) {
+        runs.push(id)
+        const group = (await tx.get<number>(['group of', id])) ?? 0
+        await tx.collections.rows.insert({ id, group, rank: 0 })
+      },
+      async append(tx: Tx, id: number) {
+        runs.push(id)
+        const rank = await tx.collections.rows.count({ index: 'byGroup', eq: [0] })
+        await tx.collections.rows.insert({ id, group: 0, rank })
+      },
+    },
+  )
+  return { ...(await start()), runs }
+}
+
+const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) => i)
+
+describe.each(['add', 'append'] as const)('drafts that %s documents', name => {
+  it('run once each while more are made and other keys change', async () => {
+    const { db, runs } = await counting()
+    const list = db.collections.rows.live()
+    const total = db.live(['total'], state => state.collections.rows.count())
+    for (const id of upTo(30)) {
+      db.mutate[name](id)
+      await Promise.all([shownBy(list, ({ length }) => length > id), shownBy(total, count => count > id)])
+      if (id % 3 === 0) await db.put('elsewhere', id)
+    }
+    expect(runs).toEqual(upTo(30))
+  })
+
+  it('do not run again when those before them are committed', async () => {
+    const { db, runs, connect } = await counting()
+    const list = db.collections.rows.live()
+    list.subscribe(() => {})
+    const drafts = upTo(30).map(id => db.mutate[name](id))
+    await shownBy(list, ({ length }) => length === 30)
+    runs.length = 0
+    connect()
+    await drafts.at(-1)?.committed
+    await shownBy(list, all => all.every(row => db.draftOf(row) === undefined))
+    // These are the runs of the sender.
+    expect(runs).toEqual(upTo(30))
+  })
+})
+
+it('a commit runs the drafts that have read what it changes, and no others', async () => {
+  const { db, runs } = await counting()
+  const list = db.collections.rows.live()
+  for (const id of upTo(10)) db.mutate.add(id)
+  await shownBy(list, ({ length }) => length === 10)
+  runs.length = 0
+  await db.put(['group of', 4], 9)
+  await shownBy(list, all => all[4]?.group === 9)
+  expect(runs).toEqual([4])
+})
+
+type Cells = ReadonlyMap<number, number>
+interface Move {
+  readonly kind: number
+  readonly from: number
+  readonly to: number
+}
+
+/** What a move makes of the cell `to`. Undefined deletes it. */
+async function outcomeOf({ kind, from }: Move, get: (at: number) => unknown, tail: (at: number) => unknown) {
+  if (kind === 0) return undefined
+  if (kind === 1) return ((await tail(from)) as number[]).reduce((sum, value) => (sum * 3 + value) % 1000, 1)
+  const value = (await get(from)) as number | undefined
+  if (value === undefined && kind === 2) throw new Error('empty')
+  return (value ?? 0) + 1
+}
+
+async function move(tx: Transaction, one: Move): Promise<void> {
+  const tail = async (at: number) =>
+    (await tx.scan<number>({ prefix: 'cell', start: ['cell', at] }, { limit: 3 }).toArray()).map(({ value }) => value)
+  const value = await outcomeOf(one, at => tx.get(['cell', at]), tail)
+  if (value === undefined) tx.delete(['cell', one.to])
+  else tx.put(['cell', one.to], value)
+}
+
+const sorted = (cells: Cells) => [...cells].sort(([a], [b]) => a - b)
+
+async function afterMoves(start: Cells, moves: readonly Move[]): Promise<Cells> {
+  const cells = new Map(start)
+  const tail = (from: number) =>
+    sorted(cells)
+      .flatMap(([at, value]) => (at >= from ? [value] : []))
+      .slice(0, 3)
+  for (const one of moves) {
+    await outcomeOf(one, at => cells.get(at), tail).then(
+      value => (value === undefined ? cells.delete(one.to) : cells.set(one.to, value)),
+      () => {},
+    )
+  }
+  return cells
+}
+
+it.each(seedsOf(3, 200))('the screen shows what running all drafts again would (seed %i)', async seed => {
+  const random = seededRandom(seed)
+  const { db } = await (await offlineDevice({}, { move }))()
+  const screen = db.live(['cells'], async state =>
+    (await state.scan<number>({ prefix: 'cell' }).toArray()).map(({ key, value }) => [key[1], value]),
+  )
+  screen.subscribe(() => {})
+  let committed: Cells = new Map()
+  const waiting: Move[] = []
+  for (let step = 0; step < 50; step++) {
+    const one = { kind: random.below(5), from: random.below(8), to: random.below(8) }
+    if (random.chance(0.5)) {
+      waiting.push(one)
+      db.mutate.move(one)
+    } else {
+      committed = await afterMoves(committed, [one])
+      await db.transaction(tx => move(tx, one)).catch(() => {})
+    }
+    const expected = sorted(await afterMoves(committed, waiting))
+    await expect.poll(() => screen.current, { interval: 1, timeout: 10_000 }).toEqual(expected)
+  }
+})
