@@ -1,5 +1,4 @@
 /** Guests who write: rules, races, logins, invitations, and blocked guests. */
-import { generateKeyPairSync, type KeyObject, sign } from 'node:crypto'
 import { afterEach, describe, expect, it } from 'vitest'
 import { defineRules, open, testRules } from '../../platform/node/entry.ts'
 import { openNodeSocket } from '../../platform/node/guests/socket.ts'
@@ -14,6 +13,7 @@ import { usedKeyRows, visitorRows } from '../../src/guests/guest-rows.ts'
 import { OldRows } from '../../src/guests/old-rows.ts'
 import type { Rules } from '../../src/guests/rules.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
+import { issuer, newSigner } from './login-kit.ts'
 
 let host: TestHost
 afterEach(() => host.close())
@@ -261,39 +261,26 @@ describe('users with a token', () => {
     open({ name: 'guest', cluster: { guest: host.address, token: () => token } })
 
   it('are known by their login and name, whichever key has signed', async () => {
-    const text = (value: object): string => Buffer.from(JSON.stringify(value)).toString('base64url')
     const now = Math.floor(Date.now() / 1000)
-    const claims = { iss: 'https://login.example', aud: 'shop', sub: 'ada', role: 'clerk', iat: now, exp: now + 600 }
-    const jwt = (key: KeyObject, alg: string, more: object = {}): string => {
-      const signed = `${text({ alg })}.${text({ ...claims, ...more })}`
-      const hash = alg === 'EdDSA' ? null : 'sha256'
-      return `${signed}.${sign(hash, Buffer.from(signed), { key, dsaEncoding: 'ieee-p1363' }).toString('base64url')}`
-    }
-    const pairs = [
-      ['EdDSA', generateKeyPairSync('ed25519')],
-      ['ES256', generateKeyPairSync('ec', { namedCurve: 'P-256' })],
-      ['RS256', generateKeyPairSync('rsa', { modulusLength: 2048 })],
-    ] as const
-    const keys = pairs.map(([, { publicKey }]) => publicKey.export({ format: 'jwk' }) as object)
-    const login = { issuer: 'https://login.example', audience: 'shop', jwks: { keys } }
+    const signer = newSigner(undefined)
+    const signers = [signer, newSigner(undefined, 'ec'), newSigner(undefined, 'rsa')]
+    const login = { issuer, audience: 'shop', jwks: { keys: signers.map(({ jwk }) => jwk) } }
     host = await startHost({ ...shop, read: who => [['role', String(who.claims.role)]], logins: { shop: login } })
     await host.db.put(['role', 'clerk'], 'welcome')
-    for (const [algorithm, { privateKey }] of pairs) {
-      const db = await signedIn(jwt(privateKey, algorithm))
+    for (const { token } of signers) {
+      const db = await signedIn(token({ role: 'clerk' }))
       expect([idOf(db), await db.get(['role', 'clerk'])]).toEqual(['shop:ada', 'welcome'])
       await db.close()
     }
-    const [[, { privateKey }]] = pairs
-    const stranger = generateKeyPairSync('ed25519').privateKey
     const wrong = [
       'x.y.z',
-      jwt(stranger, 'EdDSA'),
-      jwt(privateKey, 'EdDSA').replace(/^[^.]+/, text({ alg: 'none' })),
-      jwt(privateKey, 'EdDSA', { aud: 'other' }),
-      jwt(privateKey, 'EdDSA', { exp: now - 1 }),
-      jwt(privateKey, 'EdDSA', { nbf: now + 900 }),
-      jwt(privateKey, 'EdDSA', { sub: undefined }),
-      jwt(privateKey, 'EdDSA', { sub: 'ada\0' }),
+      newSigner(undefined).token(),
+      signer.token({}, { alg: 'none' }),
+      signer.token({ aud: 'other' }),
+      signer.token({ exp: now - 1 }),
+      signer.token({ nbf: now + 900 }),
+      signer.token({ sub: undefined }),
+      signer.token({ sub: 'ada\0' }),
     ]
     for (const token of wrong) await expect(signedIn(token), token).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
   })

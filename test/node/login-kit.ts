@@ -1,7 +1,7 @@
 /**
  * A login server for tests: keys that sign tokens, and an HTTP server on loopback that lists them.
  */
-import { generateKeyPairSync, sign } from 'node:crypto'
+import { createPublicKey, generateKeyPairSync, sign } from 'node:crypto'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 
@@ -13,17 +13,24 @@ export interface Signer {
   token(claims?: object, header?: object): string
 }
 
-export function newSigner(kid: string | undefined, type: 'ed25519' | 'rsa' = 'ed25519'): Signer {
-  const isRsa = type === 'rsa'
-  const pair = isRsa ? generateKeyPairSync('rsa', { modulusLength: 2048 }) : generateKeyPairSync('ed25519')
+const algorithms = { ed25519: 'EdDSA', ec: 'ES256', rsa: 'RS256' }
+
+export function newSigner(kid: string | undefined, type: keyof typeof algorithms = 'ed25519'): Signer {
+  // As text, because Node 20 can deadlock when it exports a freshly generated key object as a JWK.
+  const pair = generateKeyPairSync(type as 'rsa', {
+    ...{ modulusLength: 2048, namedCurve: 'P-256' },
+    publicKeyEncoding: { type: 'spki', format: 'pem' },
+    privateKeyEncoding: { type: 'pkcs8', format: 'pem' },
+  })
   const encoded = (value: object): string => Buffer.from(JSON.stringify(value)).toString('base64url')
   return {
-    jwk: { ...pair.publicKey.export({ format: 'jwk' }), kid },
+    jwk: { ...createPublicKey(pair.publicKey).export({ format: 'jwk' }), kid },
     token(claims, header) {
       const iat = Date.now() / 1000
-      const head = encoded({ alg: isRsa ? 'RS256' : 'EdDSA', kid, ...header })
+      const head = encoded({ alg: algorithms[type], kid, ...header })
       const body = encoded({ iss: issuer, aud: 'shop', sub: 'ada', iat, exp: iat + 3600, ...claims })
-      const signature = sign(isRsa ? 'sha256' : null, Buffer.from(`${head}.${body}`), pair.privateKey)
+      const key = { key: pair.privateKey, dsaEncoding: 'ieee-p1363' } as const
+      const signature = sign(type === 'ed25519' ? null : 'sha256', Buffer.from(`${head}.${body}`), key)
       return `${head}.${body}.${signature.toString('base64url')}`
     },
   }

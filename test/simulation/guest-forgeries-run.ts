@@ -1,5 +1,4 @@
 /** What guests and hosts must not believe: each forgery that is believed is a violation. */
-import { generateKeyPairSync } from 'node:crypto'
 import { createTokenVerifier } from '../../platform/node/guests/tokens.ts'
 import { coreOf, type SimulatedPeer, simulate } from '../../platform/simulation/cluster.ts'
 import { HarmonyError } from '../../src/base/errors.ts'
@@ -28,8 +27,7 @@ export async function runForgeries(): Promise<readonly string[]> {
     believed('a proof for another connection')
 
   // A token names its own algorithm.
-  const { publicKey } = generateKeyPairSync('ed25519')
-  const login: Login = { issuer: 'a', audience: 'b', jwks: { keys: [publicKey.export({ format: 'jwk' })] } }
+  const login: Login = { issuer: 'a', audience: 'b', jwks: keysOfInvitations(visitor.publicKey) }
   const token = `${part({ alg: 'none' })}.${part({ iss: 'a', aud: 'b', sub: 'ada', exp: 60 })}.`
   const signingIn = signedIn(token, {
     rules: { version: 1, logins: { login } },
