@@ -251,7 +251,15 @@ describe('web files', () => {
     symlinkSync(folder.in('secret.txt'), folder.in('web/link.txt'))
     mkdirSync(folder.in('web/db'))
     mkdirSync(folder.in('web/db/pages'))
-    for (const name of [...ofDatabase, 'db/page.html', 'db/pages/index.html', 'secret', 'secrets.html'])
+    for (const name of [
+      ...ofDatabase,
+      'db/page.html',
+      'db/pages/index.html',
+      'secret',
+      'a.env',
+      'b.env',
+      'secrets.html',
+    ])
       writeFileSync(folder.in(`web/${name}`), name)
     symlinkSync(folder.in('web/db'), folder.in('web/sub/data'))
     for (const name of ['.git', '.well-known', 'app', 'node_modules/.pnpm/lib'])
@@ -269,7 +277,8 @@ describe('web files', () => {
       writeFileSync(folder.in(`web/${name}`), name)
     symlinkSync(folder.in('web/.git'), folder.in('web/git'))
     symlinkSync(folder.in('web/node_modules/.pnpm/lib'), folder.in('web/node_modules/lib'))
-    const closed = { dir: folder.in('web/db'), secretFile: folder.in('web/secret') }
+    const execArgv = [`--env-file=${folder.in('web/a.env')}`, '--env-file-if-exists', folder.in('web/b.env')]
+    const closed = { execArgv, dir: folder.in('web/db'), secretFile: folder.in('web/secret') }
     server = http.createServer(webFiles(folder.in('web'), closed))
     await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))
   })
@@ -337,7 +346,7 @@ describe('web files', () => {
   })
 
   test('are not served if they belong to the peer', async () => {
-    for (const path of [...ofDatabase.map(name => `/${name}`), '/sub/data/.serve.json', '/secret'])
+    for (const path of [...ofDatabase.map(name => `/${name}`), '/sub/data/.serve.json', '/secret', '/a.env', '/b.env'])
       expect(await asked(path), path).toMatchObject({ status: 404 })
     expect(await asked('/secrets.html')).toMatchObject({ status: 200 })
   })

@@ -118,7 +118,8 @@ export async function serve(options: ServeOptions, output: Output, stopped: Prom
     const metrics = (): string => metricsOf(db, guests?.stats())
     // `--web .` is the folder in which the data and the secret are, too.
     const { web, secretFile, keyFile } = options
-    const files = web === undefined ? undefined : webFiles(web, { dir, secretFile, keyFile })
+    const files =
+      web === undefined ? undefined : webFiles(web, { dir, secretFile, keyFile, execArgv: process.execArgv })
     server.on('request', router(files, health, guests === undefined ? metrics : undefined, guests?.key))
     const metricsUrl = await serveMetrics(options, metrics, closers)
     const host = urlHost(options.host)

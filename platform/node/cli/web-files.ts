@@ -16,6 +16,8 @@ export interface Closed {
   readonly dir?: string
   readonly secretFile?: string | undefined
   readonly keyFile?: string | undefined
+  /** The arguments of Node. A file of `--env-file` may have the secret, under any name. */
+  readonly execArgv?: readonly string[]
 }
 
 export function webFiles(folder: string, closed: Closed = {}): Handler {
@@ -78,11 +80,19 @@ async function publicFile(root: string, closed: Closed, names: readonly string[]
   }
 }
 
-async function isClosed(path: string, { dir, secretFile, keyFile }: Closed): Promise<boolean> {
+async function isClosed(path: string, { dir, secretFile, keyFile, execArgv = [] }: Closed): Promise<boolean> {
   const isAt = async (place: string, given: string | undefined): Promise<boolean> =>
     given !== undefined && place === (await realpath(given).catch(() => undefined))
   if (isOfDatabase(basename(path)) && (await isAt(dirname(path), dir))) return true
-  return (await isAt(path, secretFile)) || isAt(path, keyFile)
+  const secrets = [secretFile, keyFile, ...envFilesIn(execArgv)]
+  return (await Promise.all(secrets.map(file => isAt(path, file)))).includes(true)
+}
+
+function envFilesIn(execArgv: readonly string[]): string[] {
+  return execArgv.flatMap((argument, i) => {
+    const match = /^--env-file(?:-if-exists)?(?:=(.*))?$/.exec(argument)
+    return match === null ? [] : (match[1] ?? execArgv[i + 1] ?? [])
+  })
 }
 
 function end(response: http.ServerResponse, status: number, headers: http.OutgoingHttpHeaders = {}): void {
