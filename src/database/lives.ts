@@ -32,7 +32,7 @@ export interface LiveHost extends Pick<ReadSource, 'ended'> {
 /** Returns a promise if the layer has to be loaded first. */
 export type StartLive = (host: LiveHost) => LivePage | Promise<LivePage>
 
-const pages = new WeakMap<SpaceCore, LivePage>()
+const pages = new WeakMap<SpaceCore, Pick<LivePage, 'shows'>>()
 
 /**
  * Writes, and waits until the live results of this handle show it: what is awaited is visible. A
@@ -101,8 +101,17 @@ export class Lives {
     if (this.isLoading) return
     this.isLoading = true
     const started = this.start(this.host)
-    if (started instanceof Promise) started.then(this.begin, this.giveUp)
-    else this.begin(started)
+    if (!(started instanceof Promise)) return this.begin(started)
+    const { core } = this.host
+    const loaded = started.then(this.begin, this.giveUp)
+    // A result may have its first value already, so writes wait for the page.
+    pages.set(core, {
+      shows: (written, version, untilMs) =>
+        new Promise(resolve => {
+          const cancel = core.clock.after(Math.max(0, untilMs - core.clock.now()), resolve)
+          loaded.then(() => resolve(this.page?.shows(written, version, untilMs))).then(cancel)
+        }),
+    })
   }
 
   private readonly begin = (page: LivePage): void => {
