@@ -255,6 +255,8 @@ export interface SpaceCore {
   readonly clock: Pick<Clock, 'now' | 'wall' | 'after' | 'soon'>
   /** How many ranges live results may watch. More are joined. Default: 100. */
   readonly liveRangesMax?: number | undefined
+  /** Whether a watch may leave out a change of this key. Default: it reports all in its ranges. */
+  mayHide?(key: Uint8Array): boolean
   /** For live results: whether a draft has written this value. */
   readonly isDrafted?: (value: object) => boolean
   /**

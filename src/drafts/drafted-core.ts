@@ -83,6 +83,10 @@ export class DraftedCore implements SpaceCore {
     return this.core.liveRangesMax
   }
 
+  mayHide(key: Uint8Array): boolean {
+    return this.core.mayHide?.(key) === true
+  }
+
   /** Call it when a draft was added (`isNew`) or decided. */
   renew(isNew: boolean): void {
     this.isStale = true

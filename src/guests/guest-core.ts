@@ -27,11 +27,12 @@ import { outboxOf } from '../drafts/executed-mark.ts'
 import { makeIdentity } from '../mesh/identity.ts'
 import { hasFound, parseVersion, versionOf } from '../shard/versioned.ts'
 import { type CallRequest, type StateWish, visitorName, watchRangesMax } from './door.ts'
-import { withMark } from './draft-mark.ts'
+import { markEntry } from './draft-mark.ts'
 import { parseGuestAddress } from './guest-address.ts'
 import { guestMirror } from './guest-mirror.ts'
 import { historyIn } from './history-mark.ts'
 import { HostLink, type HostLinkOptions } from './host-link.ts'
+import { isRow } from './rows.ts'
 
 /** Reads that may be stale see at most what a host may answer without its leader. */
 const staleMsMax = 10_000
@@ -68,6 +69,8 @@ export class GuestCore implements Core {
    * new watch starts before the old one ends.
    */
   readonly liveRangesMax = watchRangesMax / 2
+  /** The host leaves out the documents that this guest may not read. */
+  readonly mayHide = isRow
   /** The id of this device, also if its user has signed in. */
   readonly visitor: string
   /** Another text for each room. */
@@ -132,19 +135,8 @@ export class GuestCore implements Core {
   }
 
   async getMany(keys: readonly Uint8Array[], options: CoreReadOptions): Promise<PackedEntries> {
-    const markAt = keys.findIndex(key => outboxOf(key) !== undefined)
-    const mark = keys[markAt]
-    if (mark === undefined) return this.entriesOf(keys, options)
-    // The mark of an outbox has a request of its own.
-    const others = keys.filter((_, i) => i !== markAt)
-    const [{ serial }, entries] = await Promise.all([
-      this.done(outboxOf(mark)!, options),
-      others.length === 0 ? undefined : this.getMany(others, options),
-    ])
-    return withMark(entries, markAt, mark, serial)
-  }
-
-  private async entriesOf(keys: readonly Uint8Array[], options: CoreReadOptions): Promise<PackedEntries> {
+    const outbox = keys.length === 1 ? outboxOf(keys[0]!) : undefined
+    if (outbox !== undefined) return markEntry(keys[0]!, (await this.done(outbox, options)).serial)
     const { at, epoch } = this.wish(options)
     const { timeoutMs } = options
     const answer = await this.inState(epoch, () =>

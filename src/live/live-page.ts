@@ -91,9 +91,13 @@ class Page implements LivePage {
     const isKnown = !this.isReading && this.due.size === 0
     if (isKnown && !ops.some(({ key }) => this.feed.ranges.has(key))) return undefined
     // A write that repeats an earlier one is no commit.
-    const isReported = isKnown && idempotencyKey === undefined
+    const isReported = isKnown && idempotencyKey === undefined && ops.some(({ key }) => this.isReported(key))
     if (!isReported) this.feed.hurry()
     return this.writes.add(at, isReported, untilMs)
+  }
+
+  private isReported(key: Uint8Array): boolean {
+    return this.feed.ranges.has(key) && this.host.core.mayHide?.(key) !== true
   }
 
   private async work(): Promise<void> {
