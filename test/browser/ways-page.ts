@@ -1,0 +1,38 @@
+/** Runs the suite of the public `Database` over the ways in that a page has. */
+import { open } from '../../platform/browser/page/entry.ts'
+import { collections, mutators } from '../conformance/ways/app.ts'
+import { failuresOver, rulesOf } from '../conformance/ways/suite.ts'
+import { inRealTime, type Way, type WayName } from '../conformance/ways/ways.ts'
+
+declare global {
+  /** Provided by the test: starts an empty host, and returns its address for guests. */
+  var newHost: () => Promise<string>
+}
+
+const app = { collections, mutators }
+let opened = 0
+
+async function alone(name: WayName): Promise<Way> {
+  const where = name === 'worker' ? ({ worker: 'auto', storage: 'opfs' } as const) : ({ worker: false } as const)
+  const db = await open({ name: `way ${opened++}`, cacheBytes: 4 * 1024 * 1024, history: {}, ...where, ...app })
+  return { name, db, elsewhere: db, ...inRealTime, close: () => db.close() }
+}
+
+async function guest(name: WayName): Promise<Way> {
+  const cluster = { guest: await globalThis.newHost() }
+  const db = await open({ name: `way ${opened++}`, cluster, ...app })
+  const elsewhere = await open({ name: `way ${opened++}`, cluster, ...app })
+  return {
+    name,
+    db,
+    elsewhere,
+    ...inRealTime,
+    close: async () => void (await Promise.all([db.close(), elsewhere.close()])),
+  }
+}
+
+export async function suiteOver(name: WayName, seeds: number[]): Promise<{ rules: number; failures: string[] }> {
+  const rules = rulesOf(name, seeds)
+  const failures = await failuresOver(() => (name === 'worker' || name === 'page' ? alone(name) : guest(name)), rules)
+  return { rules: rules.length, failures }
+}

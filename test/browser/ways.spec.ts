@@ -1,0 +1,37 @@
+/** The suite of the public `Database` in Chromium: in the worker, on the page, and as a guest. */
+import { expect, test } from '@playwright/test'
+import { startAppHost } from '../conformance/ways/app-host.ts'
+import type { TestHost } from '../node/guest-kit.ts'
+import { seedsOf } from '../seeds.ts'
+import { callsTo } from './page-calls.ts'
+import { type PageServer, startPageServer } from './page-server.ts'
+
+let server: PageServer
+const hosts: TestHost[] = []
+
+test.beforeAll(async () => {
+  server = await startPageServer()
+})
+test.afterAll(async () => {
+  await Promise.all(hosts.map(host => host.close()))
+  await server.stop()
+})
+
+type Here = typeof import('./ways-page.ts')
+
+const call = callsTo<Here>('./ways-page.ts')
+
+for (const way of ['worker', 'page', 'guest with narrow rights'] as const) {
+  test(`the public Database keeps its rules: ${way}`, async ({ page }) => {
+    await page.exposeFunction('newHost', async () => {
+      hosts.push(await startAppHost('narrow'))
+      return hosts.at(-1)!.address
+    })
+    await page.goto(server.url)
+    const { rules, failures } = (await call(page, 'suiteOver', way, [...seedsOf(1)])) as Awaited<
+      ReturnType<Here['suiteOver']>
+    >
+    expect(failures).toEqual([])
+    expect(rules).toBeGreaterThan(25)
+  })
+}

@@ -1,0 +1,19 @@
+/** A host of the suite's app. */
+import { defineRules } from '../../../src/guests/rules.ts'
+import { startHost, type TestHost } from '../../node/guest-kit.ts'
+import { collections, mutators, owner } from './app.ts'
+
+/** Lets guests write everything. With narrow rights they read only what the app's queries need. */
+export function startAppHost(rights: 'wide' | 'narrow'): Promise<TestHost> {
+  const often = 1_000_000
+  return startHost(
+    defineRules({
+      version: 1,
+      collections,
+      calls: mutators,
+      read: () => (rights === 'narrow' ? [['k'], { tasks: { byOwner: [owner] } }] : [[], { tasks: true }]),
+      write: { keys: { prefix: ['k'], allow: () => true }, tasks: { collection: 'tasks', allow: () => true } },
+      guests: { limits: { requestsBurst: often, writesBurst: often, snapshots: 32, ruleMs: 60_000 } },
+    }),
+  )
+}

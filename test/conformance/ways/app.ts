@@ -1,0 +1,39 @@
+/** The app that the suite opens over every way in. Each of its queries fits a guest's rights. */
+import { z } from 'zod'
+import { collection } from '../../../src/collections/define.ts'
+import type { Database, Document, Transaction } from '../../../src/database/types.ts'
+
+export const owner = 'me'
+
+const tasks = collection({
+  schema: z.object({
+    id: z.string(),
+    owner: z.string(),
+    rank: z.number(),
+    title: z.string().default(''),
+    slug: z.string().optional(),
+  }),
+  key: 'id',
+  indexes: { byOwner: ['owner', 'rank'], slug: { on: ['slug'], unique: true } },
+})
+
+export const collections = { tasks }
+export type Task = Document<typeof tasks>
+export type AppTransaction = Transaction<typeof collections>
+
+export const mine = { index: 'byOwner', eq: [owner] } as const
+
+export const mutators = {
+  add: async (tx: AppTransaction, task: Task) => void (await tx.collections.tasks.insert(task)),
+  async append(tx: AppTransaction, { id, text }: { id: string; text: string }) {
+    const task = await tx.collections.tasks.get(id)
+    if (task === undefined) throw new Error('no such task')
+    await tx.collections.tasks.update(id, { title: task.title + text })
+  },
+  remove: (tx: AppTransaction, id: string) => tx.collections.tasks.delete(id),
+}
+
+export type Arguments = { [Name in keyof typeof mutators]: Parameters<(typeof mutators)[Name]>[1] }
+export type App = Database<typeof collections, Arguments>
+
+export const taskOf = (id: string, rank = 0, title = ''): Task => ({ id, owner, rank, title })

@@ -1,0 +1,72 @@
+/** The suite has to find a way in that forgets something. */
+import { pathToFileURL } from 'node:url'
+import { afterAll, expect, test } from 'vitest'
+import { bundle, type Mutation, removeBundles } from '../../mutated-bundle.ts'
+
+type Bundled = typeof import('./node-ways.ts')
+
+interface Fault {
+  readonly title: string
+  readonly mutations: readonly Mutation[]
+  readonly way: keyof Bundled['nodeWays']
+  /** The beginnings of the titles of rules, each of which has to fail. */
+  readonly foundBy: readonly string[]
+}
+
+const faults: readonly Fault[] = [
+  {
+    title: 'a commit leaves out the ranges that were read',
+    mutations: [
+      { file: 'src/rpc/remote-space.ts', edits: [['[packWrite(request)]', '[packWrite({ ...request, ranges: [] })]']] },
+    ],
+    way: 'control channel',
+    foundBy: ['WAY2 a range', 'WAY2 a query', 'WAY9'],
+  },
+  {
+    title: 'a guest gets the mark of its outbox in the place of a document',
+    mutations: [
+      { file: 'src/guests/guest-core.ts', edits: [['keys.length === 1 ? outboxOf', 'keys.length > 0 ? outboxOf']] },
+      {
+        file: 'src/drafts/preview.ts',
+        edits: [
+          [
+            'preview.executed = executed',
+            "preview.executed = executed; preview.state.writes.set({ type: 'delete', key: host.mark.range.from })",
+          ],
+        ],
+      },
+    ],
+    way: 'guest',
+    foundBy: ['WAY6 a list'],
+  },
+  {
+    title: 'a guest may not have one document as a live result',
+    mutations: [
+      { file: 'src/guests/document-rights.ts', edits: [['(isWatched || isOneDocument(from, to))', 'isWatched']] },
+    ],
+    way: 'guest with narrow rights',
+    foundBy: ['WAY6 one document'],
+  },
+  {
+    title: 'writes of one document do not wait for each other',
+    mutations: [
+      {
+        file: 'src/collections/write-order.ts',
+        edits: [['const lane = this.lanes.get(text)', 'const lane = undefined']],
+      },
+    ],
+    way: 'follower',
+    foundBy: ['WAY5 each keystroke', 'WAY5 a put', 'WAY9'],
+  },
+]
+
+afterAll(removeBundles)
+
+test.each(faults)('the suite finds that $title', async ({ way, foundBy, mutations }) => {
+  const script = await bundle('test/conformance/ways/node-ways.ts', ...mutations)
+  const { nodeWays, rulesOf, failuresOver } = (await import(pathToFileURL(script).href)) as Bundled
+  for (const beginning of foundBy) {
+    const chosen = rulesOf(way, [1]).filter(({ title }) => title.startsWith(beginning))
+    expect(await failuresOver(nodeWays[way], chosen), beginning).toHaveLength(1)
+  }
+})

@@ -1,0 +1,66 @@
+/** Opens the ways in that a Node process has. The browser's are in `test/browser/ways-page.ts`. */
+import { open } from '../../../platform/node/entry.ts'
+import { simulate } from '../../../platform/simulation/entry.ts'
+import { collectionLayer } from '../../../src/collections/layer.ts'
+import type { Core } from '../../../src/database/core.ts'
+import { createDatabase } from '../../../src/database/database.ts'
+import { createLivePage } from '../../../src/live/live-page.ts'
+import { openLoneCore, smallCacheBytes } from '../../lone-core.ts'
+import { serveControl } from '../../served-control.ts'
+import { type App, collections, mutators } from './app.ts'
+import { startAppHost } from './app-host.ts'
+import { inRealTime, type Way, type WayName } from './ways.ts'
+
+export { failuresOver, rulesOf } from './suite.ts'
+
+const historyBytes = 1024 * 1024
+
+async function inNode(): Promise<Way> {
+  const options = { name: 'app', storage: 'memory', cacheBytes: smallCacheBytes, history: {} } as const
+  const db = await open({ ...options, collections, mutators })
+  return { name: 'Node', db, elsewhere: db, ...inRealTime, close: () => db.close() }
+}
+
+async function onFollower(): Promise<Way> {
+  const cluster = simulate('ways', { network: { delayMsMin: 20, delayMsMax: 40 } })
+  const peers = await cluster.peers(3, { collections, mutators, historyBytes })
+  const withRole = (wanted: string) => peers.find(({ db }) => db.cluster.status().role === wanted)!.db
+  return {
+    name: 'follower',
+    db: withRole('follower'),
+    elsewhere: withRole('leader'),
+    run: work => cluster.run(work),
+    pause: ms => new Promise(resolve => cluster.world.after(ms, 'pause', resolve)),
+    async close() {
+      for (const peer of peers) peer.crash()
+    },
+  }
+}
+
+async function throughControl(): Promise<Way> {
+  const appOn = (core: Core): App =>
+    createDatabase(core, undefined, { collections: collectionLayer(collections, undefined), live: createLivePage })
+  const core = await openLoneCore({ historyBytes })
+  const served = await serveControl(core)
+  const [db, elsewhere] = [appOn(await served.connect()), appOn(core)]
+  const close = async (): Promise<void> => {
+    await db.close()
+    served.close()
+    await elsewhere.close()
+  }
+  return { name: 'control channel', db, elsewhere, ...inRealTime, close }
+}
+
+async function asGuest(name: WayName): Promise<Way> {
+  const host = await startAppHost(name === 'guest' ? 'wide' : 'narrow')
+  const db = await host.guest(mutators, collections)
+  return { name, db, elsewhere: host.db as unknown as App, ...inRealTime, close: () => host.close() }
+}
+
+export const nodeWays = {
+  Node: inNode,
+  follower: onFollower,
+  'control channel': throughControl,
+  guest: () => asGuest('guest'),
+  'guest with narrow rights': () => asGuest('guest with narrow rights'),
+} satisfies Partial<Record<WayName, () => Promise<Way>>>

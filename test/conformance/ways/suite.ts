@@ -1,0 +1,264 @@
+/**
+ * The public `Database`, alike over every way in (`ways.ts`). The other suites of this folder have
+ * the finer rules of each call.
+ *
+ *  WAY1  Keys are read and written alike, and errors keep their code.
+ *  WAY2  A transaction is serializable: it runs again if a key, a range or a query that it has read
+ *        changes before its commit.
+ *  WAY3  A watch reports each commit once, in order, wherever it was made.
+ *  WAY4  Documents are validated, indexed and unique.
+ *  WAY5  Calls on one document take effect in the order in which they were made.
+ *  WAY6  A live result shows only states that there have been, and ends at the newest.
+ *  WAY7  A draft takes effect once, in order, or is refused with its reason.
+ *  WAY8  What a way does not offer is refused with the listed code. All else works.
+ *  WAY9  Any sequence of calls has the results of a plain model (`random-calls.ts`).
+ */
+import { expect } from 'vitest'
+import type { Key } from '../../../src/database/types.ts'
+import { type Ability, abilities } from './abilities.ts'
+import { type App, type AppTransaction, mine, type Task, taskOf } from './app.ts'
+import { randomCalls } from './random-calls.ts'
+import { eventually, lacksOf, type Way, type WayName, ways } from './ways.ts'
+
+export interface WayRule {
+  readonly title: string
+  readonly needs?: Ability
+  readonly run: (way: Way) => Promise<void>
+}
+
+const failure = (call: Promise<unknown>): Promise<unknown> =>
+  call.then(
+    () => 'no error',
+    (error: unknown) => error,
+  )
+
+/** Takes the last place if it is free. A rival takes it between the read and the commit. */
+const race =
+  (taken: (tx: AppTransaction) => Promise<number>, take: (by: AppTransaction, n: number) => unknown): WayRule['run'] =>
+  async ({ db, elsewhere }) => {
+    // The first write of a collection changes the catalog, which is a conflict by itself.
+    await db.collections.tasks.put(taskOf('first'))
+    await db.collections.tasks.delete('first')
+    const found: number[] = []
+    await db.transaction(async tx => {
+      found.push(await taken(tx))
+      if (found.length === 1) await elsewhere.transaction(rival => take(rival, 1))
+      if (found.at(-1) === 0) await take(tx, 2)
+    })
+    expect(found).toEqual([0, 1])
+  }
+
+const place = (n: number): Key => ['k', n]
+
+const rules: readonly WayRule[] = [
+  {
+    title: 'WAY1 values keep their types, and conditions hold',
+    async run({ db, elsewhere }) {
+      const value = { when: new Date(5), big: 7n, bytes: Uint8Array.of(1, 2), set: new Set(['a']) }
+      const { version } = await db.put(place(1), value, { ifVersion: null })
+      expect(await elsewhere.getEntry(place(1))).toEqual({ key: place(1), value, version })
+      expect(await db.getMany([place(2), place(1)])).toEqual([undefined, value])
+      const conflict = { code: 'CONFLICT', retryable: false, maybeCommitted: false }
+      expect(await failure(db.put(place(1), 2, { ifVersion: null }))).toMatchObject(conflict)
+      expect(await failure(db.put(place(1), () => {}))).toMatchObject({ code: 'INVALID_VALUE' })
+      const once = await db.put(place(2), 'first', { idempotencyKey: 'once' })
+      expect(await db.put(place(2), 'second', { idempotencyKey: 'once' })).toEqual(once)
+      expect(await db.get(place(2))).toBe('first')
+    },
+  },
+  {
+    title: 'WAY1 a cursor and a snapshot keep their state',
+    async run({ db, elsewhere }) {
+      await db.batch([1, 2, 3].map(n => ({ type: 'put', key: place(n), value: n })))
+      const first = db.scan({ prefix: 'k' }, { limit: 1 })
+      await first.toArray()
+      const snapshot = await db.snapshot()
+      await elsewhere.delete(place(2))
+      const rest = await db.scan({ prefix: 'k' }, { cursor: first.cursor }).toArray()
+      expect([rest.map(({ value }) => value), await snapshot.get(place(2))]).toEqual([[2, 3], 2])
+      await snapshot.close()
+    },
+  },
+  {
+    title: 'WAY2 a key that was absent',
+    run: race(
+      async tx => ((await tx.get(place(1))) === undefined ? 0 : 1),
+      (tx, n) => tx.put(place(n), n),
+    ),
+  },
+  {
+    title: 'WAY2 a range that was empty',
+    run: race(
+      async tx => (await tx.scan({ prefix: 'k' }).toArray()).length,
+      (tx, n) => tx.put(place(n), n),
+    ),
+  },
+  {
+    title: 'WAY2 a query that found nothing',
+    run: race(
+      async tx => (await tx.collections.tasks.find(mine)).length,
+      (tx, n) => tx.collections.tasks.insert(taskOf(`${n}`)),
+    ),
+  },
+  {
+    title: 'WAY2 a count that was zero',
+    run: race(
+      tx => tx.collections.tasks.count(mine),
+      (tx, n) => tx.collections.tasks.insert(taskOf(`${n}`)),
+    ),
+  },
+  {
+    title: 'WAY3 commits from here and from elsewhere',
+    async run({ db, elsewhere }) {
+      const { version: since } = await db.put(place(0), 0)
+      const watch = db.watch({ prefix: 'k' }, { since })
+      const next = watch.next()
+      const made = [await db.put(place(1), 1), await elsewhere.delete(place(0)), await db.put(place(1), 2)]
+      const batches = [(await next).value, (await watch.next()).value, (await watch.next()).value]
+      await watch.return?.()
+      expect(batches).toMatchObject(made.map(({ version }) => ({ version, resync: false })))
+      expect(batches.map(({ events }) => events)).toMatchObject([[{ value: 1 }], [{ type: 'delete' }], [{ value: 2 }]])
+    },
+  },
+  {
+    title: 'WAY4 defaults, issues and unique values',
+    async run({ db: { collections } }) {
+      const { tasks } = collections
+      const { document } = await tasks.insert({ id: 'a', owner: 'me', rank: 1, slug: 's' })
+      expect(document).toEqual({ ...taskOf('a', 1), slug: 's' })
+      for (const [call, code, path] of [
+        [() => tasks.insert({ ...taskOf('b'), slug: 's' }), 'UNIQUE', ['slug']],
+        [() => tasks.insert(taskOf('a')), 'EXISTS', ['id']],
+        [() => tasks.update('a', { rank: 'first' as never }), 'VALIDATION', ['rank']],
+      ] as const)
+        expect(await failure(call())).toMatchObject({ code, issues: [{ path }] })
+      expect(await failure(tasks.update('b', { rank: 1 }))).toMatchObject({ code: 'ABSENT' })
+      expect(await tasks.find(mine)).toEqual([document])
+    },
+  },
+  {
+    title: 'WAY5 each keystroke is an update',
+    async run({ db, pause }) {
+      const { tasks } = db.collections
+      const calls = [failure(tasks.insert(taskOf('a')))]
+      const text = 'hello world'
+      for (let length = 1; length <= text.length; length++) {
+        calls.push(failure(tasks.update('a', { title: text.slice(0, length) })))
+        if (length % 2 === 0) await pause(15)
+      }
+      expect(new Set(await Promise.all(calls))).toEqual(new Set(['no error']))
+      expect(await tasks.get('a')).toEqual(taskOf('a', 0, text))
+    },
+  },
+  {
+    title: 'WAY5 a put and then a delete leave nothing',
+    async run({ db }) {
+      const { tasks } = db.collections
+      await Promise.all([tasks.put(taskOf('a')), tasks.delete('a'), tasks.delete('b'), tasks.put(taskOf('b'))])
+      expect(await tasks.getMany(['a', 'b'])).toEqual([undefined, taskOf('b')])
+    },
+  },
+  {
+    title: 'WAY6 one document, from before it exists until it is gone',
+    async run(way) {
+      const one = way.db.collections.tasks.liveOne('a')
+      const shown: unknown[] = []
+      const stop = one.subscribe(task => task !== undefined && shown.push(task))
+      expect(await one.ready).toBeNull()
+      await way.db.collections.tasks.insert(taskOf('a'))
+      expect(one.current).toEqual(taskOf('a'))
+      await way.elsewhere.collections.tasks.update('a', { title: 'new' })
+      await eventually(way, () => expect(one.current).toEqual(taskOf('a', 0, 'new')))
+      await way.elsewhere.collections.tasks.delete('a')
+      await eventually(way, () => expect(one.current).toBeNull())
+      stop()
+      expect(shown).toEqual([null, taskOf('a'), taskOf('a', 0, 'new'), null])
+    },
+  },
+  {
+    title: 'WAY6 a write that changes no result does not wait for one',
+    async run({ db, pause }) {
+      const { tasks } = db.collections
+      await tasks.insert(taskOf('a'))
+      const list = tasks.live(mine)
+      const stop = list.subscribe(() => {})
+      await list.ready
+      await pause(50)
+      // A write that waited would do so for all of its time, and the test would not end.
+      const options = { timeoutMs: 3_600_000 }
+      await tasks.insert({ ...taskOf('b'), owner: 'another user' }, options)
+      await tasks.delete('never there', options)
+      expect(list.current).toEqual([taskOf('a')])
+      stop()
+    },
+  },
+  {
+    title: 'WAY6 a list while drafts change it',
+    needs: 'drafts',
+    async run(way) {
+      const { db } = way
+      const list = db.collections.tasks.live(mine)
+      const shown: Task[] = []
+      const stop = list.subscribe(tasks => shown.push(...(tasks ?? [])))
+      await list.ready
+      const ids = ['a', 'b', 'c']
+      for (const id of ids) await db.mutate.add(taskOf(id)).committed
+      for (const id of ids) await db.mutate.append({ id, text: 'x' }).committed
+      await way.elsewhere.collections.tasks.insert(taskOf('d'))
+      await eventually(way, () => expect(shown.some(task => !ids.includes(task.id))).toBe(true))
+      for (const task of shown) expect([taskOf(task.id), taskOf(task.id, 0, 'x')]).toContainEqual(task)
+      expect(list.current).toEqual([...ids.map(id => taskOf(id, 0, 'x')), taskOf('d')])
+      stop()
+    },
+  },
+  {
+    title: 'WAY7 a refused draft stays listed, and those after it are committed',
+    needs: 'drafts',
+    async run(way) {
+      const { db } = way
+      const append = (id: string, text: string) => db.mutate.append({ id, text })
+      const drafts = [db.mutate.add(taskOf('a')), append('a', '1'), append('b', '2'), append('a', '3')]
+      const outcomes = await Promise.allSettled(drafts.map(({ committed }) => committed))
+      expect(outcomes.map(({ status }) => status)).toEqual(['fulfilled', 'fulfilled', 'rejected', 'fulfilled'])
+      expect(await way.elsewhere.collections.tasks.get('a')).toEqual(taskOf('a', 0, '13'))
+      await eventually(way, () =>
+        expect(db.drafts.current).toMatchObject([{ state: 'refused', reason: 'no such task' }]),
+      )
+      await drafts[2]!.dismiss()
+      await eventually(way, () => expect(db.drafts.current).toEqual([]))
+    },
+  },
+  ...(Object.entries(abilities) as [Ability, (db: App) => Promise<void>][]).map(([ability, use]) => ({
+    title: `WAY8 ${ability}`,
+    async run(way: Way) {
+      const code = lacksOf(way)[ability]
+      if (code === undefined) await use(way.db)
+      else expect(await failure(use(way.db))).toMatchObject({ code, retryable: false, maybeCommitted: false })
+    },
+  })),
+]
+
+/** The rules that apply to this way. */
+export function rulesOf(name: WayName, seeds: Iterable<number>): WayRule[] {
+  const random = [...seeds].map(seed => ({
+    title: `WAY9 random calls, SEED=${seed}`,
+    run: (way: Way) => randomCalls(way, seed),
+  }))
+  return [...rules.filter(({ needs }) => needs === undefined || !(needs in ways[name])), ...random]
+}
+
+export async function runOver(open: () => Promise<Way>, { run }: WayRule): Promise<void> {
+  const way = await open()
+  try {
+    await way.run(() => run(way))
+  } finally {
+    await way.close()
+  }
+}
+
+/** For hosts without a test runner. Returns the rules that failed, each with its error. */
+export async function failuresOver(open: () => Promise<Way>, chosen: readonly WayRule[]): Promise<string[]> {
+  const failures: string[] = []
+  for (const rule of chosen) await runOver(open, rule).catch(error => failures.push(`${rule.title}: ${error}`))
+  return failures
+}

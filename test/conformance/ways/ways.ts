@@ -1,0 +1,67 @@
+/** The ways into a database, and what each of them does not offer. */
+import type { ErrorCode } from '../../../src/base/errors.ts'
+import type { Ability } from './abilities.ts'
+import type { App } from './app.ts'
+
+/** The code with which each missing ability is refused. */
+export type Lacks = { readonly [A in Ability]?: ErrorCode }
+
+const guest: Lacks = {
+  locks: 'FORBIDDEN',
+  spaces: 'FORBIDDEN',
+  'list of spaces': 'FORBIDDEN',
+  'transactions across spaces': 'FORBIDDEN',
+  'watches across spaces': 'FORBIDDEN',
+  'prepared transactions': 'FORBIDDEN',
+  'past states': 'FORBIDDEN',
+  'history of a key': 'FORBIDDEN',
+  export: 'FORBIDDEN',
+  import: 'FORBIDDEN',
+  compaction: 'FORBIDDEN',
+  'blocking guests': 'FORBIDDEN',
+  'list of guests': 'FORBIDDEN',
+  'leaving the room': 'FORBIDDEN',
+}
+
+export const ways = {
+  Node: {},
+  worker: {},
+  page: {},
+  follower: {},
+  'control channel': { drafts: 'VALIDATION', 'list of guests': 'VALIDATION' },
+  guest,
+  'guest with narrow rights': { ...guest, 'all keys': 'FORBIDDEN', 'all documents': 'FORBIDDEN' },
+} as const satisfies Record<string, Lacks>
+
+export type WayName = keyof typeof ways
+
+/** An empty database, reached over one way. */
+export interface Way {
+  readonly name: WayName
+  readonly db: App
+  /** The same data over another way, where there is one: the leader, the host or `serve`. */
+  readonly elsewhere: App
+  /** A simulation advances its time until the work is done. */
+  run(work: () => Promise<void>): Promise<void>
+  pause(ms: number): Promise<void>
+  close(): Promise<void>
+}
+
+export const lacksOf = ({ name }: Way): Lacks => ways[name]
+
+export const inRealTime: Pick<Way, 'run' | 'pause'> = {
+  run: work => work(),
+  pause: ms => new Promise(resolve => setTimeout(resolve, ms)),
+}
+
+/** Waits until `assert` holds. Throws its last failure if it never does. */
+export async function eventually(way: Way, assert: () => void): Promise<void> {
+  for (let tries = 0; tries < 2000; tries++) {
+    try {
+      return assert()
+    } catch {
+      await way.pause(Math.min(tries, 10))
+    }
+  }
+  assert()
+}
