@@ -21,6 +21,7 @@ export class Allowance {
   readonly requests: Budget
   readonly writes: Budget
   readonly sent: Budget
+  readonly busy: Budget
   readonly snapshots: SnapshotPlaces
   readonly spenders = new Set<Spender>()
 
@@ -29,6 +30,7 @@ export class Allowance {
     this.requests = new Budget(limits.requestsBurst, limits.requestsPerSecond, nowMs)
     this.writes = new Budget(limits.writesBurst, limits.writesPerSecond, nowMs)
     this.sent = new Budget(limits.bytesBurst, limits.bytesPerSecond, nowMs)
+    this.busy = new Budget(limits.busyMsBurst, limits.busyMsPerSecond, nowMs)
     this.snapshots = new SnapshotPlaces(clock, limits)
   }
 
@@ -41,7 +43,10 @@ export class Allowance {
 
   /** A new one would be the same. */
   isUnused(nowMs: number): boolean {
-    return this.spenders.size === 0 && [this.requests, this.writes, this.sent].every(budget => budget.isFull(nowMs))
+    return (
+      this.spenders.size === 0 &&
+      [this.requests, this.writes, this.sent, this.busy].every(budget => budget.isFull(nowMs))
+    )
   }
 }
 

@@ -156,7 +156,7 @@ export class DocumentRights {
   /** Also watches the entries that tell when a document leaves what the guest may read. */
   watched(ranges: readonly ByteRange[]): readonly ByteRange[] {
     const places = ranges.flatMap(({ from }) => (from === undefined ? [] : (this.documents.placeOf(from) ?? [])))
-    const beside = places
+    const beside = [...new Set(places)]
       .filter(place => place.index === undefined && this.scopes.get(place.definition.name) !== 'all')
       .flatMap(place =>
         this.indexesOf(place).map(({ prefix }) => ({ from: prefix, to: concatBytes(prefix, behindAll) })),

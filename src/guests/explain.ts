@@ -27,11 +27,9 @@ export async function explainWrite({ rules, who, write, state, clock, report }: 
     const key = encodeKey(op.key)
     return op.type === 'put' ? { type: 'put', key, value: encodeValue(op.value) } : { type: 'delete', key }
   })
-  const verdicts: Verdict[] = []
   const writeRules = new WriteRules(checked, limitsOf(checked.guests?.limits), clock, report)
   try {
-    for await (const verdict of writeRules.decide(who, ops, state)) verdicts.push(verdict)
-    return verdicts
+    return await writeRules.decide({ who, ops, state, pause: async () => {} })
   } catch (error) {
     throw error instanceof ForGuest ? error.error : error
   }

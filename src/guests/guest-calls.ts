@@ -2,7 +2,7 @@
  * Runs the functions that the rules let guests call (`Rules.calls`), each in a transaction of the
  * host. A function may read and write everything: it decides itself what its caller may do.
  */
-import { HarmonyError, isHarmonyError } from '../base/errors.ts'
+import { HarmonyError } from '../base/errors.ts'
 import { calledBy } from '../database/transaction/callers.ts'
 import type { CoreTransaction } from '../database/transaction/transaction.ts'
 import type { Transaction, Who } from '../database/types.ts'
@@ -15,11 +15,9 @@ import { ForGuest } from './errors.ts'
 import { inTime } from './in-time.ts'
 import type { GuestLimits } from './limits.ts'
 import type { Rules } from './rules.ts'
+import { tellsOfSystem } from './system-errors.ts'
 
 type Call = (tx: Transaction, args: unknown) => unknown
-
-/** Errors of the engine are bugs of the function, and may show its code. */
-const bugs: ReadonlySet<unknown> = new Set(['TypeError', 'ReferenceError', 'RangeError', 'SyntaxError'])
 
 /** A function that is too slow this often, over at least this time, always is. */
 const slowTimesMax = 10
@@ -83,7 +81,7 @@ export class GuestCalls {
   refusalOf(error: unknown, name: string): ForGuest | undefined {
     const reason = error instanceof ForGuest ? undefined : refusalOf(error)
     if (reason === undefined) return undefined
-    const isBug = !isHarmonyError(error) && bugs.has((error as Partial<Error> | undefined)?.name)
+    const isBug = tellsOfSystem(error, reason)
     if (isBug) this.report(new Error(`the function "${name}" has failed`, { cause: error }))
     return new ForGuest(new HarmonyError('REFUSED', isBug ? `${name} has failed` : reason))
   }

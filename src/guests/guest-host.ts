@@ -23,6 +23,7 @@ import { HostDocuments } from './host-documents.ts'
 import { type GuestLimits, limitsOf } from './limits.ts'
 import { keysOfInvitations, type TokenVerifier } from './logins.ts'
 import { OldRows } from './old-rows.ts'
+import { OwnTurns } from './own-turns.ts'
 import { ReadRule } from './read-rule.ts'
 import { checkedRules, type Rules } from './rules.ts'
 import { RulesGuard } from './rules-guard.ts'
@@ -108,6 +109,7 @@ export class GuestHost {
       random,
       watches: new SharedWatches(core),
       queue: this.queue,
+      turns: new OwnTurns(core.clock, nextTurn, this.limits.turnMs),
       rules: checked,
       documents: this.documents,
       limits: this.limits,

@@ -72,7 +72,6 @@ export interface SessionHost
   readonly core: SpaceCore
   readonly clock: SpaceCore['clock']
   readonly random: Random
-  readonly report: (error: unknown) => void
   readonly watches: SharedWatches
   readonly queue: GuestQueue
   /** The key pair behind the guest key (`mesh/guest-key.ts`). */
@@ -257,7 +256,7 @@ export class GuestSession {
     if (this.stage !== 'rights') return rights.close()
     this.allowance = host.allowances.join(who.id, this)
     this.reads.states.countIn(this.allowance.snapshots)
-    this.writes = new GuestWrites(host, { ...admitted, who, visitor, run, rights })
+    this.writes = new GuestWrites(host, { ...admitted, who, visitor, run, rights, busy: this.allowance.busy })
     this.stage = 'open'
     this.send({
       type: 'welcome',
@@ -366,6 +365,11 @@ export class GuestSession {
       .then(result => {
         this.inFlight--
         this.answer(number, result)
+      })
+      .catch(error => {
+        // A bug costs one guest its connection, not the host its life.
+        this.host.report(error)
+        this.end()
       })
   }
 

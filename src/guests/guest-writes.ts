@@ -7,26 +7,23 @@
  * U10  Each write checks which rules are in force, so a host with older ones can commit none.
  */
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../base/errors.ts'
-import { timestamp } from '../base/ids.ts'
-import { keyText } from '../base/key-map.ts'
 import type { SpaceCore } from '../database/core.ts'
 import { decodeValue } from '../database/encoding/value-decode.ts'
 import { encodeValue } from '../database/encoding/value-encode.ts'
 import { EntryReader } from '../database/entries.ts'
 import { blockedRow } from '../database/guest-access.ts'
 import { readDefaults } from '../database/reader.ts'
-import { refusalOf } from '../database/refusals.ts'
-import { lastKey } from '../database/transaction/merged-page.ts'
 import { bytesOf } from '../database/transaction/own-writes.ts'
 import type { CoreTransaction } from '../database/transaction/transaction.ts'
 import type { Database, Who } from '../database/types.ts'
+import type { Budget } from '../mesh/budget.ts'
 import type { Clock } from '../platform.ts'
-import type { WriteCheck } from '../shard/state-machine/command.ts'
 import { parseVersion } from '../shard/versioned.ts'
 import type { Answer } from './answers.ts'
 import { type Admitted, isBlockedBy } from './blocked-guests.ts'
+import { checkConditions } from './conditions.ts'
 import { restoring } from './document-rights.ts'
-import { conditionsOf, documentOpsOf, isInsert, writeDocuments } from './document-writes.ts'
+import { DocumentWrites, type DocumentWritesHost } from './document-writes.ts'
 import { type CallRequest, visitorName, type WriteRequest } from './door.ts'
 import { ForGuest, overLimit } from './errors.ts'
 import type { GuestCalls } from './guest-calls.ts'
@@ -41,24 +38,22 @@ import {
   type VisitorRecord,
   visitorRow,
 } from './guest-rows.ts'
-import type { HostDocuments } from './host-documents.ts'
 import type { GuestLimits } from './limits.ts'
-import { firstOf, type ReadRights } from './read-rights.ts'
-import { noRights } from './read-rule.ts'
+import { noRights, type ReadRule } from './read-rule.ts'
 import type { RightsWatch } from './rights-watch.ts'
 import { isRow } from './rows.ts'
+import { WorkTime, type WorkTimeHost } from './work-time.ts'
 import type { WriteRules } from './write-rules.ts'
 
-export interface WritesHost {
+export interface WritesHost extends DocumentWritesHost, WorkTimeHost {
   readonly db: Pick<Database, 'begin'>
   /** Below `db`. */
   readonly core: Pick<SpaceCore, 'lineage'>
   readonly clock: Pick<Clock, 'now' | 'wall' | 'after'>
-  readonly limits: GuestLimits
   readonly writeRules: WriteRules
   readonly calls: GuestCalls
   readonly queue: Pick<GuestQueue, 'together'>
-  readonly documents: HostDocuments | undefined
+  readonly readRule: ReadRule
   /** Of this host. */
   readonly inForce: RulesInForce
   /** Writes of all guests that are being executed. */
@@ -70,6 +65,8 @@ export interface Writer extends Admitted {
   readonly visitor: string
   readonly run: string
   readonly rights: Pick<RightsWatch, 'in' | 'reach'>
+  /** Milliseconds of the event loop that it has left. */
+  readonly busy: Budget
 }
 
 type Written = Answer & { readonly type: 'written' }
@@ -79,18 +76,22 @@ const writeMs = 10_000
 const repeated: ReadonlySet<ErrorCode> = new Set<ErrorCode>(['CONFLICT', 'SNAPSHOT_TOO_OLD', 'DEADLOCK'])
 const attemptsMax = 30
 const pauseMsMax = 64
-const rangeKeysAtOnce = 1_000
+/** Of one connection. A page sends one write and one call at a time, and repeats late ones. */
+const pendingMax = 8
 
 export class GuestWrites {
   private readonly host: WritesHost
   private readonly writer: Writer
   /** Of the data that the guest knows. */
   private readonly lineage: string | undefined
+  private readonly time: WorkTime
   private last: Promise<unknown> = Promise.resolve()
+  private pending = 0
 
   constructor(host: WritesHost, writer: Writer) {
     this.host = host
     this.writer = writer
+    this.time = new WorkTime(host, writer.busy)
     this.lineage = host.core.lineage?.()
   }
 
@@ -103,8 +104,16 @@ export class GuestWrites {
     }
     if (writing.count >= limits.writesInFlight)
       return Promise.reject(overLimit('writesInFlight', 'the host is busy with writes of other guests'))
+    if (this.pending >= pendingMax)
+      return Promise.reject(overLimit('writesInFlight', `a connection has at most ${pendingMax} writes at a time`))
     writing.count++
-    const written = this.last.then(() => this.execute(request)).finally(() => writing.count--)
+    this.pending++
+    const written = this.last
+      .then(() => this.execute(request))
+      .finally(() => {
+        writing.count--
+        this.pending--
+      })
     this.last = written.catch(() => {})
     return written
   }
@@ -116,6 +125,7 @@ export class GuestWrites {
     let mayCommit = false
     for (let attempt = 0; ; attempt++) {
       try {
+        await this.time.available()
         return await this.attempt(request, Math.max(1, endMs - clock.now()))
       } catch (error) {
         const refusal = request.type === 'call' ? this.host.calls.refusalOf(error, request.name) : undefined
@@ -140,15 +150,21 @@ export class GuestWrites {
   private async attempt(request: WriteRequest | CallRequest, timeoutMs: number): Promise<Written> {
     const tx = (await this.host.db.begin({ timeoutMs })) as unknown as CoreTransaction
     try {
-      const before = await this.fill(tx, request)
-      if (before !== undefined) return { type: 'written', version: before }
-      const version = parseVersion((await tx.commit()).version) ?? 0
-      // Its live results are to show what it may read after its own write. That stands in any case.
-      await this.writer.rights.reach(version).catch(() => {})
-      return { type: 'written', version }
+      // A schema that never returns must not keep its place among the writes of all guests.
+      const late = new Promise<never>((_, reject) => tx.whenEnded(why => why.code === 'TIMEOUT' && reject(why)))
+      return { type: 'written', version: await Promise.race([this.committed(tx, request), late]) }
     } finally {
       await tx.rollback()
     }
+  }
+
+  private async committed(tx: CoreTransaction, request: WriteRequest | CallRequest): Promise<number> {
+    const before = await this.fill(tx, request)
+    if (before !== undefined) return before
+    const version = parseVersion((await tx.commit()).version) ?? 0
+    // Its live results are to show what it may read after its own write. That stands in any case.
+    await this.writer.rights.reach(version).catch(() => {})
+    return version
   }
 
   /** Returns the version of the write if it has been executed before. */
@@ -184,7 +200,7 @@ export class GuestWrites {
       throw new ForGuest(new HarmonyError('COMMIT_UNKNOWN', message))
     }
 
-    await this.apply(tx, request)
+    await this.time.measured(() => this.apply(tx, request))
     const day = dayOf(clock.wall())
     const bytes = tx.writes.ops.reduce((sum, op) => sum + bytesOf(op), used?.length ?? 0)
     if (bytes > limits.bytesPerDay) throw tooLarge(limits)
@@ -217,32 +233,25 @@ export class GuestWrites {
 
   private async applyWrite(tx: CoreTransaction, request: WriteRequest): Promise<void> {
     const { who } = this.writer
-    const { documents, writeRules } = this.host
+    const { documents, writeRules, readRule } = this.host
+    const { pause } = this.time
     const hasConditions = request.checks.length + request.ranges.length > 0
     // U13: conditions tell of the state of this transaction.
     const rights = hasConditions ? await this.writer.rights.in(tx.reads.version!, tx) : noRights
-    const refusal = refusalOfConditions(request, rights)
-    if (refusal !== undefined) throw refusal
-    const taken = await checkConditions(tx, request, conditionsOf(documents, request.checks), rights)
-    const changed = await documentOpsOf(documents, request.ops, taken, tx)
+    const found = await checkConditions(tx, request, rights, documents)
+    const changed = new DocumentWrites(this.host, tx, pause)
+    await changed.take(request.ops, found)
     const ops = request.ops.filter(({ key }) => !isRow(key))
-    await writeRules.check(who, ops, tx, changed)
-    if (taken.size > 0) throw new ForGuest(new HarmonyError('EXISTS', 'there is a document with this id already'))
+    // The rule `read` runs in the transaction, so its result still holds at the commit (U6).
+    await writeRules.check({ who, ops, state: tx, pause }, changed, () => readRule.decided(who, tx))
+    if (found.taken.size > 0) throw new ForGuest(new HarmonyError('EXISTS', 'there is a document with this id already'))
     for (const op of ops) tx.change(op)
-    await writeDocuments(tx, changed)
+    await changed.write()
   }
 }
 
 const concernsRows = ({ ops, checks, ranges }: WriteRequest): boolean =>
   [...ops, ...checks].some(({ key }) => isRow(key)) || ranges.some(({ from }) => from !== undefined && isRow(from))
-
-/** U12: a condition tells what there is, so it needs the right to read. */
-function refusalOfConditions({ ops, checks, ranges }: WriteRequest, rights: ReadRights): ForGuest | undefined {
-  const refusal =
-    firstOf(checks, check => (isInsert(check, ops) ? undefined : rights.refusesKey(check.key))) ??
-    firstOf(ranges, range => rights.refusesRange(range))
-  return refusal && new ForGuest(refusal)
-}
 
 const undecided = (): ForGuest =>
   new ForGuest(new HarmonyError('TIMEOUT', 'the host does not know yet whether this call took effect; repeat it'))
@@ -268,63 +277,4 @@ function rowsOf(reader: EntryReader): Row[] {
     rows.push({ at: reader.timestamp(), value: decoded?.value })
   }
   return rows
-}
-
-/**
- * The guest's own conditions. They are read in the transaction, so they still hold when it commits.
- * @returns Documents that the guest inserts although there are others with their ids, which it may
- *   not read.
- */
-async function checkConditions(
-  tx: CoreTransaction,
-  { ops, ranges }: WriteRequest,
-  checks: readonly WriteCheck[],
-  { documents }: ReadRights,
-): Promise<ReadonlySet<string>> {
-  const taken = new Set<string>()
-  if (checks.length > 0) {
-    const keys = checks.map(({ key }) => key)
-    const entries = new EntryReader(await tx.entriesOf(keys, readDefaults, undefined))
-    for (const [i, check] of checks.entries()) {
-      entries.next()
-      const { key, at } = check
-      const isClosed = isRow(key) && entries.present && documents?.mayRead(key, entries) !== true
-      if (isClosed && isInsert(check, ops)) {
-        taken.add(keyText(key))
-        continue
-      }
-      // What the guest may not read has no version for it.
-      const found = isClosed ? timestamp(0) : entries.timestamp()
-      if (found !== at) throw new ForGuest(refusalOf({ type: 'conflict', check: i, found }, checks))
-    }
-  }
-  for (const [i, { from, to, count, at }] of ranges.entries()) {
-    const failed = (): ForGuest =>
-      new ForGuest(refusalOf({ type: 'conflict', check: checks.length + i, found: at }, checks))
-    const cut = documents?.hidesIn({ from, to }) ? documents : undefined
-    let left = count
-    let after: { snapshot: string; after: Uint8Array } | undefined
-    for (;;) {
-      const page = await tx.pageOf(
-        {
-          ...readDefaults,
-          from,
-          to,
-          reverse: false,
-          keysOnly: cut === undefined,
-          limit: Math.min(rangeKeysAtOnce, left + 1),
-          continuation: after,
-        },
-        undefined,
-      )
-      const entries = cut?.visibleIn(page.entries, true) ?? page.entries
-      left -= entries.count
-      const reader = new EntryReader(entries)
-      while (reader.next()) if (reader.timestamp() > at) throw failed()
-      if (left < 0 || (page.done && left > 0)) throw failed()
-      if (page.done) break
-      after = { snapshot: page.snapshot, after: lastKey(page.entries) }
-    }
-  }
-  return taken
 }

@@ -17,7 +17,7 @@ import {
 import { createCollections } from '../collections/create.ts'
 import { type DeclaredIndex, type Definition, definitionsOf } from '../collections/definitions.ts'
 import { CatalogMemory, type KnownCatalog } from '../collections/known-catalog.ts'
-import { catalogKey } from '../collections/layout.ts'
+import { catalogKey, prefixOf } from '../collections/layout.ts'
 import type { SpaceCore } from '../database/core.ts'
 import { EntryReader, type PackedEntries } from '../database/entries.ts'
 import { readOptions } from '../database/options.ts'
@@ -119,6 +119,12 @@ export class HostDocuments {
       if (collection.version > definition.version) return true
       return !definition.indexes.some(index => isPending(collection, index))
     })
+  }
+
+  /** What the rows of this collection begin with. Undefined if the rules do not have it. */
+  prefixOf(name: string): Uint8Array | undefined {
+    const place = [...this.places.values()].find(({ definition }) => definition.name === name)
+    return place && prefixOf(place.collection.number)
   }
 
   /** Undefined for rows that no guest may see. */

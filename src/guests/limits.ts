@@ -28,6 +28,9 @@ export interface GuestLimits {
   /** Reads of a rule, and its time. */
   readonly ruleReads: number
   readonly ruleMs: number
+  /** How long rules, functions and schemas may compute for one guest, on average and in a burst. */
+  readonly busyMsPerSecond: number
+  readonly busyMsBurst: number
   readonly links: number
   readonly linksPerAddress: number
   readonly handshakesPerSecond: number
@@ -54,6 +57,8 @@ export const defaultLimits: GuestLimits = {
   snapshotMs: 10_000,
   ruleReads: 100,
   ruleMs: 1_000,
+  busyMsPerSecond: 100,
+  busyMsBurst: 1_000,
   links: 1_000,
   linksPerAddress: 200,
   handshakesPerSecond: 50,

@@ -1,4 +1,5 @@
 /** Runs the rule `read` for a guest, in one state. If it fails, everything is closed. */
+import { HarmonyError } from '../base/errors.ts'
 import { isArray } from '../database/options.ts'
 import type { Reader, Who } from '../database/types.ts'
 import type { Clock } from '../platform.ts'
@@ -11,6 +12,8 @@ import { RuleReader } from './rule-reader.ts'
 import type { Rules } from './rules.ts'
 
 export const noRights = new ReadRights([])
+
+export const undecided = (): HarmonyError => new HarmonyError('TIMEOUT', 'it is not known what this guest may read')
 
 export interface ReadRuleHost {
   readonly clock: Pick<Clock, 'after'>
@@ -44,6 +47,13 @@ export class ReadRule {
       report(isLate ? error : new Error('the rule "read" has failed', { cause: error }))
       return isLate || isPassing(error) ? undefined : noRights
     }
+  }
+
+  /** @throws TIMEOUT where `run` has no result. */
+  async decided(who: Who, state: Reader): Promise<ReadRights> {
+    const rights = await this.run(who, state)
+    if (rights === undefined) throw undecided()
+    return rights
   }
 
   /** `['order', who.id]` is a valid list of two prefixes, but nearly always meant as one. */

@@ -11,7 +11,7 @@
 import { hmac } from '@noble/hashes/hmac.js'
 import { sha256 } from '@noble/hashes/sha2.js'
 import { keyBehind } from '../base/bytes.ts'
-import { HarmonyError, isHarmonyError } from '../base/errors.ts'
+import { isHarmonyError } from '../base/errors.ts'
 import { encodeText } from '../base/text.ts'
 import type { CoreReadOptions, SpaceCore } from '../database/core.ts'
 import type { ByteRange } from '../database/encoding/range.ts'
@@ -29,7 +29,7 @@ import { ForGuest } from './errors.ts'
 import { rulesRow } from './guest-rows.ts'
 import { markOf } from './history-mark.ts'
 import type { ReadRights } from './read-rights.ts'
-import { noRights, type ReadRule } from './read-rule.ts'
+import { noRights, type ReadRule, undecided } from './read-rule.ts'
 import { RightsHistory, type Span, unchangedSince } from './rights-history.ts'
 import type { Rules } from './rules.ts'
 
@@ -171,9 +171,7 @@ export class RightsWatch {
   async in(version: string, state: Reader): Promise<ReadRights> {
     const at = parseVersion(version) ?? 0
     await this.reach(at)
-    const rights = this.during(at, at) ?? (await this.host.readRule.run(this.who, state))
-    if (rights === undefined) throw undecided()
-    return rights
+    return this.during(at, at) ?? this.host.readRule.decided(this.who, state)
   }
 
   close(): void {
@@ -274,5 +272,3 @@ export class RightsWatch {
 /** The last version for which a run holds, as far as the run itself tells. */
 const endOf = ({ version, rights, ranges }: Run): number =>
   rights !== undefined && ranges.length === 0 ? forever : version
-
-const undecided = (): HarmonyError => new HarmonyError('TIMEOUT', 'it is not known what this guest may read')

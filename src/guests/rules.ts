@@ -43,8 +43,14 @@ export interface WriteRule {
   /** In place of `prefix`: the rule decides about the documents of this collection. */
   readonly collection?: string
   /**
+   * Refuses new `references` to documents that the guest may not read: `true` in all fields, or in
+   * those that are named. Only with `collection`.
+   */
+  readonly readableReferences?: boolean | readonly string[]
+  /**
    * Returns `true` to allow the change, or the reason against it. What it reads must still be so
-   * when the write takes effect; otherwise it runs again.
+   * when the write takes effect; otherwise it runs again. It also runs again after its first look
+   * at a sent document, when that has been validated.
    */
   readonly allow: (who: Who, change: Change, read: RuleRead) => unknown
 }
@@ -112,6 +118,7 @@ const ruleNames: { readonly [Name in keyof Required<Rules>]: 1 } = {
   authenticate: 1,
   guests: 1,
 }
+const writeRuleNames = { prefix: 1, collection: 1, readableReferences: 1, allow: 1 } as const
 /** They begin the ids of guests without a login. */
 const takenNames = ['visitor', 'invite', 'token', 'member']
 const keyAddress = /^https:|^http:\/\/(localhost|127\.0\.0\.1|\[::1\])[:/]/
@@ -142,11 +149,19 @@ export function checkedRules(rules: Rules): Rules {
   if (read !== undefined && typeof read !== 'function') throw invalid(`read must be a function, not ${shown(read)}`)
   const prefixes = new Map<string, string>()
   for (const [name, rule] of Object.entries(record(write, 'write'))) {
-    const { prefix, collection, allow } = optionsOf(rule, { prefix: 1, collection: 1, allow: 1 }, `write.${name}`)
+    const { prefix, collection, readableReferences = false, allow } = optionsOf(rule, writeRuleNames, `write.${name}`)
     if ((prefix === undefined) === (collection === undefined))
       throw invalid(`write.${name} needs the prefix of its keys, or the name of a collection`)
     if (collection !== undefined && !Object.hasOwn(record(collections, 'collections'), collection))
       throw invalid(`write.${name}.collection must be one of the rules' collections, not ${shown(collection)}`)
+    if (readableReferences !== false) {
+      const fields = Object.keys((collection !== undefined && collections?.[collection]?.references) || {})
+      const named = readableReferences === true ? fields : readableReferences
+      if (fields.length === 0 || !isArray(named) || named.some(field => !fields.includes(field)))
+        throw invalid(
+          `write.${name}.readableReferences must be true or a list of the fields with references in its collection: ${fields.join(', ') || 'there are none'}`,
+        )
+    }
     const text = prefix === undefined ? `of ${collection}` : keyText(prefixBytes(prefix, `write.${name}.prefix`))
     const other = prefixes.get(text)
     // Their order in the file would decide, which is easy to overlook.

@@ -14,10 +14,11 @@ import { decodeValue } from '../database/encoding/value-decode.ts'
 import { shownKey } from '../database/reader.ts'
 import type { Key, KeyPart, Range, Reader, Who } from '../database/types.ts'
 import type { Clock } from '../platform.ts'
-import type { DocumentOp } from './document-writes.ts'
+import type { DocumentWrites } from './document-writes.ts'
 import { ForGuest, isPassing } from './errors.ts'
 import { inTime } from './in-time.ts'
 import type { GuestLimits } from './limits.ts'
+import type { ReadRights } from './read-rights.ts'
 import { RuleReader } from './rule-reader.ts'
 import { type Change, prefixBytes, type RuleRead, type Rules, type WriteRule } from './rules.ts'
 
@@ -26,6 +27,17 @@ interface Named {
   /** Undefined for a rule about documents. */
   readonly prefix: Uint8Array | undefined
   readonly rule: WriteRule
+}
+
+/** One attempt of a guest's write. */
+export interface Write {
+  readonly who: Who
+  /** Without those on documents. */
+  readonly ops: readonly CoreOp[]
+  /** Before the write. */
+  readonly state: Reader
+  /** Members have their turn between the operations of a large write. */
+  readonly pause: () => Promise<void>
 }
 
 export interface Verdict {
@@ -44,15 +56,10 @@ export interface Verdict {
 export class WriteRules {
   private readonly rules: readonly Named[]
   private readonly limits: GuestLimits
-  private readonly clock: Pick<Clock, 'now' | 'after'>
+  private readonly clock: Pick<Clock, 'after'>
   private readonly report: (error: unknown) => void
 
-  constructor(
-    rules: Rules,
-    limits: GuestLimits,
-    clock: Pick<Clock, 'now' | 'after'>,
-    report: (error: unknown) => void,
-  ) {
+  constructor(rules: Rules, limits: GuestLimits, clock: Pick<Clock, 'after'>, report: (error: unknown) => void) {
     this.limits = limits
     this.clock = clock
     this.report = report
@@ -66,73 +73,113 @@ export class WriteRules {
       .sort((a, b) => (b.prefix?.length ?? 0) - (a.prefix?.length ?? 0))
   }
 
-  /** @throws ForGuest with FORBIDDEN, and the errors of the database. */
-  async check(who: Who, ops: readonly CoreOp[], state: Reader, documents: readonly DocumentOp[] = []): Promise<void> {
-    for await (const { key, collection, allowed, rule, reason } of this.decide(who, ops, state, documents)) {
-      if (allowed) continue
-      const shown = collection === undefined ? shownKey(key) : `${collection} ${shownKey(key)}`
-      throw forbidden(
-        rule === undefined ? `no rule lets guests write ${shown}` : `rule "${rule}": ${reason} (${shown})`,
-      )
+  /**
+   * Validates the documents, unless a rule refuses the write without a look at them (U14).
+   * @param rights Tells what the guest may read before the write.
+   * @throws ForGuest with FORBIDDEN, those of `validate`, and the errors of the database.
+   */
+  async check(write: Write, documents: DocumentWrites, rights: () => Promise<ReadRights>): Promise<void> {
+    const all = [...write.ops.map(changeOf), ...documents.changes]
+    let reader = this.readerOf(write, all)
+    const again: number[] = []
+    for (const i of all.keys()) {
+      const { missed } = documents
+      const isEarly = (): boolean => documents.missed > missed
+      const verdict = await this.verdictOn(write, all, i, reader, isEarly)
+      if (isEarly()) again.push(i)
+      else assertAllowed(verdict)
+    }
+    await documents.validate()
+    reader = this.readerOf(write, all)
+    for (const i of again) assertAllowed(await this.verdictOn(write, all, i, reader))
+    await this.checkReferences(documents, rights)
+  }
+
+  /** A closed document gets the refusal of an absent one, so a guest cannot tell them apart. */
+  private async checkReferences(documents: DocumentWrites, rightsOf: () => Promise<ReadRights>): Promise<void> {
+    let rights: ReadRights | undefined
+    for (const { name, rule } of this.rules) {
+      const { collection, readableReferences: fields = false } = rule
+      if (collection === undefined || fields === false) continue
+      for (const reference of documents.newReferences(collection)) {
+        const { id, field } = reference
+        if (fields !== true && !fields.includes(field)) continue
+        rights ??= await rightsOf()
+        const allowed = await documents.isReadable(reference, rights)
+        const reason = `${field} refers to no document that this guest may read`
+        assertAllowed({ key: [id], collection, allowed, rule: name, reason, reads: [] })
+      }
     }
   }
 
   /** Decides about each operation, in order. @throws The errors of the database. */
-  async *decide(
-    who: Who,
-    ops: readonly CoreOp[],
-    state: Reader,
-    documents: readonly DocumentOp[] = [],
-  ): AsyncGenerator<Verdict> {
-    const all = [...ops.map(changeOf), ...documents.map(documentChange)]
-    const reader = new WriteReader(state, this.limits.ruleReads * all.length, ops)
-    let beganMs = this.clock.now()
-    for (const [i, one] of all.entries()) {
-      if (this.clock.now() - beganMs >= this.limits.turnMs) {
-        // Members have their turn between the operations of a large write.
-        await new Promise<void>(resolve => void this.clock.after(0, resolve))
-        beganMs = this.clock.now()
-      }
-      const { key, collection } = one
-      const bytes = ops[i]?.key
-      const named = this.rules.find(({ prefix, rule }) =>
-        bytes === undefined ? rule.collection === collection : prefix?.every((byte, at) => bytes[at] === byte),
-      )
-      const about = collection === undefined ? { key } : { key, collection }
-      if (named === undefined) {
-        yield { ...about, allowed: false, rule: undefined, reason: 'there is no rule for this key', reads: [] }
-        continue
-      }
-      const before = reader.reads.length
-      const verdict = await this.ask(named, who, { ...one, all }, reader)
-      const allowed = verdict === true
-      const reason = allowed ? undefined : typeof verdict === 'string' ? verdict : 'not allowed'
-      yield { ...about, allowed, rule: named.name, reason, reads: reader.reads.slice(before) }
-    }
+  async decide(write: Write): Promise<Verdict[]> {
+    const all = write.ops.map(changeOf)
+    const reader = this.readerOf(write, all)
+    const verdicts: Verdict[] = []
+    for (const i of all.keys()) verdicts.push(await this.verdictOn(write, all, i, reader))
+    return verdicts
   }
 
-  private async ask({ name, rule }: Named, who: Who, change: Change, reader: WriteReader): Promise<unknown> {
-    try {
-      return await inTime(this.clock, this.limits.ruleMs, `the rule "${name}"`, async () =>
-        rule.allow(who, change, reader),
-      )
-    } catch (error) {
-      // The state has expired, or there is no leader: the rule has not decided.
-      if (isPassing(error)) throw error
-      if (error instanceof ForGuest) {
-        this.report(error)
-        throw error
-      }
-      this.report(new Error(`the rule "${name}" has thrown`, { cause: error }))
-      return 'the rule has failed'
-    }
+  private readerOf(write: Write, all: Change['all']): WriteReader {
+    return new WriteReader(write, this.limits.ruleReads * all.length)
   }
+
+  /** @param isEarly Whether the rule has looked at a document that is not validated yet. */
+  private async verdictOn(
+    { who, ops, pause }: Write,
+    all: Change['all'],
+    position: number,
+    reader: WriteReader,
+    isEarly = () => false,
+  ): Promise<Verdict> {
+    const one = all[position]!
+    const { key, collection } = one
+    const bytes = ops[position]?.key
+    const named = this.rules.find(({ prefix, rule }) =>
+      bytes === undefined ? rule.collection === collection : prefix?.every((byte, at) => bytes[at] === byte),
+    )
+    const about = collection === undefined ? { key } : { key, collection }
+    if (named === undefined)
+      return { ...about, allowed: false, rule: undefined, reason: 'there is no rule for this key', reads: [] }
+    const { name, rule } = named
+    await pause()
+    const before = reader.reads.length
+    // A spread would look at the document.
+    const change = Object.defineProperties({ all }, Object.getOwnPropertyDescriptors(one)) as Change
+    const allow = async (): Promise<unknown> => rule.allow(who, change, reader)
+    const verdict = await inTime(this.clock, this.limits.ruleMs, `the rule "${name}"`, allow).catch(
+      error => !isEarly() && this.reasonOf(error, name),
+    )
+    const allowed = verdict === true
+    const reason = allowed ? undefined : typeof verdict === 'string' ? verdict : 'not allowed'
+    return { ...about, allowed, rule: name, reason, reads: reader.reads.slice(before) }
+  }
+
+  /** @throws The error, if the rule has not decided. */
+  private reasonOf(error: unknown, name: string): string {
+    // The state has expired, or there is no leader.
+    if (isPassing(error)) throw error
+    if (error instanceof ForGuest) {
+      this.report(error)
+      throw error
+    }
+    this.report(new Error(`the rule "${name}" has thrown`, { cause: error }))
+    return 'the rule has failed'
+  }
+}
+
+function assertAllowed({ key, collection, allowed, rule, reason }: Verdict): void {
+  if (allowed) return
+  const shown = collection === undefined ? shownKey(key) : `${collection} ${shownKey(key)}`
+  const message = rule === undefined ? `no rule lets guests write ${shown}` : `rule "${rule}": ${reason} (${shown})`
+  throw new ForGuest(new HarmonyError('FORBIDDEN', message))
 }
 
 class WriteReader extends RuleReader implements RuleRead {
   private readonly written = new Map<string, CoreOp>()
 
-  constructor(state: Reader, max: number, ops: readonly CoreOp[]) {
+  constructor({ state, ops }: Write, max: number) {
     super(state, max)
     for (const op of ops) this.written.set(keyText(op.key), op)
   }
@@ -153,13 +200,3 @@ function changeOf(op: CoreOp): Omit<Change, 'all'> {
   if (!value.ok) throw value.error
   return { type: 'put', key: parts, value: value.value }
 }
-
-const documentChange = ({ definition, id, document, before }: DocumentOp): Omit<Change, 'all'> => ({
-  type: document === undefined ? 'delete' : 'put',
-  key: [id],
-  value: document,
-  before,
-  collection: definition.name,
-})
-
-const forbidden = (message: string): ForGuest => new ForGuest(new HarmonyError('FORBIDDEN', message))

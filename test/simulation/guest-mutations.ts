@@ -7,7 +7,7 @@ import type { Mutation } from '../mutated-bundle.ts'
 export interface GuestMutation extends Mutation {
   readonly name: string
   /** The run that reveals it (`guest-runs.ts`). */
-  readonly run: 'forgeries' | 'rights' | 'rules' | 'secrets'
+  readonly run: 'door' | 'forgeries' | 'rights' | 'rules' | 'secrets'
 }
 
 export const guestMutations: readonly GuestMutation[] = [
@@ -33,8 +33,8 @@ export const guestMutations: readonly GuestMutation[] = [
     name: 'hosts store the rows that guests send',
     file: 'src/guests/guest-writes.ts',
     edits: [
-      ['await writeDocuments(tx, changed)', 'for (const op of request.ops) tx.change(op)'],
-      ['const changed = await documentOpsOf(documents, request.ops, taken, tx)', 'const changed: never[] = []'],
+      ['await changed.write()', 'for (const op of request.ops) tx.change(op)'],
+      ['await changed.take(request.ops, found)', ''],
     ],
     run: 'forgeries',
   },
@@ -46,8 +46,8 @@ export const guestMutations: readonly GuestMutation[] = [
   },
   {
     name: 'checks need no read access',
-    file: 'src/guests/guest-writes.ts',
-    edits: [['isInsert(check, ops) ? undefined : rights.refusesKey(check.key)', 'void check']],
+    file: 'src/guests/conditions.ts',
+    edits: [['isInsert(check) ? undefined : rights.refusesKey(check.key)', 'void check']],
     run: 'secrets',
   },
   {
@@ -83,9 +83,41 @@ export const guestMutations: readonly GuestMutation[] = [
     run: 'rights',
   },
   {
+    name: 'an answer has all issues',
+    file: 'src/guests/errors.ts',
+    edits: [['issues: firstIssues(issues)', 'issues: issues.slice(0, 50)']],
+    run: 'door',
+  },
+  {
+    name: 'visitors read errors of the system',
+    file: 'src/guests/system-errors.ts',
+    edits: [[' || systemFields.some(field => field in error)', '']],
+    run: 'door',
+  },
+  {
+    name: 'documents are validated before the rules are asked',
+    file: 'src/guests/write-rules.ts',
+    edits: [['const again: number[] = []', 'const again: number[] = []; await documents.validate()']],
+    run: 'door',
+  },
+  {
+    name: 'a rule that has looked too early is not asked again',
+    file: 'src/guests/write-rules.ts',
+    edits: [['again.push(i)', 'void i']],
+    run: 'door',
+  },
+  {
+    name: 'the host waits for a schema for ever',
+    file: 'src/guests/guest-writes.ts',
+    edits: [
+      ['[this.committed(tx, request), late]', '[this.committed(tx, request), ...[late.catch(() => {})].slice(1)]'],
+    ],
+    run: 'door',
+  },
+  {
     name: 'what a rule reads is not checked',
     file: 'src/guests/guest-writes.ts',
-    edits: [['writeRules.check(who, ops, tx, changed)', 'writeRules.check(who, ops, this.host.db as never, changed)']],
+    edits: [['ops, state: tx, pause', 'ops, state: this.host.db as never, pause']],
     run: 'rules',
   },
   {

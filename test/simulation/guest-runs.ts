@@ -1,4 +1,5 @@
 /** The simulations of guests, as the test of mutations bundles them. */
+import { runDoor } from './guest-door-run.ts'
 import { runForgeries } from './guest-forgeries-run.ts'
 import { runRights } from './guest-rights-run.ts'
 import { runRules } from './guest-rules-run.ts'
@@ -6,6 +7,7 @@ import { runSecrets } from './guest-secrets-run.ts'
 
 /** By name. Each returns the violations of a seed. */
 export const guestRuns = {
+  door: async (seed: number) => (await runDoor(seed)).violations,
   forgeries: () => runForgeries(),
   rights: async (seed: number) => (await runRights(seed)).violations,
   rules: async (seed: number) => (await runRules(seed)).violations,

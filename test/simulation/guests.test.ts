@@ -2,6 +2,7 @@
 import { expect, it } from 'vitest'
 import { seedsOf } from '../seeds.ts'
 import { runClients } from './guest-clients-run.ts'
+import { runDoor } from './guest-door-run.ts'
 import { runForgeries } from './guest-forgeries-run.ts'
 import { runRights } from './guest-rights-run.ts'
 import { runRules } from './guest-rules-run.ts'
@@ -35,6 +36,16 @@ it('U13 guests get no version in which they did not have the right', async () =>
     expect(violations, `seed ${seed}`).toEqual([])
     expect(seen).toBeGreaterThan(0)
   }
+})
+
+it('U14 U15 any document or argument gets a short answer, whatever the code of the app does with it', async () => {
+  const all = new Set<string>()
+  for (const seed of seedsOf(2, 300)) {
+    const { violations, outcomes } = await runDoor(seed)
+    expect(violations, `seed ${seed}`).toEqual([])
+    for (const outcome of outcomes) all.add(outcome)
+  }
+  expect([...all]).toEqual(expect.arrayContaining(['written', 'VALIDATION', 'FORBIDDEN', 'REFUSED', 'TIMEOUT']))
 })
 
 it.each(['bank', 'list-append'] as const)('%s: transactions of guests and members are serializable', async name => {

@@ -31,6 +31,7 @@ import { nextTurn, nodeRandom } from '../host.ts'
 import { openNodeCore } from '../open.ts'
 import { socketOriginOf } from '../proxies.ts'
 import { attachSignaling, declineUpgrade } from '../signaling/server.ts'
+import { surviveAppErrors, textOfReport } from './app-errors.ts'
 import { attachControl, controlPath } from './control-server.ts'
 import { describe } from './exit-status.ts'
 import { metricsOf } from './metrics.ts'
@@ -104,9 +105,10 @@ export async function serve(options: ServeOptions, output: Output, stopped: Prom
     const control = attachControl(server, core, token)
     closers.push(() => control.close())
     const report = (error: unknown): void => {
-      const message = withCause(error)
+      const message = textOfReport(error)
       tell('guests', { message }, [`guests: ${message}`])
     }
+    if (rules !== undefined) closers.push(surviveAppErrors(report))
     guests =
       rules &&
       attachGuests(server, { db, core, random: nodeRandom, nextTurn, room, secret, ...rules, trustProxy, report })
@@ -210,13 +212,6 @@ function joinOf(options: ServeOptions, own: readonly string[]): JoinOptions | un
 }
 
 type Tell = (event: string, fields: Readonly<Record<string, unknown>>, lines: readonly string[]) => void
-
-/** What a rule throws is told here alone, so its author needs the place, too. */
-function withCause(error: unknown): string {
-  const { cause } = error as { readonly cause?: unknown }
-  if (cause === undefined || isHarmonyError(error)) return describe(error)
-  return `${describe(error)}: ${cause instanceof Error ? (cause.stack ?? cause.message) : String(cause)}`
-}
 
 /**
  * Prints events as text, or as one JSON object each. The peer keeps running if standard output is

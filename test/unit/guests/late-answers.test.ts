@@ -17,9 +17,12 @@ import { GuestReads } from '../../../src/guests/guest-reads.ts'
 import { GuestWatches, type Rights } from '../../../src/guests/guest-watches.ts'
 import { HostLink, type SocketEvents } from '../../../src/guests/host-link.ts'
 import { defaultLimits } from '../../../src/guests/limits.ts'
+import type { OwnTurns } from '../../../src/guests/own-turns.ts'
 import { ReadRights } from '../../../src/guests/read-rights.ts'
 import { SharedWatches } from '../../../src/guests/shared-watches.ts'
+import { WorkTime } from '../../../src/guests/work-time.ts'
 import { WriteRules } from '../../../src/guests/write-rules.ts'
+import { Budget } from '../../../src/mesh/budget.ts'
 import { encodeHostHello, guestTranscript, ownVersions, proveHost } from '../../../src/mesh/guest-handshake.ts'
 import { encodeGuestKey } from '../../../src/mesh/guest-key.ts'
 import { makeIdentity } from '../../../src/mesh/identity.ts'
@@ -138,19 +141,15 @@ it('a guest pauses before it asks a busy host again for its watch', async () => 
 
 it('a write of many operations leaves the event loop to others while the rules decide', async () => {
   let nowMs = 0
-  let pauses = 0
-  const clock = {
-    now: () => ++nowMs,
-    after(delayMs: number, run: () => void) {
-      if (delayMs === 0) queueMicrotask(run)
-      if (delayMs === 0) pauses++
-      return () => {}
-    },
-  }
+  let turnsTaken = 0
+  const clock = { now: () => ++nowMs, after: () => () => {} }
+  const turns = { take: async () => void turnsTaken++ } as unknown as OwnTurns
+  const { pause } = new WorkTime({ clock, limits: defaultLimits, turns }, new Budget(1, 1, 0))
   const rules = { version: 1, write: { all: { prefix: [], allow: () => true } } }
   const ops = Array.from({ length: 100 }, (_, i) => ({ type: 'delete' as const, key: encodeKey(i) }))
-  await new WriteRules(rules, defaultLimits, clock, () => {}).check({ id: 'a', claims: {} }, ops, {} as Reader)
-  expect(pauses).toBeGreaterThan(ops.length / (2 * defaultLimits.turnMs))
+  const write = { who: { id: 'a', claims: {} }, ops, state: {} as Reader, pause }
+  await new WriteRules(rules, defaultLimits, clock, () => {}).decide(write)
+  expect(turnsTaken).toBeGreaterThan(ops.length / (2 * defaultLimits.turnMs))
 })
 
 it('a guest gives back what its host has opened too late', async () => {
