@@ -10,7 +10,7 @@
  * A failure ends the work. The next call of any collection begins it again, after a pause if a
  * document is the reason.
  */
-import { compareBytes, concatBytes, equalBytes, keyBehind } from '../base/bytes.ts'
+import { compareBytes, concatBytes, keyBehind } from '../base/bytes.ts'
 import { type ErrorCode, type HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { type Timestamp, timestamp } from '../base/ids.ts'
 import { KeyMap } from '../base/key-map.ts'
@@ -21,8 +21,8 @@ import { EntryReader } from '../database/entries.ts'
 import { inState } from '../database/options.ts'
 import { readDefaults } from '../database/reader.ts'
 import type { WriteCheck } from '../shard/state-machine/command.ts'
+import { Background } from './background.ts'
 import {
-  type Catalog,
   collectionIn,
   encodeCatalog,
   indexIn,
@@ -33,12 +33,14 @@ import {
   withIndex,
   withMigrated,
   withNewerSchema,
+  withState,
 } from './catalog.ts'
 import type { DeclaredIndex, Definition } from './definitions.ts'
 import type { CatalogMemory, KnownCatalog } from './known-catalog.ts'
 import { behindAll, catalogKey, entryKeys, prefixOf } from './layout.ts'
 import { rewriteAll } from './migration.ts'
-import { documentOf, storedFields } from './stored-document.ts'
+import { IndexRepairs } from './repair.ts'
+import { storedFields } from './stored-document.ts'
 import type { WriteTarget } from './write.ts'
 
 const documentsAtOnce = 200
@@ -85,8 +87,8 @@ export class IndexBuilder {
   /** The catalog in which there was nothing to do. */
   private settled: KnownCatalog | undefined
   private working = false
-  /** Of the data that were read last. A write that follows from them must not change other ones. */
-  private lineage = ''
+  private readonly background: Background
+  private readonly repairs: IndexRepairs
   private restsUntilMs = Number.NEGATIVE_INFINITY
   private readonly onError: (error: HarmonyError) => void
   /** The messages of errors that were reported. */
@@ -106,6 +108,8 @@ export class IndexBuilder {
     this.onDuplicate = onDuplicate
     this.onError = onError
     this.writing = writing
+    this.background = new Background(core, catalogs)
+    this.repairs = new IndexRepairs(this.background)
   }
 
   /** Called after each call that has read the catalog. */
@@ -148,9 +152,13 @@ export class IndexBuilder {
       if (collection === undefined || collection.version > definition.version) continue
       if (collection.key !== definition.key) continue
       if (collection.version < definition.version || collection.isMigrating) return { definition, collection }
+      definition.migrated?.clear()
       for (const declared of definition.indexes) {
         const index = indexIn(collection, declared)
-        const isDone = index?.state === 'ready' || (index?.state === 'failed' && this.failed.has(index.number))
+        const isDone =
+          index?.state === 'ready'
+            ? declared.empties === undefined || !this.repairs.isDue(collection, index)
+            : index?.state === 'failed' && this.failed.has(index.number)
         if (!isDone) return { definition, declared, collection, index }
       }
     }
@@ -160,7 +168,7 @@ export class IndexBuilder {
   private async work(): Promise<void> {
     const stuck = new Set<Definition>()
     for (;;) {
-      const known = await this.readCatalog()
+      const known = await this.background.readCatalog()
       const task = this.nextTask(known, stuck)
       if (task === undefined) return
       if (task.declared === undefined) {
@@ -171,105 +179,45 @@ export class IndexBuilder {
         continue
       }
       const { index } = task
-      if (index?.state !== 'building') await this.add(known, task)
+      if (index?.state === 'ready') await this.repairs.advance(known, task.collection, index)
+      else if (index?.state !== 'building') await this.add(known, task)
       else if (this.mine.has(index.number) || (await this.isAbandoned(index))) await this.fill(task, index)
     }
   }
 
-  private async readCatalog(): Promise<KnownCatalog> {
-    this.lineage = this.catalogs.lineage()
-    const reader = new EntryReader(await this.core.getMany([catalogKey], readDefaults))
-    reader.next()
-    return this.catalogs.take(reader)
-  }
-
   private async migrate(known: KnownCatalog, { definition, collection }: Migration): Promise<void> {
+    const { background } = this
     const { name, version } = definition
     if (collection.version < version) {
-      await this.writeCatalog(withNewerSchema(known.catalog, definition), known)
+      await background.writeCatalog(withNewerSchema(known.catalog, definition), known)
       return
     }
-    await rewriteAll(this.core, this.writing, definition, collection, id => this.giveUp(definition, id))
-    const now = await this.readCatalog()
+    await rewriteAll(background, this.writing, definition, collection, (index, ids) => {
+      this.failed.add(index.number)
+      const declared = definition.indexes.find(one => isSameIndex(one, index))
+      this.onDuplicate({
+        collection: name,
+        index: declared?.name ?? index.on.join(),
+        ids: [idOf(ids[0]), idOf(ids[1])],
+      })
+    })
+    const now = await background.readCatalog()
     const migrated = collectionIn(now.catalog, name)
     if (migrated?.version !== version) return
     const gone = unusedIn(migrated, definition).filter(({ state }) => state === 'failed')
-    for (const index of gone) if (!(await this.clear(index, now))) return
-    await this.writeCatalog(withMigrated(now.catalog, name, gone), now)
-  }
-
-  /** Gives up the unique indexes in which another document has the values of this migrated one. */
-  private async giveUp(definition: Definition, id: Uint8Array): Promise<void> {
-    for (;;) {
-      const known = await this.readCatalog()
-      const { owners, checks } = await this.ownersOf(definition, known, id)
-      let { catalog } = known
-      for (const index of owners.keys()) catalog = withIndex(catalog, definition.name, index, 'failed').catalog
-      if (catalog !== known.catalog && !(await this.writeCatalog(catalog, known, checks))) continue
-      for (const [index, owner] of owners) {
-        this.failed.add(index.number)
-        const name = definition.indexes.find(one => isSameIndex(one, index))?.name ?? index.on.join()
-        this.onDuplicate({ collection: definition.name, index: name, ids: [idOf(owner), idOf(id)] })
-      }
-      return
-    }
-  }
-
-  /**
-   * By unique index: the id of another document that has an entry which this one needs. Both can
-   * change at any time, so a write that follows has to make the checks.
-   */
-  private async ownersOf(
-    definition: Definition,
-    { catalog }: KnownCatalog,
-    id: Uint8Array,
-  ): Promise<{ readonly owners: ReadonlyMap<StoredIndex, Uint8Array>; readonly checks: readonly WriteCheck[] }> {
-    const owners = new Map<StoredIndex, Uint8Array>()
-    const checks: WriteCheck[] = []
-    const collection = collectionIn(catalog, definition.name)
-    if (collection === undefined) return { owners, checks }
-    const key = concatBytes(prefixOf(collection.number), id)
-    const stored = new EntryReader(await this.core.getMany([key], readDefaults))
-    if (!stored.next() || !stored.present) return { owners, checks }
-    checks.push({ key, at: stored.timestamp() })
-    const document = await documentOf(stored, definition)
-    const needed = collection.indexes
-      .filter(({ unique, state }) => unique && state !== 'failed')
-      .flatMap(index => entryKeys(index, document, id).map(entry => ({ index, entry })))
-    const keys = needed.map(({ entry }) => entry)
-    const found = new EntryReader(await this.core.getMany(keys, readDefaults))
-    for (const { index, entry } of needed) {
-      found.next()
-      const owner = found.present ? found.bytes.slice(found.valueFrom, found.valueTo) : id
-      if (equalBytes(owner, id)) continue
-      owners.set(index, owner)
-      checks.push({ key: entry, at: found.timestamp() })
-    }
-    return { owners, checks }
+    for (const index of gone) if (!(await background.clear(index, now))) return
+    if (!(await background.writeCatalog(withMigrated(now.catalog, name, gone), now))) return
+    // No peer builds an index during a migration.
+    for (const { number, state } of migrated.indexes) if (state === 'building') this.mine.add(number)
   }
 
   private async add(known: KnownCatalog, { collection, declared, index }: Task): Promise<void> {
-    if (index !== undefined && !(await this.clear(index, known))) return
-    const { catalog, number } = withIndex(known.catalog, collection.name, declared, 'building')
-    if (await this.writeCatalog(catalog, known)) this.mine.add(number)
-  }
-
-  /**
-   * Deletes what is left of an index that has failed. No writer maintains it as long as the catalog
-   * is this one. Returns false if it is not: another peer may be building the index already.
-   */
-  private async clear({ number }: StoredIndex, { at }: KnownCatalog): Promise<boolean> {
-    const prefix = prefixOf(number)
-    for (;;) {
-      const request = { from: prefix, to: concatBytes(prefix, behindAll), reverse: false, keysOnly: true }
-      const limit = entriesAtOnce
-      const page = await this.core.scan({ ...readDefaults, ...request, limit, continuation: undefined, once: true })
-      const entries = new EntryReader(page.entries)
-      const ops: CoreOp[] = []
-      while (entries.next()) ops.push({ type: 'delete', key: entries.key() })
-      if (ops.length > 0 && !(await this.write(ops, [{ key: catalogKey, at }]))) return false
-      if (page.done) return true
-    }
+    const { background } = this
+    if (index !== undefined && !(await background.clear(index, known))) return
+    const catalog = index
+      ? withState(known.catalog, index, 'building')
+      : withIndex(known.catalog, collection.name, declared)
+    if (await background.writeCatalog(catalog, known)) this.mine.add(index?.number ?? known.catalog.next)
   }
 
   /** Whether the peer that has added the index makes no progress. */
@@ -288,7 +236,7 @@ export class IndexBuilder {
     this.mine.add(index.number)
     let size = documentsAtOnce
     for (;;) {
-      this.lineage = this.catalogs.lineage()
+      this.background.begin()
       const taken = await this.core.snapshot(readDefaults)
       let step: Step
       try {
@@ -297,7 +245,7 @@ export class IndexBuilder {
         this.core.release(taken.name)
       }
       if (step.isOver) return
-      const isWritten = await this.write(step.ops, step.checks)
+      const isWritten = await this.background.write(step.ops, step.checks)
       if (isWritten && step.duplicate !== undefined) {
         this.failed.add(index.number)
         this.onDuplicate(step.duplicate)
@@ -319,7 +267,9 @@ export class IndexBuilder {
     head.next()
     const known = this.catalogs.take(head)
     const now = collectionIn(known.catalog, collection.name)
-    const isBuilding = now?.indexes.some(one => one.number === index.number && one.state === 'building')
+    const isBuilding = now?.indexes.some(
+      one => one.number === index.number && one.state === 'building' && one.empties === index.empties,
+    )
     if (now?.number !== collection.number || isBuilding !== true) return over
     head.next()
     const checks: WriteCheck[] = [
@@ -363,7 +313,7 @@ export class IndexBuilder {
         ops.push({ type: 'put', key, value: id })
         checks.push({ key, at: timestamp(0) })
       } else if (compareBytes(owner, id) !== 0) {
-        const { catalog } = withIndex(known.catalog, collection.name, declared, 'failed')
+        const catalog = withState(known.catalog, index, 'failed')
         const other = new EntryReader(await this.core.getMany([concatBytes(prefix, owner)], options))
         other.next()
         return {
@@ -375,30 +325,11 @@ export class IndexBuilder {
       }
     }
     if (isLast) {
-      const { catalog } = withIndex(known.catalog, collection.name, declared, 'ready')
+      const catalog = withState(known.catalog, index, 'ready')
       ops.push({ type: 'put', key: catalogKey, value: encodeCatalog(catalog) })
       if (last !== undefined) ops.push({ type: 'delete', key: progressKey })
     } else ops.push({ type: 'put', key: progressKey, value: lastId! })
     return { isOver: false, ops, checks, duplicate: undefined }
-  }
-
-  /** Returns false if there is a newer one, or another check fails. */
-  private writeCatalog(catalog: Catalog, { at }: KnownCatalog, checks: readonly WriteCheck[] = []): Promise<boolean> {
-    const op: CoreOp = { type: 'put', key: catalogKey, value: encodeCatalog(catalog) }
-    return this.write([op], [{ key: catalogKey, at }, ...checks])
-  }
-
-  /** Returns false after a conflict. */
-  private async write(ops: readonly CoreOp[], checks: readonly WriteCheck[]): Promise<boolean> {
-    const lineage = this.lineage === '' ? undefined : this.lineage
-    try {
-      await this.core.write({ ops, checks, lineage, idempotencyKey: undefined, timeoutMs: readDefaults.timeoutMs })
-      return true
-    } catch (error) {
-      // A retryable conflict is with a prepared transaction, which may take long to be decided.
-      if (!isHarmonyError(error, 'CONFLICT') || error.retryable) throw error
-      return false
-    }
   }
 }
 

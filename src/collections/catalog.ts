@@ -6,7 +6,6 @@
 import { HarmonyError } from '../base/errors.ts'
 import { decodeValue } from '../database/encoding/value-decode.ts'
 import { encodeValue } from '../database/encoding/value-encode.ts'
-import type { Definition } from './definitions.ts'
 
 /**
  * - `building`: writers maintain it, but documents from before may have no entry yet. Not used by
@@ -25,6 +24,13 @@ export interface StoredIndex {
   /** The values are ids of documents in this collection, which have to exist. */
   readonly to: string | undefined
   readonly state: IndexState
+  /**
+   * Only in a compound index in which an empty array counts as missing (`repair.ts`).
+   * `repairing`: documents from before may lack those entries.
+   */
+  readonly empties?: 'repairing' | 'kept'
+  /** When a copy for earlier builds was first seen, in milliseconds since 1970. */
+  readonly sharedSince?: number
 }
 
 /** What identifies an index. */
@@ -42,6 +48,9 @@ export interface StoredCollection {
   readonly indexes: readonly StoredIndex[]
 }
 
+/** A collection as an app, or a backup, declares it. */
+type Declared = Pick<StoredCollection, 'name' | 'key' | 'version'> & { readonly indexes: readonly IndexKey[] }
+
 export interface Catalog {
   readonly format: 1
   /** For the next collection or index. A number is never used again. */
@@ -55,7 +64,23 @@ const numberMax = 0xffff
 
 export const emptyCatalog: Catalog = { format: 1, next: firstNumber, collections: [] }
 
-export const encodeCatalog = (catalog: Catalog): Uint8Array => encodeValue(catalog)
+/**
+ * K11: an index with `empties` has 0 or 1 for `unique`. Earlier builds maintain it all the same,
+ * but do not take it for the one that they declare, because they compare with `===`.
+ */
+export const encodeCatalog = (catalog: Catalog): Uint8Array =>
+  encodeValue(withEachIndex(catalog, index => [index.empties ? { ...index, unique: Number(index.unique) } : index]))
+
+const withEachIndex = <I>(catalog: Catalog, change: (index: StoredIndex) => readonly I[]) => ({
+  ...catalog,
+  collections: catalog.collections.map(one => ({ ...one, indexes: one.indexes.flatMap(change) })),
+})
+
+/** Undoes what `encodeCatalog` does. */
+export function uniqueIn({ unique }: Pick<StoredIndex, 'unique'>): boolean {
+  const stored: unknown = unique
+  return stored === 0 || stored === 1 ? stored === 1 : unique
+}
 
 /** @throws CORRUPT, VERSION_MISMATCH */
 export function decodeCatalog(bytes: Uint8Array, from: number, to: number): Catalog {
@@ -63,76 +88,105 @@ export function decodeCatalog(bytes: Uint8Array, from: number, to: number): Cata
   if (!decoded.ok)
     throw new HarmonyError(decoded.error.code, `the catalog of the collections: ${decoded.error.message}`)
   const { format } = decoded.value as Partial<Catalog>
-  if (format === 1) return decoded.value as Catalog
+  if (format === 1) {
+    for (const collection of listIn(decoded.value, 'collections'))
+      for (const index of listIn(collection, 'indexes') as { unique: boolean }[])
+        if (typeof index?.unique === 'number') index.unique = uniqueIn(index)
+    return decoded.value as Catalog
+  }
   throw new HarmonyError(
     'VERSION_MISMATCH',
     'a newer version of HarmonyDB has written these collections; update the package, or reload the page',
   )
 }
 
+/** The catalog of a damaged backup may have any shape. */
+function listIn(value: unknown, name: string): readonly unknown[] {
+  const list = (value as Readonly<Record<string, unknown>> | undefined)?.[name]
+  return Array.isArray(list) ? list : []
+}
+
 export const collectionIn = (catalog: Catalog, name: string): StoredCollection | undefined =>
   catalog.collections.find(one => one.name === name)
 
-/** The stored index that has these columns and flags. */
+/** The stored index that has these columns and flags, and not its copy for earlier builds. */
 export const indexIn = ({ indexes }: StoredCollection, wanted: IndexKey): StoredIndex | undefined =>
+  indexes.find(index => index.empties !== undefined && isSameIndex(index, wanted)) ??
   indexes.find(index => isSameIndex(index, wanted))
+
+/** What earlier builds have made for themselves, because they do not recognize this index. */
+export const copiesOf = ({ indexes }: StoredCollection, index: StoredIndex): readonly StoredIndex[] =>
+  indexes.filter(other => other.number !== index.number && other.empties === undefined && isSameIndex(other, index))
+
+/** Whether earlier builds may have left the entries of documents with empty arrays outdated. */
+export const isShared = (collection: StoredCollection, index: StoredIndex): boolean =>
+  index.empties !== undefined && (index.sharedSince !== undefined || copiesOf(collection, index).length > 0)
+
+/** Each index once. */
+export const distinctIn = <I extends IndexKey>(indexes: readonly I[]): readonly I[] =>
+  indexes.filter((one, i) => indexes.findIndex(other => isSameIndex(one, other)) === i)
+
+const newIndex = (number: number, { on, unique, to }: IndexKey, state: IndexState): StoredIndex => ({
+  number,
+  on,
+  unique,
+  to,
+  state,
+  ...(on.length > 1 ? { empties: 'kept' } : {}),
+})
+
+/** @param by Undefined removes the index. */
+export const withReplaced = (catalog: Catalog, { number }: StoredIndex, by: StoredIndex | undefined): Catalog =>
+  withEachIndex(catalog, index => (index.number !== number ? [index] : by === undefined ? [] : [by]))
+
+export const withState = (catalog: Catalog, index: StoredIndex, state: IndexState): Catalog =>
+  withEachIndex(catalog, one => [one.number === index.number ? { ...one, state } : one])
 
 /**
  * Adds a collection that has no documents yet, so that its indexes are complete.
  * @throws TOO_LARGE
  */
-export function withCollection(catalog: Catalog, { name, key, version, indexes }: Definition): Catalog {
+export function withCollection(catalog: Catalog, { name, key, version, indexes }: Declared): Catalog {
   const { next, collections } = catalog
-  const distinct = indexes.filter((one, i) => indexes.findIndex(other => isSameIndex(one, other)) === i)
+  const distinct = distinctIn(indexes)
   const made: StoredCollection = {
     name,
     number: next,
     key,
     version,
     isMigrating: false,
-    indexes: distinct.map(({ on, unique, to }, i) => ({ number: next + 1 + i, on, unique, to, state: 'ready' })),
+    indexes: distinct.map((index, i) => newIndex(next + 1 + i, index, 'ready')),
   }
   return { format: 1, next: numbered(next + 1 + distinct.length), collections: [...collections, made] }
 }
 
 /**
- * Gives an index this state, and adds it if it is new.
+ * Adds an index that has yet to be built. It gets the number `catalog.next`.
  * @throws TOO_LARGE
  */
-export function withIndex(
-  { next, collections }: Catalog,
-  name: string,
-  { on, unique, to }: IndexKey,
-  state: IndexState,
-): { readonly catalog: Catalog; readonly number: number } {
-  const collection = collections.find(one => one.name === name)!
-  const known = indexIn(collection, { on, unique, to })
-  const changed: StoredIndex = { number: known?.number ?? next, on, unique, to, state }
-  const indexes =
-    known === undefined
-      ? [...collection.indexes, changed]
-      : collection.indexes.map(index => (index === known ? changed : index))
-  const catalog: Catalog = {
+export function withIndex({ next, collections }: Catalog, name: string, index: IndexKey): Catalog {
+  const added = newIndex(next, index, 'building')
+  return {
     format: 1,
-    next: known === undefined ? numbered(next + 1) : next,
-    collections: collections.map(one => (one === collection ? { ...one, indexes } : one)),
+    next: numbered(next + 1),
+    collections: collections.map(one => (one.name === name ? { ...one, indexes: [...one.indexes, added] } : one)),
   }
-  return { catalog, number: changed.number }
 }
 
 /**
  * Gives a collection the schema version of newer code. Its documents have yet to be migrated. Older
- * code cannot use it any more, so indexes that only such code declares are given up.
+ * code cannot use it any more, so indexes that only such code declares are given up. New unique
+ * indexes are added at once: a value may have been unique under another name.
  */
-export function withNewerSchema(catalog: Catalog, definition: Definition): Catalog {
-  const { name, version } = definition
-  const collections = catalog.collections.map(one => {
-    if (one.name !== name) return one
-    const unused = unusedIn(one, definition)
-    const indexes = one.indexes.map(index => (unused.includes(index) ? { ...index, state: 'failed' as const } : index))
-    return { ...one, version, isMigrating: true, indexes }
-  })
-  return { ...catalog, collections }
+export function withNewerSchema(catalog: Catalog, definition: Declared): Catalog {
+  const { name, version, indexes } = definition
+  const before = collectionIn(catalog, name)!
+  const collections = catalog.collections.map(one => (one === before ? { ...one, version, isMigrating: true } : one))
+  let newer: Catalog = { ...catalog, collections }
+  for (const index of unusedIn(before, definition)) newer = withState(newer, index, 'failed')
+  for (const index of distinctIn(indexes))
+    if (index.unique && indexIn(before, index) === undefined) newer = withIndex(newer, name, index)
+  return newer
 }
 
 /** Says that all documents are migrated, and that these indexes have no entries any more. */
@@ -146,7 +200,7 @@ export function withMigrated(catalog: Catalog, name: string, gone: readonly Stor
 }
 
 /** The stored indexes that this code does not declare. */
-export const unusedIn = ({ indexes }: StoredCollection, declared: Definition): readonly StoredIndex[] =>
+export const unusedIn = ({ indexes }: StoredCollection, declared: Declared): readonly StoredIndex[] =>
   indexes.filter(index => !declared.indexes.some(one => isSameIndex(one, index)))
 
 export const isSameIndex = (a: IndexKey, b: IndexKey): boolean =>

@@ -18,6 +18,7 @@ import {
   type Catalog,
   collectionIn,
   encodeCatalog,
+  type StoredCollection,
   type StoredIndex,
   withCollection,
   withNewerSchema,
@@ -26,7 +27,7 @@ import type { Definition } from './definitions.ts'
 import { pathRefusal } from './dotted-names.ts'
 import { assertReadable, type KnownCatalog } from './known-catalog.ts'
 import { catalogKey, entryKeys, type Fields, isMissing, prefixBytes, prefixOf, strictEntryKeys } from './layout.ts'
-import { encodeDocument, type StoredBytes, storedFields } from './stored-document.ts'
+import { encodeDocument, isOutdated, type StoredBytes, storedFields } from './stored-document.ts'
 import { invalidDocument, listed } from './validation.ts'
 
 export interface StoredDocument extends StoredBytes {
@@ -48,6 +49,11 @@ export interface Seen {
   readonly entries: KeyMap<SeenEntry>
 }
 
+export interface UniqueEntry {
+  readonly index: StoredIndex
+  readonly entry: Uint8Array
+}
+
 export interface Planned {
   readonly id: Uint8Array
   readonly ops: readonly CoreOp[]
@@ -57,6 +63,10 @@ export interface Planned {
   readonly checks: readonly WriteCheck[]
   /** Entries that have to be read before it is known what to write. */
   readonly unseen: readonly Uint8Array[]
+  /** Unique entries that it adds while other documents wait for their migration. */
+  readonly contested: readonly UniqueEntry[]
+  /** As the write leaves it. */
+  readonly collection: StoredCollection
   /** It also changes the catalog. */
   readonly creates: boolean
 }
@@ -105,6 +115,7 @@ export function planChange(
   const former = stored && storedFields(stored, definition.name)
   const taken: Issue[] = []
   const missing: Issue[] = []
+  const contested: UniqueEntry[] = []
   for (const index of collection.indexes) {
     if (index.state === 'failed') continue
     const before = keysIn(index, former, id)
@@ -122,7 +133,16 @@ export function planChange(
       ops.push({ type: 'delete', key: entry })
     }
     for (const [text, entry] of after) {
-      if (before.has(text)) continue
+      if (before.has(text)) {
+        // Unique values hold during a migration, so a rewritten document must have its entries.
+        if (!index.unique || index.state !== 'building' || !isOutdated(stored!, definition)) continue
+        const seen = entries.get(entry)
+        if (seen === undefined || (seen.owner !== null && equalBytes(seen.owner, id))) {
+          if (seen === undefined) unseen.push(entry)
+          else checks.push({ key: entry, at: seen.at })
+          continue
+        }
+      }
       ops.push({ type: 'put', key: entry, value: id })
       const target = index.to === undefined ? undefined : targetOf(catalog, index.to, entry, id)
       if (target !== undefined && !equalBytes(target, key)) {
@@ -132,10 +152,10 @@ export function planChange(
         else checks.push({ key: target, at: seen.at })
       }
       if (!index.unique) continue
+      if (collection.isMigrating) contested.push({ index, entry })
       const seen = entries.get(entry)
       if (seen === undefined && looksFirst) unseen.push(entry)
-      if (seen !== undefined && seen.owner !== null && !equalBytes(seen.owner, id))
-        taken.push(...index.on.map(column => ({ message: 'is taken', path: [column] })))
+      if (seen !== undefined && seen.owner !== null && !equalBytes(seen.owner, id)) taken.push(...takenIn(index))
       checks.push({ key: entry, at: timestamp(0) })
     }
   }
@@ -144,7 +164,7 @@ export function planChange(
     const message = `a document of "${definition.name}" refers to one that is not there: ${listed(missing)}`
     throw new HarmonyError('ABSENT', message, { issues: missing })
   }
-  return { id, ops, entriesFrom, checks, unseen, creates: catalog !== known.catalog }
+  return { id, ops, entriesFrom, checks, unseen, contested, collection, creates: catalog !== known.catalog }
 }
 
 /** The key of the document to which an entry refers; undefined if its column is missing. */
@@ -197,7 +217,9 @@ export const underImport = (): HarmonyError =>
     { retryable: true },
   )
 
-function notUnique(name: string, issues: readonly Issue[]): HarmonyError {
+export const takenIn = ({ on }: StoredIndex): Issue[] => on.map(column => ({ message: 'is taken', path: [column] }))
+
+export function notUnique(name: string, issues: readonly Issue[]): HarmonyError {
   const columns = new Set(issues.flatMap(({ path }) => path))
   return new HarmonyError('UNIQUE', `another document of "${name}" has the same ${[...columns].join(' and ')}`, {
     issues,

@@ -2,6 +2,7 @@
 import { keyText } from '../base/key-map.ts'
 import { unlessAborted } from '../database/abort.ts'
 import type { Collection, DocumentWriteOptions, WrittenDocument } from '../database/collection-types.ts'
+import type { CoreReadOptions } from '../database/core.ts'
 import { encodeValue } from '../database/encoding/value-encode.ts'
 import { documentWriteNames, optionsOf } from '../database/option-names.ts'
 import { idempotencyKeyOf, invalid, signalOf, timeoutOf } from '../database/options.ts'
@@ -12,10 +13,13 @@ import type { Definition } from './definitions.ts'
 import { deleteOf, type Edit, insertOf, putOf, updateOf } from './edits.ts'
 import { encodeId, type Fields } from './layout.ts'
 import { LiveDocuments, type LiveDocumentsOptions } from './live-query.ts'
+import { rewriteSome } from './migration.ts'
+import { unrepeatableIn } from './migration-memory.ts'
 import { type GivenQuery, planOf } from './query.ts'
 import { countIn, encodeIds, findIn, getIn, type State } from './read.ts'
 import { countAtOnce, findAtOnce, peekDocuments, type ReadAtOnce } from './read-at-once.ts'
 import type { CollectionSpace } from './space.ts'
+import { assertNoPathColumn } from './survey.ts'
 import type { Soon } from './validation.ts'
 import { copyOf } from './values.ts'
 
@@ -42,7 +46,8 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
     const { read, signal, lock } = this.reader.reading(options)
     const { source, catalogs } = this.space
     const encoded = encodeIds(ids, this.definition.key)
-    const reading = getIn({ source, options: read, lock, catalogs, isOne: true }, this.definition, encoded)
+    const state = { source, options: read, lock, catalogs, isOne: true }
+    const reading = this.lasting(read, () => getIn(state, this.definition, encoded))
     return this.space.noticed(this.definition.name, unlessAborted(reading, signal, false))
   }
 
@@ -50,6 +55,7 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
   async find(given?: GivenQuery, options?: ReadOptions): Promise<Fields[]> {
     const query = copyOf(given)
     return this.query(
+      query,
       options,
       read => findAtOnce(read, query),
       state => findIn(state, this.definition, query),
@@ -60,6 +66,7 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
   async count(given?: GivenQuery, options?: ReadOptions): Promise<number> {
     const query = copyOf(given)
     return this.query(
+      query,
       options,
       read => countAtOnce(read, query),
       state => countIn(state, this.definition, query),
@@ -132,7 +139,8 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
   }
 
   /** @param atOnce Undefined if one message is not enough. */
-  private async query<T>(
+  private async query<T extends Fields[] | number>(
+    query: GivenQuery | undefined,
     options: ReadOptions | undefined,
     atOnce: (read: ReadAtOnce) => Promise<T | undefined>,
     inOneState: (state: State) => Promise<T>,
@@ -140,17 +148,41 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
     const { read, signal, lock } = this.reader.reading(options)
     const { core, source, catalogs } = this.space
     const { definition } = this
-    const reading = (async () => {
-      const found = await atOnce({ core, catalogs, definition, options: read })
-      if (found !== undefined) return found
+    const inSnapshot = async (): Promise<T> => {
       const state = new CoreStateReader(core, await core.snapshot(read), () => source.ended())
       try {
         return await inOneState({ source: state, options: read, lock, catalogs, isOne: true, counts: true })
       } finally {
         await state.close()
       }
+    }
+    const reading = (async () => {
+      const found =
+        (await atOnce({ core, catalogs, definition, options: read })) ?? (await this.lasting(read, inSnapshot))
+      const isEmpty = found === 0 || (typeof found === 'object' && found.length === 0)
+      if (isEmpty && !this.space.isGuest) await assertNoPathColumn(core, catalogs.newest, definition, query?.index)
+      return found
     })()
     return this.space.noticed(definition.name, unlessAborted(reading, signal, false))
+  }
+
+  /**
+   * A migration may draw values, such as a random default, and another peer would draw others. So
+   * such documents are stored before they are returned. Only a linearizable read can wait for that.
+   */
+  private async lasting<T extends readonly (Fields | undefined)[] | number>(
+    { consistency, timeoutMs }: CoreReadOptions,
+    read: () => Promise<T>,
+  ): Promise<T> {
+    const { space, definition } = this
+    const found = await read()
+    if (definition.version === 1 || typeof found === 'number' || consistency !== 'linearizable' || space.isGuest)
+      return found
+    const drawn = await unrepeatableIn(found)
+    if (drawn.length === 0) return found
+    const ids = drawn.map(document => encodeId(document[definition.key], definition.key))
+    const target = space.writing({ idempotencyKey: undefined, timeoutMs })
+    return rewriteSome(target, definition, ids).then(read)
   }
 
   private async write(

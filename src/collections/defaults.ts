@@ -16,6 +16,8 @@ import { copyOf, encoded, fieldOf, isRecord, isSame, type Path, valueAt, withVal
 export interface DefaultsIn {
   readonly defaults: TransactionDefaults
   readonly space: string
+  /** The call has an idempotency key, which another database may have used. */
+  readonly mayRepeat?: boolean
 }
 
 type Filled = FilledDefaults['fields']

@@ -3,6 +3,7 @@ import type { StandardSchemaV1 } from '@standard-schema/spec'
 import type { CollectionDefinitions } from '../database/collection-types.ts'
 import { optionsOf } from '../database/option-names.ts'
 import { invalid, isArray, record, shown } from '../database/options.ts'
+import type { MigrationMemory } from './migration-memory.ts'
 
 export interface Definition {
   readonly name: string
@@ -14,6 +15,8 @@ export interface Definition {
   readonly migrate: ((document: Readonly<Record<string, unknown>>, from: number) => unknown) | undefined
   /** Also one for each column with references. */
   readonly indexes: readonly DeclaredIndex[]
+  /** Of the space in which it is used. Undefined: each read migrates anew. */
+  readonly migrated?: MigrationMemory
 }
 
 export interface DeclaredIndex {
@@ -22,6 +25,8 @@ export interface DeclaredIndex {
   readonly unique: boolean
   /** The values are ids of documents in this collection, which have to exist. */
   readonly to: string | undefined
+  /** Queries use the stored index only if it has this state, too. */
+  readonly empties?: 'kept'
 }
 
 const names = { schema: 1, key: 1, indexes: 1, references: 1, version: 1, migrate: 1 }
@@ -30,8 +35,11 @@ const versionMax = 1_000_000
 /** Even if all of them are missing, an entry with a long id has to fit into a key. */
 const columnsMax = 16
 
-/** @throws VALIDATION, naming the wrong part. */
-export function definitionsOf(given: CollectionDefinitions): readonly Definition[] {
+/**
+ * @param builds False for guests: they use the indexes as their host has them.
+ * @throws VALIDATION, naming the wrong part.
+ */
+export function definitionsOf(given: CollectionDefinitions, builds = true): readonly Definition[] {
   return Object.entries(record(given, 'collections')).map(([name, definition]) => {
     const at = `collections.${name}`
     if (name === '' || name.length > nameLengthMax)
@@ -53,13 +61,15 @@ export function definitionsOf(given: CollectionDefinitions): readonly Definition
       },
     )
     const declared = Object.entries(record(indexes, `${at}.indexes`))
+      .map(([index, value]) => indexOf(index, value, `${at}.indexes.${index}`))
+      .map((index): DeclaredIndex => (builds && index.on.length > 1 ? { ...index, empties: 'kept' } : index))
     return {
       name,
       schema,
       key,
       version,
       migrate,
-      indexes: [...declared.map(([index, value]) => indexOf(index, value, `${at}.indexes.${index}`)), ...referring],
+      indexes: [...declared, ...referring],
     }
   })
 }

@@ -24,6 +24,8 @@ export interface Edit {
    * - `rewrite`: the document stays, even if one of the indexes cannot hold it.
    */
   readonly kind: 'insert' | 'put' | 'update' | 'delete' | 'rewrite'
+  /** The schema has filled in values, and an earlier call may have stored other ones. */
+  readonly mayDiffer?: boolean
   /** Returns what to store in place of the document that there is. Undefined: nothing. */
   decide(stored: Fields | undefined): Soon<Fields | undefined>
 }
@@ -44,7 +46,12 @@ function* inserting(definition: Definition, input: unknown, defaults: DefaultsIn
     const message = `"${name}" already has a document with the ${key} ${shown(document[key])}`
     throw new HarmonyError('EXISTS', message, { issues: [{ message: 'is taken', path: [key] }] })
   }
-  return { id: idOf(definition, document), kind: 'insert', decide }
+  return {
+    id: idOf(definition, document),
+    kind: 'insert',
+    decide,
+    mayDiffer: defaults?.mayRepeat === true && defaults.defaults.made().length > 0,
+  }
 }
 
 /** @throws VALIDATION, and so does the edit. */

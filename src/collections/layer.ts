@@ -5,6 +5,7 @@ import type { DatabaseEvent } from '../database/types.ts'
 import { DocumentCollection } from './collection.ts'
 import { definitionsOf } from './definitions.ts'
 import { CatalogMemory } from './known-catalog.ts'
+import { MigrationMemories } from './migration-memory.ts'
 import { CollectionSpace } from './space.ts'
 import { documentsIn, readersIn } from './transaction.ts'
 import { WriteOrder } from './write-order.ts'
@@ -19,12 +20,14 @@ export function collectionLayer<C extends CollectionDefinitions>(
   onEvent: (event: DatabaseEvent) => void = () => {},
   builds = true,
 ): CollectionLayer<C> {
-  const definitions = definitionsOf(given)
+  const declared = definitionsOf(given, builds)
   // A database forgets the handles of spaces, so it can have several for one space.
   const order = new WriteOrder()
+  const memories = new MigrationMemories()
   return {
-    declared: definitions,
+    declared,
     in(access) {
+      const definitions = declared.map(one => ({ ...one, migrated: memories.of(access.name, one.name) }))
       const space = new CollectionSpace(access, definitions, onEvent, builds, order)
       const made = definitions.map(definition => [definition.name, new DocumentCollection(space, definition)] as const)
       // A state may have another catalog than the newest.
@@ -38,7 +41,7 @@ export function collectionLayer<C extends CollectionDefinitions>(
           readersIn<C>(state, noConsistency, definitions, catalogsHere(), space.failed),
         within(transaction) {
           const catalogs = catalogsHere()
-          const { collections, finish } = documentsIn<C>(transaction, definitions, catalogs, space.failed)
+          const { collections, finish } = documentsIn<C>(transaction, definitions, catalogs, space.failed, space.claims)
           return { collections, finish: () => finish().finally(() => space.learn(catalogs.newest)) }
         },
       }

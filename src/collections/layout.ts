@@ -10,7 +10,7 @@
  *                        document's key. In a unique index the key has no id, unless a column is
  *                        missing
  * nnnn is the number of the collection or index, big-endian. Ids and columns are encoded like the
- * parts of a key, and a missing value is the tag 08.
+ * parts of a key, and a missing value is the tag 08. In a compound index, so is an empty array.
  *
  * Every client computes the entries of a document, also for indexes that its own code does not
  * declare. So `entryKeys` depends on the document and the catalog alone, and never fails: if a
@@ -89,6 +89,17 @@ export function idOfEntry(entry: Uint8Array, { on }: Pick<StoredIndex, 'on'>): U
   return entry.subarray(at)
 }
 
+export function hasMissingColumn(entry: Uint8Array, { on }: Pick<StoredIndex, 'on'>): boolean {
+  let at = prefixBytes
+  for (let left = on.length; left > 0 && at < entry.length; left--) {
+    if (entry[at] === missing[0]) return true
+    at = partEnd(entry, at)
+  }
+  return false
+}
+
+export const isEmptyArray = (value: unknown): boolean => Array.isArray(value) && value.length === 0
+
 /** The keys that a document has in an index, each once. */
 export function entryKeys(index: StoredIndex, document: Fields, id: Uint8Array): readonly Uint8Array[] {
   try {
@@ -103,13 +114,14 @@ export function entryKeys(index: StoredIndex, document: Fields, id: Uint8Array):
  * @throws INVALID_KEY, TOO_LARGE, naming the column that cannot be in the index.
  */
 export function strictEntryKeys(
-  { number, on, unique }: Pick<StoredIndex, 'number' | 'on' | 'unique'>,
+  { number, on, unique, empties }: Pick<StoredIndex, 'number' | 'on' | 'unique' | 'empties'>,
   document: Fields,
   id: Uint8Array,
 ): readonly Uint8Array[] {
   let heads: { readonly key: Uint8Array; readonly isWhole: boolean }[] = [{ key: prefixOf(number), isWhole: true }]
   for (const column of on) {
-    const value = Object.hasOwn(document, column) ? document[column] : undefined
+    const own = Object.hasOwn(document, column) ? document[column] : undefined
+    const value = empties !== undefined && isEmptyArray(own) ? undefined : own
     const encoded = Array.isArray(value)
       ? value.map((element, i) => encodePart(element, `${column}[${i}]`))
       : [encodePart(value, column)]

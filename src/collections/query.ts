@@ -6,7 +6,7 @@ import { compareBytes, concatBytes, keyBehind } from '../base/bytes.ts'
 import { optionsOf } from '../database/option-names.ts'
 import { flag, invalid, isArray, limitOf, shown } from '../database/options.ts'
 import type { StoredCollection, StoredIndex } from './catalog.ts'
-import { indexIn } from './catalog.ts'
+import { indexIn, isShared } from './catalog.ts'
 import type { DeclaredIndex, Definition } from './definitions.ts'
 import { behindAll, behindMissing, encodeId, encodePart, entryKeys, type Fields, prefixOf } from './layout.ts'
 
@@ -50,6 +50,8 @@ export interface QueryPlan {
   readonly limit: number
   readonly filter: ((document: unknown) => unknown) | undefined
   readonly continues: boolean
+  /** Entries of the index may be outdated, so each is compared with its document. */
+  readonly verifies: boolean
   /** The key at which the query finds a document; undefined if it does not. */
   place(document: Fields, id: Uint8Array): Uint8Array | undefined
   /** The keys of a document in the index, or its own key. */
@@ -71,9 +73,13 @@ export function planOf(definition: Definition, collection: StoredCollection, giv
   const stored =
     declared && (indexIn(collection, declared) ?? { ...declared, number: virtualNumber, state: 'building' as const })
   const isOutdated = collection.isMigrating || collection.version < definition.version
-  const state = isOutdated ? ('building' as const) : stored?.state
+  const isUnrepaired = declared?.empties !== undefined && stored?.empties !== declared.empties
+  const state = isOutdated || isUnrepaired ? ('building' as const) : stored?.state
   // Several documents may still have the same values in a unique one, and each needs its own place.
-  const index = stored && state !== undefined && state !== 'ready' ? { ...stored, state, unique: false } : stored
+  const index =
+    stored && state !== undefined && state !== 'ready'
+      ? { ...stored, ...(isUnrepaired ? { empties: 'kept' as const } : {}), state, unique: false }
+      : stored
   const reverse = flag(query.reverse, 'reverse')
   const range = rangeOf(query, index?.number ?? collection.number, declared)
   const keysOf = (document: Fields, id: Uint8Array): readonly Uint8Array[] =>
@@ -94,6 +100,7 @@ export function planOf(definition: Definition, collection: StoredCollection, giv
     limit: limitOf(query),
     filter: filter as QueryPlan['filter'],
     continues: after !== undefined,
+    verifies: index !== undefined && isShared(collection, index),
     place,
     keysOf,
     placeIn,

@@ -129,7 +129,7 @@ function knownPlan(
   const isKnown = collection?.version === definition.version && collection.key === definition.key
   if (!isKnown || collection.isMigrating) return undefined
   const plan = planOf(definition, collection, query)
-  return plan.index === undefined || plan.index.state === 'ready' ? plan : undefined
+  return plan.index === undefined || (plan.index.state === 'ready' && !plan.verifies) ? plan : undefined
 }
 
 /** Whether the query returns the document here, and not at another one of its entries. */

@@ -79,7 +79,7 @@ export async function countIn(state: State, definition: Definition, query: Given
   const plan = await planIn(state, definition, query)
   if (plan === undefined) return 0
   const { index, limit, continues, filter } = plan
-  if ((index !== undefined && index.state !== 'ready') || continues || filter !== undefined)
+  if ((index !== undefined && index.state !== 'ready') || plan.verifies || continues || filter !== undefined)
     return (await findIn(state, definition, query)).length
   if (state.counts && index === undefined) return countEntries(state, plan)
   // A document can have several entries in an index over an array, also in different pages.
@@ -158,11 +158,13 @@ async function* documentsByIndex(
     const documents = new EntryReader(await state.source.entriesOf(keys, options, state.lock))
     for (const [i, id] of ids.entries()) {
       documents.next()
-      assert(documents.present || !state.isOne, 'a ready index has entries of existing documents only')
+      // An earlier build may have deleted the document before it has made its copy of the index.
+      const isExact = state.isOne && plan.index?.empties === undefined
+      assert(documents.present || !isExact, 'a ready index has entries of existing documents only')
       if (!documents.present) continue
       const document = await (state.decode?.(documents) ?? storedFields(documents, collection.name))
       const isFirst =
-        !columns.some(column => Array.isArray(document[column])) ||
+        (!plan.verifies && !columns.some(column => Array.isArray(document[column]))) ||
         compareBytes(plan.place(document, id) ?? prefix, places[i]!) === 0
       if (isFirst) yield document
     }

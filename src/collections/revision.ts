@@ -12,7 +12,7 @@ import type { Definition } from './definitions.ts'
 import type { Fields } from './layout.ts'
 import { partsOf, type Sides, withUnknownFields } from './unknown-fields.ts'
 import { carriedOut, listed, probed, type Steps, validated } from './validation.ts'
-import { areTimesInOrder, isSame, type Path, valueAt, withoutUndefined, withValueAt } from './values.ts'
+import { areTimesInOrder, isRecord, isSame, type Path, valueAt, withoutUndefined, withValueAt } from './values.ts'
 
 export interface Revision extends Omit<Sides<Fields>, 'again'> {
   /** Whether the caller has passed this field. Otherwise it was taken over from `stored`. */
@@ -55,6 +55,7 @@ function* replacing(
   { stored, given, made }: Omit<Sides<Fields>, 'again'>,
   sourceOf: (path: Path) => Source,
 ): Steps<Fields> {
+  if (isSame(made, given) && hasAllOf(given, stored)) return withoutUndefined(made)
   const again = Object.keys(stored).length === 0 ? undefined : (yield* probed(definition, stored)).made
   const sides = { stored, given, made, again }
   // The usual case: the schema neither strips nor changes anything in the stored document.
@@ -62,6 +63,16 @@ function* replacing(
   const once = isPlain ? made : yield* onceTransformed(definition, sides, sourceOf)
   if (isPlain && shapeOf(definition.schema) === undefined) return withoutUndefined(once)
   return withoutUndefined(yield* withUnknownFields(definition, { ...sides, made: once }))
+}
+
+/** Whether no field of the stored value is missing, at any depth. */
+function hasAllOf(given: unknown, stored: unknown): boolean {
+  if (Array.isArray(stored)) return stored.every(element => typeof element !== 'object') || isSame(given, stored)
+  if (!isRecord(stored)) return true
+  return (
+    isRecord(given) &&
+    Object.keys(stored).every(name => Object.hasOwn(given, name) && hasAllOf(given[name], stored[name]))
+  )
 }
 
 /** A value that the schema has changed. */

@@ -10,6 +10,7 @@ import type { DatabaseEvent } from '../database/types.ts'
 import type { RangeCheck } from '../shard/state-machine/command.ts'
 import { hasFound } from '../shard/versioned.ts'
 import { IndexBuilder } from './builder.ts'
+import { emptyCatalog } from './catalog.ts'
 import { heldPauseMs, type Planned } from './change.ts'
 import type { DefaultsIn } from './defaults.ts'
 import type { Definition } from './definitions.ts'
@@ -17,6 +18,8 @@ import { CatalogMemory, type KnownCatalog } from './known-catalog.ts'
 import { ChangedDocuments } from './live-changes.ts'
 import { LiveCollection } from './live-collection.ts'
 import { keysOf } from './references.ts'
+import { Survey } from './survey.ts'
+import { UniqueClaims } from './unique-claims.ts'
 import type { WriteTarget } from './write.ts'
 import type { WriteOrder } from './write-order.ts'
 
@@ -41,7 +44,9 @@ export class CollectionSpace {
   /** The write under way that creates a collection. All others would conflict with it. */
   private creating: Promise<unknown> | undefined
 
-  private readonly isGuest: boolean
+  readonly isGuest: boolean
+  readonly claims: UniqueClaims | undefined
+  private readonly survey: Survey
   /** Of the latest calls with idempotency keys, by key. */
   private readonly defaults = new Map<string, TransactionDefaults>()
   private readonly builder: IndexBuilder
@@ -67,10 +72,13 @@ export class CollectionSpace {
     const lineage = (): string => core.lineage?.() ?? ''
     this.changes = new ChangedDocuments(lineage)
     this.catalogs = new CatalogMemory(undefined, builds ? [] : definitions.map(({ name }) => name), lineage)
+    const isMember = builds && !isPreview
+    this.claims = isMember ? new UniqueClaims(core) : undefined
+    this.survey = new Survey(core, isMember ? definitions : [], error => onEvent({ type: 'error', error }))
     this.builder = new IndexBuilder(
       core,
       this.catalogs,
-      builds && !isPreview ? definitions : [],
+      isMember ? definitions : [],
       () => this.writing(background),
       duplicate => onEvent({ type: 'duplicate', ...duplicate }),
       error => onEvent({ type: 'error', error }),
@@ -92,14 +100,24 @@ export class CollectionSpace {
     this.defaults.set(idempotencyKey, defaults)
     const [oldest] = this.defaults.keys()
     if (this.defaults.size > defaultsKept) this.defaults.delete(oldest!)
-    return { defaults, space: this.name }
+    // A guest may not be allowed to read what it has stored.
+    return { defaults, space: this.name, mayRepeat: !this.isGuest }
   }
 
   /** A transaction has read this catalog. An app may do all its work in transactions. */
   learn(known: KnownCatalog | undefined): void {
+    // It has created collections, whose documents need no survey.
+    if (known?.at === 0 && this.catalogs.newest === undefined) this.survey.notice({ ...known, catalog: emptyCatalog })
     if (known === undefined || known.at <= (this.catalogs.newest?.at ?? 0)) return
     this.catalogs.newest = known
+    this.notice()
+  }
+
+  private notice(): void {
     this.builder.notice()
+    const { newest } = this.catalogs
+    this.survey.notice(newest)
+    this.claims?.notice(newest)
   }
 
   /** Called after each call: it may have seen a catalog without some of the declared indexes. */
@@ -110,7 +128,7 @@ export class CollectionSpace {
       this.failed(name, error)
       throw error
     } finally {
-      this.builder.notice()
+      this.notice()
     }
   }
 
@@ -154,6 +172,7 @@ export class CollectionSpace {
       peek: key => core.peek(key),
       looksFirst: false,
       isGuest: this.isGuest,
+      claims: this.claims,
       look: async keys => {
         lineage = catalogs.lineage()
         return core.getMany(keys, readOptions({ timeoutMs: leftMs() }))

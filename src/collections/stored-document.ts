@@ -1,7 +1,7 @@
 /**
  * Documents as they are stored: encoded like any value, with the version of their schema in front.
  *
- * Documents of an older version are migrated each time they are read, until they are rewritten.
+ * Documents of an older version are migrated when they are read, until they are rewritten.
  */
 import { concatBytes, equalBytes } from '../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
@@ -49,7 +49,10 @@ export const isOutdated = (stored: StoredBytes, { version }: Definition): boolea
  */
 export function documentOf(stored: StoredBytes, definition: Definition): Fields | Promise<Fields> {
   const fields = storedFields(stored, definition.name)
-  return isOutdated(stored, definition) ? migrated(fields, headIn(stored).version, definition) : fields
+  if (!isOutdated(stored, definition)) return fields
+  const from = headIn(stored).version
+  const migrate = (): Promise<Fields> => migrated(fields, from, definition)
+  return definition.migrated?.recall(stored, fields, migrate) ?? migrate()
 }
 
 /** The message names the document: there may be millions, and one that fails makes queries fail. */

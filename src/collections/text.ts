@@ -7,7 +7,16 @@ import { concatBytes } from '../base/bytes.ts'
 import { HarmonyError } from '../base/errors.ts'
 import type { CoreOp } from '../database/core.ts'
 import type { EntryReader } from '../database/entries.ts'
-import { type Catalog, decodeCatalog, emptyCatalog, encodeCatalog, type StoredCollection } from './catalog.ts'
+import {
+  type Catalog,
+  decodeCatalog,
+  distinctIn,
+  emptyCatalog,
+  encodeCatalog,
+  type StoredCollection,
+  uniqueIn,
+  withCollection,
+} from './catalog.ts'
 import { catalogKey, encodeId, entryKeys, type Fields, prefixOf } from './layout.ts'
 import { encodeDocument, schemaVersionOf, storedFields } from './stored-document.ts'
 
@@ -52,7 +61,7 @@ export class DocumentWriter {
 function definitionOf({ key, version, isMigrating, indexes }: StoredCollection): StoredDefinition {
   // Two documents may contradict the others. The app builds them again.
   const sound = indexes.filter(({ state, unique }) => state === 'ready' || (state === 'building' && !unique))
-  return { key, version, isMigrating, indexes: sound.map(({ on, unique, to }) => ({ on, unique, to })) }
+  return { key, version, isMigrating, indexes: distinctIn(sound).map(({ on, unique, to }) => ({ on, unique, to })) }
 }
 
 export interface DocumentRows {
@@ -93,16 +102,11 @@ export class DocumentReader {
   }
 
   private add(name: string, { key, version, isMigrating, indexes }: StoredDefinition): StoredCollection {
-    const { next, collections } = this.catalog
-    const added: StoredCollection = {
-      name,
-      number: next,
-      key,
-      version,
-      isMigrating,
-      indexes: indexes.map(({ on, unique, to }, i) => ({ number: next + 1 + i, on, unique, to, state: 'ready' })),
-    }
-    this.catalog = { format: 1, next: next + 1 + indexes.length, collections: [...collections, added] }
+    // An export by an earlier build has `unique` as it is stored.
+    const declared = indexes.map(index => ({ ...index, unique: uniqueIn(index) }))
+    const catalog = withCollection(this.catalog, { name, key, version, indexes: declared })
+    const added = { ...catalog.collections.at(-1)!, isMigrating }
+    this.catalog = { ...catalog, collections: [...this.catalog.collections, added] }
     return added
   }
 }

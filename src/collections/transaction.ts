@@ -25,6 +25,7 @@ import { catalogKey } from './layout.ts'
 import type { GivenQuery } from './query.ts'
 import { countIn, encodeIds, findIn, getIn, type State } from './read.ts'
 import { keysOf } from './references.ts'
+import type { UniqueClaims } from './unique-claims.ts'
 import type { Soon } from './validation.ts'
 import { copyOf } from './values.ts'
 import { applyEdit, type WriteTarget } from './write.ts'
@@ -41,9 +42,10 @@ export function documentsIn<C>(
   definitions: readonly Definition[],
   catalogs: CatalogMemory,
   onFailed: OnFailed,
+  claims?: UniqueClaims,
 ): TransactionDocuments<C> {
   const queue = new WriteQueue()
-  const part: Part = { access, catalogs, queue, target: targetOf(access, catalogs), onFailed }
+  const part: Part = { access, catalogs, queue, target: targetOf(access, catalogs, claims), onFailed }
   const made = definitions.map(definition => [definition.name, new DocumentsInTransaction(part, definition)] as const)
   return {
     collections: Object.freeze(Object.fromEntries(made)) as unknown as TransactionCollections<C>,
@@ -200,11 +202,12 @@ function withoutLockedCatalog(access: TransactionAccess): ReadSource {
   }
 }
 
-function targetOf(access: TransactionAccess, catalogs: CatalogMemory): WriteTarget {
+function targetOf(access: TransactionAccess, catalogs: CatalogMemory, claims: UniqueClaims | undefined): WriteTarget {
   /** Index entries that the transaction has written, as they were before. */
   const before = new KeyMap<Uint8Array | null>()
   return {
     catalogs,
+    claims,
     looksFirst: true,
     look: async keys => access.look(keys),
     lookAt: async (from, to) => ({ keys: keysOf(await access.lookAt(from, to, 2)), check: undefined }),

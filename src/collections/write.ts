@@ -20,6 +20,7 @@ import { type CatalogMemory, readWithCatalog } from './known-catalog.ts'
 import { type Fields, prefixOf } from './layout.ts'
 import { assertNotReferred, type RangeTarget } from './references.ts'
 import { documentOf, isOutdated } from './stored-document.ts'
+import type { UniqueClaims } from './unique-claims.ts'
 
 export interface WriteTarget extends RangeTarget {
   readonly catalogs: CatalogMemory
@@ -33,6 +34,8 @@ export interface WriteTarget extends RangeTarget {
   readonly looksFirst: boolean
   /** The write goes to a host, whose rules have to see the result of each edit. */
   readonly isGuest?: boolean
+  /** Undefined for guests and previews: the host, or the real run, checks them. */
+  readonly claims: UniqueClaims | undefined
 }
 
 /** The edits that one write is for. */
@@ -77,13 +80,14 @@ export async function applyEdit(target: WriteTarget, definition: Definition, edi
  */
 export async function rewriteIn(target: WriteTarget, definition: Definition, id: Uint8Array): Promise<void> {
   const seen = await look(target, definition, id, [])
-  if (seen.stored !== undefined && isOutdated(seen.stored, definition))
-    await applyEdit(target, definition, rewriteOf(id))
+  if (seen.stored === undefined || !isOutdated(seen.stored, definition)) return
+  await applyEdit(target, definition, rewriteOf(id))
+  definition.migrated?.forget(seen.stored)
 }
 
 /** @throws The errors of the target. Those of single edits are in the outcomes. */
 export async function applyEdits(target: WriteTarget, definition: Definition, batch: Batch): Promise<Applied> {
-  const { id, kind } = batch.edits[0]!
+  const { id, kind, mayDiffer } = batch.edits[0]!
   const isNew = kind === 'insert'
   // A guest may not be allowed to look whether there is such a document.
   if (isNew && target.peek !== undefined && target.catalogs.newest === undefined)
@@ -111,7 +115,9 @@ export async function applyEdits(target: WriteTarget, definition: Definition, ba
     const write = () => target.write(planned, ranges)
     const version = unseen.length > 0 ? undefined : await (batch.send?.(outcomes, write) ?? write())
     if (version !== undefined) {
-      const { stored } = seen
+      // The write has succeeded, even if this read does not.
+      const found = mayDiffer ? (await look(target, definition, id, []).catch(() => undefined))?.stored : undefined
+      const stored = found !== undefined && versionOf(found.at) === version ? found : seen.stored
       // An earlier write with the same idempotency key has taken effect instead of this one. In a
       // transaction, nothing has a version yet.
       const isRepeat = !target.looksFirst && stored !== undefined && version <= versionOf(stored.at)
@@ -163,6 +169,8 @@ async function decided(target: WriteTarget, definition: Definition, batch: Batch
         if (document !== undefined && kind !== 'rewrite') assertIndexable(definition, document, id)
         const planned = planChange(definition, seen, id, document, target.looksFirst)
         if (document === undefined) ranges = await assertNotReferred(target, definition, seen.known.catalog, id)
+        if (planned.contested.length > 0 && kind !== 'rewrite')
+          await target.claims?.assertFree(definition, seen.known, planned, keys => target.look(keys))
         const row = rowOf(planned)
         bytes += row.type === 'put' ? row.value.length : 0
         plans.push(planned)

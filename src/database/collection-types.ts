@@ -164,8 +164,9 @@ export interface CollectionWriter<T, New, Id, Written, Options> {
   /** Inserts the document, or replaces the one with its id. */
   put(document: New, options?: Options): Promise<Written>
   /**
-   * Changes some fields, or everything with a function, which may run again after a conflict. Fails
-   * with `ABSENT` if there is no document with this id.
+   * Changes some fields, or everything with a function, which may run again after a conflict.
+   * `undefined` removes an optional field, and leaves one with a default as it is. Fails with
+   * `ABSENT` if there is no document with this id.
    */
   update(id: Id, change: Partial<T> | ((document: T) => New), options?: Options): Promise<Written>
   /** Does nothing if there is no document with this id. */

@@ -137,6 +137,17 @@ export class DocumentRights {
     return packer.finish()
   }
 
+  /** Makes closed documents absent in a page that has followed an index. */
+  followedIn(page: PackedEntries): PackedEntries {
+    const packer = new EntryPacker()
+    for (const reader = new EntryReader(page); reader.next(); ) {
+      const key = reader.present ? reader.key() : undefined
+      if (key === undefined || !this.mayRead(key, reader)) packer.absent()
+      else packer.add(key, key.length, reader.timestamp(), reader.bytes, reader.valueFrom, reader.valueTo)
+    }
+    return packer.finish()
+  }
+
   /** Whether a row, as it is stored, is readable. */
   mayRead(key: Uint8Array, stored: StoredBytes): boolean {
     if (isCatalog(key)) return true

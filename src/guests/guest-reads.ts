@@ -115,7 +115,8 @@ export class GuestReads {
     let isKept = at.state !== 0
     try {
       if (range.from !== undefined && isRow(range.from)) await this.assertKnown(state, at)
-      const cuts = (await this.allowIn(state, request, rights)).filter(documents => documents.hidesIn(range))
+      const allowed = await this.allowIn(state, request, rights)
+      const cuts = allowed.filter(documents => documents.hidesIn(range))
       const place = follow && range.from !== undefined ? this.documents?.placeOf(range.from) : undefined
       const { entries, done, last }: CorePage = await this.core.scan({
         ...inState(newest, state.name),
@@ -123,7 +124,7 @@ export class GuestReads {
         ...(place?.index === undefined ? {} : { follow: prefixOf(place.collection.number) }),
         ...range,
         reverse,
-        keysOnly: keysOnly && cuts.length === 0,
+        keysOnly: keysOnly && cuts.length === 0 && !place?.index?.empties,
         limit,
         continuation: after && { snapshot: state.name, after },
       })
@@ -132,7 +133,9 @@ export class GuestReads {
         number = this.states.keep(state, true)
         isKept = true
       }
-      const visible = cuts.reduce((left, cut, i) => cut.visibleIn(left, keysOnly && i === cuts.length - 1), entries)
+      // An entry that an earlier build has left behind may lead to a document outside the scope.
+      const followed = place?.index?.empties ? allowed.reduce((left, one) => one.followedIn(left), entries) : entries
+      const visible = cuts.reduce((left, cut, i) => cut.visibleIn(left, keysOnly && i === cuts.length - 1), followed)
       return { type: 'page', version: numberOf(state), state: number, done, last, entries: visible }
     } finally {
       if (!isKept) this.core.release(state.name)

@@ -9,7 +9,6 @@ import {
   type Catalog,
   collectionIn,
   decodeCatalog,
-  encodeCatalog,
   indexIn,
   type StoredCollection,
   type StoredIndex,
@@ -19,6 +18,7 @@ import { type DeclaredIndex, type Definition, definitionsOf } from '../collectio
 import { CatalogMemory, type KnownCatalog } from '../collections/known-catalog.ts'
 import { catalogKey, prefixOf } from '../collections/layout.ts'
 import type { SpaceCore } from '../database/core.ts'
+import { encodeValue } from '../database/encoding/value-encode.ts'
 import { EntryReader, type PackedEntries } from '../database/entries.ts'
 import { readOptions } from '../database/options.ts'
 import type { CollectionDefinitions } from '../database/types.ts'
@@ -147,8 +147,8 @@ const numbersOf = ({ collections }: Catalog): readonly (readonly [number, string
 
 /** Whether queries can use the index later, and not yet. */
 export function isPending(collection: StoredCollection, index: DeclaredIndex): boolean {
-  const state = indexIn(collection, index)?.state
-  return collection.isMigrating || (state !== 'ready' && state !== 'failed')
+  const { state, empties } = indexIn(collection, index) ?? {}
+  return collection.isMigrating || (state === 'ready' ? empties !== index.empties : state !== 'failed')
 }
 
 /**
@@ -157,8 +157,12 @@ export function isPending(collection: StoredCollection, index: DeclaredIndex): b
  */
 export function catalogFor(catalog: Catalog, definitions: readonly Definition[]): Uint8Array {
   const collections = definitions.flatMap(({ name }) => collectionIn(catalog, name) ?? [])
-  return encodeCatalog({
+  // Guests of earlier builds have to find the indexes that the rules open: the first ones that
+  // match, with `unique` as a boolean. They write no entries, so they need no copies (K11).
+  const shown = ({ indexes }: StoredCollection): readonly StoredIndex[] =>
+    indexes.filter(({ to }) => to === undefined).sort((a, b) => Number(!a.empties) - Number(!b.empties))
+  return encodeValue({
     ...catalog,
-    collections: collections.map(one => ({ ...one, indexes: one.indexes.filter(({ to }) => to === undefined) })),
+    collections: collections.map(one => ({ ...one, indexes: shown(one) })),
   })
 }

@@ -11,6 +11,7 @@ import { behindAll, prefixOf } from '../../src/collections/layout.ts'
 import { createDatabase } from '../../src/database/database.ts'
 import { encodeKey } from '../../src/database/encoding/key.ts'
 import { encodeValue } from '../../src/database/encoding/value-encode.ts'
+import { placeOf } from '../../src/database/places.ts'
 import { readDefaults } from '../../src/database/reader.ts'
 import type { Database, Live } from '../../src/database/types.ts'
 import { type CoreBatch, unpackBatches } from '../../src/database/watch-batches.ts'
@@ -56,6 +57,45 @@ const rules = defineRules({
 const idOf = (db: Pick<Database, 'cluster'>): string => db.cluster.status().guest!.id
 const forbidden = (text: string) =>
   expect.objectContaining({ code: 'FORBIDDEN', message: expect.stringContaining(text) })
+
+it('a burst of a guest keeps its order, and the rule judges each call', async () => {
+  host = await startHost(rules)
+  const ada = await host.guest({}, collections)
+  const owner = idOf(ada)
+  await ada.collections.people.insert({ id: owner })
+  const { orders: own } = ada.collections
+  const calls = [
+    own.put({ id: 1, owner, item: '' }),
+    own.delete(1),
+    own.insert({ id: 1, owner, item: '' }),
+    ...Array.from('a small brass lamp', one => own.update(1, old => ({ ...old, item: old.item + one }))),
+  ]
+  const versions = (await Promise.all(calls)).flatMap(written => written?.version ?? [])
+  expect(new Set(versions).size).toBeLessThanOrEqual(2)
+  const edits = [{ code: 'a' }, { owner: 'another' }, { owner }, { code: 'b' }].map(change => own.update(1, change))
+  expect((await Promise.allSettled(edits)).map(({ status }) => status === 'rejected')).toEqual([
+    false,
+    true,
+    false,
+    false,
+  ])
+  expect(await own.get(1)).toEqual({ id: 1, owner, item: 'a small brass lamp', code: 'b' })
+})
+
+it('an entry that an earlier build has left behind shows a guest nothing', async () => {
+  const schema = z.object({ id: z.number(), owner: z.string(), tags: z.array(z.string()) })
+  const own = { notes: collection({ schema, key: 'id', indexes: { byOwner: ['owner', 'tags'] } }) }
+  host = await startHost(defineRules({ version: 1, collections: own, read: who => [{ notes: { byOwner: [who.id] } }] }))
+  const ada = await host.guest({}, own)
+  const member = host.db as unknown as Database<typeof own>
+  const query = { index: 'byOwner', eq: [idOf(ada)] } as const
+  await member.collections.notes.insert({ id: 1, owner: idOf(ada), tags: [] })
+  expect(await ada.collections.notes.find(query)).toHaveLength(1)
+  const value = encodeValue({ id: 1, owner: 'another', tags: [] })
+  const ops = [{ type: 'put', key: concatBytes(prefixOf(16), encodeKey(1)), value }] as const
+  await placeOf(member).core.write({ ops, checks: [], idempotencyKey: undefined, timeoutMs: 3000 })
+  expect(await ada.collections.notes.find(query)).toEqual([])
+})
 
 it('guests find, change and follow their own documents, and see no others', async () => {
   host = await startHost(rules)

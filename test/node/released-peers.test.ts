@@ -87,6 +87,43 @@ describe.each(releasesWith('package'))('the code of release %s', release => {
     expect([await leader.get('across'), await leader.space('made later').get('across')]).toEqual([1, 2])
   })
 
+  test('K11: shares a compound index with documents whose arrays are empty', async () => {
+    const signaling = localSignaling()
+    const join = ({ open }: Build, name: string, how: Partial<current.JoinOptions>) =>
+      open({ name, storage: 'memory', cluster: { ...room, signaling, ...how }, ...app })
+    const red = { index: 'byTeam', eq: ['red'] } as const
+    const redIn = async ({ collections: { people } }: App) => [idsOf(await people.find(red)), await people.count(red)]
+    const person = (id: string, skills: string[] = []) => ({ id, mail: id, team: 'red', skills })
+    await using older = await join(await buildOf(release), 'older', { role: 'server', bootstrap: true })
+    for (const one of [person('a'), person('b'), person('c'), person('z', ['tea'])])
+      await older.collections.people.insert(one)
+    await using newer = await join(current, 'newer', { role: 'learner' })
+    expect(await redIn(newer)).toEqual([['a', 'b', 'c', 'z'], 4])
+    // The takeover is a commit, and so is each step of the repair and of the copy.
+    const settled = async (db: App): Promise<void> => {
+      let last = ''
+      const isQuiet = async () => {
+        await Promise.all([redIn(db), redIn(older)])
+        const before = last
+        await using state = await db.snapshot()
+        last = state.version
+        return before === last
+      }
+      await expect.poll(isQuiet, { interval: 150, timeout: 20_000 }).toBe(true)
+    }
+    await settled(newer)
+
+    await older.collections.people.delete('a')
+    await older.collections.people.update('b', { team: 'blue', skills: undefined })
+    await newer.collections.people.insert(person('d'))
+    expect(await redIn(older)).toEqual([['z'], 1])
+    expect(await redIn(newer)).toEqual([['c', 'd', 'z'], 3])
+
+    await older.collections.people.insert(person('e'))
+    await using next = await join(current, 'next', { role: 'learner' })
+    await expect.poll(() => redIn(next), { timeout: 20_000 }).toEqual([['c', 'd', 'e', 'z'], 4])
+  })
+
   describe('with the host of this build', () => {
     const start = async (entries: Entries, project: string, ...args: string[]): Promise<Host> => {
       const host = await startHost(entries, folder.in(project), ...args)

@@ -174,7 +174,9 @@ describe('queries', () => {
   /** What a query over `tags` finds, without an index. */
   function expected(all: readonly Todo[], inRange: (tag: string | undefined) => boolean, reverse: boolean): string[] {
     const entries = all.flatMap(todo =>
-      (todo.tags ?? [undefined]).filter(inRange).map(tag => ({ tag: tag ?? '', missing: tag === undefined, todo })),
+      (todo.tags?.length ? todo.tags : [undefined])
+        .filter(inRange)
+        .map(tag => ({ tag: tag ?? '', missing: tag === undefined, todo })),
     )
     entries.sort((a, b) => {
       const byTag = a.missing === b.missing ? (a.tag < b.tag ? -1 : a.tag > b.tag ? 1 : 0) : a.missing ? -1 : 1

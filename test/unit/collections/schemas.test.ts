@@ -219,6 +219,8 @@ describe.each(Object.entries(validators))('%s', (_, { bill, shop, strict, drawn 
     const first = await rows.insert({ n: 1 }, { idempotencyKey: 'once' })
     expect(await rows.insert({ n: 1 }, { idempotencyKey: 'once' })).toEqual(first)
     expect(await rows.find()).toEqual([first.document])
+    const named = () => rowsOf(drawn).insert({ id: 'a', n: 1 }, { idempotencyKey: 'after a reload' })
+    expect(await named()).toEqual(await named())
   })
 
   it('arguments are taken at the call', async () => {

@@ -1,0 +1,90 @@
+/** Reads and writes of the work that no caller waits for: builds, repairs and migrations. */
+import { concatBytes, keyBehind } from '../base/bytes.ts'
+import { isHarmonyError } from '../base/errors.ts'
+import type { CoreOp, SpaceCore } from '../database/core.ts'
+import { EntryReader, type PackedEntries } from '../database/entries.ts'
+import { readDefaults } from '../database/reader.ts'
+import { lastKey } from '../database/transaction/merged-page.ts'
+import type { WriteCheck } from '../shard/state-machine/command.ts'
+import { type Catalog, encodeCatalog, type StoredIndex } from './catalog.ts'
+import type { CatalogMemory, KnownCatalog } from './known-catalog.ts'
+import { behindAll, catalogKey, prefixOf } from './layout.ts'
+
+const deletedAtOnce = 2000
+
+/** The rows of a collection or an index. Each page shows the newest state at its time. */
+export async function* pagesOf(
+  core: SpaceCore,
+  number: number,
+  limit: number,
+  keysOnly = false,
+): AsyncGenerator<PackedEntries, undefined, undefined> {
+  const to = concatBytes(prefixOf(number), behindAll)
+  for (let from = prefixOf(number); ; ) {
+    const range = { from, to, reverse: false, keysOnly, limit }
+    const { entries, done } = await core.scan({ ...readDefaults, ...range, continuation: undefined, once: true })
+    yield entries
+    if (done) return undefined
+    from = keyBehind(lastKey(entries))
+  }
+}
+
+export class Background {
+  readonly core: SpaceCore
+  readonly catalogs: CatalogMemory
+  /** Of the data that were read last. A write that follows from them must not change other ones. */
+  private lineage = ''
+
+  constructor(core: SpaceCore, catalogs: CatalogMemory) {
+    this.core = core
+    this.catalogs = catalogs
+  }
+
+  /** Call it before reads from which a write follows. */
+  begin(): void {
+    this.lineage = this.catalogs.lineage()
+  }
+
+  async read(keys: readonly Uint8Array[]): Promise<EntryReader> {
+    return new EntryReader(await this.core.getMany(keys, readDefaults))
+  }
+
+  async readCatalog(): Promise<KnownCatalog> {
+    this.begin()
+    const reader = await this.read([catalogKey])
+    reader.next()
+    return this.catalogs.take(reader)
+  }
+
+  /** Returns false if there is a newer one. */
+  writeCatalog(catalog: Catalog, { at }: KnownCatalog): Promise<boolean> {
+    return this.write([{ type: 'put', key: catalogKey, value: encodeCatalog(catalog) }], [{ key: catalogKey, at }])
+  }
+
+  /** Returns false after a conflict. */
+  async write(ops: readonly CoreOp[], checks: readonly WriteCheck[]): Promise<boolean> {
+    const lineage = this.lineage === '' ? undefined : this.lineage
+    try {
+      await this.core.write({ ops, checks, lineage, idempotencyKey: undefined, timeoutMs: readDefaults.timeoutMs })
+      return true
+    } catch (error) {
+      // A retryable conflict is with a prepared transaction, which may take long to be decided.
+      if (!isHarmonyError(error, 'CONFLICT') || error.retryable) throw error
+      return false
+    }
+  }
+
+  /**
+   * Deletes what is left of an index that has failed. No writer maintains it as long as the catalog
+   * is this one. Returns false if it is not: another peer may be building the index already.
+   */
+  async clear({ number }: StoredIndex, { at }: KnownCatalog): Promise<boolean> {
+    for await (const page of pagesOf(this.core, number, deletedAtOnce, true)) {
+      const entries = new EntryReader(page)
+      const ops: CoreOp[] = []
+      while (entries.next()) ops.push({ type: 'delete', key: entries.key() })
+      if (ops.length > 0 && !(await this.write(ops, [{ key: catalogKey, at }]))) return false
+    }
+    return true
+  }
+}

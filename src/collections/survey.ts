@@ -1,0 +1,105 @@
+/**
+ * Tells an app where its declaration does not describe the documents that are there. Reads never
+ * run the schema, so each handle looks once at a sample of each collection.
+ */
+import { concatBytes } from '../base/bytes.ts'
+import { HarmonyError } from '../base/errors.ts'
+import type { SpaceCore } from '../database/core.ts'
+import { EntryReader } from '../database/entries.ts'
+import { readOptions, shown } from '../database/options.ts'
+import { collectionIn, type StoredCollection } from './catalog.ts'
+import { filledIn } from './defaults.ts'
+import type { Definition } from './definitions.ts'
+import { isDotted, pathRefusal } from './dotted-names.ts'
+import type { KnownCatalog } from './known-catalog.ts'
+import { behindAll, type Fields, prefixOf } from './layout.ts'
+import { schemaVersionOf, storedFields } from './stored-document.ts'
+import { carriedOut, probed } from './validation.ts'
+
+/** From each end of the collection. */
+const sampleSize = 32
+const local = readOptions({ consistency: 'local' })
+
+export class Survey {
+  private readonly core: SpaceCore
+  private readonly left: Set<Definition>
+  private readonly onError: (error: HarmonyError) => void
+
+  constructor(core: SpaceCore, definitions: readonly Definition[], onError: (error: HarmonyError) => void) {
+    this.core = core
+    this.left = new Set(definitions)
+    this.onError = onError
+  }
+
+  /** Called after each call. A collection that does not exist yet has no older documents. */
+  notice(known: KnownCatalog | undefined): void {
+    if (known === undefined || this.left.size === 0) return
+    for (const definition of this.left) {
+      const collection = collectionIn(known.catalog, definition.name)
+      if (collection?.version !== definition.version || collection.isMigrating) continue
+      // It is only advice, so a read that fails is not repeated.
+      this.look(definition, collection).catch(() => {})
+    }
+    this.left.clear()
+  }
+
+  private async look(definition: Definition, collection: StoredCollection): Promise<void> {
+    const { name, key, indexes, version } = definition
+    const sample = await sampleOf(this.core, definition, collection)
+    for (const index of indexes) {
+      const refusal = sample.map(document => pathRefusal(name, index, document)).find(Boolean)
+      if (refusal !== undefined) this.onError(refusal)
+    }
+    // One document for each set of fields.
+    for (const document of new Map(sample.map(one => [Object.keys(one).sort().join(), one])).values()) {
+      const { made } = await carriedOut(probed(definition, document))
+      const issues = filledIn(made, document).map(([path]) => ({ message: 'is missing', path }))
+      if (issues.length === 0) continue
+      const fields = issues.map(({ path }) => path.join('.')).join(', ')
+      const message = `the document of "${name}" with the id ${shown(document[key])} lacks ${fields}: a default reaches stored documents only through a migration; set version to ${version + 1}`
+      return this.onError(new HarmonyError('VALIDATION', message, { issues }))
+    }
+  }
+}
+
+async function sampleOf(
+  core: SpaceCore,
+  { name, version }: Definition,
+  { number }: StoredCollection,
+): Promise<Fields[]> {
+  const range = { from: prefixOf(number), to: concatBytes(prefixOf(number), behindAll), keysOnly: false }
+  const sample: Fields[] = []
+  for (const reverse of [false, true]) {
+    const page = await core.scan({
+      ...local,
+      ...range,
+      reverse,
+      limit: sampleSize,
+      continuation: undefined,
+      once: true,
+    })
+    for (const row = new EntryReader(page.entries); row.next(); )
+      if (schemaVersionOf(row) === version) sample.push(storedFields(row, name))
+    if (page.done) break
+  }
+  return sample
+}
+
+/**
+ * For a query that has found nothing.
+ * @throws VALIDATION if the reason is a column that is meant as a path.
+ */
+export async function assertNoPathColumn(
+  core: SpaceCore,
+  known: KnownCatalog | undefined,
+  definition: Definition,
+  indexName: unknown,
+): Promise<void> {
+  const index = definition.indexes.find(({ name, on }) => name === indexName && on.some(isDotted))
+  const collection = known && collectionIn(known.catalog, definition.name)
+  if (index === undefined || collection === undefined) return
+  for (const document of await sampleOf(core, definition, collection)) {
+    const refusal = pathRefusal(definition.name, index, document)
+    if (refusal !== undefined) throw refusal
+  }
+}

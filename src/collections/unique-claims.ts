@@ -1,0 +1,96 @@
+/**
+ * Unique values during a migration. The entries of a document that is not rewritten yet have its
+ * old values, so the index cannot tell whether a new value is free.
+ *
+ * K13 A value that a document will have after its migration is taken already.
+ *
+ * Older code cannot write any more, so outdated documents only get fewer. They are read once.
+ */
+import { concatBytes, equalBytes } from '../base/bytes.ts'
+import { isHarmonyError } from '../base/errors.ts'
+import { KeyMap } from '../base/key-map.ts'
+import type { SpaceCore } from '../database/core.ts'
+import { EntryReader, type PackedEntries } from '../database/entries.ts'
+import { pagesOf } from './background.ts'
+import { collectionIn, type StoredCollection, type StoredIndex } from './catalog.ts'
+import { notUnique, type Planned, takenIn } from './change.ts'
+import type { Definition } from './definitions.ts'
+import type { KnownCatalog } from './known-catalog.ts'
+import { entryKeys, prefixBytes, prefixOf } from './layout.ts'
+import { documentOf, isOutdated } from './stored-document.ts'
+
+const documentsAtOnce = 1000
+/** Two owners of an entry make the index fail, so a few are enough. */
+const ownersKept = 8
+
+/** By entry: the ids of the outdated documents that will need it. */
+type Claims = KeyMap<readonly Uint8Array[]>
+
+export const uniqueIndexesOf = ({ indexes }: StoredCollection): readonly StoredIndex[] =>
+  indexes.filter(({ unique, state }) => unique && state !== 'failed')
+
+export class UniqueClaims {
+  private readonly core: SpaceCore
+  /** By collection. `of` names the data and the indexes for which they were read. */
+  private readonly read = new Map<string, { readonly of: string; readonly claims: Promise<Claims> }>()
+
+  constructor(core: SpaceCore) {
+    this.core = core
+  }
+
+  /** @throws UNIQUE */
+  async assertFree(
+    definition: Definition,
+    known: KnownCatalog,
+    { id, collection, contested }: Planned,
+    look: (keys: readonly Uint8Array[]) => Promise<PackedEntries>,
+  ): Promise<void> {
+    const claims = await this.claimsIn(definition, known, collection)
+    for (const { index, entry } of contested) {
+      const owners = claims.get(entry) ?? []
+      if (owners.length === 0 || owners.some(owner => equalBytes(owner, id))) continue
+      // An owner that was rewritten or deleted since has left the matter to the index.
+      const rows = new EntryReader(await look(owners.map(owner => concatBytes(prefixOf(collection.number), owner))))
+      while (rows.next())
+        if (rows.present && isOutdated(rows, definition)) throw notUnique(definition.name, takenIn(index))
+    }
+  }
+
+  /** Frees the memory of the migrations that are over. */
+  notice(known: KnownCatalog | undefined): void {
+    if (known === undefined) return
+    for (const name of this.read.keys()) if (!collectionIn(known.catalog, name)?.isMigrating) this.read.delete(name)
+  }
+
+  private claimsIn(definition: Definition, { catalog }: KnownCatalog, collection: StoredCollection): Promise<Claims> {
+    const { name } = definition
+    const numbers = uniqueIndexesOf(collection).map(({ number }) => number)
+    const of = JSON.stringify([this.core.lineage?.(), collectionIn(catalog, name)?.version, collection.number, numbers])
+    const before = this.read.get(name)
+    if (before?.of === of) return before.claims
+    const claims = this.scan(definition, collection)
+    this.read.set(name, { of, claims })
+    claims.catch(() => this.read.delete(name))
+    return claims
+  }
+
+  private async scan(definition: Definition, collection: StoredCollection): Promise<Claims> {
+    const claims: Claims = new KeyMap()
+    const indexes = uniqueIndexesOf(collection)
+    for await (const page of pagesOf(this.core, collection.number, documentsAtOnce)) {
+      for (const row = new EntryReader(page); row.next(); ) {
+        if (!isOutdated(row, definition)) continue
+        const id = row.key().slice(prefixBytes)
+        try {
+          const document = await documentOf(row, definition)
+          for (const entry of indexes.flatMap(index => entryKeys(index, document, id)))
+            claims.set(entry, [...(claims.get(entry) ?? []).slice(-ownersKept), id])
+        } catch (error) {
+          // A document that cannot be migrated has no new values.
+          if (!isHarmonyError(error, 'VALIDATION')) throw error
+        }
+      }
+    }
+    return claims
+  }
+}
