@@ -103,7 +103,7 @@ describe('a file of another form gets one message, with the cause', () => {
     'records without a key': ['a.jsonl', json(rows), /line 1: .*"key".*--key id/],
     'three of them': ['a.jsonl', json(rows.slice(0, 3)), /^line 1: .*"key".*--key id/],
     'a code page': ['a.jsonl', Buffer.from(json(rows), 'latin1'), /line 1: not valid UTF-8/],
-    'CSV without a key': ['a.csv', 'id,name\n1,a\n2,b\n', /line 2: .*--key id.*: id, name/],
+    'CSV without a key': ['a.csv', 'id,name\n1,a\n2,b\n', /line 2: .*--key id.*header \(line 1\) has: id, name/],
     'a truncated array': ['a.json', `[${first.slice(0, -5)}`, /line 1: .*no end.*truncated/],
   }
   for (const [form, [name, content, cause]] of Object.entries(forms)) {
@@ -170,5 +170,141 @@ describe('CSV', () => {
     expect(status).toBe(1)
     expect(found).toHaveLength(1)
     expect([...err.matchAll(/^line (\d): /gm)].map(([, line]) => line)).toEqual(['3', '4', '5'])
+  })
+})
+
+/** The cells of one column, in the order of the keys. */
+const column = ({ entries }: Imported, name: string): unknown[] =>
+  entries.map(([, row]) => (row as Record<string, unknown>)[name])
+
+describe('quotation marks', () => {
+  test.each([
+    ['at the start of cells', ['"Hi" she said', '"Open', 'plain', '7"']],
+    ['that would join three rows', ['"Open', 'plain', '7"']],
+    ['that would enclose a cell, beside a bare one', ['"Heroes"', '7" single']],
+    ['that are never closed', ['"Open', 'plain']],
+  ])('between tabs are text: %s', async (_, titles) => {
+    const content = `id\ttitle\n${titles.map((title, id) => `${id}\t${title}\n`).join('')}`
+    const result = await imported('a.tsv', content, '--key', 'id')
+    expect([result.status, column(result, 'title')]).toEqual([0, titles])
+    expect(result.err).toMatch(/plain text.*--quotes on/)
+  })
+
+  test('between tabs enclose cells where a spreadsheet has written them', async () => {
+    const result = await imported(
+      'a.tsv',
+      'id\ttitle\r\n1\t"7"" single"\r\n2\t"two\nlines\tand"\r\n3\t"a, b"\r\n',
+      '--key',
+      'id',
+    )
+    expect([result.status, column(result, 'title')]).toEqual([0, ['7" single', 'two\nlines\tand', 'a, b']])
+  })
+
+  test.each([
+    ['on', ['Heroes']],
+    ['off', ['"Heroes"']],
+  ])('--quotes %s decides', async (use, titles) => {
+    const result = await imported('a.tsv', 'id\ttitle\n1\t"Heroes"\n', '--key', 'id', '--quotes', use)
+    expect(column(result, 'title')).toEqual(titles)
+  })
+
+  test('a stray one between commas costs its own row, and no other', async () => {
+    const content =
+      'id,title\n1,"Open\n2,plain\n3,"a, b"\n4,"Hi" she said\n5,7" single\n6,"padded"  \n7,"Open\n8,last\n'
+    const result = await imported('a.csv', content, '--key', 'id')
+    expect([result.status, column(result, 'title')]).toEqual([1, ['plain', 'a, b', '7" single', 'padded', 'last']])
+    expect([...result.err.matchAll(/^line (\d): .*--quotes off/gm)].map(([, line]) => line)).toEqual(['2', '5', '8'])
+  })
+
+  test('a cell that may have swallowed rows gets a note', async () => {
+    const { status, err } = await imported('a.csv', 'id,title\n1,"Open\n2,plain\n3,7"\n', '--key', 'id')
+    expect({ status, err }).toMatchObject({ status: 0, err: expect.stringMatching(/^line 2: .*--quotes off/m) })
+  })
+
+  test('line ends within them stay as they are', async () => {
+    const texts = ['a\r\nb', 'a\rb', 'a\n\nb']
+    const content = `id,text\r\n${texts.map((text, id) => `${id},"${text}"\r\n`).join('')},late\r\n`
+    const result = await imported('a.csv', content, '--key', 'id')
+    expect(column(result, 'text')).toEqual(texts)
+    expect(result.err).toMatch(/^line 9: .*empty/m)
+  })
+})
+
+describe('nothing is left out without a word', () => {
+  test.each([
+    ['a.csv', 'name,city\nKim,Oslo\nLee,Rome\nKim,Graz\n', ['--key', 'name', '--batch', '1'], 4],
+    ['a.jsonl', '{"key":"Kim","value":1}\n{"key":"Lee","value":2}\n{"key":["Kim"],"value":3}\n', [], 3],
+  ])('records with the same key in %s', async (name, content, options, line) => {
+    const { status, out, err, entries: found } = await imported(name, content, '--json', ...options)
+    expect([status, found.length, JSON.parse(out).replaced]).toEqual([0, 2, 1])
+    expect(err).toContain(`line ${line}: replaces an earlier record with the same key, ["Kim"]`)
+  })
+
+  test('equal keys in two spaces are not the same', async () => {
+    const { out } = await imported('a.jsonl', '{"key":"a","value":1}\n{"space":"s","key":"a","value":2}\n', '--json')
+    expect(JSON.parse(out)).toMatchObject({ imported: 2, replaced: 0 })
+  })
+
+  test.each([
+    ['a.csv', 'stage,key,value\nlive,a,1\nlive,b,2\n'],
+    ['a.jsonl', '{"stage":"live","key":"a","value":1,"version":"1"}\n{"stage":"live","key":"b","value":2}\n'],
+  ])('fields beside key and value in %s', async (name, content) => {
+    const { status, err, entries: found } = await imported(name, content)
+    expect([status, found.map(([, value]) => value)]).toEqual([0, [1, 2]])
+    expect(err.match(/^line .*/gm)).toEqual([expect.stringMatching(/^line 1: .* not: stage; --key/)])
+  })
+
+  test.each([
+    ['padded with separators', 'Stock;;\r\n;;\r\n', 'Stock'],
+    ['with a comma', 'Stock, March\n\n', 'Stock, March'],
+    ['with the name of a column', 'id;77\n', 'id;77'],
+    ['with an open quote', 'sep=;\n"Stock\n', 'no closing quote'],
+  ])('a title %s', async (_, title, named) => {
+    const { status, err, entries: found } = await imported('a.csv', `${title}id;name;n\n1;lamp;3\n`, '--key', 'id')
+    expect({ status, found }).toEqual({ status: 0, found: [[['1'], { id: '1', name: 'lamp', n: '3' }]] })
+    expect(err.match(/^line .*/gm)).toEqual([expect.stringContaining(named)])
+  })
+
+  test('the header again, in files that were joined', async () => {
+    const result = await imported('a.csv', '\ufeffid,name\n1,a\n\ufeffid,name\n2,b\n\u001a', '--key', 'id')
+    expect([result.status, column(result, 'name')]).toEqual([0, ['a', 'b']])
+    expect(result.err).toMatch(/^line 3: .*repeats the header/m)
+  })
+
+  test('each of the refused rows before the first good one', async () => {
+    const { err } = await imported('a.csv', Buffer.from('id,name\n,a\n,b\n3,Zürich\n4,d\n', 'latin1'), '--key', 'id')
+    expect([...err.matchAll(/^line (\d): /gm)].map(([, line]) => line)).toEqual(['2', '3', '4'])
+  })
+})
+
+describe('--typed', () => {
+  const typed = (separator: string, cells: readonly string[], ...options: string[]): Promise<Imported> => {
+    const rows = cells.map((cell, id) => `${id}${separator}"${cell}"\n`)
+    return imported('a.csv', `id${separator}n\n${rows.join('')}`, '--key', 'id', '--typed', ...options)
+  }
+
+  test.each<[string, string[], string[], unknown[], RegExp | undefined]>([
+    [',', ['TRUE', 'False', 'true', 'NULL'], [], [true, false, true, 'NULL'], undefined],
+    [',', ['1.200', '0.5'], [], [1.2, 0.5], undefined],
+    [',', ['47.376', '46.200'], [], [47.376, 46.2], /47.376 .* decimal point/],
+    [',', ['1,200.50', '1,200', '7'], [], [1200.5, 1200, 7], /read as 1200.50/],
+    [';', ['1.200', '12,5', '1.200,25', '1 200', '-3'], [], [1200, 12.5, 1200.25, 1200, -3], /1.200 .* read as 1200/],
+    [';', ['1,2', '4,5,6'], [], ['1,2', '4,5,6'], /1,2 .* as text.*--decimal/],
+    [',', ['12,5'], [], ['12,5'], /12,5 .* as text.*--decimal/],
+    [',', ['1,200'], [], ['1,200'], /1,200 .* as text.*--decimal/],
+    [',', ['5', '6', '$7', ''], [], [5, 6, '$7', ''], /line 4: "\$7" .* as text/],
+    [',', ['1.200', '12,5'], ['--decimal', 'comma'], [1200, 12.5], undefined],
+    [';', ['1.200', '1,200'], ['--decimal', 'point'], [1.2, 1200], undefined],
+    [';', ['9.007.199.254.740.993'], ['--decimal', 'comma'], [9007199254740993n], undefined],
+  ])('between "%s" reads %j %j', async (separator, cells, options, values, note) => {
+    const result = await typed(separator, cells, ...options)
+    expect([result.status, column(result, 'n')]).toEqual([0, values])
+    expect(result.err.match(/^line .*/gm)).toEqual(note === undefined ? null : [expect.stringMatching(note)])
+  })
+
+  test.each([',', ';', '\t'])('between %j refuses a number that has two readings', async separator => {
+    const result = await typed(separator, ['950', '1.200'])
+    expect([result.status, column(result, 'n')]).toEqual([1, [950]])
+    expect(result.err).toMatch(/^line 3: 1.200 in "n" can be 1.2 or 1200; .*--decimal/m)
   })
 })

@@ -66,6 +66,7 @@ const examples: Readonly<Record<string, readonly string[]>> = {
   import: [
     '$ harmonydb import cities.jsonl',
     '$ harmonydb import people.csv --key country --key id --prefix person',
+    '$ harmonydb import prices.csv --key id --typed --decimal comma',
     '$ harmonydb scan --json | harmonydb import - --dir ./copy',
   ],
   backup: [

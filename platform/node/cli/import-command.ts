@@ -3,8 +3,9 @@
  *
  * A record that cannot be imported is reported with its line number and skipped; the others go in,
  * and the exit status is 1. A file without any valid record gets one message that names the cause.
- * A batch is written once, however often it is retried: it carries an idempotency key. Memory is
- * one batch and one record.
+ * Of records with the same key the last one stays, with a note. A batch is written once, however
+ * often it is retried: it carries an idempotency key. Memory is one batch, one record, and a hash
+ * of each key.
  */
 import { randomUUID } from 'node:crypto'
 import { createReadStream } from 'node:fs'
@@ -19,10 +20,12 @@ import {
   type KeySpace,
   keyToText,
   type Op,
+  SeenKeys,
 } from '../../../src/index.ts'
 import { type CommonOptions, dataOf, type SpaceOption, withTarget } from './data-commands.ts'
 import { CommandExit, describe, exitStatus, systemFailure, usage } from './exit-status.ts'
-import { type Input, type RecordOptions, recordsOf } from './import-records.ts'
+import type { Input, RecordOptions } from './import-input.ts'
+import { recordsOf } from './import-records.ts'
 import type { Output } from './output.ts'
 import { Progress } from './progress.ts'
 
@@ -85,7 +88,9 @@ class Import {
   private readonly progress: Progress
   private batches = 0
   private imported = 0
+  private replaced = 0
   private problems = 0
+  private readonly seen = new SeenKeys()
   /** Problems before the first valid record. */
   private held: string[] | undefined = []
   private batch: Batch
@@ -102,18 +107,20 @@ class Import {
 
   async run(): Promise<void> {
     try {
-      for await (const input of recordsOf(this.file, this.counted(), this.options)) await this.take(input)
+      const note = (line: number, text: string): void => this.progress.note(`line ${line}: ${text}`)
+      for await (const input of recordsOf(this.file, this.counted(), this.options, note)) await this.take(input)
     } catch (cause) {
       if (isHarmonyError(cause) || cause instanceof CommandExit) throw this.stopped(cause)
       throw this.stopped(systemFailure('reading the input failed', cause))
     }
     await this.flush()
-    this.release()
-    const { imported, problems } = this
+    this.release(false)
+    const { imported, replaced, problems } = this
     this.progress.end()
-    const summary = { imported, skipped: problems, seconds: Number(this.progress.seconds.toFixed(3)) }
+    const summary = { imported, replaced, skipped: problems, seconds: Number(this.progress.seconds.toFixed(3)) }
     if (this.options.json) await this.output.line(JSON.stringify(summary))
     else this.output.note(`imported ${imported} in ${summary.seconds} s (${this.progress.rate(imported)}/s)`)
+    if (replaced > 0) this.output.note(`${replaced} of the records replaced an earlier one with the same key`)
     if (problems > 0) throw new CommandExit(exitStatus.failed, `${problems} records were not imported`)
   }
 
@@ -131,7 +138,7 @@ class Import {
 
   private async take({ number, bytes, record }: Input): Promise<void> {
     if (!record.ok) return this.problem(number, record.error.message)
-    this.release()
+    this.release(true)
     const { space, key, value } = record.value
     // A record that is too large gets a batch of its own, so that it cannot fail others.
     if (this.batch.bytes + bytes > batchBytesMax) await this.flush()
@@ -151,7 +158,7 @@ class Import {
     this.batch = { ...batch, ops: [], lines: [], bytes: 0 }
     try {
       await this.write(batch.into, batch.ops)
-      this.imported += batch.ops.length
+      for (const at of batch.ops.keys()) this.count(batch, at)
     } catch (error) {
       if (!isHarmonyError(error) || !isOfOneLine(error)) throw error
       await this.oneByOne(batch)
@@ -160,16 +167,25 @@ class Import {
   }
 
   /** The batch has a key or value that cannot be stored: finds it, and writes the others. */
-  private async oneByOne({ into, ops, lines }: Batch): Promise<void> {
+  private async oneByOne(batch: Batch): Promise<void> {
+    const { into, ops, lines } = batch
     for (const [i, op] of ops.entries()) {
       try {
         await this.write(into, [op])
-        this.imported++
+        this.count(batch, i)
       } catch (error) {
         if (!isHarmonyError(error) || !isOfOneLine(error)) throw error
         this.problem(lines[i] ?? 0, describe(error))
       }
     }
+  }
+
+  /** Counts a record that is stored. */
+  private count({ space = '', ops, lines }: Batch, at: number): void {
+    this.imported++
+    const key = keyToText(ops[at]!.key as readonly KeyPart[])
+    if (this.seen.add(Buffer.from(space), Buffer.from(key)) || ++this.replaced > problemsShownMax) return
+    this.progress.note(`line ${lines[at]}: replaces an earlier record with the same key, ${key.slice(0, 200)}`)
   }
 
   private async write(into: KeySpace, ops: readonly Op[]): Promise<void> {
@@ -206,11 +222,11 @@ class Import {
   }
 
   /** Reports the held problems, each cause once if there is no valid record. */
-  private release(): void {
+  private release(hasValid: boolean): void {
     const causes = new Set<string>()
     for (const text of this.held ?? []) {
       const cause = text.slice(text.indexOf(':'))
-      if (this.imported + this.batch.ops.length > 0 || !causes.has(cause)) this.progress.note(text)
+      if (hasValid || !causes.has(cause)) this.progress.note(text)
       causes.add(cause)
     }
     this.held = undefined

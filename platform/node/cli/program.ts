@@ -134,6 +134,20 @@ export function createProgram(
         .default('auto'),
     )
     .option('--typed', 'CSV: read numbers, true, false and JSON in cells; otherwise cells are strings', false)
+    .addOption(
+      new Option('--decimal <mark>', 'CSV: the decimal mark of numbers; otherwise the cells show it').choices([
+        'point',
+        'comma',
+      ]),
+    )
+    .addOption(
+      new Option(
+        '--quotes <use>',
+        'CSV: on: quotation marks enclose cells; off: they are text; auto: on, but for tabs the rows show it',
+      )
+        .choices(['auto', 'on', 'off'])
+        .default('auto'),
+    )
     .option('--batch <number>', 'records per write', batchSize, 500)
     .action((file: string, { key = [], prefix, ...options }) =>
       importFile(

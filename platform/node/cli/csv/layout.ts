@@ -1,0 +1,114 @@
+/**
+ * Finds out from the start of a CSV file how it is written: its separator, which line is the
+ * header, and whether quotation marks enclose cells.
+ */
+import { type Cells, type CsvRecord, type Dialect, RecordReader } from './records.ts'
+
+export type Quotes = 'auto' | 'on' | 'off'
+
+export interface Sample {
+  readonly bytes: Buffer
+  readonly isWhole: boolean
+}
+
+export interface Layout {
+  readonly dialect: Dialect
+  /** The line of the header. */
+  readonly header: number
+  /** The records of the sample below the header. */
+  readonly rows: readonly CsvRecord[]
+}
+
+const separators = [',', ';', '\t', '|']
+/** The header is looked for in so many records. */
+const titlesMax = 50
+
+export const isBlank = (record: CsvRecord): boolean =>
+  'cells' in record && record.cells.every(cell => cell.trim() === '')
+
+/** Excel reads and writes such a line before the header. */
+export const declaredSeparator = (text: string): string | undefined => /^"?sep=([^"])"?[\r\n]/i.exec(text)?.[1]
+
+/** Spreadsheets often change the case of a header. */
+export function columnOf(names: readonly string[], wanted: string): number | undefined {
+  if (names.includes(wanted)) return names.indexOf(wanted)
+  const alike = names.flatMap((name, at) => (name.toLowerCase() === wanted.toLowerCase() ? [at] : []))
+  return alike.length === 1 ? alike[0] : undefined
+}
+
+export const namesOf = ({ cells }: Cells): string[] => cells.map(cell => cell.trim())
+
+/** @param wanted Columns by which the header is recognised below a title. */
+export function layoutOf(sample: Sample, wanted: readonly string[], quotes: Quotes): Layout {
+  const declared = declaredSeparator(sample.bytes.toString('utf8', 0, 16))
+  const guesses = (declared === undefined ? separators : [declared]).map(separator =>
+    guessWith(sample, { separator, quotes: quotes !== 'off', isSpaced: false }, wanted),
+  )
+  const { dialect, header } = guesses.reduce((best, guess) => (isBetter(guess, best) ? guess : best))
+  const layoutIn = (dialect: Dialect): Layout => ({
+    dialect,
+    header: header?.number ?? 0,
+    rows: recordsIn(sample, dialect).filter(({ number }) => number > (header?.number ?? 0)),
+  })
+  const quoted = layoutIn(dialect)
+  // Spreadsheets quote cells between tabs as they do between commas. Databases never do.
+  if (quotes !== 'auto' || dialect.separator !== '\t' || header === undefined || header.source.includes('"'))
+    return quoted
+  const plain = layoutIn({ ...dialect, quotes: false })
+  const width = header.cells.length
+  const misfits = ({ rows }: Layout): number =>
+    rows.filter(row => !('cells' in row) || row.cells.length !== width).length
+  const oddQuotes = quoted.rows.filter(
+    row => 'cells' in row && row.cells.length === width && (hasBareQuote(row) || mayBeRows(row, '\t')),
+  )
+  const doubled = quoted.rows.filter(row => 'cells' in row && hasQuote(row) && !hasBareQuote(row))
+  return misfits(plain) + doubled.length < misfits(quoted) + oddQuotes.length ? plain : quoted
+}
+
+/** Whether each line of a record with several would be a row of the same width by itself. */
+export function mayBeRows({ cells, source }: Cells, separator: string): boolean {
+  if (cells.length < 2 || !cells.some(cell => cell.includes('\n') || cell.includes('\r'))) return false
+  const lines = source.toString().split(/[\r\n]+/)
+  return lines.every(line => line === '' || line.split(separator).length === cells.length)
+}
+
+const hasQuote = ({ cells }: Cells): boolean => cells.some(cell => cell.includes('"'))
+
+/** A program that quotes cells would have doubled this mark. */
+const hasBareQuote = ({ cells, source }: Cells): boolean =>
+  cells.some(cell => cell.includes('"') && !source.includes(`"${cell.replaceAll('"', '""')}"`))
+
+interface Guess {
+  readonly dialect: Dialect
+  readonly header: Cells | undefined
+  /** Greater is better. The first number that differs decides. */
+  readonly rank: readonly number[]
+}
+
+function isBetter({ rank }: Guess, other: Guess): boolean {
+  const at = rank.findIndex((value, i) => value !== other.rank[i])
+  return at >= 0 && rank[at]! > other.rank[at]!
+}
+
+function guessWith(sample: Sample, given: Dialect, wanted: readonly string[]): Guess {
+  // Without `isSpaced`, a quoted name after a space would keep its quotes.
+  const records = recordsIn(sample, { ...given, isSpaced: true }, titlesMax)
+    .filter((record): record is Cells => 'cells' in record && !isBlank(record))
+    .filter(({ source }) => declaredSeparator(source.toString('utf8', 0, 16)) === undefined)
+  const filled = (record: Cells | undefined): number => record?.cells.filter(cell => cell !== '').length ?? 0
+  const named = records.filter(record => wanted.every(name => columnOf(namesOf(record), name) !== undefined))
+  // A title may have the name of a column in it, but is narrower than what follows.
+  const fitting = named.find(record => filled(records[records.indexOf(record) + 1]) <= record.cells.length)
+  const header = fitting ?? named[0] ?? records.find(record => filled(record) > 1) ?? records[0]
+  const [unspaced] = header === undefined ? [] : recordsIn({ bytes: header.source, isWhole: true }, given)
+  const [, ...later] = unspaced !== undefined && 'cells' in unspaced ? unspaced.cells : []
+  const isSpaced = later.length > 0 && later.every(name => name.startsWith(' '))
+  const rank = [Number(named.length > 0), Number(filled(header) > 1), -(header?.number ?? 0), filled(header)]
+  return { dialect: { ...given, isSpaced }, header, rank }
+}
+
+function recordsIn({ bytes, isWhole }: Sample, dialect: Dialect, linesMax?: number): CsvRecord[] {
+  let end = linesMax === undefined ? bytes.length : 0
+  for (let lines = 0; end < bytes.length && lines < (linesMax ?? 0); end++) if (bytes[end] === 0x0a) lines++
+  return new RecordReader(dialect, bytes.length).add(bytes.subarray(0, end), isWhole && end === bytes.length)
+}
