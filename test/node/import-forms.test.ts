@@ -240,6 +240,11 @@ describe('nothing is left out without a word', () => {
     expect(err).toContain(`line ${line}: replaces an earlier record with the same key, ["Kim"]`)
   })
 
+  test('the lines of a backup that have no key', async () => {
+    const result = await imported('a.jsonl', '{"empty":true}\n{"blocked":"shop:ada","value":5}\n')
+    expect(result).toMatchObject({ status: 0, entries: [], err: expect.stringMatching(/^line 2: .*blocked.*restore/m) })
+  })
+
   test('equal keys in two spaces are not the same', async () => {
     const { out } = await imported('a.jsonl', '{"key":"a","value":1}\n{"space":"s","key":"a","value":2}\n', '--json')
     expect(JSON.parse(out)).toMatchObject({ imported: 2, replaced: 0 })
@@ -293,6 +298,8 @@ describe('--typed', () => {
     [',', ['12,5'], [], ['12,5'], /12,5 .* as text.*--decimal/],
     [',', ['1,200'], [], ['1,200'], /1,200 .* as text.*--decimal/],
     [',', ['5', '6', '$7', ''], [], [5, 6, '$7', ''], /line 4: "\$7" .* as text/],
+    [',', ['$5', '$6'], [], ['$5', '$6'], /line 2: "\$5" .* as text/],
+    [',', ['−0.5', '１２'], [], [-0.5, 12], undefined],
     [',', ['1.200', '12,5'], ['--decimal', 'comma'], [1200, 12.5], undefined],
     [';', ['1.200', '1,200'], ['--decimal', 'point'], [1.2, 1200], undefined],
     [';', ['9.007.199.254.740.993'], ['--decimal', 'comma'], [9007199254740993n], undefined],
@@ -301,6 +308,14 @@ describe('--typed', () => {
     expect([result.status, column(result, 'n')]).toEqual([0, values])
     expect(result.err.match(/^line .*/gm)).toEqual(note === undefined ? null : [expect.stringMatching(note)])
   })
+
+  test.each(['id,price,n\n1,"1,234.5","1,200"\n', 'id;price;n\n1;1 234,5;1 200\n', 'id;price;n\n1;1234,5;1.200\n'])(
+    'a column follows the notation of the others: %j',
+    async content => {
+      const { entries: found } = await imported('a.csv', content, '--key', 'id', '--typed')
+      expect(found).toEqual([[[1], { id: 1, price: 1234.5, n: 1200 }]])
+    },
+  )
 
   test.each([',', ';', '\t'])('between %j refuses a number that has two readings', async separator => {
     const result = await typed(separator, ['950', '1.200'])

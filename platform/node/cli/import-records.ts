@@ -35,6 +35,14 @@ export async function* recordsOf(
   if (isCsv) return yield* (await import('./csv/table.ts')).inputsOfTable(text, options, note)
   const others = new Set<string>()
   for await (const line of documentsOf(text, textBytesMax)) {
+    // Lines that a backup as text has beside its entries.
+    if (options.keyFields.length === 0 && 'text' in line) {
+      if (line.text === '{"empty":true}') continue
+      if (/^\{"blocked":"(?:[^"\\]|\\.){0,1000}","value":[^,]*\}$/.test(line.text)) {
+        note(line.number, 'a blocked guest is left out; `harmonydb restore` stores it')
+        continue
+      }
+    }
     const input = ofDocument(line, options, name => {
       if (others.has(name) || others.size >= otherFieldsMax) return
       others.add(name)

@@ -11,6 +11,16 @@ export type DecimalMark = 'point' | 'comma'
 const withPoint = /^-?(?:0|[1-9]\d*|[1-9]\d{0,2}([,' \u00a0\u202f’])\d{3}(?:\1\d{3})*)(?:\.\d+)?(?:e[+-]?\d+)?$/i
 const withComma = /^-?(?:0|[1-9]\d*|[1-9]\d{0,2}([.' \u00a0\u202f’])\d{3}(?:\1\d{3})*)(?:,\d+)?(?:e[+-]?\d+)?$/i
 const numberLengthMax = 100
+/** Of a number: its thousands are certainly set apart. */
+const grouped = /\d\D\d{3}[^\de]\d/i
+
+/** `$5` or `5 %`: the user may expect a number. */
+const hasUnit = (cell: string): boolean =>
+  cell.length <= numberLengthMax && /[\p{Sc}%]/u.test(cell) && /^[\d\p{Sc}%\s.,()+-]+$/u.test(cell) && /\d/.test(cell)
+
+/** Without spaces around it, and with the minus sign and the digits of ASCII. */
+const plain = (cell: string): string =>
+  cell.trim().replace(/[−０-９．]/g, character => (character === '−' ? '-' : character.normalize('NFKC')))
 
 /** The number in this cell as JSON, if it is one. */
 function numberWith(mark: DecimalMark, cell: string): string | undefined {
@@ -36,7 +46,7 @@ export function numbersOf(
   option: DecimalMark | undefined,
 ): Numbers[] {
   if (option !== undefined) return columns.map(() => ({ mark: option, by: 'option' }))
-  const withDigits = columns.map(cells => cells.map(cell => cell.trim()).filter(cell => /\d/.test(cell)))
+  const withDigits = columns.map(cells => cells.map(plain).filter(cell => /\d/.test(cell)))
   const marks = withDigits.map(cells =>
     (['point', 'comma'] as const).find(
       mark => cells.some(cell => isOnlyWith(mark, cell)) && cells.every(cell => numberWith(mark, cell) !== undefined),
@@ -45,12 +55,17 @@ export function numbersOf(
   const [hasPoint, hasComma] = [marks.includes('point'), marks.includes('comma')]
   // Spreadsheets use semicolons where the comma is the decimal mark. Elsewhere `1,2` may be a list.
   const isCommaCountry = separator === ';'
+  const hasGroups = withDigits.some((cells, at) => marks[at] !== undefined && cells.some(cell => grouped.test(cell)))
   return withDigits.map((cells, at): Numbers => {
+    const areAll = (mark: DecimalMark): boolean => cells.every(cell => numberWith(mark, cell) !== undefined)
     if (marks[at] === 'point') return { mark: 'point', by: 'column' }
-    if (marks[at] === 'comma') return isCommaCountry ? { mark: 'comma', by: 'column' } : { mark: undefined }
-    const isNumeric = cells.some(isAmbiguous) && cells.every(cell => numberWith('comma', cell) !== undefined)
-    if (hasComma)
-      return isCommaCountry && !hasPoint && isNumeric ? { mark: 'comma', by: 'column' } : { mark: undefined }
+    if (hasComma) {
+      const isLikeOthers = !hasPoint && areAll('comma') && (hasGroups || cells.some(isAmbiguous))
+      return isCommaCountry && (marks[at] === 'comma' || isLikeOthers)
+        ? { mark: 'comma', by: 'column' }
+        : { mark: undefined }
+    }
+    if (hasGroups && areAll('point')) return { mark: 'point', by: 'column' }
     if (hasPoint || cells.some(cell => isOnlyWith('point', cell))) return { mark: 'point', by: 'file' }
     return !isCommaCountry && arePrinted(cells) ? { mark: 'point', by: 'habit' } : { mark: undefined }
   })
@@ -77,14 +92,14 @@ export class ColumnReader {
     this.name = JSON.stringify(name)
     this.numbers = numbers
     this.note = note
-    const filled = sample.map(cell => cell.trim()).filter(cell => cell !== '')
+    const filled = sample.map(plain).filter(cell => cell !== '')
     const count = filled.filter(cell => numberWith(numbers.mark ?? 'point', cell) !== undefined).length
     this.hasNumbers = count > 0 && 2 * count >= filled.length
   }
 
   /** Undefined if the cell has no number, in any notation. */
   number(text: string): Result<unknown> | undefined {
-    const cell = text.trim()
+    const cell = plain(text)
     const { mark, by } = this.numbers
     const point = numberWith('point', cell)
     if (point === cell && !cell.includes('.')) return parseValue(cell)
@@ -117,8 +132,8 @@ export class ColumnReader {
     if (number !== undefined) return number
     const parsed = parseValue(/^\s*(?:true|false)\s*$/i.test(text) ? text.toLowerCase() : text)
     const value = parsed.ok ? parsed.value : text
-    if (this.hasNumbers && typeof value === 'string' && value.trim() !== '')
-      this.once('text', `${JSON.stringify(value.slice(0, 40))} in ${this.name} is stored as text, among numbers`)
+    if (typeof value === 'string' && value.trim() !== '' && (this.hasNumbers || hasUnit(value)))
+      this.once('text', `${JSON.stringify(value.slice(0, 40))} in ${this.name} is stored as text, not as a number`)
     return { ok: true, value }
   }
 
