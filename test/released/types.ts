@@ -30,7 +30,8 @@ export const released = {
     simulation satisfies Record<keyof typeof simulation68e9031, unknown>,
   ],
   '6f2f1293': [
-    node satisfies Omit<Functions<typeof node6f2f1293>, 'collection'> & Record<keyof typeof node6f2f1293, unknown>,
+    node satisfies Omit<Functions<typeof node6f2f1293>, 'collection' | 'defineRules'> &
+      Record<keyof typeof node6f2f1293, unknown>,
     simulation satisfies Record<keyof typeof simulation6f2f1293, unknown>,
     level satisfies Record<keyof typeof level6f2f1293, unknown>,
     react satisfies typeof react6f2f1293,
@@ -59,7 +60,8 @@ export type Taken = [
   Expect<node6f2f1293.JoinOptions, node.JoinOptions>,
   Expect<node6f2f1293.GuestOptions, node.GuestOptions>,
   Expect<node6f2f1293.TransactionOptions, node.TransactionOptions>,
-  Expect<node6f2f1293.Rules, node.Rules>,
+  // Rules may get wider options. `defineRules` returns its argument, which only a host reads.
+  Expect<Parameters<typeof node6f2f1293.defineRules>, Parameters<typeof node.defineRules>>,
   Expect<node6f2f1293.RulesTest, node.RulesTest>,
   Expect<level6f2f1293.HarmonyLevelOptions<string, string>, level.HarmonyLevelOptions<string, string>>,
   Expect<Parameters<typeof node6f2f1293.collection>, Parameters<typeof node.collection>>,
