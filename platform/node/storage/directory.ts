@@ -19,7 +19,7 @@ import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import { alreadyOpen, assertFileName, openWhenRemoved, wrongKind } from '../../../src/base/storage-errors.ts'
 import type { Completion, Directory, Done, LogFile, PageFile } from '../../../src/platform.ts'
 import { type Files, storageError, systemCode, systemFiles } from './files.ts'
-import { lockName, takeLock } from './lock.ts'
+import { type Lock, lockName, takeLock } from './lock.ts'
 import { openLogFile } from './log-file.ts'
 import { openPageFile } from './page-file.ts'
 import { isUnfinishedSegment, parseSegmentName } from './segment.ts'
@@ -57,7 +57,7 @@ function open(path: string, files: Files): Directory {
     for (const name of files.list(path)) if (isUnfinished(name)) files.remove(join(path, name))
     return new NodeDirectory(path, files, lock)
   } catch (error) {
-    fs.closeSync(lock)
+    lock.release()
     throw error
   }
 }
@@ -153,11 +153,11 @@ function exists(path: string): boolean {
 class NodeDirectory implements Directory {
   private readonly path: string
   private readonly files: Files
-  private readonly lock: number
+  private readonly lock: Lock
   private readonly openFiles = new Map<string, LogFile | PageFile>()
   private closed = false
 
-  constructor(path: string, files: Files, lock: number) {
+  constructor(path: string, files: Files, lock: Lock) {
     this.path = path
     this.files = files
     this.lock = lock
@@ -225,7 +225,7 @@ class NodeDirectory implements Directory {
     const oneClosed: Done = error => {
       failure ??= error
       if (left-- > 0) return
-      fs.closeSync(this.lock)
+      this.lock.release()
       done(failure)
     }
     for (const file of [...this.openFiles.values()]) file.close(oneClosed)

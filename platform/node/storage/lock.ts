@@ -4,6 +4,10 @@
  * The package fs-native-extensions locks the file. It has no build for musl (Alpine Linux), where
  * the system's command `flock` takes the lock instead, on a descriptor that it shares with this
  * process. Linux keeps the two kinds of locks apart, so each also looks for the other.
+ *
+ * Deno, and Bun before 1.4.4, end the process at the package's first call, because they lack a
+ * function of libuv. Deno has a lock of its own, of the same kind as that of `flock`. Such a Bun
+ * uses the command.
  */
 import { spawnSync } from 'node:child_process'
 import fs from 'node:fs'
@@ -14,25 +18,35 @@ import { systemCode } from './files.ts'
 
 export const lockName = 'lock'
 
-/**
- * @returns The descriptor that holds the lock.
- * @throws HarmonyError LOCKED, VALIDATION; the system's errors.
- */
-export function takeLock(directory: string): number {
+export interface Lock {
+  release(): void
+}
+
+/** @throws HarmonyError LOCKED, VALIDATION; the system's errors. */
+export function takeLock(directory: string): Lock {
   const path = join(directory, lockName)
   const file = fs.openSync(path, fs.constants.O_RDWR | fs.constants.O_CREAT, 0o600)
+  let inDeno: DenoFile | undefined
+  const release = (): void => {
+    inDeno?.close()
+    fs.closeSync(file)
+  }
   try {
-    if (!tryLock(file)) {
+    inDeno = deno?.openSync(path, { read: true, write: true })
+    if (!(inDeno === undefined ? tryLock(file) : tryLockInDeno(inDeno, file))) {
       throw new HarmonyError(
         'LOCKED',
         `${directory} is in use by ${holderOf(path)}: close the database there, or choose another directory`,
       )
     }
-    fs.ftruncateSync(file, 0)
-    fs.writeSync(file, `${process.pid}\n`, 0)
-    return file
+    // Windows lets only the holder of a lock write.
+    if (inDeno === undefined || process.platform !== 'win32') {
+      fs.ftruncateSync(file, 0)
+      fs.writeSync(file, `${process.pid}\n`, 0)
+    }
+    return { release }
   } catch (error) {
-    fs.closeSync(file)
+    release()
     throw error
   }
 }
@@ -48,14 +62,33 @@ function holderOf(path: string): string {
   return `process ${holder}${holder === String(process.pid) ? ' (this one)' : ''}`
 }
 
+interface DenoFile {
+  /** Missing in older versions. */
+  tryLockSync?(exclusive: boolean): boolean
+  close(): void
+}
+
+const { Deno: deno } = globalThis as { Deno?: { openSync(path: string, options: object): DenoFile } }
+
+function tryLockInDeno(opened: DenoFile, file: number): boolean {
+  if (opened.tryLockSync === undefined)
+    throw new HarmonyError(
+      'VALIDATION',
+      'a durable database needs a newer Deno, with FsFile.tryLockSync; run: deno upgrade',
+    )
+  return opened.tryLockSync(true) && !isHeld(file, 'OFDLCK')
+}
+
 interface NativeLocks {
   /** Returns false if another descriptor holds the lock. */
   tryLock(file: number): boolean
 }
 let native: NativeLocks | { readonly missing: unknown } | undefined
 
+const isEarlyBun = /^(?:0\.|1\.[0-3]\.|1\.4\.[0-3](?!\d))/.test(process.versions.bun ?? '')
+
 function tryLock(file: number): boolean {
-  native ??= loadNative()
+  native ??= isEarlyBun ? { missing: 'it needs Bun 1.4.4 or newer' } : loadNative()
   if ('tryLock' in native) {
     try {
       return native.tryLock(file) && !isHeld(file, 'FLOCK')
@@ -68,10 +101,11 @@ function tryLock(file: number): boolean {
   const { status, error } = spawnSync('flock', ['-n', '3'], { stdio: ['ignore', 'ignore', 'ignore', file] })
   if (status === 0) return !isHeld(file, 'OFDLCK')
   if (status === 1) return false
+  const advice = isEarlyBun ? 'run: bun upgrade' : 'install it: npm install fs-native-extensions'
   const [reason] = String(native.missing instanceof Error ? native.missing.message : native.missing).split('\n')
   throw new HarmonyError(
     'VALIDATION',
-    `a durable database needs the package fs-native-extensions, which does not load here (${reason}), or the command flock; install it: npm install fs-native-extensions`,
+    `a durable database needs the package fs-native-extensions, which does not load here (${reason}), or the command flock; ${advice}`,
     { cause: error ?? native.missing },
   )
 }
@@ -95,7 +129,9 @@ function isHeld(file: number, kind: 'FLOCK' | 'OFDLCK'): boolean {
     const place = ` ${hex(major)}:${hex(minor)}:${ino} `
     const locks = fs.readFileSync('/proc/locks', 'latin1').split('\n')
     return locks.some(line => line.includes(` ${kind} `) && line.includes(place))
-  } catch {
-    return false
+  } catch (cause) {
+    if ((cause as Error).name !== 'NotCapable') return false
+    const message = 'in Deno a durable database needs --allow-all, to see in /proc/locks whether Node has it open'
+    throw new HarmonyError('VALIDATION', message, { cause })
   }
 }
