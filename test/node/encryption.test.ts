@@ -2,7 +2,7 @@
  * Encrypted databases in Node: nothing readable in their files, and only one key that opens them.
  */
 import { webcrypto } from 'node:crypto'
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
@@ -119,6 +119,36 @@ it('refuses keys of another kind, and shows how to make a right one', async () =
       },
     )
   }
+})
+
+describe('a key file with fewer than 32 bytes', () => {
+  const withKey = (content: string): string[] => {
+    writeFileSync(folder.in('key'), content)
+    return ['--dir', dir, '--key-file', folder.in('key')]
+  }
+
+  it.each([
+    ['put', 'a', 'b'],
+    ['serve', '--port', '0'],
+  ])('creates no database if it is blank: %s', async (...args) => {
+    const ended = await runHere([...args, ...withKey('\r\n')], async () => 'SIGTERM')
+    expect(ended).toMatchObject({ status: 2, err: expect.stringMatching(/blank.*32 random bytes/) })
+    expect(existsSync(dir)).toBe(false)
+  })
+
+  it('gets a warning', async () => {
+    const ended = await runHere(['put', 'a', 'b', ...withKey('hunter2\n')])
+    expect(ended).toMatchObject({ status: 0, err: expect.stringMatching(/only 8 bytes.*32 random bytes/) })
+  })
+
+  it('still opens the database that was created with it', async () => {
+    const encryptionKey = await webcrypto.subtle.importKey('raw', Buffer.from('\n'), 'HKDF', false, ['deriveBits'])
+    const db = await open({ name: 'data', storage: { dir }, encryptionKey })
+    await db.put('a', 1)
+    await db.close()
+    const ended = await runHere(['get', 'a', ...withKey('\n')])
+    expect(ended).toMatchObject({ status: 0, out: '1\n', err: expect.stringContaining('only 1 byte') })
+  })
 })
 
 it('the command line reads, checks and backs up an encrypted database with the file of its key', async () => {

@@ -39,7 +39,7 @@ import type { Output } from './output.ts'
 import { loadRules } from './rules-file.ts'
 import { endOf } from './serve-end.ts'
 import { newToken, removeServeFile, writeServeFile } from './serve-file.ts'
-import { keyIn, type Place, placeOf } from './target.ts'
+import { keyFor, type Place, placeOf } from './target.ts'
 import { type Handler, webFiles } from './web-files.ts'
 
 export interface ServeOptions extends Place {
@@ -88,7 +88,7 @@ export async function serve(options: ServeOptions, output: Output, stopped: Prom
   }
   const { name, leaseReads, history } = options
   const historyBytes = history && history * 1024 * 1024
-  const encryptionKey = await keyIn(options.keyFile)
+  const encryptionKey = await keyFor(options, output.note)
   const core = await openNodeCore({ name, storage: { dir }, leaseReads, historyBytes, encryptionKey, onEvent })
   const collections = await collectionsOf(rules?.rules, onEvent)
   const db = createDatabase(core, undefined, { collections, live: createLivePage })

@@ -29,6 +29,7 @@ export interface Target {
 /** A `serve` that is starting holds the directory before it can be reached. */
 const startingMsMax = 3_000
 const startingPollMs = 100
+const keyBytesMin = 32
 /** One command has little use for what it has read before. */
 const cacheBytesOfCommand = 64 * 1024 * 1024
 
@@ -54,7 +55,7 @@ export async function openTarget(
   if (!create && !hasDatabase(dir)) {
     throw usage(`no database in ${dir}; choose one with --dir or --name, or write to it first`)
   }
-  const encryptionKey = await keyIn(place.keyFile)
+  const encryptionKey = await keyFor(place, note)
   const deadline = performance.now() + startingMsMax
   for (;;) {
     const running = await reach(dir)
@@ -119,7 +120,28 @@ export async function openedDirectory(dir: string, keyFile: string | undefined):
  * @throws CommandExit, HarmonyError VALIDATION if the file cannot be read.
  */
 export async function keyIn(file: string | undefined): Promise<webcrypto.CryptoKey | undefined> {
-  if (file === undefined) return undefined
+  return file === undefined ? undefined : keyOf(secretIn(file))
+}
+
+/**
+ * As `keyIn`, for a command that may create the database. A short key only gets a warning, because
+ * there are databases and scripts with one.
+ */
+export async function keyFor(place: Place, note: (text: string) => void): Promise<webcrypto.CryptoKey | undefined> {
+  const { keyFile } = place
+  if (keyFile === undefined) return undefined
+  const secret = secretIn(keyFile)
+  const advice = `a key needs ${keyBytesMin} random bytes, as from: head -c ${keyBytesMin} /dev/urandom`
+  if (/^\s*$/.test(secret.toString()) && !hasDatabase(placeOf(place))) throw usage(`${keyFile} is blank; ${advice}`)
+  if (secret.length < keyBytesMin)
+    note(`warning: ${keyFile} has only ${secret.length} byte${secret.length === 1 ? '' : 's'}; ${advice}`)
+  return keyOf(secret)
+}
+
+const keyOf = (secret: Buffer): Promise<webcrypto.CryptoKey> =>
+  webcrypto.subtle.importKey('raw', secret, 'HKDF', false, ['deriveBits'])
+
+function secretIn(file: string): Buffer {
   let secret: Buffer
   try {
     secret = readFileSync(file)
@@ -127,5 +149,5 @@ export async function keyIn(file: string | undefined): Promise<webcrypto.CryptoK
     throw systemFailure(`${file} cannot be read`, cause)
   }
   if (secret.length === 0) throw usage(`${file} is empty`)
-  return webcrypto.subtle.importKey('raw', secret, 'HKDF', false, ['deriveBits'])
+  return secret
 }
