@@ -63,11 +63,34 @@ test('texts of others do not control the terminal', async () => {
     ['get', 'k'],
     ['scan', '--json'],
     ['get', value],
+    ['backup', '--format', 'jsonl'],
   ]) {
     const { stdout, stderr } = inBash('"$@"', ...args, '--dir', 'coloured')
     expect(stdout + stderr).toContain('a\\u001b[31m\\u009b31m\\u007f')
     expect(stdout + stderr).not.toMatch(/[^\P{Cc}\n]/u)
   }
+})
+
+test('nor do they in the results and errors of a shell', () => {
+  const statements = [
+    "const text = 'a\\x1b[31m\\x9b31m'",
+    'throw new Error(text)',
+    'await Promise.reject({ within: new Error(text) })',
+    'Symbol(text)',
+  ]
+  writeFileSync(folder.in('statements.js'), statements.join('\n'))
+  const { stdout, stderr } = inBash('"$@" < statements.js', 'shell', '--dir', 'db')
+  expect(stdout.split('a\\u001b[31m\\u009b31m')).toHaveLength(4)
+  expect(stdout + stderr).not.toMatch(/[^\P{Cc}\n]/u)
+})
+
+const hasScript = spawnSync('script', ['--version'], { encoding: 'utf8' }).stdout?.includes('util-linux') === true
+
+test.runIf(hasScript)('get --raw escapes them on a terminal, and nowhere else', async () => {
+  await runHere(['put', 'k', '"a\\u001b[2J"', '--dir', folder.in('raw')])
+  expect(inBash('"$@"', 'get', 'k', '--raw', '--dir', 'raw').stdout).toBe('a\u001b[2J')
+  const onTerminal = inBash('script -qec "$(printf "%q " "$@")" /dev/null', 'get', 'k', '--raw', '--dir', 'raw')
+  expect(onTerminal.stdout).toBe('a\\u001b[2J')
 })
 
 test('serve prints what a rule throws, in lines that look like no event', async () => {

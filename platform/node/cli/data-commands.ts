@@ -14,7 +14,7 @@ import {
 } from '../../../src/index.ts'
 import type { Result } from '../../../src/platform.ts'
 import { CommandExit, exitStatus, usage } from './exit-status.ts'
-import type { Output } from './output.ts'
+import { harmless, type Output } from './output.ts'
 import { openTarget, type Place, type Target } from './target.ts'
 
 export interface CommonOptions extends Place {
@@ -78,8 +78,8 @@ export async function get(
       if (entry === undefined) throw new CommandExit(exitStatus.notFound, `no such key: ${shownKey(key)}`)
       const { value, version } = entry
       if (options.json) await output.line(JSON.stringify({ key: entry.key.map(jsonOf), value: jsonOf(value), version }))
-      else if (options.raw && value instanceof Uint8Array) await output.raw(value)
-      else if (options.raw && typeof value === 'string') await output.raw(value)
+      else if (options.raw && (value instanceof Uint8Array || typeof value === 'string'))
+        await output.raw(process.stdout.isTTY === true ? harmless(Buffer.from(value).toString()) : value)
       else await output.line(valueToText(value))
     },
     at !== undefined,

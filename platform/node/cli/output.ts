@@ -69,7 +69,7 @@ export function processOutput(): Output {
  * A terminal obeys control characters, also in values and messages of others. They are written as
  * in JSON, so that what reads JSON gets the same text.
  */
-const harmless = (text: string): string =>
+export const harmless = (text: string): string =>
   text.replace(/[^\P{Cc}\t\n]/gu, character => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`)
 
 const unwritten = (cause: unknown): Error => systemFailure('standard output cannot be written', cause)

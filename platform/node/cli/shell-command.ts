@@ -3,13 +3,13 @@ import { once } from 'node:events'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { type REPLServer, start } from 'node:repl'
+import { type REPLServer, start, writer } from 'node:repl'
 import { PassThrough } from 'node:stream'
 import { inspect } from 'node:util'
 import { type Database, isHarmonyError } from '../../../src/index.ts'
 import { withTarget } from './data-commands.ts'
 import { CommandExit, exitStatus } from './exit-status.ts'
-import type { Output } from './output.ts'
+import { harmless, type Output } from './output.ts'
 import type { Place } from './target.ts'
 
 const historyFile = '.harmonydb_shell_history'
@@ -24,11 +24,20 @@ export async function shell(options: Place, output: Output): Promise<void> {
     if (process.stdin.isTTY !== true) return runScript(db)
     output.note(`db is ${through === 'peer' ? `the peer that runs in ${dir}` : dir}`)
     output.note(`Try await db.put('a', 1) and await db.get('a'). Leave with .exit`)
-    const repl = withDatabase(start({ prompt: 'db> ', ignoreUndefined: true }), db)
+    const colors = process.stdout.isTTY === true && process.stdout.hasColors()
+    const repl = withDatabase(start({ prompt: 'db> ', ignoreUndefined: true, writer: shownWith(colors) }), db)
     repl.setupHistory(join(homedir(), historyFile), () => {})
     await once(repl, 'exit')
   })
 }
+
+/** `inspect` escapes control characters in strings, but not in the messages of errors. */
+const shownWith =
+  (colors: boolean) =>
+  (value: unknown): string => {
+    const text = inspect(value, { ...writer.options, colors: false })
+    return colors && harmless(text) === text ? inspect(value, { ...writer.options, colors }) : harmless(text)
+  }
 
 function withDatabase(repl: REPLServer, db: Database): REPLServer {
   // Its fields are internals, and fill pages.
@@ -42,7 +51,14 @@ function withDatabase(repl: REPLServer, db: Database): REPLServer {
 async function runScript(db: Database): Promise<void> {
   const input = new PassThrough()
   const repl = withDatabase(
-    start({ prompt: '', input, output: process.stdout, terminal: false, ignoreUndefined: true }),
+    start({
+      prompt: '',
+      input,
+      output: process.stdout,
+      terminal: false,
+      ignoreUndefined: true,
+      writer: shownWith(false),
+    }),
     db,
   )
   const left = once(repl, 'exit').then(() => true)

@@ -47,7 +47,8 @@ export class LineWriter {
       const record = this.recordOf(reader)
       if (record !== undefined) text += `${JSON.stringify({ ...this.named, ...record })}\n`
     }
-    return text
+    // JSON leaves these control characters as they are, and a terminal obeys them.
+    return text.replace(/[\x7f-\x9f]/g, character => `\\u00${character.charCodeAt(0).toString(16)}`)
   }
 
   private recordOf(reader: EntryReader): object | undefined {
