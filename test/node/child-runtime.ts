@@ -24,7 +24,8 @@ const steps: Readonly<Record<string, (...args: string[]) => Promise<unknown>>> =
   },
 
   async reopen(dir) {
-    const db = await open({ ...at(dir), readers: 1 })
+    // Bun 1.3 crashes when a thread is terminated.
+    const db = await open({ ...at(dir), readers: process.versions.bun?.startsWith('1.3.') ? 0 : 1 })
     const found = [...(await differences(db)), ...(await goOn(db))]
     const second = await open(at(dir)).catch(error => error.code)
     await db.close()

@@ -13,7 +13,7 @@ import { open } from '../../platform/node/entry.ts'
 import { room } from '../released/app.ts'
 import { differences } from '../released/content.ts'
 import { isDeep } from '../seeds.ts'
-import { eventOf, type TemporaryFolder, temporaryFolder } from './cli-kit.ts'
+import { eventOf, run, type TemporaryFolder, temporaryFolder } from './cli-kit.ts'
 import { findRuntime, runtimes } from './find-runtime.ts'
 
 const root = join(import.meta.dirname, '../..')
@@ -130,6 +130,8 @@ describe.runIf(isDeep)('other runtimes', () => {
       expect(await resultOf(child, 'guest', guest)).toEqual(['written', 'called'])
       expect(await db.get(['notes', 'member'])).toEqual(['written', 'called'])
       expect(await resultOf(cli, 'get', '["notes","member"]', '--dir', dir)).toEqual(['written', 'called'])
+      const inNode = await run(cli, ['get', '["notes","member"]', '--dir', dir])
+      expect(inNode).toMatchObject({ status: 0, out: '["written","called"]\n' })
       await db.close()
       expect(await host.stop('SIGTERM')).toEqual([0, null])
     })
