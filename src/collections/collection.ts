@@ -111,9 +111,11 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
 
   private liveDocuments(
     kind: string,
-    given: GivenQuery | undefined,
+    passed: GivenQuery | undefined,
     view: LiveDocumentsOptions['view'],
   ): Live<unknown> {
+    // The query is planned again with each read, when the caller may have changed its object.
+    const given = copyOf(passed)
     const { space, definition } = this
     // Its numbers do not matter, only what the query selects.
     const { from, to, reverse, limit, filter } = planOf(

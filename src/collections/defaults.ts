@@ -23,7 +23,7 @@ export interface DefaultsIn {
 type Filled = FilledDefaults['fields']
 
 /**
- * Like `validated`, for the input of `insert` and `put`.
+ * Like `validated`, for the input of a write.
  * @param given A copy that nobody changes.
  */
 export function* validatedWithDefaults(

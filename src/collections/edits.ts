@@ -83,7 +83,7 @@ export const storeOf = (definition: Definition, document: Fields): Edit => ({
  * @throws INVALID_KEY, VALIDATION. The edit throws ABSENT, VALIDATION, and what the function
  *   throws.
  */
-export function updateOf(definition: Definition, id: unknown, change: unknown): Edit {
+export function updateOf(definition: Definition, id: unknown, change: unknown, defaults?: DefaultsIn): Edit {
   const { name, key } = definition
   const encoded = encodeId(id, key)
   if (typeof change !== 'function' && (typeof change !== 'object' || change === null || isArray(change)))
@@ -91,8 +91,8 @@ export function updateOf(definition: Definition, id: unknown, change: unknown): 
   const taken = (typeof change === 'function' ? change : copyOf({ ...change })) as Fields | Compute
   function* updating(stored: Fields): Steps<Fields> {
     const document = yield* typeof taken === 'function'
-      ? computed(definition, stored, taken)
-      : patched(definition, stored, taken)
+      ? computed(definition, stored, taken, defaults)
+      : patched(definition, stored, taken, defaults)
     if (equalBytes(encoded, idOf(definition, document))) return document
     const message = 'an update cannot change the id; delete the document, and insert another one'
     throw invalidDocument(name, [{ message, path: [key] }])
@@ -107,16 +107,20 @@ export function updateOf(definition: Definition, id: unknown, change: unknown): 
   return { id: encoded, kind: 'update', decide }
 }
 
-function* computed(definition: Definition, stored: Fields, change: Compute): Steps<Fields> {
+/** New parts of a document, such as the elements of a list, can have random defaults, too. */
+const validatedChange = (definition: Definition, given: Fields, defaults: DefaultsIn | undefined): Steps<Fields> =>
+  defaults === undefined ? validated(definition, given) : validatedWithDefaults(definition, copyOf(given), defaults)
+
+function* computed(definition: Definition, stored: Fields, change: Compute, defaults?: DefaultsIn): Steps<Fields> {
   const given = (yield* awaited(change(copyOf(stored)))) as Fields
-  const made = yield* validated(definition, given)
+  const made = yield* validatedChange(definition, given, defaults)
   return yield* revised(definition, { stored, given, made, isPassed: () => false })
 }
 
 /** `undefined` removes a field. A field with a default cannot be absent, so it stays as it is. */
-function* patched(definition: Definition, stored: Fields, patch: Fields): Steps<Fields> {
+function* patched(definition: Definition, stored: Fields, patch: Fields, defaults?: DefaultsIn): Steps<Fields> {
   let given = { ...stored, ...patch }
-  let made = yield* validated(definition, withoutUndefined(given))
+  let made = yield* validatedChange(definition, withoutUndefined(given), defaults)
   const reset = Object.keys(patch).filter(
     name => patch[name] === undefined && fieldOf(made, name) !== undefined && Object.hasOwn(stored, name),
   )

@@ -143,7 +143,7 @@ class DocumentsInTransaction implements TransactionCollection<Fields, Fields, un
 
   /** @throws ABSENT, VALIDATION, UNIQUE, what the function throws, and as `Transaction.put`. */
   update(id: unknown, change: unknown): Promise<Fields> {
-    return this.write(() => updateOf(this.definition, id, change))
+    return this.write(() => updateOf(this.definition, id, change, this.part.access.defaults))
   }
 
   /** @throws As `Transaction.delete`. */

@@ -7,6 +7,7 @@ import { HarmonyError } from '../base/errors.ts'
 import { invalid } from '../database/options.ts'
 import type { Committed, Draft } from '../database/types.ts'
 import { decodeArgument } from './arguments.ts'
+import { KeptDefaults } from './kept-defaults.ts'
 import type { NewDraft, StoredDraft } from './outbox.ts'
 
 /** What the list of drafts does for one of them. */
@@ -23,6 +24,9 @@ export class Call implements Draft {
   stored: StoredDraft | undefined
   /** The argument, encoded. */
   readonly bytes: Uint8Array
+  readonly defaults = new KeptDefaults()
+  /** It was made through this database, so no other tab has shown it before. */
+  readonly isOwn: boolean
   state: Draft['state'] = 'kept'
   reason: string | undefined
   readonly kept: Promise<void>
@@ -32,13 +36,15 @@ export class Call implements Draft {
   private resolve: (committed: Committed) => void = () => {}
   private reject: (error: HarmonyError) => void = () => {}
 
-  constructor(host: CallHost, { id, mutator, args }: NewDraft, kept: Promise<void>) {
+  /** @param kept Undefined: it was found in the outbox. */
+  constructor(host: CallHost, { id, mutator, args }: NewDraft, kept: Promise<void> | undefined) {
     this.host = host
     this.bytes = args
     this.id = id
     this.mutator = mutator
     this.args = readable(args)
-    this.kept = kept
+    this.isOwn = kept !== undefined
+    this.kept = kept ?? Promise.resolve()
     this.committed = new Promise((resolve, reject) => {
       this.resolve = resolve
       this.reject = reject

@@ -15,6 +15,7 @@ import type { Cancel, Random } from '../platform.ts'
 import { encodeArgument } from './arguments.ts'
 import { Call, type CallHost } from './draft.ts'
 import { DraftedCore } from './drafted-core.ts'
+import { KeptDefaults } from './kept-defaults.ts'
 import { hiddenName, type Outbox, type OutboxChange, type StoredDraft } from './outbox.ts'
 import { type AnyMutator, type DraftsElsewhere, Sender, type SenderEvents } from './sender.ts'
 
@@ -54,6 +55,8 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   private readonly mutators: ReadonlyMap<string, AnyMutator>
   /** Drafts that this tab could not send when it was their turn: the id, and the code of why. */
   private readonly held = new Set<string>()
+  /** Resolves when the defaults that previews have drawn so far are stored. */
+  private saved: Promise<unknown> = Promise.resolve()
   private isOver = false
 
   private constructor(options: DraftsOptions, stored: readonly StoredDraft[]) {
@@ -119,6 +122,8 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       mutators,
       elsewhere,
       undecided: () => this.undecided(),
+      outbox: this.options.outbox.id,
+      saveDefaults: call => this.saveDefaults(call),
       // Transactions use nothing else of a core.
       over: state => createDatabase(state as Core, undefined, { collections: previewed }),
     })
@@ -139,6 +144,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     if (this.isOver) return
     this.isOver = true
     this.sender.stop()
+    await this.saved
     await this.options.outbox.close()
     for (const call of this.calls.values()) call.leave()
   }
@@ -170,6 +176,10 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     this.sentUpTo = draft.serial
     this.calls.get(draft.id)?.sending(isSending)
     this.tell()
+  }
+
+  defaultsOf({ id }: StoredDraft): KeptDefaults {
+    return this.calls.get(id)?.defaults ?? new KeptDefaults()
   }
 
   onCommitted(id: string, version: string): void {
@@ -209,6 +219,21 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     return () => cancel()
   }
 
+  /** Never rejects. If they cannot be stored, they hold until this database is closed. */
+  private saveDefaults(call: Call): Promise<void> {
+    const { era } = call.defaults
+    const saving = call.kept
+      .then(() =>
+        call.defaults.save(defaults => this.options.outbox.keepDefaults(call.stored as StoredDraft, defaults)),
+      )
+      .then(
+        () => (call.defaults.era === era ? undefined : this.drafted?.renew(true)),
+        () => {},
+      )
+    this.saved = this.saved.then(() => saving)
+    return saving
+  }
+
   private undecided(): Call[] {
     return [...this.calls.values()].filter(({ isDecided }) => !isDecided).sort(bySerial)
   }
@@ -221,11 +246,9 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     const bytes = encodeArgument(args)
     const id = hexEncode(randomBytes(random))
     const adding = outbox.add({ id, mutator, args: bytes })
-    const call = new Call(
-      this,
-      { id, mutator, args: bytes },
-      adding.then(() => {}),
-    )
+    // Its argument may be an id that an earlier draft has drawn.
+    const kept = Promise.all([adding, this.saved]).then(() => {})
+    const call = new Call(this, { id, mutator, args: bytes }, kept)
     this.calls.set(id, call)
     this.changed(true)
     adding.then(
@@ -268,11 +291,14 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   private add(stored: StoredDraft): void {
     const { id, reason } = stored
     const known = this.calls.get(id)
-    // The sender may find a draft before `add` of the outbox has returned it.
-    if (known !== undefined) known.stored ??= stored
-    if (known !== undefined) return
-    const call = new Call(this, stored, Promise.resolve())
+    if (known !== undefined) {
+      // The sender may find a draft before `add` of the outbox has returned it.
+      known.stored ??= stored
+      return known.defaults.read(stored.defaults)
+    }
+    const call = new Call(this, stored, undefined)
     call.stored = stored
+    call.defaults.read(stored.defaults)
     if (reason !== undefined) call.refuse(reason)
     this.calls.set(id, call)
   }

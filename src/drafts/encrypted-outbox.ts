@@ -1,6 +1,6 @@
 /**
- * Encrypts the drafts of an outbox: the name of the mutator, its argument, and why it was refused.
- * Loaded only for databases with an `encryptionKey`.
+ * Encrypts the drafts of an outbox: the name of the mutator, its argument, its defaults, and why
+ * it was refused. Loaded only for databases with an `encryptionKey`.
  *
  * For the outbox they are drafts of a mutator that no application has. So they stay for the tab
  * that has the key, as drafts do whose mutator a tab does not know. Drafts from before there was a
@@ -10,7 +10,14 @@ import { ByteReader, ByteWriter } from '../base/byte-codec.ts'
 import { type Cipher, type Encryption, saltBytes, sealed } from '../base/encryption.ts'
 import { hexDecode, hexEncode } from '../base/hex.ts'
 import { decodeText, encodeText } from '../base/text.ts'
-import { hiddenName, type NewDraft, type Outbox, type OutboxChange, type StoredDraft } from './outbox.ts'
+import {
+  hiddenName,
+  type NewDraft,
+  type Outbox,
+  type OutboxChange,
+  type StoredDefaults,
+  type StoredDraft,
+} from './outbox.ts'
 
 export class EncryptedOutbox implements Outbox {
   onChange: (change: OutboxChange) => void = () => {}
@@ -39,8 +46,18 @@ export class EncryptedOutbox implements Outbox {
     return (await this.outbox.drafts()).map(draft => this.decrypted(draft))
   }
 
+  async keepDefaults(draft: StoredDraft, { revision, bytes }: StoredDefaults): Promise<StoredDefaults | undefined> {
+    const own = { revision, bytes: sealed(this.cipher, bytes, aboutDefaults(draft.id)) }
+    const other = await this.outbox.keepDefaults(draft, own)
+    return other && this.decryptedDefaults(draft.id, other)
+  }
+
+  /** Without its defaults: a refused draft does not run again. */
   refuse(draft: StoredDraft, reason: string): Promise<void> {
-    return this.outbox.refuse({ ...draft, ...this.encrypted(draft) }, this.encryptedReason(draft.id, reason))
+    return this.outbox.refuse(
+      { serial: draft.serial, reason: undefined, ...this.encrypted(draft) },
+      this.encryptedReason(draft.id, reason),
+    )
   }
 
   remove(draft: StoredDraft, version: string | undefined): Promise<void> {
@@ -69,7 +86,8 @@ export class EncryptedOutbox implements Outbox {
   }
 
   /** What another key has encrypted stays as it is. */
-  private decrypted(draft: StoredDraft): StoredDraft {
+  private decrypted(given: StoredDraft): StoredDraft {
+    const draft = given.defaults ? { ...given, defaults: this.decryptedDefaults(given.id, given.defaults) } : given
     const { id, mutator, args, reason } = draft
     const content = mutator === hiddenName ? this.cipher.decrypt(args, 0, args.length, encodeText(id)) : undefined
     if (content === undefined) return draft
@@ -77,6 +95,10 @@ export class EncryptedOutbox implements Outbox {
     const name = reader.text()
     const argument = reader.rest().slice()
     return { ...draft, mutator: name, args: argument, reason: reason && this.decryptedReason(id, reason) }
+  }
+
+  private decryptedDefaults(id: string, { revision, bytes }: StoredDefaults): StoredDefaults {
+    return { revision, bytes: this.cipher.decrypt(bytes, 0, bytes.length, aboutDefaults(id))?.slice() ?? bytes }
   }
 
   private encryptedReason(id: string, reason: string): string {
@@ -90,4 +112,5 @@ export class EncryptedOutbox implements Outbox {
   }
 }
 
+const aboutDefaults = (id: string): Uint8Array => encodeText(`${id} defaults`)
 const aboutReason = (id: string): Uint8Array => encodeText(`${id} refused`)

@@ -11,7 +11,7 @@
 import { HarmonyError } from '../base/errors.ts'
 import { type NextTurn, Turns } from '../database/local/turns.ts'
 import type { Clock, Directory, Done, LogFile, Random } from '../platform.ts'
-import type { NewDraft, Outbox, StoredDraft } from './outbox.ts'
+import type { NewDraft, Outbox, StoredDefaults, StoredDraft } from './outbox.ts'
 import { decodeRecords, encodeRecord, type OutboxRecord } from './outbox-records.ts'
 
 /** Below this size, a log is not worth shortening. */
@@ -98,6 +98,11 @@ class FileOutbox implements Outbox {
     return [...drafts.values()].filter(({ serial }) => !this.failed.includes(serial))
   }
 
+  async keepDefaults({ serial }: StoredDraft, defaults: StoredDefaults): Promise<StoredDefaults | undefined> {
+    const written = await this.write(() => ({ type: 'defaults', serial, defaults }))
+    return written.type === 'defaults' && written.defaults !== defaults ? written.defaults : undefined
+  }
+
   async refuse({ serial }: StoredDraft, reason: string): Promise<void> {
     await this.write(() => ({ type: 'refusal', serial, reason }))
   }
@@ -168,7 +173,12 @@ class FileOutbox implements Outbox {
         await sync(loaded.file)
         // Only now, because a draft that is not durable must not be sent.
         for (const serial of this.failed.splice(0)) apply(loaded, { type: 'removal', serial })
-        for (const record of records) apply(loaded, record)
+        for (const [i, record] of records.entries()) {
+          apply(loaded, record)
+          // Its caller learns what is stored, which may be an earlier record of this revision.
+          if (record.type === 'defaults')
+            records[i] = { ...record, defaults: loaded.drafts.get(record.serial)?.defaults ?? record.defaults }
+        }
       })
       if (written === undefined) {
         for (const [i, { done }] of batch.entries()) done(records[i]!)
@@ -241,9 +251,16 @@ function apply(loaded: Loaded, record: OutboxRecord): void {
   else if (record.type === 'draft') {
     const { draft } = record
     loaded.next = Math.max(loaded.next, draft.serial + 1)
+    // After a crash during a compaction, the record with its defaults may be missing behind it.
+    const defaults = drafts.get(draft.serial)?.defaults
     forget(loaded, draft.serial)
-    drafts.set(draft.serial, draft)
-    loaded.liveBytes += draft.args.length
+    drafts.set(draft.serial, defaults === undefined ? draft : { ...draft, defaults })
+    loaded.liveBytes += sizeOf(drafts.get(draft.serial))
+  } else if (record.type === 'defaults') {
+    const draft = drafts.get(record.serial)
+    if (draft === undefined || record.defaults.revision <= (draft.defaults?.revision ?? 0)) return
+    drafts.set(record.serial, { ...draft, defaults: record.defaults })
+    loaded.liveBytes += sizeOf(drafts.get(record.serial)) - sizeOf(draft)
   } else if (record.type === 'refusal') {
     const draft = drafts.get(record.serial)
     if (draft !== undefined) drafts.set(record.serial, { ...draft, reason: record.reason })
@@ -252,16 +269,23 @@ function apply(loaded: Loaded, record: OutboxRecord): void {
 }
 
 function forget(loaded: Loaded, serial: number): void {
-  loaded.liveBytes -= loaded.drafts.get(serial)?.args.length ?? 0
+  loaded.liveBytes -= sizeOf(loaded.drafts.get(serial))
   loaded.drafts.delete(serial)
 }
+
+const sizeOf = (draft: StoredDraft | undefined): number =>
+  (draft?.args.length ?? 0) + (draft?.defaults?.bytes.length ?? 0)
 
 async function compactIfWasteful(loaded: Loaded): Promise<void> {
   const { file, id, next, attempted, drafts, from, liveBytes } = loaded
   if (file.end - from <= compactBytes + 4 * liveBytes) return
   loaded.from = file.end
   append(file, { type: 'outbox', id, next })
-  for (const draft of drafts.values()) append(file, { type: 'draft', draft })
+  for (const draft of drafts.values()) {
+    const { serial, defaults } = draft
+    append(file, { type: 'draft', draft })
+    if (defaults !== undefined) append(file, { type: 'defaults', serial, defaults })
+  }
   if (attempted > 0) append(file, { type: 'attempt', serial: attempted })
   await sync(file)
   file.dropFront(loaded.from)

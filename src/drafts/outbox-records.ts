@@ -14,6 +14,7 @@
  *   type 3, refusal: serial varint, reason text
  *   type 4, removal: serial varint
  *   type 5, attempt: serial varint (0: none)
+ *   type 6, defaults: serial varint, revision varint, bytes to the end
  *
  * A log may begin in the middle of a record, because a host frees only whole pieces of it, and a
  * crash may leave a damaged record before a good one. So a reader looks for the next record at
@@ -22,7 +23,7 @@
 import { ByteReader, ByteWriter } from '../base/byte-codec.ts'
 import { viewOf } from '../base/bytes.ts'
 import { crc32c } from '../base/checksum.ts'
-import type { StoredDraft } from './outbox.ts'
+import type { StoredDefaults, StoredDraft } from './outbox.ts'
 
 export type OutboxRecord =
   | { readonly type: 'outbox'; readonly id: Uint8Array; readonly next: number }
@@ -30,11 +31,12 @@ export type OutboxRecord =
   | { readonly type: 'refusal'; readonly serial: number; readonly reason: string }
   | { readonly type: 'removal'; readonly serial: number }
   | { readonly type: 'attempt'; readonly serial: number }
+  | { readonly type: 'defaults'; readonly serial: number; readonly defaults: StoredDefaults }
 
 const version = 1
 const headBytes = 17
 const idBytes = 16
-const types = ['outbox', 'draft', 'refusal', 'removal', 'attempt'] as const
+const types = ['outbox', 'draft', 'refusal', 'removal', 'attempt', 'defaults'] as const
 
 /** @param offset Where the record will be in the log. */
 export function encodeRecord(record: OutboxRecord, offset: number): Uint8Array {
@@ -55,6 +57,7 @@ export function encodeRecord(record: OutboxRecord, offset: number): Uint8Array {
   } else {
     writer.varint(record.serial)
     if (record.type === 'refusal') writer.text(record.reason)
+    if (record.type === 'defaults') writer.varint(record.defaults.revision).raw(record.defaults.bytes)
   }
   const bytes = writer.finish()
   const view = viewOf(bytes)
@@ -114,6 +117,8 @@ function decodeRecord(log: Uint8Array, from: number, to: number): OutboxRecord |
     record = { type, draft: { serial, id, mutator, reason: isRefused ? reason : undefined, args: reader.rest() } }
   } else if (type === 'refusal') record = { type, serial: reader.varint(), reason: reader.text() }
   else if (type === 'removal' || type === 'attempt') record = { type, serial: reader.varint() }
+  else if (type === 'defaults')
+    record = { type, serial: reader.varint(), defaults: { revision: reader.varint(), bytes: reader.rest() } }
   else return undefined
   return reader.done() ? record : undefined
 }

@@ -17,6 +17,8 @@
  *       order, so one note is enough.
  * OUT7  Errors are HarmonyErrors. `close` completes the calls that were made before it. Every later
  *       call rejects with CLOSED.
+ * OUT8  `keepDefaults` stores a revision only over the one before it, and resolves once that
+ *       survives a crash. Otherwise it returns what is stored, if there is such a draft.
  */
 
 /** In place of the name of a mutator: only those with the key can read it. */
@@ -31,6 +33,15 @@ export interface StoredDraft {
   readonly args: Uint8Array
   /** Why it was refused; undefined if it is undecided. */
   readonly reason: string | undefined
+  /** Absent until a preview has drawn some. */
+  readonly defaults?: StoredDefaults
+}
+
+/** What schemas have filled into the documents of a draft (`kept-defaults.ts`). */
+export interface StoredDefaults {
+  /** From 1. */
+  readonly revision: number
+  readonly bytes: Uint8Array
 }
 
 export type NewDraft = Pick<StoredDraft, 'id' | 'mutator' | 'args'>
@@ -48,6 +59,7 @@ export interface Outbox {
   onChange: (change: OutboxChange) => void
   add(draft: NewDraft): Promise<StoredDraft>
   drafts(): Promise<readonly StoredDraft[]>
+  keepDefaults(draft: StoredDraft, defaults: StoredDefaults): Promise<StoredDefaults | undefined>
   refuse(draft: StoredDraft, reason: string): Promise<void>
   /** @param version Undefined: it is dismissed. */
   remove(draft: StoredDraft, version: string | undefined): Promise<void>

@@ -11,6 +11,7 @@ import type { CoreOp, CoreSnapshot, SpaceCore } from '../database/core.ts'
 import { headOf } from '../database/encoding/document-head.ts'
 import { RangeSet } from '../database/range-set.ts'
 import { calledBy } from '../database/transaction/callers.ts'
+import type { CoreTransaction } from '../database/transaction/transaction.ts'
 import type { Database } from '../database/types.ts'
 import { decodeArgument } from './arguments.ts'
 import type { Call } from './draft.ts'
@@ -23,6 +24,10 @@ export interface PreviewHost {
   readonly mark: ExecutedMark
   readonly mutators: ReadonlyMap<string, AnyMutator>
   readonly elsewhere: DraftsElsewhere | undefined
+  /** `Outbox.id` */
+  readonly outbox: Uint8Array
+  /** Stores the defaults that a run has drawn. Never rejects. */
+  saveDefaults(call: Call): Promise<void>
   /** The undecided drafts, in order. */
   undecided(): readonly Call[]
   /** A database like the real one, over another core. */
@@ -40,7 +45,11 @@ interface Step {
   readonly trace: Trace
   /** None if it has failed. */
   readonly ops: readonly CoreOp[]
+  /** That of the defaults with which it ran. */
+  readonly era: number
 }
+
+const isCurrent = ({ call, era }: Step): boolean => call.defaults.era === era
 
 export class Preview {
   readonly state: DraftedState
@@ -51,6 +60,8 @@ export class Preview {
   private readonly steps: Step[] = []
   /** The serial of the last draft that is part of that state. Undefined: it was not read. */
   private executed: number | undefined
+  /** Of the defaults that have to be stored before they are shown. */
+  private readonly saving: Promise<void>[] = []
   private db: Pick<Database, 'transaction'> | undefined
   /** The draft that wrote a value. Made when it is first needed. */
   private byValue: Map<string, Call> | undefined
@@ -76,6 +87,8 @@ export class Preview {
     const steps = former?.steps ?? []
     const same = isSameBase ? preview.takeSame(waiting, steps) : 0
     await preview.takeOthers(waiting.slice(same), steps.slice(same), host)
+    await Promise.all(preview.saving)
+    if (!preview.steps.every(isCurrent)) return Preview.of(core, snapshot, host, preview)
     preview.ranges = new RangeSet([host.mark.range, ...preview.steps.flatMap(({ trace }) => trace.ranges)])
     return preview
   }
@@ -99,7 +112,7 @@ export class Preview {
   /** Takes over the first steps of a preview of the same state, and returns how many. */
   private takeSame(calls: readonly Call[], steps: readonly Step[]): number {
     for (const [i, step] of steps.entries()) {
-      if (step.call !== calls[i] || step.trace.reach === 'none') break
+      if (step.call !== calls[i] || step.trace.reach === 'none' || !isCurrent(step)) break
       this.take(step)
     }
     return this.steps.length
@@ -107,7 +120,9 @@ export class Preview {
 
   /** @param steps Of drafts that have run on other data, or after other drafts. */
   private async takeOthers(calls: readonly Call[], steps: readonly Step[], host: PreviewHost): Promise<void> {
-    const known = new Map(steps.filter(({ trace }) => trace.reach === 'any state').map(step => [step.call, step]))
+    const known = new Map(
+      steps.filter(step => step.trace.reach === 'any state' && isCurrent(step)).map(step => [step.call, step]),
+    )
     await this.state.prepare(calls.flatMap(call => known.get(call)?.trace ?? []))
     for (const call of calls) {
       const step = known.get(call)
@@ -126,9 +141,13 @@ export class Preview {
     const mutator = mutators.get(call.mutator)
     const trace = new Trace()
     let ops: readonly CoreOp[] = []
+    // The ids of a guest follow from the serial.
+    if (elsewhere !== undefined) await call.kept.catch(() => {})
+    const { era } = call.defaults
     if (hanging.has(call)) trace.reach = 'none'
-    if (mutator === undefined || hanging.has(call)) return { call, trace, ops }
+    if (mutator === undefined || hanging.has(call)) return { call, trace, ops, era }
     let running: Promise<unknown> | undefined
+    let isFirst = (): boolean => true
     this.state.trace = trace
     this.state.onWrite = written => {
       ops = written
@@ -137,6 +156,9 @@ export class Preview {
     try {
       await this.db.transaction(
         async tx => {
+          const { defaults } = tx as CoreTransaction
+          isFirst = call.defaults.lend(defaults)
+          if (call.stored !== undefined) elsewhere?.shareIds?.(defaults, host.outbox, call.stored.serial)
           running = Promise.resolve(mutator(calledBy(tx, elsewhere?.who()), decodeArgument(call.bytes)))
           await running
         },
@@ -155,6 +177,12 @@ export class Preview {
     } finally {
       this.state.trace = undefined
     }
-    return { call, trace, ops }
+    if (!isFirst()) return this.run(call, host)
+    if (!call.defaults.isSaved) {
+      const saving = host.saveDefaults(call)
+      // Another tab may have shown others already. The screen does not wait for a draft made here.
+      if (!call.isOwn) this.saving.push(saving)
+    }
+    return { call, trace, ops, era }
   }
 }

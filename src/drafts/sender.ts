@@ -9,11 +9,14 @@
  */
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../base/errors.ts'
 import type { Core } from '../database/core.ts'
+import type { TransactionDefaults } from '../database/transaction/defaults.ts'
+import type { CoreTransaction } from '../database/transaction/transaction.ts'
 import type { Database, Transaction, Who } from '../database/types.ts'
 import type { Cancel } from '../platform.ts'
 import { decodeArgument } from './arguments.ts'
 import { ExecutedMark } from './executed-mark.ts'
 import { hangs } from './hanging.ts'
+import type { KeptDefaults } from './kept-defaults.ts'
 import type { Outbox, StoredDraft } from './outbox.ts'
 import { refusalOf } from './refusal.ts'
 
@@ -43,6 +46,8 @@ export interface DraftsElsewhere {
   readonly who: () => Who
   /** @throws UNAUTHORIZED if the outbox belongs to another user than the present one. */
   assertOwner(): void
+  /** Lets a run for the screen draw the ids that the host will draw. */
+  shareIds?(defaults: TransactionDefaults, outbox: Uint8Array, serial: number): void
   /** @throws What keeps the draft from being decided now. */
   execute(draft: StoredDraft, attempt: Attempt): Promise<Outcome>
 }
@@ -50,6 +55,8 @@ export interface DraftsElsewhere {
 /** Hears what becomes of the drafts that are sent here. */
 export interface SenderEvents {
   onSending(draft: StoredDraft, isSending: boolean): void
+  /** Called after `onSending`. */
+  defaultsOf(draft: StoredDraft): KeptDefaults
   onCommitted(id: string, version: string): void
   onRefused(id: string, reason: string, cause: unknown): void
   /**
@@ -72,6 +79,9 @@ export function untraceable(): Outcome {
     'the storage of this device was restored or cleared in part, so it is not known whether this was done; look, and repeat it if not'
   return { reason, cause: new HarmonyError('COMMIT_UNKNOWN', reason) }
 }
+
+/** Ends a run of the sender if a preview has shown other defaults meanwhile. */
+const overtaken = Symbol('overtaken')
 
 const away = (room: string | undefined): HarmonyError =>
   new HarmonyError('NOT_MEMBER', `it waits until this database is a member of the room "${room}"`)
@@ -220,31 +230,34 @@ export class Sender {
     }
   }
 
-  private async execute(
-    { serial, args, mutator: name }: StoredDraft,
-    mutator: AnyMutator,
-    { isRepeated, note }: Attempt,
-  ): Promise<Outcome> {
-    const { db, core } = this.options
+  private async execute(draft: StoredDraft, mutator: AnyMutator, attempt: Attempt): Promise<Outcome> {
+    const { db, core, events } = this.options
+    const { serial, args, mutator: name } = draft
+    const defaults = events.defaultsOf(draft)
     let running: Promise<unknown> | undefined
     let isNew = true
-    await note()
+    await attempt.note()
     try {
       await db.transaction(async tx => {
         isNew = await this.mark.pass(tx, serial)
         if (!isNew) return
+        const own = tx as CoreTransaction
+        const isFirst = defaults.lend(own.defaults)
         // Decoded for each attempt, because a mutator may change what it gets.
         running = Promise.resolve(mutator(tx, decodeArgument(args)))
         await running
+        await own.documentsWritten()
+        if (!isFirst()) throw overtaken
       })
     } catch (cause) {
+      if (cause === overtaken) return this.execute(draft, mutator, attempt)
       const reason = refusalOf(cause)
       if (reason !== undefined) return { reason, cause }
       if (running === undefined || !isHarmonyError(cause, 'TIMEOUT') || !(await hangs(core.clock, running))) throw cause
       // All drafts after it would wait, too.
       return { reason: `${name} does not return; a mutator may await nothing but its transaction`, cause }
     }
-    if (!isNew && !isRepeated) return untraceable()
+    if (!isNew && !attempt.isRepeated) return untraceable()
     try {
       return { version: await this.mark.version() }
     } catch (cause) {

@@ -60,6 +60,11 @@ export class DocumentRights {
     this.text = JSON.stringify(texts)
   }
 
+  /** Whether this guest may read any document of a collection. */
+  opens(collection: string): boolean {
+    return this.scopes.has(collection)
+  }
+
   /** For `get`: what is not readable there is absent from the answer (`visible`). */
   refusesKey(key: Uint8Array): HarmonyError | undefined {
     if (!this.documents.isKnown) return restoring()

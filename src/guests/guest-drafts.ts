@@ -17,6 +17,7 @@ import { hexEncode } from '../base/hex.ts'
 import { type DraftsElsewhere, type Outcome, untraceable } from '../drafts/sender.ts'
 import { versionOf } from '../shard/versioned.ts'
 import { visitorName } from './door.ts'
+import { draftIds } from './draft-ids.ts'
 import type { GuestCore } from './guest-core.ts'
 import { otherUser } from './host-link.ts'
 
@@ -65,6 +66,10 @@ export function draftsOf(core: GuestCore, note: Note = noteHere()): DraftsElsewh
   return {
     who: () => core.who(),
     assertOwner,
+    shareIds(defaults, outbox, serial) {
+      const taken = new Set(defaults.earlier.flatMap(({ fields }) => fields.map(([, value]) => value)))
+      defaults.newId = draftIds(owner, hexEncode(outbox), serial, taken)
+    },
     async execute({ serial, mutator: name, args }, { outbox, isRepeated, note: noteAttempt }) {
       assertOwner()
       const run = hexEncode(outbox)

@@ -21,6 +21,7 @@ import type { Clock } from '../platform.ts'
 import { parseVersion } from '../shard/versioned.ts'
 import type { Answer } from './answers.ts'
 import { type Admitted, isBlockedBy } from './blocked-guests.ts'
+import { deriveIds } from './call-ids.ts'
 import { checkConditions } from './conditions.ts'
 import { restoring } from './document-rights.ts'
 import { DocumentWrites, type DocumentWritesHost } from './document-writes.ts'
@@ -48,7 +49,7 @@ import type { WriteRules } from './write-rules.ts'
 export interface WritesHost extends DocumentWritesHost, WorkTimeHost {
   readonly db: Pick<Database, 'begin'>
   /** Below `db`. */
-  readonly core: Pick<SpaceCore, 'lineage'>
+  readonly core: Pick<SpaceCore, 'lineage' | 'getMany'>
   readonly clock: Pick<Clock, 'now' | 'wall' | 'after'>
   readonly writeRules: WriteRules
   readonly calls: GuestCalls
@@ -64,7 +65,7 @@ export interface Writer extends Admitted {
   readonly who: Who
   readonly visitor: string
   readonly run: string
-  readonly rights: Pick<RightsWatch, 'in' | 'reach'>
+  readonly rights: Pick<RightsWatch, 'in' | 'reach' | 'current'>
   /** Milliseconds of the event loop that it has left. */
   readonly busy: Budget
 }
@@ -216,7 +217,12 @@ export class GuestWrites {
   }
 
   private async apply(tx: CoreTransaction, request: WriteRequest | CallRequest): Promise<void> {
-    if (request.type === 'call') return this.host.calls.run(request, this.writer.who, tx)
+    if (request.type === 'call') {
+      const { who, rights } = this.writer
+      const checkIds = deriveIds(tx, request, { user: who.id, rights: rights.current.documents, core: this.host.core })
+      await this.host.calls.run(request, who, tx)
+      return checkIds()
+    }
     const { documents } = this.host
     if (documents === undefined || !concernsRows(request)) return this.applyWrite(tx, request)
     const { numbering } = documents

@@ -5,6 +5,7 @@ import { callsTo } from './page-calls.ts'
 
 serveTabs()
 const call = callsTo<typeof import('./drafts-page.ts')>('./drafts-page.ts')
+const tasks = callsTo<typeof import('./draft-ids-page.ts')>('./draft-ids-page.ts')
 
 const kept = (seat: number, by: string) => [{ seat, by }, 'kept', null]
 const refused = [{ seat: 2, by: 'a' }, 'refused', 'taken by ada']
@@ -61,4 +62,20 @@ test('a draft is refused after the user has cleared the data of the site, and no
   await page.reload()
   await call(page, 'start')
   expect(await call(page, 'tryToBook', 4)).toBe('kept')
+})
+
+test('all tabs show the id that a draft has drawn, and hear of a draft made just before close', async ({ context }) => {
+  const [a, b] = [await tab(context), await tab(context)] as [Page, Page]
+  for (const page of [a, b]) await tasks(page, 'start', false)
+  await tasks(a, 'add')
+  await expect.poll(() => tasks(b, 'onScreen')).toHaveLength(1)
+  const [{ id }] = (await tasks(b, 'onScreen')) as [{ id: string }]
+  await expect.poll(() => tasks(a, 'onScreen')).toEqual([{ id, done: false }])
+
+  await tasks(a, 'tickAndClose', id)
+  await expect.poll(() => tasks(b, 'onScreen')).toEqual([{ id, done: true }])
+  await tasks(b, 'close')
+  await a.reload()
+  await tasks(a, 'start', true)
+  await expect.poll(() => tasks(a, 'stored')).toEqual([{ id, done: true }])
 })

@@ -5,8 +5,8 @@
  *   store    key      value
  *   about    'id'     Uint8Array: `Outbox.id`
  *            'sent'   number: `Outbox.attempted`
- *   drafts   serial   { id, mutator, args, reason }, as `StoredDraft`; serials come from IndexedDB,
- *                     which never gives one out again
+ *   drafts   serial   { id, mutator, args, reason, defaults }, as `StoredDraft`; serials come from
+ *                     IndexedDB, which never gives one out again
  *
  * The Web Lock of the same name makes one tab the sender, and the BroadcastChannel of that name
  * tells the others what it did. A connection can end by itself, for example when the browser's
@@ -19,7 +19,7 @@
 import { type DBSchema, type IDBPDatabase, openDB } from 'idb'
 import { equalBytes } from '../../../src/base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
-import type { NewDraft, Outbox, OutboxChange, StoredDraft } from '../../../src/drafts/outbox.ts'
+import type { NewDraft, Outbox, OutboxChange, StoredDefaults, StoredDraft } from '../../../src/drafts/outbox.ts'
 import { pageLocks } from './page-locks.ts'
 
 interface Schema extends DBSchema {
@@ -43,6 +43,8 @@ class SharedOutbox implements Outbox {
   private readonly name: string
   private readonly channel: BroadcastChannel
   private connection: Promise<IDBPDatabase<Schema>> | undefined
+  /** Calls that `close` waits for. */
+  private readonly pending = new Set<Promise<unknown>>()
   private closed = false
 
   constructor(name: string) {
@@ -88,6 +90,17 @@ class SharedOutbox implements Outbox {
     })
   }
 
+  keepDefaults({ serial }: StoredDraft, defaults: StoredDefaults): Promise<StoredDefaults | undefined> {
+    return this.use(async db => {
+      const transaction = db.transaction('drafts', 'readwrite', strict)
+      const draft = await transaction.store.get(serial)
+      const isNext = draft !== undefined && defaults.revision > (draft.defaults?.revision ?? 0)
+      if (isNext) await transaction.store.put({ ...draft, defaults }, serial)
+      await transaction.done
+      return isNext ? undefined : draft?.defaults
+    })
+  }
+
   async refuse(draft: StoredDraft, reason: string): Promise<void> {
     const { serial, ...rest } = { ...draft, reason }
     await this.use(async db => {
@@ -125,23 +138,28 @@ class SharedOutbox implements Outbox {
 
   async close(): Promise<void> {
     this.closed = true
-    // Requests that have been made complete before the connection closes.
+    await Promise.allSettled(this.pending)
     const db = await this.connection?.catch(() => undefined)
     db?.close()
     this.channel.close()
   }
 
+  /** Also for the calls that `close` waits for: another tab can send those drafts. */
   private tell(change: OutboxChange): void {
-    if (!this.closed) this.channel.postMessage(change)
+    this.channel.postMessage(change)
   }
 
   private async use<T>(run: (db: IDBPDatabase<Schema>) => Promise<T>): Promise<T> {
     if (this.closed) throw new HarmonyError('CLOSED', 'this database was closed; open it again')
     this.connection ??= this.connect()
+    const running = this.connection.then(run)
+    this.pending.add(running)
     try {
-      return await run(await this.connection)
+      return await running
     } catch (cause) {
       throw isHarmonyError(cause) ? cause : storageError(cause)
+    } finally {
+      this.pending.delete(running)
     }
   }
 

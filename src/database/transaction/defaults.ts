@@ -3,7 +3,7 @@
  * the same function gets the same values (`collections/defaults.ts`).
  */
 
-/** Of one `insert` or `put`. A plain value that can be stored. */
+/** Of one write. A plain value that can be stored. */
 export interface FilledDefaults {
   /** As `Place.name`. */
   readonly space: string

@@ -453,6 +453,12 @@ export class CoreTransaction implements OpenTransaction, Expiring, WholeTransact
     this.committing = true
   }
 
+  /** Waits for those writes while the transaction stays open. The commit reports their errors. */
+  async documentsWritten(): Promise<void> {
+    await this.inHome?.finish().catch(() => {})
+    for (const part of this.others?.values() ?? []) await part.finishDocuments()?.catch(() => {})
+  }
+
   private commitAcross(others: readonly SpacePart[]): Promise<Committed> {
     const { isolation, idempotencyKey } = this.options
     return commitAcross(this.ownPart(), others, { isolation, idempotencyKey, timeoutMs: this.leftMs() })

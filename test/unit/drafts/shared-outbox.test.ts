@@ -32,6 +32,7 @@ async function profile(core = new MemoryCore()) {
         return draft
       },
       drafts: () => stored.drafts(),
+      keepDefaults: (draft, defaults) => stored.keepDefaults(draft, defaults),
       async refuse(draft, reason) {
         await stored.refuse(draft, reason)
         tell({ type: 'refused', draft: { ...draft, reason } })

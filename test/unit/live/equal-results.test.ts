@@ -91,6 +91,17 @@ describe('a live query', () => {
     expect(first.current?.map(({ id }) => id)).toEqual([2, 8])
     expect(first.current?.[0]).toBe(changed)
   })
+
+  it('is the query of its call', async () => {
+    const { list } = await open()
+    const query = { index: 'bySize' as const, eq: [1] as [number], after: { id: 2, size: 1 } }
+    const live = list.live(query)
+    query.eq[0] = 7
+    query.after.id = 4
+    expect((await shownBy(live, () => true)).map(({ id }) => id)).toEqual([4, 6])
+    await list.insert({ id: 3, size: 1 })
+    expect(live.current?.map(({ id }) => id)).toEqual([3, 4, 6])
+  })
 })
 
 it.each(['query', 'function'])('a %s shows another object when a draft is committed', async kind => {
