@@ -306,7 +306,7 @@ export abstract class CoreKeySpace<C extends SpaceCore> implements KeySpace, Rea
     this.assertOpen()
     const { core, whole } = this
     const { spool } = this.layers
-    const declared = this.layers.collections?.declared ?? []
+    const declared = this.layers.collections?.declared ?? this.layers.declared ?? []
     await importInto({ core, whole, spool, declared, ended: () => this.ended() }, file, options)
   }
 

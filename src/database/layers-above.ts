@@ -1,6 +1,6 @@
 /** What `open` puts on top of this layer, or lends it, for the database and all its spaces. */
 import type { OpenSpool } from './backup/spool.ts'
-import type { CollectionLayer } from './collection-layer.ts'
+import type { CollectionLayer, DeclaredCollection } from './collection-layer.ts'
 import type { StartLive } from './lives.ts'
 import type { StartRoomCalls } from './room-calls.ts'
 import type { StartTransactions } from './transaction/runner.ts'
@@ -8,6 +8,8 @@ import type { StartTransactions } from './transaction/runner.ts'
 export interface LayersAbove<C = unknown> {
   /** If the database was opened with collections. */
   readonly collections?: CollectionLayer<C> | undefined
+  /** For a tool without collections: those of the app that uses the data, if they are known. */
+  readonly declared?: readonly DeclaredCollection[]
   /** Keeps live results up to date. Without it, there are none. */
   readonly live?: StartLive
   /** Whether live results show more than there is. */

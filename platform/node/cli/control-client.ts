@@ -5,7 +5,14 @@
  * frozen or gone fails all pending calls. After that the client is closed for good.
  */
 import { WebSocket } from 'ws'
-import { type Core, connectCore, type ErrorCode, HarmonyError, rememberHost } from '../../../src/index.ts'
+import {
+  type Core,
+  connectCore,
+  type DeclaredCollection,
+  type ErrorCode,
+  HarmonyError,
+  rememberHost,
+} from '../../../src/index.ts'
 import { nodeClock } from '../host.ts'
 import { frameBytesMax, portOf, unknownFrameCode } from './control-port.ts'
 
@@ -23,9 +30,13 @@ export interface ControlAddress {
 /**
  * Undefined if nothing listens at the address, or if its listener rejects the token: then the peer
  * that wrote the address is gone.
+ * @param onDeclared Called with the collections of the peer's rules.
  * @throws HarmonyError TIMEOUT, VERSION_MISMATCH, CLOSED
  */
-export async function connectControl(address: ControlAddress): Promise<Core | undefined> {
+export async function connectControl(
+  address: ControlAddress,
+  onDeclared?: (declared: readonly DeclaredCollection[]) => void,
+): Promise<Core | undefined> {
   const socket = await openSocket(address)
   if (socket === undefined) return undefined
   let lose: (reason: string, code?: ErrorCode) => void = () => {}
@@ -42,7 +53,8 @@ export async function connectControl(address: ControlAddress): Promise<Core | un
   const silent = (): void => lose('the running peer does not answer', 'TIMEOUT')
   const late = setTimeout(silent, connectTimeoutMs)
   onSilence(socket, silent)
-  const { core } = await connecting.finally(() => clearTimeout(late))
+  const { core, about } = await connecting.finally(() => clearTimeout(late))
+  if (Array.isArray(about)) onDeclared?.(about)
   rememberHost(core, () => {
     throw new HarmonyError('VALIDATION', 'commands cannot list the guests of a running peer')
   })

@@ -13,7 +13,7 @@ import { createHash, timingSafeEqual } from 'node:crypto'
 import type http from 'node:http'
 import type { Duplex } from 'node:stream'
 import { type WebSocket, WebSocketServer } from 'ws'
-import { type Core, clientCoreOf, exposeCore, HarmonyError } from '../../../src/index.ts'
+import { type Core, clientCoreOf, type DeclaredCollection, exposeCore, HarmonyError } from '../../../src/index.ts'
 import { refuseUpgrade } from '../signaling/server.ts'
 import { frameBytesMax, portOf, unknownFrameCode } from './control-port.ts'
 
@@ -28,9 +28,18 @@ export interface ControlEndpoint {
 
 /**
  * Serves the core on upgrades to `/control`. Upgrades to other paths are left to other listeners.
+ * @param declared The collections of the peer's rules. A restore checks its file against them.
  */
-export function attachControl(server: http.Server, core: Core, token: string, idleMs = idleMsMax): ControlEndpoint {
+export function attachControl(
+  server: http.Server,
+  core: Core,
+  token: string,
+  idleMs = idleMsMax,
+  declared: readonly DeclaredCollection[] = [],
+): ControlEndpoint {
   const acceptor = new WebSocketServer({ noServer: true, maxPayload: frameBytesMax, perMessageDeflate: false })
+
+  const about = declared.map(({ name, key, version }) => ({ name, key, version }))
 
   function onUpgrade(request: http.IncomingMessage, socket: Duplex, head: Buffer): void {
     if ((request.url ?? '').split('?', 1)[0] !== controlPath) return
@@ -40,7 +49,7 @@ export function attachControl(server: http.Server, core: Core, token: string, id
       return refuseUpgrade(socket, '401 Unauthorized')
     }
     if (acceptor.clients.size >= connectionsMax) return refuseUpgrade(socket, '503 Service Unavailable')
-    acceptor.handleUpgrade(request, socket, head, webSocket => serve(webSocket, core, idleMs))
+    acceptor.handleUpgrade(request, socket, head, webSocket => serve(webSocket, core, idleMs, about))
   }
 
   server.on('upgrade', onUpgrade)
@@ -53,7 +62,7 @@ export function attachControl(server: http.Server, core: Core, token: string, id
   }
 }
 
-function serve(socket: WebSocket, core: Core, idleMs: number): void {
+function serve(socket: WebSocket, core: Core, idleMs: number, about: readonly DeclaredCollection[]): void {
   socket.on('error', () => {})
   closeWhenDead(socket, idleMs)
   const port = portOf(socket, () => {
@@ -61,7 +70,7 @@ function serve(socket: WebSocket, core: Core, idleMs: number): void {
     socket.send('unknown message')
     socket.close(unknownFrameCode, 'unknown message')
   })
-  exposeCore(port, async () => ({ core: { ...clientCoreOf(core), ...keptForServe }, about: undefined }))
+  exposeCore(port, async () => ({ core: { ...clientCoreOf(core), ...keptForServe }, about }))
 }
 
 function closeWhenDead(socket: WebSocket, idleMs: number): void {

@@ -102,7 +102,7 @@ export async function serve(options: ServeOptions, output: Output, stopped: Prom
     const onLimit = (message: string): void => tell('limit', { message }, [`signalling: ${message}`])
     const signaling = attachSignaling(server, { path: signalPath, trustProxy, onLimit })
     closers.push(signaling.close)
-    const control = attachControl(server, core, token)
+    const control = attachControl(server, core, token, undefined, collections?.declared)
     closers.push(() => control.close())
     const report = (error: unknown): void => {
       const message = textOfReport(error)

@@ -5,7 +5,14 @@
 import { webcrypto } from 'node:crypto'
 import { readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { createDatabase, createLivePage, type Database, type HarmonyError, isHarmonyError } from '../../../src/index.ts'
+import {
+  createDatabase,
+  createLivePage,
+  type Database,
+  type DeclaredCollection,
+  type HarmonyError,
+  isHarmonyError,
+} from '../../../src/index.ts'
 import type { Directory } from '../../../src/platform.ts'
 import { directoryOf, encryptionOf, openNodeCore } from '../open.ts'
 import { openDirectory } from '../storage/directory.ts'
@@ -87,9 +94,10 @@ async function reach(dir: string): Promise<Target | undefined> {
   const address = await readServeFile(dir)
   if (address === undefined) return undefined
   const { connectControl } = await import('./control-client.ts')
-  const core = await connectControl(address)
+  const declared: DeclaredCollection[] = []
+  const core = await connectControl(address, told => declared.push(...told))
   if (core === undefined) return undefined
-  const db = createDatabase(core, undefined, { live: createLivePage })
+  const db = createDatabase(core, undefined, { live: createLivePage, declared })
   return { db, dir, through: 'peer', close: () => db.close() }
 }
 

@@ -14,7 +14,7 @@ import { chunksOf } from './streams.ts'
 
 /** Where a file is to be stored. */
 export interface Destination {
-  /** The collections of the app. A tool has none, and takes documents of any version. */
+  /** The collections of the app. Without them, documents of any version are taken. */
   readonly declared: readonly DeclaredCollection[]
   /** False for a single space. */
   readonly hasSpaces: boolean
