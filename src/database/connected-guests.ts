@@ -1,6 +1,5 @@
 /** The guests that this peer serves, for `db.cluster.guests()`. */
 import type { Core, SpaceCore } from './core.ts'
-import { assertMember } from './members-only.ts'
 import type { ConnectedGuest, Who } from './types.ts'
 
 const hosts = new WeakMap<Core | SpaceCore, () => readonly Who[]>()
@@ -11,7 +10,6 @@ export function rememberHost(core: SpaceCore, connected: () => readonly Who[]): 
 }
 
 export function guestsOf(core: Core): ConnectedGuest[] {
-  assertMember(core, 'list guests')
   const found = new Map<string, ConnectedGuest>()
   for (const { id, claims } of hosts.get(core)?.() ?? [])
     found.set(id, { id, claims, connections: (found.get(id)?.connections ?? 0) + 1 })

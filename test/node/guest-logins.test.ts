@@ -180,7 +180,7 @@ describe('revoke', () => {
     await start()
     const db = await guest(null)
     const { cluster } = db
-    expect(() => cluster.guests()).toThrow(expect.objectContaining({ code: 'FORBIDDEN' }))
+    expect(cluster.guests()).toEqual([])
     await expect(db.import(new Blob(['']))).rejects.toMatchObject({ code: 'FORBIDDEN' })
     await expect(cluster.revoke('shop:bob')).rejects.toMatchObject({ code: 'FORBIDDEN' })
     await expect(cluster.invite()).rejects.toMatchObject({ code: 'FORBIDDEN' })

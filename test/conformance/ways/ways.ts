@@ -19,7 +19,6 @@ const guest: Lacks = {
   import: 'FORBIDDEN',
   compaction: 'FORBIDDEN',
   'blocking guests': 'FORBIDDEN',
-  'list of guests': 'FORBIDDEN',
   'leaving the room': 'FORBIDDEN',
 }
 
