@@ -201,7 +201,7 @@ export class GuestWrites {
       throw new ForGuest(new HarmonyError('COMMIT_UNKNOWN', message))
     }
 
-    await this.time.measured(() => this.apply(tx, request))
+    await this.time.measured(tx, () => this.apply(tx, request))
     const day = dayOf(clock.wall())
     const bytes = tx.writes.ops.reduce((sum, op) => sum + bytesOf(op), used?.length ?? 0)
     if (bytes > limits.bytesPerDay) throw tooLarge(limits)

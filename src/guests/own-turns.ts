@@ -7,13 +7,16 @@
  */
 import type { Clock } from '../platform.ts'
 
+/** The time of day can be set while a turn runs. */
+const turnMsMax = 10_000
+
 interface Turn {
   readonly begin: () => void
   readonly charge: (ms: number) => void
 }
 
 export class OwnTurns {
-  private readonly clock: Pick<Clock, 'now'>
+  private readonly clock: Pick<Clock, 'wall'>
   private readonly nextTurn: (run: () => void) => void
   private readonly roundMs: number
   private readonly waiting: Turn[] = []
@@ -21,10 +24,11 @@ export class OwnTurns {
   private finished: (() => void)[] | undefined
 
   /**
+   * @param clock Its `now` leaves out long blocks of the event loop, so `wall` measures here.
    * @param nextTurn Runs callbacks in their order, each after the microtasks of the one before.
    * @param roundMs After this time, timers and I/O come before further turns.
    */
-  constructor(clock: Pick<Clock, 'now'>, nextTurn: (run: () => void) => void, roundMs: number) {
+  constructor(clock: Pick<Clock, 'wall'>, nextTurn: (run: () => void) => void, roundMs: number) {
     this.clock = clock
     this.nextTurn = nextTurn
     this.roundMs = roundMs
@@ -49,7 +53,7 @@ export class OwnTurns {
     let usedMs = 0
     const endTurn = (): void => {
       if (running === undefined) return
-      const tookMs = this.clock.now() - running.beganMs
+      const tookMs = Math.min(Math.max(0, this.clock.wall() - running.beganMs), turnMsMax)
       usedMs += tookMs
       running.turn.charge(tookMs)
       running = undefined
@@ -59,7 +63,7 @@ export class OwnTurns {
       this.nextTurn(() => {
         endTurn()
         const turn = usedMs < this.roundMs ? this.waiting.shift() : undefined
-        running = turn && { turn, beganMs: this.clock.now() }
+        running = turn && { turn, beganMs: this.clock.wall() }
         turn?.begin()
       })
     this.nextTurn(() => {

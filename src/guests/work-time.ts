@@ -1,4 +1,5 @@
 /** Charges the time that the app's code takes for the writes of one guest (`busyMsPerSecond`). */
+import type { CoreTransaction } from '../database/transaction/transaction.ts'
 import type { Budget } from '../mesh/budget.ts'
 import type { Clock } from '../platform.ts'
 import { overLimit } from './errors.ts'
@@ -17,7 +18,11 @@ export interface WorkTimeHost {
 export class WorkTime {
   private readonly host: WorkTimeHost
   private readonly budget: Budget
-  private turnEndMs = 0
+  /** Undefined outside of its turns. */
+  private turnEndMs: number | undefined
+  private next: Promise<void> | undefined
+  /** Ordinary writes fit into `turnMs`, and only `writesPerSecond` limits them. */
+  private freeMs = 0
 
   constructor(host: WorkTimeHost, budget: Budget) {
     this.host = host
@@ -33,22 +38,31 @@ export class WorkTime {
     if (waitMs > 0) await new Promise<void>(resolve => void clock.after(waitMs, resolve))
   }
 
-  /** Runs the work in turns of its own. */
-  async measured(work: () => Promise<void>): Promise<void> {
+  /** Runs the work in turns of its own, also after reads of the transaction that had to wait. */
+  async measured({ reads }: CoreTransaction, work: () => Promise<void>): Promise<void> {
+    this.freeMs = this.host.limits.turnMs
     await this.turn()
+    reads.afterWait = () => (this.turnEndMs === undefined ? this.turn() : undefined)
     await work()
     await this.host.turns.together()
   }
 
   /** Call it between the steps of the work: others go first if the turn is used up. */
   readonly pause = async (): Promise<void> => {
-    if (this.host.clock.now() >= this.turnEndMs) await this.turn()
+    if (this.turnEndMs === undefined || this.host.clock.now() >= this.turnEndMs) await this.turn()
   }
 
-  private async turn(): Promise<void> {
+  private turn(): Promise<void> {
     const { clock, limits, turns } = this.host
-    // Ordinary writes fit into a turn, and only `writesPerSecond` limits them.
-    await turns.take(tookMs => this.budget.spend(clock.now(), Math.max(0, tookMs - limits.turnMs)))
-    this.turnEndMs = clock.now() + limits.turnMs
+    const charge = (tookMs: number): void => {
+      this.turnEndMs = undefined
+      this.budget.spend(clock.now(), Math.max(0, tookMs - this.freeMs))
+      this.freeMs = Math.max(0, this.freeMs - tookMs)
+    }
+    this.next ??= turns.take(charge).then(() => {
+      this.next = undefined
+      this.turnEndMs = clock.now() + limits.turnMs
+    })
+    return this.next
   }
 }

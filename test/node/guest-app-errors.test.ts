@@ -4,6 +4,8 @@ import { readFileSync } from 'node:fs'
 import { afterEach, describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import { collection } from '../../platform/node/entry.ts'
+import { nextTurn } from '../../platform/node/host.ts'
+import type { Core } from '../../src/database/core.ts'
 import type { Database, Transaction } from '../../src/database/types.ts'
 import type { Rules, WriteRule } from '../../src/guests/rules.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
@@ -102,10 +104,9 @@ describe('a document of a guest', () => {
 })
 
 describe('the time that the code of the app takes', () => {
-  const busy = { limits: { ...limits, busyMsBurst: 10, busyMsPerSecond: 0.001 } }
-  function compute(): void {
-    for (const endMs = performance.now() + 30; performance.now() < endMs; );
-  }
+  const busy = { limits: { ...limits, busyMsBurst: 400, busyMsPerSecond: 0.001 } }
+  /** For so long that the clock of time limits takes it for a pause of the process. */
+  const compute = (): void => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 600)
 
   it('for a document is charged to its guest, and to no other one', async () => {
     const inspect = (value: unknown) => ((value as { isHard?: true }).isHard ? compute() : undefined)
@@ -119,11 +120,14 @@ describe('the time that the code of the app takes', () => {
     await (await page()).insert({ id: 3 })
   })
 
-  it('counts also after a function has awaited its transaction', async () => {
+  it('counts also after a function has waited for the disk', async () => {
     const hard = async (tx: Transaction) => tx.get('a').then(compute)
     const write = { all: { prefix: [], allow: () => true } }
     host = await startHost({ version: 1, calls: { hard }, write, guests: busy })
     const guest = await host.guest({ hard() {} })
+    const core = host.core as { getMany: Core['getMany'] }
+    const getMany = core.getMany.bind(core)
+    core.getMany = (keys, options) => new Promise<void>(nextTurn).then(() => getMany(keys, options))
     await guest.mutate.hard().committed
     await expect(guest.put('a', 1)).rejects.toThrow('limit busyMsPerSecond')
   })

@@ -75,6 +75,8 @@ export class TransactionReads {
   isOfMoment = false
   /** Reads in flight, which still need the state. The application may not have awaited them. */
   private underWayCount = 0
+  /** A read that has waited also waits for this. Hosts of guests measure what follows it. */
+  afterWait: (() => Promise<void> | undefined) | undefined
 
   constructor(core: SpaceCore, options: AttemptOptions, writes: OwnWrites, transaction: ReadingTransaction) {
     this.core = core
@@ -445,6 +447,7 @@ export class TransactionReads {
     return read.finally(() => {
       this.underWayCount--
       if (this.transaction.end !== undefined) this.release()
+      return this.afterWait?.()
     })
   }
 }

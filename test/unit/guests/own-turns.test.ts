@@ -5,7 +5,7 @@ import { OwnTurns } from '../../../src/guests/own-turns.ts'
 
 it('charges each turn with its own microtasks, and lets others in after a long one', async () => {
   let nowMs = 0
-  const turns = new OwnTurns({ now: () => nowMs }, nextTurn, 5)
+  const turns = new OwnTurns({ wall: () => nowMs }, nextTurn, 5)
   const events: string[] = []
   const work = async (name: string, steps: number): Promise<void> => {
     await turns.take(ms => events.push(`${name} took ${ms}`))
