@@ -91,6 +91,8 @@ export class CoreDatabase extends CoreKeySpace<Core> implements Database {
   }
 
   takeDrafts(drafts: DatabaseDrafts): void {
+    // It was closed while its outbox was opening.
+    if (this.closing !== undefined) return void drafts.close().catch(() => {})
     this.ownDrafts = drafts
     this.layers = drafts.below(this.layers)
     this.named.clear()

@@ -10,6 +10,7 @@ import type { DatabaseEvent, Signaling } from '../database/types.ts'
 import {
   callsIn,
   enveloped,
+  failure,
   isAcknowledgement,
   isOpeningCall,
   type OpenedPeer,
@@ -60,6 +61,12 @@ export function exposeCore(port: RpcPort, open: (request: unknown) => Promise<Op
       await (await core()).join({ ...options, ownSignaling: signaling === undefined ? undefined : { connect } })
     },
   })
+  port.addEventListener('messageerror', () => {
+    if (opened !== undefined) return
+    const message = 'the worker could not read the options of open: this host cannot pass one of them between threads'
+    // That was the first call.
+    port.postMessage(openingAnswer({ id: 1 }, failure(new HarmonyError('VALIDATION', message))), [])
+  })
   port.addEventListener('close', () => {
     opened?.then(made => made.core.close()).catch(() => {})
   })
@@ -68,9 +75,10 @@ export function exposeCore(port: RpcPort, open: (request: unknown) => Promise<Op
     if (calls !== undefined) call(calls)
     if (!isOpeningCall(data)) return
     const [protocol, request] = data.argumentList
-    enveloped(() => openOnce(protocol.value, request.value)).then(answer =>
-      port.postMessage(openingAnswer(data, answer), []),
-    )
+    enveloped(() => openOnce(protocol.value, request.value))
+      .then(answer => port.postMessage(openingAnswer(data, answer), []))
+      // The answer could not be cloned.
+      .catch(error => port.postMessage(openingAnswer(data, failure(error)), []))
   })
   port.start?.()
 }

@@ -67,7 +67,9 @@ export async function enveloped<T>(run: () => T | Promise<T>): Promise<Envelope<
 
 export function failure(error: unknown): Envelope<never> {
   if (isHarmonyError(error)) return { ok: false, error: errorToRecord(error) }
-  return { ok: false, fault: error instanceof Error ? (error.stack ?? error.message) : String(error) }
+  const [text, stack] = [String(error), error instanceof Error ? (error.stack ?? '') : '']
+  // Only V8 begins a stack with the error's name and message.
+  return { ok: false, fault: stack.startsWith(text) ? stack : `${text}\n${stack}`.trimEnd() }
 }
 
 /** @throws The error of the other side. */
@@ -173,7 +175,11 @@ export interface OpeningCall {
 export const isOpeningCall = (data: unknown): data is OpeningCall =>
   (data as { readonly type?: unknown } | undefined)?.type === 'APPLY'
 
-export const openingAnswer = ({ id }: OpeningCall, value: Envelope<OpenedPeer>): object => ({ id, type: 'RAW', value })
+export const openingAnswer = ({ id }: Pick<OpeningCall, 'id'>, value: Envelope<OpenedPeer>): object => ({
+  id,
+  type: 'RAW',
+  value,
+})
 
 /** The calls in a message of the page. */
 export const callsIn = (data: unknown): readonly Call[] | undefined =>

@@ -137,3 +137,19 @@ test('transactions wait for their script, and keys and values do not', async ({ 
     await db.close()`,
   )
 })
+
+for (const script of ['open', 'inlined-worker', 'drafts']) {
+  test(`open gives up on a script that never arrives: ${script}`, async ({ page }) => {
+    await page.clock.install()
+    const requested = new Promise(resolve => void page.route(new RegExp(`/${script}-\\w+\\.js$`), resolve))
+    const running = runs(
+      page,
+      `${opening}
+      const error = await open({ name: 'app', mutators: {} }).catch(error => error)
+      equal([error.code, error.message.split(';')[0]], ['TIMEOUT', 'a script of HarmonyDB has not arrived'])`,
+    )
+    await requested
+    await page.clock.runFor(61_000)
+    await running
+  })
+}

@@ -4,27 +4,37 @@ import type { EncryptionKey } from '../../../src/database/types.ts'
 import { type DraftsHost, openDrafts } from '../../../src/drafts/open-drafts.ts'
 import type { Outbox } from '../../../src/drafts/outbox.ts'
 import type { Random } from '../../../src/platform.ts'
+import type { Opening } from './opening.ts'
 import { openSharedOutbox } from './shared-outbox.ts'
+import { forOutbox } from './waits.ts'
 
 const random: Random = {
   fill: bytes => void crypto.getRandomValues(bytes as Uint8Array<ArrayBuffer>),
 }
 
-/** @param outbox The name of the outbox. Undefined: it is in memory. */
-export async function openPageDrafts(
-  db: object,
-  host: Omit<DraftsHost, 'outbox' | 'random'>,
-  outbox: string | undefined,
-  key: EncryptionKey | undefined,
-): Promise<void> {
-  const opened = await (outbox === undefined
-    ? (await import('./memory-outbox.ts')).openMemoryOutbox(random)
-    : openStored(outbox, key))
-  await openDrafts(db, { ...host, outbox: opened, random })
+export interface PageDraftsHost extends Omit<DraftsHost, 'outbox' | 'random'> {
+  /** Learns when the scripts are there, and the outbox is waited for. */
+  readonly opening?: Opening
 }
 
-async function openStored(name: string, key: EncryptionKey | undefined): Promise<Outbox> {
-  if (key === undefined) return openSharedOutbox(name)
+/** @param name Of the outbox. Undefined: it is in memory. */
+export async function openPageDrafts(
+  db: object,
+  { opening, ...host }: PageDraftsHost,
+  name: string | undefined,
+  key: EncryptionKey | undefined,
+): Promise<void> {
+  const openOutbox = await loadOutbox(name, key)
+  opening?.step(forOutbox)
+  await openDrafts(db, { ...host, outbox: await openOutbox(), random })
+}
+
+async function loadOutbox(name: string | undefined, key: EncryptionKey | undefined): Promise<() => Promise<Outbox>> {
+  if (name === undefined) {
+    const { openMemoryOutbox } = await loadPart(() => import('./memory-outbox.ts'), 'openMemoryOutbox')
+    return () => openMemoryOutbox(random)
+  }
+  if (key === undefined) return () => openSharedOutbox(name)
   const { encryptedOutbox } = await loadPart(() => import('./encryption.ts'), 'encryptedOutbox')
-  return encryptedOutbox(await openSharedOutbox(name), key, random)
+  return async () => encryptedOutbox(await openSharedOutbox(name), key, random)
 }

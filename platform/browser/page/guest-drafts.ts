@@ -1,10 +1,9 @@
 /** The drafts of a guest in a page. `open` loads this module only for guests with mutators. */
 import type { EncryptionKey } from '../../../src/database/types.ts'
-import type { DraftsHost } from '../../../src/drafts/open-drafts.ts'
 import type { GuestCore } from '../../../src/guests/guest-core.ts'
 import { draftsOf } from '../../../src/guests/guest-drafts.ts'
 import { noteIn } from './device-note.ts'
-import { openPageDrafts } from './drafts.ts'
+import { openPageDrafts, type PageDraftsHost } from './drafts.ts'
 
 /**
  * Each user of this browser profile has an outbox of their own for each room. All tabs share it.
@@ -16,7 +15,7 @@ export async function openGuestDrafts(
   db: object,
   core: GuestCore,
   name: string,
-  given: Pick<DraftsHost, 'mutators' | 'onEvent'>,
+  given: Pick<PageDraftsHost, 'mutators' | 'onEvent' | 'opening'>,
   key: EncryptionKey | undefined,
 ): Promise<void> {
   const { locks } = navigator as { readonly locks?: unknown }

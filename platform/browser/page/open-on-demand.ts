@@ -4,18 +4,19 @@
  */
 import { loadPart } from '../../../src/database/load-part.ts'
 import type { CollectionDefinitions, Database, NoNames, OpenOptions } from '../../../src/database/types.ts'
+import { Opening } from './opening.ts'
 
 /**
  * Opens the database with this name: a durable copy that belongs to this tab, and is not shared
  * until it joins a room.
  * @throws HarmonyError VALIDATION, LOCKED, CORRUPT, QUOTA, STORAGE_LOST, VERSION_MISMATCH, TIMEOUT
- *   (a script could not be loaded).
+ *   (a script could not be loaded, or the browser does not answer).
  */
 export async function open<const C extends CollectionDefinitions = NoNames, M = NoNames>(
   nameOrOptions: string | OpenOptions<C, M>,
 ): Promise<Database<C, M>> {
   requestWorker(nameOrOptions)
-  const page = await loadPart(() => import('./open.ts'), 'open')
+  const page = await new Opening().run(() => loadPart(() => import('./open.ts'), 'open'))
   return page.open(nameOrOptions)
 }
 

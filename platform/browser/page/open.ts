@@ -8,8 +8,9 @@
  *       lives, also while it opens the database. Pending and later calls then reject with CLOSED.
  * OPEN3  `pagehide` closes the database, or ends its opening: a document in the back/forward cache
  *       may lose its locks, and other peers rely on hearing that a tab is gone. A page restored
- *       from that cache has to open the database again. Safari freezes its worker before that has
- *       closed, and the next page would find the storage and the room taken. So the worker is ended.
+ *       from that cache has to open the database again. WebKit freezes a page and its worker before
+ *       that has closed, and the next page would find the storage and the room taken. So the worker
+ *       is ended, and what runs on the page gives up its storage (`network/page-cached.ts`).
  * OPEN4  Importing this module has no side effects, so servers can import it.
  *
  * Files of the page import from the defining module, not from `src/index.ts`: bundlers would put
@@ -27,6 +28,7 @@ import type {
   CollectionDefinitions,
   Database,
   EncryptionKey,
+  GuestOptions,
   JoinOptions,
   NoNames,
   OpenOptions,
@@ -37,25 +39,18 @@ import type { HostPort } from '../../network/rtc-host-wire.ts'
 import type { BrowserAbout, BrowserRequest } from '../worker/open-core.ts'
 import { loadLaterParts, startLateRoomCalls, startLateTransactions } from './late-parts.ts'
 import { createLateRtcHost, type LateRtcHost } from './late-rtc-host.ts'
+import { forScripts, Opening } from './opening.ts'
 import { slotTurn } from './own-slots.ts'
 import { needsWholeWorker, startOwnWorker } from './own-worker.ts'
 import { pageLocks, shareLocks } from './page-locks.ts'
 import { generateSecret } from './secret.ts'
-
-/**
- * A worker without a first message after this time cannot be HarmonyDB's. Includes the time to load
- * its script.
- */
-const firstWordMsMax = 30_000
-/** From the first message on, a worker has asked for its lock long before this. */
-const lockedByMs = 10_000
-const awakeStepMs = 1000
+import { forClosing, forHost, forOthers, forWorker, hearReports, ofCore, type Reports } from './waits.ts'
 
 /**
  * Opens the database with this name: a durable copy that belongs to this tab, and is not shared
  * until it joins a room.
  * @throws HarmonyError VALIDATION, LOCKED, CORRUPT, QUOTA, STORAGE_LOST, VERSION_MISMATCH,
- *   UNAUTHORIZED.
+ *   UNAUTHORIZED, TIMEOUT.
  */
 export async function open<const C extends CollectionDefinitions = NoNames, M = NoNames>(
   nameOrOptions: string | OpenOptions<C, M>,
@@ -67,121 +62,140 @@ export async function open<const C extends CollectionDefinitions = NoNames, M = 
   }
   const options = openOptions(nameOrOptions)
   assertBrowser(options.worker)
-  const {
-    name,
-    storage = 'auto',
-    cacheBytes,
-    durability = 'strict',
-    worker = 'auto',
-    onEvent,
-    cluster,
-    mutators,
-  } = options
-  const { adopt = true, leaseReads, persist = !promptsForPersistence(), encryptionKey } = options
+  const { storage = 'auto', worker = 'auto', onEvent, cluster } = options
   if (typeof storage === 'object')
     throw invalid('storage: { dir } works in Node.js only; browsers have "opfs", "indexeddb" and "memory"')
   if (worker !== 'auto' && worker !== false && typeof worker !== 'function') {
     throw invalid('worker must be "auto", false, or a function that returns a Worker')
   }
-  const { collections } = options
-  const tell = onEvent && outsideCore(pageClock, onEvent)
-  const layer =
-    collections &&
-    (await loadPart(() => import('../../../src/collections/layer.ts'), 'collectionLayer')).collectionLayer<C>(
-      collections,
-      tell,
-      !isGuest(cluster),
-    )
-  if (isGuest(cluster)) {
-    const { openPageGuest } = await loadPart(() => import('./guest.ts'), 'openPageGuest')
-    const core = await openPageGuest(cluster, pageClock)
-    if (tell !== undefined) core.events(tell)
-    const db = databaseOver<C, M>(core, undefined, { collections: layer })
-    try {
-      if (mutators !== undefined) {
-        const { openGuestDrafts } = await loadPart(() => import('./guest-drafts.ts'), 'openGuestDrafts')
-        await openGuestDrafts(db, core, name, { mutators, onEvent: tell }, encryptionKey)
-      }
-      return db
-    } catch (error) {
-      await db.close()
-      throw error
-    }
-  }
-  const undo: (() => void)[] = []
-  let links: Place['rtc'] | undefined
-  // Links first: terminating the worker leaves its transferred channels open at the remote end.
-  const end = () => {
-    links?.close()
-    for (const step of undo.splice(0).reverse()) step()
-  }
-  let isLeft = false
-  let leave = end
+  const opening = new Opening()
+  return opening.run(async () => {
+    const tell = onEvent && outsideCore(pageClock, onEvent)
+    const collections =
+      options.collections &&
+      (await loadPart(() => import('../../../src/collections/layer.ts'), 'collectionLayer')).collectionLayer<C>(
+        options.collections,
+        tell,
+        !isGuest(cluster),
+      )
+    const call = { options, opening, tell, collections }
+    if (isGuest(cluster)) return openGuest(call, cluster)
+    return openMember(call, cluster, storage).catch(error => {
+      throw typed(error)
+    })
+  })
+}
+
+/** What the openings of members and of guests have in common. */
+interface OpenCall<C extends CollectionDefinitions, M> {
+  readonly options: OpenOptions<C, M>
+  readonly opening: Opening
+  /** `onEvent`, for callers on the page. */
+  readonly tell: OpenOptions['onEvent']
+  readonly collections: LayersAbove<C>['collections']
+}
+
+async function openGuest<C extends CollectionDefinitions, M>(
+  { options, opening, tell, collections }: OpenCall<C, M>,
+  cluster: GuestOptions,
+): Promise<Database<C, M>> {
+  const { name, mutators, encryptionKey } = options
+  opening.step(forScripts)
+  const { openPageGuest } = await loadPart(() => import('./guest.ts'), 'openPageGuest')
+  opening.step(forHost)
+  const core = await openPageGuest(cluster, pageClock)
+  if (tell !== undefined) core.events(tell)
+  const db = databaseOver<C, M>(core, undefined, { collections })
+  opening.onEnd(() => void db.close().catch(() => {}))
+  if (mutators === undefined) return db
+  await closingOnError(db, opening, async () => {
+    opening.step(forScripts)
+    const { openGuestDrafts } = await loadPart(() => import('./guest-drafts.ts'), 'openGuestDrafts')
+    await openGuestDrafts(db, core, name, { mutators, onEvent: tell, opening }, encryptionKey)
+  })
+  return db
+}
+
+async function openMember<C extends CollectionDefinitions, M>(
+  { options, opening, tell, collections }: OpenCall<C, M>,
+  cluster: JoinOptions | undefined,
+  storage: BrowserRequest['storage'],
+): Promise<Database<C, M>> {
+  const { name, cacheBytes, durability = 'strict', worker = 'auto', onEvent, mutators } = options
+  const { adopt = true, leaseReads, persist = !promptsForPersistence(), encryptionKey } = options
+  let opened: Pick<Database, 'close'> | undefined
   const onPageHide = ({ persisted }: PageTransitionEvent) => {
-    isLeft = true
-    leave()
-    // Without a worker, it goes on closing when the page is shown again. The next one waits for it.
-    if (persisted && worker !== false) end()
+    if (persisted || opened === undefined) opening.fail(pageLeft())
+    else opened.close().catch(() => {})
   }
   addEventListener('pagehide', onPageHide)
-  undo.push(() => removeEventListener('pagehide', onPageHide))
-  try {
-    await shown()
-    const turn = storage === 'memory' ? undefined : await slotTurn(name)
-    undo.push(() => turn?.end())
-    // What a room needs, and storage that few databases use, is in the second part of the worker.
-    const needsAll = cluster !== undefined || storage === 'memory' || storage === 'indexeddb'
-    const { rtc, rtcPort, openCore } =
-      worker === false ? await hereOnPage(encryptionKey) : inWorker(worker, undo, needsAll)
-    links = rtc
-    const request: BrowserRequest = {
-      name,
-      storage,
-      leaseDriftMax: leaseDriftMaxOf(leaseReads),
-      historyBytes: historyBytesOf(options.history),
-      encryptionKey,
-      ...(cacheBytes === undefined ? {} : { cacheBytes }),
-      durability,
-      adopt,
-      // A core on the page can read its own memory directly.
-      shared: worker !== false && globalThis.crossOriginIsolated === true,
-      ownSlots: turn?.wanted ?? [],
-      profile: profileId(),
-      rtcPort,
+  opening.onEnd(() => removeEventListener('pagehide', onPageHide))
+  opening.step(forOthers)
+  await shown()
+  const turn = storage === 'memory' ? undefined : await slotTurn(name, opening)
+  opening.step(forScripts)
+  // What a room needs, and storage that few databases use, is in the second part of the worker.
+  const needsAll = cluster !== undefined || storage === 'memory' || storage === 'indexeddb'
+  const place = worker === false ? await hereOnPage(opening, encryptionKey) : inWorker(worker, opening, needsAll)
+  const request: BrowserRequest = {
+    name,
+    storage,
+    leaseDriftMax: leaseDriftMaxOf(leaseReads),
+    historyBytes: historyBytesOf(options.history),
+    encryptionKey,
+    ...(cacheBytes === undefined ? {} : { cacheBytes }),
+    durability,
+    adopt,
+    // A core on the page can read its own memory directly.
+    shared: worker !== false && globalThis.crossOriginIsolated === true,
+    ownSlots: turn?.wanted ?? [],
+    profile: profileId(),
+    rtcPort: place.rtcPort,
+  }
+  const taking = place.openCore(request).then(({ core, about: { slot }, reports }) => {
+    const onClosed = (): void => {
+      giveUpSlot?.()
+      opening.end()
     }
-    const { core, about } = await openCore(request)
-    const db = databaseOver<C, M>(core, end, { collections: layer, ...(encryptionKey ? {} : { spool }) })
-    leave = () => void db.close().catch(() => {})
-    if (isLeft) {
-      // There was nothing to end yet.
-      await db.close()
-      throw pageLeft()
-    }
-    const { slot } = about
-    if (slot !== undefined && turn !== undefined) {
-      undo.push(turn.take(slot, db))
-      if (persist) askToPersist()
-    }
-    if (onEvent !== undefined) core.events(outsideCore(core.clock, onEvent))
-    try {
+    const db = databaseOver<C, M>(core, onClosed, { collections, ...(encryptionKey ? {} : { spool }) })
+    const giveUpSlot = slot === undefined ? undefined : turn?.take(slot, db)
+    opening.onEnd(() => void db.close().catch(() => {}))
+    return { db, core, slot, reports }
+  })
+  if (worker === false) turn?.outlast(taking)
+  const { db, core, slot, reports } = await taking
+  opened = db
+  opening.step(forScripts)
+  if (slot !== undefined && persist) askToPersist()
+  if (onEvent !== undefined) core.events(outsideCore(core.clock, onEvent))
+  await closingOnError(db, opening, async () => {
+    if (cluster !== undefined) {
       // A join may wait for another database of this page.
-      if (cluster !== undefined) turn?.end()
+      turn?.end()
       // Before there are drafts: a peer that is alone would commit them, and could never join.
-      if (cluster !== undefined) await (await loadLaterParts()).joinOnOpen(core, cluster, mutators !== undefined)
-      if (mutators !== undefined) {
-        const { openPageDrafts } = await loadPart(() => import('./drafts.ts'), 'openPageDrafts')
-        const host = { core, mutators, room: cluster?.room, onEvent: tell }
-        await openPageDrafts(db, host, outboxName(name, cluster, slot), encryptionKey)
-      }
-    } catch (error) {
-      await db.close().catch(() => {})
-      throw error
+      await (await loadLaterParts()).joinOnOpen(core, cluster, mutators !== undefined)
     }
-    turn?.end()
-    return db
+    reports.stop()
+    if (mutators === undefined) return
+    opening.step(forScripts)
+    const { openPageDrafts } = await loadPart(() => import('./drafts.ts'), 'openPageDrafts')
+    const host = { core, mutators, room: cluster?.room, onEvent: tell, opening }
+    await openPageDrafts(db, host, outboxName(name, cluster, slot), encryptionKey)
+  })
+  turn?.end()
+  return db
+}
+
+/**
+ * Runs the last steps of an opening. If they fail, the database has closed before `open` rejects.
+ */
+async function closingOnError(db: Pick<Database, 'close'>, opening: Opening, steps: () => Promise<void>) {
+  try {
+    await steps()
   } catch (error) {
-    end()
-    throw isLeft ? pageLeft() : typed(error)
+    opening.progress({ ...forClosing, problem: `${messageOf(error)}; and then the database did not close` })
+    await db.close().catch(() => {})
+    throw error
   }
 }
 
@@ -240,36 +254,43 @@ const pageClock: Core['clock'] = {
 interface Opened {
   readonly core: Core
   readonly about: BrowserAbout
+  readonly reports: Reports
 }
 
-/** Where the core runs, and the page's part of WebRTC for it. */
+/** Where the core runs, and the page's part of WebRTC for it. Both end with the opening. */
 interface Place {
-  readonly rtc: Pick<LateRtcHost, 'close'>
   readonly rtcPort: HostPort
   openCore(request: BrowserRequest): Promise<Opened>
 }
 
 /** A core on the page passes connections without waiting, so it needs the host from the start. */
-async function hereOnPage(key: EncryptionKey | undefined): Promise<Place> {
-  const { createLocalPorts, createRtcHost } = await loadPart(() => import('./rtc-host.ts'), 'createRtcHost')
+async function hereOnPage(opening: Opening, key: EncryptionKey | undefined): Promise<Place> {
+  const [{ createLocalPorts, createRtcHost }, { openBrowserCore }, encryption] = await Promise.all([
+    loadPart(() => import('./rtc-host.ts'), 'createRtcHost'),
+    loadPart(() => import('../worker/open-core.ts'), 'openBrowserCore'),
+    key && loadPart(() => import('./encryption.ts'), 'code'),
+  ])
   const [hostPort, rtcPort] = createLocalPorts()
   const rtc = createRtcHost(hostPort)
+  opening.onEnd(() => rtc.close())
   const openCore = async (request: BrowserRequest): Promise<Opened> => {
-    const { openBrowserCore } = await loadPart(() => import('../worker/open-core.ts'), 'openBrowserCore')
-    const encryption = key && (await loadPart(() => import('./encryption.ts'), 'code')).code
-    return openBrowserCore(request, rtc.lend, encryption)
+    opening.step(ofCore.core)
+    const reports = hearReports(opening)
+    return { ...(await openBrowserCore({ ...request, reports: reports.port }, rtc.lend, encryption?.code)), reports }
   }
-  return { rtc, rtcPort, openCore }
+  return { rtcPort, openCore }
 }
 
-function inWorker(choice: WorkerChoice, undo: (() => void)[], needsAll: boolean): Place {
+function inWorker(choice: WorkerChoice, opening: Opening, needsAll: boolean): Place {
   const rtc = createLateRtcHost()
+  opening.onEnd(() => rtc.close())
   const openCore = (request: BrowserRequest): Promise<Opened> =>
-    openInWorker(choice, request, undo, rtc, needsAll).catch(error => {
+    openInWorker(choice, request, opening, rtc, needsAll).catch(error => {
       if (choice !== 'auto' || !needsWholeWorker(error)) throw error
-      return openInWorker(choice, { ...request, rtcPort: rtc.connect() }, undo, rtc, true)
+      opening.step(forScripts)
+      return openInWorker(choice, { ...request, rtcPort: rtc.connect() }, opening, rtc, true)
     })
-  return { rtc, rtcPort: rtc.connect(), openCore }
+  return { rtcPort: rtc.connect(), openCore }
 }
 
 type WorkerChoice = 'auto' | (() => unknown)
@@ -277,7 +298,7 @@ type WorkerChoice = 'auto' | (() => unknown)
 async function openInWorker(
   choice: WorkerChoice,
   request: BrowserRequest,
-  undo: (() => void)[],
+  opening: Opening,
   rtc: LateRtcHost,
   needsAll: boolean,
 ): Promise<Opened> {
@@ -287,74 +308,50 @@ async function openInWorker(
   // Opening does not wait for them. Later there may be no network.
   loadLaterParts().catch(() => {})
   let lost: (reason: string) => void = () => {}
-  undo.push(() => {
-    worker.terminate()
-    lost('its worker was ended')
-  })
-  // Catches a script that cannot be loaded or is blocked. Once the database is open, errors are the
-  // worker's own concern.
-  let failed: string | undefined
-  const fail = (reason: string) => {
-    failed = reason
-    lost('its worker could not be started')
-  }
-  const gone = () => {
+  const end = (reason: string): void => {
+    // Links first: terminating the worker leaves its transferred channels open at the remote end.
     rtc.close()
-    lost('its worker ended')
+    worker.terminate()
+    lost(reason)
   }
-  const onError = (event: ErrorEvent) => fail(event.message ?? '')
-  const stopWaiting = afterAwake(firstWordMsMax, () =>
-    fail('it does not answer; its script must import "harmonydb/worker"'),
-  )
+  opening.onEnd(() => end('its worker was ended'))
+  opening.step(forWorker)
+  const endWith = (lockName: string | undefined) => opening.onEnd(watchLock(lockName, () => end('its worker ended')))
   const lifeLock = navigator.locks && `harmonydb/worker/${generateSecret()}`
-  let stopWatching = (): void => {}
-  const onFirstWord = () => {
-    stopWaiting()
-    stopWatching = afterAwake(lockedByMs, () => {
-      stopWatching = watchLock(lifeLock, gone)
-    })
+  let watching: Promise<void> | undefined
+  const watchLife = async (): Promise<void> => {
+    if (lifeLock) watching ??= shareLocks(lifeLock).then(() => endWith(lifeLock))
+    await watching
   }
-  worker.addEventListener('error', onError)
+  const reports = hearReports(opening, () => void watchLife().catch(error => opening.fail(error)))
+  // The first message tells a script that fails from one that cannot be loaded, or is blocked.
+  let explain = notStarted
+  const onFirstWord = (): void => {
+    explain = reason => invalid(`the worker failed while it opened the database (${reason})`)
+  }
+  // Once the core is open, errors are the worker's own concern.
+  const onError = ({ message = '' }: ErrorEvent) => opening.fail(explain(message))
   worker.addEventListener('message', onFirstWord, { once: true })
-  const watch = (report: (reason: string) => void) => {
-    lost = report
-  }
+  worker.addEventListener('error', onError)
   try {
     const connected = await connectCore(worker as unknown as RpcPort, {
-      request: { ...request, lifeLock } satisfies BrowserRequest,
+      request: { ...request, lifeLock, reports: reports.port } satisfies BrowserRequest,
       clock: pageClock,
-      transfer: [request.rtcPort],
-      watch,
-      peekWith,
+      transfer: [request.rtcPort, reports.port],
+      watch: report => {
+        lost = report
+      },
+      peekWith: about => peekWith(about, opening),
       lend: rtc.lend,
     })
     const about = connected.about as BrowserAbout
-    if (lifeLock) await shareLocks(lifeLock)
-    undo.push(watchLock(about.lockName, gone))
-    return { core: connected.core, about }
-  } catch (error) {
-    if (failed === undefined) throw error
-    throw notStarted(failed)
+    opening.step(ofCore.locks)
+    await watchLife()
+    endWith(about.lockName)
+    return { core: connected.core, about, reports }
   } finally {
-    stopWaiting()
-    stopWatching()
     worker.removeEventListener('error', onError)
   }
-}
-
-/**
- * Calls back after this time, in which the page was not frozen: a worker that was frozen, too, has
- * said nothing. @returns A function that stops waiting.
- */
-function afterAwake(delayMs: number, run: () => void): () => void {
-  let leftMs = delayMs
-  let timer: ReturnType<typeof setTimeout>
-  const wait = (): void => {
-    leftMs -= awakeStepMs
-    timer = setTimeout(leftMs > 0 ? wait : run, awakeStepMs)
-  }
-  wait()
-  return () => clearTimeout(timer)
 }
 
 const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error))
@@ -380,9 +377,10 @@ const startLive: StartLive = async host => {
 const spool = async () => (await loadPart(() => import('./spool.ts'), 'openBlobSpool')).openBlobSpool()
 
 /** Loads the reader for shared memory only if there is any. */
-async function peekWith(about: unknown): Promise<Peek | undefined> {
+async function peekWith(about: unknown, opening: Opening): Promise<Peek | undefined> {
   const { pool } = about as BrowserAbout
   if (pool === undefined) return undefined
+  opening.step(forScripts)
   const { createPeek } = await loadPart(() => import('../../../src/rpc/peek.ts'), 'createPeek')
   return createPeek(pool)
 }

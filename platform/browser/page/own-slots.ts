@@ -14,12 +14,16 @@
 import { isHarmonyError } from '../../../src/base/errors.ts'
 import type { CoreDatabase } from '../../../src/database/core-database.ts'
 import { nextTurn } from '../../network/next-turn.ts'
+import type { Opening } from './opening.ts'
+import { forClosing, forOthers } from './waits.ts'
 
 type Holder = Pick<CoreDatabase, 'get' | 'close' | 'ended'>
 
 export interface SlotTurn {
   /** Slots that this tab had before, and does not use now; the first one comes first. */
   readonly wanted: readonly number[]
+  /** The next turn waits for this, too. For a core that cannot be stopped while it takes a slot. */
+  outlast(taking: Promise<unknown>): void
   /** @returns What to call when the database has closed. */
   take(slot: number, db: Holder): () => void
   /** The next database of this name may open. */
@@ -32,11 +36,13 @@ const answerMsMax = 500
 
 /** By name of the database. */
 const turns = new Map<string, Promise<void>>()
+/** By name of the database: see `SlotTurn.outlast`. */
+const takings = new Map<string, Promise<unknown>>()
 /** By name of the database and slot, in the order of opening. */
 const held = new Map<string, Map<number, Holder>>()
 
 /** Resolves when it is this caller's turn to open a database with this name. */
-export async function slotTurn(name: string): Promise<SlotTurn> {
+export async function slotTurn(name: string, opening: Opening): Promise<SlotTurn> {
   const before = turns.get(name)
   let end = (): void => {}
   const turn = new Promise<void>(resolve => {
@@ -46,24 +52,31 @@ export async function slotTurn(name: string): Promise<SlotTurn> {
     }
   })
   turns.set(name, turn)
+  opening.onEnd(end)
   if (before !== undefined) {
+    opening.step(forOthers)
     await before
     // Its caller may have waited for it only to close it.
     await new Promise<void>(nextTurn)
   }
+  opening.step(forClosing)
+  await takings.get(name)
   const slots = held.get(name) ?? new Map<number, Holder>()
   held.set(name, slots)
   await Promise.all([...slots.values()].map(closeIfOver))
   return {
     wanted: remembered(name).filter(slot => !slots.has(slot)),
+    outlast: taking => void takings.set(name, taking.then(nothing, nothing)),
     take(slot, db) {
       slots.set(slot, db)
       remember(name, [...slots.keys()])
-      return () => void slots.delete(slot)
+      return () => void (slots.get(slot) === db && slots.delete(slot))
     },
     end,
   }
 }
+
+const nothing = (): void => {}
 
 async function closeIfOver(db: Holder): Promise<void> {
   if (db.ended() !== undefined || (await hasFailed(db))) await db.close().catch(() => {})

@@ -15,11 +15,16 @@
  * If the user has cleared the site's data meanwhile, that is another outbox, whose serials begin
  * anew. Under the id of the former one they would pass for drafts that were executed before, so
  * every call fails then.
+ *
+ * No transaction may wait for a page in the back/forward cache, because it would block the next
+ * page. So each is committed together with its requests, or aborted when the page is cached. The
+ * former also stores a draft that is made while the page is left, in Chromium and Firefox.
  */
 import { type DBSchema, type IDBPDatabase, openDB } from 'idb'
 import { equalBytes } from '../../../src/base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import type { NewDraft, Outbox, OutboxChange, StoredDefaults, StoredDraft } from '../../../src/drafts/outbox.ts'
+import { endingWithPage } from '../../network/page-cached.ts'
 import { pageLocks } from './page-locks.ts'
 
 interface Schema extends DBSchema {
@@ -56,7 +61,7 @@ class SharedOutbox implements Outbox {
   async open(): Promise<void> {
     try {
       this.id = await this.use(async db => {
-        const transaction = db.transaction('about', 'readwrite', strict)
+        const transaction = endingWithPage(db.transaction('about', 'readwrite', strict))
         const known = (await transaction.store.get('id')) as Uint8Array | undefined
         const id = known ?? crypto.getRandomValues(new Uint8Array(16))
         if (known === undefined) await transaction.store.put(id, 'id')
@@ -71,12 +76,9 @@ class SharedOutbox implements Outbox {
 
   async add(given: NewDraft): Promise<StoredDraft> {
     const draft = { ...given, reason: undefined }
-    const serial = await this.use(async db => {
-      const transaction = db.transaction('drafts', 'readwrite', strict)
-      const key = await transaction.store.add(draft)
-      await transaction.done
-      return key
-    })
+    const serial = await this.use(db =>
+      atOnce(db.transaction('drafts', 'readwrite', strict), store => store.add(draft)),
+    )
     const stored = { ...draft, serial }
     this.tell({ type: 'added', draft: stored })
     return stored
@@ -84,15 +86,16 @@ class SharedOutbox implements Outbox {
 
   drafts(): Promise<readonly StoredDraft[]> {
     return this.use(async db => {
-      const { store } = db.transaction('drafts')
-      const [serials, drafts] = await Promise.all([store.getAllKeys(), store.getAll()])
+      const [serials, drafts] = await atOnce(db.transaction('drafts'), store =>
+        Promise.all([store.getAllKeys(), store.getAll()]),
+      )
       return drafts.map((draft, i) => ({ ...draft, serial: serials[i]! }))
     })
   }
 
   keepDefaults({ serial }: StoredDraft, defaults: StoredDefaults): Promise<StoredDefaults | undefined> {
     return this.use(async db => {
-      const transaction = db.transaction('drafts', 'readwrite', strict)
+      const transaction = endingWithPage(db.transaction('drafts', 'readwrite', strict))
       const draft = await transaction.store.get(serial)
       const isNext = draft !== undefined && defaults.revision > (draft.defaults?.revision ?? 0)
       if (isNext) await transaction.store.put({ ...draft, defaults }, serial)
@@ -104,7 +107,7 @@ class SharedOutbox implements Outbox {
   async refuse(draft: StoredDraft, reason: string): Promise<void> {
     const { serial, ...rest } = { ...draft, reason }
     await this.use(async db => {
-      const transaction = db.transaction('drafts', 'readwrite', strict)
+      const transaction = endingWithPage(db.transaction('drafts', 'readwrite', strict))
       if ((await transaction.store.getKey(serial)) !== undefined) await transaction.store.put(rest, serial)
       await transaction.done
     })
@@ -112,24 +115,16 @@ class SharedOutbox implements Outbox {
   }
 
   async remove({ serial, id }: StoredDraft, committed: string | undefined): Promise<void> {
-    await this.use(async db => {
-      const transaction = db.transaction('drafts', 'readwrite', strict)
-      await transaction.store.delete(serial)
-      await transaction.done
-    })
+    await this.use(db => atOnce(db.transaction('drafts', 'readwrite', strict), store => store.delete(serial)))
     this.tell({ type: 'removed', id, version: committed })
   }
 
   attempted(): Promise<number> {
-    return this.use(async db => ((await db.get('about', 'sent')) as number | undefined) ?? 0)
+    return this.use(async db => ((await about(db, 'sent')) as number | undefined) ?? 0)
   }
 
   async noteAttempt(serial: number): Promise<void> {
-    await this.use(async db => {
-      const transaction = db.transaction('about', 'readwrite', strict)
-      await transaction.store.put(serial, 'sent')
-      await transaction.done
-    })
+    await this.use(db => atOnce(db.transaction('about', 'readwrite', strict), store => store.put(serial, 'sent')))
   }
 
   async exclusively(work: () => Promise<void>): Promise<void> {
@@ -185,13 +180,26 @@ class SharedOutbox implements Outbox {
       terminated: forget,
     })
     if (this.id.length === 0) return db
-    const found = await db.get('about', 'id')
+    const found = await about(db, 'id')
     if (found instanceof Uint8Array && equalBytes(found, this.id)) return db
     db.close()
     const message = 'the drafts of this site were deleted while the database was open; open it again'
     throw new HarmonyError('STORAGE_LOST', message)
   }
 }
+
+/** Makes the requests and commits, without waiting in between. */
+async function atOnce<Store, T>(
+  transaction: { readonly store: Store; readonly done: Promise<void>; commit(): void },
+  request: (store: Store) => Promise<T>,
+): Promise<T> {
+  const answer = request(transaction.store)
+  transaction.commit()
+  return (await Promise.all([answer, transaction.done]))[0]
+}
+
+const about = (db: IDBPDatabase<Schema>, key: Schema['about']['key']) =>
+  atOnce(db.transaction('about'), store => store.get(key))
 
 function storageError(cause: unknown): HarmonyError {
   const { name, message } = cause as DOMException

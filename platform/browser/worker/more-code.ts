@@ -3,6 +3,8 @@
  * inside the package has such a part (`first-entry.ts`, `scripts/worker-parts.ts`). Everywhere else
  * all code is there from the start.
  */
+import { waitingFor } from './progress.ts'
+
 let load: () => Promise<void> = () => Promise.resolve()
 let isComplete = false
 
@@ -14,7 +16,7 @@ export const moreCode = (): Promise<void> => load()
 
 /** Says how a worker that starts without some of its code can load it. */
 export function loadsMoreCode(how: () => Promise<void>): void {
-  load = () => (isComplete ? Promise.resolve() : how())
+  load = () => (isComplete ? Promise.resolve() : waitingFor('scripts', how()))
 }
 
 /** The second script calls this when it has run. */

@@ -15,6 +15,7 @@ import {
 import type { Directory, Platform, Rendezvous, Slots } from '../../../src/platform.ts'
 import { createMemoryDirectory } from '../../memory/directory.ts'
 import { nextTurn } from '../../network/next-turn.ts'
+import type { ReportPort } from '../../network/opening-wire.ts'
 import type { HostPort } from '../../network/rtc-host-wire.ts'
 import type { RtcTransport } from '../../network/rtc-transport.ts'
 import { type EncryptionCode, encryptionOf, provideEncryption } from './encryption.ts'
@@ -22,6 +23,7 @@ import { browserClock, browserRandom, cacheBytesOf } from './host.ts'
 import { makeKey } from './make-key.ts'
 import { moreCode } from './more-code.ts'
 import { createOrphanSlots } from './orphan-slots.ts'
+import { Progress, waitingFor } from './progress.ts'
 import { createRtcTransport, type RtcTransportOptions } from './rtc-transport.ts'
 import { createBroadcastRendezvous } from './signaling/broadcast.ts'
 import { createFoundingLock } from './signaling/founding-lock.ts'
@@ -53,6 +55,8 @@ export interface BrowserRequest {
   readonly rtcPort: HostPort
   /** A Web Lock that the worker holds while it lives. The page learns that of the slot later. */
   readonly lifeLock?: string | undefined
+  /** Leads to the page, which waits as long as it hears of progress. */
+  readonly reports?: ReportPort
 }
 
 export interface BrowserAbout {
@@ -71,16 +75,29 @@ export interface BrowserAbout {
  * @param encryption The same: what a worker gets as a script.
  * @throws HarmonyError LOCKED, CORRUPT, QUOTA, STORAGE_LOST, VERSION_MISMATCH, VALIDATION.
  */
-export async function openBrowserCore(
+export function openBrowserCore(
   request: BrowserRequest,
   lend?: RtcTransportOptions['lend'],
   encryption?: EncryptionCode,
-): Promise<OpenedCore & { readonly about: BrowserAbout }> {
+): Promise<OpenedBrowserCore> {
   if (encryption !== undefined) provideEncryption(encryption)
-  if (request.lifeLock !== undefined)
-    navigator.locks.request(request.lifeLock, () => new Promise(() => {})).catch(() => {})
+  const progress = new Progress(request.reports)
+  return progress.whileOpening(() => assemble(request, lend, progress))
+}
+
+type OpenedBrowserCore = OpenedCore & { readonly about: BrowserAbout }
+
+async function assemble(
+  request: BrowserRequest,
+  lend: RtcTransportOptions['lend'],
+  progress: Progress,
+): Promise<OpenedBrowserCore> {
+  if (request.lifeLock !== undefined) {
+    const hold = () => new Promise(() => progress.holdsLifeLock())
+    navigator.locks.request(request.lifeLock, hold).catch(() => {})
+  }
   const slot = request.storage === 'memory' ? undefined : await claimSlot(request.name, request.ownSlots)
-  const lock = slot ?? (await holdLock())
+  const lock = slot ?? (await waitingFor('locks', holdLock()))
   const { kind, directory, events } = await openStorage(request, slot, () => lock?.release())
   const transport = createTransport(request, lend)
   const platform: Platform = {
@@ -107,9 +124,11 @@ export async function openBrowserCore(
     historyBytes: request.historyBytes,
     nextTurn,
     durability: slot === undefined ? 'relaxed' : request.durability,
-    shared: request.shared && globalThis.crossOriginIsolated === true,
+    // WebKitGTK isolates pages, but has no shared memory.
+    shared: request.shared && globalThis.crossOriginIsolated === true && typeof SharedArrayBuffer === 'function',
     ...(slot === undefined || !request.adopt ? {} : { slots: orphanSlots(request) }),
     rendezvous: join => {
+      progress.joins()
       transport.configure(join.rtc)
       return rendezvousFor(join).map(announcedHere)
     },
@@ -216,6 +235,8 @@ async function holdLock(): Promise<Pick<Slot, 'storeName' | 'release'> | undefin
   const name = Array.from(crypto.getRandomValues(new Uint32Array(4)), word => word.toString(36)).join('')
   const storeName = `harmonydb/memory/${name}`
   return new Promise(resolve => {
-    navigator.locks.request(storeName, () => new Promise<void>(release => resolve({ storeName, release })))
+    navigator.locks
+      .request(storeName, () => new Promise<void>(release => resolve({ storeName, release })))
+      .catch(() => resolve(undefined)) // A sandboxed frame is refused all locks.
   })
 }

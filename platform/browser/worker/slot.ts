@@ -23,6 +23,8 @@
  * lowest free number.
  */
 import { HarmonyError } from '../../../src/base/errors.ts'
+import { onPageCached } from '../../network/page-cached.ts'
+import { waitingFor } from './progress.ts'
 import { databaseNames, namesAt, opfsPathOf } from './storage/store-place.ts'
 
 const ownSlotWaitMs = 500
@@ -116,12 +118,18 @@ async function claim(name: string, index: number): Promise<Slot | undefined> {
 /** Returns undefined if another realm still holds the lock when the wait ends. */
 function request(name: string, index: number, options: LockOptions): Promise<Slot | undefined> {
   const storeName = storeNameOf(name, index)
-  return new Promise((resolve, reject) => {
+  const answer = new Promise<Slot | undefined>((resolve, reject) => {
     let given: Slot | undefined
     navigator.locks
       .request(storeName, options, lock => {
         if (lock === null) return resolve(undefined)
-        return new Promise<void>(release => {
+        return new Promise<void>(unlock => {
+          const release = (): void => {
+            stopListening()
+            unlock()
+          }
+          // Its connection to IndexedDB ends in the same event.
+          const stopListening = onPageCached(release)
           given = { index, storeName, onLost: () => {}, release }
           resolve(given)
         })
@@ -134,11 +142,12 @@ function request(name: string, index: number, options: LockOptions): Promise<Slo
         else reject(new HarmonyError('LOCKED', `the browser refused the storage lock of "${name}": ${error}`))
       })
   })
+  return waitingFor('locks', answer)
 }
 
 /** Slots that other tabs run for closed ones, lowest first. */
 async function adoptedSlots(name: string): Promise<number[]> {
-  const { held = [] } = await navigator.locks.query()
+  const { held = [] } = await waitingFor('locks', navigator.locks.query())
   const names = new Set(held.map(lock => lock.name))
   return slotNumbers(index => names.has(adoptedNameOf(name, index)))
 }

@@ -50,6 +50,19 @@ const codeOf = (promise: unknown) =>
   )
 
 describe('opening', () => {
+  test('fails if the other side cannot read the request', async () => {
+    const { near, far } = channel()
+    exposeCore(asPort(far), async () => ({ core: new MemoryCore(), about: undefined }))
+    near.postMessage = () => far.dispatchEvent(new MessageEvent('messageerror'))
+    await expect(connectCore(asPort(near), { request: {}, clock: testClock })).rejects.toThrow(/could not read/)
+  })
+
+  test('fails if the answer cannot be cloned', async () => {
+    const { near, far } = channel()
+    exposeCore(asPort(far), async () => ({ core: new MemoryCore(), about: () => {} }))
+    await expect(connectCore(asPort(near), { request: {}, clock: testClock })).rejects.toThrow(/DataCloneError/)
+  })
+
   test('hands the request over, ports included', async () => {
     const { near, far } = channel()
     const inner = channel()

@@ -16,6 +16,7 @@ import { assert } from '../../../../src/base/assert.ts'
 import { HarmonyError } from '../../../../src/base/errors.ts'
 import type { Completion, Directory, Done, LogFile, PageFile } from '../../../../src/platform.ts'
 import { moreCode } from '../more-code.ts'
+import { waitingFor } from '../progress.ts'
 import { openDirectory } from './indexeddb/directory.ts'
 import { openOpfsDirectory } from './opfs/directory.ts'
 import { directoryAt, openHandle, opfsError, opfsWorks, whenFree, writeFully } from './opfs/handles.ts'
@@ -54,7 +55,7 @@ export async function openPlace(
   kindOf: FileKinds,
 ): Promise<Place> {
   const owner = await ownerOf(storeName, path)
-  const works = wish !== 'indexeddb' || owner === 'opfs' ? await opfsWorks() : false
+  const works = wish !== 'indexeddb' || owner === 'opfs' ? await waitingFor('opfs', opfsWorks()) : false
   if (wish === 'opfs' && !works) throw unusable('storage: "opfs" is not available here')
   if (owner === 'opfs' && !works) throw unusable('this database is stored in the origin private file system')
   const target: PlaceKind = wish === 'auto' ? (works ? 'opfs' : 'indexeddb') : wish
@@ -95,12 +96,14 @@ async function ownerOf(storeName: string, path: readonly string[]): Promise<Plac
 }
 
 export async function databaseNames(): Promise<string[]> {
-  const databases = (await indexedDB.databases?.()) ?? []
+  const databases = await waitingFor('indexeddb', indexedDB.databases?.() ?? Promise.resolve([]))
   return databases.map(({ name = '' }) => name)
 }
 
 /** Names in a directory; empty if it does not exist or the browser has no OPFS. */
-export async function namesAt(path: readonly string[]): Promise<string[]> {
+export const namesAt = (path: readonly string[]): Promise<string[]> => waitingFor('opfs', listNames(path))
+
+async function listNames(path: readonly string[]): Promise<string[]> {
   try {
     await navigator.storage.getDirectory()
   } catch {
@@ -243,11 +246,12 @@ async function removeDirectory(path: readonly string[]): Promise<void> {
 }
 
 function deleteDatabase(storeName: string): Promise<void> {
-  return new Promise((resolve, reject) => {
+  const deleted = new Promise<void>((resolve, reject) => {
     const request = indexedDB.deleteDatabase(storeName)
     request.onsuccess = () => resolve()
     request.onerror = () => reject(opfsError(request.error, 'deleting the previous copy'))
   })
+  return waitingFor('indexeddb', deleted)
 }
 
 function asked<T>(ask: (done: Completion<T>) => void): Promise<T> {

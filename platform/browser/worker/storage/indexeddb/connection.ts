@@ -12,12 +12,14 @@
  * acknowledged before `complete`.
  *
  * The connection can end by itself: the user clears the site's data, another program deletes the
- * database, or the browser's storage process dies. Then every call fails with STORAGE_LOST, and the
- * owner has to reopen the database.
+ * database, the browser's storage process dies, or its page enters the back/forward cache. Then
+ * every call fails with STORAGE_LOST, and the owner has to reopen the database.
  */
 import { type DBSchema, type IDBPDatabase, type IDBPTransaction, openDB } from 'idb'
 import { AssertionError } from '../../../../../src/base/assert.ts'
 import { HarmonyError, isHarmonyError } from '../../../../../src/base/errors.ts'
+import { abort, endingWithPage, onPageCached } from '../../../../network/page-cached.ts'
+import { waitingFor } from '../../progress.ts'
 
 /** A get of 60 KiB takes 265 µs, one of 128 KiB 970 µs. */
 export const valueBytesMax = 60 * 1024
@@ -52,6 +54,7 @@ export class Connection {
   /** Set once the connection has been lost. */
   lost: HarmonyError | undefined
   private readonly db: IDBPDatabase<Schema>
+  private readonly stopListening = onPageCached(() => this.lose('the page was left'))
 
   private constructor(name: string, db: IDBPDatabase<Schema>) {
     this.name = name
@@ -64,28 +67,21 @@ export class Connection {
    */
   static async open(name: string): Promise<Connection> {
     let connection: Connection | undefined
-    const lose = (how: string): void => {
-      if (connection === undefined) return
-      connection.lost ??= new HarmonyError(
-        'STORAGE_LOST',
-        `the storage of ${name} was lost: ${how}; open the database again`,
-      )
-      connection.db.close()
-    }
     try {
-      const db = await openDB<Schema>(name, version, {
+      const opening = openDB<Schema>(name, version, {
         upgrade(created) {
           created.createObjectStore('files')
           created.createObjectStore('log')
           created.createObjectStore('pages')
         },
-        blocking: () => lose('it is being deleted'),
-        terminated: () => lose('the browser closed its connection'),
+        blocking: () => connection?.lose('it is being deleted'),
+        terminated: () => connection?.lose('the browser closed its connection'),
       })
+      const db = await waitingFor('indexeddb', opening)
       connection = new Connection(name, db)
       const stores: readonly string[] = [...db.objectStoreNames]
       if (['files', 'log', 'pages'].every(store => stores.includes(store))) return connection
-      db.close()
+      connection.close()
       throw new HarmonyError(
         'CORRUPT',
         `the IndexedDB database ${name} belongs to another application; choose another name`,
@@ -96,7 +92,14 @@ export class Connection {
   }
 
   close(): void {
+    this.stopListening()
     this.db.close()
+  }
+
+  private lose(how: string): void {
+    const message = `the storage of ${this.name} was lost: ${how}; open the database again`
+    this.lost ??= new HarmonyError('STORAGE_LOST', message)
+    this.close()
   }
 
   /**
@@ -109,13 +112,13 @@ export class Connection {
   ): Promise<HarmonyError | undefined> {
     let transaction: WriteTransaction
     try {
-      transaction = this.db.transaction(stores, 'readwrite', { durability: 'strict' })
+      transaction = endingWithPage(this.db.transaction(stores, 'readwrite', { durability: 'strict' }))
     } catch (cause) {
       return this.failure(cause, 'writing')
     }
     // The transaction may abort while `run` still waits for a request.
     let aborted: unknown
-    const done = transaction.done.catch(cause => {
+    const done = waitingFor('indexeddb', transaction.done).catch(cause => {
       aborted = cause ?? new Error('the transaction was aborted')
     })
     try {
@@ -133,7 +136,7 @@ export class Connection {
   /** @throws HarmonyError */
   async read<T>(stores: Store[], run: (transaction: ReadTransaction) => Promise<T>): Promise<T> {
     try {
-      return await run(this.db.transaction(stores, 'readonly'))
+      return await waitingFor('indexeddb', run(endingWithPage(this.db.transaction(stores, 'readonly'))))
     } catch (cause) {
       throw this.failure(cause, 'reading')
     }
@@ -143,14 +146,6 @@ export class Connection {
     if (cause instanceof AssertionError) throw cause
     if (isHarmonyError(cause)) return cause
     return this.lost ?? storageError(cause, `${doing} the storage of ${this.name}`)
-  }
-}
-
-function abort(transaction: WriteTransaction): void {
-  try {
-    transaction.abort()
-  } catch {
-    // It has already ended.
   }
 }
 

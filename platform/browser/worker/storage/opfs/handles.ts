@@ -6,6 +6,7 @@
  * little later than its Web Lock, so opening retries for a while.
  */
 import { HarmonyError, isHarmonyError } from '../../../../../src/base/errors.ts'
+import { noteWork, waitingFor } from '../../progress.ts'
 
 const openWaitMsMax = 3000
 const openRetryMs = 20
@@ -43,7 +44,7 @@ const busyNames: readonly string[] = ['NoModificationAllowedError', 'InvalidStat
 export async function whenFree<T>(run: () => Promise<T>): Promise<T> {
   for (let waited = 0; ; waited += openRetryMs) {
     try {
-      return await run()
+      return await waitingFor('opfs', run())
     } catch (cause) {
       const busy = cause instanceof DOMException && busyNames.includes(cause.name)
       if (!busy || waited >= openWaitMsMax) throw cause
@@ -57,7 +58,7 @@ export async function openHandle(
   directory: FileSystemDirectoryHandle,
   name: string,
 ): Promise<FileSystemSyncAccessHandle> {
-  const file = await directory.getFileHandle(name, { create: true })
+  const file = await waitingFor('opfs', directory.getFileHandle(name, { create: true }))
   return whenFree(() => file.createSyncAccessHandle())
 }
 
@@ -67,6 +68,7 @@ export async function openHandle(
  * @throws HarmonyError STORAGE_LOST
  */
 export function readFully(handle: FileSystemSyncAccessHandle, bytes: Uint8Array, at: number): number {
+  noteWork()
   let done = 0
   while (done < bytes.length) {
     const read = handle.read(bytes.subarray(done) as Uint8Array<ArrayBuffer>, { at: at + done })
@@ -79,6 +81,7 @@ export function readFully(handle: FileSystemSyncAccessHandle, bytes: Uint8Array,
 
 /** @throws HarmonyError QUOTA: browsers write only a part if space runs out. */
 export function writeFully(handle: FileSystemSyncAccessHandle, bytes: Uint8Array, at: number): void {
+  noteWork()
   if (handle.write(bytes as Uint8Array<ArrayBuffer>, { at }) === bytes.length) return
   throw new HarmonyError('QUOTA', 'the storage quota of this site is used up; free some space')
 }
@@ -88,10 +91,10 @@ export async function directoryAt(
   path: readonly string[],
   create: boolean,
 ): Promise<FileSystemDirectoryHandle | undefined> {
-  let at = await navigator.storage.getDirectory()
+  let at = await waitingFor('opfs', navigator.storage.getDirectory())
   for (const name of path) {
     try {
-      at = await at.getDirectoryHandle(name, { create })
+      at = await waitingFor('opfs', at.getDirectoryHandle(name, { create }))
     } catch (cause) {
       if (!create && cause instanceof DOMException && cause.name === 'NotFoundError') return undefined
       throw cause
@@ -109,22 +112,39 @@ export async function opfsWorks(): Promise<boolean> {
     if (typeof FileSystemFileHandle === 'undefined') return false
     if (!('createSyncAccessHandle' in FileSystemFileHandle.prototype)) return false
     const root = await navigator.storage.getDirectory()
-    const name = `harmonydb-probe-${crypto.getRandomValues(new Uint32Array(2)).join('-')}`
-    const handle = await openHandle(root, name)
-    try {
-      const written: unknown = handle.write(Uint8Array.of(1, 2, 3), { at: 0 })
-      handle.flush()
-      const back = new Uint8Array(3)
-      const read: unknown = handle.read(back, { at: 0 })
-      return [written, read, handle.getSize() as unknown].every(count => typeof count === 'number')
-    } finally {
-      handle.close()
-      // That it cannot be removed says nothing about access.
-      await whenFree(() => root.removeEntry(name)).catch(() => {})
-    }
+    const name = `${probePrefix}${crypto.getRandomValues(new Uint32Array(2)).join('-')}`
+    const works = await canAccess(root, name).catch(isQuota)
+    // That a file cannot be removed says nothing about access.
+    await (works ? whenFree(() => root.removeEntry(name)) : removeProbes(root)).catch(() => {})
+    return works
   } catch (cause) {
-    return cause instanceof DOMException && cause.name === 'QuotaExceededError'
+    return isQuota(cause)
   }
+}
+
+const probePrefix = 'harmonydb-probe-'
+const isQuota = (cause: unknown): boolean => cause instanceof DOMException && cause.name === 'QuotaExceededError'
+
+async function canAccess(root: FileSystemDirectoryHandle, name: string): Promise<boolean> {
+  const handle = await openHandle(root, name)
+  try {
+    const written: unknown = handle.write(Uint8Array.of(1, 2, 3), { at: 0 })
+    handle.flush()
+    const read: unknown = handle.read(new Uint8Array(3), { at: 0 })
+    return [written, read, handle.getSize() as unknown].every(count => typeof count === 'number')
+  } finally {
+    handle.close()
+  }
+}
+
+/**
+ * Also those that earlier builds have left. Only where access is refused: elsewhere this would fail
+ * the test that another tab is making.
+ */
+async function removeProbes(root: FileSystemDirectoryHandle): Promise<void> {
+  const names: string[] = []
+  for await (const name of root.keys()) if (name.startsWith(probePrefix)) names.push(name)
+  await Promise.allSettled(names.map(name => root.removeEntry(name)))
 }
 
 /** Writes back what it reads, so that the next flush covers it. */

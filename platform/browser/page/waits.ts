@@ -1,0 +1,58 @@
+/** What `open` can wait for, how long, and what it says then (`opening.ts`). */
+import type { CoreWait, OpeningReport, ReportPort } from '../../network/opening-wire.ts'
+import { forScripts, type Opening, type Wait } from './opening.ts'
+
+/** For one request to the browser, which takes milliseconds as a rule. */
+const answerS = 20
+const otherTab = 'another tab of this site may be frozen while it uses the storage: close that tab, and try again'
+
+/** It ends by itself, or the user ends it. */
+export const forOthers: Wait = { limitS: Number.POSITIVE_INFINITY, problem: '' }
+
+/** Closing writes a checkpoint, and reports no progress. */
+export const forClosing: Wait = {
+  limitS: 60,
+  problem: `an earlier database of this name in this page has not closed; ${otherTab}`,
+}
+
+/** Includes the time to load the script of an application's worker. */
+export const forWorker: Wait = {
+  limitS: 30,
+  code: 'VALIDATION',
+  problem: 'the worker could not be started: it does not answer; its script must import "harmonydb/worker"',
+}
+
+/** The guest's own time limit is shorter. */
+export const forHost: Wait = { limitS: 60, problem: 'the host does not answer; check its address and the network' }
+
+export const forOutbox: Wait = { limitS: answerS, problem: `IndexedDB does not open the drafts; ${otherTab}` }
+
+export const ofCore: Readonly<Record<CoreWait, Wait>> = {
+  scripts: forScripts,
+  locks: { limitS: answerS, problem: 'the browser does not answer a request for Web Locks; reload the page' },
+  indexeddb: { limitS: answerS, problem: `IndexedDB does not answer; ${otherTab}` },
+  opfs: { limitS: answerS, problem: `the origin private file system does not answer; ${otherTab}` },
+  core: { limitS: answerS, problem: 'the database has stopped while it was opening; try again' },
+}
+
+export interface Reports {
+  /** For the core. */
+  readonly port: ReportPort
+  stop(): void
+}
+
+/** Lets the reports of a core count as progress, until they are stopped or the opening ends. */
+export function hearReports(opening: Opening, onLifeLock = (): void => {}): Reports {
+  const { port1, port2 } = new MessageChannel()
+  port1.onmessage = ({ data }: MessageEvent<OpeningReport>) => {
+    if ('waitsFor' in data) opening.progress(ofCore[data.waitsFor])
+    else if ('unhandled' in data) opening.unhandled = data.unhandled
+    else onLifeLock()
+  }
+  const stop = (): void => {
+    port1.onmessage = null
+    port1.postMessage(undefined)
+  }
+  opening.onEnd(stop)
+  return { port: port2, stop }
+}

@@ -1,0 +1,103 @@
+/**
+ * Tells the page that an opening core makes progress, and what it waits for. Requests to the
+ * browser have no time limit, so the page gives up when these reports stop (`page/opening.ts`).
+ *
+ * Only an answer to the oldest request is progress. Otherwise a busy database in the same realm
+ * would hide that this one is stuck.
+ */
+import type { CoreWait, ReportPort } from '../../network/opening-wire.ts'
+
+const reportEveryMs = 1000
+
+/** Empty unless a core of this realm opens, or joins for `open`. */
+const reporting = new Set<Progress>()
+
+/** Marks a request that the browser may never answer. */
+export function waitingFor<T>(what: CoreWait, request: Promise<T>): Promise<T> {
+  for (const progress of reporting) progress.follow(what, request)
+  return request
+}
+
+/** For synchronous work, during which no timer runs and no request is answered. */
+export function noteWork(): void {
+  for (const progress of reporting) progress.worked()
+}
+
+export class Progress {
+  /** Undefined once the page needs no more reports. */
+  private port: ReportPort | undefined
+  /** In the order in which they were made. */
+  private readonly requests = new Set<{ readonly what: CoreWait }>()
+  private reportedMs = 0
+  private pulse: ReturnType<typeof setInterval> | undefined
+
+  constructor(port: ReportPort | undefined) {
+    this.port = port
+    if (port === undefined) return
+    port.onmessage = () => {
+      this.pause()
+      this.port = undefined
+      port.close()
+    }
+  }
+
+  /** Reports until `open` has settled. */
+  async whileOpening<T>(open: () => Promise<T>): Promise<T> {
+    // An error in a callback of the storage ends the opening without an answer.
+    const onUnhandled = ({ reason }: PromiseRejectionEvent) => this.port?.postMessage({ unhandled: String(reason) })
+    if (!('document' in globalThis)) addEventListener('unhandledrejection', onUnhandled)
+    this.resume()
+    try {
+      return await open()
+    } finally {
+      this.pause()
+      removeEventListener('unhandledrejection', onUnhandled)
+    }
+  }
+
+  /**
+   * A join has time limits of its own. So a core that waits for no request only says that it lives.
+   */
+  joins(): void {
+    if (this.port === undefined || reporting.has(this)) return
+    this.resume()
+    this.pulse = setInterval(() => this.requests.size === 0 && this.report(), reportEveryMs)
+  }
+
+  holdsLifeLock(): void {
+    this.port?.postMessage({ holdsLifeLock: true })
+  }
+
+  follow(what: CoreWait, answer: Promise<unknown>): void {
+    const request = { what }
+    this.requests.add(request)
+    if (this.requests.size === 1) this.report()
+    const answered = (): void => {
+      const [oldest] = this.requests
+      this.requests.delete(request)
+      if (oldest === request) this.report()
+    }
+    answer.then(answered, answered)
+  }
+
+  worked(): void {
+    if (performance.now() - this.reportedMs >= reportEveryMs) this.report()
+  }
+
+  private resume(): void {
+    reporting.add(this)
+    this.report()
+  }
+
+  private pause(): void {
+    reporting.delete(this)
+    this.requests.clear()
+    clearInterval(this.pulse)
+  }
+
+  private report(): void {
+    const [oldest] = this.requests
+    this.reportedMs = performance.now()
+    this.port?.postMessage({ waitsFor: oldest?.what ?? 'core' })
+  }
+}

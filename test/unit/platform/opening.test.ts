@@ -1,0 +1,89 @@
+/** How a page tells an opening that is slow from one that has stalled. */
+import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { Opening } from '../../../platform/browser/page/opening.ts'
+import { noteWork, Progress, waitingFor } from '../../../platform/browser/worker/progress.ts'
+import type { OpeningReport, ReportPort } from '../../../platform/network/opening-wire.ts'
+
+beforeEach(() => {
+  vi.useFakeTimers()
+  for (const name of ['addEventListener', 'removeEventListener']) vi.stubGlobal(name, () => {})
+})
+afterEach(() => {
+  vi.useRealTimers()
+  vi.unstubAllGlobals()
+})
+
+const forDisk = { limitS: 20, problem: 'the disk is silent' }
+const pause = (seconds: number) => new Promise(resolve => setTimeout(resolve, seconds * 1000))
+
+it('OPEN5: an opening that makes progress has no time limit, and leaves no timer', async () => {
+  const opening = new Opening()
+  const result = opening.run(async () => {
+    for (let i = 0; i < 100; i++) {
+      opening.step(forDisk)
+      await pause(19)
+    }
+    return 'open'
+  })
+  await vi.advanceTimersByTimeAsync(1_900_000)
+  expect([await result, vi.getTimerCount()]).toEqual(['open', 0])
+})
+
+it('OPEN5: one that stalls is undone before it rejects, and what its late step makes is undone at once', async () => {
+  const opening = new Opening()
+  const seen: string[] = []
+  opening
+    .run(async () => {
+      for (const part of ['links', 'worker']) opening.onEnd(() => seen.push(part))
+      opening.step(forDisk)
+      await pause(30)
+      opening.onEnd(() => seen.push('database'))
+      opening.step(forDisk)
+      seen.push('went on')
+    })
+    .catch(error => seen.push(`${error.code}: ${error.message}`))
+  await vi.advanceTimersByTimeAsync(60_000)
+  const stalled = 'TIMEOUT: the disk is silent (open has made no progress for 20 s)'
+  expect(seen).toEqual(['worker', 'links', stalled, 'database'])
+})
+
+function reporting() {
+  const reports: OpeningReport[] = []
+  const port: ReportPort = { postMessage: report => reports.push(report), onmessage: null, close() {} }
+  return {
+    progress: new Progress(port),
+    taken: () => reports.splice(0),
+    stop: () => port.onmessage!(undefined as never),
+  }
+}
+
+it('a core reports synchronous work once a second, while it opens', async () => {
+  const { progress, taken } = reporting()
+  const replay = (): void => {
+    for (let i = 0; i < 300; i++) {
+      vi.advanceTimersByTime(10)
+      noteWork()
+    }
+  }
+  await progress.whileOpening(async () => {
+    taken()
+    replay()
+  })
+  expect(taken()).toHaveLength(3)
+  replay()
+  expect(taken()).toEqual([])
+})
+
+it('a core that joins is silent while its oldest request is not answered, whatever else is', async () => {
+  const { progress, taken, stop } = reporting()
+  progress.joins()
+  taken()
+  void waitingFor('indexeddb', pause(10.5))
+  await waitingFor('locks', Promise.resolve())
+  await vi.advanceTimersByTimeAsync(10_000)
+  expect(taken()).toEqual([{ waitsFor: 'indexeddb' }])
+  await vi.advanceTimersByTimeAsync(2000)
+  expect(taken()).toEqual(Array(3).fill({ waitsFor: 'core' }))
+  stop()
+  expect(vi.getTimerCount()).toBe(0)
+})
