@@ -1,11 +1,14 @@
 /**
- * The tests in Chromium: `npx playwright test`. Tests wait for conditions instead of being retried.
+ * The tests in browsers: `npx playwright test`. Tests wait for conditions instead of being retried.
  */
 import { defineConfig } from '@playwright/test'
 import { chromiumAdvice, findChromium } from './test/browser/find-chromium.mjs'
 
 const executablePath = findChromium()
 if (executablePath === undefined) throw new Error(chromiumAdvice)
+
+/** These projects use Playwright's runner, and the driver in `test/engines/driver`. */
+const inEngine = (name: string) => ({ name, testDir: 'test/engines', outputDir: `test-results/${name}` })
 
 export default defineConfig({
   testDir: 'test/browser',
@@ -22,6 +25,10 @@ export default defineConfig({
     { name: 'browser', testIgnore: '**/demo-*.spec.ts', outputDir: 'test-results/browser' },
     // These tests open up to ten tabs, so they run one after the other.
     { name: 'demo', testMatch: '**/demo-*.spec.ts', outputDir: 'test-results/demo', workers: 1 },
+    inEngine('firefox'),
+    { ...inEngine('webkit'), testIgnore: '**/room.spec.ts' },
+    // The project `browser` has tests like the others.
+    { ...inEngine('chromium'), testMatch: process.env.DEEP === '1' ? /(?<!room)\.spec\.ts$/ : '**/opening.spec.ts' },
   ],
   use: {
     launchOptions: { executablePath },

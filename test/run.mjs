@@ -32,9 +32,9 @@ const vitest =
     count: countVitest,
   })
 
-const playwright = (project, workers) => reportPath => ({
+const playwright = (projects, workers) => reportPath => ({
   command: bin('@playwright/test/cli.js'),
-  args: ['test', '--project', project, '--workers', String(workers), '--reporter=dot,json'],
+  args: ['test', ...projects.map(name => `--project=${name}`), '--workers', String(workers), '--reporter=dot,json'],
   env: { PLAYWRIGHT_JSON_OUTPUT_NAME: reportPath },
   count: countPlaywright,
 })
@@ -48,9 +48,10 @@ const parts = {
   build: () => ({ command: bin('tsup/dist/cli-default.js'), args: [] }),
   page: () => ({ command: bin('vite/bin/vite.js'), args: ['build', 'demo', '--logLevel', 'warn'] }),
   simulation: vitest('simulation'),
-  browser: playwright('browser', 2),
+  browser: playwright(['browser'], 2),
   node: vitest('node'),
-  demo: playwright('demo', 1),
+  demo: playwright(['demo'], 1),
+  engines: playwright(['firefox', 'webkit', 'chromium'], 2),
   package: vitest('package'),
   unit: vitest('unit'),
   conformance: vitest('conformance'),
@@ -70,6 +71,7 @@ const needed = {
   package: ['build'],
   browser: ['build', 'page'],
   demo: ['build', 'page'],
+  engines: ['build'],
 }
 
 const quickParts = ['types', 'lint', 'tidy', 'unit', 'conformance', 'seeds']
@@ -86,7 +88,8 @@ const help = `npm test -- [options]
   --help        show this help
 
 The last line is "N passed, N failed", followed by ", N skipped" if tests were skipped.
-Chromium is searched in the usual places; set CHROMIUM_PATH to use another one.`
+Browsers are searched in the usual places; CHROMIUM_PATH, FIREFOX_PATH and WEBKIT_PATH name others.
+The tests in Firefox and WebKit are skipped where these are not installed.`
 
 function bin(path) {
   return join(root, 'node_modules', path)
@@ -96,7 +99,7 @@ async function main() {
   const chosen = parseArguments(process.argv.slice(2))
   const begunMs = performance.now()
   installPackages()
-  if (chosen.some(part => ['browser', 'demo', 'package'].includes(part))) provideChromium()
+  if (chosen.some(part => ['browser', 'demo', 'engines', 'package'].includes(part))) provideChromium()
   rmSync(reports, { recursive: true, force: true })
   mkdirSync(reports, { recursive: true })
   const counts = await runAll(chosen)

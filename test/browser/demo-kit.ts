@@ -86,7 +86,7 @@ export interface NodePeer {
 /**
  * Starts a Node peer in this address's room, with its own directory; resolves once it has joined.
  */
-export async function startNodePeer(site: DemoSite, address: string): Promise<NodePeer> {
+export async function startNodePeer(site: Pick<DemoSite, 'signalUrl'>, address: string): Promise<NodePeer> {
   const { room, secret } = readSettings(new URL(address))
   const dir = await mkdtemp(join(tmpdir(), 'harmonydb-demo-'))
   const where = ['--dir', dir, '--room', room, '--secret', secret, '--signaling', site.signalUrl, '--port', '0']

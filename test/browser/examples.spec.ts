@@ -3,8 +3,8 @@
  * The others: test/package/examples.test.ts.
  */
 import { type BrowserContext, expect, type Page, test } from '@playwright/test'
-import { asJavaScript, missing, promised, readExamples, root } from '../examples/markdown.ts'
-import { serveProgram } from './program-site.ts'
+import { missing, promised, readExamples } from '../examples/markdown.ts'
+import { serveExample } from './program-site.ts'
 
 /** Lets a page run the example to its end. @returns What it printed. */
 async function run(tab: Page, url: string): Promise<string[]> {
@@ -24,21 +24,12 @@ const runInAll = (tabs: readonly Page[], url: string): Promise<string[][]> =>
 const openTabs = (context: BrowserContext, count: number): Promise<Page[]> =>
   Promise.all(Array.from({ length: count }, () => context.newPage()))
 
-const signalingServer = async () => {
-  const { startSignalingServer } = (await import(
-    `${root}dist/node/index.js`
-  )) as typeof import('../../platform/node/entry.ts')
-  return startSignalingServer({ port: 0 })
-}
-
 for (const example of readExamples('ts tab', 'ts tabs')) {
   const { kind, place, text } = example
   test(`${place} does what it says${kind === 'ts tabs' ? ', in two tabs' : ''}`, async ({ context }) => {
     // Two tabs start, and start again: on a busy machine that takes longer than other tests.
     test.slow()
-    const signaling = await signalingServer()
-    const program = text.replaceAll('wss://signal.example/signal', `${signaling.url}/signal`)
-    const { url, stop } = await serveProgram(asJavaScript(program))
+    const { url, stop } = await serveExample(text)
     try {
       const tabs = await openTabs(context, kind === 'ts tabs' ? 2 : 1)
       const printed = await runInAll(tabs, url)
@@ -49,8 +40,7 @@ for (const example of readExamples('ts tab', 'ts tabs')) {
       expect((await runInAll(tabs, url)).flat()).toEqual(['the seat is taken', 'the seat is taken'])
     } finally {
       await Promise.all(context.pages().map(tab => tab.close()))
-      stop()
-      await signaling.close()
+      await stop()
     }
   })
 }

@@ -1,8 +1,7 @@
 /** The app that docs/guide.md builds, exactly as it stands there, in three tabs. */
 import { expect, type Page, test } from '@playwright/test'
-import { build } from 'esbuild'
-import { readExamples, root } from '../examples/markdown.ts'
-import { serveProgram } from './program-site.ts'
+import { readExamples } from '../examples/markdown.ts'
+import { serveApp } from './program-site.ts'
 
 const linesMax = 60
 
@@ -23,14 +22,7 @@ test('the guide builds a booking app that sells each seat once', async ({ contex
   const [guide] = readExamples('ts guide')
   const { text } = guide!
   expect(text.split('\n').filter(line => line.trim() !== '').length).toBeLessThanOrEqual(linesMax)
-  const { outputFiles } = await build({
-    stdin: { contents: text, loader: 'ts', resolveDir: root },
-    external: ['harmonydb'],
-    bundle: true,
-    format: 'esm',
-    write: false,
-  })
-  const { url, stop } = await serveProgram(outputFiles[0]!.contents)
+  const { url, stop } = await serveApp(text)
   try {
     const tabs = await Promise.all([0, 1, 2].map(() => context.newPage()))
     await Promise.all(tabs.map(tab => tab.goto(url)))

@@ -4,6 +4,7 @@ import { isHarmonyError, open } from '../../platform/browser/page/entry.ts'
 import { openSharedOutbox } from '../../platform/browser/page/shared-outbox.ts'
 import type { Database, DatabaseEvent, OpenOptions, Signaling } from '../../src/database/types.ts'
 import { secret } from '../room-secret.ts'
+import { patchedWorker } from './patched-worker.ts'
 
 const databases: Database[] = []
 const workers: Worker[] = []
@@ -14,19 +15,6 @@ const ownWorker = () => {
   const worker = new Worker(new URL('../../platform/browser/worker/entry.ts', import.meta.url), { type: 'module' })
   workers.push(worker)
   return worker
-}
-
-/** Simulates another browser: runs `patch` in the worker before HarmonyDB. */
-const patchedWorker = (patch: string) => {
-  const entry = new URL('../../platform/browser/worker/entry.ts', import.meta.url).href
-  const source = `${patch}\nawait import(${JSON.stringify(entry)})`
-  // Messages sent before the import has finished are kept: the port queues them until the entry
-  // starts it.
-  const early = `const early = []; const keep = e => early.push(e); addEventListener('message', keep)\n`
-  const late = `\nremoveEventListener('message', keep); for (const { data, ports } of early) dispatchEvent(new MessageEvent('message', { data, ports: [...ports] }))`
-  return new Worker(URL.createObjectURL(new Blob([early + source + late], { type: 'text/javascript' })), {
-    type: 'module',
-  })
 }
 
 /** `patch`: source that changes the worker's browser. `older`: OPFS has no synchronous access. */

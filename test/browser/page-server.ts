@@ -113,11 +113,15 @@ export interface PageServer {
   stop(): Promise<void>
 }
 
-/** @param isolated Pages are cross-origin isolated, so they can share memory with their workers. */
-export async function startPageServer({ isolated = false } = {}): Promise<PageServer> {
+/**
+ * @param isolated Pages are cross-origin isolated, so they can share memory with their workers.
+ * @param policy Their Content-Security-Policy.
+ */
+export async function startPageServer({ isolated = false, policy = '' } = {}): Promise<PageServer> {
   const headers = {
     // Lets a tab reuse compiled code for its next worker.
     'cache-control': 'max-age=3600',
+    ...(policy === '' ? {} : { 'content-security-policy': policy }),
     ...(isolated
       ? { 'cross-origin-opener-policy': 'same-origin', 'cross-origin-embedder-policy': 'require-corp' }
       : {}),

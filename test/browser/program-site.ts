@@ -5,7 +5,8 @@
 import { readFile } from 'node:fs/promises'
 import http from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { root } from '../examples/markdown.ts'
+import { build } from 'esbuild'
+import { asJavaScript, root } from '../examples/markdown.ts'
 
 /** What a bundler does: names of the package become addresses of its files. */
 const imports = {
@@ -24,8 +25,13 @@ import('/program.js').then(
 )
 </script>`
 
+export interface ProgramSite {
+  readonly url: string
+  stop(): unknown
+}
+
 /** An origin of its own for a program that imports the built package. */
-export async function serveProgram(program: string | Uint8Array): Promise<{ url: string; stop(): void }> {
+export async function serveProgram(program: string | Uint8Array): Promise<ProgramSite> {
   const answer = async (path: string): Promise<[type: string, body: string | Uint8Array]> => {
     if (path === '/') return ['text/html', page]
     if (path === '/worker-class.js') return ['text/javascript', workerClass]
@@ -47,4 +53,25 @@ export async function serveProgram(program: string | Uint8Array): Promise<{ url:
       server.closeAllConnections()
     },
   }
+}
+
+/** As `serveProgram`, for TypeScript that imports other packages, too. */
+export async function serveApp(text: string): Promise<ProgramSite> {
+  const { outputFiles } = await build({
+    stdin: { contents: text, loader: 'ts', resolveDir: root },
+    external: ['harmonydb'],
+    bundle: true,
+    format: 'esm',
+    write: false,
+  })
+  return serveProgram(outputFiles[0]!.contents)
+}
+
+/** As `serveProgram`, for an example of the manual. Its signalling server runs on loopback. */
+export async function serveExample(text: string): Promise<ProgramSite> {
+  const built = (await import(`${root}dist/node/index.js`)) as typeof import('../../platform/node/entry.ts')
+  const signaling = await built.startSignalingServer({ port: 0 })
+  const program = text.replaceAll('wss://signal.example/signal', `${signaling.url}/signal`)
+  const { url, stop } = await serveProgram(asJavaScript(program))
+  return { url, stop: () => Promise.all([stop(), signaling.close()]) }
 }

@@ -3,7 +3,7 @@
  * docs/. The words after the language say how a block runs:
  *
  *   ts           in Node, in a directory of its own
- *   ts tab       on a page in Chromium
+ *   ts tab       on a page in a browser
  *   ts tabs      on two pages of one browser at once
  *   ts guest     in Node, as a guest of the host that the page's first `sh serves` block starts
  *   ts guide     all blocks of the page are one app, which runs in three tabs

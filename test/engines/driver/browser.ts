@@ -1,0 +1,73 @@
+/**
+ * A browser of any engine, with a profile of its own. It reaches nothing but 127.0.0.1: requests
+ * for other hosts go to a proxy of the driver, which drops them.
+ */
+import { once } from 'node:events'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { type AddressInfo, createServer, type Server } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { Engine, RunningEngine } from './engine.ts'
+import { absence, executableOf } from './installed.ts'
+import { ProcessGroup } from './process-group.ts'
+import { startChromium, startFirefox } from './puppeteer.ts'
+import { Tab } from './tab.ts'
+import { startWebKit } from './webkit.ts'
+
+const starters = { chromium: startChromium, firefox: startFirefox, webkit: startWebKit }
+
+export class Browser {
+  readonly engine: Engine
+  /** Those that are open. */
+  readonly tabs = new Set<Tab>()
+  private readonly profile: string
+  private readonly proxy: Server
+  private readonly processes = new ProcessGroup()
+  private running: Promise<RunningEngine> | undefined
+
+  private constructor(engine: Engine, profile: string, proxy: Server) {
+    this.engine = engine
+    this.profile = profile
+    this.proxy = proxy
+  }
+
+  /** Its processes start with its first tab. */
+  static async create(engine: Engine): Promise<Browser> {
+    const proxy = createServer(socket => socket.destroy()).listen(0, '127.0.0.1')
+    await once(proxy, 'listening')
+    return new Browser(engine, await mkdtemp(join(tmpdir(), `harmonydb-${engine}-`)), proxy)
+  }
+
+  /** Resolves when the page has loaded. */
+  async tab(url: string): Promise<Tab> {
+    this.running ??= this.start()
+    const printed: string[] = []
+    const page = await (await this.running).newPage(url, line => printed.push(line))
+    const tab: Tab = new Tab(page, printed, () => this.tabs.delete(tab))
+    this.tabs.add(tab)
+    await tab.loaded(url)
+    return tab
+  }
+
+  /** Kills all its processes at once. The next tab starts it again, with the same profile. */
+  async kill(): Promise<void> {
+    this.running = undefined
+    this.tabs.clear()
+    await this.processes.kill()
+  }
+
+  /** Kills it, and deletes its profile. */
+  async dispose(): Promise<void> {
+    await this.kill()
+    this.proxy.close()
+    await rm(this.profile, { recursive: true, force: true, maxRetries: 5 })
+  }
+
+  private async start(): Promise<RunningEngine> {
+    const { engine, profile, processes } = this
+    const executable = executableOf(engine)
+    if (executable === undefined) throw new Error(absence[engine])
+    const proxyPort = (this.proxy.address() as AddressInfo).port
+    return starters[engine]({ executable, profile, proxyPort, processes })
+  }
+}

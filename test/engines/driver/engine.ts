@@ -1,0 +1,30 @@
+/** What the driver needs of an engine. `browser.ts` and `tab.ts` build everything else on it. */
+import type { ProcessGroup } from './process-group.ts'
+
+export type Engine = 'chromium' | 'firefox' | 'webkit'
+
+export interface EngineSetup {
+  readonly executable: string
+  /** A folder for all that the browser stores. */
+  readonly profile: string
+  /** The port on 127.0.0.1 to which requests for all other hosts go. */
+  readonly proxyPort: number
+  /** The engine starts its processes here, and the caller ends them. */
+  readonly processes: ProcessGroup
+}
+
+export interface RunningEngine {
+  /** The tab shares no session storage with another one. Its page may still be loading. */
+  newPage(url: string, onPrinted: (line: string) => void): Promise<EnginePage>
+}
+
+export interface EnginePage {
+  /**
+   * @param expression Gives a promise of a string.
+   * @throws If the document is replaced before that resolves.
+   */
+  evaluate(expression: string): Promise<string>
+  /** As PNG. */
+  picture(): Promise<Uint8Array>
+  close(): Promise<void>
+}
