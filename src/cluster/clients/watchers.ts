@@ -90,9 +90,11 @@ export class Watchers {
     start: { readonly from: Index | undefined; readonly behind: Timestamp },
   ): Watcher {
     if (this.all.size === 0) this.forget()
-    const watcher = new Watcher(this, ranges, start.from, start.behind)
+    // The index tells ranges apart by identity, and a caller may pass the same ones twice.
+    const own = ranges.map(({ from, to }) => ({ from, to }))
+    const watcher = new Watcher(this, own, start.from, start.behind)
     this.all.add(watcher)
-    for (const range of ranges) this.ranges.add(range, watcher)
+    for (const range of own) this.ranges.add(range, watcher)
     return watcher
   }
 

@@ -90,3 +90,16 @@ it('guests that watch different ranges never share their commits', async () => {
   for (const watch of [owner, stranger]) watch.close()
   await db.close()
 })
+
+it('a watch of the database still hears commits after another one with the same ranges has ended', async () => {
+  const core = await openLoneCore()
+  const db = createDatabase(core)
+  const request = { ranges: [encodeRange({ prefix: 'a' })], since: undefined, timeoutMs: 60_000 }
+  const [{ watch }, other] = [await core.watch(request), await core.watch(request)]
+  core.unwatch(other.watch)
+  const next = core.watched(watch)
+  await db.put('a', 1)
+  core.hurry(watch)
+  expect(unpackBatches(await next)).toHaveLength(1)
+  await db.close()
+})
