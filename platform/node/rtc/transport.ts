@@ -29,6 +29,7 @@ import { type HostChannel, lanes, lowWaterBytes } from '../../network/channel-en
 import { channelIds } from '../../network/channel-ids.ts'
 import type { RtcIntroduction } from '../../network/introduction.ts'
 import type { RtcOptions, RtcTransport } from '../../network/rtc-transport.ts'
+import { isEarlyBun } from '../runtime.ts'
 import { Breaks } from '../tcp/breaks.ts'
 import { type LaneHost, MovableLane } from '../tcp/lane.ts'
 import { setImmediate, setTimeout } from '../timers.ts'
@@ -71,7 +72,7 @@ export function createNodeTransport(options: NodeTransportOptions): RtcTransport
 
   /** The other side must not learn an address that a relay hides. */
   const usesTcp = (remote: PeerId): boolean =>
-    options.tcp !== false && config.iceTransportPolicy !== 'relay' && breaks.allow(remote)
+    options.tcp !== false && !isEarlyBun && config.iceTransportPolicy !== 'relay' && breaks.allow(remote)
 
   function start(
     initiator: boolean,

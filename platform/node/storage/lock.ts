@@ -14,6 +14,7 @@ import fs from 'node:fs'
 import { join } from 'node:path'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { loadPackage } from '../native-package.ts'
+import { isEarlyBun } from '../runtime.ts'
 import { systemCode } from './files.ts'
 
 export const lockName = 'lock'
@@ -84,8 +85,6 @@ interface NativeLocks {
   tryLock(file: number): boolean
 }
 let native: NativeLocks | { readonly missing: unknown } | undefined
-
-const isEarlyBun = /^(?:0\.|1\.[0-3]\.|1\.4\.[0-3](?!\d))/.test(process.versions.bun ?? '')
 
 function tryLock(file: number): boolean {
   native ??= isEarlyBun ? { missing: 'it needs Bun 1.4.4 or newer' } : loadNative()
