@@ -130,8 +130,10 @@ export class ColumnReader {
   typed(text: string): Result<unknown> {
     const number = this.number(text)
     if (number !== undefined) return number
-    const parsed = parseValue(/^\s*(?:true|false)\s*$/i.test(text) ? text.toLowerCase() : text)
-    const value = parsed.ok ? parsed.value : text
+    if (/^\s*(?:true|false)\s*$/i.test(text)) return parseValue(text.trim().toLowerCase())
+    // A failed attempt at JSON costs more than all the rest of a cell.
+    const parsed = /^\s*(?:[[{"]|null\s*$|-?\d[\d.e+-]{99})/i.test(text) ? parseValue(text) : undefined
+    const value = parsed?.ok ? parsed.value : text
     if (typeof value === 'string' && value.trim() !== '' && (this.hasNumbers || hasUnit(value)))
       this.once('text', `${JSON.stringify(value.slice(0, 40))} in ${this.name} is stored as text, not as a number`)
     return { ok: true, value }
