@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import * as current from '../../platform/node/entry.ts'
-import { app, collections } from '../released/app.ts'
+import { type App, app, collections } from '../released/app.ts'
 import {
   appDifferences,
   changeDocuments,
@@ -24,6 +24,10 @@ let folder: TemporaryFolder
 
 afterEach(() => folder.remove())
 
+/** With the document that release 6f2f1293 has left out of this index. */
+const redTeamOf = async (db: App): Promise<string[]> =>
+  (await db.collections.people.find({ index: 'byTeam', eq: ['red'] })).map(({ id }) => id).sort()
+
 describe.each(releasesWith('app'))('an application of release %s', release => {
   let files: Files | undefined
 
@@ -37,6 +41,7 @@ describe.each(releasesWith('app'))('an application of release %s', release => {
     await using db = await openAlone(current, folder.path, name)
     expect(await appDifferences(db)).toEqual([])
     expect(await pastDifferences(db)).toEqual([])
+    expect(await redTeamOf(db)).toEqual(['ada', 'bob', 'empty'])
     expect(await changeDocuments(db)).toEqual([])
     await db.close()
     await using again = await openAlone(current, folder.path, name)
@@ -60,6 +65,7 @@ describe.each(releasesWith('app'))('an application of release %s', release => {
       await using db = await current.open({ name: 'copy', storage: 'memory', ...app })
       if (replace) await db.collections.people.insert({ id: 'replaced', mail: 'ada@example.com', team: 'red' })
       await db.import(backup('whole'), { replace })
+      expect(await redTeamOf(db)).toEqual(['ada', 'bob', 'empty'])
       expect(await appDifferences(db)).toEqual([])
       expect(await changeDocuments(db)).toEqual([])
     })

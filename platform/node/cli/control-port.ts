@@ -6,8 +6,8 @@
  *   bytes the message as a value | varint count, that many: bytes
  *
  * Its byte strings follow the value, because together they may be larger than one. In their places
- * it has their numbers, each a varint in bytes. `node:v8` is of no use here: the two ends may run in
- * Node, Bun or Deno, whose formats differ.
+ * it has their numbers, each a varint in bytes. `node:v8` is of no use here: the two ends may run
+ * in Node, Bun or Deno, whose formats differ.
  */
 import type { WebSocket } from 'ws'
 import { ByteReader, ByteWriter } from '../../../src/base/byte-codec.ts'
