@@ -28,7 +28,7 @@ export interface StoredIndex {
    * Only in a compound index in which an empty array counts as missing (`repair.ts`).
    * `repairing`: documents from before may lack those entries.
    */
-  readonly empties?: 'repairing' | 'kept'
+  readonly empties?: 'repairing' | 'kept' | undefined
   /** When a copy for earlier builds was first seen, in milliseconds since 1970. */
   readonly sharedSince?: number
 }

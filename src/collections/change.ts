@@ -181,10 +181,11 @@ function targetOf(catalog: Catalog, to: string, entry: Uint8Array, id: Uint8Arra
  */
 export function assertIndexable({ name, indexes }: Definition, document: Fields, id: Uint8Array): void {
   for (const index of indexes) {
+    const { on, unique, empties } = index
     const refusal = pathRefusal(name, index, document)
     if (refusal !== undefined) throw refusal
     try {
-      strictEntryKeys({ ...index, number: 0 }, document, id)
+      strictEntryKeys({ number: 0, on, unique, empties }, document, id)
     } catch (error) {
       if (isHarmonyError(error, 'TOO_LARGE'))
         throw new HarmonyError(

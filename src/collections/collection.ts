@@ -47,7 +47,8 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
     const { source, catalogs } = this.space
     const encoded = encodeIds(ids, this.definition.key)
     const state = { source, options: read, lock, catalogs, isOne: true }
-    const reading = this.lasting(read, () => getIn(state, this.definition, encoded))
+    const once = () => getIn(state, this.definition, encoded)
+    const reading = this.definition.version === 1 ? once() : this.lasting(read, once)
     return this.space.noticed(this.definition.name, unlessAborted(reading, signal, false))
   }
 

@@ -48,7 +48,7 @@ export function* validatedWithDefaults(
       made = yield* withRandomDefaults(definition, given, made, [[[key], id]])
     }
   }
-  fields = copyOf(filledIn(made, given))
+  fields = filledIn(made, given).map(([path, value]) => [path, copyOf(value)])
   return made
 }
 

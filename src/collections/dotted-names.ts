@@ -22,6 +22,7 @@ function leadsInto(value: unknown, [step, ...rest]: readonly string[]): boolean 
 
 /** The error for an index whose column is a path into this document; undefined if none is. */
 export function pathRefusal(collection: string, index: DeclaredIndex, document: Fields): HarmonyError | undefined {
+  if (!index.on.some(isDotted)) return undefined
   const column = index.on.find(
     name => isDotted(name) && !Object.hasOwn(document, name) && leadsInto(document, name.split('.')),
   )

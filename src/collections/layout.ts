@@ -118,23 +118,15 @@ export function strictEntryKeys(
   document: Fields,
   id: Uint8Array,
 ): readonly Uint8Array[] {
-  let heads: { readonly key: Uint8Array; readonly isWhole: boolean }[] = [{ key: prefixOf(number), isWhole: true }]
-  for (const column of on) {
-    const own = Object.hasOwn(document, column) ? document[column] : undefined
-    const value = empties !== undefined && isEmptyArray(own) ? undefined : own
-    const encoded = Array.isArray(value)
-      ? value.map((element, i) => encodePart(element, `${column}[${i}]`))
-      : [encodePart(value, column)]
-    if (heads.length * encoded.length > entriesMax)
-      throw new HarmonyError(
-        'TOO_LARGE',
-        `${column} has too many elements: a document has at most ${entriesMax} entries in an index`,
-      )
-    heads = heads.flatMap(head =>
-      encoded.map(part => ({ key: concatBytes(head.key, part), isWhole: head.isWhole && part !== missing })),
-    )
-  }
-  const keys = heads.map(({ key, isWhole }) => (unique && isWhole ? key : concatBytes(key, id)))
+  const values = on.map(column => {
+    const value = Object.hasOwn(document, column) ? document[column] : undefined
+    return empties !== undefined && isEmptyArray(value) ? undefined : value
+  })
+  const keys = rowsOf(on, values).map(parts =>
+    unique && !parts.includes(missing)
+      ? concatBytes(prefixOf(number), ...parts)
+      : concatBytes(prefixOf(number), ...parts, id),
+  )
   if (keys.some(key => key.length > keyBytesMax)) {
     throw new HarmonyError(
       'TOO_LARGE',
@@ -142,4 +134,23 @@ export function strictEntryKeys(
     )
   }
   return keys.length < 2 ? keys : [...new Map(keys.map(key => [keyText(key), key])).values()]
+}
+
+/** The encoded columns of each entry: one for each combination of the elements of arrays. */
+function rowsOf(on: readonly string[], values: readonly unknown[]): readonly (readonly Uint8Array[])[] {
+  if (!values.some(Array.isArray)) return [values.map((value, i) => encodePart(value, on[i]!))]
+  let rows: readonly (readonly Uint8Array[])[] = [[]]
+  for (const [i, column] of on.entries()) {
+    const value = values[i]
+    const encoded = Array.isArray(value)
+      ? value.map((element, at) => encodePart(element, `${column}[${at}]`))
+      : [encodePart(value, column)]
+    if (rows.length * encoded.length > entriesMax)
+      throw new HarmonyError(
+        'TOO_LARGE',
+        `${column} has too many elements: a document has at most ${entriesMax} entries in an index`,
+      )
+    rows = rows.flatMap(row => encoded.map(part => [...row, part]))
+  }
+  return rows
 }

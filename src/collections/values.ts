@@ -3,7 +3,7 @@ import { equalBytes } from '../base/bytes.ts'
 import { isDirectInstance, isPlainObject, typedArrayName } from '../database/encoding/intrinsics.ts'
 import { decodeValue } from '../database/encoding/value-decode.ts'
 import { encodeValue } from '../database/encoding/value-encode.ts'
-import { valueDepthMax } from '../database/encoding/value-format.ts'
+import { isIndex, valueDepthMax } from '../database/encoding/value-format.ts'
 import { isArray } from '../database/options.ts'
 import type { Fields } from './layout.ts'
 
@@ -45,12 +45,24 @@ export const copyOf = <T>(value: T): T => copied(value, []) as T
 function copied(value: unknown, within: object[]): unknown {
   if (typeof value !== 'object' || value === null) return value
   if (within.length >= valueDepthMax || within.includes(value)) return value
-  const isList = isArray(value) && isDirectInstance(value)
-  if (!isList && !isPlainObject(value)) return copiedBuiltIn(value)
-  // Arrays can have holes and named properties.
-  const copy = (isList ? Object.assign(new Array(value.length), value) : { ...value }) as Record<string, unknown>
+  if (isArray(value) && isDirectInstance(value)) {
+    within.push(value)
+    const copy = value.map(element => copied(element, within))
+    // An array can have named properties. They come after its elements.
+    const names = Object.keys(value)
+    if (names.length > 0 && !isIndex(names.at(-1)!))
+      for (const name of names)
+        if (!isIndex(name)) Object.assign(copy, { [name]: copied(fieldOf(value, name), within) })
+    within.pop()
+    return copy
+  }
+  if (!isPlainObject(value)) return copiedBuiltIn(value)
+  const copy: Record<string, unknown> = { ...value }
   within.push(value)
-  for (const name of Object.keys(copy)) if (typeof copy[name] === 'object') copy[name] = copied(copy[name], within)
+  for (const name in copy) {
+    const field = copy[name]
+    if (typeof field === 'object' && Object.hasOwn(copy, name)) copy[name] = copied(field, within)
+  }
   within.pop()
   return copy
 }

@@ -198,10 +198,8 @@ function nextIn(lane: Call[]): readonly Call[] {
 /** Settles the first calls with one write, and returns the others. Never rejects. */
 async function written(definition: Definition, calls: readonly Call[]): Promise<readonly Call[]> {
   const { handle, limits } = calls[0]!
-  const untilMs = Math.max(...calls.map(call => call.untilMs))
-  // The write has this time limit, and knows better why it has failed.
-  for (const call of calls) if (call.untilMs === untilMs) call.stopTimer()
-  const batch = new CallBatch(calls)
+  const untilMs = calls.reduce((latest, call) => Math.max(latest, call.untilMs), Number.NEGATIVE_INFINITY)
+  const batch = new CallBatch(calls, untilMs)
   let settled = 0
   try {
     const target = handle.writing({
@@ -236,11 +234,19 @@ class CallBatch implements Batch {
   /** How many calls the latest write was for. */
   count: number
   private readonly calls: readonly Call[]
+  private readonly untilMs: number
 
-  constructor(calls: readonly Call[]) {
+  constructor(calls: readonly Call[], untilMs: number) {
     this.calls = calls
+    this.untilMs = untilMs
     this.edits = calls.map(call => call.edit!)
     this.count = calls.length
+    this.stopTimers()
+  }
+
+  /** Where the write has the time limit of a call, it knows better why it has failed. */
+  private stopTimers(): void {
+    for (const call of this.calls) if (call.untilMs === this.untilMs) call.stopTimer()
   }
 
   isWithdrawn(position: number): boolean {
@@ -264,6 +270,7 @@ class CallBatch implements Batch {
     // One that was aborted since it was planned has been told that it has no effect.
     if (calls.some(({ state }) => state === 'over')) return undefined
     this.count = outcomes.length
+    this.stopTimers()
     for (const call of calls) call.state = 'sent'
     try {
       return await write()

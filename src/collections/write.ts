@@ -246,7 +246,7 @@ async function look(
   id: Uint8Array,
   keys: readonly Uint8Array[],
 ): Promise<Looked> {
-  const entries = [...new Map(keys.map(key => [keyText(key), key])).values()]
+  const entries = keys.length < 2 ? keys : [...new Map(keys.map(key => [keyText(key), key])).values()]
   const { known, collection, reader } = await readWithCatalog(
     target.catalogs,
     definition,
