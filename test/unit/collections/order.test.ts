@@ -120,16 +120,20 @@ it('a call that is aborted or times out while it waits has no effect, and others
 
 it('an aborted write that was sent is not overtaken', async () => {
   const stop = new AbortController()
-  const { notes } = remote(fields, async ({ ops }) => {
-    if (ops.length > 2) return
+  let delayed: Promise<unknown> | undefined
+  const { notes } = remote(fields, ({ ops }) => {
+    if (ops.length > 2 || delayed !== undefined) return undefined
     stop.abort()
-    await new Promise(resolve => setTimeout(resolve, 5))
+    delayed = new Promise(resolve => setTimeout(resolve, 20))
+    return delayed
   })
   await notes.insert({ id: 'b', text: '' })
   const inserted = notes.insert({ id: 'a', text: '' }, { signal: stop.signal })
   await expect(inserted).rejects.toMatchObject({ code: 'ABORTED', maybeCommitted: true })
   await notes.delete('a')
-  expect(await notes.getMany(['a'])).toEqual([undefined])
+  await delayed
+  await notes.put({ id: 'b', text: 'later' })
+  expect(await notes.get('a')).toBeUndefined()
 })
 
 it('a function may wait for an earlier call, and one that never returns blocks nothing for ever', async () => {

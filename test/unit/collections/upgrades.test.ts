@@ -120,7 +120,7 @@ describe('K13: unique values during a migration', () => {
   const migrated = (list: { get(id: number): Promise<unknown> }) =>
     expect
       .poll(async () => (await list.get(0)) && (await stored()))
-      .toMatchObject({ isMigrating: false, indexes: [{ state: 'ready' }] })
+      .toMatchObject({ version: 2, isMigrating: false, indexes: [{ state: 'ready' }] })
 
   it('a value is taken before its document is rewritten, and free once the document gives it up', async () => {
     await fill(['Ada', 'Bob'])
