@@ -32,8 +32,11 @@ const mutations: readonly Mutation[] = [
   {
     file: 'src/collections/edits.ts',
     edits: [
-      ['let made = yield* validated(', `let made = ${without('K5')} ? withoutUndefined(given) : yield* validated(`],
-      ['const made = yield* validated(', `const made = ${without('K5')} ? given : yield* validated(`],
+      [
+        'let made = yield* validatedChange(',
+        `let made = ${without('K5')} ? withoutUndefined(given) : yield* validatedChange(`,
+      ],
+      ['const made = yield* validatedChange(', `const made = ${without('K5')} ? given : yield* validatedChange(`],
     ],
   },
   {
