@@ -7,8 +7,24 @@ import { chromiumAdvice, findChromium } from './test/browser/find-chromium.mjs'
 const executablePath = findChromium()
 if (executablePath === undefined) throw new Error(chromiumAdvice)
 
-/** These projects use Playwright's runner, and the driver in `test/engines/driver`. */
-const inEngine = (name: string) => ({ name, testDir: 'test/engines', outputDir: `test-results/${name}` })
+const isDeep = process.env.DEEP === '1'
+
+/**
+ * These projects use Playwright's runner, and the driver in `test/engines/driver`. Each has one
+ * worker, because a browser's start costs as much as several tests.
+ * @param byDefault What it runs without `--deep`.
+ */
+const inEngine = (name: string, byDefault: { grep: RegExp } | { grepInvert: RegExp }) => ({
+  name,
+  testDir: 'test/engines',
+  outputDir: `test-results/${name}`,
+  workers: 1,
+  ...(name !== 'firefox' && { testIgnore: '**/room.spec.ts' }),
+  ...(!isDeep && byDefault),
+})
+
+/** Tests of time limits, which are the same in every engine. */
+const limits = /@limits/
 
 export default defineConfig({
   testDir: 'test/browser',
@@ -25,10 +41,10 @@ export default defineConfig({
     { name: 'browser', testIgnore: '**/demo-*.spec.ts', outputDir: 'test-results/browser' },
     // These tests open up to ten tabs, so they run one after the other.
     { name: 'demo', testMatch: '**/demo-*.spec.ts', outputDir: 'test-results/demo', workers: 1 },
-    inEngine('firefox'),
-    { ...inEngine('webkit'), testIgnore: '**/room.spec.ts' },
+    inEngine('firefox', { grepInvert: limits }),
+    inEngine('webkit', { grepInvert: limits }),
     // The project `browser` has tests like the others.
-    { ...inEngine('chromium'), testMatch: process.env.DEEP === '1' ? /(?<!room)\.spec\.ts$/ : '**/opening.spec.ts' },
+    inEngine('chromium', { grep: limits }),
   ],
   use: {
     launchOptions: { executablePath },

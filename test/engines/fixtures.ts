@@ -29,6 +29,7 @@ interface ForTest {
 interface ForWorker {
   /** The name of the project. */
   readonly engine: Engine
+  /** The browser of `newTab`. */
   readonly sharedBrowser: Browser
   /**
    * Keeps a site running as long as the shared browser, and returns its address. A later site on

@@ -75,7 +75,10 @@ for (const [{ prototype }, name] of [[LockManager, 'query'], [IDBFactory, 'datab
 }`
 
 // They wait for the real time limits, and so they all wait at once.
-test('an open that stalls names what it waits for, and a slow one is waited for', async ({ newTab, sources }) => {
+test('an open that stalls names what it waits for, and a slow one is waited for @limits', async ({
+  newTab,
+  sources,
+}) => {
   const page = openingPage(await newTab(sources))
   await page.holdRoom('hall')
   const cluster = { room: 'hall', secret, timeoutMs: 24_000 }
@@ -101,7 +104,10 @@ test('an open that stalls names what it waits for, and a slow one is waited for'
   expect(outcomes).toEqual(stalls.map(([, outcome]) => expect.stringMatching(outcome)))
 })
 
-test('an open that another page blocks says so, and the next one finds the data', async ({ newTab, sources }) => {
+test('an open that another page blocks says so, and the next one finds the data @limits', async ({
+  newTab,
+  sources,
+}) => {
   const page = openingPage(await newTab(sources))
   const setups = [
     { name: 'worker', storage: 'indexeddb' },

@@ -28,10 +28,14 @@ test('after its worker is killed, calls fail with CLOSED, and the database opens
   expect(await page.get('lamp', -1)).toBe(3)
 })
 
-test('a browser that is killed while it writes loses no acknowledged write', async ({ engine, launch, sources }) => {
+test('a browser that is killed while it writes loses no acknowledged write', async ({
+  engine,
+  newTab,
+  sharedBrowser,
+  sources,
+}) => {
   const script = { storage: bestStorage[engine], seed: 3, count: 80, killAfter: undefined }
-  const browser = await launch(engine)
-  const doomed = await browser.tab(sources)
+  const doomed = await newTab(sources)
   // The writers stop at the 40th acknowledgment, while later writes are on their way to the disk.
   await doomed.run(() => {
     globalThis.progress = lived => {
@@ -45,9 +49,9 @@ test('a browser that is killed while it writes loses no acknowledged write', asy
   const lived = () => doomed.run(() => (globalThis as { lived?: Lived }).lived)
   await expect.poll(async () => (await lived())?.acknowledged ?? 0).toBeGreaterThanOrEqual(40)
   const { acknowledged, submitted } = (await lived())!
-  await browser.kill()
+  await sharedBrowser.kill()
 
-  const last = await crashPage(await browser.tab(sources)).live({ ...script, acknowledged, submitted })
+  const last = await crashPage(await newTab(sources)).live({ ...script, acknowledged, submitted })
   expect(last.found).toBeGreaterThanOrEqual(acknowledged)
   expect(last.acknowledged).toBe(script.count)
 })
