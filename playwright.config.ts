@@ -41,7 +41,8 @@ export default defineConfig({
     { name: 'browser', testIgnore: '**/demo-*.spec.ts', outputDir: 'test-results/browser' },
     // These tests open up to ten tabs, so they run one after the other.
     { name: 'demo', testMatch: '**/demo-*.spec.ts', outputDir: 'test-results/demo', workers: 1 },
-    inEngine('firefox', { grepInvert: limits }),
+    // `@webkit` marks what only that engine provokes.
+    inEngine('firefox', { grepInvert: /@limits|@webkit/ }),
     inEngine('webkit', { grepInvert: limits }),
     // The project `browser` has tests like the others.
     inEngine('chromium', { grep: limits }),

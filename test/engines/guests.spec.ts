@@ -21,7 +21,7 @@ test('guests book seats, and read why they do not get one', async ({ newTab, ser
   await expect.poll(() => ada.texts('button')).toContain('Seat 2: taken')
 })
 
-test('a guest that makes a draft as it leaves a page books on the next page, and after going back', async ({
+test('a guest that makes a draft as it leaves a page books on the next page, and after going back @webkit', async ({
   newTab,
   serve,
 }) => {

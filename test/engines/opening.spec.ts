@@ -11,7 +11,10 @@ for (const [what, setup] of [
   ['in the worker', { name: 'notes' }],
   ['encrypted and on the page', { name: 'notes', onPage: true, isEncrypted: true }],
 ] as const) {
-  test(`a page that is left amid drafts leaves its database to the next one: ${what}`, async ({ newTab, sources }) => {
+  test(`a page that is left amid drafts leaves its database to the next one: ${what} @webkit`, async ({
+    newTab,
+    sources,
+  }) => {
     const tab = await newTab(sources)
     const page = openingPage(tab)
     const { self } = await page.keepDrafting(setup)
@@ -22,7 +25,7 @@ for (const [what, setup] of [
   })
 }
 
-test('an isolated page opens, with or without SharedArrayBuffer', async ({ newTab, serve }) => {
+test('an isolated page opens, with or without SharedArrayBuffer @webkit', async ({ newTab, serve }) => {
   const tab = await newTab(await serve(startPageServer({ isolated: true })))
   expect(await tab.run(() => crossOriginIsolated)).toBe(true)
   const page = openingPage(tab)

@@ -56,7 +56,7 @@ test('a browser that is killed while it writes loses no acknowledged write', asy
   expect(last.acknowledged).toBe(script.count)
 })
 
-test('a browser that refuses synchronous handles is left without probe files', async ({ newTab, sources }) => {
+test('a browser that refuses synchronous handles is left without probe files @webkit', async ({ newTab, sources }) => {
   const tab = await newTab(sources)
   // As earlier builds have left it.
   await tab.run(async () => {
