@@ -39,7 +39,9 @@ export function* validatedWithDefaults(
   let fields: Filled = []
   defaults.note(() => (fields.length === 0 ? earlier : { space, collection, ...digests(), fields }))
   let made = yield* validated(definition, given)
-  if (earlier !== undefined && earlier.input === wanted?.input) made = withAll(made, earlier.fields)
+  // Inputs without a digest, such as instances of classes, may differ.
+  if (earlier !== undefined && earlier.input !== 0 && earlier.input === wanted?.input)
+    made = withAll(made, earlier.fields)
   else if (earlier !== undefined) made = yield* withRandomDefaults(definition, given, made, earlier.fields)
   if (defaults.newId !== undefined && fieldOf(given, key) === undefined && earlier === undefined) {
     const other = (yield* probed(definition, given)).made

@@ -12,7 +12,16 @@ import type { Definition } from './definitions.ts'
 import type { Fields } from './layout.ts'
 import { partsOf, type Sides, withUnknownFields } from './unknown-fields.ts'
 import { carriedOut, listed, probed, type Steps, validated } from './validation.ts'
-import { areTimesInOrder, isRecord, isSame, type Path, valueAt, withoutUndefined, withValueAt } from './values.ts'
+import {
+  areTimesInOrder,
+  fieldOf,
+  isRecord,
+  isSame,
+  type Path,
+  valueAt,
+  withoutUndefined,
+  withValueAt,
+} from './values.ts'
 
 export interface Revision extends Omit<Sides<Fields>, 'again'> {
   /** Whether the caller has passed this field. Otherwise it was taken over from `stored`. */
@@ -104,6 +113,8 @@ function* onceTransformed(
   if (suspects.length === 0) return sides.made
   const next = (yield* probed(definition, sides.made)).made
   const repeated = (yield* probed(definition, sides.given)).made
+  const drawn = suspects.filter(({ path, made }) => !isSame(made, valueAt(repeated, path)))
+  const unread = yield* unreadAmong(definition, sides.given, new Set(drawn.map(({ path }) => path[0]!)))
   let result = sides.made
   /** A value that has followed a change of other fields. */
   let derived: Path | undefined
@@ -112,6 +123,8 @@ function* onceTransformed(
     const [later, twin] = [valueAt(next, path), valueAt(repeated, path)]
     // The schema takes it from the clock, whatever the input is.
     if (areTimesInOrder(made, later, twin)) continue
+    // The schema draws it at each write, like an entity tag. A salted hash has an input.
+    if (unread.has(path[0]!) && !isSame(made, twin)) continue
     const isUnchanged = isSame(given, stored)
     const isFinal = next !== undefined && isSame(later, made)
     const isAffected = isUnchanged && again !== undefined && !isSame(made, again) && isSame(made, twin)
@@ -132,6 +145,20 @@ function* onceTransformed(
   }
   if (derived !== undefined && result !== sides.made) throw refusal(definition, derived, dependent)
   return result
+}
+
+/** Each probe validates the whole document. */
+const unreadProbesMax = 8
+
+/** Those of these fields, apart from the id, that the schema makes whatever the input has there. */
+function* unreadAmong(definition: Definition, given: Fields, names: ReadonlySet<Path[0]>): Steps<ReadonlySet<Path[0]>> {
+  const unread = new Set<Path[0]>()
+  for (const name of [...names].filter(one => one !== definition.key).slice(0, unreadProbesMax)) {
+    if ((yield* probed(definition, { ...given, [name]: Symbol() })).made === undefined) continue
+    const { made } = yield* probed(definition, withValueAt(given, [name], undefined))
+    if (fieldOf(made, name) !== undefined) unread.add(name)
+  }
+  return unread
 }
 
 /**

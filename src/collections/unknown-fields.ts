@@ -58,22 +58,37 @@ interface Part extends Sides {
 }
 
 /** Each probe validates the whole document. After that many, further fields are kept. */
-const probesMax = 64
+const probesMax = 80
+/** Of these, for single names. The others ask whether an object takes any name, as a map does. */
+const namesMax = 64
+/** How many stored objects are tried as a whole. */
+const objectsMax = 16
 const madeUpName = 'harmonydbProbe'
 
 /** Returns `made` with the unknown fields of `stored`. */
 export function* withUnknownFields(definition: Definition, whole: Sides<Fields>): Steps<Fields> {
   /** By path, without the positions in lists. */
   const answers = new Map<string, boolean>()
+  const objects = new Map<unknown, unknown>()
 
   function* isUnknown({ stored, given, again }: Sides, name: string, path: Path): Steps<boolean> {
     if (isRecord(again)) return !Object.hasOwn(again, name)
     // The schema has stripped it from the input.
     if (fieldOf(given, name) !== undefined) return true
-    const text = JSON.stringify([...path.filter(step => typeof step === 'string'), name])
+    if (fieldOf(yield* madeOf(stored, path), name) !== undefined) return false
+    const textOf = (last: string): string => JSON.stringify([...path.filter(step => typeof step === 'string'), last])
+    const asked = answers.size < namesMax || answers.has(textOf(name)) ? name : madeUpName
+    const text = textOf(asked)
     if (!answers.has(text) && answers.size < probesMax)
-      answers.set(text, yield* isUnknownIn(definition, whole.given, path, name, fieldOf(stored, name)))
+      answers.set(text, yield* isUnknownIn(definition, whole.given, path, asked, fieldOf(stored, name)))
     return answers.get(text) ?? true
+  }
+
+  /** Tries a stored object in the new document, which may have another member of a union there. */
+  function* madeOf(stored: unknown, path: Path): Steps<unknown> {
+    if (path.length > 0 && !objects.has(stored) && objects.size < objectsMax)
+      objects.set(stored, valueAt((yield* probed(definition, withValueAt(whole.given, path, stored))).made, path))
+    return objects.get(stored)
   }
 
   function* restored(sides: Sides, path: Path, shape: Shape | undefined): Steps<unknown> {

@@ -69,8 +69,8 @@ function copied(value: unknown, within: object[]): unknown {
 
 function copiedBuiltIn(value: object): unknown {
   // This keeps the class, because a schema may ask for a Buffer.
-  if (typedArrayName(value) === 'Uint8Array' && (value as Uint8Array).length > 0)
-    return Uint8Array.prototype.slice.call(value)
+  if (typedArrayName(value) === 'Uint8Array')
+    return (value as Uint8Array).length > 0 ? Uint8Array.prototype.slice.call(value) : value
   const bytes = encoded(value)
   const decoded = bytes && decodeValue(bytes, 0, bytes.length)
   return decoded?.ok ? decoded.value : value

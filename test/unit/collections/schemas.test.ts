@@ -303,3 +303,59 @@ it('K6: newer fields follow elements that the schema sorts, and not a change of 
   const { document } = await rowsOf(z.object({ id: z.string(), list, shape })).update('a', changed)
   expect(document).toEqual({ id: 'a', list: [{ n: 1 }, { n: 2, newer: true }], shape: { kind: 'dot', color: 'red' } })
 })
+
+describe('a schema that does not accept its own output', () => {
+  const at = '2030-01-01'
+  const dated = z.object({ id: z.string(), at: z.string().transform(text => new Date(text)) })
+
+  it('K6: the fields of a former kind do not come back', async () => {
+    const payment = z.discriminatedUnion('kind', [
+      z.object({ kind: z.literal('card'), number: z.string() }),
+      z.object({ kind: z.literal('cash') }),
+    ])
+    await seed({ id: 'a', at: new Date(at), payment: { kind: 'card', number: '4242', newer: true } })
+    const { document } = await rowsOf(dated.extend({ payment })).put({ id: 'a', at, payment: { kind: 'cash' } })
+    expect(document.payment).toEqual({ kind: 'cash', newer: true })
+  })
+
+  it.each([
+    ['plain', z.string()],
+    ['transformed', z.string().transform(Number)],
+  ])('K6: a large map of %s values can be emptied, and many newer fields stay', async (_, value) => {
+    const many = Object.fromEntries(Array.from({ length: 200 }, (_, i) => [`n${i}`, `${i}`]))
+    const rows = rowsOf(dated.extend({ scores: z.record(z.string(), value), about: z.object({}) }))
+    const { document } = await rows.insert({ id: 'a', at, scores: many, about: {} })
+    await seed({ ...document, about: many })
+    await rows.put({ id: 'a', at, scores: {}, about: {} })
+    expect(await rows.get('a')).toEqual({ id: 'a', at: new Date(at), scores: {}, about: many })
+  })
+})
+
+it('K8: a field that the schema draws at each write, and does not read, is drawn again', async () => {
+  const schema = z.object({ id: z.string(), n: z.number() }).transform(row => ({ ...row, etag: draw() }))
+  const rows = rowsOf(schema)
+  const written = [await rows.insert({ id: 'a', n: 1 }), await rows.update('a', { n: 2 })]
+  written.push(await rows.put({ ...(await rows.get('a')), n: 3 }))
+  expect(new Set(written.map(({ document }) => document.etag)).size).toBe(3)
+  const [definition] = definitionsOf({ rows: { schema, key: 'id' } })
+  expect(await acceptedOutput(definition!, written[0]!.document, undefined)).toMatchObject({ n: 1 })
+})
+
+it('K9: a transaction that runs again derives fields anew from an instance of a class', async () => {
+  const schema = z
+    .object({ id: z.string(), link: z.instanceof(URL) })
+    .transform(({ id, link }) => ({ id, path: link.pathname }))
+  const db = dbOf(schema)
+  await db.transaction(async tx => {
+    const page = (await tx.get<number>('page')) ?? 1
+    await tx.collections.rows.put({ id: 'a', link: new URL(`https://example.com/${page}`) })
+    if (page === 1) await db.put('page', 2)
+  })
+  expect(await db.collections.rows.get('a')).toEqual({ id: 'a', path: '/2' })
+})
+
+it('a schema gets a Buffer as a Buffer, also an empty one', async () => {
+  const rows = rowsOf(z.object({ id: z.string(), bytes: z.instanceof(Buffer) }))
+  for (const text of ['x', '']) await rows.insert({ id: `a${text}`, bytes: Buffer.from(text) })
+  expect(await rows.count()).toBe(2)
+})
