@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { type REPLServer, start, writer } from 'node:repl'
+import { type REPLEval, type REPLServer, Recoverable, start, writer } from 'node:repl'
 import { PassThrough } from 'node:stream'
 import { inspect } from 'node:util'
 import { type Database, isHarmonyError } from '../../../src/index.ts'
@@ -66,7 +66,19 @@ async function runScript(db: Database): Promise<void> {
   // do something else then.
   let finished = (): void => {}
   Object.assign(repl, { displayPrompt: () => finished() })
+  const isUnfinished = watchStatements(repl)
+  let number = 0
   for await (const line of createInterface({ input: process.stdin })) {
+    number++
+    const word = /^\s*\.([^\s\d.]\S*)/.exec(line)?.[1]
+    // The statement before it has run without it, so what follows would work on wrong values.
+    if (word !== undefined && !isUnfinished() && !Object.hasOwn(repl.commands, word)) {
+      repl.close()
+      throw new CommandExit(
+        exitStatus.failed,
+        `line ${number} begins with a dot, but the statement before it has run already; put the whole expression in parentheses`,
+      )
+    }
     const ended = new Promise<false>(resolve => {
       finished = () => resolve(false)
     })
@@ -74,6 +86,22 @@ async function runScript(db: Database): Promise<void> {
     if (await Promise.race([ended, left])) break
   }
   repl.close()
+  if (isUnfinished()) throw new CommandExit(exitStatus.failed, 'the input ends within a statement, which was not run')
   // The interpreter keeps the last error there, as it does for users.
   if (repl.context._error !== undefined) throw new CommandExit(exitStatus.failed, 'a statement failed')
+}
+
+/** Returns a function that tells whether the interpreter waits for the rest of a statement. */
+function watchStatements(repl: REPLServer): () => boolean {
+  const run = repl.eval
+  let isUnfinished = false
+  const watched: REPLEval = (code, context, file, done) => {
+    isUnfinished = false
+    run.call(repl, code, context, file, (error, result) => {
+      isUnfinished = error instanceof Recoverable
+      done(error, result)
+    })
+  }
+  Object.assign(repl, { eval: watched })
+  return () => isUnfinished
 }
