@@ -32,7 +32,7 @@ export function* validatedWithDefaults(
   { defaults, space }: DefaultsIn,
 ): Steps<Fields> {
   const { name: collection, key } = definition
-  const digests = () => ({ input: digestOf(given), id: digestOf(fieldOf(given, key)) })
+  const digests = () => ({ input: digestOf(given), id: digestOf(fieldOf(given, key)), parts: partsOf(given) })
   // Before any wait, so that the order of the calls decides.
   const wanted = defaults.earlier.length === 0 ? undefined : { space, collection, ...digests() }
   const earlier = wanted && defaults.claim(wanted)
@@ -83,6 +83,12 @@ export function filledIn(made: unknown, given: unknown, path: Path = [], found: 
     else filledIn(value, input, at, found)
   }
   return found
+}
+
+/** A text counts twice: an equal name says more than an equal count or flag. */
+function partsOf(given: unknown): number[] {
+  const fields = isRecord(given) ? Object.entries(given) : []
+  return fields.flatMap(field => new Array<number>(typeof field[1] === 'string' ? 2 : 1).fill(digestOf(field)))
 }
 
 /** 0 for no value, and for one that cannot be encoded. */

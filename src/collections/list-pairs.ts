@@ -87,5 +87,7 @@ function likenessOf(a: unknown, b: unknown): number {
   if (!isRecord(a) || !isRecord(b)) return 0
   const id = idNames.find(name => fieldOf(a, name) !== undefined && fieldOf(b, name) !== undefined)
   if (id !== undefined) return isSame(a[id], b[id]) ? Number.MAX_SAFE_INTEGER : 0
-  return Object.keys(a).filter(name => Object.hasOwn(b, name) && agree(a[name], b[name])).length
+  const shared = Object.keys(a).filter(name => Object.hasOwn(b, name) && agree(a[name], b[name]))
+  // An equal name says more than an equal count or flag.
+  return shared.length + shared.filter(name => typeof a[name] === 'string').length
 }

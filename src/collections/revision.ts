@@ -107,15 +107,21 @@ function* onceTransformed(
   sides: Sides<Fields>,
   sourceOf: (path: Path) => Source,
 ): Steps<Fields> {
-  const suspects = transformedIn(sides, [], []).filter(
-    ({ given, stored, path }) => sourceOf(path) === 'guest' || isSame(given, stored),
-  )
+  const transformed = transformedIn(sides, [], [])
+  const suspects = transformed.filter(({ given, stored, path }) => sourceOf(path) === 'guest' || isSame(given, stored))
   if (suspects.length === 0) return sides.made
   const next = (yield* probed(definition, sides.made)).made
   const repeated = (yield* probed(definition, sides.given)).made
   const drawn = suspects.filter(({ path, made }) => !isSame(made, valueAt(repeated, path)))
   const unread = yield* unreadAmong(definition, sides.given, new Set(drawn.map(({ path }) => path[0]!)))
-  let result = sides.made
+  const isSuspect = new Set(suspects)
+  /** The types of the new values that the schema would change again. */
+  const newKinds = new Set(
+    transformed
+      .filter(one => !isSuspect.has(one) && !isSame(valueAt(next, one.path), one.made))
+      .map(({ made }) => typeof made),
+  )
+  const kept: Pick<Transformed, 'path' | 'stored' | 'made'>[] = []
   /** A value that has followed a change of other fields. */
   let derived: Path | undefined
   for (const { path, stored, given, made, again } of suspects) {
@@ -128,7 +134,11 @@ function* onceTransformed(
     const isUnchanged = isSame(given, stored)
     const isFinal = next !== undefined && isSame(later, made)
     const isAffected = isUnchanged && again !== undefined && !isSame(made, again) && isSame(made, twin)
-    if (isAffected && (isFinal || isSame(again, stored))) {
+    const isDerived = isAffected
+      ? isFinal || isSame(again, stored)
+      : // A schema that refuses its own output has made this value from an input of another name.
+        next === undefined && (yield* isMadeWithout(definition, sides, path))
+    if (isDerived) {
       derived = path
       continue
     }
@@ -139,12 +149,28 @@ function* onceTransformed(
       throw refusal(
         definition,
         path,
-        'the value equals the stored one, and may be either; use update, and leave it out',
+        'it equals the stored value, and may be either; to keep it, leave it out of an update',
       )
-    result = withValueAt(result, path, stored)
+    // The schema has transformed this value twice and a new one once, and may have compared them.
+    if (newKinds.has(typeof made)) throw refusal(definition, path, mixed)
+    kept.push({ path, stored, made })
   }
-  if (derived !== undefined && result !== sides.made) throw refusal(definition, derived, dependent)
-  return result
+  if (yield* areFromElsewhere(definition, sides, kept)) return sides.made
+  if (derived !== undefined) throw refusal(definition, derived, dependent)
+  return kept.reduce((result, { path, stored }) => withValueAt(result, path, stored), sides.made)
+}
+
+/** Whether the schema takes all these values from outside the document, like the current user. */
+function* areFromElsewhere(
+  definition: Definition,
+  sides: Sides<Fields>,
+  values: readonly Pick<Transformed, 'path' | 'made'>[],
+): Steps<boolean> {
+  if (values.length > unreadProbesMax || values.some(({ made }) => isFallback(made))) return false
+  const unread = yield* unreadAmong(definition, sides.given, new Set(values.map(({ path }) => path[0]!)))
+  for (const { path } of values)
+    if (!unread.has(path[0]!) || !(yield* isMadeWithout(definition, sides, path))) return false
+  return true
 }
 
 /** Each probe validates the whole document. */
@@ -161,14 +187,22 @@ function* unreadAmong(definition: Definition, given: Fields, names: ReadonlySet<
   return unread
 }
 
-/**
- * Whether to take a result that the schema would not change again, such as trimmed text. Schemas
- * also answer with `false` or 0 where they do not understand their own output.
- */
+/** Whether the schema puts out the same value at this path if its input has none there. */
+function* isMadeWithout(definition: Definition, { given, made }: Sides<Fields>, path: Path): Steps<boolean> {
+  const without = (yield* probed(definition, withValueAt(given, path, undefined))).made
+  return without !== undefined && isSame(valueAt(without, path), valueAt(made, path))
+}
+
+/** Whether to take a result that the schema would not change again, such as trimmed text. */
 const isNormalized = (given: unknown, made: unknown, isLeftAlone: boolean): boolean =>
-  typeof given !== typeof made || (!isLeftAlone && made !== false && made !== 0)
+  typeof given !== typeof made || (!isLeftAlone && !isFallback(made))
+
+/** Schemas answer with these where they do not understand their own output. */
+const isFallback = (made: unknown): boolean => made === false || made === 0
 
 const dependent = 'this write would compute it from values that are transformed already; put a whole new input'
+
+const mixed = 'it is transformed already, and another such value is new; pass new inputs for both'
 
 function refusal({ name }: Definition, path: Path, why: string): HarmonyError {
   const issues = [{ message: why, path }]

@@ -11,6 +11,8 @@ export interface FilledDefaults {
   /** Checksums of the input, and of its id. 0: there is none. */
   readonly input: number
   readonly id: number
+  /** Checksums of the input's fields, each with its name. */
+  readonly parts: readonly number[]
   /** Values by their paths in the document. */
   readonly fields: readonly (readonly [readonly (string | number)[], unknown])[]
 }
@@ -37,20 +39,33 @@ export class TransactionDefaults {
     this.notes.push(record)
   }
 
-  /** The earlier write with this input; or else the first one with this id, or without an id. */
+  /** The earlier write with this input; or else the most similar of those with the same `id`. */
   claim(write: Write): FilledDefaults | undefined {
     this.byInput ??= grouped(this.earlier, inputText)
     this.byId ??= grouped(this.earlier, idText)
-    return this.take(this.byInput.get(inputText(write))) ?? this.take(this.byId.get(idText(write)))
+    const found = this.take(this.byInput.get(inputText(write)))
+    // A run may leave out writes, and the ids of those must not move on to other documents.
+    const likeness = ({ parts }: FilledDefaults): number => parts.filter(part => write.parts.includes(part)).length
+    return found ?? this.take(this.byId.get(idText(write)), likeness)
   }
 
-  private take(group: FilledDefaults[] = []): FilledDefaults | undefined {
-    let next = group.pop()
-    while (next !== undefined && this.claimed.has(next)) next = group.pop()
-    if (next !== undefined) this.claimed.add(next)
-    return next
+  /** Takes the best of the group's next writes; of equally good ones, the first. */
+  private take(group: FilledDefaults[] = [], score = (_: FilledDefaults) => 0): FilledDefaults | undefined {
+    const next: FilledDefaults[] = []
+    while (group.length > 0 && next.length < candidatesMax) {
+      const one = group.pop()!
+      if (!this.claimed.has(one)) next.push(one)
+    }
+    const scores = next.map(score)
+    const [best] = next.splice(scores.indexOf(Math.max(...scores)), 1)
+    group.push(...next.reverse())
+    if (best !== undefined) this.claimed.add(best)
+    return best
   }
 }
+
+/** Bounds the work for a transaction with thousands of writes. */
+const candidatesMax = 64
 
 const idText = ({ space, collection, id }: Write): string => JSON.stringify([space, collection, id])
 const inputText = (write: Write): string => `${idText(write)}${write.input}`

@@ -99,20 +99,19 @@ describe.each(Object.entries(validators))('%s', (_, { bill, shop, strict, drawn 
     await rows.insert(input)
     expect((await rows.put(input)).document).toEqual(output)
     expect((await rows.update('a', { note: 'tea' })).document).toEqual({ ...output, note: 'tea' })
-    expect((await rows.update('a', { amount: 3 })).document).toEqual({ ...output, note: 'tea', amount: 300 })
     await db.transaction(tx =>
-      tx.collections.rows.update('a', old => {
-        const [soup] = old.lines as Row[]
-        return {
-          ...old,
-          lines: [
-            { what: 'bread', price: 1 },
-            { ...soup, what: 'stew' },
-          ],
-        }
-      }),
+      tx.collections.rows.update('a', old => ({ ...old, lines: [{ ...(old.lines as Row[])[0], what: 'stew' }] })),
     )
-    expect(await rows.get('a')).toMatchObject({ amount: 300, lines: [{ price: 100 }, { what: 'stew', price: 400 }] })
+    expect(await rows.get('a')).toMatchObject({ amount: 1250, lines: [{ what: 'stew', price: 400 }] })
+    await rows.update('a', { amount: 3, lines: [{ what: 'bread', price: 1 }] })
+    expect(await rows.get('a')).toMatchObject({ amount: 300, lines: [{ what: 'bread', price: 100 }] })
+  })
+
+  it('K8: a new amount beside a stored one is refused, because the schema may compare them', async () => {
+    const rows = rowsOf(bill)
+    await rows.insert(input)
+    await expect(rows.update('a', { amount: 3 })).rejects.toMatchObject(refused('lines', 0, 'price'))
+    expect(await rows.get('a')).toEqual(output)
   })
 
   it('K8: a value that may be an input or the stored output is refused', async () => {
@@ -126,8 +125,8 @@ describe.each(Object.entries(validators))('%s', (_, { bill, shop, strict, drawn 
   it('K8: a migration transforms only what it changes', async () => {
     await rowsOf(bill).insert(input)
     expect(await rowsOf(bill, { version: 2 }).get('a')).toEqual(output)
-    const migrate = async (old: Row) => ({ ...old, amount: 7 })
-    expect(await rowsOf(bill, { version: 3, migrate }).get('a')).toEqual({ ...output, amount: 700 })
+    const migrate = async (old: Row) => ({ ...old, amount: 7, lines: [] })
+    expect(await rowsOf(bill, { version: 3, migrate }).get('a')).toEqual({ ...output, amount: 700, lines: [] })
   })
 
   it('K8: a host accepts from a guest only what it need not transform', async () => {
@@ -158,6 +157,18 @@ describe.each(Object.entries(validators))('%s', (_, { bill, shop, strict, drawn 
     const eve = { name: 'Eve', hours: 3 }
     const moved = await rows.update('a', { staff: [eve, { name: 'Bob', hours: 9 }, { ...ada }] })
     expect(moved.document.staff).toEqual([eve, { ...bob, hours: 9 }, ada])
+    const shifted = await rows.update('a', {
+      staff: [
+        { name: 'Zoe', hours: 8 },
+        { name: 'Joe', hours: 9 },
+        { name: 'Bob', hours: 5 },
+      ],
+    })
+    expect(shifted.document.staff).toEqual([
+      { name: 'Zoe', hours: 8 },
+      { name: 'Joe', hours: 9 },
+      { ...bob, hours: 5 },
+    ])
     const replaced = await rows.update('a', { staff: [eve, { name: 'Kim', hours: 4 }] })
     expect(replaced.document.staff).toEqual([eve, { name: 'Kim', hours: 4 }])
   })
@@ -212,6 +223,18 @@ describe.each(Object.entries(validators))('%s', (_, { bill, shop, strict, drawn 
     expect(runs.map(drawnIn)).toEqual([0, 1, 2].map(() => drawnIn(runs[0]!)))
     expect(new Set(drawnIn(runs[0]!)).size).toBe(8)
     expect(await db.collections.rows.get('a')).toEqual({ ...runs[0]![3], n: 2 })
+  })
+
+  it('K9: a run that leaves out a document gives its id to no other', async () => {
+    const db = dbOf(drawn)
+    const runs: Row[][] = []
+    await db.transaction(async tx => {
+      const n = (await tx.get<number>('n')) ?? 0
+      const tokens = n === 0 ? ['coffee', 'rent'] : ['rent']
+      runs.push(await Promise.all(tokens.map(token => tx.collections.rows.insert({ token, n }))))
+      if (n === 0) await db.put('n', 1)
+    })
+    expect(runs[1]).toEqual([{ ...runs[0]![1], n: 1 }])
   })
 
   it('K9: an insert that is repeated with its idempotency key returns the document that is stored', async () => {
@@ -358,4 +381,19 @@ it('a schema gets a Buffer as a Buffer, also an empty one', async () => {
   const rows = rowsOf(z.object({ id: z.string(), bytes: z.instanceof(Buffer) }))
   for (const text of ['x', '']) await rows.insert({ id: `a${text}`, bytes: Buffer.from(text) })
   expect(await rows.count()).toBe(2)
+})
+
+it('K8: an input under another name than its output replaces the stored value', async () => {
+  const bill = z.object({ id: z.string(), euros: z.number() })
+  const rows = rowsOf(bill.transform(({ id, euros }) => ({ id, cents: cents(euros) })))
+  await rows.insert({ id: 'a', euros: 12 })
+  expect((await rows.update('a', { euros: 3 })).document).toEqual({ id: 'a', cents: 300 })
+})
+
+it('K8: a field that the schema takes from outside the document follows each write', async () => {
+  let user = 'ada'
+  const rows = rowsOf(z.object({ id: z.string(), n: z.number() }).transform(row => ({ ...row, by: user })))
+  await rows.insert({ id: 'a', n: 1 })
+  user = 'bob'
+  expect((await rows.update('a', { n: 2 })).document).toEqual({ id: 'a', n: 2, by: 'bob' })
 })
