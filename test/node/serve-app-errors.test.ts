@@ -1,4 +1,5 @@
 /** Errors of an app that no promise carries: `serve` survives them, and the library leaves them. */
+import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { expect, it, onTestFinished } from 'vitest'
 import { open, type Transaction } from '../../platform/node/entry.ts'
@@ -37,6 +38,28 @@ it('serve reports what a function throws outside of its promise, and goes on', a
   await reported(/null prototype/)
   await db.mutate.note(1).committed
   expect(await db.get('note')).toBe(1)
+})
+
+it('serve ends at a failed assertion of its own, also in a promise', async () => {
+  const folder = temporaryFolder()
+  const rules = folder.in('bug.mjs')
+  const bug = `Object.assign(new Error('bug'), { name: 'AssertionError', stack: 'bug\\n    at ' + process.argv[1] + ':1:2' })`
+  writeFileSync(rules, `export default { version: 1, calls: { bug: () => void Promise.reject(${bug}) } }`)
+  const args = ['--dir', folder.in('db'), '--room', 'shop', '--rules', rules]
+  const host = await startServe((await bundle()).cli, args, { env: { HARMONYDB_SECRET: secret } })
+  onTestFinished(() => host.stop().then(folder.remove))
+  await host.line(line => eventOf(line, 'joined'), 'joined')
+
+  const exit = once(host.process, 'exit').then(([status]) => status)
+  const report = host.line(line => eventOf(line, 'guests'), 'a report').catch(() => exit)
+  const db = await open({
+    name: 'page',
+    cluster: { guest: (host as { guest?: string }).guest ?? '' },
+    mutators: { bug() {} },
+  })
+  onTestFinished(() => db.close())
+  db.mutate.bug()
+  expect(await Promise.race([exit, report])).toBe(1)
 })
 
 it('a host in another program leaves such errors to that program', async () => {

@@ -18,22 +18,27 @@ const ownFolder = new URL('.', import.meta.url)
  * @returns Removes the handlers.
  */
 export function surviveAppErrors(report: (error: unknown) => void): () => void {
-  const onRejection = (cause: unknown): void =>
-    report(new Error('a promise was rejected that no code awaits; await it in the rule or function', { cause }))
-  const onException = (cause: unknown): void => {
-    if (!isOwnBug(cause)) return report(new Error('a callback has thrown an error that no code catches', { cause }))
+  const end = (bug: unknown): void => {
     remove()
     process.nextTick(() => {
-      throw cause
+      throw bug
     })
   }
+  // The stack of a rejection lacks the code that has not awaited it. So only an assertion shows
+  // that the fault is not the app's.
+  const onRejection = (cause: unknown): void =>
+    isOwnBug(cause) && cause.name === 'AssertionError'
+      ? end(cause)
+      : report(new Error('a promise was rejected that no code awaits; await it in the rule or function', { cause }))
+  const onException = (cause: unknown): void =>
+    isOwnBug(cause) ? end(cause) : report(new Error('a callback has thrown an error that no code catches', { cause }))
   const remove = (): void => void process.off('unhandledRejection', onRejection).off('uncaughtException', onException)
   process.on('unhandledRejection', onRejection).on('uncaughtException', onException)
   return remove
 }
 
 /** Whether HarmonyDB has thrown it by mistake, and no code of the app has led there. */
-export function isOwnBug(error: unknown, folder = ownFolder): boolean {
+export function isOwnBug(error: unknown, folder = ownFolder): error is Error {
   try {
     if (!(error instanceof Error) || isHarmonyError(error)) return false
     // The message comes first, and a guest can put what looks like frames into it.
