@@ -11,7 +11,7 @@ import { shapeOf } from './declared-shape.ts'
 import type { Definition } from './definitions.ts'
 import type { Fields } from './layout.ts'
 import { partsOf, type Sides, withUnknownFields } from './unknown-fields.ts'
-import { carriedOut, listed, probed, type Steps, validated } from './validation.ts'
+import { listed, probed, type Steps, validated } from './validation.ts'
 import {
   areTimesInOrder,
   fieldOf,
@@ -47,13 +47,9 @@ export function* upgraded(definition: Definition, stored: Fields, given: unknown
  * the input, so it accepts only values that its schema leaves alone, or changes once and for all.
  * @throws VALIDATION
  */
-export async function acceptedOutput(
-  definition: Definition,
-  sent: Fields,
-  before: Fields | undefined,
-): Promise<Fields> {
-  const made = await carriedOut(validated(definition, sent))
-  return carriedOut(replacing(definition, { stored: before ?? {}, given: sent, made }, () => 'guest'))
+export function* acceptedOutput(definition: Definition, sent: Fields, before: Fields | undefined): Steps<Fields> {
+  const made = yield* validated(definition, sent)
+  return yield* replacing(definition, { stored: before ?? {}, given: sent, made }, () => 'guest')
 }
 
 /** Where a value of the schema's input comes from. */

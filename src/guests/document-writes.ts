@@ -13,6 +13,7 @@ import type { Definition } from '../collections/definitions.ts'
 import { behindAll, encodeId, encodePart, type Fields, prefixBytes } from '../collections/layout.ts'
 import { acceptedOutput } from '../collections/revision.ts'
 import { encodeDocument, schemaVersionOf, storedFields } from '../collections/stored-document.ts'
+import { carriedOut, type Soon, type Steps } from '../collections/validation.ts'
 import { fieldOf } from '../collections/values.ts'
 import type { CoreOp } from '../database/core.ts'
 import { decodeKey } from '../database/encoding/key.ts'
@@ -59,12 +60,15 @@ export interface DocumentWritesHost {
   readonly report: (error: unknown) => void
 }
 
-/** Ends a rule that looks at a document too early. */
+/** Of a validation: the document to store, or why there is none. */
+type Outcome = Fields | ForGuest
+
+/** Ends a rule that looks at a document which is invalid, or whose schema is async. */
 const notYet = new Error('this document is not validated yet; the rule will run again when it is')
 
 /** The documents in one attempt of a write. */
 export class DocumentWrites {
-  /** How often rules have asked for a document before `validate`. */
+  /** How often rules have asked for a document that was not known to be valid. */
   missed = 0
   private readonly host: DocumentWritesHost
   private readonly tx: CoreTransaction
@@ -72,7 +76,7 @@ export class DocumentWrites {
   private readonly ops: DocumentOp[] = []
   /** By the text of the row. */
   private readonly last = new Map<string, DocumentOp>()
-  private readonly valid = new Map<DocumentOp, Fields>()
+  private readonly outcomes = new Map<DocumentOp, Soon<Outcome>>()
 
   /** @param pause Is awaited before each step that runs code of the app. */
   constructor(host: DocumentWritesHost, tx: CoreTransaction, pause: () => Promise<void>) {
@@ -105,7 +109,7 @@ export class DocumentWrites {
     }
   }
 
-  /** For the rules. Until `validate` has ended, a look at a sent document throws. */
+  /** For the rules. A look at a sent document validates it, and throws unless that succeeds. */
   get changes(): readonly Omit<Change, 'all'>[] {
     const after = (op: DocumentOp): Fields | undefined => this.after(op)
     return this.ops.map(op => ({
@@ -121,24 +125,14 @@ export class DocumentWrites {
     }))
   }
 
-  /** @throws ForGuest */
+  /** Validates what no rule has looked at, and waits for async schemas. @throws ForGuest */
   async validate(): Promise<void> {
     for (const op of this.ops) {
-      const { row, definition } = op
-      if (row.type === 'delete') continue
+      if (op.row.type === 'delete') continue
       await this.pause()
-      const sent = fieldsOf(row.value, definition)
-      try {
-        const document = await acceptedOutput(definition, sent, this.knownBefore(op))
-        // The rules decide about the id of the row, and the document is stored under its own.
-        if (!equalBytes(encodeId(document[definition.key], definition.key), row.key.subarray(prefixBytes)))
-          throw new HarmonyError('INVALID_KEY', `the ${definition.key} of this document is not that of its row`)
-        this.valid.set(op, document)
-      } catch (error) {
-        if (isAboutDocument(error)) throw new ForGuest(error)
-        this.host.report(new Error(`the schema of "${definition.name}" has failed`, { cause: error }))
-        throw refusal('VALIDATION', `the schema of "${definition.name}" has failed on this document`)
-      }
+      const outcome = await this.outcomeOf(op)
+      if (outcome instanceof ForGuest) throw outcome
+      this.outcomes.set(op, outcome)
     }
   }
 
@@ -191,9 +185,40 @@ export class DocumentWrites {
   }
 
   private after(op: DocumentOp): Fields | undefined {
-    if (op.row.type === 'delete' || this.valid.has(op)) return this.valid.get(op)
+    if (op.row.type === 'delete') return undefined
+    try {
+      // After a miss, `validate` comes anyway, and ends at the first invalid document.
+      const outcome = this.missed === 0 ? this.outcomeOf(op) : this.outcomes.get(op)
+      if (outcome !== undefined && !(outcome instanceof Promise) && !(outcome instanceof ForGuest)) return outcome
+    } catch {
+      // Whatever has kept the rule from the document, its verdict must not count.
+    }
     this.missed++
     throw notYet
+  }
+
+  private outcomeOf(op: DocumentOp): Soon<Outcome> {
+    const outcome = this.outcomes.get(op) ?? carriedOut(this.validation(op, this.knownBefore(op)))
+    this.outcomes.set(op, outcome)
+    // `validate` awaits it, unless a rule refuses the write first.
+    if (outcome instanceof Promise) outcome.catch(() => {})
+    return outcome
+  }
+
+  private *validation({ row, definition }: DocumentOp, before: Fields | undefined): Steps<Outcome> {
+    const { name, key } = definition
+    const sent = row.type === 'put' ? fieldsOf(row.value, definition) : undefined
+    if (sent === undefined) return refusal('INVALID_VALUE', `the host cannot decode this document of "${name}"`)
+    try {
+      const document = yield* acceptedOutput(definition, sent, before)
+      // The rules decide about the id of the row, and the document is stored under its own.
+      if (equalBytes(encodeId(document[key], key), row.key.subarray(prefixBytes))) return document
+      return refusal('INVALID_KEY', `the ${key} of this document is not that of its row`)
+    } catch (error) {
+      if (isAboutDocument(error)) return new ForGuest(error)
+      this.host.report(new Error(`the schema of "${name}" has failed`, { cause: error }))
+      return refusal('VALIDATION', `the schema of "${name}" has failed on this document`)
+    }
   }
 
   /** @throws VALIDATION if it cannot be migrated: without it, no rule can decide. */
@@ -243,10 +268,10 @@ function assertKnownVersion(value: Uint8Array, { name, version }: Definition): v
   throw refusal('NO_QUORUM', message)
 }
 
-function fieldsOf(value: Uint8Array, { name }: Definition): Fields {
+function fieldsOf(value: Uint8Array, { name }: Definition): Fields | undefined {
   try {
     return storedFields(bytesOf(value), name)
   } catch {
-    throw refusal('INVALID_VALUE', `the host cannot decode this document of "${name}"`)
+    return undefined
   }
 }

@@ -49,8 +49,8 @@ export interface WriteRule {
   readonly readableReferences?: boolean | readonly string[]
   /**
    * Returns `true` to allow the change, or the reason against it. What it reads must still be so
-   * when the write takes effect; otherwise it runs again. It also runs again after its first look
-   * at a sent document, when that has been validated.
+   * when the write takes effect; otherwise it runs again. With an async schema, it also runs again
+   * after its first look at a sent document, when that has been validated.
    */
   readonly allow: (who: Who, change: Change, read: RuleRead) => unknown
 }

@@ -82,7 +82,7 @@ export async function runDoor(seed: number): Promise<{ violations: string[]; out
     zod: z.object({ id: z.number(), lines: z.array(z.object({ sku: z.string(), count: z.number().default(1) })) }),
     valibot: v.object({ id: v.number(), lines: v.array(v.object({ sku: v.pipe(v.string(), v.trim()) })) }),
     arktype: type({ id: 'number', lines: type({ sku: 'string' }).array() }),
-    open: custom(value => (random.chance(0.3) ? new Promise(() => {}) : { value })),
+    open: custom(value => (random.chance(0.3) ? new Promise(() => {}) : Promise.resolve({ value }))),
     wild: custom(value => (random.chance(0.3) ? { value } : misbehave(random, value))),
     closed: custom(() => void violations.push('a document was validated that no rule allows')),
   }

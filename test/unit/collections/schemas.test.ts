@@ -7,6 +7,7 @@ import { z } from 'zod'
 import { definitionsOf } from '../../../src/collections/definitions.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
 import { acceptedOutput } from '../../../src/collections/revision.ts'
+import { carriedOut } from '../../../src/collections/validation.ts'
 import type { Collection, CollectionDefinition } from '../../../src/database/collection-types.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import type { LocalCore } from '../../../src/database/local/local-core.ts'
@@ -131,10 +132,11 @@ describe.each(Object.entries(validators))('%s', (_, { bill, shop, strict, drawn 
 
   it('K8: a host accepts from a guest only what it need not transform', async () => {
     const [definition] = definitionsOf({ rows: { schema: bill, key: 'id' } })
-    await expect(acceptedOutput(definition!, output, undefined)).rejects.toMatchObject(refused('amount'))
+    const accepted = async (sent: Row, before: Row | undefined) => carriedOut(acceptedOutput(definition!, sent, before))
+    await expect(accepted(output, undefined)).rejects.toMatchObject(refused('amount'))
     const added = { ...output, lines: [...output.lines, { what: 'tea', price: 200 }] }
-    await expect(acceptedOutput(definition!, added, output)).rejects.toMatchObject(refused('lines', 1, 'price'))
-    expect(await acceptedOutput(definition!, { ...output, note: 'x' }, output)).toEqual({ ...output, note: 'x' })
+    await expect(accepted(added, output)).rejects.toMatchObject(refused('lines', 1, 'price'))
+    expect(await accepted({ ...output, note: 'x' }, output)).toEqual({ ...output, note: 'x' })
   })
 
   const [ada, bob] = [
@@ -361,7 +363,7 @@ it('K8: a field that the schema draws at each write, and does not read, is drawn
   written.push(await rows.put({ ...(await rows.get('a')), n: 3 }))
   expect(new Set(written.map(({ document }) => document.etag)).size).toBe(3)
   const [definition] = definitionsOf({ rows: { schema, key: 'id' } })
-  expect(await acceptedOutput(definition!, written[0]!.document, undefined)).toMatchObject({ n: 1 })
+  expect(await carriedOut(acceptedOutput(definition!, written[0]!.document, undefined))).toMatchObject({ n: 1 })
 })
 
 it('K9: a transaction that runs again derives fields anew from an instance of a class', async () => {
