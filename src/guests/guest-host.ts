@@ -15,7 +15,7 @@ import { deriveInviteIdentity } from '../mesh/invite.ts'
 import type { Random } from '../platform.ts'
 import { Allowances } from './allowances.ts'
 import { encodeHostMessage } from './answers.ts'
-import { type Admitted, blockedOf, blockToken } from './blocked-guests.ts'
+import { blockedOf, blockToken } from './blocked-guests.ts'
 import { GuestCalls } from './guest-calls.ts'
 import { GuestQueue } from './guest-queue.ts'
 import { type GuestLink, GuestSession, type SessionHost } from './guest-session.ts'
@@ -79,8 +79,6 @@ export class GuestHost {
   private readonly oldRows: OldRows
   /** Collections of which the operator knows that newer code has changed them. */
   private readonly outdated = new Set<string>()
-  /** Blocked guests whose rows may not refuse their tokens yet. */
-  private readonly blockedTokens = new Set<Admitted>()
   /** The data in which the rules of this host are in force. */
   private admitsTo: { readonly lineage: string | undefined } | undefined
   private isClosed = false
@@ -117,6 +115,7 @@ export class GuestHost {
       self: () => db.cluster.status().self,
       handshakes: new Budget(handshakesPerSecond, handshakesPerSecond, core.clock.now()),
       allowances: new Allowances(core.clock, this.limits),
+      blockedTokens: new Set(),
       memory: { bytes: 0 },
       report,
       inviteKeys: keysOfInvitations(deriveInviteIdentity(room, secret).publicKey),
@@ -237,15 +236,15 @@ export class GuestHost {
     const guests = [...this.sessions].flatMap(session =>
       session.admitted === undefined ? [] : [{ ...session.admitted, session }],
     )
-    const { core } = this.host
+    const { core, blockedTokens } = this.host
     const blocked = await blockedOf(core, guests)
     for (const { session } of blocked) session.end()
-    for (const guest of blocked) this.blockedTokens.add(guest)
+    for (const guest of blocked) blockedTokens.add(guest)
     // After a failure, the guard calls again. A guest that comes back before the row is raised sees
     // another new block then.
-    for (const guest of this.blockedTokens) {
+    for (const guest of blockedTokens) {
       await blockToken(core, guest)
-      this.blockedTokens.delete(guest)
+      blockedTokens.delete(guest)
     }
   }
 }

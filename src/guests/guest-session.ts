@@ -47,7 +47,8 @@ import {
   requests,
   visitorName,
 } from './door.ts'
-import { errorAnswer, ForGuest, overLimit } from './errors.ts'
+import { errorAnswer, ForGuest, isPassing, overLimit } from './errors.ts'
+import { type Exclusion, exclusionOf } from './exclusion.ts'
 import type { GuestQueue } from './guest-queue.ts'
 import { GuestReads } from './guest-reads.ts'
 import { GuestWatches } from './guest-watches.ts'
@@ -55,6 +56,7 @@ import { blockedGuest, GuestWrites, type WritesHost } from './guest-writes.ts'
 import { type LoginsHost, signedIn } from './logins.ts'
 import { type RightsHost, RightsWatch } from './rights-watch.ts'
 import type { SharedWatches } from './shared-watches.ts'
+import { turnOfReadRule } from './work-time.ts'
 
 /** A connection of a guest, whatever carries it. */
 export interface GuestLink {
@@ -81,6 +83,8 @@ export interface SessionHost
   /** All handshakes of this host. */
   readonly handshakes: Budget
   readonly allowances: Allowances
+  /** Blocked guests whose rows may not refuse their tokens yet. */
+  readonly blockedTokens: Set<Admitted>
   /** Memory for the messages of all guests. */
   readonly memory: { bytes: number }
 }
@@ -99,6 +103,7 @@ const crowdedMs = 500
 /** A request for many keys counts as several. */
 const lookupsPerRequest = 100
 const lookupsMax = 10_000
+const withData: ReadonlySet<Answer['type']> = new Set(['entries', 'page', 'commits'])
 
 interface Hello {
   readonly publicKey: Uint8Array
@@ -245,7 +250,8 @@ export class GuestSession {
     const who = signed?.who ?? { id: visitorName(visitor), claims: {} }
     this.admitted = { id: who.id, issuedMs: signed?.issuedMs ?? 0 }
     this.guest = who
-    const rights = new RightsWatch(host, who, () => this.watches.check(rights))
+    const turn = () => this.allowance && turnOfReadRule(host, this.allowance.busy)
+    const rights = new RightsWatch(host, who, () => this.watches.check(rights), turn)
     this.rights = rights
     await rights.start()
     const { name, version } = await core.snapshot(readDefaults)
@@ -374,7 +380,31 @@ export class GuestSession {
   }
 
   private answer(number: number, answer: Answer): void {
-    this.send({ type: 'answer', number, answer })
+    const send = (): void => this.send({ type: 'answer', number, answer })
+    if (withData.has(answer.type)) this.unlessExcluded(send)
+    else send()
+  }
+
+  private unlessExcluded(send: () => void): void {
+    if (this.stage === 'over') return
+    const { core, inForce, blockedTokens, report } = this.host
+    const guest = this.admitted!
+    const act = (exclusion: Exclusion): void => {
+      if (exclusion === undefined) return send()
+      if (exclusion === 'blocked') blockedTokens.add(guest)
+      this.end()
+    }
+    const fail = (error: unknown): void => {
+      if (!isPassing(error)) report(error)
+      this.end()
+    }
+    try {
+      const exclusion = exclusionOf(core, guest, inForce)
+      if (exclusion instanceof Promise) exclusion.then(act).catch(fail)
+      else act(exclusion)
+    } catch (error) {
+      fail(error)
+    }
   }
 
   private refuse(code: HarmonyError['code'], message: string): void {

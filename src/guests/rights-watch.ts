@@ -68,6 +68,7 @@ export class RightsWatch {
   private readonly host: RightsHost
   private readonly who: Who
   private readonly onChange: () => void
+  private readonly turn: () => Promise<void> | undefined
   private history = new RightsHistory({ from: 0, to: 0, rights: noRights })
   /** The rights at admission, and what they depend on. Undefined once their beginning is known. */
   private first: { readonly span: Span; readonly ranges: readonly ByteRange[] } | undefined
@@ -79,10 +80,12 @@ export class RightsWatch {
   private changes = 0
   private known: { readonly rights: ReadRights; readonly mark: number } | undefined
 
-  constructor(host: RightsHost, who: Who, onChange: () => void) {
+  /** @param turn Is awaited before each run of the rule but the first. */
+  constructor(host: RightsHost, who: Who, onChange: () => void, turn: () => Promise<void> | undefined) {
     this.host = host
     this.who = who
     this.onChange = onChange
+    this.turn = turn
   }
 
   /** After the last run of the rule. The database may have changed since. */
@@ -171,7 +174,10 @@ export class RightsWatch {
   async in(version: string, state: Reader): Promise<ReadRights> {
     const at = parseVersion(version) ?? 0
     await this.reach(at)
-    return this.during(at, at) ?? this.host.readRule.decided(this.who, state)
+    const known = this.during(at, at)
+    if (known !== undefined) return known
+    await this.turn()
+    return this.host.readRule.decided(this.who, state)
   }
 
   close(): void {
@@ -187,6 +193,7 @@ export class RightsWatch {
       try {
         if (last !== undefined) await this.untilChanged(last)
         last = undefined
+        if (!this.isOver) await this.turn()
         if (!this.isOver) last = await this.renew()
       } catch (error) {
         // A watch also ends when its peer is replaced. A closed database has no states either.

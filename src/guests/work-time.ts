@@ -1,4 +1,4 @@
-/** Charges the time that the app's code takes for the writes of one guest (`busyMsPerSecond`). */
+/** Charges the time that the app's code takes for one guest (`busyMsPerSecond`). */
 import type { CoreTransaction } from '../database/transaction/transaction.ts'
 import type { Budget } from '../mesh/budget.ts'
 import type { Clock } from '../platform.ts'
@@ -6,7 +6,7 @@ import { overLimit } from './errors.ts'
 import type { GuestLimits } from './limits.ts'
 import type { OwnTurns } from './own-turns.ts'
 
-/** A guest that would have to wait longer is refused. */
+/** A write that would have to wait longer is refused. */
 const waitMsMax = 3_000
 
 export interface WorkTimeHost {
@@ -65,4 +65,14 @@ export class WorkTime {
     })
     return this.next
   }
+}
+
+/**
+ * Resolves at the beginning of a turn for the rule `read`. A guest without time left waits first.
+ * It is not refused, because commits of others make the rule run, too.
+ */
+export async function turnOfReadRule({ clock, limits, turns }: WorkTimeHost, budget: Budget): Promise<void> {
+  const waitMs = Math.min(budget.waitMs(clock.now()), waitMsMax)
+  if (waitMs > 0) await new Promise<void>(resolve => void clock.after(waitMs, resolve))
+  await turns.take(tookMs => budget.spend(clock.now(), Math.max(0, tookMs - limits.turnMs)))
 }

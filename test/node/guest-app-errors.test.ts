@@ -73,6 +73,34 @@ describe('a document of a guest', () => {
     expect(host.reports).toEqual([])
   })
 
+  it('interrupts no rule, so that what a rule counts or catches happens once', async () => {
+    const steps: unknown[] = []
+    const { orders } = await served(
+      () => undefined,
+      (_who, change) => {
+        steps.push('asked')
+        try {
+          steps.push(change.value)
+        } catch {
+          steps.push('caught')
+        }
+        return true
+      },
+    )
+    await orders.insert({ id: 1 })
+    expect(steps).toEqual(['asked', { id: 1 }])
+  })
+
+  it('waits for an async schema, which runs once', async () => {
+    const { orders, validated } = await served(
+      async value => ({ value }),
+      (_who, { value }) => (value as { id: number }).id === 1,
+    )
+    await orders.insert({ id: 1 })
+    await expect(orders.insert({ id: 2 })).rejects.toMatchObject({ code: 'FORBIDDEN' })
+    expect(validated).toEqual([{ id: 1 }, { id: 2 }])
+  })
+
   it('with any number of issues gets a short answer, which has the first ones', async () => {
     const issues = Array.from({ length: 40_000 }, (_, i) => ({
       message: 'is missing. '.repeat(900),
@@ -118,6 +146,17 @@ describe('the time that the code of the app takes', () => {
     expect(validated).toHaveLength(count)
     expect(await orders.count()).toBe(1)
     await (await page()).insert({ id: 3 })
+  })
+
+  it('in the rule `read` is charged to the guest that it decides about', async () => {
+    const read: Rules['read'] = async (_who, state) => {
+      if (await state.get('isHard')) compute()
+      return [['isHard']]
+    }
+    host = await startHost({ version: 1, read, write: { all: { prefix: [], allow: () => true } }, guests: busy })
+    const guest = await host.guest()
+    await guest.put('isHard', true)
+    await expect(guest.put('isHard', 1)).rejects.toThrow('limit busyMsPerSecond')
   })
 
   it('counts also after a function has waited for the disk', async () => {

@@ -2,7 +2,12 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import { collection, open } from '../../platform/node/entry.ts'
+import type { Core } from '../../src/database/core.ts'
+import { isInRange } from '../../src/database/encoding/range.ts'
+import { encodeValue } from '../../src/database/encoding/value-encode.ts'
+import { blockedRow } from '../../src/database/guest-access.ts'
 import type { Database, Op, WatchOptions } from '../../src/database/types.ts'
+import { rulesRow, watchedRows } from '../../src/guests/guest-rows.ts'
 import type { Rules } from '../../src/guests/rules.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 import { until } from './network-kit.ts'
@@ -145,6 +150,48 @@ describe('a right that is lost', () => {
       tx.put(note, 'secret')
       await tx.collections.cards.put({ id: 1, board: 'a', text: 'secret' })
     })
+})
+
+describe('a guest whose connection the host is about to close', () => {
+  /** As on a follower, whose newest reads wait for the leader. Returns what ends the wait. */
+  function delayRowsOfHost(): () => void {
+    let end = (): void => {}
+    const delay = new Promise<void>(resolve => {
+      end = resolve
+    })
+    const core = host.core as { getMany: Core['getMany'] }
+    const getMany = core.getMany.bind(core)
+    core.getMany = (keys, options) =>
+      options.consistency === 'linearizable' && keys.every(key => isInRange(key, watchedRows))
+        ? delay.then(() => getMany(keys, options))
+        : getMany(keys, options)
+    return end
+  }
+  const block = (id: string) => [blockedRow(id), Date.now() + 1] as const
+  const replaceRules = () => [rulesRow, { version: 2, hash: 'b' }] as const
+
+  it.each([
+    ['it is blocked', block],
+    ['other rules are in force', replaceRules],
+  ])('gets nothing that was written after %s', async (_, change) => {
+    await member.batch([opens('a'), put('open')])
+    await connect()
+    const { seen, has } = watchBoard({ since: (await member.put('other', 1)).version })
+    await member.put(note, 'first')
+    await has('first')
+    const [key, value] = change(member.cluster.guests()[0]!.id)
+    const endDelay = delayRowsOfHost()
+    const ops = [{ type: 'put', key, value: encodeValue(value) }] as const
+    await host.core.write({ ops, checks: [], idempotencyKey: undefined, timeoutMs: 10_000 })
+    await member.put(note, 'secret')
+    guest.get(note).then(
+      value => seen.push(value),
+      () => {},
+    )
+    await until(() => seen.length > 1 || member.cluster.guests().length === 0, 'the host answers, or disconnects')
+    endDelay()
+    expect(seen).toEqual(['first'])
+  })
 })
 
 describe('a right that is new', () => {

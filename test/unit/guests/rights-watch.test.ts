@@ -36,7 +36,12 @@ async function watch(id: string, read: Read, ruleMs: number) {
     report: (error: unknown) => reports.push(error),
   }
   let isChanged = (): void => {}
-  const rights = new RightsWatch({ ...host, readRule: new ReadRule(host) }, { id, claims: {} }, () => isChanged())
+  const rights = new RightsWatch(
+    { ...host, readRule: new ReadRule(host) },
+    { id, claims: {} },
+    () => isChanged(),
+    () => undefined,
+  )
   await rights.start()
   const mayRead = (key: string): boolean => rights.current.refusesKey(encodeKey(key)) === undefined
   const changed = () =>
