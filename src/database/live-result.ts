@@ -1,4 +1,5 @@
 /** One live result: the object that callers hold, and how it is kept up to date. */
+import { isHarmonyError } from '../base/errors.ts'
 import type { CoreOp, CoreSnapshot, SpaceCore } from './core.ts'
 import type { Live } from './live-types.ts'
 import { invalid, shown } from './options.ts'
@@ -97,6 +98,7 @@ export class LiveResult implements Live<unknown> {
   /** Returns false if it has failed in this way already. The first error then stays. */
   fail(error: unknown): boolean {
     if (isRepeated(this.error, error)) return false
+    if (isDenial(error)) this.reset()
     this.error = error
     this.first.reject(error)
     return true
@@ -109,6 +111,10 @@ export class LiveResult implements Live<unknown> {
     if (this.first.state !== 'open') this.first = new First()
   }
 }
+
+/** After such an error, a result keeps nothing of what it has read. */
+export const isDenial = (error: unknown): boolean =>
+  isHarmonyError(error, 'FORBIDDEN') || isHarmonyError(error, 'UNAUTHORIZED')
 
 const isRepeated = (before: unknown, now: unknown): boolean =>
   before instanceof Error && now instanceof Error && before.name === now.name && before.message === now.message

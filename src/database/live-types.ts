@@ -5,11 +5,11 @@
  * All live results of a database always show the same commit.
  */
 export interface Live<T> {
-  /** `undefined` until the first result. */
+  /** `undefined` until the first result, and after FORBIDDEN or UNAUTHORIZED. */
   readonly current: T | undefined
   /** What the last run threw. `undefined` after a run that worked. */
   readonly error: unknown
-  /** Resolves with the first result. The same promise each time. */
+  /** Resolves with the first result. The same promise each time, unless the result fails. */
   readonly ready: Promise<T>
   /**
    * Calls the listener at once with what there is, then after each change, until you call the

@@ -73,7 +73,8 @@ export class FunctionQuery implements LiveQuery {
     return new Promise(resolve => {
       const cancel = this.host.core.clock.after(timeoutMsDefault, () => {
         const message = `a live function has not returned after ${timeoutMsDefault / 1000} s; read less, or await nothing else in it`
-        resolve({ error: new HarmonyError('TIMEOUT', message) })
+        // If it waits for something else, another run would only hold up the page again.
+        resolve({ error: new HarmonyError('TIMEOUT', message, { retryable: state.unanswered > 0 }) })
       })
       const end = (outcome: Outcome): void => {
         cancel()

@@ -8,7 +8,7 @@
  */
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import type { CoreSnapshot, CoreWrite } from '../database/core.ts'
-import type { LiveGroup, LiveQuery, LiveResult } from '../database/live-result.ts'
+import { isDenial, type LiveGroup, type LiveQuery, type LiveResult } from '../database/live-result.ts'
 import type { LiveHost, LivePage } from '../database/lives.ts'
 import { readOptions } from '../database/options.ts'
 import { RangeSet } from '../database/range-set.ts'
@@ -17,11 +17,14 @@ import { parseVersion } from '../shard/versioned.ts'
 import { AwaitedWrites } from './awaited-writes.ts'
 import { Feed } from './feed.ts'
 import { FunctionQuery, LiveFunctions } from './function-query.ts'
+import { Retries } from './retries.ts'
 
 /** How long a result is kept without a listener. */
 const keptMs = 5000
 /** After a failure, for example while the peer is replaced. */
 const pauseMs = 200
+/** How long a snapshot or a watch is asked for again. */
+const patienceMs = 1000
 const local = readOptions({ consistency: 'local' })
 const numberOf = ({ version }: CoreSnapshot): number => parseVersion(version) ?? 0
 
@@ -45,6 +48,7 @@ class Page implements LivePage {
   private shown = 0
   /** Writes that wait until they are shown. */
   private readonly writes: AwaitedWrites
+  private readonly retries: Retries
   private isWorking = false
   private isReading = false
   /** Results have gone, so the feed may watch more than needed. */
@@ -59,6 +63,7 @@ class Page implements LivePage {
     this.host = host
     this.feed = new Feed(host.core)
     this.writes = new AwaitedWrites(host.core.clock)
+    this.retries = new Retries(host.core.clock, queries => this.readSoon(queries))
   }
 
   use(result: LiveResult): void {
@@ -75,7 +80,11 @@ class Page implements LivePage {
         : source.open(result, this.host.core)
     this.queries.set(result, query)
     this.groups.add(query.group)
-    this.due.add(query)
+    this.readSoon([query])
+  }
+
+  private readSoon(queries: readonly LiveQuery[]): void {
+    for (const query of queries) this.due.add(query)
     if (this.isWorking) this.feed.hurry()
     else void this.work()
   }
@@ -113,12 +122,33 @@ class Page implements LivePage {
         const ended = this.host.ended()
         if (ended !== undefined) this.end(ended)
         else if (!isHarmonyError(error)) this.end(error)
-        else await new Promise<void>(resolve => this.host.core.clock.after(pauseMs, resolve))
+        else await this.pause()
       }
     }
     this.feed.close()
     this.writes.shown(Number.POSITIVE_INFINITY)
     this.isWorking = false
+  }
+
+  private pause(): Promise<void> {
+    return new Promise(resolve => this.host.core.clock.after(pauseMs, resolve))
+  }
+
+  /**
+   * The reads of a guest may have used up its requests for a moment. After a failure all results
+   * are read again, which would use them up once more.
+   */
+  private async patiently<T>(ask: () => T | Promise<T>): Promise<T> {
+    const { clock } = this.host.core
+    const endMs = clock.now() + patienceMs
+    for (;;) {
+      try {
+        return await ask()
+      } catch (error) {
+        if (!isHarmonyError(error, 'TIMEOUT') || clock.now() >= endMs) throw error
+        await this.pause()
+      }
+    }
   }
 
   /** Waits for commits, and takes them in. */
@@ -137,8 +167,10 @@ class Page implements LivePage {
     const { core } = this.host
     let state: CoreSnapshot
     try {
-      state = await core.snapshot(local)
+      state = await this.patiently(() => core.snapshot(local))
     } catch (error) {
+      // The guest is no longer admitted.
+      if (isDenial(error)) this.tell([...this.queries.keys()].filter(result => result.fail(error)))
       if (!isHarmonyError(error, 'CLOSED')) throw error
       return this.end(error)
     }
@@ -216,12 +248,14 @@ class Page implements LivePage {
   private async openFeed(): Promise<void> {
     this.isWide = false
     this.writes.doubt()
-    await this.feed.open(this.ranges, this.version)
+    await this.patiently(() => this.feed.open(this.ranges, this.version))
     this.queue = []
   }
 
   private show(): void {
-    const shown = [...this.changed].filter(query => this.queries.get(query.result) === query && query.show())
+    const changed = [...this.changed].filter(query => this.queries.get(query.result) === query)
+    const shown = changed.filter(query => query.show())
+    this.retries.shown(changed)
     this.changed.clear()
     this.shown = this.version
     this.tell(shown.map(({ result }) => result))
@@ -251,9 +285,15 @@ class Page implements LivePage {
     const isClosed = this.host.ended() !== undefined
     const results = [...this.queries.keys()].filter(({ isReady }) => !isClosed || !isReady)
     for (const result of results) result.fail(error)
-    for (const query of this.queries.values()) query.end()
-    for (const set of [this.queries, this.due, this.changed, this.idle]) set.clear()
+    for (const query of this.queries.values()) this.endQuery(query)
+    for (const set of [this.queries, this.changed, this.idle]) set.clear()
     this.tell(results)
+  }
+
+  private endQuery(query: LiveQuery): void {
+    this.due.delete(query)
+    this.retries.forget(query)
+    query.end()
   }
 
   /** One timer serves all results. */
@@ -285,8 +325,7 @@ class Page implements LivePage {
     const query = this.queries.get(result)
     this.idle.delete(result)
     this.queries.delete(result)
-    if (query !== undefined) this.due.delete(query)
-    query?.end()
+    if (query !== undefined) this.endQuery(query)
     this.host.drop(result)
     result.reset()
     this.isWide = true

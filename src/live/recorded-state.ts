@@ -17,6 +17,8 @@ export class RecordedState implements LiveState, ReadSource {
   readonly ranges: ByteRange[] = []
   /** The state has expired, so what was read is incomplete. */
   isLost = false
+  /** Reads that have no answer yet. */
+  unanswered = 0
   private readonly core: SpaceCore
   private readonly documents: LiveHost['documents']
   private readonly snapshot: string
@@ -88,11 +90,14 @@ export class RecordedState implements LiveState, ReadSource {
   }
 
   private async watched<T>(read: () => T | Promise<T>): Promise<T> {
+    this.unanswered++
     try {
       return await read()
     } catch (error) {
       this.isLost ||= isHarmonyError(error, 'SNAPSHOT_TOO_OLD') || isHarmonyError(error, 'CLOSED')
       throw error
+    } finally {
+      this.unanswered--
     }
   }
 }
