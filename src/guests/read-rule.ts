@@ -15,6 +15,21 @@ export const noRights = new ReadRights([])
 
 export const undecided = (): HarmonyError => new HarmonyError('TIMEOUT', 'it is not known what this guest may read')
 
+/** A FORBIDDEN would be final, so these rights refuse with an error that is retryable. */
+class UnknownRights extends ReadRights {
+  override readonly text = 'unknown'
+  override refusesKey = undecided
+  override refusesRange = undecided
+}
+
+/** The rule was too slow, or could not read the state. */
+const unknownRights: ReadRights = new UnknownRights([])
+/** The rule has thrown, or has returned something wrong. */
+const failedRights = new ReadRights([])
+
+/** False if the rule has not returned these rights. Another run in the same state may work. */
+export const isSettled = (rights: ReadRights): boolean => rights !== unknownRights && rights !== failedRights
+
 export interface ReadRuleHost {
   readonly clock: Pick<Clock, 'after'>
   readonly rules: Rules
@@ -32,8 +47,8 @@ export class ReadRule {
     this.host = host
   }
 
-  /** Undefined if the rule has not decided: it was too slow, or could not read the state. */
-  async run(who: Who, state: Reader): Promise<ReadRights | undefined> {
+  /** @param isRetry It has failed with the same data before, which the operator was told. */
+  async run(who: Who, state: Reader, isRetry = false): Promise<ReadRights> {
     const { rules, limits, documents, clock, report } = this.host
     if (rules.read === undefined) return noRights
     try {
@@ -44,15 +59,15 @@ export class ReadRule {
       return rights
     } catch (error) {
       const isLate = error instanceof ForGuest
-      report(isLate ? error : new Error('the rule "read" has failed', { cause: error }))
-      return isLate || isPassing(error) ? undefined : noRights
+      if (!isRetry) report(isLate ? error : new Error('the rule "read" has failed', { cause: error }))
+      return isLate || isPassing(error) ? unknownRights : failedRights
     }
   }
 
-  /** @throws TIMEOUT where `run` has no result. */
+  /** @throws TIMEOUT if the rule was too slow, or could not read the state. */
   async decided(who: Who, state: Reader): Promise<ReadRights> {
     const rights = await this.run(who, state)
-    if (rights === undefined) throw undecided()
+    if (rights === unknownRights) throw undecided()
     return rights
   }
 

@@ -29,7 +29,7 @@ import { ForGuest } from './errors.ts'
 import { rulesRow } from './guest-rows.ts'
 import { markOf } from './history-mark.ts'
 import type { ReadRights } from './read-rights.ts'
-import { noRights, type ReadRule, undecided } from './read-rule.ts'
+import { isSettled, noRights, type ReadRule, undecided } from './read-rule.ts'
 import { RightsHistory, type Span, unchangedSince } from './rights-history.ts'
 import type { Rules } from './rules.ts'
 
@@ -43,7 +43,7 @@ export interface RightsHost {
 
 const local = readOptions({ consistency: 'local' })
 const forever = Number.POSITIVE_INFINITY
-/** Until a rule that has not decided is asked again. */
+/** Until a rule that has failed or was too slow is asked again. */
 const againMsMin = 1_000
 const againMsMax = 30_000
 /** After a failure of the database, for example while its peer is replaced. */
@@ -52,8 +52,7 @@ const pauseMs = 200
 /** One run of the rule. */
 interface Run {
   readonly version: number
-  /** Undefined: it has not decided. */
-  readonly rights: ReadRights | undefined
+  readonly rights: ReadRights
   /** What it has read. */
   readonly ranges: readonly ByteRange[]
 }
@@ -116,7 +115,7 @@ export class RightsWatch {
 
   async start(): Promise<void> {
     const run = await this.run(readDefaults)
-    const span = { from: run.version, to: endOf(run), rights: run.rights ?? noRights }
+    const span = { from: run.version, to: endOf(run), rights: run.rights }
     // Earlier, other rules may have been in force, or the guest may have been blocked.
     const rows = [rulesRow, blockedRow(this.who.id)].map(from => ({ from, to: keyBehind(from) }))
     this.first = { span, ranges: [...run.ranges, ...rows] }
@@ -191,10 +190,10 @@ export class RightsWatch {
     let last: Run | undefined = first
     while (!this.isOver && this.history.newest.to !== forever) {
       try {
-        if (last !== undefined) await this.untilChanged(last)
+        const isRetry = last !== undefined && (await this.untilChanged(last)) === 'retry'
         last = undefined
         if (!this.isOver) await this.turn()
-        if (!this.isOver) last = await this.renew()
+        if (!this.isOver) last = await this.renew(isRetry)
       } catch (error) {
         // A watch also ends when its peer is replaced. A closed database has no states either.
         if (last === undefined && isHarmonyError(error, 'CLOSED')) this.close()
@@ -206,7 +205,7 @@ export class RightsWatch {
   }
 
   /** Extends the newest rights over the commits that leave alone what the rule has read. */
-  private async untilChanged({ version, rights, ranges }: Run): Promise<void> {
+  private async untilChanged({ version, rights, ranges }: Run): Promise<'changed' | 'retry'> {
     const { core } = this.host
     const { watch } = await core.watch({ ranges, since: versionOf(version as never), timeoutMs: timeoutMsDefault })
     this.watch = watch
@@ -215,21 +214,22 @@ export class RightsWatch {
       isDue = true
       core.hurry(watch)
     }
-    // A rule that has not decided may not have read everything on which it depends.
-    const cancel = rights === undefined ? core.clock.after(this.againMs, again) : undefined
-    this.againMs = rights === undefined ? Math.min(againMsMax, 2 * this.againMs) : againMsMin
+    // Why a rule has failed or was too slow may have nothing to do with what it has read.
+    const cancel = isSettled(rights) ? undefined : core.clock.after(this.againMs, again)
+    this.againMs = isSettled(rights) ? againMsMin : Math.min(againMsMax, 2 * this.againMs)
     try {
       while (!this.isOver && !isDue) {
         const wanted = Math.max(0, ...this.waiters.map(waiter => waiter.version))
         const next = core.watched(watch)
         if (wanted > 0) core.hurry(watch)
         const [change] = unpackBatches(await next)
-        if (change?.resync) return
+        if (change?.resync) return 'changed'
         const { newest } = this.history
         newest.to = Math.max(newest.to, change === undefined ? wanted : change.version - 1)
         this.wake()
-        if (change !== undefined) return
+        if (change !== undefined) return 'changed'
       }
+      return 'retry'
     } finally {
       cancel?.()
       this.watch = undefined
@@ -237,11 +237,11 @@ export class RightsWatch {
     }
   }
 
-  private async renew(): Promise<Run> {
+  private async renew(isRetry: boolean): Promise<Run> {
     const { history, current } = this
-    const run = await this.run(local)
+    const run = await this.run(local, isRetry)
     const from = await unchangedSince(this.host.core, run.ranges, history.newest.to, run.version)
-    const rights = run.rights ?? noRights
+    const { rights } = run
     const isSame = rights.text === current.text
     history.add({ from, to: endOf(run), rights: isSame ? current : rights })
     if (!isSame) {
@@ -252,11 +252,11 @@ export class RightsWatch {
     return run
   }
 
-  private async run(options: CoreReadOptions): Promise<Run> {
+  private async run(options: CoreReadOptions, isRetry = false): Promise<Run> {
     const { core, readRule } = this.host
     const { name, version } = await core.snapshot(options)
     const state = new RecordedState({ core, documents: undefined }, name)
-    const rights = await readRule.run(this.who, state).finally(() => {
+    const rights = await readRule.run(this.who, state, isRetry).finally(() => {
       state.end()
       core.release(name)
     })
@@ -278,4 +278,4 @@ export class RightsWatch {
 
 /** The last version for which a run holds, as far as the run itself tells. */
 const endOf = ({ version, rights, ranges }: Run): number =>
-  rights !== undefined && ranges.length === 0 ? forever : version
+  isSettled(rights) && ranges.length === 0 ? forever : version
