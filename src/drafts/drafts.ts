@@ -17,6 +17,7 @@ import { Call, type CallHost } from './draft.ts'
 import { DraftedCore } from './drafted-core.ts'
 import { KeptDefaults } from './kept-defaults.ts'
 import { hiddenName, type Outbox, type OutboxChange, type StoredDraft } from './outbox.ts'
+import { limitOf } from './refusal.ts'
 import { type AnyMutator, type DraftsElsewhere, Sender, type SenderEvents } from './sender.ts'
 
 export interface DraftsOptions {
@@ -53,7 +54,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   private former: readonly Draft[] = []
   private drafted: DraftedCore | undefined
   private readonly mutators: ReadonlyMap<string, AnyMutator>
-  /** Drafts that this tab could not send when it was their turn: the id, and the code of why. */
+  /** Drafts that this tab could not send when it was their turn: the id, and the code or limit. */
   private readonly held = new Set<string>()
   /** Resolves when the defaults that previews have drawn so far are stored. */
   private saved: Promise<unknown> = Promise.resolve()
@@ -195,13 +196,13 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
 
   onHeld(id: string, why?: HarmonyError, isHeld = () => true): void {
     const { core, onEvent } = this.options
-    const reason = `${id} ${why?.code}`
+    const reason = `${id} ${limitOf(why) ?? why?.code}`
     if (onEvent === undefined || this.held.has(reason)) return
     this.held.add(reason)
     core.clock.after(heldMs, () => {
-      if (!isHeld()) return void this.held.delete(reason)
       const call = this.calls.get(id)
-      if (call?.isDecided === false && !this.isOver) onEvent({ type: 'error', error: heldUp(call.mutator, why) })
+      if (call?.isDecided !== false || !isHeld()) return void this.held.delete(reason)
+      if (!this.isOver) onEvent({ type: 'error', error: heldUp(call.mutator, why) })
     })
   }
 

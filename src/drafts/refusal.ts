@@ -32,6 +32,10 @@ export function refusalOf(error: unknown): string | undefined {
   return textOf(isHarmonyError(error, 'ABORTED') && error.cause !== undefined ? error.cause : error)
 }
 
+/** The limit of a host that keeps a guest waiting. Answers name it only in their message. */
+export const limitOf = (error: unknown): string | undefined =>
+  isHarmonyError(error, 'TIMEOUT') ? /\(limit (\w+)\)/.exec(error.message)?.[1] : undefined
+
 /** The message, or the value that was thrown instead of an error. */
 function textOf(thrown: unknown): string {
   const message = typeof thrown === 'object' && thrown !== null ? (thrown as Partial<Error>).message : thrown

@@ -18,7 +18,7 @@ import { ExecutedMark } from './executed-mark.ts'
 import { hangs } from './hanging.ts'
 import type { KeptDefaults } from './kept-defaults.ts'
 import type { Outbox, StoredDraft } from './outbox.ts'
-import { refusalOf } from './refusal.ts'
+import { limitOf, refusalOf } from './refusal.ts'
 
 const pauseMs = { min: 100, max: 30_000 } as const
 /** Another attempt would most likely meet these again, for as long as this tab is open. */
@@ -60,7 +60,7 @@ export interface SenderEvents {
   onCommitted(id: string, version: string): void
   onRefused(id: string, reason: string, cause: unknown): void
   /**
-   * This draft is next, and all others wait until another tab can send it.
+   * This draft is next, and all others wait until it can be sent, perhaps by another tab.
    * @param why Undefined: its mutator is not known here.
    * @param isHeld Whether this is still the reason. Default: it is.
    */
@@ -113,6 +113,8 @@ export class Sender {
   private isOver = false
   /** How many calls of `between` wait for the draft that is being sent. */
   private waiting = 0
+  /** The limit of a host that the last attempt has met. */
+  private limit: string | undefined
 
   constructor(options: SenderOptions) {
     this.options = options
@@ -226,6 +228,9 @@ export class Sender {
       if (!mayCommit) await outbox.noteAttempt(0).catch(() => {})
       events.onSending(draft, false)
       if (isHarmonyError(error) && lasting.includes(error.code)) events.onHeld(id, error)
+      const limit = limitOf(error)
+      this.limit = limit
+      if (limit !== undefined) events.onHeld(id, error as HarmonyError, () => this.limit === limit)
       throw error
     }
   }

@@ -12,6 +12,7 @@ export class ForGuest extends Error {
   }
 }
 
+/** Drafts recognize a limit by the words `(limit name)`: see `limitOf`. */
 export const overLimit = (name: string, meaning: string): ForGuest =>
   new ForGuest(new HarmonyError('TIMEOUT', `too much at once: ${meaning} (limit ${name}); wait a moment, then retry`))
 

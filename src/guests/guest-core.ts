@@ -114,6 +114,11 @@ export class GuestCore implements Core {
     return { id, claims }
   }
 
+  /** Another number for each connection. Undefined while there is none. */
+  get connection(): number | undefined {
+    return this.link.host === undefined ? undefined : this.link.epoch
+  }
+
   /** Executes a draft of this user. */
   async call(call: Omit<CallRequest, 'type' | 'number'>, user: string): Promise<{ readonly version: string }> {
     // It takes effect once, so it can be repeated like a read.

@@ -14,6 +14,7 @@
  */
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { hexEncode } from '../base/hex.ts'
+import { limitOf } from '../drafts/refusal.ts'
 import { type DraftsElsewhere, type Outcome, untraceable } from '../drafts/sender.ts'
 import { versionOf } from '../shard/versioned.ts'
 import { visitorName } from './door.ts'
@@ -76,11 +77,14 @@ export function draftsOf(core: GuestCore, note: Note = noteHere()): DraftsElsewh
       const born = await bornOf(run, serial, isRepeated)
       if (typeof born !== 'number') return born
       await noteAttempt()
+      const { connection } = core
       try {
         return await core.call({ run, serial, born, name, args }, owner)
       } catch (cause) {
         if (isRefusal(cause)) return { reason: cause.message, cause }
         if (!isHarmonyError(cause)) throw cause
+        // A limit has stopped this copy of the call. Another connection would have got another one.
+        if (limitOf(cause) !== undefined && connection !== undefined && connection === core.connection) throw cause
         // The host may have executed it, and only its answer was lost.
         const { code, message, retryable } = cause
         throw new HarmonyError(code, message, { retryable, maybeCommitted: true, cause })

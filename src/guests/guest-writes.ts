@@ -207,8 +207,7 @@ export class GuestWrites {
     if (bytes > limits.bytesPerDay) throw tooLarge(limits)
     const spent = (quota?.value as VisitorRecord | undefined) ?? newVisitor
     const today = (spent.day === day ? spent.bytes : 0) + bytes
-    if (today > limits.bytesPerDay)
-      throw overLimit('bytesPerDay', `a guest writes at most ${limits.bytesPerDay} bytes a day`)
+    if (today > limits.bytesPerDay) throw usedUp(limits)
     const next = afterWrite(record, own?.at ?? 0, { run, serial, at: 0 }, day, isVisitor ? bytes : 0)
     tx.change({ type: 'put', key: visitorRow(visitor), value: encodeValue(next) })
     if (!isVisitor) tx.change({ type: 'put', key: quotaRow, value: encodeValue({ ...newVisitor, day, bytes: today }) })
@@ -261,6 +260,11 @@ const concernsRows = ({ ops, checks, ranges }: WriteRequest): boolean =>
 
 const undecided = (): ForGuest =>
   new ForGuest(new HarmonyError('TIMEOUT', 'the host does not know yet whether this call took effect; repeat it'))
+
+function usedUp({ bytesPerDay }: GuestLimits): ForGuest {
+  const message = `too much for today: a guest writes at most ${bytesPerDay} bytes a day (limit bytesPerDay); retry after midnight UTC`
+  return new ForGuest(new HarmonyError('TIMEOUT', message))
+}
 
 /** It would not fit on any other day either, and drafts behind it would wait for ever. */
 const tooLarge = ({ bytesPerDay }: GuestLimits): ForGuest =>
