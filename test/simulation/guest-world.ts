@@ -106,10 +106,12 @@ export class GuestWorld {
     const hosts = [...this.serving.values()].filter(({ host }) => host.isAdmitting)
     let isOver = false
     let lastMs = this.clock.now()
-    // Messages stay in their order.
+    // Messages stay in their order, which timers for the same moment do not.
+    const underWay: (() => void)[] = []
     const later = (run: () => void): void => {
+      underWay.push(run)
       lastMs = Math.max(lastMs, this.clock.now() + 1 + this.random.below(10))
-      this.clock.after(lastMs - this.clock.now(), run)
+      this.clock.after(lastMs - this.clock.now(), () => underWay.shift()!())
     }
     const serving = hosts.length === 0 ? undefined : this.random.pick(hosts)
     const end = (): void => {
