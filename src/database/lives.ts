@@ -17,8 +17,13 @@ export interface LivePage {
   /**
    * Resolves when all results show this commit, but at `untilMs` at the latest. Undefined if they
    * do, or do not depend on it.
+   * @param written Undefined: it may have changed anything.
    */
-  shows(written: Pick<CoreWrite, 'ops' | 'idempotencyKey'>, version: string, untilMs: number): Promise<void> | undefined
+  shows(
+    written: Pick<CoreWrite, 'ops' | 'idempotencyKey'> | undefined,
+    version: string,
+    untilMs: number,
+  ): Promise<void> | undefined
 }
 
 export interface LiveHost extends Pick<ReadSource, 'ended'> {
@@ -48,6 +53,10 @@ export function writeVisibly(core: SpaceCore, request: CoreWrite): ReturnType<Sp
     return shown === undefined ? committed : shown.then(() => committed)
   })
 }
+
+/** As `LivePage.shows`, for a commit whose changes are not known here. */
+export const untilShown = (core: SpaceCore, version: string, untilMs: number): Promise<void> | undefined =>
+  pages.get(core)?.shows(undefined, version, untilMs)
 
 export class Lives {
   private readonly start: StartLive

@@ -33,6 +33,8 @@ export class Call implements Draft {
   readonly committed: Promise<Committed>
   private readonly host: CallHost
   private copy: Draft | undefined
+  /** Of its commit. The caller hears of it only when live results show it. */
+  private version: string | undefined
   private resolve: (committed: Committed) => void = () => {}
   private reject: (error: HarmonyError) => void = () => {}
 
@@ -55,7 +57,7 @@ export class Call implements Draft {
   }
 
   get isDecided(): boolean {
-    return this.state === 'committed' || this.state === 'refused'
+    return this.version !== undefined || this.state === 'refused'
   }
 
   sending(isSending: boolean): void {
@@ -63,7 +65,13 @@ export class Call implements Draft {
   }
 
   commit(version: string): void {
-    if (this.isDecided) return
+    if (!this.isDecided) this.version = version
+  }
+
+  /** Tells the caller of the commit, if there was one. */
+  announce(): void {
+    const { version } = this
+    if (version === undefined) return
     this.become('committed')
     this.resolve({ version })
   }
@@ -77,15 +85,16 @@ export class Call implements Draft {
     this.reject(new HarmonyError('REFUSED', message, { cause: cause ?? new Error(reason) }))
   }
 
-  /** The database was closed before the decision. The draft stays in the outbox. */
+  /** The database was closed. An undecided draft stays in the outbox. */
   leave(): void {
+    this.announce()
     const message = 'this database was closed before the draft was sent; it is kept, and sent after the next start'
     if (!this.isDecided) this.reject(new HarmonyError('CLOSED', message))
   }
 
   /** A function of its own, because views pass it on as a listener. */
   readonly dismiss = async (): Promise<void> => {
-    if (!this.isDecided)
+    if (this.state === 'kept' || this.state === 'sending')
       throw invalid(`${this.mutator} has not been decided yet: only a refused draft can be dismissed`)
     await this.host.dismiss(this)
   }

@@ -59,8 +59,8 @@ export class DraftedCore implements SpaceCore {
   /** The drafts have changed, or what they have read. */
   private isStale = false
   private restUntil = 0
-  /** A draft was added, which its user wants to see at once. */
-  private hasNew = false
+  /** A draft was added, or the last one was committed. Its user wants to see that at once. */
+  private isUrgent = false
   private cancelRest: Cancel = () => {}
   private isHurried = false
   /**
@@ -87,10 +87,10 @@ export class DraftedCore implements SpaceCore {
     return this.core.mayHide?.(key) === true
   }
 
-  /** Call it when a draft was added (`isNew`) or decided. */
-  renew(isNew: boolean): void {
+  /** Call it when a draft was added or decided. */
+  renew(isUrgent: boolean): void {
     this.isStale = true
-    this.hasNew ||= isNew
+    this.isUrgent ||= isUrgent
     if (this.feed !== undefined) this.core.hurry(this.feed.inner)
   }
 
@@ -234,7 +234,7 @@ export class DraftedCore implements SpaceCore {
    */
   private isDue(): boolean {
     if (!this.isStale || this.previews.size > 0) return false
-    const leftMs = this.hasNew ? 0 : this.restUntil - this.clock.now()
+    const leftMs = this.isUrgent ? 0 : this.restUntil - this.clock.now()
     if (leftMs <= 0) return true
     this.cancelRest()
     this.cancelRest = this.clock.after(leftMs, () => {
@@ -250,7 +250,7 @@ export class DraftedCore implements SpaceCore {
 
   private async previewOf(state: CoreSnapshot): Promise<Preview> {
     this.isStale = false
-    this.hasNew = false
+    this.isUrgent = false
     const startMs = this.clock.now()
     const preview = await Preview.of(this.core, state, this.host, this.latest)
     this.latest = preview

@@ -9,6 +9,7 @@ import type { SpaceAccess } from '../database/collection-layer.ts'
 import type { Core } from '../database/core.ts'
 import { createDatabase } from '../database/database.ts'
 import type { Layers } from '../database/layers-above.ts'
+import { untilShown } from '../database/lives.ts'
 import { invalid, shown } from '../database/options.ts'
 import type { Database, DatabaseEvent, Draft, Live } from '../database/types.ts'
 import type { Cancel, Random } from '../platform.ts'
@@ -36,6 +37,8 @@ export interface DraftsOptions {
 const heldMs = 10_000
 /** One that has its turn answers for a draft in this time, or lets the others try. */
 const turnMs = 15_000
+/** How long a committed draft waits for live results: one of their functions may never return. */
+const shownMs = 3_000
 
 export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   readonly mutate: Readonly<Record<string, (args?: unknown) => Draft>>
@@ -184,9 +187,8 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   }
 
   onCommitted(id: string, version: string): void {
-    this.calls.get(id)?.commit(version)
-    this.calls.delete(id)
-    this.changed()
+    const call = this.calls.get(id)
+    if (call !== undefined) void this.commit(call, version, 'here')
   }
 
   onRefused(id: string, reason: string, cause?: unknown): void {
@@ -218,6 +220,22 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     }
     let cancel = core.clock.after(turnMs, look)
     return () => cancel()
+  }
+
+  /** The draft stays listed until live results show its commit. The sender does not wait. */
+  private async commit(call: Call, version: string, sent: 'here' | 'by another tab'): Promise<void> {
+    const { core } = this.options
+    call.commit(version)
+    // Without drafts, a preview costs nothing, so there is no reason to put it off.
+    this.drafted?.renew(this.undecided().length === 0)
+    const untilMs = core.clock.now() + shownMs
+    let shown = untilShown(core, version, untilMs)
+    if (shown !== undefined && sent === 'by another tab')
+      shown = this.sender.mark.catchUp(shownMs).then(() => untilShown(core, version, untilMs))
+    if (shown !== undefined) await shown
+    call.announce()
+    this.calls.delete(call.id)
+    this.tell()
   }
 
   /** Never rejects. If they cannot be stored, they hold until this database is closed. */
@@ -268,11 +286,10 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     if (change.type === 'removed') {
       const { id, version } = change
       const call = this.calls.get(id)
-      if (version !== undefined) call?.commit(version)
-      else if (call !== undefined) this.onWithdrawn(call)
       // The tab that sent the draft may be heard before the one that added it.
       if (call === undefined) this.removed.add(id)
-      this.calls.delete(id)
+      else if (version === undefined) this.onWithdrawn(call)
+      else void this.commit(call, version, 'by another tab')
     } else {
       const { id, serial, reason } = change.draft
       const isKnown = change.type === 'added' && serial <= this.sentUpTo

@@ -55,6 +55,15 @@ export class ExecutedMark {
     return markIn(await core.getMany([this.key], inState(locally, state.name))).value
   }
 
+  /** Waits until this peer has the drafts that others have committed. Never rejects. */
+  async catchUp(timeoutMs: number): Promise<void> {
+    try {
+      await this.core.getMany([this.key], { ...readDefaults, timeoutMs })
+    } catch {
+      // The drafts are committed all the same.
+    }
+  }
+
   /** The version of the last draft, once its transaction has been committed. */
   async version(): Promise<string> {
     const found = onlyOf(await this.core.getMany([this.key], locally))

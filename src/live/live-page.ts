@@ -90,17 +90,18 @@ class Page implements LivePage {
   }
 
   shows(
-    { ops, idempotencyKey }: Pick<CoreWrite, 'ops' | 'idempotencyKey'>,
+    written: Pick<CoreWrite, 'ops' | 'idempotencyKey'> | undefined,
     version: string,
     untilMs: number,
   ): Promise<void> | undefined {
     const at = parseVersion(version) ?? 0
     if (this.queries.size === 0 || at <= this.shown) return undefined
     // While results are being read, it is not known yet what they depend on.
-    const isKnown = !this.isReading && this.due.size === 0
-    if (isKnown && !ops.some(({ key }) => this.feed.ranges.has(key))) return undefined
+    const isKnown = written !== undefined && !this.isReading && this.due.size === 0
+    if (isKnown && !written.ops.some(({ key }) => this.feed.ranges.has(key))) return undefined
     // A write that repeats an earlier one is no commit.
-    const isReported = isKnown && idempotencyKey === undefined && ops.some(({ key }) => this.isReported(key))
+    const isReported =
+      isKnown && written.idempotencyKey === undefined && written.ops.some(({ key }) => this.isReported(key))
     if (!isReported) this.feed.hurry()
     return this.writes.add(at, isReported, untilMs)
   }

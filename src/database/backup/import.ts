@@ -21,6 +21,7 @@ import type { Core, CoreOp, SpaceCore } from '../core.ts'
 import { partsOf } from '../encoding/key.ts'
 import type { ByteRange } from '../encoding/range.ts'
 import { EntryReader } from '../entries.ts'
+import { untilShown } from '../lives.ts'
 import { readDefaults, shownKey } from '../reader.ts'
 import type { AbortSignalLike, ImportProgress } from '../types.ts'
 import { withoutOlderBlocks } from './blocks.ts'
@@ -165,6 +166,8 @@ interface Target {
   at: Timestamp
   /** As far as the file was read. Undefined: no collections. */
   catalog?: CoreOp
+  /** The version of the last write that was answered. */
+  written?: string
 }
 
 class Import {
@@ -243,6 +246,8 @@ class Import {
     for (const target of [...others, main as Target])
       if (target.row !== undefined)
         await this.put(target, target.catalog === undefined ? [] : [target.catalog], undefined)
+    const { core, written } = main as Target
+    if (written !== undefined) await untilShown(core, written, core.clock.now() + writeTimeoutMs)
   }
 
   /** Whether an import with this row can be continued with the file. Text shows it only later. */
@@ -314,7 +319,7 @@ class Import {
     await patiently(core.clock, async () => {
       try {
         const { version } = await core.write(request)
-        Object.assign(target, { row, at: row === undefined ? timestamp(0) : parseVersion(version) })
+        Object.assign(target, { row, written: version, at: row === undefined ? timestamp(0) : parseVersion(version) })
       } catch (error) {
         const isGivenUp = core.lineage?.() !== this.lineage
         const found = isGivenUp ? undefined : await readRow(core).catch(() => undefined)

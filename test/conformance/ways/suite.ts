@@ -8,7 +8,8 @@
  *  WAY3  A watch reports each commit once, in order, wherever it was made.
  *  WAY4  Documents are validated, indexed and unique.
  *  WAY5  Calls on one document take effect in the order in which they were made.
- *  WAY6  A live result shows only states that there have been, and ends at the newest.
+ *  WAY6  A live result shows only states that there have been, and ends at the newest. It shows
+ *        a write, a draft or an import that was awaited.
  *  WAY7  A draft takes effect once, in order, or is refused with its reason.
  *  WAY8  What a way does not offer is refused with the listed code. All else works.
  *  WAY9  Any sequence of calls has the results of a plain model (`random-calls.ts`).
@@ -208,6 +209,38 @@ const rules: readonly WayRule[] = [
       await eventually(way, () => expect(shown.some(task => !ids.includes(task.id))).toBe(true))
       for (const task of shown) expect([taskOf(task.id), taskOf(task.id, 0, 'x')]).toContainEqual(task)
       expect(list.current).toEqual([...ids.map(id => taskOf(id, 0, 'x')), taskOf('d')])
+      stop()
+    },
+  },
+  {
+    title: 'WAY6 a draft that was awaited is shown',
+    needs: 'drafts',
+    async run({ db }) {
+      const list = db.collections.tasks.live(mine)
+      const stop = list.subscribe(() => {})
+      await list.ready
+      const made: Task[] = []
+      for (const id of ['a', 'b', 'c', 'd']) {
+        made.push(taskOf(id))
+        await db.mutate.add(taskOf(id)).committed
+        expect([list.current, db.drafts.current]).toEqual([made, []])
+      }
+      stop()
+    },
+  },
+  {
+    title: 'WAY6 an import that was awaited is shown',
+    needs: 'import',
+    async run({ db }) {
+      const { tasks } = db.collections
+      await tasks.insert(taskOf('a'))
+      const file = new Blob([await new Response(db.export({ format: 'jsonl' })).text()])
+      await tasks.insert(taskOf('b'))
+      const list = tasks.live(mine)
+      const stop = list.subscribe(() => {})
+      await list.ready
+      await db.import(file, { replace: true })
+      expect(list.current).toEqual([taskOf('a')])
       stop()
     },
   },

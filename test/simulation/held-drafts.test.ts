@@ -1,0 +1,99 @@
+/** Drafts of a guest that a limit of its host, or a live function, holds up. */
+import { expect, test } from 'vitest'
+import { createMemoryDirectory } from '../../platform/memory/directory.ts'
+import { type SimulatedPeer, simulate } from '../../platform/simulation/cluster.ts'
+import { seededRandom } from '../../src/base/random.ts'
+import type { Database, DatabaseEvent, NoNames, Transaction } from '../../src/database/types.ts'
+import { openFileOutbox } from '../../src/drafts/file-outbox.ts'
+import { openDrafts } from '../../src/drafts/open-drafts.ts'
+import type { GuestCore } from '../../src/guests/guest-core.ts'
+import { draftsOf } from '../../src/guests/guest-drafts.ts'
+import type { GuestLimits } from '../../src/guests/limits.ts'
+import { defineRules } from '../../src/guests/rules.ts'
+import { GuestWorld } from './guest-world.ts'
+
+const fillWith = (letter: string) => (tx: Transaction, length: number) => tx.put(['text'], letter.repeat(length))
+
+/** The page expects other letters than the host writes. */
+async function drafting(limits: Partial<GuestLimits>) {
+  const cluster = simulate('held drafts')
+  const [host] = (await cluster.peers(1)) as [SimulatedPeer]
+  const world = new GuestWorld(cluster, 'held drafts')
+  const hooks = { onCall() {} }
+  const fill = (tx: Transaction, length: number) => {
+    hooks.onCall()
+    return fillWith('h')(tx, length)
+  }
+  await cluster.run(
+    world.serve(host, defineRules({ version: 1, read: () => [[]], guests: { limits }, calls: { fill } })),
+  )
+  const db = (await cluster.run(world.guest())).db as unknown as Database<NoNames, { fill: number }>
+  const { core } = db as unknown as { readonly core: GuestCore }
+  const errors: unknown[] = []
+  const onEvent = (event: DatabaseEvent) => void (event.type === 'error' && errors.push(event.error))
+  const random = seededRandom('outbox')
+  const outbox = await cluster.run(openFileOutbox(createMemoryDirectory(), random))
+  const mutators = { fill: fillWith('p') }
+  await cluster.run(openDrafts(db, { core, outbox, mutators, random, elsewhere: draftsOf(core), onEvent }))
+  return { cluster, world, host, db, errors, hooks }
+}
+
+const daily = { code: 'TIMEOUT', message: expect.stringMatching(/"fill" cannot be sent.*limit bytesPerDay.*midnight/) }
+
+test('a draft above the daily limit is reported once, and can be withdrawn', async () => {
+  const { cluster, host, db, errors } = await drafting({ bytesPerDay: 1000 })
+  await cluster.run(db.mutate.fill(600).committed)
+  const [held, next] = [db.mutate.fill(601), db.mutate.fill(1)]
+  await cluster.advance(60_000)
+  expect(errors).toMatchObject([daily])
+  await cluster.run(held.withdraw())
+  await expect(held.committed).rejects.toMatchObject({ code: 'REFUSED' })
+  await cluster.run(next.committed)
+  expect(await cluster.run(host.db.get(['text']))).toBe('h')
+})
+
+test('it cannot be withdrawn if it was also sent over a connection that broke', async () => {
+  const { cluster, world, db, errors, hooks } = await drafting({ bytesPerDay: 1000 })
+  await cluster.run(db.mutate.fill(600).committed)
+  hooks.onCall = () => {
+    hooks.onCall = () => {}
+    world.cut()
+  }
+  const held = db.mutate.fill(601)
+  await cluster.advance(60_000)
+  expect(errors).toMatchObject([daily])
+  await expect(cluster.run(held.withdraw())).rejects.toMatchObject({ code: 'CONFLICT' })
+})
+
+test('a limit that passes soon is not reported, and does not hide one that lasts', async () => {
+  const { cluster, db, errors } = await drafting({ writesBurst: 1, writesPerSecond: 2, bytesPerDay: 1000 })
+  const drafts = [1, 2, 600, 601].map(length => db.mutate.fill(length))
+  await cluster.advance(60_000)
+  expect(drafts.map(({ state }) => state)).toEqual(['committed', 'committed', 'committed', 'kept'])
+  expect(errors).toMatchObject([daily])
+})
+
+test('a committed draft is shown as the host has written it, before it leaves the list', async () => {
+  const { cluster, db } = await drafting({})
+  const text = db.live(['text'], state => state.get(['text']))
+  text.subscribe(() => {})
+  await cluster.run(text.ready)
+  const shown: unknown[] = []
+  db.drafts.subscribe(drafts => drafts?.length === 0 && shown.push(text.current))
+  for (const length of [1, 2, 3]) {
+    expect(await cluster.run(db.mutate.fill(length).committed.then(() => text.current))).toBe('h'.repeat(length))
+    await cluster.advance(1)
+  }
+  expect(shown).toEqual([undefined, 'h', 'hh', 'hhh'])
+})
+
+test.each(['time', 'close'])('a live function that hangs holds up no sending, and `committed` until %s', async end => {
+  const { cluster, host, db } = await drafting({})
+  db.live(['hangs'], () => new Promise(() => {})).subscribe(() => {})
+  const drafts = [1, 2, 3].map(length => db.mutate.fill(length))
+  await cluster.advance(1_000)
+  expect(await cluster.run(host.db.get(['text']))).toBe('hhh')
+  await (end === 'time' ? cluster.advance(3_000) : cluster.run(db.close()))
+  expect(drafts.map(({ state }) => state)).toEqual(['committed', 'committed', 'committed'])
+  await Promise.all(drafts.map(({ committed }) => committed))
+})
