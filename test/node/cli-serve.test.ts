@@ -143,7 +143,8 @@ describe('serve alone', () => {
       const health = (await (await fetch(new URL('health', peer.url))).json()) as { self: string }
       expect(health).toMatchObject({ service: 'harmonydb', self: peer.peer, health: 'solo' })
       const metrics = await (await fetch(new URL('metrics', peer.url))).text()
-      for (const line of metrics.trimEnd().split('\n')) expect(line).toMatch(/^harmonydb_[a-z_]+ [\d.e+-]+$/)
+      for (const line of metrics.trimEnd().split('\n'))
+        expect(line).toMatch(/^(# (HELP|TYPE) harmonydb_[a-z_]+ .+|harmonydb_[a-z_]+ [\d.e+-]+)$/)
       expect(metrics).toMatch(/^harmonydb_storage_keys \d+$/m)
       expect(metrics).toContain('harmonydb_cluster_up 1\n')
       expect((await fetch(new URL('nothing', peer.url))).status).toBe(404)
