@@ -4,13 +4,17 @@ import { startHost, type TestHost } from '../../node/guest-kit.ts'
 import { collections, mutators, owner } from './app.ts'
 
 /** Lets guests write everything. With narrow rights they read only what the app's queries need. */
-export function startAppHost(rights: 'wide' | 'narrow'): Promise<TestHost> {
+export function startAppHost(rights: 'wide' | 'narrow', beforeAdd?: () => Promise<void>): Promise<TestHost> {
   const often = 1_000_000
+  const add: typeof mutators.add = async (tx, task) => {
+    await beforeAdd?.()
+    await mutators.add(tx, task)
+  }
   return startHost(
     defineRules({
       version: 1,
       collections,
-      calls: mutators,
+      calls: { ...mutators, add },
       read: () => (rights === 'narrow' ? [['k'], { tasks: { byOwner: [owner] } }] : [[], { tasks: true }]),
       write: { keys: { prefix: ['k'], allow: () => true }, tasks: { collection: 'tasks', allow: () => true } },
       guests: { limits: { requestsBurst: often, writesBurst: often, snapshots: 32, ruleMs: 60_000 } },

@@ -52,9 +52,14 @@ async function throughControl(): Promise<Way> {
 }
 
 async function asGuest(name: WayName): Promise<Way> {
-  const host = await startAppHost(name === 'guest' ? 'wide' : 'narrow')
+  let held = Promise.resolve()
+  const holdingDrafts = (work: () => Promise<void>): Promise<void> => {
+    held = work()
+    return held
+  }
+  const host = await startAppHost(name === 'guest' ? 'wide' : 'narrow', () => held)
   const db = await host.guest(mutators, collections)
-  return { name, db, elsewhere: host.db as unknown as App, ...inRealTime, close: () => host.close() }
+  return { name, db, elsewhere: host.db as unknown as App, ...inRealTime, holdingDrafts, close: () => host.close() }
 }
 
 export const nodeWays = {

@@ -203,7 +203,9 @@ const rules: readonly WayRule[] = [
       const stop = list.subscribe(tasks => shown.push(...(tasks ?? [])))
       await list.ready
       const ids = ['a', 'b', 'c']
-      for (const id of ids) await db.mutate.add(taskOf(id)).committed
+      const added = ids.map(id => db.mutate.add(taskOf(id)).committed)
+      await way.holdingDrafts?.(() => eventually(way, () => expect(list.current).toHaveLength(ids.length)))
+      await Promise.all(added)
       for (const id of ids) await db.mutate.append({ id, text: 'x' }).committed
       await way.elsewhere.collections.tasks.insert(taskOf('d'))
       await eventually(way, () => expect(shown.some(task => !ids.includes(task.id))).toBe(true))

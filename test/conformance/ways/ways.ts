@@ -43,6 +43,8 @@ export interface Way {
   /** A simulation advances its time until the work is done. */
   run(work: () => Promise<void>): Promise<void>
   pause(ms: number): Promise<void>
+  /** Keeps drafts from being committed until the work is done, where a way can do that. */
+  holdingDrafts?(work: () => Promise<void>): Promise<void>
   close(): Promise<void>
 }
 
