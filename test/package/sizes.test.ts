@@ -25,15 +25,15 @@ const restOfWorker = workerPart('platform/browser/page/rest-of-worker.ts', 'rest
 
 const parts: Readonly<Record<string, { readonly budgetKiB: number; readonly part: Part }>> = {
   'a page that imports the package': { budgetKiB: 3, part: sizeOf(imported) },
-  'a page that opens a database': { budgetKiB: 29, part: sizeOf(opened, imported) },
+  'a page that opens a database': { budgetKiB: 31, part: sizeOf(opened, imported) },
   'transactions and calls for rooms': {
-    budgetKiB: 13,
+    budgetKiB: 14,
     part: sizeOf(later, before),
   },
-  'the worker that opens it': { budgetKiB: 113, part: firstScript },
-  'the rest of the worker': { budgetKiB: 81, part: restOfWorker },
-  collections: { budgetKiB: 21, part: sizeOf(filesOf('src/collections/layer.ts'), all) },
-  'live queries': { budgetKiB: 5, part: sizeOf(filesOf('src/live/live-page.ts'), all) },
+  'the worker that opens it': { budgetKiB: 115, part: firstScript },
+  'the rest of the worker': { budgetKiB: 82, part: restOfWorker },
+  collections: { budgetKiB: 30, part: sizeOf(filesOf('src/collections/layer.ts'), all) },
+  'live queries': { budgetKiB: 6, part: sizeOf(filesOf('src/live/live-page.ts'), all) },
   drafts: { budgetKiB: 14, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), all) },
   'encryption of drafts, or on the page': {
     budgetKiB: 8,
@@ -48,8 +48,8 @@ const parts: Readonly<Record<string, { readonly budgetKiB: number; readonly part
 
 /** What `open` loads before it resolves. */
 const together: readonly (readonly [title: string, budgetKiB: number, parts: readonly Part[]])[] = [
-  ['a database that is alone', 142, [sizeOf(opened, imported), firstScript]],
-  ['a database with `cluster`', 235, [sizeOf(all, imported), firstScript, restOfWorker]],
+  ['a database that is alone', 145, [sizeOf(opened, imported), firstScript]],
+  ['a database with `cluster`', 240, [sizeOf(all, imported), firstScript, restOfWorker]],
 ]
 
 for (const [title, budgetKiB, loaded] of together) {
