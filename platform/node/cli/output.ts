@@ -38,7 +38,9 @@ export function processOutput(): Output {
   // process.
   process.stdout.on('error', () => {})
   process.stderr.on('error', () => {})
-  const isFile = fstatSync(1).isFile()
+  // After a plain stat of a pipe, Node's loader stops following symbolic links: the two share a
+  // buffer. A stat with bigints has another one.
+  const isFile = fstatSync(1, { bigint: true }).isFile()
   /** What follows the first failure says only that the stream was destroyed. */
   let failure: Error | undefined
   const raw = (content: Uint8Array | string): Promise<void> =>
