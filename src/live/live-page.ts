@@ -120,6 +120,7 @@ class Page implements LivePage {
       } catch (error) {
         this.feed.close()
         this.renew()
+        this.writes.shown(Number.POSITIVE_INFINITY)
         const ended = this.host.ended()
         if (ended !== undefined) this.end(ended)
         else if (!isHarmonyError(error)) this.end(error)
@@ -237,7 +238,8 @@ class Page implements LivePage {
   /** Changes may be missing: everything has to be read again. */
   private renew(): void {
     this.queue = []
-    this.writes.shown(Number.POSITIVE_INFINITY)
+    // They wait for these reads. In another history, their versions may never come.
+    this.writes.doubt()
     for (const query of this.queries.values()) this.due.add(query)
   }
 

@@ -9,13 +9,13 @@ import { openDrafts } from '../../src/drafts/open-drafts.ts'
 import type { GuestCore } from '../../src/guests/guest-core.ts'
 import { draftsOf } from '../../src/guests/guest-drafts.ts'
 import type { GuestLimits } from '../../src/guests/limits.ts'
-import { defineRules } from '../../src/guests/rules.ts'
+import { defineRules, type Rules } from '../../src/guests/rules.ts'
 import { GuestWorld } from './guest-world.ts'
 
 const fillWith = (letter: string) => (tx: Transaction, length: number) => tx.put(['text'], letter.repeat(length))
 
 /** The page expects other letters than the host writes. */
-async function drafting(limits: Partial<GuestLimits>) {
+async function drafting(limits: Partial<GuestLimits>, read: NonNullable<Rules['read']> = () => [[]]) {
   const cluster = simulate('held drafts')
   const [host] = (await cluster.peers(1)) as [SimulatedPeer]
   const world = new GuestWorld(cluster, 'held drafts')
@@ -24,9 +24,7 @@ async function drafting(limits: Partial<GuestLimits>) {
     hooks.onCall()
     return fillWith('h')(tx, length)
   }
-  await cluster.run(
-    world.serve(host, defineRules({ version: 1, read: () => [[]], guests: { limits }, calls: { fill } })),
-  )
+  await cluster.run(world.serve(host, defineRules({ version: 1, read, guests: { limits }, calls: { fill } })))
   const db = (await cluster.run(world.guest())).db as unknown as Database<NoNames, { fill: number }>
   const { core } = db as unknown as { readonly core: GuestCore }
   const errors: unknown[] = []
@@ -85,6 +83,16 @@ test('a committed draft is shown as the host has written it, before it leaves th
     await cluster.advance(1)
   }
   expect(shown).toEqual([undefined, 'h', 'hh', 'hhh'])
+})
+
+test('a draft that changes the rights of its guest waits until the results were read again', async () => {
+  const { cluster, db } = await drafting({}, async (_, state) => [['text'], [`${await state.get(['text'])}`]])
+  const text = db.live(['text'], state => state.get(['text']))
+  text.subscribe(() => {})
+  for (const length of [1, 2, 3]) {
+    await cluster.advance(1_000)
+    expect(await cluster.run(db.mutate.fill(length).committed.then(() => text.current))).toBe('h'.repeat(length))
+  }
 })
 
 test.each(['time', 'close'])('a live function that hangs holds up no sending, and `committed` until %s', async end => {
