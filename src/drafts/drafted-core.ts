@@ -136,7 +136,7 @@ export class DraftedCore implements SpaceCore {
 
   async watch(request: CoreWatch) {
     const { ranges } = request
-    const watching = await this.core.watch({ ...request, ranges: this.with(ranges) })
+    const watching = await this.watchWithDrafts(request)
     if (this.feed !== undefined) this.core.unwatch(this.feed.inner)
     this.feed = {
       name: watching.watch,
@@ -190,8 +190,8 @@ export class DraftedCore implements SpaceCore {
       found.push({ version: Math.max(coming.version, feed.version), resync: false, ops: coming.ops })
       // Continues after the preview, with what its drafts have read.
       const since = versionOf(Math.max(coming.version, feed.version) as Parameters<typeof versionOf>[0])
-      const request = { ranges: this.with(feed.ranges), since, timeoutMs: readDefaults.timeoutMs }
-      const { watch: inner } = await this.core.watch(request)
+      const request = { ranges: feed.ranges, since, timeoutMs: readDefaults.timeoutMs }
+      const { watch: inner } = await this.watchWithDrafts(request)
       this.core.unwatch(feed.inner)
       feed.inner = inner
       return packBatches(found)
@@ -216,6 +216,17 @@ export class DraftedCore implements SpaceCore {
   private previewIn(snapshot: string | undefined): Preview | undefined {
     const preview = snapshot === undefined ? undefined : this.previews.get(snapshot)
     return preview?.state.writes.size === 0 ? undefined : preview
+  }
+
+  /** A guest may read a document by its id, but not always watch it. The results go on without. */
+  private async watchWithDrafts(request: CoreWatch) {
+    const ranges = this.with(request.ranges)
+    try {
+      return await this.core.watch({ ...request, ranges })
+    } catch (error) {
+      if (ranges === request.ranges || !isHarmonyError(error, 'FORBIDDEN')) throw error
+      return this.core.watch(request)
+    }
   }
 
   private with(ranges: CoreWatch['ranges']): CoreWatch['ranges'] {

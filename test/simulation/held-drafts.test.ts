@@ -10,6 +10,7 @@ import type { GuestCore } from '../../src/guests/guest-core.ts'
 import { draftsOf } from '../../src/guests/guest-drafts.ts'
 import type { GuestLimits } from '../../src/guests/limits.ts'
 import { defineRules, type Rules } from '../../src/guests/rules.ts'
+import { type App, collections, mine, mutators, owner, taskOf } from '../conformance/ways/app.ts'
 import { GuestWorld } from './guest-world.ts'
 
 const fillWith = (letter: string) => (tx: Transaction, length: number) => tx.put(['text'], letter.repeat(length))
@@ -31,8 +32,8 @@ async function drafting(limits: Partial<GuestLimits>, read: NonNullable<Rules['r
   const onEvent = (event: DatabaseEvent) => void (event.type === 'error' && errors.push(event.error))
   const random = seededRandom('outbox')
   const outbox = await cluster.run(openFileOutbox(createMemoryDirectory(), random))
-  const mutators = { fill: fillWith('p') }
-  await cluster.run(openDrafts(db, { core, outbox, mutators, random, elsewhere: draftsOf(core), onEvent }))
+  const expected = { fill: fillWith('p') }
+  await cluster.run(openDrafts(db, { core, outbox, mutators: expected, random, elsewhere: draftsOf(core), onEvent }))
   return { cluster, world, host, db, errors, hooks }
 }
 
@@ -104,4 +105,29 @@ test.each(['time', 'close'])('a live function that hangs holds up no sending, an
   await (end === 'time' ? cluster.advance(3_000) : cluster.run(db.close()))
   expect(drafts.map(({ state }) => state)).toEqual(['committed', 'committed', 'committed'])
   await Promise.all(drafts.map(({ committed }) => committed))
+})
+
+test('a waiting draft that has read what its guest may not watch does not make the results fail', async () => {
+  const cluster = simulate('narrow drafts')
+  const [host] = (await cluster.peers(1, { collections })) as unknown as [SimulatedPeer]
+  const world = new GuestWorld(cluster, 'narrow drafts')
+  const read = () => [{ tasks: { byOwner: [owner] } }]
+  const guests = { limits: { writesBurst: 1, writesPerSecond: 0.001 } }
+  await cluster.run(world.serve(host, defineRules({ version: 1, collections, calls: mutators, read, guests })))
+  const db = (await cluster.run(world.guest(collections))).db as unknown as App
+  const { core } = db as unknown as { readonly core: GuestCore }
+  const random = seededRandom('outbox')
+  const outbox = await cluster.run(openFileOutbox(createMemoryDirectory(), random))
+  await cluster.run(openDrafts(db, { core, outbox, mutators, random, elsewhere: draftsOf(core) }))
+  await cluster.run(db.mutate.add(taskOf('a')).committed)
+  let runs = 0
+  const list = db.live(['mine'], state => {
+    runs++
+    return state.collections.tasks.find(mine)
+  })
+  list.subscribe(() => {})
+  await cluster.advance(1_000)
+  db.mutate.add(taskOf('b'))
+  await cluster.advance(5_000)
+  expect([list.current, runs]).toEqual([[taskOf('a'), taskOf('b')], 2])
 })
