@@ -13,6 +13,8 @@ test('tabs share a room, and a closed tab keeps its vote and its data', async ({
 
   await tabs[0].close()
   await expect.poll(() => b.adopted()).toEqual([first])
+  // The replica is listed before it leads again.
+  await expect.poll(async () => (await b.status()).health).toBe('ok')
   await b.put('lamp', 3)
 
   const again = openPage(await newTab(sources))
