@@ -9,7 +9,7 @@
  *   one vote         a peer votes for one candidate in each term, over all its lives; its own
  *                    campaign counts as a vote
  *   monotone         terms and commits of one life never decrease, only committed entries are
- *                    applied, and a life begins with the last term that the peer has sent
+ *                    applied, and a life begins with the last term of the peer's promises
  *   log matching     entries of one index and term are equal, and so are the terms of those before
  *                    them; so equal logs follow by induction
  *   committed        a committed index has one term
@@ -31,6 +31,7 @@ interface Message {
   readonly to: string
   readonly term: number
   readonly granted?: boolean
+  readonly ok?: boolean
   readonly prevIndex?: number
   readonly prevTerm?: number
   readonly entries?: readonly Entry[]
@@ -68,7 +69,7 @@ class Validator {
   /** Facts that never change once they are known, by subject. */
   private readonly facts = new Map<string, string>()
   private readonly lives = new Map<string, Life>()
-  /** By cluster and peer: the highest term that it has sent. */
+  /** By cluster and peer: the highest term in which it has led, voted or acknowledged. */
   private readonly spoken = new Map<string, number>()
   /** By cluster and term: the index of the last configuration entry that its leader sent. */
   private readonly changes = new Map<string, number>()
@@ -111,7 +112,9 @@ class Validator {
     this.sent.set(text, (this.sent.get(text) ?? 0) + 1)
     if (type === 'voteReply' && granted) this.fact('one vote', `${cluster} ${this.one(from)} ${term}`, to)
     if (type === 'vote') this.fact('one vote', `${cluster} ${this.one(from)} ${term}`, from)
-    if (!type.startsWith('preVote')) {
+    // Answers to heartbeats, reads and refusals may leave before their term is on disk.
+    const isRefusal = message.ok === false || (type === 'voteReply' && !granted)
+    if (!isRefusal && !/^(preVote|heartbeatReply|readIndex|wake)/.test(type)) {
       const name = `${cluster} ${this.one(from)}`
       this.spoken.set(name, Math.max(term, this.spoken.get(name) ?? 0))
     }
