@@ -24,7 +24,7 @@ type Filled = FilledDefaults['fields']
 
 /**
  * Like `validated`, for the input of a write.
- * @param given A copy that nobody changes.
+ * @param given A copy that the caller does not change.
  */
 export function* validatedWithDefaults(
   definition: Definition,

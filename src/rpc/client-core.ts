@@ -19,9 +19,10 @@ type Kind = 'snapshot' | 'watch' | 'listener'
 export function clientCoreOf(core: Core): Core {
   const held = new Holdings()
   const locking = new Locking(core)
+  const locate = (name: Uint8Array | undefined): { space: SpaceCore; place: string } =>
+    name === undefined ? { space: core, place: '' } : { space: core.space(name), place: keyText(name) }
   const spaceOf = (name: Uint8Array | undefined): SpaceCore => {
-    const space = name === undefined ? core : core.space(name)
-    const place = name === undefined ? '' : keyText(name)
+    const { space, place } = locate(name)
     return {
       ...forwarded(space, spaceMethods),
       clock: core.clock,
@@ -49,9 +50,9 @@ export function clientCoreOf(core: Core): Core {
       unlock: transaction => locking.end(transaction, place),
     }
   }
-  const keepSnapshot = (space: Uint8Array | undefined, name: string): void => {
-    const place = space === undefined ? '' : keyText(space)
-    held.add('snapshot', `${place} ${name}`, () => (space === undefined ? core : core.space(space)).release(name))
+  const keepSnapshot = (name: Uint8Array | undefined, snapshot: string): void => {
+    const { space, place } = locate(name)
+    held.add('snapshot', `${place} ${snapshot}`, () => space.release(snapshot))
   }
   const listening = (stop: () => void): (() => void) => {
     held.add('listener', '', stop)
