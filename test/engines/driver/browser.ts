@@ -31,11 +31,11 @@ export class Browser {
     this.proxy = proxy
   }
 
-  /** Its processes start with its first tab. */
-  static async create(engine: Engine): Promise<Browser> {
+  /** Its processes start with its first tab. @param parent The folder for its profile. */
+  static async create(engine: Engine, parent = tmpdir()): Promise<Browser> {
     const proxy = createServer(socket => socket.destroy()).listen(0, '127.0.0.1')
     await once(proxy, 'listening')
-    return new Browser(engine, await mkdtemp(join(tmpdir(), `harmonydb-${engine}-`)), proxy)
+    return new Browser(engine, await mkdtemp(join(parent, `harmonydb-${engine}-`)), proxy)
   }
 
   /** Resolves when the page has loaded. */
@@ -47,6 +47,11 @@ export class Browser {
     this.tabs.add(tab)
     await tab.loaded(url)
     return tab
+  }
+
+  /** While `work` runs, all threads of the browser get one part in `factor` of the time. */
+  slowed<T>(factor: number, work: () => Promise<T>): Promise<T> {
+    return this.processes.slowed(factor, work)
   }
 
   /** Kills all its processes at once. The next tab starts it again, with the same profile. */

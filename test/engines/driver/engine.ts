@@ -28,5 +28,7 @@ export interface EnginePage {
   picture(): Promise<Uint8Array>
   /** Only in Chromium. */
   setLifecycle?(state: 'frozen' | 'active'): Promise<void>
+  /** Only in Chromium. Later workers start without waiting for the driver to attach to them. */
+  ignoreWorkers?(): Promise<void>
   close(): Promise<void>
 }

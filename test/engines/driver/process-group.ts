@@ -5,10 +5,13 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { setTimeout as pause } from 'node:timers/promises'
 import { stripVTControlCharacters } from 'node:util'
 
 const guard = 'exec 3<&0; { "$@" 3<&-; kill -KILL 0; } </dev/null & read -r _; kill -KILL 0'
 const outputCharsMax = 10_000
+/** How long slowed processes run at a time. */
+const sliceMs = 4
 
 export interface Started {
   /**
@@ -55,6 +58,35 @@ export class ProcessGroup {
         ended.catch(reject)
       })
     return { printed, ended }
+  }
+
+  /** Stops and continues the processes in turns, until `work` has ended. */
+  async slowed<T>(factor: number, work: () => Promise<T>): Promise<T> {
+    const working = work()
+    const ended = working.then(
+      () => true,
+      () => true,
+    )
+    let owedMs = 0
+    for (let fromMs = performance.now(); !(await Promise.race([ended, pause(sliceMs, false)])); ) {
+      this.signal('SIGSTOP')
+      const stoppedMs = performance.now()
+      owedMs += (factor - 1) * (stoppedMs - fromMs)
+      await pause(Math.max(0, owedMs))
+      fromMs = performance.now()
+      owedMs -= fromMs - stoppedMs
+      this.signal('SIGCONT')
+    }
+    return working
+  }
+
+  private signal(signal: 'SIGSTOP' | 'SIGCONT'): void {
+    for (const shell of this.shells) {
+      if (shell.pid === undefined || shell.exitCode !== null || shell.signalCode !== null) continue
+      process.kill(-shell.pid, signal)
+      // The shell must stay awake to see its pipe close.
+      shell.kill('SIGCONT')
+    }
   }
 
   /** With SIGKILL, the last one first. Resolves when every process has closed its output. */

@@ -84,6 +84,13 @@ async function connect(options: ConnectOptions): Promise<RunningEngine> {
           session ??= await page.createCDPSession()
           await session.send('Page.setWebLifecycleState', { state })
         },
+        ...(options.protocol === undefined && {
+          async ignoreWorkers() {
+            // Puppeteer has no public way to the session that attaches to workers.
+            const own = (page as unknown as { _client(): CDPSession })._client()
+            await own.send('Target.setAutoAttach', { autoAttach: false, waitForDebuggerOnStart: false })
+          },
+        }),
         close: () => page.close(),
       }
     },

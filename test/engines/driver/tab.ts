@@ -74,6 +74,11 @@ export class Tab {
     return this.page.setLifecycle!('active')
   }
 
+  /** For timings: in Chromium, each new worker otherwise waits for the driver before it starts. */
+  async ignoreWorkers(): Promise<void> {
+    await this.page.ignoreWorkers?.()
+  }
+
   /** Waits until the tab shows a whole page. @param what For the error if it never does. */
   async loaded(what: string): Promise<void> {
     const hasArrived = "(() => !window.isLeft && location.protocol !== 'about:' && document.readyState === 'complete')"
