@@ -1,18 +1,20 @@
 /**
  * `npm run bench -- SUITE [options]`: reads the arguments, runs the suite and prints its results.
  */
-import { readdirSync, rmSync, statSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { appendFileSync, readdirSync, rmSync, statSync } from 'node:fs'
+import { join, relative, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
+import { runAll, runList, runNames } from './all.ts'
+import { appBrowserNames, appCaseNames, appEngineNames, endApp, reportApp } from './app.ts'
+import { documentCaseNames, documentEngineNames, endDocuments, reportDocuments } from './documents.ts'
 import { endEndurance, enduranceCaseNames, enduranceEngineNames, runEndurance } from './endurance.ts'
 import { endGuests, guestCaseNames, guestEngineNames, runGuests } from './guests.ts'
 import { endHost, hostCaseNames, hostEngineNames, reportHost } from './host.ts'
-import type { Line } from './lines.ts'
 import { queryCaseNames, reportQueries } from './queries.ts'
 import { endReplication, replicationEngineNames, runReplication } from './replication.ts'
 import { replicationCaseNames } from './replication-cases.ts'
 import { table } from './report.ts'
-import { runScale, scaleRecords, scaleTables } from './scale.ts'
+import { reportScale, scaleRecords } from './scale.ts'
 import { endRunning, runStorage } from './storage.ts'
 import { browserCaseNames, browserEngineNames, endBrowser, runStorageBrowser } from './storage-browser.ts'
 import { caseNames } from './storage-cases.ts'
@@ -33,6 +35,10 @@ interface SuiteBase {
    * sources.
    */
   readonly modulePath: string
+  /** Whether `--other` can add a second build as an engine. */
+  readonly takesOther?: true
+  /** Default: `records` alone. */
+  readonly sizes?: readonly number[]
   end(): void
 }
 
@@ -42,7 +48,7 @@ interface SuiteOfRates extends SuiteBase {
   run(options: SuiteOptions): Promise<Outcome>
 }
 
-/** It measures several sizes side by side: by default `records`, and ten times as many. */
+/** It gets all sizes at once, and makes its own tables. */
 interface SuiteOfCosts extends SuiteBase {
   report(options: SuiteOptions, sizes: readonly number[]): Promise<Report>
 }
@@ -69,6 +75,28 @@ const suites: Readonly<Record<string, Suite>> = {
     compared: 'HarmonyDB',
     run: runStorageBrowser,
     end: endBrowser,
+  },
+  app: {
+    caseNames: appCaseNames,
+    engineNames: appEngineNames,
+    records: 20_000,
+    seconds: 4,
+    rounds: 5,
+    modulePath: 'dist/browser/index.js',
+    takesOther: true,
+    report: reportApp,
+    end: endApp,
+  },
+  documents: {
+    caseNames: documentCaseNames,
+    engineNames: documentEngineNames,
+    records: 20_000,
+    seconds: 1,
+    rounds: 5,
+    modulePath: 'dist/node/index.js',
+    takesOther: true,
+    report: reportDocuments,
+    end: endDocuments,
   },
   transactions: {
     caseNames: transactionsCaseNames,
@@ -116,6 +144,7 @@ const suites: Readonly<Record<string, Suite>> = {
     records: 1_000,
     seconds: 5,
     modulePath: 'dist/node/index.js',
+    sizes: [1_000, 10_000],
     report: reportHost,
     end: endHost,
   },
@@ -125,6 +154,7 @@ const suites: Readonly<Record<string, Suite>> = {
     records: 20_000,
     seconds: 0.2,
     modulePath: 'dist/node/index.js',
+    sizes: [20_000, 200_000],
     report: reportQueries,
     end() {},
   },
@@ -148,10 +178,14 @@ function defaults(option: 'records' | 'seconds'): string {
   return values.map(value => `${value} for ${namesWith(value).join(', ')}`).join(`\n${' '.repeat(20)}`)
 }
 
+const outDir = 'test-results/benchmarks'
+
 const help = `npm run bench -- SUITE [options]
 
   storage           HarmonyDB and other embedded stores in Node
   storage-browser   the same in Chromium, each store with its own on-disk profile
+  app               a web app with documents in Chromium and Firefox: HarmonyDB, Dexie, sqlite-wasm
+  documents         the same documents in Node: HarmonyDB and better-sqlite3
   transactions      transactions of HarmonyDB, optimistic and with locks, and of other stores
   threads           HarmonyDB's tree in memory, used by one thread and by several (needs no build)
   replication       three nodes of HarmonyDB over WebRTC, and three of etcd: reads, writes, failover
@@ -160,25 +194,31 @@ const help = `npm run bench -- SUITE [options]
   queries           searches and pages by anyOf, with 20,000 and with 200,000 documents
   endurance         three nodes of HarmonyDB: a follower returns after a long time, or never.
                     Fails if a guarantee is broken
+  all               every run that docs/benchmarks.md reports, with the results in a folder
 
 All but threads and guests measure the build in dist/ through its public interface, with durable writes.
 
   --json            print one JSON line for each case and engine:
                     suite, case, engine, opsPerSecond, p50Ms, p99Ms, and more
+  --json-file FILE  also append these lines to a file
   --records N       number of records; repeatable. Default:
                     ${defaults('records')}
+  --out DIR         all only: the folder for the results (default: ${outDir})
   --all             measure with 100000 and with 1000000 records
   --scale           storage only: what each operation costs with 100000, 1000000 and 5000000 records,
                     of 100 bytes and (a twentieth as many) of 10 KiB, and how the costs grow.
                     Takes ten minutes and 5 GiB of memory; choose smaller sizes with --records
   --case NAME       run only this case; repeatable, or --cases NAME,NAME
   --engine NAME     run only this engine; repeatable, or --engines NAME,NAME
-  --rounds N        number of rounds, over which medians are taken (default: 3, endurance 1)
+  --rounds N        number of rounds, over which medians are taken (default: 3;
+                    app and documents 5; endurance and --scale 1)
   --seconds N       time for each case in a round, after a quarter of it to warm up. Default:
                     ${defaults('seconds')}
   --dir DIR         directory for the data (default: in node_modules/.cache);
                     on a RAM disk, durable writes cost nothing
   --module FILE     the build to measure (default: dist/node/index.js, dist/browser/index.js)
+  --other DIR       app, documents: the dist folder of another build, as the engine harmonydb-other
+  --browser NAME    app: only this browser (${appBrowserNames.join(', ')}); repeatable
   --help            show this help
 
 storage
@@ -198,6 +238,22 @@ storage-browser
     NAME-in-worker  the case called inside the engine's worker instead of from the page
                     (not for start and crash-start)
   Chromium: set CHROMIUM_PATH if it is not in a usual place.
+
+app (not on Windows)
+  Engines: ${appEngineNames.join(', ')}
+    harmonydb-shared: with shared tabs in every case; it runs only if it is named
+    dexie and sqlite-wasm need npm ci --prefix test/bench/browser-peers; else they are skipped.
+  Cases: ${appCaseNames.join(', ')}
+    The first five are the time until a page has its first rows.
+    first-visit-slow  the browser gets a quarter of the time, and the line has 10 Mbit/s
+    longest-task      the longest stall of the page's thread while the documents are stored
+    --seconds N is the quiet time before reload. Lines of --json have ms and ratio instead of rates.
+
+documents
+  Engines: ${documentEngineNames.join(', ')}
+    better-sqlite3 needs npm ci --prefix test/bench/peers; else it is skipped.
+  Cases: ${documentCaseNames.join(', ')}
+    Each has a fixed number of calls, so --seconds has no effect. Lines of --json are those of app.
 
 transactions
   Engines: ${transactionsEngineNames.join(', ')}
@@ -256,6 +312,10 @@ endurance
     return-scattered  the same, with writes all over the data
     dead-follower     a follower never returns; the leader's memory and log must stay bounded
 
+all
+  Its cases are these runs. --cases chooses some, and their order. Other options go to each run.
+${runList}
+
 Cases
   put-1, put-64     durable puts of new records, from 1 caller and from 64
   bulk-load         all records in durable batches of 1000, eight at a time
@@ -271,6 +331,8 @@ Keys have 16 bytes, values 100 bytes that compress to about half. Every value re
 
 /** A browser that is being killed may still write files, so removing is retried. */
 const removing = { recursive: true, force: true, maxRetries: 10 } as const
+
+const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 
 const recordsMax = 10_000_000
 
@@ -293,6 +355,11 @@ export async function main({ root, childScript, scratchDir }: Environment, args:
     console.log(help)
     return 0
   }
+  if (parsed.suite === undefined) {
+    const { out, case: _, cases: __, ...given } = parsed.values
+    for (const signal of signals) process.on(signal, () => process.exit(1))
+    return runAll(root, parsed.cases ?? runNames, resolve(root, out ?? outDir), given)
+  }
   const { values, suite } = parsed
   const progress = (text: string): void => console.error(text)
   const modulePath = resolve(root, values.module ?? suite.modulePath)
@@ -304,15 +371,15 @@ export async function main({ root, childScript, scratchDir }: Environment, args:
     rmSync(scratchDir, removing)
     process.exit(1)
   }
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, onSignal)
-  let failures = 0
-  const all: Line[] = []
+  for (const signal of signals) process.on(signal, onSignal)
   const options = {
     root,
     childScript,
     modulePath,
     dir,
-    engines: parsed.engines ?? suite.engineNames,
+    otherModulePath: values.other && resolve(values.other, relative('dist', suite.modulePath)),
+    browsers: values.browser,
+    engines: [...(parsed.engines ?? suite.engineNames), ...(values.other === undefined ? [] : ['harmonydb-other'])],
     isChosen: parsed.engines !== undefined,
     cases: parsed.cases ?? suite.caseNames,
     records: 0,
@@ -320,39 +387,31 @@ export async function main({ root, childScript, scratchDir }: Environment, args:
     seconds: parsed.seconds,
     progress,
   }
-  if (values.scale === true) {
-    const outcome = await runScale(options, parsed.records)
-    rmSync(dir, removing)
-    if (values.json === true) for (const line of outcome.lines) console.log(JSON.stringify(line))
-    else console.log(`\nProcessor time of each operation, and what the data takes\n\n${scaleTables(outcome.lines)}`)
-    return outcome.failures === 0 ? 0 : 1
+  let [failures, lineCount] = [0, 0]
+  const print = (report: Report): void => {
+    failures += report.failures
+    lineCount += report.lines.length
+    if (report.lines.length === 0) return
+    const json = report.lines.map(line => JSON.stringify(line)).join('\n')
+    if (values['json-file'] !== undefined) appendFileSync(values['json-file'], `${json}\n`)
+    console.log(values.json === true ? json : `\n${report.text}`)
   }
-  if ('report' in suite) {
-    const report = await suite.report(options, parsed.records)
-    rmSync(dir, removing)
-    if (report.lines.length === 0) progress('nothing was measured')
-    else
-      console.log(values.json === true ? report.lines.map(line => JSON.stringify(line)).join('\n') : `\n${report.text}`)
-    return report.failures === 0 && report.lines.length > 0 ? 0 : 1
-  }
-  for (const records of parsed.records) {
-    const outcome = await suite.run({ ...options, records })
-    failures += outcome.failures
-    all.push(...outcome.lines)
-    if (values.json === true) for (const line of outcome.lines) console.log(JSON.stringify(line))
-    else if (outcome.lines.length > 0) {
-      console.log(
-        `\n${records} records, medians of ${parsed.rounds} rounds; (n×): ${suite.compared} is n times as good\n`,
-      )
-      console.log(table(outcome.lines))
+  if (values.scale === true) print(await reportScale(options, parsed.records))
+  else if ('report' in suite) print(await suite.report(options, parsed.records))
+  else {
+    for (const records of parsed.records) {
+      const outcome = await suite.run({ ...options, records })
+      const title = `${records} records, medians of ${parsed.rounds} rounds`
+      const legend = `at a ratio of n×, ${suite.compared} is n times as good`
+      print({ ...outcome, text: `${title}; ${legend}\n\n${table(outcome.lines)}` })
     }
   }
   rmSync(dir, removing)
-  if (all.length === 0) progress('nothing was measured')
-  return failures === 0 && all.length > 0 ? 0 : 1
+  if (lineCount === 0) progress('nothing was measured')
+  return failures === 0 && lineCount > 0 ? 0 : 1
 }
 
-/** @returns The parsed options, an error message, or undefined for `--help`. */
+/** @returns The parsed options (for `all` without a suite), an error, or undefined for `--help`. */
 function parse(args: readonly string[]) {
   try {
     const { values, positionals } = parseArgs({
@@ -372,27 +431,41 @@ function parse(args: readonly string[]) {
         seconds: { type: 'string' },
         dir: { type: 'string' },
         module: { type: 'string' },
+        'json-file': { type: 'string' },
+        out: { type: 'string' },
+        other: { type: 'string' },
+        browser: { type: 'string', multiple: true },
       },
     })
     if (values.help === true) return undefined
     const [suiteName] = positionals
-    if (suiteName === undefined || positionals.length !== 1) return `name one suite: ${Object.keys(suites).join(', ')}`
-    const suite = Object.hasOwn(suites, suiteName) ? suites[suiteName] : undefined
-    if (suite === undefined) return `there is no suite ${suiteName}; there is: ${Object.keys(suites).join(', ')}`
+    const suiteNames = [...Object.keys(suites), 'all']
+    if (suiteName === undefined || positionals.length !== 1) return `name one suite: ${suiteNames.join(', ')}`
+    if (!suiteNames.includes(suiteName)) return `there is no suite ${suiteName}; there is: ${suiteNames.join(', ')}`
+    const suite = suites[suiteName]
     const cases = listed(values.case, values.cases)
+    const known = suite?.caseNames ?? runNames
     for (const name of cases ?? []) {
-      if (!suite.caseNames.includes(name)) return `there is no case ${name}; there are: ${suite.caseNames.join(', ')}`
+      if (!known.includes(name)) return `there is no case ${name}; there are: ${known.join(', ')}`
     }
+    if (suite === undefined) return { values, suite, cases }
+    if (values.out !== undefined) return '--out belongs to the suite all'
     const engines = listed(values.engine, values.engines)
     for (const name of engines ?? []) {
       if (!suite.engineNames.includes(name))
         return `there is no engine ${name}; there are: ${suite.engineNames.join(', ')}`
     }
     if (values.scale === true && suite !== suites['storage']) return '--scale belongs to the suite storage'
-    const own = 'report' in suite ? [suite.records, 10 * suite.records] : [suite.records]
+    if (values.other !== undefined && suite.takesOther !== true) return `the suite ${suiteName} does not take --other`
+    if (values.browser !== undefined && suiteName !== 'app') return '--browser belongs to the suite app'
+    for (const name of values.browser ?? []) {
+      if (!appBrowserNames.some(browser => browser === name))
+        return `there is no browser ${name}; there are: ${appBrowserNames.join(', ')}`
+    }
+    const own = suite.sizes ?? [suite.records]
     const usual = values.scale === true ? scaleRecords : own
     const records = values.all === true ? [100_000, 1_000_000] : (values.records?.map(Number) ?? usual)
-    const rounds = Number(values.rounds ?? suite.rounds ?? 3)
+    const rounds = Number(values.rounds ?? (values.scale === true ? 1 : suite.rounds) ?? 3)
     const seconds = Number(values.seconds ?? suite.seconds)
     if (!records.every(n => Number.isInteger(n) && n >= 100 && n <= recordsMax)) {
       return `--records takes whole numbers from 100 to ${recordsMax}`

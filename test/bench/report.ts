@@ -4,12 +4,14 @@
  */
 import { isStart, type Line } from './lines.ts'
 
+const isOurs = (engine: string): boolean => engine === 'harmonydb' || engine === 'owner'
+
 export function table(lines: readonly Line[]): string {
   const engines = [...new Set(lines.map(line => line.engine))]
   const cases = [...new Set(lines.map(line => line.case))]
   const rows = cases.map(name => {
     const ofCase = lines.filter(line => line.case === name)
-    const ours = ofCase.find(line => line.engine === 'harmonydb' || line.engine === 'owner')
+    const ours = ofCase.find(line => isOurs(line.engine))
     return [
       name,
       ...engines.map(engine =>
@@ -20,14 +22,15 @@ export function table(lines: readonly Line[]): string {
       ),
     ]
   })
-  return aligned([['case', ...engines], ...rows])
+  const heads = engines.map(engine => (isOurs(engine) || !engines.some(isOurs) ? engine : `${engine} (ratio)`))
+  return aligned([['case', ...heads], ...rows])
 }
 
 function cell(line: Line | undefined, ours: Line | undefined): string {
   if (line === undefined) return '–'
   const figure = figureOf(line)
   if (ours === undefined || ours === line) return figure
-  return `${figure} (${ratio(line, ours)}×)`
+  return `${figure} (${shownRatio(ratio(line, ours))})`
 }
 
 function figureOf({ case: name, opsPerSecond, p50Ms, bytes }: Line): string {
@@ -37,12 +40,12 @@ function figureOf({ case: name, opsPerSecond, p50Ms, bytes }: Line): string {
   return opsPerSecond >= 1000 ? `${(opsPerSecond / 1000).toFixed(1)}k/s` : `${Math.round(opsPerSecond)}/s`
 }
 
-function ratio(line: Line, ours: Line): string {
-  const value =
-    line.bytes !== undefined && ours.bytes !== undefined
-      ? line.bytes / ours.bytes
-      : ours.opsPerSecond / line.opsPerSecond
-  return value >= 10 ? value.toFixed(0) : value >= 1 ? value.toFixed(1) : value.toPrecision(2)
+const ratio = (line: Line, ours: Line): number =>
+  line.bytes !== undefined && ours.bytes !== undefined ? line.bytes / ours.bytes : ours.opsPerSecond / line.opsPerSecond
+
+export function shownRatio(value: number | undefined): string {
+  if (value === undefined) return '–'
+  return `${value >= 10 ? value.toFixed(0) : value.toPrecision(2)}×`
 }
 
 /** A Markdown table with padded columns, so that it is readable as plain text. */

@@ -31,6 +31,7 @@ try {
     entryPoints: [
       'main.ts',
       'child.ts',
+      'documents-child.ts',
       'threads-worker.ts',
       'replication-child.ts',
       'guests-child.ts',

@@ -1,6 +1,6 @@
 /**
- * What each operation costs at one size of the data: processor time of all threads of this process,
- * which other work on the machine changes much less than the time that passes.
+ * What each operation costs at one size of the data: the time by the clock, and processor time of
+ * all threads of this process, which other work on the machine changes much less.
  */
 import type { Work } from './measure.ts'
 import { keyBytes, type Records } from './records.ts'
@@ -32,25 +32,30 @@ export async function measureCosts<B extends Uint8Array>(
   open: (cacheBytes?: number) => Promise<Store<B>>,
   records: Records<B>,
   seconds: number,
-  onCost: (name: CostName, cost: number) => Promise<void>,
+  onCost: (name: CostName, cost: number, clockCost: number) => Promise<void>,
 ): Promise<void> {
+  /** @returns A function that reports the microseconds since this call, divided by `parts`. */
+  const begin = (name: CostName, parts: number): (() => Promise<void>) => {
+    const [fromMicros, fromMs] = [processorMicros(), performance.now()]
+    return () => onCost(name, (processorMicros() - fromMicros) / parts, (1000 * (performance.now() - fromMs)) / parts)
+  }
   const first = await open()
-  const loadFrom = processorMicros()
+  const endLoad = begin('load', records.count)
   await load(first, records, records.count, Math.ceil(batchBytes / records.value(0, 0).length))
-  await onCost('load', (processorMicros() - loadFrom) / records.count)
+  await endLoad()
   await first.close()
-  const startFrom = processorMicros()
+  const endStart = begin('start', 1000)
   const store = await open()
   records.check(0, await store.get(records.key(0)), true)
-  await onCost('start', (processorMicros() - startFrom) / 1000)
+  await endStart()
   const inserted = new Inserted(records)
   for (const [seed, name] of measured.entries()) {
     const work = workOf(name, { store, records, inserted, seed }, store.put)
     const ops = Math.ceil(opsPerSecond[name] * seconds)
     await operate(work, callersOf(name), 0, ops)
-    const from = processorMicros()
+    const end = begin(name, ops)
     await operate(work, callersOf(name), ops, 2 * ops)
-    await onCost(name, (processorMicros() - from) / ops)
+    await end()
   }
   await store.close()
   const dataBytes = records.count * (keyBytes + records.value(0, 0).length)
@@ -58,9 +63,9 @@ export async function measureCosts<B extends Uint8Array>(
   const gets = workOf('get', { store: small, records, inserted, seed: measured.length }, small.put)
   const ops = Math.ceil(opsPerSecond.get * seconds)
   await operate(gets, 1, 0, ops)
-  const from = processorMicros()
+  const endGets = begin('get-8x', ops)
   await operate(gets, 1, ops, 2 * ops)
-  await onCost('get-8x', (processorMicros() - from) / ops)
+  await endGets()
   await small.close()
 }
 

@@ -144,8 +144,8 @@ async function scale(task: Task): Promise<void> {
   const records = new Records(task.records, buffers, { valueBytes: task.valueBytes ?? 100 })
   const open = async (cacheBytes?: number): Promise<Store> =>
     openIn(cacheBytes === undefined ? task : { ...task, cacheBytes }, join(task.dir, 'store'))
-  await measureCosts(open, records, task.seconds, (name, cost) =>
-    measured(name, task.engine, { ops: 1, opsPerSecond: 0, p50Ms: 0, p99Ms: 0, found: { cost } }),
+  await measureCosts(open, records, task.seconds, (name, cost, clockCost) =>
+    measured(name, task.engine, { ops: 1, opsPerSecond: 0, p50Ms: 0, p99Ms: 0, found: { cost, clockCost } }),
   )
   await measured('disk', task.engine, {
     ...{ ops: 1, opsPerSecond: 0, p50Ms: 0, p99Ms: 0 },

@@ -6,6 +6,10 @@ export interface SuiteOptions {
   /** The bundle that child processes run. */
   readonly childScript: string
   readonly modulePath: string
+  /** From `--other`: the build that the engine `harmonydb-other` is. */
+  readonly otherModulePath?: string | undefined
+  /** From `--browser`. Undefined: all that are installed. */
+  readonly browsers?: readonly string[] | undefined
   /** Holds the data, and is deleted afterwards. */
   readonly dir: string
   readonly engines: readonly string[]

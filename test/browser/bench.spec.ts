@@ -1,6 +1,6 @@
 /**
- * Runs a tiny `npm run bench -- storage-browser` without optional packages. Its figures mean
- * nothing.
+ * Tiny runs of the benchmarks `storage-browser` and `app`, without optional packages. Their figures
+ * mean nothing.
  */
 import { spawn } from 'node:child_process'
 import { existsSync, readdirSync } from 'node:fs'
@@ -13,7 +13,7 @@ function bench(
   ...args: string[]
 ): Promise<{ status: number | null; out: string; err: string; pid: number | undefined }> {
   return new Promise((resolve, reject) => {
-    const command = [`${root}test/bench/run.mjs`, 'storage-browser', ...args]
+    const command = [`${root}test/bench/run.mjs`, ...args]
     const child = spawn(process.execPath, command, { stdio: ['ignore', 'pipe', 'pipe'] })
     let [out, err] = ['', '']
     child.stdout.setEncoding('utf8').on('data', text => (out += text))
@@ -28,7 +28,7 @@ const cases = ['put-64', 'scan-100', 'ycsb-a', 'start', 'get-in-worker']
 
 test('storage-browser --json prints one line for each case and engine, and leaves nothing behind', async () => {
   const { status, out, err, pid } = await bench(
-    ...['--json', ...tiny, '--engines', 'harmonydb,indexeddb', '--cases', cases.join(',')],
+    ...['storage-browser', '--json', ...tiny, '--engines', 'harmonydb,indexeddb', '--cases', cases.join(',')],
   )
   expect(status, err).toBe(0)
   const lines = out
@@ -54,14 +54,30 @@ test('storage-browser --json prints one line for each case and engine, and leave
 })
 
 test('storage-browser: after a browser is killed while it writes, the next one finds the records', async () => {
-  const { status, out, err } = await bench(...tiny, '--engine', 'harmonydb', '--case', 'crash-start')
+  const { status, out, err } = await bench('storage-browser', ...tiny, '--engine', 'harmonydb', '--case', 'crash-start')
   expect(status, err).toBe(0)
   expect(out).toMatch(/\| crash-start \| [\d.]+ ms/)
 })
 
 test('storage-browser: a missing engine is reported without a figure', async () => {
-  const { status, out, err } = await bench('--json', '--engine', 'harmonydb', '--module', 'dist/none.js')
+  const { status, out, err } = await bench(
+    'storage-browser',
+    '--json',
+    '--engine',
+    'harmonydb',
+    '--module',
+    'dist/none.js',
+  )
   expect(out).toBe('')
   expect(err).toMatch(/skipping harmonydb: .*none\.js does not exist; run npm run build/)
   expect(status).toBe(1)
+})
+
+test('app: visits, reloads and calls are measured from the page', async () => {
+  test.skip(process.platform === 'win32', 'the driver needs process groups')
+  const names = ['first-visit', 'reload-after-writes', 'second-tab', 'insert-1000', 'page-50', 'insert-until-live']
+  const chosen = ['--browser', 'chromium', '--engine', 'harmonydb', '--cases', names.join(',')]
+  const { status, out, err } = await bench('app', ...tiny, ...chosen)
+  expect(status, err).toBe(0)
+  expect(Array.from(out.matchAll(/^\| (\S+) +\| [\d.]+ ms/gm), row => row[1])).toEqual(names)
 })

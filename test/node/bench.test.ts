@@ -3,8 +3,10 @@
  * figures mean nothing.
  */
 import { spawn } from 'node:child_process'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { beforeAll, describe, expect, test } from 'vitest'
+import { beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { type Bundle, bundle } from './cli-kit.ts'
 
 const root = join(import.meta.dirname, '../..')
@@ -62,7 +64,29 @@ test('--scale: what operations cost at each size, and what the data takes', asyn
     [10, 10_240],
   ].flatMap(([records, valueBytes]) => names.map(name => ({ case: name, records, valueBytes })))
   expect(parsed(out)).toMatchObject(expected)
-  for (const line of parsed(out)) expect(line.cost).toBeGreaterThan(0)
+  for (const line of parsed(out)) {
+    expect(line.cost).toBeGreaterThan(0)
+    if (line.case !== 'disk' && line.case !== 'memory') expect(line.clockCost).toBeGreaterThan(0)
+  }
+})
+
+test('all: goes on after a run has failed, and keeps the table and the lines of documents', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'harmonydb-bench-'))
+  onTestFinished(() => rmSync(dir, { recursive: true }))
+  // The suite `threads` refuses this engine.
+  const chosen = ['--cases', 'threads,documents', '--engine', 'harmonydb', '--module', built.index]
+  const { status, err } = await bench('all', ...tiny, ...chosen, '--out', dir)
+  expect(status, err).toBe(1)
+  expect(err).toMatch(/Failed: threads\n$/)
+  const read = (name: string): string => readFileSync(join(dir, name), 'utf8')
+  expect(read('threads.log')).toContain('there is no engine harmonydb')
+  expect(read('documents.md')).toMatch(/\| page-50 +\| [\d.]+ ms/)
+  const lines = parsed(read('documents.jsonl'))
+  expect(lines.map(line => line.case)).toEqual(['insert-1000', 'insert-one', 'get', 'page-50', 'read-all'])
+  for (const line of lines) {
+    expect(line).toMatchObject({ suite: 'documents', engine: 'harmonydb', records: 200, rounds: 1 })
+    expect(line.ms).toBeGreaterThan(0)
+  }
 })
 
 test('threads: the owner alone, several threads, and batches made together', async () => {

@@ -19,14 +19,17 @@ import { createRecords, getRecord, putRecord, scanRecords } from './sql.ts'
 import { type Change, NotInstalled, type OpenedFrom, type Row, type Store, together } from './store.ts'
 
 /** The part of better-sqlite3 that is used here. */
+interface Statement {
+  run(...values: unknown[]): unknown
+  get(...values: unknown[]): unknown
+  all(...values: unknown[]): unknown[]
+  /** Makes it return the first column instead of an object for each row. */
+  pluck(): Statement
+}
 interface Sqlite {
   pragma(text: string): unknown
   exec(sql: string): unknown
-  prepare(sql: string): {
-    run(...values: unknown[]): unknown
-    get(...values: unknown[]): unknown
-    all(...values: unknown[]): unknown[]
-  }
+  prepare(sql: string): Statement
   transaction<T>(run: (argument: T) => void): (argument: T) => void
   close(): void
 }
@@ -77,7 +80,7 @@ export function openLmdb({ dir, root }: OpenedFrom): Store {
   }
 }
 
-export function openSqlite({ dir, root, cacheBytes }: OpenedFrom): Store {
+export function openSqliteFile({ dir, root, cacheBytes }: OpenedFrom): Sqlite {
   const Database = load(root, 'better-sqlite3') as new (path: string) => Sqlite
   let db: Sqlite
   try {
@@ -92,6 +95,11 @@ export function openSqlite({ dir, root, cacheBytes }: OpenedFrom): Store {
   db.pragma('journal_mode = WAL')
   db.pragma('synchronous = FULL')
   if (cacheBytes !== undefined) db.pragma(`cache_size = -${Math.ceil(cacheBytes / 1024)}`)
+  return db
+}
+
+export function openSqlite(from: OpenedFrom): Store {
+  const db = openSqliteFile(from)
   db.exec(createRecords)
   const put = db.prepare(putRecord)
   const get = db.prepare(getRecord)

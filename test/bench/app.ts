@@ -1,0 +1,96 @@
+/**
+ * The suite `app`: what a web app does with documents, from the page's thread. Engines take turns,
+ * and each turn has a new browser with an empty profile on disk.
+ */
+import { mkdirSync } from 'node:fs'
+import { Browser } from '../engines/driver/browser.ts'
+import type { Engine } from '../engines/driver/engine.ts'
+import { absence, executableOf } from '../engines/driver/installed.ts'
+import { bundleApp } from './app/bundles.ts'
+import { type Gzipped, gzipped } from './app/site.ts'
+import { type Turn, takeTurn, visitCaseNames } from './app/turn.ts'
+import { workCaseNames } from './app/work.ts'
+import { type Report, rotated, type SuiteOptions } from './suite-options.ts'
+import { shownMs, type Timed, timeLines, timeTable } from './times.ts'
+
+export const appCaseNames: readonly string[] = [...visitCaseNames, ...workCaseNames]
+export const appEngineNames: readonly string[] = ['harmonydb', 'harmonydb-shared', 'dexie', 'sqlite-wasm']
+export const appBrowserNames: readonly Engine[] = ['chromium', 'firefox']
+
+/** The VFS opfs-sahpool keeps its files open, so a second tab cannot open them. */
+const isImpossible = (name: string, engine: string): boolean => name === 'second-tab' && engine === 'sqlite-wasm'
+
+const turnMsMax = 30 * 60_000
+
+let running: Browser | undefined
+export const endApp = (): void => void running?.kill()
+
+export async function reportApp(options: SuiteOptions, sizes: readonly number[]): Promise<Report> {
+  const { progress, rounds } = options
+  let failures = 0
+  const sites = new Map<string, Gzipped>()
+  for (const engine of options.engines.filter(name => options.isChosen || name !== 'harmonydb-shared')) {
+    const files = await bundleApp(options, engine)
+    if (typeof files !== 'string') sites.set(engine, gzipped(files))
+    else {
+      progress(`skipping ${engine}: ${files}`)
+      if (options.isChosen || engine.startsWith('harmonydb')) failures++
+    }
+  }
+  const browsers = appBrowserNames.filter(browser => {
+    if (options.browsers?.includes(browser) === false) return false
+    if (executableOf(browser) !== undefined) return true
+    progress(`skipping ${browser}: ${absence[browser]}`)
+    if (options.browsers !== undefined) failures++
+    return false
+  })
+  const engines = [...sites.keys()]
+  const lines: object[] = []
+  const tables: string[] = []
+  for (const records of sizes) {
+    for (const browser of browsers) {
+      const results: Timed[] = []
+      for (let round = 1; round <= rounds; round++) {
+        for (const engine of rotated(engines, round)) {
+          const cases = options.cases.filter(name => !isImpossible(name, engine))
+          if (cases.length === 0) continue
+          progress(`round ${round} of ${rounds}, ${records} documents, ${browser}: ${engine}`)
+          const onTime = (name: string, ms: number): void => {
+            results.push({ case: name, engine, ms })
+            progress(`  ${engine} ${name}: ${shownMs(ms)}`)
+          }
+          const turn = { options: { ...options, records }, engine, files: sites.get(engine)!, cases, onTime }
+          await inNewBrowser(browser, turn).catch(error => {
+            failures++
+            progress(`${engine} failed: ${error instanceof Error ? error.message : error}`)
+          })
+        }
+      }
+      const found = timeLines(appCaseNames, engines, results)
+      lines.push(...found.map(line => ({ suite: 'app', browser, records, ...line })))
+      const table = timeTable(found, (name, engine) => (isImpossible(name, engine) ? 'one tab only' : '–'))
+      const title = `${records} documents in ${browser}, medians of ${rounds} rounds`
+      tables.push(`${title}; at a ratio above 1, HarmonyDB is faster\n\n${table}`)
+    }
+  }
+  return { lines, text: tables.join('\n\n'), failures }
+}
+
+async function inNewBrowser(kind: Engine, turn: Omit<Turn, 'browser'>): Promise<void> {
+  const { dir, progress } = turn.options
+  mkdirSync(dir, { recursive: true })
+  const browser = await Browser.create(kind, dir)
+  running = browser
+  // The call that hangs fails when the browser has ended.
+  const timer = setTimeout(endApp, turnMsMax)
+  try {
+    await takeTurn({ ...turn, browser })
+  } catch (error) {
+    for (const tab of browser.tabs) for (const line of tab.printed) progress(`  in the page: ${line}`)
+    throw error
+  } finally {
+    clearTimeout(timer)
+    await browser.dispose()
+    running = undefined
+  }
+}

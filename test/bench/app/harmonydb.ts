@@ -1,0 +1,27 @@
+/** The notes in HarmonyDB, which validates each with the schema. The caller chooses the build. */
+import type * as harmonydb from '../../../platform/node/entry.ts'
+import { type Notes, pageLength } from './notes.ts'
+import { noteSchema } from './schema.ts'
+
+export async function openHarmonyNotes(
+  { collection, open }: Pick<typeof harmonydb, 'collection' | 'open'>,
+  options: { readonly tabs?: 'shared'; readonly storage?: { readonly dir: string } },
+): Promise<Notes & { close(): Promise<void> }> {
+  const indexes = { byList: ['list', 'at'], byAt: ['at'] } as const
+  const collections = { notes: collection({ schema: noteSchema, key: 'id', indexes }) }
+  const db = await open({ name: 'app', collections, ...options })
+  const { notes } = db.collections
+  return {
+    insertAll: all => db.transaction(tx => Promise.all(all.map(note => tx.collections.notes.insert(note)))),
+    insert: note => notes.insert(note),
+    rename: (id, title) => notes.update(id, { title }),
+    get: id => notes.get(id),
+    all: () => notes.find(),
+    page: list => notes.find({ index: 'byList', eq: [list], limit: pageLength }),
+    count: () => notes.count(),
+    countBefore: at => notes.count({ index: 'byAt', lt: at }),
+    search: text => notes.find({ filter: note => note.title.includes(text) }),
+    followNewest: onNotes => notes.live({ index: 'byAt', reverse: true, limit: pageLength }).subscribe(onNotes),
+    close: () => db.close(),
+  }
+}

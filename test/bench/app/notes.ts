@@ -1,0 +1,43 @@
+/** The documents of the suites `app` and `documents`, and what an engine does with them. */
+export interface Note {
+  readonly id: number
+  readonly list: number
+  readonly at: number
+  readonly title: string
+  readonly body: string
+}
+
+export const listCount = 100
+export const pageLength = 50
+
+/** `at` scatters the first `count` notes over the indexes. */
+export const noteOf = (id: number, count: number): Note => ({
+  id,
+  list: id % listCount,
+  at: (id * 7919) % count,
+  title: `note ${id}`,
+  body: `${id} `.repeat(40),
+})
+
+type Answer<T> = T | PromiseLike<T>
+
+/** A collection with an index on `list` and `at`, and one on `at`. Every write is durable. */
+export interface Notes {
+  /** In one transaction. */
+  insertAll(notes: readonly Note[]): Answer<unknown>
+  insert(note: Note): Answer<unknown>
+  rename(id: number, title: string): Answer<unknown>
+  get(id: number): Answer<Note | undefined>
+  all(): Answer<readonly Note[]>
+  /** The first notes of a list, by `at`. */
+  page(list: number): Answer<readonly Note[]>
+  count(): Answer<number>
+  countBefore(at: number): Answer<number>
+  /** Looks at every title. */
+  search(text: string): Answer<readonly Note[]>
+  /**
+   * Reports the page with the greatest `at` whenever it changes.
+   * @returns A function that ends the reports.
+   */
+  followNewest(onNotes: (notes: readonly Note[] | undefined) => void): () => void
+}

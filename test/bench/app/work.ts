@@ -1,0 +1,126 @@
+/** The cases that call an open collection, in a page or in Node. Every result is checked. */
+import { listCount, type Note, type Notes, noteOf, pageLength } from './notes.ts'
+
+/** In the order in which they run. Reads come before the writes that change their results. */
+export const workCaseNames = [
+  'insert-1000',
+  'longest-task',
+  'get',
+  'page-50',
+  'count-all',
+  'count-half',
+  'read-all',
+  'filter-all',
+  'insert-one',
+  'update-one',
+  'insert-until-live',
+] as const
+type WorkCase = (typeof workCaseNames)[number]
+
+/** Milliseconds for one call, by case. */
+export type Times = Record<string, number>
+
+const batchLength = 1000
+/** The shortest interval that browsers keep up. */
+const tickMs = 4
+
+export function need(isRight: boolean, what: string): void {
+  if (!isRight) throw new Error(`wrong result: ${what}`)
+}
+
+/** @param count How many notes the collection has at least. */
+export function checkPage(page: readonly Note[], list: number, count: number): void {
+  const lengthMin = Math.min(pageLength, Math.ceil((count - list) / listCount))
+  need(page.length >= lengthMin && page.length <= pageLength, `a page has ${page.length} notes`)
+  const isInOrder = page.every((note, i) => note.list === list && (i === 0 || page[i - 1]!.at <= note.at))
+  need(isInOrder, 'a page is not in the order of its index')
+}
+
+/** Stores the notes from `from` up to `to`, in transactions of 1,000. */
+export async function insertRange(notes: Notes, from: number, to: number, count: number): Promise<void> {
+  for (let first = from; first < to; first += batchLength) {
+    const length = Math.min(batchLength, to - first)
+    await notes.insertAll(Array.from({ length }, (_, i) => noteOf(first + i, count)))
+  }
+}
+
+/**
+ * The longest time for which a timer could not run. That is an upper bound of the longest task.
+ * The API for long tasks reports none below 50 ms, and Firefox lacks it.
+ */
+async function longestStallMs(work: () => Promise<void>): Promise<number> {
+  let lastMs = performance.now()
+  let longestMs = 0
+  const tick = (): void => {
+    const nowMs = performance.now()
+    longestMs = Math.max(longestMs, nowMs - lastMs)
+    lastMs = nowMs
+  }
+  const timer = setInterval(tick, tickMs)
+  await work().finally(() => clearInterval(timer))
+  tick()
+  return longestMs
+}
+
+/**
+ * Fills an empty collection with `count` notes, and runs the chosen cases.
+ * @param repeats Multiplies the number of calls in each case after the filling.
+ * @returns The mean time of each, and how many notes there are in the end.
+ */
+export async function runWork(
+  notes: Notes,
+  count: number,
+  cases: readonly string[],
+  repeats = 1,
+): Promise<{ times: Times; stored: number }> {
+  const times: Times = {}
+  const time = async (name: WorkCase, calls: number, call: (i: number) => Promise<unknown>): Promise<void> => {
+    if (!cases.includes(name)) return
+    const startMs = performance.now()
+    for (let i = 0; i < calls * repeats; i++) await call(i)
+    times[name] = (performance.now() - startMs) / (calls * repeats)
+  }
+  const load = (): Promise<void> => insertRange(notes, 0, count, count)
+  const loadMs = performance.now()
+  if (cases.includes('longest-task')) times['longest-task'] = await longestStallMs(load)
+  else await load()
+  if (cases.includes('insert-1000')) times['insert-1000'] = ((performance.now() - loadMs) * batchLength) / count
+
+  await time('get', 2000, async i => {
+    const id = (i * 31) % count
+    need((await notes.get(id))?.id === id, 'get')
+  })
+  await time('page-50', 200, async i => checkPage(await notes.page(i % listCount), i % listCount, count))
+  await time('count-all', 5, async () => need((await notes.count()) === count, 'count-all'))
+  let early = 0
+  for (let id = 0; id < count; id++) if (noteOf(id, count).at < count / 2) early++
+  await time('count-half', 5, async () => need((await notes.countBefore(count / 2)) === early, 'count-half'))
+  const last = noteOf(count - 1, count)
+  await time('read-all', 2, async () => {
+    const all = await notes.all()
+    need(all.length === count && all.at(-1)?.body === last.body, 'read-all')
+  })
+  await time('filter-all', 2, async () => {
+    const found = await notes.search(last.title)
+    need(found.length === 1 && found[0]?.id === last.id, 'filter-all')
+  })
+
+  let stored = count
+  await time('insert-one', 200, async () => notes.insert(noteOf(stored++, count)))
+  await time('update-one', 200, async i => notes.rename(i % count, `changed ${i % count}`))
+  if (cases.includes('update-one')) need((await notes.get(1))?.title === 'changed 1', 'update-one')
+  if (cases.includes('insert-until-live')) {
+    let onShown = (): void => {}
+    const stop = notes.followNewest(newest => {
+      if (newest?.[0]?.id === stored - 1) onShown()
+    })
+    await time('insert-until-live', 100, () => {
+      const id = stored++
+      const shown = new Promise<void>(resolve => (onShown = resolve))
+      return Promise.all([shown, notes.insert({ ...noteOf(id, count), at: id })])
+    })
+    stop()
+  }
+  need((await notes.count()) === stored, 'the number of notes after all writes')
+  return { times, stored }
+}
