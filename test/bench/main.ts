@@ -357,6 +357,7 @@ export async function main({ root, childScript, scratchDir }: Environment, args:
   }
   if (parsed.suite === undefined) {
     const { out, case: _, cases: __, ...given } = parsed.values
+    process.once('exit', () => rmSync(scratchDir, removing))
     for (const signal of signals) process.on(signal, () => process.exit(1))
     return runAll(root, parsed.cases ?? runNames, resolve(root, out ?? outDir), given)
   }

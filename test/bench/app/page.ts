@@ -22,6 +22,10 @@ async function showFirstRows() {
 
 const shown = showFirstRows()
 
+/** The driver gives up a call after three minutes, and much data takes longer. */
+const callMsMax = 30_000
+let working: ReturnType<typeof runWork> | undefined
+
 const app = {
   /** The time until the first rows. @param stored How many notes the database must have. */
   async firstRowsMs(stored: number): Promise<number> {
@@ -30,7 +34,11 @@ const app = {
     need(stored === 0 ? rows.length === 0 : (await notes.get(stored - 1)) !== undefined, 'the notes after opening')
     return ms
   },
-  work: async (count: number, cases: readonly string[]) => runWork((await shown).notes, count, cases),
+  /** The first call starts the work. Undefined: it goes on, so call again. */
+  work(count: number, cases: readonly string[]) {
+    working ??= shown.then(({ notes }) => runWork(notes, count, cases))
+    return Promise.race([working, new Promise<undefined>(resolve => setTimeout(resolve, callMsMax))])
+  },
   insertRange: async (from: number, to: number, count: number) => insertRange((await shown).notes, from, to, count),
 }
 Object.assign(globalThis, { app })

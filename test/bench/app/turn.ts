@@ -86,7 +86,9 @@ async function useApp(turn: Turn, site: Site): Promise<void> {
   if (cases.includes('first-visit')) onTime('first-visit', firstMs)
   if (cases.some(name => !name.startsWith('first-visit'))) {
     const count = turn.options.records
-    const { times, stored } = await tab.run((count, cases) => app.work(count, cases), count, cases)
+    let worked: Awaited<ReturnType<AppPage['work']>>
+    while (worked === undefined) worked = await tab.run((count, cases) => app.work(count, cases), count, cases)
+    const { times, stored } = worked
     for (const name of workCaseNames) if (name in times) onTime(name, times[name]!)
     await comeBack(turn, site, tab, stored)
   }
