@@ -1,6 +1,7 @@
 /** Errors that explain why a peer cannot serve a request. */
 import { HarmonyError } from '../base/errors.ts'
 import type { PeerId } from '../base/ids.ts'
+import { sharedError } from '../base/shared-error.ts'
 import { offlineReason } from '../platform.ts'
 import { votersOf } from '../raft/configuration.ts'
 import type { Configuration } from '../raft/types.ts'
@@ -55,7 +56,7 @@ export const fatalError = (error: unknown): HarmonyError =>
     : new HarmonyError('STORAGE_LOST', `this peer stopped: ${String(error)}`, { cause: error })
 
 /** The space was dropped, and the operation had no effect. Callers do not see this error. */
-export const spaceEnded = new HarmonyError('CLOSED', 'the space was dropped')
+export const spaceEnded = sharedError(() => new HarmonyError('CLOSED', 'the space was dropped'))
 
 /** Adds to the error of a join that has timed out why its signalling servers were down. */
 export function withOutages(error: HarmonyError | undefined, { outages }: Troubles): HarmonyError | undefined {

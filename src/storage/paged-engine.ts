@@ -18,6 +18,7 @@
 import { assert } from '../base/assert.ts'
 import { HarmonyError } from '../base/errors.ts'
 import { type GroupId, type Index, index } from '../base/ids.ts'
+import { sharedError } from '../base/shared-error.ts'
 import type { Clock, Completion, Done } from '../platform.ts'
 import { type BatchDelta, BTree, type TreeBatch, type TreeReader } from './btree.ts'
 import type { BufferPool } from './buffer-pool/buffer-pool.ts'
@@ -317,7 +318,7 @@ export class PagedEngine implements GroupEngine, SharedTree {
     this.idle = []
     const end: Done = error => {
       // The state was emptied, so its checkpoint is not needed: that is no failure of the file.
-      if (error !== givenUp.error) this.failure ??= error
+      if (error !== givenUp()) this.failure ??= error
       const { idle } = this
       this.idle = undefined
       done(error)
@@ -382,7 +383,7 @@ export class PagedEngine implements GroupEngine, SharedTree {
       this.sweeper.stop()
       this.sweeper = new Sweeper(this, this.clock)
     }
-    this.turns.cancel(givenUp.error)
+    this.turns.cancel(givenUp())
     this.batch?.abandon()
     this.batch = undefined
     this.pool.signals?.beginChange()
@@ -464,7 +465,7 @@ export class PagedEngine implements GroupEngine, SharedTree {
 
   /** An operation that started before a reset must not touch the new tree. */
   private still<T>(generation: number, run: () => T): T {
-    if (generation !== this.generation) throw givenUp.error
+    if (generation !== this.generation) throw givenUp()
     return run()
   }
 
@@ -487,10 +488,7 @@ const unchanged: BatchDelta = { keys: 0, bytes: 0 }
 /** The rows of group 0. */
 const ownRange = { from: firstKey, to: undefined }
 
-const givenUp = {
-  ok: false,
-  error: new HarmonyError('CLOSED', 'the state was emptied before this operation ended'),
-} as const
+const givenUp = sharedError(() => new HarmonyError('CLOSED', 'the state was emptied before this operation ended'))
 
 /** Hides the note. */
 const viewOf = (tree: TreeReader, past?: PastVersions): View => ({

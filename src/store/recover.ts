@@ -135,12 +135,14 @@ function surviving(store: Store, done: Completion<Survivor>): void {
   if (from === undefined) {
     const { configurations, base } = store.restored.log
     const isEmpty = configurations.length === 0 && membersOf(base.configuration).length === 0
-    return done(isEmpty ? noData : refused('this peer is the only member of its cluster: there is no majority to lose'))
+    return done(
+      isEmpty ? noData() : refused('this peer is the only member of its cluster: there is no majority to lose'),
+    )
   }
   applyAllGroups(store, machines => {
     if (machines instanceof HarmonyError) return done({ ok: false, error: machines })
     const [own, ...others] = machines
-    if (own?.machine.hasData !== true) return done(noData)
+    if (own?.machine.hasData !== true) return done(noData())
     own.engine.read(readSpaces, read => {
       if (!read.ok) return done(read)
       const { kept, lost } = spacesOf(read.value, others)
@@ -286,7 +288,7 @@ function applyAll(
 
 const refused = (message: string) => ({ ok: false, error: new HarmonyError('VALIDATION', message) }) as const
 
-const noData = refused('this peer holds no data: give it a new directory and let it join again')
+const noData = () => refused('this peer holds no data: give it a new directory and let it join again')
 
 const failed = (error: unknown) =>
   ({

@@ -198,7 +198,7 @@ export class Watchers {
   }
 }
 
-const ended = new HarmonyError('CLOSED', 'this watch has ended')
+const ended = (): HarmonyError => new HarmonyError('CLOSED', 'this watch has ended')
 
 export class Watcher {
   readonly ranges: readonly ByteRange[]
@@ -258,7 +258,7 @@ export class Watcher {
   }
 
   close(): void {
-    this.end(ended)
+    this.end(ended())
   }
 
   end(why: HarmonyError): void {

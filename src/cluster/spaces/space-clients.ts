@@ -216,7 +216,7 @@ export class SpaceClients implements DataClients, WatchedSpace {
       // The room that this peer has joined has another space of this name.
       if (host.cluster() !== cluster && needsHistory(request)) return done({ error: discardedError() })
       group.clients.write(request, leftMs, result => {
-        if ('error' in result && result.error === spaceEnded) again()
+        if ('error' in result && result.error === spaceEnded()) again()
         else done(result)
       })
     }
@@ -243,7 +243,7 @@ export class SpaceClients implements DataClients, WatchedSpace {
       if (group instanceof HarmonyError) done(group)
       else
         group.clients.lock(wish, this.left(byMs), answer => {
-          if (answer === spaceEnded) this.lock(wish, this.left(byMs), done)
+          if (answer === spaceEnded()) this.lock(wish, this.left(byMs), done)
           else done(answer)
         })
     })

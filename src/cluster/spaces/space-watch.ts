@@ -52,9 +52,9 @@ export class SpaceWatch implements Watching {
       this.isBehind = false
       return done([{ at: current?.group.stateTimestamp ?? timestamp(0), ops: [], resync: true }])
     }
-    if (current === undefined) return this.isClosed ? done(closed) : this.await(done)
+    if (current === undefined) return this.isClosed ? done(closed()) : this.await(done)
     current.watching.next(result => {
-      if (result !== spaceEnded || this.isClosed) return done(result)
+      if (result !== spaceEnded() || this.isClosed) return done(result)
       this.current = undefined
       done([{ at: current.group.stateTimestamp, ops: [], resync: true }])
     })
@@ -71,7 +71,7 @@ export class SpaceWatch implements Watching {
     this.isClosed = true
     this.stopFollowing?.()
     this.current?.watching.close()
-    this.waiting?.(closed)
+    this.waiting?.(closed())
     this.waiting = undefined
   }
 
@@ -108,4 +108,4 @@ export class SpaceWatch implements Watching {
 
 type Next = (result: readonly WatchedCommit[] | HarmonyError) => void
 
-const closed = new HarmonyError('CLOSED', 'this watch has ended')
+const closed = (): HarmonyError => new HarmonyError('CLOSED', 'this watch has ended')

@@ -146,7 +146,7 @@ export class Spaces implements SpaceClientsHost {
       const mayLast = phase?.type === 'settle' && phase.commit !== undefined
       return group.clients.write(request, timeoutMs, result => {
         if (!('error' in result)) return done(result)
-        const isGone = result.error === spaceEnded || (!mayLast && this.directory.hasDropped(id))
+        const isGone = result.error === spaceEnded() || (!mayLast && this.directory.hasDropped(id))
         done(isGone ? dropped : result)
       })
     }
@@ -417,7 +417,7 @@ export class Spaces implements SpaceClientsHost {
         },
         onFirstData: () => {},
         // What is still waiting was not executed before.
-        onDissolved: () => this.onOver(group, () => spaceEnded),
+        onDissolved: () => this.onOver(group, spaceEnded),
         onInstalled: at => {
           onInstalled(at)
           // What is still waiting was not executed, unless its session was forgotten.
@@ -496,7 +496,7 @@ export class Spaces implements SpaceClientsHost {
 
 /** For the clients of a space that is gone. */
 function lost(sent: boolean): HarmonyError {
-  if (!sent) return spaceEnded
+  if (!sent) return spaceEnded()
   const message = 'the space was dropped before the answer came; it is unknown whether the write was committed before'
   return new HarmonyError('COMMIT_UNKNOWN', message)
 }

@@ -24,6 +24,7 @@
 import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
 import { timestamp } from '../../base/ids.ts'
 import { keyText } from '../../base/key-map.ts'
+import { sharedError } from '../../base/shared-error.ts'
 import type { LockMode } from '../../locks/lock-kinds.ts'
 import { versionOf } from '../../shard/versioned.ts'
 import { unlessAborted } from '../abort.ts'
@@ -183,8 +184,8 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
   /** Ends like a commit that has a conflict. Always throws. */
   giveWay(): never {
     this.hadConflict = true
-    this.finish(gaveWay)
-    throw gaveWay
+    this.finish(gaveWay())
+    throw gaveWay()
   }
 
   /**
@@ -192,7 +193,7 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
    * cause, or VALIDATION if the transaction is already committing, which then continues.
    */
   abort(reason?: unknown): never {
-    if (this.committing) throw this.end ?? committing
+    if (this.committing) throw this.end ?? committing()
     const why = reason === undefined ? '' : `: ${messageOf(reason)}`
     if (this.isAcross) this.readBeforeAbort = readIn(this.parts)
     this.finish(new HarmonyError('ABORTED', `the transaction called abort${why}`, { cause: reason }))
@@ -235,7 +236,7 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
       this.hadConflict = isHarmonyError(error, 'CONFLICT')
       throw error
     } finally {
-      this.finish(over)
+      this.finish(over())
     }
   }
 
@@ -272,7 +273,7 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
     } catch (error) {
       throw retryableConflict(error)
     } finally {
-      this.finish(over)
+      this.finish(over())
     }
   }
 
@@ -280,7 +281,7 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
    * Ends the transaction without writing anything. Does nothing if it has ended or is committing.
    */
   async rollback(): Promise<void> {
-    if (!this.committing) this.finish(over)
+    if (!this.committing) this.finish(over())
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -292,7 +293,7 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
    * transaction.
    */
   whenEnded(listener: (error: HarmonyError) => void): void {
-    if (this.end !== undefined && this.end !== over) listener(this.end)
+    if (this.end !== undefined && this.end !== over()) listener(this.end)
     else this.onEnded = listener
   }
 
@@ -313,7 +314,7 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
   }
 
   ended(): HarmonyError | undefined {
-    return this.end ?? (this.committing ? committing : this.host.ended())
+    return this.end ?? (this.committing ? committing() : this.host.ended())
   }
 
   ownLocks(): OwnLocks {
@@ -398,7 +399,7 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
       await this.finishDocuments()
       for (const part of this.others?.values() ?? []) await part.finishDocuments()
     } catch (error) {
-      this.finish(over)
+      this.finish(over())
       throw error
     }
     this.assertOpen()
@@ -449,11 +450,11 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
     this.end = why
     this.host.deadlines.delete(this)
     if (this.onAbort !== undefined) this.options.signal?.removeEventListener('abort', this.onAbort)
-    this.host.onOver(this.isCommitted, why === gaveWay)
+    this.host.onOver(this.isCommitted, why === gaveWay())
     this.reads.release()
     if (this.others !== undefined) for (const { reads } of this.others.values()) reads.release()
     this.locks?.release()
-    if (why !== over && why !== gaveWay) this.onEnded?.(why)
+    if (why !== over() && why !== gaveWay()) this.onEnded?.(why)
     this.onEnded = undefined
   }
 }
@@ -461,6 +462,8 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
 const unusable = (why: string): HarmonyError =>
   new HarmonyError('VALIDATION', `this transaction can no longer be used: ${why}; start a new one`)
 
-const gaveWay = new HarmonyError('CONFLICT', 'another transaction is changing the same keys', { retryable: true })
-const over = unusable('it was committed, prepared or rolled back')
-const committing = unusable('it is being committed')
+const gaveWay = sharedError(
+  () => new HarmonyError('CONFLICT', 'another transaction is changing the same keys', { retryable: true }),
+)
+const over = sharedError(() => unusable('it was committed, prepared or rolled back'))
+const committing = sharedError(() => unusable('it is being committed'))

@@ -336,7 +336,7 @@ export class SnapshotSink {
           const reader = new ByteReader(head.value)
           const length = reader.u32()
           const crc = reader.u32()
-          if (at + headBytes + length > end) return done(unreadable)
+          if (at + headBytes + length > end) return done(unreadable())
           file.read(at + headBytes, length, read => {
             if (session !== this.session) return
             if (!read.ok) return done(read)
@@ -345,7 +345,7 @@ export class SnapshotSink {
               cipher === undefined ? read.value : cipher.decrypt(read.value, 0, length, placeBytes(at))?.slice()
             at += headBytes + length
             const rows = content !== undefined && crc32c(read.value) === crc ? unpackRows(content) : undefined
-            done(rows === undefined ? unreadable : { ok: true, value: rows })
+            done(rows === undefined ? unreadable() : { ok: true, value: rows })
           })
         })
       },
@@ -353,9 +353,10 @@ export class SnapshotSink {
   }
 }
 
-const unreadable = {
-  ok: false,
-  error: new HarmonyError('CORRUPT', 'a snapshot received from another peer cannot be read back from storage'),
-} as const
+const unreadable = () =>
+  ({
+    ok: false,
+    error: new HarmonyError('CORRUPT', 'a snapshot received from another peer cannot be read back from storage'),
+  }) as const
 
 const sameBase = (a: LogBase, b: LogBase | undefined): boolean => a.index === b?.index && a.term === b.term

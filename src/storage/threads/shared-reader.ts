@@ -93,7 +93,8 @@ export interface SharedReaderCounts {
 
 const conflict = { conflict: true }
 /** Thrown for counts that no page can hold. */
-const rubbish = new HarmonyError('CORRUPT', 'a page in memory is damaged: close the database and open it again')
+const rubbish = (): HarmonyError =>
+  new HarmonyError('CORRUPT', 'a page in memory is damaged: close the database and open it again')
 const miss = { miss: true }
 const answers = {
   miss: { state: 'miss' },
@@ -216,7 +217,7 @@ export class SharedTreeReader implements View, RestOrder {
     for (let leaves = 0; leaves <= this.frames; leaves++) {
       const begun = leaves > 0
       const count = pages.count(base)
-      if (count > pages.pageBytes >> 1) throw rubbish
+      if (count > pages.pageBytes >> 1) throw rubbish()
       const near = begun ? (reverse ? count : 0) : this.lowerBound(base, reverse ? to : start)
       const far = this.lowerBound(base, reverse ? start : to)
       this.row.enter(base)
@@ -363,7 +364,8 @@ export class SharedTreeReader implements View, RestOrder {
   /** Copying 64 KiB for each slot of a torn page would take seconds. */
   private checkCell(cell: number): void {
     const { pages } = this
-    if (!pages.isLong(cell) && pages.inlineValue(cell) - cell + pages.valueBytes(cell) > pages.pageBytes) throw rubbish
+    if (!pages.isLong(cell) && pages.inlineValue(cell) - cell + pages.valueBytes(cell) > pages.pageBytes)
+      throw rubbish()
   }
 
   /** The whole key or value of a row that continues in a chain. */

@@ -1,0 +1,11 @@
+import { type HarmonyError, withoutStack } from './errors.ts'
+
+/**
+ * One error for all callers, who may compare it by identity. It is created at the first call. With
+ * a debugger attached, an error that is created while a script loads makes V8 parse that script
+ * twice more, which doubles the time of `open`.
+ */
+export function sharedError(make: () => HarmonyError): () => HarmonyError {
+  let error: HarmonyError | undefined
+  return () => (error ??= withoutStack(make))
+}

@@ -1,0 +1,32 @@
+/** What the browser's scripts do while they load. */
+import { execFileSync } from 'node:child_process'
+import { readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { expect, it } from 'vitest'
+import { root } from './packing.ts'
+
+const program = `
+  const created = []
+  globalThis.Error = class extends Error {
+    constructor(message, options) {
+      super(message, options)
+      created.push(message)
+    }
+  }
+  globalThis.self = new EventTarget()
+  for (const script of process.argv.slice(1)) await import(script)
+  process.stdout.write(JSON.stringify(created), () => process.exit())
+`
+
+// `src/base/shared-error.ts` says what it would cost.
+it('no script creates an error while it loads', () => {
+  const folder = join(root, 'dist/browser')
+  const names = readdirSync(folder).filter(name => name.endsWith('.js'))
+  expect(names).toContain('worker.js')
+  const scripts = names.map(name => pathToFileURL(join(folder, name)).href)
+  const created = execFileSync(process.execPath, ['--input-type=module', '-e', program, ...scripts], {
+    encoding: 'utf8',
+  })
+  expect(JSON.parse(created)).toEqual([])
+})
