@@ -1,7 +1,8 @@
 /** Runs the conformance suites on a browser's storage and clock, in a worker or on a page. */
 import { browserClock, browserRandom } from '../../platform/browser/worker/host.ts'
 import { openDirectory } from '../../platform/browser/worker/storage/indexeddb/directory.ts'
-import { openOpfsDirectory } from '../../platform/browser/worker/storage/opfs/directory.ts'
+import { opfsDirectory } from '../../platform/browser/worker/storage/opfs/directory.ts'
+import { createdDirectory } from '../../platform/browser/worker/storage/store-place.ts'
 import type { Directory, Result } from '../../src/platform.ts'
 import { type ClockHarness, clockRules } from '../conformance/clock-suite.ts'
 import { directoryRules } from '../conformance/directory-suite.ts'
@@ -14,10 +15,11 @@ const waiting = { until: pollUntil, dispose: async () => {} }
 
 export type StorageKind = 'indexeddb' | 'opfs'
 
-export const openStorage = (name: string, kind: StorageKind = 'indexeddb'): Promise<Result<Directory>> =>
-  answer(waiting, 'open directory', done =>
-    kind === 'opfs' ? openOpfsDirectory(name.split('/'), done) : openDirectory(name, done),
-  )
+export async function openStorage(name: string, kind: StorageKind = 'indexeddb'): Promise<Result<Directory>> {
+  if (kind === 'indexeddb') return answer(waiting, 'open directory', done => openDirectory(name, done))
+  const path = name.split('/')
+  return { ok: true, value: opfsDirectory(await createdDirectory(path), path) }
+}
 
 const closing = (directory: Directory): Promise<void> => new Promise(done => directory.close(() => done()))
 

@@ -43,6 +43,27 @@ test('a read that fails with 0 bytes loses nothing, whichever read it is', async
   expect(outcomes.some(outcome => outcome.startsWith('STORAGE_LOST'))).toBe(true)
 })
 
+test('a store that is there is opened with two looks at its directory, and no file is tried', async ({ context }) => {
+  const page = await tab(context)
+  await call(page, 'start', store)
+  await call(page, 'put', 'kept', 1)
+  await call(page, 'close')
+  const sparing = `{
+    const { keys, getFileHandle } = FileSystemDirectoryHandle.prototype
+    let looks = 0
+    FileSystemDirectoryHandle.prototype.keys = function () {
+      if (++looks > 2) throw new Error('a third look')
+      return keys.call(this)
+    }
+    FileSystemDirectoryHandle.prototype.getFileHandle = function (name, ...given) {
+      if (name.includes('probe')) throw new Error('a file is tried')
+      return getFileHandle.call(this, name, ...given)
+    }
+  }`
+  await call(await reloaded(page), 'start', store, { patch: sparing })
+  expect(await call(page, 'get', 'kept')).toBe(1)
+})
+
 async function clearSiteData(context: BrowserContext, page: Page): Promise<void> {
   const tools = await context.newCDPSession(page)
   await tools.send('Storage.clearDataForOrigin', { origin: new URL(pageUrl()).origin, storageTypes: 'all' })

@@ -18,8 +18,17 @@ import type { Completion, Directory, Done, LogFile, PageFile } from '../../../..
 import { waitingFor } from '../progress.ts'
 import { connecting } from './indexeddb/connecting.ts'
 import { openDirectory } from './indexeddb/directory.ts'
-import { openOpfsDirectory } from './opfs/directory.ts'
-import { directoryAt, openHandle, opfsError, opfsWorks, whenFree, writeFully } from './opfs/handles.ts'
+import { type FoundDirectory, opfsDirectory } from './opfs/directory.ts'
+import {
+  directoryAt,
+  hasSyncAccess,
+  namesIn,
+  openHandle,
+  opfsError,
+  opfsWorks,
+  whenFree,
+  writeFully,
+} from './opfs/handles.ts'
 
 export type PlaceKind = 'opfs' | 'indexeddb'
 
@@ -45,23 +54,32 @@ export const opfsPathOf = (name: string): readonly string[] => ['harmonydb', enc
 /**
  * @param storeName Name of the IndexedDB database.
  * @param path Path of the OPFS directory.
- * @param wish `unmoved`: a store stays where it is.
+ * @param given The place that is wished for. `unmoved`: a store stays where it is.
  * @throws HarmonyError VALIDATION if this realm cannot use the requested place, or the one that has
  *   the data; CORRUPT, QUOTA, STORAGE_LOST…
  */
 export async function openPlace(
   storeName: string,
   path: readonly string[],
-  wish: 'auto' | 'unmoved' | PlaceKind,
+  given: 'auto' | 'unmoved' | PlaceKind,
   kindOf: FileKinds,
 ): Promise<StorePlace> {
-  const owner = await ownerOf(storeName, path)
-  if (wish === 'unmoved') return openPlace(storeName, path, owner ?? 'auto', kindOf)
-  const works = wish !== 'indexeddb' || owner === 'opfs' ? await waitingFor('opfs', opfsWorks()) : false
+  const [found, databases] = await Promise.all([findDirectory(path), databaseNames()])
+  const inIndexedDb = databases.includes(storeName)
+  const owner = ownerOf(found?.names ?? [], inIndexedDb)
+  const wish = given === 'unmoved' ? (owner ?? 'auto') : given
+  // A store that is there has passed the test with a real file.
+  const works = owner === 'opfs' ? hasSyncAccess() : wish !== 'indexeddb' && (await waitingFor('opfs', opfsWorks()))
   if (wish === 'opfs' && !works) throw unusable('storage: "opfs" is not available here')
   if (owner === 'opfs' && !works) throw unusable('this database is stored in the origin private file system')
   const target: PlaceKind = wish === 'auto' ? (works ? 'opfs' : 'indexeddb') : wish
-  if (owner === undefined || owner === target) return fresh(await openOwn(storeName, path, target), target)
+  if (owner === undefined || owner === target) {
+    if (target === 'indexeddb') return fresh(await openInIndexedDb(storeName, path), target)
+    const directory = owner === undefined ? await completeDirectory(path) : found!
+    // An old copy, from before a move.
+    if (inIndexedDb) await deleteDatabase(storeName)
+    return fresh(opfsDirectory(directory, path), target)
+  }
   try {
     await move(storeName, path, target, kindOf)
   } catch (error) {
@@ -96,9 +114,8 @@ function unusable(what: string): HarmonyError {
   return new HarmonyError('VALIDATION', `${what}; ${remedy}`)
 }
 
-async function ownerOf(storeName: string, path: readonly string[]): Promise<PlaceKind | undefined> {
-  const names = await namesAt(path)
-  const inIndexedDb = (await databaseNames()).includes(storeName)
+/** @param names Those in the store's OPFS directory. */
+function ownerOf(names: readonly string[], inIndexedDb: boolean): PlaceKind | undefined {
   if (names.includes(completeName) && (names.length > 1 || !inIndexedDb)) return 'opfs'
   return inIndexedDb ? 'indexeddb' : undefined
 }
@@ -109,38 +126,50 @@ export async function databaseNames(): Promise<string[]> {
 }
 
 /** Names in a directory; empty if it does not exist or the browser has no OPFS. */
-export const namesAt = (path: readonly string[]): Promise<string[]> => waitingFor('opfs', listNames(path))
+export const namesAt = async (path: readonly string[]): Promise<readonly string[]> =>
+  (await findDirectory(path))?.names ?? []
 
-async function listNames(path: readonly string[]): Promise<string[]> {
+async function findDirectory(path: readonly string[]): Promise<FoundDirectory | undefined> {
+  let root: FileSystemDirectoryHandle
   try {
-    await navigator.storage.getDirectory()
+    root = await waitingFor('opfs', navigator.storage.getDirectory())
   } catch {
-    return [] // This realm has no OPFS.
+    return undefined // This realm has no OPFS.
   }
-  const names: string[] = []
   try {
-    const directory = await directoryAt(path, false)
-    if (directory === undefined) return []
-    for await (const name of directory.keys()) names.push(name)
+    const handle = await directoryAt(path, false, root)
+    return handle && { handle, names: await namesIn(handle) }
   } catch (cause) {
-    // An empty list would mean that there is no store, and a new one would replace it.
+    // No answer would mean that there is no store, and a new one would replace it.
     throw opfsError(cause, 'looking for the stored database')
   }
-  return names
 }
 
-/** Opens a store that is in this place or new, and deletes leftovers in the other. */
-async function openOwn(storeName: string, path: readonly string[], kind: PlaceKind): Promise<Directory> {
-  if (kind === 'indexeddb') {
-    await removeUnfinished(path)
-    return open(storeName, path, kind)
+export async function createdDirectory(path: readonly string[]): Promise<FoundDirectory> {
+  try {
+    const handle = await directoryAt(path, true)
+    assert(handle !== undefined, 'the directory was created')
+    return { handle, names: await namesIn(handle) }
+  } catch (cause) {
+    throw opfsError(cause, `opening the directory ${path.join('/')}`)
   }
-  if (!(await namesAt(path)).includes(completeName)) {
+}
+
+/** The directory of a new store. One that the first look has missed is kept. */
+async function completeDirectory(path: readonly string[]): Promise<FoundDirectory> {
+  let directory = await createdDirectory(path)
+  if (directory.names.includes(completeName)) return directory
+  if (directory.names.length > 0) {
     await removeDirectory(path)
-    await markComplete(path)
+    directory = await createdDirectory(path)
   }
-  if ((await databaseNames()).includes(storeName)) await deleteDatabase(storeName)
-  return open(storeName, path, kind)
+  await markComplete(directory.handle)
+  return directory
+}
+
+async function openInIndexedDb(storeName: string, path: readonly string[]): Promise<Directory> {
+  await removeUnfinished(path)
+  return open(storeName, path, 'indexeddb')
 }
 
 async function move(storeName: string, path: readonly string[], to: PlaceKind, kindOf: FileKinds): Promise<void> {
@@ -158,7 +187,7 @@ async function move(storeName: string, path: readonly string[], to: PlaceKind, k
   } finally {
     await settled(done => source.close(done))
   }
-  if (to === 'opfs') await markComplete(path)
+  if (to === 'opfs') await markComplete((await createdDirectory(path)).handle)
   else await (await directoryAt(path, false))?.removeEntry(completeName)
 }
 
@@ -211,13 +240,12 @@ async function copyLog(name: string, from: Home, to: Home): Promise<void> {
 }
 
 async function open(storeName: string, path: readonly string[], kind: PlaceKind): Promise<Home> {
-  return asked(done => (kind === 'opfs' ? openOpfsDirectory(path, done) : openDirectory(storeName, done)))
+  if (kind === 'opfs') return opfsDirectory(await createdDirectory(path), path)
+  return asked(done => openDirectory(storeName, done))
 }
 
-async function markComplete(path: readonly string[]): Promise<void> {
+async function markComplete(directory: FileSystemDirectoryHandle): Promise<void> {
   try {
-    const directory = await directoryAt(path, true)
-    assert(directory !== undefined, 'the directory was created')
     const handle = await openHandle(directory, completeName)
     try {
       writeFully(handle, new TextEncoder().encode('HarmonyDB storage 1\n'), 0)

@@ -7,55 +7,54 @@
  *
  * The caller already holds the slot's Web Lock.
  */
-import { assert } from '../../../../../src/base/assert.ts'
 import { wrongKind } from '../../../../../src/base/storage-errors.ts'
-import type { Completion } from '../../../../../src/platform.ts'
 import { type HostFiles, SerialDirectory } from '../serial-directory.ts'
 import { FileWatch } from './file-watch.ts'
-import { directoryAt, openHandle, opfsError, whenFree } from './handles.ts'
+import { namesIn, openHandle, opfsError, whenFree } from './handles.ts'
 import { openOpfsLog, parseLogName } from './log-file.ts'
 import { OpfsPageFile, pageFileName } from './page-file.ts'
 
 const pagesForm = /^([a-z0-9-]{1,32})\.pages$/
 
-/** Errors: QUOTA, STORAGE_LOST. */
-export function openOpfsDirectory(path: readonly string[], done: Completion<SerialDirectory>): void {
-  directoryAt(path, true).then(
-    handle => {
-      assert(handle !== undefined, 'the directory was created')
-      done({ ok: true, value: new SerialDirectory(filesIn(handle, path.join('/'))) })
-    },
-    cause => done({ ok: false, error: opfsError(cause, `opening the directory ${path.join('/')}`) }),
-  )
+export interface FoundDirectory {
+  readonly handle: FileSystemDirectoryHandle
+  /** The files that it has. */
+  readonly names: readonly string[]
 }
 
-function filesIn(handle: FileSystemDirectoryHandle, path: string): HostFiles {
-  const watch = new FileWatch(handle)
+/** @param path Names it in error messages. */
+export const opfsDirectory = (found: FoundDirectory, path: readonly string[]): SerialDirectory =>
+  new SerialDirectory(filesIn(found, path.join('/')))
 
-  async function fileNames(): Promise<string[]> {
-    const names: string[] = []
-    for await (const name of handle.keys()) names.push(name)
-    return names
+function filesIn({ handle, names: atFirst }: FoundDirectory, path: string): HostFiles {
+  const watch = new FileWatch(handle)
+  /** Undefined once a file was opened or removed. */
+  let known: readonly string[] | undefined = atFirst
+
+  /** The files of this log or page file, which the caller may change. */
+  async function filesOf(name: string): Promise<string[]> {
+    const names = known ?? (await namesIn(handle))
+    known = undefined
+    return names.filter(one => ownerOf(one) === name)
   }
 
   return {
     name: path,
     failure: opfsError,
     async openLog(name, beginAt, onClosed) {
-      const names = await fileNames()
+      const names = await filesOf(name)
       if (names.includes(pageFileName(name))) throw wrongKind(name, 'pages')
-      const numbers = names.map(parseLogName).flatMap(part => (part?.log === name ? [part.number] : []))
+      const numbers = names.flatMap(one => parseLogName(one)?.number ?? [])
       return openOpfsLog(handle, name, numbers, beginAt, watch, onClosed)
     },
     async openPages(name, onClosed) {
-      if ((await fileNames()).some(one => parseLogName(one)?.log === name)) throw wrongKind(name, 'log')
+      if ((await filesOf(name)).some(parseLogName)) throw wrongKind(name, 'log')
       return new OpfsPageFile(await openHandle(handle, pageFileName(name)), name, watch, onClosed)
     },
-    list: async () => new Set((await fileNames()).flatMap(one => ownerOf(one) ?? [])),
+    list: async () => new Set((known ?? (await namesIn(handle))).flatMap(one => ownerOf(one) ?? [])),
     async remove(name) {
-      const gone = (await fileNames()).filter(one => ownerOf(one) === name)
       // Removes the last part of a log first, so that a crash in between leaves no gap.
-      for (const fileName of gone.sort().reverse()) await whenFree(() => handle.removeEntry(fileName))
+      for (const fileName of (await filesOf(name)).sort().reverse()) await whenFree(() => handle.removeEntry(fileName))
     },
   }
 }

@@ -90,8 +90,9 @@ export function writeFully(handle: FileSystemSyncAccessHandle, bytes: Uint8Array
 export async function directoryAt(
   path: readonly string[],
   create: boolean,
+  root?: FileSystemDirectoryHandle,
 ): Promise<FileSystemDirectoryHandle | undefined> {
-  let at = await waitingFor('opfs', navigator.storage.getDirectory())
+  let at = root ?? (await waitingFor('opfs', navigator.storage.getDirectory()))
   for (const name of path) {
     try {
       at = await waitingFor('opfs', at.getDirectoryHandle(name, { create }))
@@ -103,14 +104,27 @@ export async function directoryAt(
   return at
 }
 
+/** @throws DOMException */
+export function namesIn(directory: FileSystemDirectoryHandle): Promise<string[]> {
+  const list = async (): Promise<string[]> => {
+    const names: string[] = []
+    for await (const name of directory.keys()) names.push(name)
+    return names
+  }
+  return waitingFor('opfs', list())
+}
+
+/** Whether this realm has the functions. Only `opfsWorks` shows that they work. */
+export const hasSyncAccess = (): boolean =>
+  typeof FileSystemFileHandle !== 'undefined' && 'createSyncAccessHandle' in FileSystemFileHandle.prototype
+
 /**
  * Tests access with a real file: some browsers define the functions but refuse them, or have an
  * older form that returns promises. A used-up quota does not mean that access is missing.
  */
 export async function opfsWorks(): Promise<boolean> {
   try {
-    if (typeof FileSystemFileHandle === 'undefined') return false
-    if (!('createSyncAccessHandle' in FileSystemFileHandle.prototype)) return false
+    if (!hasSyncAccess()) return false
     const root = await navigator.storage.getDirectory()
     const name = `${probePrefix}${crypto.getRandomValues(new Uint32Array(2)).join('-')}`
     const works = await canAccess(root, name).catch(isQuota)
@@ -142,8 +156,7 @@ async function canAccess(root: FileSystemDirectoryHandle, name: string): Promise
  * the test that another tab is making.
  */
 async function removeProbes(root: FileSystemDirectoryHandle): Promise<void> {
-  const names: string[] = []
-  for await (const name of root.keys()) if (name.startsWith(probePrefix)) names.push(name)
+  const names = (await namesIn(root)).filter(name => name.startsWith(probePrefix))
   await Promise.allSettled(names.map(name => root.removeEntry(name)))
 }
 

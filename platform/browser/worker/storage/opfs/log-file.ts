@@ -84,10 +84,14 @@ export async function openOpfsLog(
 ): Promise<LogFile> {
   const opened: Spare[] = []
   try {
-    for (const number of [...numbers].sort((a, b) => a - b)) {
+    const openFile = async (number: number): Promise<Spare> => {
       const name = fileName(log, number)
-      opened.push({ number, name, handle: await openHandle(directory, name) })
+      return { number, name, handle: await openHandle(directory, name) }
     }
+    // All are awaited, so that none stays open after a failure.
+    const results = await Promise.allSettled([...numbers].sort((a, b) => a - b).map(openFile))
+    for (const result of results) if (result.status === 'fulfilled') opened.push(result.value)
+    for (const result of results) if (result.status === 'rejected') throw result.reason
     const segments: Segment[] = []
     const spares = new Map<number, Spare>()
     for (const file of opened) {
@@ -101,13 +105,8 @@ export async function openOpfsLog(
       if (number < (segments.at(-1)?.number ?? -1)) throw damaged(name, 'its header is missing')
     }
     if (segments.length === 0) {
-      const number = 0
-      const first = spares.get(number) ?? {
-        number,
-        name: fileName(log, number),
-        handle: await openHandle(directory, fileName(log, number)),
-      }
-      spares.delete(number)
+      const first = spares.get(0) ?? (await openFile(0))
+      spares.delete(0)
       if (!opened.includes(first)) opened.push(first)
       segments.push(begin(first, beginAt))
       writeHead(segments[0]!)
