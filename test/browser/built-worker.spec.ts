@@ -97,6 +97,26 @@ test('the worker runs under a policy that lets it load no scripts, and requires 
   )
 })
 
+test('the worker starts before the rest of the page has arrived', async ({ page }) => {
+  const started = page.waitForEvent('worker')
+  await page.route(/\/open-\w+\.js$/, route => started.then(() => route.continue()))
+  let workers = 0
+  page.on('worker', () => workers++)
+  await runs(page, `${opening} await (await open('app')).put('a', 1)`)
+  expect(workers).toBe(1)
+})
+
+test('a worker that was started for wrong options is ended', async ({ page }) => {
+  const ended = page.waitForEvent('worker').then(worker => worker.waitForEvent('close'))
+  const started = page.waitForEvent('worker')
+  await page.route(/\/open-\w+\.js$/, route => started.then(() => route.continue()))
+  await runs(
+    page,
+    `${opening} equal(await open({ name: 'app', cacheBytes: -1 }).catch(error => error.code), 'VALIDATION')`,
+  )
+  await ended
+})
+
 for (const script of ['open', 'inlined-worker', 'drafts']) {
   test(`open gives up on a script that never arrives: ${script}`, async ({ page }) => {
     await page.clock.install()

@@ -17,7 +17,7 @@ const opened = filesOf('platform/browser/page/open.ts')
 const all = new Set([...imported, ...opened])
 
 const parts: Readonly<Record<string, { readonly budgetKiB: number; readonly part: Part }>> = {
-  'a page that imports the package': { budgetKiB: 3.5, part: sizeOf(imported) },
+  'a page that imports the package': { budgetKiB: 4, part: sizeOf(imported) },
   'a page that opens a database': { budgetKiB: 69, part: sizeOf(opened, imported) },
   'the worker': { budgetKiB: 258, part: workerPart() },
   collections: { budgetKiB: 45, part: sizeOf(filesOf('src/collections/layer.ts'), all) },

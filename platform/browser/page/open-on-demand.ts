@@ -18,6 +18,7 @@ import type {
 import { loadPart } from '../../../src/database/load-part.ts'
 import { holderLockName } from '../tabs/names.ts'
 import { inOrder } from './call-order.ts'
+import { EarlyWorker } from './launch.ts'
 import { Opening } from './opening.ts'
 
 /**
@@ -73,27 +74,32 @@ async function openWith<C extends CollectionDefinitions, M>(
   nameOrOptions: string | OpenOptions<C, M>,
   tabs: 'shared' | 'separate',
 ): Promise<Database<C, M>> {
-  requestWorker(nameOrOptions, tabs).catch(() => {})
-  return inOrder({ type: 'open', name: optionsIn(nameOrOptions).name }, async letPass => {
-    const page = await new Opening().run(() => loadPart(() => import('./open.ts'), 'openInPage'))
-    const db = await page.openInPage(nameOrOptions, tabs, letPass)
+  const options = optionsIn(nameOrOptions)
+  const early = new EarlyWorker()
+  return inOrder({ type: 'open', name: options.name }, async letPass => {
+    const page = await new Opening().run(async () => {
+      // All scripts are requested together, the worker's first. The step that needs one of them
+      // reports its failure.
+      if (await runsOwnWorker(options, tabs).catch(() => false))
+        import('./inlined-worker.ts').then(part => early.start(part.workerScript)).catch(() => {})
+      if (options.collections) import('../../../src/collections/layer.ts').catch(() => {})
+      return loadPart(() => import('./open.ts'), 'openInPage')
+    })
+    const db = await page.openInPage(nameOrOptions, tabs, early, letPass)
     // A log-out must also work when the network is gone.
     if (tabs === 'shared') loadStored().catch(() => {})
     return db
-  })
+  }).finally(() => early.end())
 }
 
 /** They are checked later. */
 const optionsIn = (given: unknown): OpenOptions => (typeof given === 'string' ? { name: given } : Object(given))
 
-/** So that all scripts arrive together. */
-async function requestWorker(given: unknown, tabsDefault: OpenOptions['tabs']): Promise<void> {
-  const { name, worker = 'auto', cluster, storage, tabs = tabsDefault } = optionsIn(given)
-  if (worker !== 'auto' || 'guest' in Object(cluster) || 'host' in Object(cluster)) return
-  if (tabs === 'shared' && storage !== 'memory') {
-    // A client loads no worker.
-    const { held = [] } = await navigator.locks.query()
-    if (held.some(lock => lock.name === holderLockName(name))) return
-  }
-  await import('./inlined-worker.ts')
+/** Whether the call will probably run the package's own worker. A client runs none. */
+async function runsOwnWorker(options: OpenOptions, tabsDefault: OpenOptions['tabs']): Promise<boolean> {
+  const { name, worker = 'auto', cluster, storage, tabs = tabsDefault } = options
+  if (worker !== 'auto' || 'guest' in Object(cluster) || 'host' in Object(cluster)) return false
+  if (tabs !== 'shared' || storage === 'memory') return true
+  const { held = [] } = await navigator.locks.query()
+  return !held.some(lock => lock.name === holderLockName(name))
 }

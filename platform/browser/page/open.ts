@@ -45,6 +45,7 @@ import { createWeakValues } from '../../memory/weak-values.ts'
 import { deletedError } from '../tabs/names.ts'
 import { hearOfDeletion } from './deletion.ts'
 import { assertNoServer, assertStorage, assertWorker, typed } from './host-checks.ts'
+import type { EarlyWorker } from './launch.ts'
 import { forScripts, Opening } from './opening.ts'
 import { slotTurn } from './own-slots.ts'
 import { shown } from './page-life.ts'
@@ -58,6 +59,7 @@ import { forClosing, forHost, forOthers } from './waits.ts'
 interface OpenCall {
   readonly options: OpenOptions
   readonly opening: Opening
+  readonly early: EarlyWorker
   /** `onEvent`, for callers on the page. */
   readonly tell: OpenOptions['onEvent']
   readonly collections: LayersAbove['collections']
@@ -74,6 +76,7 @@ interface OpenCall {
 export async function openInPage<C extends CollectionDefinitions, M>(
   nameOrOptions: string | OpenOptions<C, M>,
   tabsDefault: 'shared' | 'separate',
+  early: EarlyWorker,
   onDeletable: () => void,
 ): Promise<Database<C, M>> {
   assertNoServer()
@@ -92,7 +95,7 @@ export async function openInPage<C extends CollectionDefinitions, M>(
         !isGuest(cluster),
       )
     await collections?.load?.()
-    const call: OpenCall = { options, opening, tell, collections }
+    const call: OpenCall = { options, opening, early, tell, collections }
     if (isGuest(cluster)) return openGuest(call, cluster, onDeletable)
     try {
       opening.step(forOthers)
@@ -148,9 +151,10 @@ async function openGuest(
 }
 
 async function openShared(call: OpenCall, request: CoreRequest, cluster?: GivenJoin): Promise<CoreDatabase> {
-  const { options, opening, tell } = call
+  const { options, opening, early, tell } = call
   const tab = new SharedTab({
     request,
+    early,
     worker: options.worker ?? 'auto',
     clock: pageClock,
     opening,
@@ -174,7 +178,7 @@ async function openShared(call: OpenCall, request: CoreRequest, cluster?: GivenJ
 }
 
 async function openSeparate(call: OpenCall, given: CoreRequest, cluster?: GivenJoin): Promise<CoreDatabase> {
-  const { options, opening, tell } = call
+  const { options, opening, early, tell } = call
   const { name, worker = 'auto' } = options
   const onPageHide = ({ persisted }: PageTransitionEvent) => {
     if (persisted || call.opened === undefined) opening.fail(pageLeft())
@@ -189,7 +193,7 @@ async function openSeparate(call: OpenCall, given: CoreRequest, cluster?: GivenJ
   const starting =
     worker === false
       ? (await loadOnPage(opening))(request)
-      : startInWorker(worker, request, opening, (port, how) => connectCore(port, { ...how, clock: pageClock }))
+      : startInWorker(worker, request, opening, (port, how) => connectCore(port, { ...how, clock: pageClock }), early)
   const taking = starting.then(({ core, about: { slot }, reports }) => {
     const db = databaseOver(
       call,

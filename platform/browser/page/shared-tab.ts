@@ -16,9 +16,17 @@ import { holderLockName } from '../tabs/names.ts'
 import { type Notice, type Notices, openNotices } from '../tabs/notices.ts'
 import { awakeLocks, followAwake } from './awake-locks.ts'
 import { typed } from './host-checks.ts'
+import type { EarlyWorker } from './launch.ts'
 import { forScripts, Opening } from './opening.ts'
 import { announcesFreeze, isVisible } from './page-life.ts'
-import { type CoreRequest, loadOnPage, type SharedAbout, startInWorker, type WorkerChoice } from './start-core.ts'
+import {
+  type Connect,
+  type CoreRequest,
+  loadOnPage,
+  type SharedAbout,
+  startInWorker,
+  type WorkerChoice,
+} from './start-core.ts'
 import { forHolder, forOthers, forSlot } from './waits.ts'
 
 const tickMs = 1000
@@ -28,6 +36,7 @@ const passing: readonly ErrorCode[] = ['TIMEOUT', 'STORAGE_LOST', 'LOCKED']
 export interface SharedTabOptions {
   readonly request: CoreRequest
   readonly worker: WorkerChoice | false
+  readonly early?: EarlyWorker
   readonly clock: Core['clock']
   /** The call of `open`. The tab ends with it. */
   readonly opening: Opening
@@ -230,18 +239,19 @@ export class SharedTab {
   }
 
   private async openPeer(peer: Opening): Promise<SharedAbout> {
-    const { worker } = this.options
+    const { worker, early } = this.options
     const request = { ...this.options.request, generation: this.about?.generation, script: this.about?.script }
     peer.step(forScripts)
     if (worker !== false) {
-      const { about, reports } = await startInWorker(worker, request, peer, async (port, { watch, ...given }) => {
+      const connect: Connect<{ readonly about: unknown }> = async (port, { watch, ...given }) => {
         // Without its script, `peek` finds nothing, and all else works.
         const options = { ...given, peekWith: (about: unknown) => given.peekWith(about).catch(() => undefined) }
         const onEnded = (): void => peer.fail(workerEnded())
         watch(onEnded)
         const about = await this.client.attach(port, { ...options, onEnded: () => this.isHolder && onEnded() })
         return { about }
-      })
+      }
+      const { about, reports } = await startInWorker(worker, request, peer, connect, early)
       reports.stop()
       return about
     }

@@ -11,6 +11,7 @@ import { invalid } from '../../../src/database/options/options.ts'
 import type { ConnectOptions, Peek } from '../../../src/rpc/client.ts'
 import type { RpcPort } from '../../../src/rpc/protocol.ts'
 import type { BrowserAbout, BrowserRequest, OnPage, OpenedBrowserCore } from '../worker/open-core.ts'
+import { type EarlyWorker, launch } from './launch.ts'
 import { forScripts, type Opening } from './opening.ts'
 import { pageLocks, shareLocks } from './page-locks.ts'
 import { createLocalPorts, createRtcHost } from './rtc-host.ts'
@@ -28,6 +29,9 @@ export type SharedAbout = Pick<BrowserAbout, 'slot' | 'generation'> & Pick<Brows
 
 /** The reports of the core go on until they are stopped: a join may be part of the opening. */
 type Started<T> = T & { readonly reports: Reports }
+
+/** Opens the core behind the worker's port. */
+export type Connect<T> = (port: RpcPort, options: Required<Omit<ConnectOptions, 'clock'>>) => Promise<T>
 
 /** Loads the core's code. The returned function opens the core on this thread. */
 export async function loadOnPage(opening: Opening) {
@@ -48,17 +52,18 @@ export async function loadOnPage(opening: Opening) {
 
 /**
  * @param request Its `script` is used if the package's own does not arrive.
- * @param connect Opens the core behind the worker's port.
+ * @param early Its worker is used, if it has one.
  */
 export async function startInWorker<T extends { readonly about: unknown }>(
   choice: WorkerChoice,
   request: CoreRequest,
   opening: Opening,
-  connect: (port: RpcPort, options: Required<Omit<ConnectOptions, 'clock'>>) => Promise<T>,
+  connect: Connect<T>,
+  early?: EarlyWorker,
 ): Promise<Started<T & { readonly about: BrowserAbout }>> {
   const script = choice === 'auto' ? await loadScript(request.script) : choice
   opening.step(forScripts)
-  const worker = startWorker(script)
+  const worker = early?.take() ?? startWorker(script)
   const { port1, port2: rtcPort } = new MessageChannel()
   const rtc = createRtcHost(port1)
   const { port: endPort, end: endWorker } = endOf(worker)
@@ -128,27 +133,12 @@ async function loadScript(spare: string | undefined): Promise<string | (() => Wo
 function startWorker(script: string | (() => unknown)): Worker {
   let worker: Worker
   try {
-    worker = typeof script === 'string' ? startFromText(script) : (script() as Worker)
+    worker = launch(script).worker
   } catch (error) {
     throw isHarmonyError(error) ? error : notStarted(messageOf(error))
   }
   if (typeof worker?.postMessage === 'function' && typeof worker.addEventListener === 'function') return worker
   throw invalid('the function given as worker must return a Worker')
-}
-
-interface UrlPolicy {
-  createScriptURL(url: string): string
-}
-let policy: UrlPolicy | undefined
-
-function startFromText(script: string): Worker {
-  // A page that requires Trusted Types allows this unless it lists the policies it accepts.
-  const { trustedTypes } = globalThis as { trustedTypes?: { createPolicy(name: string, rules: UrlPolicy): UrlPolicy } }
-  policy ??= trustedTypes?.createPolicy('harmonydb', { createScriptURL: url => url })
-  const url = URL.createObjectURL(new Blob([script], { type: 'text/javascript' }))
-  const worker = new Worker(policy?.createScriptURL(url) ?? url, { name: 'harmonydb' })
-  worker.addEventListener('message', () => URL.revokeObjectURL(url), { once: true })
-  return worker
 }
 
 function notStarted(reason: string): HarmonyError {
