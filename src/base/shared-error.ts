@@ -1,3 +1,4 @@
+/** Errors that are constants of a module. */
 import { type HarmonyError, withoutStack } from './errors.ts'
 
 /**
