@@ -174,7 +174,7 @@ export class TreeChange extends TreeInsertion {
   private shareLeaves(level: number, at: Neighbours): boolean {
     const { core, entries, parentEntries } = this
     const { pages } = core
-    const cut = entries.cut(false, false)
+    const cut = entries.cut(false)
     if (cut < 0) return false
     const whole = this.separator(cut, -1, noBytes)
     const separator = separatorCell(whole, pages.keyInlineMax)
@@ -255,7 +255,7 @@ export class TreeChange extends TreeInsertion {
       this.mend(level - 1)
       return
     }
-    const cut = entries.cut(true, false)
+    const cut = entries.cut(true)
     if (cut < 0) return
     const up = this.entryCell(cut)
     const firstOfRight = up.child

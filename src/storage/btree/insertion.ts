@@ -159,7 +159,8 @@ export class TreeInsertion {
     const base = this.base(leaf)
     this.reach(leaf - 1)
     const next = pages.right(base)
-    const cut = entries.cut(false, next === 0 && index === entries.count - 1)
+    const isAscending = (next === 0 && index === entries.count - 1) || pages.continuesRun(base, index)
+    const cut = entries.cut(false, isAscending ? index + 1 : 0)
     assert(cut > 0, 'an overfull leaf cannot be split')
     const whole = this.separator(cut, index, key)
     const separator = separatorCell(whole, pages.keyInlineMax)
@@ -253,7 +254,7 @@ export class TreeInsertion {
       entries.build(base, 0, entries.count)
       return
     }
-    const cut = entries.cut(true, slot === entries.count - 1)
+    const cut = entries.cut(true, slot === entries.count - 1 ? slot : 0)
     assert(cut > 0, 'an overfull branch cannot be split')
     const up = this.entryCell(cut)
     const right = this.held.create(kindBranch, pages.level(base))

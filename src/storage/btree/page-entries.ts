@@ -1,152 +1,158 @@
 /**
- * Entries copied out of one or more pages, with whole local keys, to be divided and built into
- * pages again: for splits, merges, borrowing and for the compaction of a page. One object is
- * reused; once it has grown it makes no garbage.
+ * Entries copied out of one or more pages, to be divided and built into pages again: for splits,
+ * merges, borrowing and for the compaction of a page. One object is reused; once it has grown it
+ * makes no garbage for an entry.
  *
- * An entry is [fixed part of its cell | local key | value if the cell holds it]. Entries lie one
- * after another in `buffer`, in any order; the arrays hold the order of keys.
+ * `buffer` begins with the page that is being built. Copies of whole pages and single cells follow
+ * it, so one `copyWithin` moves an entry. An entry is a cell as in a page (`page.ts`), and the
+ * prefix that its key lacks. `places` holds the entries in the order of their keys.
  */
 import { type Cell, hintOf, longFlag, type Pages, pageHeaderBytes, slotBytes } from './page.ts'
+
+/** The words of an entry in `places`. Its size counts its slot and its whole local key. */
+const cellWord = 0
+const prefixWord = 1
+const prefixBytesWord = 2
+const sizeWord = 3
+const words = 4
 
 export class PageEntries {
   count = 0
   private readonly pages: Pages
   private leaf = true
-  private buffer: Uint8Array
-  private view: DataView
+  private buffer = new Uint8Array(0)
+  private view = new DataView(this.buffer.buffer)
   private used = 0
-  private at: Int32Array
-  private long: Uint8Array
-  private local: Int32Array
-  private value: Int32Array
-  private readonly sums: number[] = []
+  private places = new Int32Array(0)
+  /** The sizes of all entries before each index, if `summed`. */
+  private sums = new Int32Array(1)
+  private summed = false
 
   constructor(pages: Pages) {
     this.pages = pages
-    this.buffer = new Uint8Array(0)
-    this.view = new DataView(this.buffer.buffer)
-    this.at = new Int32Array(64)
-    this.long = new Uint8Array(64)
-    this.local = new Int32Array(64)
-    this.value = new Int32Array(64)
   }
 
   clear(leaf: boolean): void {
     this.leaf = leaf
     this.count = 0
     this.used = 0
+    this.add(0, this.pages.pageBytes)
   }
 
   /** Appends all entries of a page. */
   append(base: number): void {
-    const { pages } = this
+    const { pages, leaf } = this
+    const { pageBytes } = pages
     const count = pages.count(base)
-    for (let slot = 0; slot < count; slot++) {
-      const cell = pages.cell(base, slot)
-      const long = pages.isLong(cell)
-      const fixed = pages.fixedBytes(base, long)
-      const local = pages.localBytes(base, cell)
-      const value = this.leaf && !long ? pages.valueBytes(cell) : 0
-      this.reserve(fixed + local + value)
-      const at = this.used
-      for (let i = 0; i < fixed; i++) this.buffer[at + i] = pages.bytes[cell + 2 + i]!
-      const end = pages.copyLocal(base, cell, this.buffer, at + fixed)
-      if (value > 0) {
-        const from = pages.inlineValue(cell)
-        this.buffer.set(pages.bytes.subarray(from, from + value), end)
-      }
-      this.used = end + value
-      this.place(this.count, at, long, local, value)
+    const prefixBytes = pages.prefixBytes(base)
+    let place = this.count * words
+    const copy = this.add(count, pageBytes)
+    const { buffer, view, places } = this
+    buffer.set(pages.bytes.subarray(base, base + pageBytes), copy)
+    for (let slot = copy + pageHeaderBytes; place < this.count * words; slot += slotBytes, place += words) {
+      const cell = copy + view.getUint16(slot + 4, true)
+      const head = view.getUint16(cell, true)
+      const rest = head >= longFlag ? 12 - longFlag : leaf ? 4 + view.getUint16(cell + 2, true) : 6
+      places[place + cellWord] = cell
+      places[place + prefixWord] = copy + pageBytes - prefixBytes
+      places[place + prefixBytesWord] = prefixBytes
+      places[place + sizeWord] = slotBytes + prefixBytes + head + rest
     }
   }
 
   insert(index: number, cell: Cell): void {
-    const fixed = this.fixed(cell.long)
+    const keyAt = this.headBytes(cell.long)
     const value = this.leaf && !cell.long ? cell.value.length : 0
-    this.reserve(fixed + cell.local + value)
-    const at = this.used
-    this.used += fixed + cell.local + value
-    const { view } = this
-    if (!this.leaf) view.setUint32(at, cell.child, true)
+    const at = this.add(1, keyAt + cell.local + value)
+    const { buffer, view, places } = this
+    view.setUint16(at, cell.local | (cell.long ? longFlag : 0), true)
+    if (!this.leaf) view.setUint32(at + 2, cell.child, true)
     if (cell.long) {
-      view.setUint16(at + (this.leaf ? 0 : 4), cell.restBytes, true)
-      if (this.leaf) view.setUint32(at + 2, cell.valueBytes, true)
-      view.setUint32(at + 6, cell.chain, true)
-    } else if (this.leaf) view.setUint16(at, value, true)
-    this.buffer.set(cell.key.subarray(0, cell.local), at + fixed)
-    if (value > 0) this.buffer.set(cell.value, at + fixed + cell.local)
-    this.place(index, at, cell.long, cell.local, value)
+      view.setUint16(at + (this.leaf ? 2 : 6), cell.restBytes, true)
+      if (this.leaf) view.setUint32(at + 4, cell.valueBytes, true)
+      view.setUint32(at + 8, cell.chain, true)
+    } else if (this.leaf) view.setUint16(at + 2, value, true)
+    buffer.set(cell.key.subarray(0, cell.local), at + keyAt)
+    if (value > 0) buffer.set(cell.value, at + keyAt + cell.local)
+    const place = index * words
+    places.copyWithin(place + words, place, (this.count - 1) * words)
+    places[place + cellWord] = at
+    places[place + prefixWord] = at
+    places[place + prefixBytesWord] = 0
+    places[place + sizeWord] = slotBytes + this.used - at
   }
 
   remove(index: number): void {
-    for (const array of [this.at, this.long, this.local, this.value]) array.copyWithin(index, index + 1, this.count)
+    this.places.copyWithin(index * words, (index + 1) * words, this.count * words)
     this.count--
+    this.summed = false
   }
 
   /** Sets the chain of a long entry that was inserted before its chain was written. */
   setChain(index: number, chain: number): void {
-    this.view.setUint32(this.at[index]! + 6, chain, true)
+    this.view.setUint32(this.cell(index) + 8, chain, true)
   }
 
   /** Returns a copy of the key's local part. */
   key(index: number): Uint8Array {
-    const from = this.keyAt(index)
-    return this.buffer.slice(from, from + this.local[index]!)
+    const key = new Uint8Array(this.localBytes(index))
+    for (let i = 0; i < key.length; i++) key[i] = this.keyByte(index, i)
+    return key
   }
   isLong(index: number): boolean {
-    return this.long[index] === 1
+    return this.buffer[this.cell(index) + 1]! >= 0x80
   }
   restBytes(index: number): number {
-    return this.isLong(index) ? this.view.getUint16(this.at[index]! + (this.leaf ? 0 : 4), true) : 0
+    return this.isLong(index) ? this.view.getUint16(this.cell(index) + (this.leaf ? 2 : 6), true) : 0
   }
+  /** Of a long entry of a leaf. */
   valueBytes(index: number): number {
-    return this.isLong(index) ? this.view.getUint32(this.at[index]! + 2, true) : this.value[index]!
+    return this.view.getUint32(this.cell(index) + 4, true)
   }
   chain(index: number): number {
-    return this.view.getUint32(this.at[index]! + 6, true)
+    return this.view.getUint32(this.cell(index) + 8, true)
   }
   child(index: number): number {
-    return this.view.getUint32(this.at[index]!, true)
+    return this.view.getUint32(this.cell(index) + 2, true)
   }
 
   /** Size of entries [a, b) in a page of their own (prefix, slots, cells). */
   size(a: number, b: number): number {
-    this.sum()
-    return this.sizeOf(a, b)
+    if (a >= b) return 0
+    if (!this.summed) this.sum()
+    return this.sums[b]! - this.sums[a]! - (b - a - 1) * this.prefixOf(a, b)
   }
 
   /** Length of the common prefix of two entries' local keys. */
   shared(a: number, b: number): number {
-    const { buffer } = this
-    const [x, y] = [this.keyAt(a), this.keyAt(b)]
-    const length = Math.min(this.local[a]!, this.local[b]!)
-    let i = 0
-    while (i < length && buffer[x + i] === buffer[y + i]) i++
+    const { places } = this
+    const length = Math.min(this.localBytes(a), this.localBytes(b))
+    const isSamePage = places[a * words + prefixWord] === places[b * words + prefixWord]
+    let i = isSamePage ? places[a * words + prefixBytesWord]! : 0
+    while (i < length && this.keyByte(a, i) === this.keyByte(b, i)) i++
     return i
   }
 
   /**
    * Where to split: into [0, cut) and [cut, count), or without the entry at the cut if it moves up
-   * to the parent (`up`). Each part fits into a page; -1 if there is no such place. `ascending`:
-   * fills the left part almost completely.
+   * to the parent (`up`). Each part fits into a page; -1 if there is no such place. The parts are
+   * of similar size, unless keys arrive in ascending order.
+   * @param ascendingTo The left part is filled almost completely, but ends here at the latest.
    */
-  cut(up: boolean, ascending: boolean): number {
+  cut(up: boolean, ascendingTo = 0): number {
+    const { count } = this
     const { usable } = this.pages
     const skip = up ? 1 : 0
-    this.sum()
-    const full = usable - (usable >>> 4)
-    let best = -1
-    let bestWeight = Number.POSITIVE_INFINITY
-    for (let cut = 1; cut < this.count - skip; cut++) {
-      const left = this.sizeOf(0, cut)
-      const right = this.sizeOf(cut + skip, this.count)
-      if (left > usable || right > usable) continue
-      const weight = ascending && left <= full ? usable - left : Math.max(left, right) + (ascending ? usable : 0)
-      if (weight >= bestWeight) continue
-      best = cut
-      bestWeight = weight
-    }
-    return best
+    const last = count - skip - 1
+    const left = (cut: number): number => this.size(0, cut)
+    const right = (cut: number): number => this.size(cut + skip, count)
+    const weight = (cut: number): number =>
+      cut < 1 || cut > last ? Number.POSITIVE_INFINITY : Math.max(left(cut), right(cut))
+    const full = lastWhere(Math.min(ascendingTo, last), cut => left(cut) <= usable - (usable >>> 4))
+    if (weight(full) <= usable) return full
+    const below = lastWhere(last, cut => left(cut) < right(cut))
+    const even = weight(below) <= weight(below + 1) ? below : below + 1
+    return weight(even) <= usable ? even : -1
   }
 
   /**
@@ -154,95 +160,99 @@ export class PageEntries {
    * links.
    */
   build(base: number, a: number, b: number): void {
-    const { pages, buffer } = this
-    const { bytes, view, pageBytes } = pages
-    const prefix = a === b ? 0 : a + 1 === b ? 0 : this.shared(a, b - 1)
-    view.setUint16(base + 2, b - a, true)
-    view.setUint32(base + 16, 0, true)
-    view.setUint16(base + 20, prefix, true)
+    const { pages, buffer, view, places } = this
+    const { pageBytes } = pages
+    const shortHead = this.headBytes(false)
+    const prefix = this.prefixOf(a, b)
     let heap = pageBytes - prefix
-    if (prefix > 0) {
-      const from = this.keyAt(a)
-      for (let i = 0; i < prefix; i++) bytes[base + heap + i] = buffer[from + i]!
+    for (let i = 0; i < prefix; i++) buffer[heap + i] = this.keyByte(a, i)
+    let slot = pageHeaderBytes
+    for (let place = a * words; place < b * words; place += words, slot += slotBytes) {
+      const cell = places[place + cellWord]!
+      const length = places[place + sizeWord]! - slotBytes - prefix
+      // The suffix loses so many bytes to the prefix, or gains them if that is negative.
+      const lost = prefix - places[place + prefixBytesWord]!
+      const head = view.getUint16(cell, true) - lost
+      const keyAt = head >= longFlag ? 12 : shortHead
+      heap -= length
+      buffer.copyWithin(heap, cell + lost, cell + lost + length)
+      if (lost !== 0) {
+        view.setUint16(heap, head, true)
+        for (let i = 2; i < keyAt; i++) buffer[heap + i] = buffer[cell + i]!
+        const gained = places[place + prefixWord]! + prefix
+        for (let i = 0; i < -lost; i++) buffer[heap + keyAt + i] = buffer[gained + i]!
+      }
+      view.setUint32(slot, hintOf(buffer, heap + keyAt, heap + keyAt + (head & 0x7fff)), true)
+      view.setUint16(slot + 4, heap, true)
     }
-    let slotAt = base + pageHeaderBytes
-    for (let i = a; i < b; i++) {
-      const long = this.long[i] === 1
-      const fixed = this.fixed(long)
-      const tail = this.local[i]! - prefix + this.value[i]!
-      heap -= 2 + fixed + tail
-      let from = this.at[i]!
-      let to = base + heap
-      view.setUint16(to, (this.local[i]! - prefix) | (long ? longFlag : 0), true)
-      to += 2
-      for (let n = 0; n < fixed; n++) bytes[to++] = buffer[from++]!
-      view.setUint32(slotAt, hintOf(buffer, from + prefix, from + this.local[i]!), true)
-      view.setUint16(slotAt + 4, heap, true)
-      slotAt += slotBytes
-      from += prefix
-      if (tail < 40) for (let n = 0; n < tail; n++) bytes[to++] = buffer[from++]!
-      else bytes.set(buffer.subarray(from, from + tail), to)
-    }
-    view.setUint32(base + 12, heap, true)
-    bytes.fill(0, slotAt, base + heap)
+    buffer.fill(0, slot, heap)
+    pages.bytes.set(buffer.subarray(pageHeaderBytes, pageBytes), base + pageHeaderBytes)
+    pages.view.setUint16(base + 2, b - a, true)
+    pages.view.setUint32(base + 12, heap, true)
+    pages.view.setUint32(base + 16, 0, true)
+    pages.view.setUint16(base + 20, prefix, true)
   }
 
-  private sizeOf(a: number, b: number): number {
-    if (a >= b) return 0
-    const prefix = a + 1 === b ? 0 : this.shared(a, b - 1)
-    return this.sums[b]! - this.sums[a]! - (b - a - 1) * prefix
+  private prefixOf(a: number, b: number): number {
+    return b - a < 2 ? 0 : this.shared(a, b - 1)
   }
 
   private sum(): void {
-    this.sums[0] = 0
-    for (let i = 0; i < this.count; i++) {
-      const bytes = slotBytes + 2 + this.fixed(this.long[i] === 1) + this.local[i]! + this.value[i]!
-      this.sums[i + 1] = this.sums[i]! + bytes
+    const { sums, places, count } = this
+    for (let i = 0; i < count; i++) sums[i + 1] = sums[i]! + places[i * words + sizeWord]!
+    this.summed = true
+  }
+
+  private cell(index: number): number {
+    return this.places[index * words + cellWord]!
+  }
+
+  private localBytes(index: number): number {
+    return this.places[index * words + prefixBytesWord]! + (this.view.getUint16(this.cell(index), true) & 0x7fff)
+  }
+
+  private keyByte(index: number, at: number): number {
+    const { places, buffer } = this
+    const inSuffix = at - places[index * words + prefixBytesWord]!
+    if (inSuffix < 0) return buffer[places[index * words + prefixWord]! + at]!
+    return buffer[this.cell(index) + this.headBytes(this.isLong(index)) + inSuffix]!
+  }
+
+  /** The bytes of a cell before its suffix. */
+  private headBytes(long: boolean): number {
+    return long ? 12 : this.leaf ? 4 : 6
+  }
+
+  /** Adds entries, which the caller has to fill in, and bytes; returns the offset of those. */
+  private add(entries: number, bytes: number): number {
+    const at = this.used
+    this.used += bytes
+    this.count += entries
+    this.summed = false
+    if (this.count >= this.sums.length) {
+      const { places } = this
+      this.sums = new Int32Array(2 * this.count + 1)
+      this.places = new Int32Array(2 * this.count * words)
+      this.places.set(places)
     }
-  }
-
-  private keyAt(index: number): number {
-    return this.at[index]! + this.fixed(this.long[index] === 1)
-  }
-
-  private fixed(long: boolean): number {
-    return long ? 10 : this.leaf ? 2 : 4
-  }
-
-  private place(index: number, at: number, long: boolean, local: number, value: number): void {
-    if (this.count === this.at.length) this.growArrays()
-    if (index < this.count) {
-      this.at.copyWithin(index + 1, index, this.count)
-      this.long.copyWithin(index + 1, index, this.count)
-      this.local.copyWithin(index + 1, index, this.count)
-      this.value.copyWithin(index + 1, index, this.count)
+    if (this.used > this.buffer.length) {
+      const { buffer, pages } = this
+      // With room for what mostly follows: a page and a cell.
+      this.buffer = new Uint8Array(this.used + pages.pageBytes + pages.cellBytesMax)
+      this.buffer.set(buffer)
+      this.view = new DataView(this.buffer.buffer)
     }
-    this.at[index] = at
-    this.long[index] = long ? 1 : 0
-    this.local[index] = local
-    this.value[index] = value
-    this.count++
+    return at
   }
+}
 
-  private growArrays(): void {
-    const grown = (old: Int32Array): Int32Array => {
-      const larger = new Int32Array(2 * old.length)
-      larger.set(old)
-      return larger
-    }
-    this.at = grown(this.at)
-    this.local = grown(this.local)
-    this.value = grown(this.value)
-    const long = new Uint8Array(2 * this.long.length)
-    long.set(this.long)
-    this.long = long
+/** The last number from 1 to `most` for which `holds`, which holds for all before it; else 0. */
+function lastWhere(most: number, holds: (n: number) => boolean): number {
+  let low = 0
+  for (let high = most; low < high; ) {
+    const middle = (low + high + 1) >>> 1
+    if (holds(middle)) low = middle
+    else high = middle - 1
   }
-
-  private reserve(more: number): void {
-    if (this.used + more <= this.buffer.length) return
-    const larger = new Uint8Array(Math.max(this.used + more, 2 * this.buffer.length))
-    larger.set(this.buffer.subarray(0, this.used))
-    this.buffer = larger
-    this.view = new DataView(larger.buffer)
-  }
+  return low
 }

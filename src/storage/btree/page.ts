@@ -259,6 +259,17 @@ export class Pages {
     )
   }
 
+  /**
+   * Were the cells before this slot written last, in the order of their keys, and are they a
+   * third of all cells or more? Then keys arrive in ascending order here.
+   */
+  continuesRun(base: number, slot: number): boolean {
+    const newest = base + this.heap(base)
+    let at = newest
+    for (let i = slot - 1; i >= 0 && this.cell(base, i) === at; i--) at += this.cellBytes(base, at)
+    return 3 * (at - newest) >= this.pageBytes - this.heap(base) - this.dead(base)
+  }
+
   /** Position of the child under which the key belongs: -1 for the first. */
   childPosition(base: number, key: Uint8Array, rest: RestOrder): number {
     const slot = this.search(base, key, rest)
@@ -293,7 +304,7 @@ export class Pages {
   insertCell(base: number, slot: number, cell: Cell): void {
     const count = this.count(base)
     const from = base + pageHeaderBytes + slotBytes * slot
-    this.bytes.copyWithin(from + slotBytes, from, base + pageHeaderBytes + slotBytes * count)
+    if (slot < count) this.bytes.copyWithin(from + slotBytes, from, base + pageHeaderBytes + slotBytes * count)
     this.view.setUint16(base + 2, count + 1, true)
     this.writeCell(base, slot, cell)
   }

@@ -260,6 +260,28 @@ describe('tree', () => {
     )
   }, 600_000)
 
+  it.each([
+    ['ascending keys before others', (n: number) => n, 0.9],
+    ['ascending keys in three ranges', (n: number) => (n % 3) * 2 ** 20 + n, 0.9],
+    ['scattered keys', (n: number) => Math.imul(n * n + 1, 0x9e3779b1) >>> 1, 0.62],
+  ])('fills its leaves with %s', (_, numberOf, share) => {
+    const source = new MemorySource(4096)
+    const tree = new BTree({ pool: poolOf(source, 512), source, root: undefined })
+    const value = new Uint8Array(100)
+    for (let n = 0; n < 10; n++) tree.set(Uint8Array.of(255, n), value)
+    for (let n = 0; n < 6000; n++) {
+      const key = new Uint8Array(4)
+      new DataView(key.buffer).setUint32(0, numberOf(n))
+      tree.set(key, value)
+    }
+    const report = tree.verify().run()
+    expect([report.problems, report.keys]).toEqual([[], 6010])
+    const { pages, pool } = tree.core
+    const leaves = [...report.pages].map(page => pool.frameOf(page) * 4096).filter(base => pages.level(base) === 0)
+    const used = leaves.reduce((sum, base) => sum + pages.used(base), 0)
+    expect(used / (leaves.length * pages.usable)).toBeGreaterThan(share)
+  })
+
   it('tells keys with equal hashes apart that differ only in the shared prefix of a page', () => {
     const [one, other] = sameHash()
     const key = (prefix: Uint8Array, n: number) => concatBytes(prefix, Uint8Array.of(n))
