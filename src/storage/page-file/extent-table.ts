@@ -65,6 +65,21 @@ export class ExtentTable {
     for (let number = 0; number < this.pieces.length; number++) this.forEachOf(number, visit)
   }
 
+  /** Visits the numbers that have an extent, those that follow one another in a piece together. */
+  forEachRun(visit: (first: number, count: number) => void): void {
+    const { entriesPerPiece } = this
+    for (const [number, piece] of this.pieces.entries()) {
+      if (piece === undefined) continue
+      const first = number * entriesPerPiece
+      // Most pieces are full.
+      let to = piece.entries === entriesPerPiece ? entriesPerPiece : 0
+      for (let from = 0; from < entriesPerPiece; from = ++to) {
+        while (to < entriesPerPiece && piece.words[to * 4] !== 0) to++
+        if (to > from) visit(first + from, to - from)
+      }
+    }
+  }
+
   forEachOf(number: number, visit: (index: number, extent: Extent) => void): void {
     const words = this.pieces[number]?.words
     if (words === undefined) return

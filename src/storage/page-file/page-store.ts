@@ -121,10 +121,8 @@ export class PageStore implements PageSource {
     this.directory = loaded?.directory.fork() ?? new ExtentTable(perPiece)
     this.directoryPieces = loaded?.directoryPieces.slice() ?? []
     this.epoch = (loaded?.checkpoint ?? 0) + 1
-    loaded?.table.forEach(page => {
-      this.ids.take(page, 1)
-      this.pageCount++
-    })
+    loaded?.table.forEachRun((first, count) => this.ids.take(first, count))
+    this.pageCount = this.ids.taken
   }
 
   /**
