@@ -1,7 +1,7 @@
 /**
- * The election of a peer that starts as the only member of its group, with all of its log
- * committed. It enters the next term, votes for itself, and appends an empty entry. After a crash
- * it would do exactly the same again. So a peer that only reads need not write anything.
+ * The election of a peer that starts as the only member of its group. It enters the next term,
+ * votes for itself, and appends an empty entry, which commits all of its log. After a crash it
+ * would do exactly the same again. So a peer that only reads need not write anything.
  *
  * LONE1  The records of this election count as durable at once. They wait in the buffer of the log,
  *       and are written with the first record that follows them. Without one, closing drops them.
@@ -18,15 +18,18 @@ export class LoneElection {
   private readonly wal: Wal
   /** The term and the entry of the election. Undefined: the peer did not start alone. */
   private readonly result: { readonly term: number; readonly index: number } | undefined
+  /** The log that was found says that all of it is committed. */
+  private readonly wasCommitted: boolean
   /** The end of its records in the log. */
   private endLsn = 0
 
   constructor(raft: Raft, { hardState, lastIndex }: RestoredLog, wal: Wal) {
     this.raft = raft
     this.wal = wal
+    this.wasCommitted = hardState.commit === lastIndex
     const { id, configuration } = raft.status()
     const isAlone = configuration.voters.includes(id) && membersOf(configuration).length === 1
-    if (isAlone && hardState.commit === lastIndex) this.result = { term: hardState.term + 1, index: lastIndex + 1 }
+    if (isAlone) this.result = { term: hardState.term + 1, index: lastIndex + 1 }
   }
 
   /** Nothing else has changed the term, the vote or the log since the start. */
@@ -35,6 +38,11 @@ export class LoneElection {
     if (result === undefined || raft.commit > result.index) return false
     const { id, term, vote, lastIndex } = raft.status()
     return term === result.term && vote === id && lastIndex <= result.index
+  }
+
+  /** The commit index need not be written either. After a crash it is, but no read waits for it. */
+  get leavesLogAsFound(): boolean {
+    return this.wasCommitted && this.isAllThatHappened
   }
 
   get isUnwritten(): boolean {

@@ -236,7 +236,7 @@ export class Replica {
 
   /** A tick will write the commit index. */
   private get owesCommitMark(): boolean {
-    return this.log.hasUnwritten && !this.election.isAllThatHappened
+    return this.log.hasUnwritten && !this.election.leavesLogAsFound
   }
 
   /** Returns which peer has lost entries, if the message proves that one has. */
@@ -531,7 +531,7 @@ export class Replica {
   /** Stops in order: the last checkpoint (`Checkpoints.close`) may include this group's state. */
   close(): void {
     this.checkpointed.closing()
-    this.log.writeHardState(this.election.isAllThatHappened)
+    this.log.writeHardState(this.election.leavesLogAsFound)
     this.stop()
   }
 

@@ -30,6 +30,20 @@ it('LONE1: a restart repeats the election that was not written, and keeps the on
   expect([host.get('y'), placeOf()[0]]).toEqual(['2', place[0]! + 1])
 })
 
+it('LONE1: after a crash, no read waits for the election to be written; the commit index follows', () => {
+  const host = new Host(new World(5), 'a').open()
+  expect(host.put('x', '1')).toBe('ok')
+  host.crash()
+  host.restart()
+  const { wal, restored } = host.life.store
+  expect(restored.log.hardState.commit).toBeLessThan(restored.log.lastIndex)
+  expect([host.get('x'), wal.counters.syncs]).toEqual(['1', 0])
+  host.world.run(200)
+  host.crash()
+  const { hardState, lastIndex } = host.restart().life.store.restored.log
+  expect([hardState.commit, lastIndex]).toEqual([restored.log.lastIndex + 1, restored.log.lastIndex + 1])
+})
+
 it('LONE2: a newcomer gets no message of a term that is not durable', () => {
   const world = new World(2)
   const durableAtSending: number[] = []
