@@ -5,7 +5,7 @@
  */
 import { HarmonyError } from '../base/errors.ts'
 import { type GroupId, groupId, type Index, type Lsn, lsn } from '../base/ids.ts'
-import type { Clock, Completion, Done } from '../platform.ts'
+import type { Clock, Completion, Done, Platform } from '../platform.ts'
 import { membersOf } from '../raft/configuration.ts'
 import type { RaftStatus } from '../raft/types.ts'
 import type { Change, Compacted } from '../storage/engine.ts'
@@ -25,12 +25,16 @@ const soonerShare = 8
 const cheapPages = 4
 /** If there is less log than this when the store closes, the next start replays it instead. */
 const checkpointBytesAtClose = 64 * 1024
-/**
- * A peer that has had no writes for `idleMs` checkpoints this much log, because tabs are killed
- * more often than closed.
- */
+/** A peer that has had no writes for `idleMs` checkpoints this much log. */
 const idleMs = 3000
 const checkpointBytesIdle = 1024 * 1024
+/**
+ * A tab is ended without closing at every reload, and then replays its log in code that is not
+ * compiled yet, while its user waits. So it checkpoints as little as `bytesMin`: once it has had no
+ * writes for `pauses` times as long as the checkpoint would take, or else once that log is `ages`
+ * times as old. Writers then lose about 1 / `ages` of their time at most.
+ */
+const inTabs = { bytesMin: 16 * 1024, waitMsMin: 300, pauses: 6, ages: 25 } as const
 /**
  * The log keeps this many tails for a follower that is alive, before that follower has to get a
  * snapshot.
@@ -113,6 +117,7 @@ export interface CheckpointsHost {
   readonly checkpointBytes?: number
   /** See `PeerOptions.keepsLog`. */
   readonly keepsLog?: boolean | undefined
+  readonly platform?: Pick<Platform, 'kind'>
   /** The storage accepts writes. */
   mayWrite(): boolean
   /** Work in the background, which no client waits for, has met a damaged page. */
@@ -124,6 +129,7 @@ export class Checkpoints {
   readonly bytesBetween: number
   readonly keepsLog: boolean
   private readonly host: CheckpointsHost
+  private readonly isTab: boolean
   private readonly members = new Map<GroupId, CheckpointMember>()
   /** Replicas that wait between two entries until a checkpoint has begun. */
   private readonly held = new Map<CheckpointMember, () => void>()
@@ -133,13 +139,14 @@ export class Checkpoints {
   private awaiting = false
   /** Some replicas do not know of the newest checkpoint yet. */
   private telling = false
-  /** As the last tick found it, and since when. */
-  private unsaved = { bytes: 0, sinceMs: 0 }
+  /** As the last tick found it, since when, and since when it is worth a checkpoint. */
+  private unsaved = { bytes: 0, sinceMs: 0, worthMs: 0 }
   /** Size of the page file after the last attempt to compact it; undefined during one. */
   private compactedTo: number | undefined = 0
 
   constructor(host: CheckpointsHost) {
     this.host = host
+    this.isTab = host.platform?.kind === 'tab'
     this.bytesBetween = host.checkpointBytes ?? checkpointBytesDefault
     this.keepsLog = host.keepsLog === true
   }
@@ -222,9 +229,14 @@ export class Checkpoints {
     const { uncheckpointedBytes: bytes, refusal } = engine
     if (refusal !== undefined) this.host.damaged(refusal)
     if (this.held.size > 0) this.step()
-    if (bytes !== this.unsaved.bytes) this.unsaved = { bytes, sinceMs: clock.now() }
+    const nowMs = clock.now()
+    if (bytes !== this.unsaved.bytes) {
+      const worthMs = this.unsaved.bytes < this.bytesWhenIdle ? nowMs : this.unsaved.worthMs
+      this.unsaved = { bytes, sinceMs: nowMs, worthMs }
+    }
     // A checkpoint would fail, and stop the replicas: what is undamaged could not be read any more.
-    if (refusal !== undefined || clock.now() - this.unsaved.sinceMs < idleMs) return
+    if (refusal !== undefined) return
+    if (nowMs - this.unsaved.sinceMs < idleMs && !this.isDueInTab(nowMs)) return
     if (!this.ready || engine.checkpointing || this.wanted.length > 0) return
     if (this.isDueWhenIdle) this.make(() => {})
     else if (this.isWasteful) this.compact(() => {}, { freeShare })
@@ -237,7 +249,19 @@ export class Checkpoints {
   }
 
   private get isDueWhenIdle(): boolean {
-    return this.host.engine.uncheckpointedBytes >= Math.min(checkpointBytesIdle, this.bytesBetween)
+    return this.host.engine.uncheckpointedBytes >= this.bytesWhenIdle
+  }
+
+  private get bytesWhenIdle(): number {
+    return Math.min(this.isTab ? inTabs.bytesMin : checkpointBytesIdle, this.bytesBetween)
+  }
+
+  private isDueInTab(nowMs: number): boolean {
+    const { host, unsaved } = this
+    if (!this.isTab || unsaved.bytes < inTabs.bytesMin) return false
+    const hasWaited = (sinceMs: number, times: number): boolean =>
+      nowMs - sinceMs >= Math.max(inTabs.waitMsMin, times * host.engine.checkpointMs)
+    return hasWaited(unsaved.sinceMs, inTabs.pauses) || hasWaited(unsaved.worthMs, inTabs.ages)
   }
 
   private get isWasteful(): boolean {
@@ -311,6 +335,7 @@ export class Checkpoints {
     for (const { restored } of groups.opened) if (!this.members.has(restored.group)) needed.push(restored.from)
     // Of a group whose replica is gone, the store only knows where its log began at first.
     const front = lsn(Math.max(this.front, Math.min(...needed)))
+    this.unsaved = { ...this.unsaved, bytes: 0 }
     const rows = others.map(({ member, note }) => member.noteRow(note))
     engine.checkpoint(
       own.note,
@@ -367,7 +392,8 @@ export class Checkpoints {
           { pagesPerRoundMax, freeShare, roundsMax: roundsAtClose },
         )
       }
-      if (areWhole && engine.uncheckpointedBytes >= checkpointBytesAtClose) this.write(compact)
+      if (areWhole && engine.uncheckpointedBytes >= (this.isTab ? inTabs.bytesMin : checkpointBytesAtClose))
+        this.write(compact)
       else compact()
     })
   }

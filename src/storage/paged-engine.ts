@@ -45,7 +45,7 @@ import type { PageStore } from './page-file/page-store.ts'
 import { PageWaits } from './page-waits.ts'
 import { type Changed, type SharedTree, Sweeper } from './shared-tree.ts'
 import type { TogetherWriter } from './threads/parallel-batch.ts'
-import { writeCheckpoint } from './write-checkpoint.ts'
+import { CheckpointPace, writeCheckpoint } from './write-checkpoint.ts'
 
 /** What an engine begins with. `open-paged-engine.ts` reads it from the store. */
 export interface EngineBeginning {
@@ -93,6 +93,7 @@ export class PagedEngine implements GroupEngine, SharedTree {
   private failure: HarmonyError | undefined
   /** Bytes written since the last checkpoint. */
   private bytesSince = 0
+  private readonly pace = new CheckpointPace()
 
   constructor({ store, clock, pool, tree, meta, note, makeHistory, together }: EngineBeginning) {
     this.store = store
@@ -294,6 +295,11 @@ export class PagedEngine implements GroupEngine, SharedTree {
     return this.pool.dirtyBytes
   }
 
+  /** About how long the next checkpoint would take. */
+  get checkpointMs(): number {
+    return this.pace.msFor(this.dirtyBytes / this.pool.pageBytes)
+  }
+
   /** Why the tree can no longer be changed. What is undamaged can still be read. */
   get refusal(): HarmonyError | undefined {
     return this.turns.refusal
@@ -340,13 +346,13 @@ export class PagedEngine implements GroupEngine, SharedTree {
           this.bytesSince = 0
           const passing = new Set(this.tree.keptPages())
           for (const page of this.history?.unfinished ?? []) passing.add(page)
-          this.pool.beginCheckpoint(passing)
+          const pages = this.pool.beginCheckpoint(passing)
           this.store.beginCheckpoint(passing)
           this.turns.end()
           this.waits.resume()
           this.turns.pass()
-          const { pool, store, clock } = this
-          writeCheckpoint({ pool, store, clock, meta, logDurable }, end)
+          const { pool, store, clock, pace } = this
+          writeCheckpoint({ pool, store, clock, pace, pages, meta, logDurable }, end)
         },
       )
     })
