@@ -130,7 +130,9 @@ export class QueryPlan {
 
   /** False if the document has one entry at most. */
   hasSeveral(document: Fields): boolean {
-    return this.terms.length > 0 || this.index?.on.some(column => Array.isArray(document[column])) === true
+    if (this.terms.length > 0) return true
+    if (this.index !== undefined) for (const column of this.index.on) if (Array.isArray(document[column])) return true
+    return false
   }
 
   accepts(document: Fields): boolean {

@@ -5,7 +5,7 @@
  */
 import type { Timestamp } from '../base/ids.ts'
 import { keyText } from '../base/key-map.ts'
-import type { CorePage, CoreReadOptions, Data, PeekedRange } from '../database/core.ts'
+import type { CorePage, CoreReadOptions, CoreScan, Data, PeekedRange } from '../database/core.ts'
 import { EntryReader } from '../database/entries.ts'
 import { collectionIn } from './catalog.ts'
 import type { Definition } from './definitions.ts'
@@ -35,8 +35,30 @@ export async function findAtOnce(read: ReadAtOnce, query: GivenQuery | undefined
   const plan = knownPlan(read, query)
   const range = plan && pageFor(plan, read.definition)
   if (range === undefined) return undefined
-  const page = await read.core.scan({ ...read.options, ...range, once: true })
+  const page = await read.core.scan(scanOnce(read.options, range))
   return documentsIn(page, plan as QueryPlan, read.definition, at)
+}
+
+/** The fields are written out, because two spreads cost as much as reading ten documents. */
+function scanOnce(options: CoreReadOptions, range: PeekedRange): CoreScan {
+  const { consistency, maxStalenessMs, timeoutMs, snapshot } = options
+  const { from, to, reverse, keysOnly, limit, continuation, follow, count } = range
+  return {
+    consistency,
+    maxStalenessMs,
+    timeoutMs,
+    snapshot,
+    from,
+    to,
+    reverse,
+    keysOnly,
+    limit,
+    continuation,
+    with: range.with,
+    follow,
+    count,
+    once: true,
+  }
 }
 
 /**
@@ -95,6 +117,8 @@ function documentsIn(
   onRead: (document: Fields, at: Timestamp) => void = () => {},
 ): Fields[] | undefined {
   const { collection, limit } = plan
+  // The first entry is the catalog's. Decoding the others would be in vain.
+  if (!done && entries.count - 1 < limit) return undefined
   const reader = new EntryReader(entries)
   reader.next()
   if (reader.timestamp() !== at) return undefined
@@ -122,7 +146,7 @@ export async function countAtOnce(read: ReadAtOnce, query: GivenQuery | undefine
   // A document can have several entries in an index over an array.
   const count = index === undefined ? 'entries' : 'values'
   const range = { from, to, reverse: false, keysOnly: true, limit: countedAtOnce, continuation: undefined }
-  const page = await read.core.scan({ ...read.options, ...range, once: true, with: [catalogKey], count })
+  const page = await read.core.scan(scanOnce(read.options, { ...range, with: [catalogKey], count }))
   const reader = new EntryReader(page.entries)
   reader.next()
   if (reader.timestamp() !== at || !page.done) return undefined

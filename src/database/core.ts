@@ -105,13 +105,14 @@ export interface CorePage {
   /** Contains no absent entries. Values are empty for `keysOnly`. */
   readonly entries: PackedEntries
   /**
-   * Names the snapshot for the next page, until it expires (SNAPSHOT_TOO_OLD). Unused if `done`.
+   * Names the snapshot for the next page, until it expires (SNAPSHOT_TOO_OLD). Unused if `done`,
+   * and for `once`.
    */
   readonly snapshot: string
   readonly done: boolean
   /** For `count`. */
   readonly count?: number | undefined
-  /** The last key of the range that the page covers, for `follow` and `count`. */
+  /** For `follow` and `count`, unless `done`: the last key of the range that the page covers. */
   readonly last?: Uint8Array | undefined
 }
 

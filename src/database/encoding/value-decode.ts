@@ -161,6 +161,9 @@ function decodeItem(state: Decoding, tag: number, depth: number): unknown {
     case tagBlob:
     case tagFile:
       return decodeBlob(state, tag)
+    case tagObject:
+      if (depth < valueDepthMax) return decodeObject(state, depth + 1)
+      break
     default:
       if (depth < valueDepthMax) return decodeContainer(state, tag, depth + 1)
   }
@@ -173,17 +176,19 @@ function decodeShared(reader: ByteReader): Uint8Array {
   return bytes.length <= sharedBytesMax ? bytes : bytes.slice()
 }
 
+function decodeObject(state: Decoding, depth: number): unknown {
+  const { reader } = state
+  const object: Record<string, unknown> = {}
+  const count = reader.count(2)
+  for (let i = 0; i < count && !reader.failed; i++) setOwn(object, reader.name(), decodeItem(state, reader.u8(), depth))
+  if (Object.keys(object).length !== count) reader.fail() // a duplicate name
+  return object
+}
+
 function decodeContainer(state: Decoding, tag: number, depth: number): unknown {
   const { reader } = state
   const item = () => decodeItem(state, reader.u8(), depth)
   switch (tag) {
-    case tagObject: {
-      const object: Record<string, unknown> = {}
-      const count = reader.count(2)
-      for (let i = 0; i < count && !reader.failed; i++) setOwn(object, reader.name(), item())
-      if (Object.keys(object).length !== count) reader.fail() // a duplicate name
-      return object
-    }
     case tagArray: {
       const array: unknown[] = []
       const count = reader.count(1)

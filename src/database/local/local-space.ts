@@ -215,7 +215,10 @@ export abstract class LocalSpace implements SpaceCore {
       const resumes = request.snapshot === undefined && request.resumes === true
       return this.scanState(resumes ? this.snapshots.resume(name) : this.snapshots.use(name), request)
     }
-    return this.reading(request, this.startScan)
+    // A query's only page needs no snapshot if it is read in one step. Threads take no such pages.
+    const read =
+      request.once && request.with !== undefined ? this.peekAt(request, pageOf(this.packer, request)) : undefined
+    return read === undefined ? this.reading(request, this.startScan) : pageIn('', read.value)
   }
 
   private readonly startScan = (request: CoreScan): CorePage | Promise<CorePage> => {
@@ -226,15 +229,15 @@ export abstract class LocalSpace implements SpaceCore {
   }
 
   private scanState(state: HeldState, request: CoreScan): CorePage | Promise<CorePage> {
-    const finish = ({ entries, done, count, last }: Page): CorePage => {
+    const finish = (page: Page): CorePage => {
+      const { entries, done } = page
       if (request.snapshot === undefined) {
         // A scan that is at its end needs its snapshot no longer, unless its caller stops before.
         if (request.once || (done && !request.stepwise)) this.snapshots.release(state, 'scans')
         // Long values may have filled the page before it reached the limit.
         else if (done || (request.last && entries.count >= request.limit)) this.snapshots.leaveToCursor(state)
       }
-      const page: CorePage = { entries, snapshot: state.name, done }
-      return last === undefined && count === undefined ? page : { ...page, count, last }
+      return pageIn(state.name, page)
     }
     const page = this.readPage(state.snapshot, request)
     return page instanceof Promise ? page.then(finish) : finish(page)
@@ -464,6 +467,9 @@ export abstract class LocalSpace implements SpaceCore {
     return consistency === 'local' ? `${state}-${++this.unshared}` : `${state}+`
   }
 }
+
+const pageIn = (snapshot: string, { entries, done, count, last }: Page): CorePage =>
+  last === undefined && count === undefined ? { entries, snapshot, done } : { entries, snapshot, done, count, last }
 
 const requestOf = (
   { ops, additions, checks, ranges = noRanges, idempotencyKey, lineage }: CoreWrite,

@@ -2,9 +2,9 @@
  * Reads packed entries from a `View` of the engine, for the peer's thread and reader threads. The
  * functions restart from the beginning if the engine repeats them.
  */
-import { concatBytes, keySuccessor } from '../../base/bytes.ts'
+import { type ByteRange, copyInto, keySuccessor } from '../../base/bytes.ts'
 import { keyText } from '../../base/key-map.ts'
-import { headBytes } from '../../shard/versioned.ts'
+import { checkStored, headBytes } from '../../shard/versioned.ts'
 import type { Row, View } from '../../storage/engine.ts'
 import type { CorePage, PeekedRange } from '../core.ts'
 import type { EntryPacker, PackedEntries } from '../entries.ts'
@@ -31,17 +31,16 @@ function addAt(packer: EntryPacker, view: View, key: Uint8Array, keysOnly: boole
 /** Packs one page of a scan. */
 export function pageOf(packer: EntryPacker, request: PeekedRange): (view: View) => Page {
   const { reverse, keysOnly, continuation, limit, follow, count } = request
-  const first = request.with ?? none
   const leavesLong = keysOnly || request.apart === true
   const after = continuation?.after
   // In descending order `to` is exclusive, so no adjustment is needed.
   const from = after !== undefined && !reverse ? keySuccessor(after) : request.from
   const to = after !== undefined && reverse ? after : request.to
-  if (follow !== undefined || count !== undefined) return view => indirectPage(packer, view, { ...request, from, to })
+  if (follow !== undefined) return view => followedPage(packer, view, request, { from, to }, follow)
+  if (count !== undefined) return view => countedPage(packer, view, request, { from, to })
   return view => {
-    packer.reset()
-    for (const key of first) addAt(packer, view, key, true)
-    const countMax = limit + first.length
+    begin(packer, view, request)
+    const countMax = limit + packer.count
     let more = false
     const visit = (row: Row): boolean => {
       if (packer.count >= countMax || packer.bytes >= pageBytesMax) {
@@ -60,37 +59,67 @@ export function pageOf(packer: EntryPacker, request: PeekedRange): (view: View) 
 
 const none: readonly Uint8Array[] = []
 
-/** A page that counts the entries of the range, or follows them, and has none of them itself. */
-function indirectPage(packer: EntryPacker, view: View, request: PeekedRange): Page {
-  const { from, to, reverse, limit, follow } = request
+/** A page that counts the entries of the range, and has none of them itself. */
+function countedPage(packer: EntryPacker, view: View, request: PeekedRange, range: ByteRange): Page {
   const values = request.count === 'values' ? new Set<string>() : undefined
-  const followed: Uint8Array[] = []
+  const visit =
+    values &&
+    (({ value, valueFrom, valueTo }: Row) => values.add(keyText(value.subarray(valueFrom + headBytes, valueTo))))
+  const { count, done, last } = walk(view, range, request.reverse, request.limit, visit)
+  begin(packer, view, request)
+  return { entries: packer.finish(), done, count: values?.size ?? count, last }
+}
+
+/** A page with the entries to which those of the range lead. */
+function followedPage(
+  packer: EntryPacker,
+  view: View,
+  request: PeekedRange,
+  range: ByteRange,
+  prefix: Uint8Array,
+): Page {
+  const keys: Uint8Array[] = []
+  const { done, last } = walk(view, range, request.reverse, request.limit, ({ value, valueFrom, valueTo }) => {
+    checkStored(value, valueFrom, valueTo)
+    const key = new Uint8Array(prefix.length + valueTo - valueFrom - headBytes)
+    copyInto(key, 0, prefix, 0, prefix.length)
+    copyInto(key, prefix.length, value, valueFrom + headBytes, valueTo)
+    keys.push(key)
+  })
+  begin(packer, view, request)
+  for (let i = 0; i < keys.length; i++) {
+    if (packer.bytes >= pageBytesMax) {
+      // This is rare, so the first walk keeps no keys for it.
+      const covered = walk(view, range, request.reverse, i)
+      return { entries: packer.finish(), done: false, last: covered.last }
+    }
+    addAt(packer, view, keys[i]!, false)
+  }
+  return { entries: packer.finish(), done, last }
+}
+
+function begin(packer: EntryPacker, view: View, request: PeekedRange): void {
+  packer.reset()
+  for (const key of request.with ?? none) addAt(packer, view, key, true)
+}
+
+/**
+ * Counts at most `limit` rows. `last` is the key at which it has reached the limit.
+ * @param visit Without it, long values are not read.
+ */
+function walk(view: View, { from, to }: ByteRange, reverse: boolean, limit: number, visit?: (row: Row) => void) {
   let last: Uint8Array | undefined
   let count = 0
   let done = true
-  const lasts: Uint8Array[] = []
-  const visit = ({ key, keyBytes, value, valueFrom, valueTo }: Row): boolean => {
+  const step = (row: Row): boolean => {
     if (count >= limit) {
       done = false
       return false
     }
-    count++
-    if (follow === undefined) {
-      values?.add(keyText(value.subarray(valueFrom + headBytes, valueTo)))
-      if (count === limit) last = key.slice(0, keyBytes)
-    } else {
-      followed.push(concatBytes(follow, value.subarray(valueFrom + headBytes, valueTo)))
-      lasts.push(key.slice(0, keyBytes))
-    }
+    visit?.(row)
+    if (++count === limit) last = row.key.slice(0, row.keyBytes)
     return true
   }
-  view.scan(from, to, reverse, visit, follow === undefined && values === undefined)
-  packer.reset()
-  for (const key of request.with ?? none) addAt(packer, view, key, true)
-  if (follow === undefined) return { entries: packer.finish(), done, count: values?.size ?? count, last }
-  for (const [i, key] of followed.entries()) {
-    if (packer.bytes >= pageBytesMax) return { entries: packer.finish(), done: false, last: lasts[i - 1] }
-    addAt(packer, view, key, false)
-  }
-  return { entries: packer.finish(), done, last: lasts.at(-1) }
+  view.scan(from, to, reverse, step, visit === undefined)
+  return { count, done, last }
 }
