@@ -322,7 +322,7 @@ export class Connection {
     const isAlone = method in peerMethods
     if (isAlone) this.calls.flush()
     this.calls.post([id, space, method, packed ?? args], first instanceof Uint8Array ? buffersOf(first) : [])
-    if (isAlone) this.calls.flush()
+    if (isAlone || methods[method].isUrgent?.(...args)) this.calls.flush()
   }
 
   private take(id: number): Pending | undefined {

@@ -5,7 +5,7 @@
  */
 import type { Core, SpaceCore } from '../database/core.ts'
 import { ownEntries } from '../database/entries.ts'
-import { ownPart, packKeys, packWrite, unpackKeys, unpackWrite } from './pack.ts'
+import { ownPart, packKeys, packScan, packWrite, unpackKeys, unpackScan, unpackWrite } from './pack.ts'
 
 /** These members need no message: each realm answers them itself. */
 type Local = 'clock' | 'liveRangesMax' | 'mayHide' | 'isDrafted' | 'find' | 'peek' | 'peekPage' | 'mirror' | 'lineage'
@@ -42,6 +42,8 @@ export interface Method<A extends readonly unknown[] = readonly unknown[], R = u
   pack?(...args: A): readonly unknown[]
   /** The inverse of `pack`, if the core cannot take the packed arguments. */
   unpack?(...packed: never[]): A
+  /** The call leaves at once, because the client goes on working without a pause. */
+  isUrgent?(...args: A): boolean
   /** Prepares the result for the port. */
   answer?(result: R): R
   /** The bytes of the answer whose buffer can be handed over. */
@@ -67,11 +69,10 @@ export const spaceMethods: MethodTable<SpaceMethod> = {
   scan: {
     ifHolderEnds: 'repeat',
     limitAt: 0,
-    pack: request => {
-      const { continuation } = request
-      // Copied, because cloning a view clones its whole buffer.
-      return [{ ...request, continuation: continuation && { ...continuation, after: continuation.after.slice() } }]
-    },
+    pack: request => [packScan(request)],
+    unpack: request => [unpackScan(request)],
+    // The client decodes the previous page meanwhile.
+    isUrgent: ({ continuation }) => continuation !== undefined,
     ...withOwnEntries,
   },
   snapshot: { ifHolderEnds: 'repeat', limitAt: 0, answer: ({ name, version }) => ({ name, version }) },

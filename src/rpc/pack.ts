@@ -3,6 +3,10 @@
  * from the same build (`protocolVersion`), so malformed bytes are a bug, not bad input.
  *
  *   keys     varint count, then bytes each
+ *   scan     text consistency | f64 staleness | f64 timeout | f64 limit | varint flags
+ *            | text count | text snapshot (both empty if there is none)
+ *            | from, to, follow: each bool is there, [bytes] | bool has with, [keys]
+ *            | bool continues, [text snapshot | bytes after]
  *   write    varint checks { bytes key | varint timestamp, 0: absent }
  *            | varint ranges { bool has from, [bytes from] | bool has to, [bytes to]
  *                              | varint timestamp | varint count }
@@ -17,11 +21,11 @@
 import { assert } from '../base/assert.ts'
 import { ByteReader, ByteWriter } from '../base/byte-codec.ts'
 import { timestamp } from '../base/ids.ts'
-import type { CoreOp, CorePart, CoreWrite } from '../database/core.ts'
+import type { CoreOp, CorePart, CoreScan, CoreWrite } from '../database/core.ts'
 import { noAdditions, readAdditions, writeAdditions } from '../shard/additions/addition.ts'
 
 /** Below this size, copying is cheaper than transferring. */
-const transferBytesMin = 16 * 1024
+const transferBytesMin = 4096
 
 /** Shared by all calls, because a new buffer costs as much as the packing. */
 const writer = /* @__PURE__ */ new ByteWriter(1024)
@@ -45,13 +49,67 @@ export const ownPart = ({ space, ops, additions, checks, ranges, state }: CorePa
 
 export function packKeys(keys: readonly Uint8Array[]): Uint8Array {
   writer.reset()
+  writeKeys(keys)
+  return writer.finish()
+}
+
+function writeKeys(keys: readonly Uint8Array[]): void {
   writer.varint(keys.length)
   for (const key of keys) writer.bytes(key)
-  return writer.finish()
 }
 
 export function unpackKeys(packed: Uint8Array): Uint8Array[] {
   return unpack(packed, reader => list(reader, () => reader.bytes()))
+}
+
+const scanFlags = ['reverse', 'keysOnly', 'isWhole', 'resumes', 'last', 'stepwise', 'once', 'apart'] as const
+
+export function packScan(request: CoreScan): Uint8Array {
+  const { from, to, follow, continuation, with: keys } = request
+  writer.reset()
+  writer.text(request.consistency).f64(request.maxStalenessMs).f64(request.timeoutMs).f64(request.limit)
+  writer.varint(scanFlags.reduce((flags, name, bit) => (request[name] ? flags | (1 << bit) : flags), 0))
+  writer.text(request.count ?? '').text(request.snapshot ?? '')
+  for (const key of [from, to, follow]) {
+    writer.bool(key !== undefined)
+    if (key !== undefined) writer.bytes(key)
+  }
+  writer.bool(keys !== undefined)
+  if (keys !== undefined) writeKeys(keys)
+  writer.bool(continuation !== undefined)
+  if (continuation !== undefined) writer.text(continuation.snapshot).bytes(continuation.after)
+  return writer.finish()
+}
+
+/** The type names every field, so that a new one does not compile until it is packed. */
+export function unpackScan(packed: Uint8Array): Required<Omit<CoreScan, 'mayFallBack'>> {
+  return unpack(packed, reader => {
+    const consistency = reader.name() as CoreScan['consistency']
+    const [maxStalenessMs, timeoutMs, limit, flags] = [reader.f64(), reader.f64(), reader.f64(), reader.varint()]
+    const has = (name: (typeof scanFlags)[number]): boolean => (flags & (1 << scanFlags.indexOf(name))) !== 0
+    const key = (): Uint8Array | undefined => (reader.bool() ? reader.bytes() : undefined)
+    return {
+      consistency,
+      maxStalenessMs,
+      timeoutMs,
+      limit,
+      reverse: has('reverse'),
+      keysOnly: has('keysOnly'),
+      isWhole: has('isWhole'),
+      resumes: has('resumes'),
+      last: has('last'),
+      stepwise: has('stepwise'),
+      once: has('once'),
+      apart: has('apart'),
+      count: (reader.name() || undefined) as CoreScan['count'],
+      snapshot: reader.text() || undefined,
+      from: key(),
+      to: key(),
+      follow: key(),
+      with: reader.bool() ? list(reader, () => reader.bytes()) : undefined,
+      continuation: reader.bool() ? { snapshot: reader.text(), after: reader.bytes() } : undefined,
+    }
+  })
 }
 
 export function packWrite({

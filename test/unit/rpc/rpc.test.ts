@@ -1,11 +1,13 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
+import fc from 'fast-check'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { errorToRecord, HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import type { DatabaseEvent, Signaling } from '../../../src/database/api/types.ts'
-import type { Core, CoreJoin, CoreMirror } from '../../../src/database/core.ts'
+import type { Core, CoreJoin, CoreMirror, CoreScan } from '../../../src/database/core.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { connectCore } from '../../../src/rpc/client.ts'
+import { packScan, unpackScan } from '../../../src/rpc/pack.ts'
 import { isPush, openingCall, protocolVersion, type RpcPort } from '../../../src/rpc/protocol.ts'
 import { exposeCore } from '../../../src/rpc/service.ts'
 import { MemoryCore, testClock } from '../../conformance/memory-core.ts'
@@ -248,6 +250,46 @@ describe('messages', () => {
     // A loop that calls for long must not keep the other side waiting.
     await Promise.all(Array.from({ length: 1000 }, () => remote.getMany([], read)))
     expect(posting.mock.calls.length).toBeGreaterThan(10)
+  })
+
+  test('have every field of a scan', () => {
+    const [key, flag, name] = [fc.uint8Array(), fc.boolean(), fc.string({ minLength: 1 })]
+    const maybe = <T>(one: fc.Arbitrary<T>) => fc.option(one, { nil: undefined })
+    const ms = fc.double({ min: 0, noNaN: true })
+    const scan = fc.record<ReturnType<typeof unpackScan>>({
+      consistency: fc.constantFrom('linearizable', 'bounded', 'local'),
+      maxStalenessMs: ms,
+      timeoutMs: ms,
+      limit: fc.integer({ min: 1 }),
+      reverse: flag,
+      keysOnly: flag,
+      isWhole: flag,
+      resumes: flag,
+      last: flag,
+      stepwise: flag,
+      once: flag,
+      apart: flag,
+      count: fc.constantFrom(undefined, 'entries', 'values'),
+      snapshot: maybe(name),
+      from: maybe(key),
+      to: maybe(key),
+      follow: maybe(key),
+      with: maybe(fc.array(key)),
+      continuation: maybe(fc.record({ snapshot: name, after: key })),
+    })
+    fc.assert(fc.property(scan, request => void expect(unpackScan(packScan(request))).toEqual(request)))
+  })
+
+  test('for the next page of a scan leave at once', async () => {
+    const { remote, near } = await connected()
+    const posting = vi.spyOn(near, 'postMessage')
+    const range = { from: undefined, to: undefined, reverse: false, keysOnly: false, limit: 1 }
+    const scan = (continuation: CoreScan['continuation']) => codeOf(remote.scan({ ...read, ...range, continuation }))
+    const first = scan(undefined)
+    expect(posting).toHaveBeenCalledTimes(0)
+    const next = scan({ snapshot: 'gone', after: Uint8Array.of(0x51) })
+    expect(posting).toHaveBeenCalledTimes(1)
+    expect(await Promise.all([first, next])).toEqual(['resolved', 'SNAPSHOT_TOO_OLD'])
   })
 
   test('keep their order, also among calls that leave at once', async () => {
