@@ -17,7 +17,7 @@ import { LiveDocuments, type LiveDocumentsOptions } from './live-query.ts'
 import { rewriteSome } from './migration.ts'
 import { unrepeatableIn } from './migration-memory.ts'
 import { copyOfQuery, type GivenQuery, planWithoutCatalog } from './query.ts'
-import { countIn, encodeIds, findIn, getIn, type State } from './read.ts'
+import { countIn, encodeIds, findIn, getIn, planIn, type State } from './read.ts'
 import { countAtOnce, findAtOnce, peekDocuments, type ReadAtOnce } from './read-at-once.ts'
 import type { CollectionSpace } from './space.ts'
 import { assertNoPathColumn } from './survey.ts'
@@ -65,9 +65,10 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
   /** @throws VALIDATION for a query that is none, and as `Database.scan`. */
   async find(given?: GivenQuery, options?: ReadOptions): Promise<Fields[]> {
     const query = copyOfQuery(given)
-    return this.query(
+    return this.query<Fields[]>(
       query,
       options,
+      [],
       read => findAtOnce(read, query),
       state => findIn(state, this.definition, query),
     )
@@ -76,9 +77,10 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
   /** @throws As `find`. */
   async count(given?: GivenQuery, options?: ReadOptions): Promise<number> {
     const query = copyOfQuery(given)
-    return this.query(
+    return this.query<number>(
       query,
       options,
+      0,
       read => countAtOnce(read, query),
       state => countIn(state, this.definition, query),
     )
@@ -170,10 +172,14 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
     )
   }
 
-  /** @param atOnce Undefined if one message is not enough. */
+  /**
+   * @param none The result if there is no such collection.
+   * @param atOnce Undefined if one message is not enough.
+   */
   private async query<T extends Fields[] | number>(
     query: GivenQuery | undefined,
     options: ReadOptions | undefined,
+    none: T,
     atOnce: (read: ReadAtOnce) => Promise<T | undefined>,
     inOneState: (state: State) => Promise<T>,
   ): Promise<T> {
@@ -181,6 +187,11 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
     const { core, source, catalogs } = this.space
     const { definition } = this
     const reading = readFrom(source, read, async read => {
+      // The first query reads the catalog, so that it can take the short way, too.
+      if (catalogs.newest === undefined) {
+        const { plan } = await planIn({ source, options: read, lock, catalogs, isOne: false }, definition, query)
+        if (plan === undefined) return none
+      }
       const inSnapshot = (): Promise<T> => this.inSnapshot({ options: read, lock }, inOneState)
       const found =
         (await atOnce({ core, catalogs, definition, options: read })) ??
@@ -196,12 +207,12 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
     { options, lock }: Pick<State, 'options' | 'lock'>,
     read: (state: State) => Promise<T>,
   ): Promise<T> {
-    const { core, source, catalogs } = this.space
+    const { core, source, catalogs, isGuest } = this.space
     const untilMs = core.clock.now() + options.timeoutMs
     for (let left = lostSnapshotsMax; ; left--) {
       const state = new CoreStateReader(core, await core.snapshot(options), () => source.ended())
       try {
-        return await read({ source: state, options, lock, catalogs, isOne: true, counts: true })
+        return await read({ source: state, options, lock, catalogs, isOne: true, counts: true, readsAhead: !isGuest })
       } catch (error) {
         // It ends with the tab that holds the database, or with a guest's connection. The caller
         // has asked for no snapshot, so any other state will do.
@@ -224,6 +235,7 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
     const { space } = this
     const found = await read()
     if (typeof found === 'number' || consistency !== 'linearizable' || space.isGuest) return found
+    if (this.definition.version === 1 && includes.length === 0) return found
     let hasStored = false
     for (const [definition, documents] of partsOf(this.definition, includes, found)) {
       const drawn = definition.version === 1 ? [] : await unrepeatableIn(documents)

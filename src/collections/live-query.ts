@@ -22,7 +22,7 @@ import type { LiveCollection } from './live-collection.ts'
 import { LiveIncluded } from './live-included.ts'
 import { LiveRows, type Row } from './live-rows.ts'
 import type { GivenQuery, QueryPlan } from './query.ts'
-import { documentsOf, planIn } from './read.ts'
+import { planIn, visitDocuments } from './read.ts'
 import type { CollectionSpace } from './space.ts'
 import { documentOf } from './stored-document.ts'
 
@@ -179,11 +179,11 @@ export class LiveDocuments implements LiveQuery {
     const watched = plan === undefined || most === 0 ? [ofCatalog] : [ofCatalog, ...watchedBy(plan)]
     this.ranges = new RangeSet(watched)
     if (plan !== undefined && most > 0) {
-      for await (const document of documentsOf(state, this.definition, plan, most + 1)) {
+      await visitDocuments(state, this.definition, plan, most + 1, document => {
         const id = encodeId(document[key], key)
         rows.push({ owner: this, place: plan.place(document, id) ?? id, id: keyText(id), document })
-        if (rows.length > most) break
-      }
+        return rows.length <= most
+      })
     }
     const hasMore = rows.length > most
     if (hasMore) rows.pop()

@@ -1,7 +1,7 @@
 /** The entries in the ranges of a query, in its order. Each range is read only as far as needed. */
 import { equalBytes } from '../base/bytes.ts'
 import { partitionPoint } from '../base/search.ts'
-import type { CoreReadOptions, CoreScan } from '../database/core.ts'
+import type { CorePage, CoreReadOptions, CoreScan } from '../database/core.ts'
 import { EntryReader, lastKey } from '../database/entries.ts'
 import type { ReadSource } from '../database/reader.ts'
 import { pageEntries } from '../database/scan.ts'
@@ -28,6 +28,11 @@ export interface Paging {
   readonly keysOnly?: boolean
   /** The caller needs the state of each page, also of the last. */
   readonly stepwise?: boolean
+  /**
+   * Until so many entries are read, the next page is asked for before the caller gets the present
+   * one. A worker then reads while the page decodes. Default: 0.
+   */
+  readonly ahead?: number
 }
 
 export interface IndexEntry {
@@ -50,20 +55,28 @@ export const pagingOf = (plan: QueryPlan, documents: number): Paging => ({
   size: plan.filter === undefined ? Math.min(entriesFor(plan, documents), pageEntries) : pageEntries,
 })
 
-const grown = (size: number): number => Math.min(4 * size, pageEntries)
+const grown = (size: number): number => Math.max(size, Math.min(4 * size, pageEntries))
 
 export async function* pagesIn(
   { source, options, lock }: EntrySource,
   { from, to }: Pick<QueryRange, 'from' | 'to'>,
-  { reverse, size, keysOnly = false, stepwise = false }: Paging,
+  { reverse, size, keysOnly = false, stepwise = false, ahead = 0 }: Paging,
 ): AsyncGenerator<{ readonly page: EntryReader; readonly snapshot: string }, undefined, undefined> {
-  let continuation: CoreScan['continuation']
-  for (let limit = size; ; limit = grown(limit)) {
-    const request = { ...options, from, to, reverse, keysOnly, limit, continuation, stepwise }
-    const { entries, snapshot, done } = await source.pageOf(request, lock)
+  let limit = size
+  const ask = async (continuation?: CoreScan['continuation']): Promise<CorePage> =>
+    source.pageOf({ ...options, from, to, reverse, keysOnly, limit, continuation, stepwise }, lock)
+  let asked = ask()
+  for (let read = 0; ; ) {
+    const { entries, snapshot, done } = await asked
+    read += entries.count
+    limit = grown(limit)
+    const askNext = () => ask({ snapshot, after: lastKey(entries) })
+    const early = !done && read < ahead ? askNext() : undefined
+    // The caller may fail on the present page, and never wait for this one.
+    early?.catch(() => {})
     yield { page: new EntryReader(entries), snapshot }
     if (done) return undefined
-    continuation = { snapshot, after: lastKey(entries) }
+    asked = early ?? askNext()
   }
 }
 

@@ -28,6 +28,9 @@ import { matchesIn } from './words/read-matches.ts'
 /** The most entries that the core counts in one message. */
 export const countedAtOnce = 10_000
 
+/** Of a page that is read ahead. Decoding it takes a few milliseconds. */
+const documentsAhead = 1024
+
 /** One state of a space, with the options of the call that reads it. */
 export interface State extends EntrySource {
   readonly catalogs: CatalogMemory
@@ -35,6 +38,8 @@ export interface State extends EntrySource {
   readonly isOne: boolean
   /** The source can count entries where they are. */
   readonly counts?: boolean
+  /** Reads have no effect and no budget, so a page may be asked for before it is needed. */
+  readonly readsAhead?: boolean
   /** Default: `documentOf`. */
   readonly decode?: (entry: EntryReader, definition: Definition) => Fields | Promise<Fields>
 }
@@ -76,11 +81,10 @@ export async function findIn(given: State, definition: Definition, query: GivenQ
   const found: Fields[] = []
   if (plan === undefined || plan.limit === 0) return found
   const state = await stateFor(given, plan)
-  for await (const document of documentsOf(state, definition, plan, plan.limit)) {
-    if (plan.filter !== undefined && !plan.filter(document)) continue
-    found.push(document)
-    if (found.length >= plan.limit) break
-  }
+  await visitDocuments(state, definition, plan, plan.limit, document => {
+    if (plan.filter === undefined || plan.filter(document)) found.push(document)
+    return found.length < plan.limit
+  })
   return plan.includes.length === 0 ? found : rowsFor(state, new Included(plan.includes, catalog), found)
 }
 
@@ -91,8 +95,10 @@ export async function countIn(given: State, definition: Definition, query: Given
   const state = await stateFor(given, plan)
   let count = 0
   if ((index !== undefined && index.state !== 'ready') || plan.verifies || continues || filter || condition) {
-    for await (const document of documentsOf(state, definition, plan, limit))
-      if ((filter === undefined || filter(document)) && ++count >= limit) break
+    await visitDocuments(state, definition, plan, limit, document => {
+      if (filter === undefined || filter(document)) count++
+      return count < limit
+    })
     return count
   }
   const paging = pagingOf(plan, limit)
@@ -179,41 +185,50 @@ async function rowsFor<D extends Fields | undefined>(state: State, included: Inc
   return documents.map(document => document && included.rowOf(document)) as D[]
 }
 
+/** Returns whether the caller wants more. */
+type Visit = (document: Fields) => boolean
+
 /**
- * In the order of the query, without its limit and filter.
- * @param wanted How many the caller will probably take.
+ * Visits the documents in the order of the query, without its limit and filter. Not a generator,
+ * whose promises for each document would cost as much as decoding it.
+ * @param wanted How many the caller takes at least, if there are so many.
  */
-export async function* documentsOf(
+export async function visitDocuments(
   state: State,
   definition: Definition,
   plan: QueryPlan,
   wanted: number,
-): AsyncGenerator<Fields, undefined, undefined> {
+  visit: Visit,
+): Promise<void> {
   const { index, ranges } = plan
-  if (ranges.length === 0) return undefined
-  const paging = pagingOf(plan, wanted)
+  if (ranges.length === 0) return
+  const paging = { ...pagingOf(plan, wanted), ahead: state.readsAhead ? wanted : 0 }
   if (index === undefined) {
-    for await (const { page } of pagesIn(state, ranges[0]!, paging)) {
+    const size = Math.max(paging.size, Math.min(paging.ahead, documentsAhead))
+    for await (const { page } of pagesIn(state, ranges[0]!, { ...paging, size })) {
       while (page.next()) {
-        const document = await documentAt(state, page, definition)
-        if (plan.accepts(document)) yield document
+        const read = documentAt(state, page, definition)
+        const document = read instanceof Promise ? await read : read
+        if (plan.accepts(document) && !visit(document)) return
       }
     }
-  } else if (index.state !== 'ready') yield* documentsInOrder(state, definition, plan)
-  else if (plan.terms.length < 2 || state.lock !== undefined) yield* documentsByIndex(state, definition, plan, paging)
-  else yield* matchesIn(state, plan, wanted, entry => documentAt(state, entry, definition))
-  return undefined
+  } else if (index.state !== 'ready') await visitSorted(state, definition, plan, visit)
+  else if (plan.terms.length < 2 || state.lock !== undefined) await visitByIndex(state, definition, plan, paging, visit)
+  else
+    for await (const document of matchesIn(state, plan, wanted, entry => documentAt(state, entry, definition)))
+      if (!visit(document)) return
 }
 
 const documentAt = ({ decode }: State, entry: EntryReader, definition: Definition): Fields | Promise<Fields> =>
   decode?.(entry, definition) ?? documentOf(entry, definition)
 
-async function* documentsByIndex(
+async function visitByIndex(
   state: State,
   definition: Definition,
   plan: QueryPlan,
   paging: Paging,
-): AsyncGenerator<Fields, undefined, undefined> {
+  visit: Visit,
+): Promise<void> {
   const { collection } = plan
   const prefix = prefixOf(collection.number)
   const stepwise = isMoving(state)
@@ -232,23 +247,19 @@ async function* documentsByIndex(
       const isExact = state.isOne && plan.index?.empties === undefined
       assert(documents.present || !isExact, 'a ready index has entries of existing documents only')
       if (!documents.present) continue
-      const document = await (state.decode?.(documents, definition) ?? storedFields(documents, collection.name))
+      const read = state.decode?.(documents, definition) ?? storedFields(documents, collection.name)
+      const document = read instanceof Promise ? await read : read
       const isHere =
         plan.verifies || plan.hasSeveral(document)
           ? compareBytes(plan.place(document, id) ?? prefix, place) === 0
           : plan.accepts(document)
-      if (isHere) yield document
+      if (isHere && !visit(document)) return
     }
   }
-  return undefined
 }
 
 /** Reads the whole collection, and puts what the query selects in the order of its index. */
-async function* documentsInOrder(
-  state: State,
-  definition: Definition,
-  plan: QueryPlan,
-): AsyncGenerator<Fields, undefined, undefined> {
+async function visitSorted(state: State, definition: Definition, plan: QueryPlan, visit: Visit): Promise<void> {
   const found: { readonly document: Fields; readonly place: Uint8Array }[] = []
   const paging = { reverse: false, size: pageEntries }
   for await (const { page } of pagesIn(state, rowsOf(plan.collection.number), paging)) {
@@ -260,6 +271,5 @@ async function* documentsInOrder(
     }
   }
   found.sort((a, b) => plan.compare(a.place, b.place))
-  for (const { document } of found) yield document
-  return undefined
+  for (const { document } of found) if (!visit(document)) return
 }

@@ -47,8 +47,8 @@ const mutations: readonly Mutation[] = [
     file: 'src/collections/read.ts',
     edits: [
       [
-        "else if (index.state !== 'ready') yield*",
-        `else if (index.state !== 'ready' && !(index.number < 0xffff && ${without('K7')})) yield*`,
+        "else if (index.state !== 'ready') await",
+        `else if (index.state !== 'ready' && !(index.number < 0xffff && ${without('K7')})) await`,
       ],
     ],
   },
