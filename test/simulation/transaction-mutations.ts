@@ -106,8 +106,8 @@ export const transactionMutations: readonly TransactionMutation[] = [
     file: 'src/database/transaction/transaction.ts',
     edits: [
       [
-        'if (!this.committing) this.finish(over)',
-        'if (!this.committing && this.end === undefined) await this.commit().catch(() => this.finish(over))',
+        'if (!this.committing) this.finish(over())',
+        'if (!this.committing && this.end === undefined) await this.commit().catch(() => this.finish(over()))',
       ],
     ],
     workload: 'list-append',
