@@ -21,7 +21,7 @@ import { assert } from './assert.ts'
 import { copyBytes, copyInto, handBytesMax, viewOf } from './bytes.ts'
 import { hexPair, id128Text } from './hex.ts'
 import { giveBackMemory, takeMemory } from './spare-memory.ts'
-import { decodeName, decodeText, encodeTextInto, textBytes } from './text.ts'
+import { decodeName, decodeText, encodeAsciiInto, encodeTextInto, textBytes } from './text.ts'
 
 const two32 = 0x1_0000_0000
 /**
@@ -138,6 +138,14 @@ export class ByteWriter {
   }
 
   text(text: string): this {
+    const before = this.length
+    // Most texts are ASCII, and need no first pass for their length.
+    this.varint(text.length).reserve(text.length)
+    if (encodeAsciiInto(text, this.buffer, this.used)) {
+      this.used += text.length
+      return this
+    }
+    this.used = this.start + before
     const length = textBytes(text)
     this.varint(length)
     this.reserve(length)

@@ -90,7 +90,7 @@ export function concatBytes(...parts: readonly Uint8Array[]): Uint8Array {
   const whole = new Uint8Array(length)
   let at = 0
   for (const part of parts) {
-    whole.set(part, at)
+    copyInto(whole, at, part, 0, part.length)
     at += part.length
   }
   return whole

@@ -7,6 +7,7 @@ import { equalBytes } from './bytes.ts'
 import { fnv1a } from './fnv1a.ts'
 
 const fewMax = 8
+const slotsAtFirst = 64
 const argumentsMax = 4096
 
 /** One character a byte: equal keys give equal strings, and strings sort as the keys do. */
@@ -24,11 +25,10 @@ export class KeyMap<V> {
   private keys: Uint8Array[] = none
   private held: V[] = none
   /**
-   * Maps a hash to the position of the last key that has it; undefined while there are few keys.
+   * A hash table with linear probing; undefined while there are few keys. A slot is two numbers:
+   * the position of a key plus one, or 0 if the slot is free, and the hash of that key.
    */
-  private places: Map<number, number> | undefined
-  /** With `places`: for each key, the position of the previous key with the same hash, or -1. */
-  private before: number[] = none
+  private slots: Int32Array | undefined
 
   get size(): number {
     return this.keys.length
@@ -40,14 +40,16 @@ export class KeyMap<V> {
   }
 
   get(key: Uint8Array): V | undefined {
-    const place = this.places === undefined ? this.lookThrough(key) : this.lookUp(this.places, key, hashOf(key))
+    const { slots } = this
+    const place = slots === undefined ? this.lookThrough(key) : slots[this.slotOf(slots, key, hashOf(key))]! - 1
     return place < 0 ? undefined : this.held[place]
   }
 
   set(key: Uint8Array, value: V): void {
-    const { places } = this
-    const hash = places === undefined ? 0 : hashOf(key)
-    const place = places === undefined ? this.lookThrough(key) : this.lookUp(places, key, hash)
+    const { slots } = this
+    const hash = slots === undefined ? 0 : hashOf(key)
+    const slot = slots === undefined ? 0 : this.slotOf(slots, key, hash)
+    const place = slots === undefined ? this.lookThrough(key) : slots[slot]! - 1
     if (place >= 0) {
       this.held[place] = value
       return
@@ -58,19 +60,18 @@ export class KeyMap<V> {
       this.held = [value]
       return
     }
-    this.keys.push(key)
     this.held.push(value)
-    if (places !== undefined) this.index(places, hash, this.keys.length - 1)
-    else if (this.keys.length > fewMax) {
-      this.places = new Map()
-      this.before = []
-      for (const [at, one] of this.keys.entries()) this.index(this.places, hashOf(one), at)
+    const size = this.keys.push(key)
+    if (slots !== undefined) {
+      slots[slot] = size
+      slots[slot + 1] = hash
+      // At most half of the slots are used.
+      if (4 * size > slots.length) this.slots = grown(slots)
+    } else if (size > fewMax) {
+      const first = new Int32Array(2 * slotsAtFirst)
+      for (let at = 0; at < size; at++) occupy(first, at + 1, hashOf(this.keys[at]!))
+      this.slots = first
     }
-  }
-
-  private index(places: Map<number, number>, hash: number, place: number): void {
-    this.before.push(places.get(hash) ?? -1)
-    places.set(hash, place)
   }
 
   private lookThrough(key: Uint8Array): number {
@@ -80,18 +81,40 @@ export class KeyMap<V> {
     return -1
   }
 
-  private lookUp(places: Map<number, number>, key: Uint8Array, hash: number): number {
-    let place = places.get(hash) ?? -1
-    while (place >= 0 && !equalBytes(this.keys[place] as Uint8Array, key)) place = this.before[place] as number
-    return place
+  /** The slot that has this key, or else the free one where it belongs. */
+  private slotOf(slots: Int32Array, key: Uint8Array, hash: number): number {
+    const mask = slots.length - 2
+    for (let slot = hash & mask; ; slot = (slot + 2) & mask) {
+      const place = slots[slot]! - 1
+      if (place < 0 || (slots[slot + 1] === hash && equalBytes(this.keys[place]!, key))) return slot
+    }
   }
+}
+
+function grown(slots: Int32Array): Int32Array {
+  const larger = new Int32Array(4 * slots.length)
+  for (let slot = 0; slot < slots.length; slot += 2)
+    if (slots[slot] !== 0) occupy(larger, slots[slot]!, slots[slot + 1]!)
+  return larger
+}
+
+function occupy(slots: Int32Array, number: number, hash: number): void {
+  const mask = slots.length - 2
+  let slot = hash & mask
+  while (slots[slot] !== 0) slot = (slot + 2) & mask
+  slots[slot] = number
+  slots[slot + 1] = hash
 }
 
 /** Never changed. */
 const none: never[] = []
 
 /**
- * Masked to 30 bits, so that V8 keeps it as a small integer. Callers that force hash collisions
- * slow down only their own transactions, whose size is bounded.
+ * The low bits choose the slot, and those of FNV-1a depend only on the low bits of each byte, so
+ * the high ones are mixed in. Callers that force hash collisions slow down only their own
+ * transactions, whose size is bounded.
  */
-const hashOf = (key: Uint8Array): number => fnv1a(key) >>> 2
+function hashOf(key: Uint8Array): number {
+  const hash = fnv1a(key)
+  return (hash ^ (hash >>> 15)) & 0x3fff_ffff
+}

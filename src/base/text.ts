@@ -85,6 +85,31 @@ export function encodeTextInto(text: string, target: Uint8Array, offset: number)
   return at
 }
 
+/** What the core uses of the host's `TextEncoder`. */
+interface HostEncoder {
+  encodeInto(text: string, target: Uint8Array): { readonly read: number }
+}
+
+const hostEncoder = new (globalThis as unknown as { TextEncoder: new () => HostEncoder }).TextEncoder()
+/** Shorter texts are encoded faster by hand. */
+const hostUnitsMin = 256
+
+/**
+ * Writes at `offset`, where `text.length` bytes must be free. Returns false if the text is not
+ * ASCII; those bytes then have any content.
+ */
+export function encodeAsciiInto(text: string, target: Uint8Array, offset: number): boolean {
+  const { length } = text
+  if (length >= hostUnitsMin)
+    return hostEncoder.encodeInto(text, target.subarray(offset, offset + length)).read === length
+  for (let i = 0; i < length; i++) {
+    const unit = text.charCodeAt(i)
+    if (unit >= 0x80) return false
+    target[offset + i] = unit
+  }
+  return true
+}
+
 export function encodeText(text: string): Uint8Array {
   const bytes = new Uint8Array(textBytes(text))
   encodeTextInto(text, bytes, 0)

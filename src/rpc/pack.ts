@@ -23,6 +23,7 @@ import { ByteReader, ByteWriter } from '../base/byte-codec.ts'
 import { timestamp } from '../base/ids.ts'
 import type { CoreOp, CorePart, CoreScan, CoreWrite } from '../database/core.ts'
 import { noAdditions, readAdditions, writeAdditions } from '../shard/additions/addition.ts'
+import type { WriteCheck } from '../shard/state-machine/command.ts'
 
 /** Below this size, copying is cheaper than transferring. */
 const transferBytesMin = 4096
@@ -124,7 +125,9 @@ export function packWrite({
 }: CoreWrite): Uint8Array {
   writer.reset()
   writer.varint(checks.length)
-  for (const { key, at } of checks) writer.bytes(key).varint(at)
+  // No loops here: V8 would compile one in the middle of a large write, before it has seen the code
+  // behind it. Each small write after that would enter this code and leave it again, at high cost.
+  checks.forEach(packCheck)
   writer.varint(ranges.length)
   for (const { from, to, at, count } of ranges) {
     for (const bound of [from, to]) {
@@ -134,10 +137,7 @@ export function packWrite({
     writer.varint(at).varint(count)
   }
   writer.varint(ops.length)
-  for (const op of ops) {
-    writer.bool(op.type === 'put').bytes(op.key)
-    if (op.type === 'put') writer.bytes(op.value)
-  }
+  ops.forEach(packOp)
   writeAdditions(writer, additions)
   writer.bool(state !== undefined)
   if (state !== undefined) writer.text(state)
@@ -146,6 +146,15 @@ export function packWrite({
   writer.bool(idempotencyKey !== undefined)
   if (idempotencyKey !== undefined) writer.text(idempotencyKey)
   return writer.varint(Math.ceil(timeoutMs)).finish()
+}
+
+function packCheck({ key, at }: WriteCheck): void {
+  writer.bytes(key).varint(at)
+}
+
+function packOp(op: CoreOp): void {
+  writer.bool(op.type === 'put').bytes(op.key)
+  if (op.type === 'put') writer.bytes(op.value)
 }
 
 export function unpackWrite(packed: Uint8Array): CoreWrite {

@@ -55,8 +55,8 @@ export function encodeKey(key: Key, name: Name = 'key'): Uint8Array {
  * As `encodeKey`, for lookups that keep nothing of the key: the result is valid until the next key
  * is encoded.
  */
-export function encodeKeyBriefly(key: Key): Uint8Array {
-  const length = encodeToScratch(key, 'key')
+export function encodeKeyBriefly(key: Key, name: Name = 'key'): Uint8Array {
+  const length = encodeToScratch(key, name)
   const known = views[length]
   if (known !== undefined) return known
   const view = scratch.subarray(0, length)
@@ -75,15 +75,16 @@ function encodeToScratch(key: Key, name: Name): number {
 }
 
 function encodeParts(key: Key, name: Name): number {
-  const whole = !isArray(key)
-  const parts: readonly KeyPart[] = whole ? [key as KeyPart] : (key as readonly KeyPart[])
-  if (parts.length === 0) throw invalid(nameText(name), 'is empty: a key has at least one part')
+  if (!isArray(key)) return fitting(encodePart(0, key as KeyPart, name, -1), name)
+  if (key.length === 0) throw invalid(nameText(name), 'is empty: a key has at least one part')
   let at = 0
-  for (let i = 0; i < parts.length; i++) {
-    at = encodePart(at, parts[i] as KeyPart, name, whole ? -1 : i)
-    if (at > keyBytesMax) throw tooLarge(name)
-  }
+  for (let i = 0; i < key.length; i++) at = fitting(encodePart(at, key[i] as KeyPart, name, i), name)
   return at
+}
+
+function fitting(length: number, name: Name): number {
+  if (length > keyBytesMax) throw tooLarge(name)
+  return length
 }
 
 /**
@@ -91,6 +92,7 @@ function encodeParts(key: Key, name: Name): number {
  * byte is escaped.
  */
 const scratch = new Uint8Array(keyBytesMax + 2 * (3 * keyBytesMax) + 16)
+const scratchView = new DataView(scratch.buffer)
 const float = new DataView(new ArrayBuffer(8))
 /** Views of `scratch` by their length, because making one takes longer than encoding a key. */
 const views = Array.from({ length: keyBytesMax + 1 }, (): Uint8Array | undefined => undefined)
@@ -156,8 +158,10 @@ function escapeText(from: number, text: string): number {
 
 function orderedNumber(at: number, value: number): number {
   float.setFloat64(0, value === 0 ? 0 : value) // -0 is 0
-  const negative = float.getUint8(0) >= 0x80
-  for (let i = 0; i < 8; i++) scratch[at + i] = float.getUint8(i) ^ (negative ? 0xff : i === 0 ? 0x80 : 0)
+  const high = float.getInt32(0)
+  const flip = high >> 31
+  scratchView.setInt32(at, high ^ (flip | 0x8000_0000))
+  scratchView.setInt32(at + 4, float.getInt32(4) ^ flip)
   return at + 8
 }
 

@@ -85,8 +85,7 @@ const bytesPerSecond = 64 * 1024
 
 /** What a write with these changes is given beyond a time limit that its caller has not set. */
 export function transferMs(ops: readonly CoreOp[]): number {
-  let bytes = 0
-  for (const op of ops) bytes += op.key.length + (op.type === 'put' ? op.value.length : 0)
+  const bytes = ops.reduce((sum, op) => sum + op.key.length + (op.type === 'put' ? op.value.length : 0), 0)
   return 1000 * Math.floor(bytes / bytesPerSecond)
 }
 

@@ -2,6 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { ByteReader, ByteWriter } from '../../../src/base/byte-codec.ts'
 import { concatBytes, equalBytes } from '../../../src/base/bytes.ts'
+import { encodeText } from '../../../src/base/text.ts'
 
 const safe = fc.oneof(
   fc.maxSafeNat(),
@@ -216,4 +217,18 @@ describe('byte writer and reader', () => {
     expect(() => writer.id128('0G'.repeat(16))).toThrow('bug')
     expect(() => writer.setU32(0, 1)).toThrow('bug')
   })
+})
+
+it('a text of any length has the bytes of encodeText, wherever its first wide character is', () => {
+  const ascii = fc.nat(300).map(length => 'a'.repeat(length))
+  const wide = fc.constantFrom('', '\u0080', '€', '😀', '\ud800')
+  const writer = new ByteWriter(8)
+  fc.assert(
+    fc.property(ascii, wide, fc.oneof(fc.constant(''), ascii), (...parts) => {
+      const whole = parts.join('')
+      const wanted = new ByteWriter().u8(1).bytes(encodeText(whole)).u8(2).finish()
+      expect(writer.u8(1).text(whole).u8(2).finishPiece()).toEqual(wanted)
+    }),
+    { numRuns: 1000 },
+  )
 })
