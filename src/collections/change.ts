@@ -7,10 +7,10 @@
  *     watcher of an index can count.
  * K4  `unique` is the check that the entry is absent.
  */
-import { concatBytes, equalBytes } from '../base/bytes.ts'
+import { equalBytes } from '../base/bytes.ts'
 import { HarmonyError, type Issue, isHarmonyError } from '../base/errors.ts'
 import { type Timestamp, timestamp } from '../base/ids.ts'
-import { type KeyMap, keyText } from '../base/key-map.ts'
+import { KeyMap } from '../base/key-map.ts'
 import { importRow } from '../database/backup/rows.ts'
 import type { CoreOp } from '../database/core.ts'
 import type { WriteCheck } from '../shard/state-machine/command.ts'
@@ -26,8 +26,9 @@ import {
 } from './catalog.ts'
 import type { Definition } from './definitions.ts'
 import { pathRefusal } from './dotted-names.ts'
+import type { Edit } from './edits.ts'
 import { assertReadable, type KnownCatalog } from './known-catalog.ts'
-import { assertEntriesFit, catalogKey, entryKeys, type Fields, isMissing, prefixBytes, prefixOf } from './layout.ts'
+import { assertEntriesFit, catalogKey, entryKeys, type Fields, isMissing, keyIn, prefixBytes } from './layout.ts'
 import { encodeDocument, isOutdated, type StoredBytes, storedFields } from './stored-document.ts'
 import { planTotals, type TotalsPlan, type TotalsWriter } from './totals/plan.ts'
 import { invalidDocument, listed } from './validation.ts'
@@ -99,7 +100,7 @@ export function planChange(
         ? withNewerSchema(known.catalog, definition)
         : known.catalog
   const collection = collectionIn(catalog, definition.name)!
-  const key = concatBytes(prefixOf(collection.number), id)
+  const key = keyIn(collection.number, id)
   const ops: CoreOp[] = []
   const checks: WriteCheck[] = [
     { key: catalogKey, at: known.at },
@@ -128,10 +129,11 @@ export function planChange(
   const contested: UniqueEntry[] = []
   for (const index of collection.indexes) {
     if (index.state === 'failed') continue
-    const before = keysIn(index, former, id)
-    const after = keysIn(index, document, id)
-    for (const [text, entry] of before) {
-      if (after.has(text)) continue
+    const before = former === undefined ? none : entryKeys(index, former, id)
+    const after = document === undefined ? none : entryKeys(index, document, id)
+    const stays = sharedBy(before, after)
+    for (const entry of before) {
+      if (stays(entry)) continue
       if (index.state === 'building') {
         // The document may have no entry yet. In a unique index, the entry may be that of another
         // document.
@@ -142,8 +144,8 @@ export function planChange(
       }
       ops.push({ type: 'delete', key: entry })
     }
-    for (const [text, entry] of after) {
-      if (before.has(text)) {
+    for (const entry of after) {
+      if (stays(entry)) {
         // Unique values hold during a migration, so a rewritten document must have its entries.
         if (!index.unique || index.state !== 'building' || !isOutdated(stored!, definition)) continue
         const seen = entries.get(entry)
@@ -180,12 +182,30 @@ export function planChange(
   return { id, ops, entriesFrom, checks, unseen, contested, collection, creates, level, additions, isBounded, awaited }
 }
 
+/** Adds the keys that the plan for this edit is likely to need, beside the catalog. */
+export function keysToRead(
+  catalog: Catalog,
+  collection: StoredCollection,
+  { id, likely }: Edit,
+  keys: Uint8Array[],
+): void {
+  keys.push(keyIn(collection.number, id))
+  for (const index of collection.indexes) {
+    if (likely === undefined || index.state === 'failed' || (!index.unique && index.to === undefined)) continue
+    for (const entry of entryKeys(index, likely, id)) {
+      if (index.unique) keys.push(entry)
+      const target = index.to === undefined ? undefined : targetOf(catalog, index.to, entry, id)
+      if (target !== undefined) keys.push(target)
+    }
+  }
+}
+
 /** The key of the document to which an entry refers; undefined if its column is missing. */
 function targetOf(catalog: Catalog, to: string, entry: Uint8Array, id: Uint8Array): Uint8Array | undefined {
   const column = entry.subarray(prefixBytes, entry.length - id.length)
   if (isMissing(column)) return undefined
   // No collection has the number 0.
-  return concatBytes(prefixOf(collectionIn(catalog, to)?.number ?? 0), column)
+  return keyIn(collectionIn(catalog, to)?.number ?? 0, column)
 }
 
 /**
@@ -197,7 +217,7 @@ export function assertIndexable({ name, indexes }: Definition, document: Fields,
     const refusal = pathRefusal(name, index, document)
     if (refusal !== undefined) throw refusal
     try {
-      assertEntriesFit({ ...index, number: 0 }, document, id)
+      assertEntriesFit(index, document, id)
     } catch (error) {
       if (isHarmonyError(error, 'TOO_LARGE'))
         throw new HarmonyError(
@@ -213,12 +233,17 @@ export function assertIndexable({ name, indexes }: Definition, document: Fields,
   }
 }
 
-function keysIn(index: StoredIndex, document: Fields | undefined, id: Uint8Array): ReadonlyMap<string, Uint8Array> {
-  if (document === undefined) return none
-  return new Map(entryKeys(index, document, id).map(key => [keyText(key), key]))
+/** Returns the test whether an entry of one list is in both. */
+function sharedBy(before: readonly Uint8Array[], after: readonly Uint8Array[]): (entry: Uint8Array) => boolean {
+  if (before.length === 0 || after.length === 0) return isNever
+  const isShared = new KeyMap<boolean>()
+  for (const entry of before) isShared.set(entry, false)
+  for (const entry of after) if (isShared.get(entry) !== undefined) isShared.set(entry, true)
+  return entry => isShared.get(entry) === true
 }
 
-const none: ReadonlyMap<string, Uint8Array> = new Map()
+const isNever = (): boolean => false
+const none: readonly Uint8Array[] = []
 
 /** How often to ask whether a prepared transaction was decided. */
 export const heldPauseMs = 200

@@ -76,7 +76,8 @@ export function filledIn(made: unknown, given: unknown, path: Path = [], found: 
   const isList = isArray(made) && isArray(given) && made.length === given.length
   if (!isList && !(isRecord(made) && isRecord(given))) return found
   for (const name of Object.keys(made as Fields)) {
-    const [value, input] = [(made as Fields)[name], fieldOf(given, name)]
+    const value = (made as Fields)[name]
+    const input = fieldOf(given, name)
     if (value === undefined || (input !== undefined && typeof value !== 'object')) continue
     const at = [...path, isList ? Number(name) : name]
     if (input === undefined) found.push([at, value])

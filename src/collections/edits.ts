@@ -28,6 +28,8 @@ export interface Edit {
   readonly kind: 'insert' | 'put' | 'update' | 'delete' | 'rewrite'
   /** The schema has filled in values, and an earlier call may have stored other ones. */
   readonly mayDiffer?: boolean
+  /** What it is likely to store, if that is known without the stored document. */
+  readonly likely?: Fields
   /**
    * Returns what to store in place of the document that there is. Undefined: nothing.
    * @param bytes That document before its migration, if they are at hand.
@@ -57,7 +59,7 @@ export function insertedOf(definition: Definition, document: Fields, mayDiffer =
     const message = `"${name}" already has a document with the ${key} ${shown(document[key])}`
     throw new HarmonyError('EXISTS', message, { issues: [{ message: 'is taken', path: [key] }] })
   }
-  return { id: idOf(definition, document), kind: 'insert', decide, mayDiffer }
+  return { id: idOf(definition, document), kind: 'insert', decide, mayDiffer, likely: document }
 }
 
 /** @throws VALIDATION, and so does the edit. */
@@ -81,7 +83,7 @@ export function replacedOf(definition: Definition, made: Fields, given = made): 
   const isPassed = (name: string): boolean => name !== definition.key
   const decide = (stored: Fields | undefined): Soon<Fields> =>
     stored === undefined ? withoutUndefined(made) : carriedOut(revised(definition, { stored, given, made, isPassed }))
-  return { id: idOf(definition, made), kind: 'put', decide }
+  return { id: idOf(definition, made), kind: 'put', decide, likely: made }
 }
 
 /** Stores a document that has been validated. */
@@ -89,6 +91,7 @@ export const storeOf = (definition: Definition, document: Fields): Edit => ({
   id: idOf(definition, document),
   kind: 'put',
   decide: () => document,
+  likely: document,
 })
 
 /**

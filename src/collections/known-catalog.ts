@@ -1,4 +1,5 @@
 /** The newest catalog that a handle has read, decoded once. */
+import { compareParts, copyBytes } from '../base/bytes.ts'
 import { HarmonyError } from '../base/errors.ts'
 import { type Timestamp, timestamp } from '../base/ids.ts'
 import { EntryReader, type PackedEntries } from '../database/entries.ts'
@@ -21,6 +22,7 @@ export class CatalogMemory {
   readonly lineage: () => string
   private known: KnownCatalog | undefined
   private knownIn = ''
+  private last: { readonly bytes: Uint8Array; readonly catalog: Catalog } | undefined
 
   constructor(newest?: KnownCatalog, expected: readonly string[] = [], lineage = () => '') {
     this.expected = expected
@@ -45,12 +47,21 @@ export class CatalogMemory {
     const at = entry.timestamp()
     const { newest } = this
     if (at > 0 && at === newest?.at) return newest
-    const known = entry.present ? { catalog: decodeCatalog(entry.bytes, entry.valueFrom, entry.valueTo), at } : none
+    const known = entry.present ? { catalog: this.decoded(entry), at } : none
     const missing = this.expected.find(name => collectionIn(known.catalog, name) === undefined)
     if (missing !== undefined)
       throw new HarmonyError('FORBIDDEN', `the rules of this room have no collection "${missing}" for guests`)
     this.newest = known
     return known
+  }
+
+  /** A catalog that the transaction has written has no version by which to recognize it. */
+  private decoded({ bytes, valueFrom, valueTo }: EntryReader): Catalog {
+    const { last } = this
+    if (last !== undefined && compareParts(bytes, valueFrom, valueTo, last.bytes, 0, last.bytes.length) === 0)
+      return last.catalog
+    this.last = { bytes: copyBytes(bytes, valueFrom, valueTo), catalog: decodeCatalog(bytes, valueFrom, valueTo) }
+    return this.last.catalog
   }
 }
 

@@ -19,11 +19,11 @@
  * declare. So `entryKeys` depends on the document and the catalog alone, and never fails: if a
  * value cannot be in an index, all columns of that document count as missing there.
  */
-import { concatBytes } from '../base/bytes.ts'
+import { concatBytes, copyInto } from '../base/bytes.ts'
 import { HarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
 import type { KeyPart } from '../database/api/types.ts'
-import { encodeKey, partEnd } from '../database/encoding/key.ts'
+import { encodeKey, encodeKeyBriefly, partEnd } from '../database/encoding/key.ts'
 import { collectionsTag } from '../database/encoding/range.ts'
 import { keyBytesMax } from '../database/limits.ts'
 import { isArray, shown } from '../database/options/options.ts'
@@ -55,7 +55,19 @@ export const catalogKey = Uint8Array.of(collectionsTag, 0, 0)
 
 export const prefixBytes = 3
 /** What all keys of a collection or an index begin with. */
-export const prefixOf = (number: number): Uint8Array => Uint8Array.of(collectionsTag, number >> 8, number & 0xff)
+export const prefixOf = (number: number): Uint8Array => keyIn(number, nothing)
+
+/** The key with this end in a collection or an index. */
+export function keyIn(number: number, end: Uint8Array, length = end.length): Uint8Array {
+  const key = new Uint8Array(prefixBytes + length)
+  key[0] = collectionsTag
+  key[1] = number >> 8
+  key[2] = number
+  copyInto(key, prefixBytes, end, 0, length)
+  return key
+}
+
+const nothing = new Uint8Array(0)
 
 /** The range of all those keys. */
 export const rowsOf = (number: number) => ({ from: prefixOf(number), to: concatBytes(prefixOf(number), behindAll) })
@@ -64,20 +76,25 @@ export const rowsOf = (number: number) => ({ from: prefixOf(number), to: concatB
  * Encodes an id or the value of a column.
  * @throws INVALID_KEY, TOO_LARGE
  */
-export function encodePart(value: unknown, name: string): Uint8Array {
+export function encodePart(value: unknown, name: string, encode = encodeKey): Uint8Array {
   if (value === undefined || value === null) return missing
   if (isArray(value)) throw new HarmonyError('INVALID_KEY', `${name} is an array, which has no order`)
   const time = timeOf(value)
   if (Number.isNaN(time)) throw new HarmonyError('INVALID_KEY', `${name} is an invalid Date`)
-  return encodeKey((time ?? value) as KeyPart, name)
+  return encode((time ?? value) as KeyPart, name)
 }
 
 /**
  * Encodes the value of a column as this index has it.
  * @throws INVALID_KEY, TOO_LARGE
  */
-export const encodeColumn = (index: TextOptions | undefined, value: unknown, name: string): Uint8Array =>
-  encodePart(index?.fold && typeof value === 'string' ? loadedTextRules().folded(value) : value, name)
+export const encodeColumn = (
+  index: TextOptions | undefined,
+  value: unknown,
+  name: string,
+  encode = encodeKey,
+): Uint8Array =>
+  encodePart(index?.fold && typeof value === 'string' ? loadedTextRules().folded(value) : value, name, encode)
 
 /** The time of a Date of any realm; undefined for other values. */
 export function timeOf(value: unknown): number | undefined {
@@ -121,7 +138,8 @@ export function hasMissingColumn(entry: Uint8Array, { on }: Pick<StoredIndex, 'o
 
 export const isEmptyArray = (value: unknown): boolean => Array.isArray(value) && value.length === 0
 
-type Layout = Pick<StoredIndex, 'number' | 'on' | 'unique' | 'empties' | 'words' | 'fold'>
+type Columns = Pick<StoredIndex, 'on' | 'unique' | 'empties' | 'words' | 'fold'>
+type Layout = Columns & Pick<StoredIndex, 'number'>
 
 /**
  * The keys that a document has in an index, each once.
@@ -144,20 +162,35 @@ export function entryKeys(index: Layout, document: Fields, id: Uint8Array, term 
  * For indexes that the writer declares.
  * @throws INVALID_KEY, TOO_LARGE, naming the column that cannot be in the index.
  */
-export function assertEntriesFit(index: Layout, document: Fields, id: Uint8Array): void {
-  if (index.words) headsOf(index, document, id, wordsIn(document, index.words, true).length)
-  else columnKeys(index, document, id)
+export function assertEntriesFit(index: Columns, document: Fields, id: Uint8Array): void {
+  if (index.words) headsOf({ ...index, number: 0 }, document, id, wordsIn(document, index.words, true).length)
+  else for (const row of rowsIn(index, document)) encodeEntry(index, row, id)
 }
 
-function columnKeys(index: Layout, document: Fields, id: Uint8Array): readonly Uint8Array[] {
-  const { number, on, unique } = index
-  const keys = columnsOf(index, document).map(parts =>
-    unique && !parts.includes(missing)
-      ? concatBytes(prefixOf(number), ...parts)
-      : concatBytes(prefixOf(number), ...parts, id),
-  )
-  if (keys.some(key => key.length > keyBytesMax)) throw tooLong(on, keyBytesMax)
-  return distinct(keys)
+const columnKeys = (index: Layout, document: Fields, id: Uint8Array): readonly Uint8Array[] =>
+  distinct(rowsIn(index, document).map(row => keyIn(index.number, scratch, encodeEntry(index, row, id))))
+
+/** An entry without its prefix is put together here: an array for each part would cost more. */
+const scratch = new Uint8Array(keyBytesMax - prefixBytes)
+
+/** Returns the length of the entry in `scratch`. */
+function encodeEntry(index: Columns, row: readonly unknown[], id: Uint8Array): number {
+  let hasId = !index.unique
+  let length = 0
+  for (let i = 0; i < row.length; i++) {
+    const part = encodeColumn(index, row[i], index.on[i]!, encodeKeyBriefly)
+    hasId ||= part === missing
+    length = append(part, length)
+  }
+  if (hasId) length = append(id, length)
+  if (length > scratch.length) throw tooLong(index.on, keyBytesMax)
+  return length
+}
+
+function append(part: Uint8Array, at: number): number {
+  const end = at + part.length
+  if (end <= scratch.length) copyInto(scratch, at, part, 0, part.length)
+  return end
 }
 
 function wordKeys(index: Layout, document: Fields, id: Uint8Array, words: readonly string[], term: string) {
@@ -167,7 +200,8 @@ function wordKeys(index: Layout, document: Fields, id: Uint8Array, words: readon
 
 /** What the entries of a document with so many words begin with. */
 function headsOf(index: Layout, document: Fields, id: Uint8Array, words: number): readonly Uint8Array[] {
-  const heads = distinct(columnsOf(index, document).map(parts => concatBytes(prefixOf(index.number), ...parts)))
+  const partsOf = (row: readonly unknown[]) => row.map((value, i) => encodeColumn(index, value, index.on[i]!))
+  const heads = distinct(rowsIn(index, document).map(row => concatBytes(prefixOf(index.number), ...partsOf(row))))
   const most = keyBytesMax - wordBytesMax
   if (heads.some(head => head.length + id.length > most)) throw tooLong(index.on, most)
   // With an array in a column, each word has an entry for each element.
@@ -181,26 +215,28 @@ const tooLong = (on: readonly string[], most: number): HarmonyError =>
 const distinct = (keys: readonly Uint8Array[]): readonly Uint8Array[] =>
   keys.length < 2 ? keys : [...new Map(keys.map(key => [keyText(key), key])).values()]
 
-/** The encoded columns of each entry: one for each combination of the elements of arrays. */
-function columnsOf(index: Layout, document: Fields): readonly (readonly Uint8Array[])[] {
+/** The values in the columns of each entry: one for each combination of the elements of arrays. */
+function rowsIn(index: Columns, document: Fields): readonly (readonly unknown[])[] {
   const { on, empties } = index
   const values = on.map(column => {
     const value = Object.hasOwn(document, column) ? document[column] : undefined
     return empties !== undefined && isEmptyArray(value) ? undefined : value
   })
-  if (!values.some(Array.isArray)) return [values.map((value, i) => encodeColumn(index, value, on[i]!))]
-  let rows: readonly (readonly Uint8Array[])[] = [[]]
+  if (!values.some(Array.isArray)) return [values]
+  let rows: readonly (readonly unknown[])[] = [[]]
   for (const [i, column] of on.entries()) {
     const value = values[i]
-    const encoded = Array.isArray(value)
-      ? value.map((element, at) => encodeColumn(index, element, `${column}[${at}]`))
-      : [encodeColumn(index, value, column)]
-    if (rows.length * encoded.length > entriesMax)
+    const elements: readonly unknown[] = Array.isArray(value) ? value : [value]
+    // A value that no index can hold counts also if an empty array leaves the document no entry.
+    elements.forEach((element, at) => {
+      encodeColumn(index, element, elements === value ? `${column}[${at}]` : column, encodeKeyBriefly)
+    })
+    if (rows.length * elements.length > entriesMax)
       throw new HarmonyError(
         'TOO_LARGE',
         `${column} has too many elements: a document has at most ${entriesMax} entries in an index`,
       )
-    rows = rows.flatMap(row => encoded.map(part => [...row, part]))
+    rows = rows.flatMap(row => elements.map(element => [...row, element]))
   }
   return rows
 }

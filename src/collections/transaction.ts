@@ -29,16 +29,20 @@ import { splitOptions } from './include.ts'
 import type { CatalogMemory } from './known-catalog.ts'
 import type { Fields } from './layout.ts'
 import { catalogKey } from './layout.ts'
+import { LookAhead, type WaitingEdit } from './look-ahead.ts'
 import { copyOfQuery, type GivenQuery } from './query.ts'
 import { countIn, encodeIds, findIn, getIn, type State } from './read.ts'
 import type { TotalsWriter } from './totals/plan.ts'
 import { askedOf, totalOf } from './totals/read.ts'
 import type { UniqueClaims } from './unique-claims.ts'
 import type { Soon } from './validation.ts'
-import { applyEdit, type WriteTarget } from './write.ts'
+import { applyEdits, resultOf, type WriteTarget } from './write.ts'
 import { WriteQueue } from './write-queue.ts'
 
 type Options = ReadOptions & LockOption
+
+/** A write gets its version from the commit. */
+const noVersion = versionOf(timestamp(0))
 
 /** Hears of each call that fails. @param name Of its collection. */
 type OnFailed = (name: string, error: unknown) => void
@@ -53,14 +57,22 @@ export function documentsIn<C>(
   goesToHost = false,
   totals?: TotalsWriter,
 ): TransactionDocuments<C> {
-  const queue = new WriteQueue()
-  const part: Part = {
-    access,
-    catalogs,
-    queue,
-    target: targetOf(access, catalogs, claims, goesToHost, totals),
-    onFailed,
-  }
+  const ahead = new LookAhead(access, catalogs)
+  const target = targetOf(access, catalogs, ahead, claims, goesToHost, totals)
+  const queue = new WriteQueue<WaitingEdit>(async (waiting, following) => {
+    const { definition, edit } = waiting
+    const fetching = ahead.before(waiting, following)
+    if (fetching !== undefined) await fetching
+    const made = edit instanceof Promise ? await edit : edit
+    access.assertWritable()
+    try {
+      return resultOf(await applyEdits(target, definition, { edits: [made] }))
+    } catch (error) {
+      onFailed(definition.name, error)
+      throw error
+    }
+  })
+  const part: Part = { access, catalogs, queue, onFailed }
   const made = definitions.map(definition => [definition.name, new DocumentsInTransaction(part, definition)] as const)
   return {
     collections: Object.freeze(Object.fromEntries(made)) as unknown as TransactionCollections<C>,
@@ -87,6 +99,7 @@ export function readersIn<C>(
     source,
     readsOneState: true,
     look: keys => source.entriesOf(keys, readDefaults, undefined),
+    readAhead: refuse,
     lookAt: async () => refuse(),
     assertWritable: refuse,
     requireLevel: refuse,
@@ -98,8 +111,7 @@ export function readersIn<C>(
 interface Part {
   readonly access: TransactionAccess
   readonly catalogs: CatalogMemory
-  readonly queue: WriteQueue
-  readonly target: WriteTarget
+  readonly queue: WriteQueue<WaitingEdit>
   readonly onFailed: OnFailed
 }
 
@@ -189,7 +201,7 @@ class DocumentsInTransaction implements TransactionCollection<Fields, Fields, un
 
   /** @param editOf Called at once, so that it takes the arguments as they are now. */
   private write<T>(editOf: () => Soon<Edit>): Promise<T> {
-    const { access, queue, target } = this.part
+    const { access, queue } = this.part
     let edit: Soon<Edit>
     try {
       access.assertWritable()
@@ -197,13 +209,16 @@ class DocumentsInTransaction implements TransactionCollection<Fields, Fields, un
     } catch (error) {
       edit = Promise.reject(error)
     }
-    // Its turn comes later, and reports the error.
-    if (edit instanceof Promise) edit.catch(() => {})
-    return queue.add(async () => {
-      const made = edit instanceof Promise ? await edit : edit
-      access.assertWritable()
-      return this.heard(applyEdit(target, this.definition, made)) as Promise<T>
-    })
+    const waiting: WaitingEdit = { definition: this.definition, edit }
+    if (edit instanceof Promise)
+      edit.then(
+        made => {
+          waiting.edit = made
+        },
+        // Its turn comes later, and reports the error.
+        () => {},
+      )
+    return queue.add(waiting) as Promise<T>
   }
 
   private heard<T>(work: Promise<T>): Promise<T> {
@@ -233,35 +248,50 @@ function withoutLockedCatalog(access: TransactionAccess): ReadSource {
 function targetOf(
   access: TransactionAccess,
   catalogs: CatalogMemory,
+  ahead: LookAhead,
   claims: UniqueClaims | undefined,
   goesToHost: boolean,
   totals: TotalsWriter | undefined,
 ): WriteTarget {
   /** Index entries that the transaction has written, as they were before. */
   const before = new KeyMap<Uint8Array | null>()
+  /** Entries that it has added since. Only a deletion can undo that, so they wait for one. */
+  let added: Uint8Array[] = []
+  const remember = (entry: Uint8Array, owner: Uint8Array | null): void => {
+    // The first change of an entry tells what there was: it adds only absent ones, and deletes only
+    // present ones.
+    if (before.get(entry) === undefined) before.set(entry, owner)
+  }
+  const keep = ({ ops, entriesFrom, id, additions }: Planned): string => {
+    const changes = ops.map((op, i) => {
+      if (i < entriesFrom) return { op, isChange: true }
+      // The host computes the entries itself. Here only the transaction's reads need them.
+      if (goesToHost) return { op, isChange: false }
+      if (op.type === 'delete' && added.length > 0) {
+        for (const entry of added) remember(entry, null)
+        added = []
+      }
+      const known = before.get(op.key)
+      return { op, isChange: known === undefined || !isSame(known, op.type === 'put' ? op.value : null) }
+    })
+    access.write(changes, additions)
+    for (let i = entriesFrom; i < ops.length; i++) {
+      const { type, key } = ops[i]!
+      if (type === 'put') added.push(key)
+      else remember(key, id)
+    }
+    return noVersion
+  }
   return {
     catalogs,
     claims,
     totals,
     assertWaiting: () => access.assertWritable(),
     looksFirst: true,
-    look: async keys => access.look(keys),
+    look: keys => access.look(keys, ahead.fetched),
     lookAt: async (from, to) => ({ keys: keysOf(await access.lookAt(from, to, 2)), check: undefined }),
-    async write({ ops, entriesFrom, id, level, additions }: Planned) {
-      if (level > 1) await access.requireLevel(level)
-      const changes = ops.map((op, i) => {
-        // The host computes the entries itself. Here only the transaction's reads need them.
-        if (goesToHost && i >= entriesFrom) return { op, isChange: false }
-        const known = i < entriesFrom ? undefined : before.get(op.key)
-        return { op, isChange: known === undefined || !isSame(known, op.type === 'put' ? op.value : null) }
-      })
-      access.write(changes, additions)
-      // The first change of an entry tells what there was: it adds only absent ones, and deletes
-      // only present ones.
-      for (const { type, key } of ops.slice(entriesFrom))
-        if (before.get(key) === undefined) before.set(key, type === 'put' ? null : id)
-      return versionOf(timestamp(0))
-    },
+    write: planned =>
+      planned.level > 1 ? access.requireLevel(planned.level).then(() => keep(planned)) : keep(planned),
   }
 }
 

@@ -18,6 +18,7 @@ import type { Definition } from './definitions.ts'
 import type { KnownCatalog } from './known-catalog.ts'
 import { entryKeys, prefixBytes, prefixOf, rowsOf } from './layout.ts'
 import { documentOf, isOutdated } from './stored-document.ts'
+import type { Soon } from './validation.ts'
 
 const documentsAtOnce = 1000
 /** Two owners of an entry make the index fail, so a few are enough. */
@@ -43,7 +44,7 @@ export class UniqueClaims {
     definition: Definition,
     known: KnownCatalog,
     { id, collection, contested }: Planned,
-    look: (keys: readonly Uint8Array[]) => Promise<PackedEntries>,
+    look: (keys: readonly Uint8Array[]) => Soon<PackedEntries>,
   ): Promise<void> {
     const claims = await this.claimsIn(definition, known, collection)
     for (const { index, entry } of contested) {

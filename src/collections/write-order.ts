@@ -268,7 +268,7 @@ class CallBatch implements Batch {
     }).finally(() => cancel())
   }
 
-  async send(outcomes: readonly Outcome[], write: () => Promise<string | undefined>): Promise<string | undefined> {
+  async send(outcomes: readonly Outcome[], write: () => Soon<string | undefined>): Promise<string | undefined> {
     const calls = this.calls.filter((_, i) => i < outcomes.length && 'document' in outcomes[i]!)
     // One that was aborted since it was planned has been told that it has no effect.
     if (calls.some(({ state }) => state === 'over')) return undefined

@@ -23,14 +23,15 @@ import { documentOf, isOutdated } from './stored-document.ts'
 import type { TotalsWriter } from './totals/plan.ts'
 import { assertCountable } from './totals/shares.ts'
 import type { UniqueClaims } from './unique-claims.ts'
+import type { Soon } from './validation.ts'
 import { loadTextRules } from './words/loaded.ts'
 
 export interface WriteTarget extends RangeTarget {
   readonly catalogs: CatalogMemory
   /** Reads these keys from one state, the newest one. */
-  look(keys: readonly Uint8Array[]): Promise<PackedEntries>
+  look(keys: readonly Uint8Array[]): Soon<PackedEntries>
   /** Returns the version, or undefined if one of the conditions does not hold any more. */
-  write(planned: Planned, ranges: readonly RangeCheck[]): Promise<string | undefined>
+  write(planned: Planned, ranges: readonly RangeCheck[]): Soon<string | undefined>
   /** Reads a key from memory, possibly outdated. Undefined: not in memory. */
   peek?(key: Uint8Array): PackedEntries | undefined
   /** All conditions have to be read before `write`. */
@@ -51,7 +52,7 @@ export interface Batch {
   /** Waits for the app's code in the edit at this position. Undefined: it takes too long. */
   awaited?<T>(work: Promise<T>, position: number): Promise<{ readonly value: T } | undefined>
   /** Sends the write for the edits with these outcomes. Undefined: they are planned again. */
-  send?(outcomes: readonly Outcome[], write: () => Promise<string | undefined>): Promise<string | undefined>
+  send?(outcomes: readonly Outcome[], write: () => Soon<string | undefined>): Promise<string | undefined>
   /** The caller of this edit no longer waits for it. */
   isWithdrawn?(position: number): boolean
 }
@@ -70,11 +71,11 @@ const guestResultsMax = 32
 const guestBytesMax = 64 * 1024
 
 /**
- * Applies one edit, and returns the document as it is stored.
- * @throws What the edit throws, UNIQUE, ABSENT, REFERENCED, and the errors of the target.
+ * The document as the only edit of a batch has left it.
+ * @throws What the edit throws, UNIQUE, ABSENT, REFERENCED
  */
-export async function applyEdit(target: WriteTarget, definition: Definition, edit: Edit): Promise<Fields | undefined> {
-  const outcome = (await applyEdits(target, definition, { edits: [edit] })).outcomes[0]!
+export function resultOf({ outcomes }: Applied): Fields | undefined {
+  const outcome = outcomes[0]!
   if ('error' in outcome) throw outcome.error
   return outcome.document
 }
@@ -87,7 +88,7 @@ export async function applyEdit(target: WriteTarget, definition: Definition, edi
 export async function rewriteIn(target: WriteTarget, definition: Definition, id: Uint8Array): Promise<void> {
   const seen = await look(target, definition, id, [])
   if (seen.stored === undefined || !isOutdated(seen.stored, definition)) return
-  await applyEdit(target, definition, rewriteOf(id))
+  resultOf(await applyEdits(target, definition, { edits: [rewriteOf(id)] }))
   definition.migrated?.forget(seen.stored)
 }
 
@@ -171,7 +172,8 @@ async function decided(target: WriteTarget, definition: Definition, batch: Batch
   let ranges: readonly RangeCheck[] = []
   let current: Fields | undefined
   let bytes = 0
-  for (const [position, { id, kind, decide }] of batch.edits.entries()) {
+  for (let position = 0; position < batch.edits.length; position++) {
+    const { id, kind, decide } = batch.edits[position]!
     if (target.isGuest === true && (plans.length >= guestResultsMax || bytes >= guestBytesMax)) break
     // Otherwise, the next edit could hide that this one crosses a bound.
     if (plans.at(-1)?.isBounded || plans.at(-1)?.awaited !== undefined) break

@@ -11,6 +11,7 @@ import type { ReadSource } from './reader.ts'
 import type { RequireLevel } from './require-level.ts'
 import type { TransactionDefaults } from './transaction/defaults.ts'
 import type { OwnChange } from './transaction/own-writes.ts'
+import type { ReadAhead } from './transaction/read-ahead.ts'
 
 /** What stored documents have to agree with, for an app to read them. */
 export interface DeclaredCollection {
@@ -95,7 +96,9 @@ export interface TransactionAccess {
   /** Undefined where nothing can be written. `space` is the `SpaceRef.name` of this part. */
   readonly defaults?: { readonly defaults: TransactionDefaults; readonly space: string }
   /** Reads without a lock. The commit checks at every isolation level that nothing has changed. */
-  look(keys: readonly Uint8Array[]): PackedEntries | Promise<PackedEntries>
+  look(keys: readonly Uint8Array[], ahead?: ReadAhead): PackedEntries | Promise<PackedEntries>
+  /** Fetches keys for later calls of `look`. The commit checks only those that are looked at. */
+  readAhead(keys: readonly Uint8Array[]): Promise<ReadAhead>
   /** Reads the first keys of a range. The commit checks at every level that it is unchanged. */
   lookAt(from: Uint8Array, to: Uint8Array, limit: number): Promise<PackedEntries>
   /** @throws READ_ONLY, or the error that ended the transaction. */

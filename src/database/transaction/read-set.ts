@@ -16,7 +16,7 @@ export class ReadSet {
   private readonly keys = new KeyMap<WriteCheck>()
   private readonly seen: RangeCheck[] = []
   private readonly needed: RangeCheck[] = []
-  private lockedKeys: KeyMap<WriteCheck> | undefined
+  private lockedKeys: Set<WriteCheck> | undefined
   private readonly readOnly: boolean
 
   /** @param readOnly The transaction cannot write. */
@@ -38,8 +38,8 @@ export class ReadSet {
       this.keys.set(key, check)
     }
     if (!locked) return
-    this.lockedKeys ??= new KeyMap()
-    this.lockedKeys.set(key, check)
+    this.lockedKeys ??= new Set()
+    this.lockedKeys.add(check)
   }
 
   /**
@@ -75,7 +75,7 @@ export class ReadSet {
    */
   checksOf(keys: Iterable<Uint8Array>): readonly WriteCheck[] {
     const found = new KeyMap<WriteCheck>()
-    for (const check of this.lockedKeys?.values ?? []) found.set(check.key, check)
+    for (const check of this.lockedKeys ?? []) found.set(check.key, check)
     for (const key of keys) {
       const check = this.keys.get(key)
       if (check !== undefined) found.set(key, check)

@@ -82,7 +82,8 @@ export abstract class TransactionPart extends ReadableSource {
       source: this,
       readsOneState: this.options.isolation !== 'read-committed',
       defaults: { defaults: whole.defaults, space: ref.name },
-      look: keys => reads.entriesOf(keys, readDefaults, true),
+      look: (keys, ahead) => reads.entriesOf(keys, readDefaults, true, ahead),
+      readAhead: keys => reads.readAhead(keys, readDefaults),
       lookAt: async (from, to, limit) => {
         const request = { ...readDefaults, from, to, limit, reverse: false, keysOnly: true, continuation: undefined }
         return (await reads.pageOf({ ...request, isRequired: true })).entries

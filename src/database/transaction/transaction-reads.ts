@@ -20,6 +20,7 @@ import { coveredBy, mergedEntries, mergedPage } from './merged-page.ts'
 import { sumsIn, withSums } from './own-additions.ts'
 import { withOwnBlobs } from './own-blobs.ts'
 import type { OwnWrites, WritesThen } from './own-writes.ts'
+import { ReadAhead } from './read-ahead.ts'
 import { ReadSet } from './read-set.ts'
 
 /** Number of earlier states in which cursors can continue. */
@@ -104,20 +105,31 @@ export class TransactionReads {
     return this.state instanceof Promise ? undefined : this.state?.version
   }
 
-  /** @param locked Whether the transaction has locked the keys before this read. */
+  /**
+   * @param locked Whether the transaction has locked the keys before this read.
+   * @param ahead It may have the keys already.
+   */
   entriesOf(
     keys: readonly Uint8Array[],
     options: CoreReadOptions,
     locked: boolean,
+    ahead?: ReadAhead,
   ): PackedEntries | Promise<PackedEntries> {
-    if (!this.writes.hasBlobs) return this.underWay(this.getBytes(keys, options, locked))
+    if (!this.writes.hasBlobs) return this.underWay(this.getBytes(keys, options, locked, ahead))
     const own = keys.map(key => this.writes.get(key))
-    return withOwnBlobs(own, () => this.underWay(this.getBytes(keys, options, locked)))
+    return withOwnBlobs(own, () => this.underWay(this.getBytes(keys, options, locked, ahead)))
   }
 
   /** Reads its state, without its own writes. The commit does not depend on what is found. */
   unrecorded(keys: readonly Uint8Array[], options: CoreReadOptions): PackedEntries | Promise<PackedEntries> {
     return this.underWay(this.fetchBytes(keys, options))
+  }
+
+  /** Fetches keys for later calls of `entriesOf`. */
+  async readAhead(keys: readonly Uint8Array[], options: CoreReadOptions): Promise<ReadAhead> {
+    this.transaction.assertOpen()
+    const { renewals } = this
+    return new ReadAhead(keys, await this.unrecorded(keys, options), renewals)
   }
 
   /** @param own The writes that the page shows. A scan keeps those that it has begun with. */
@@ -267,13 +279,14 @@ export class TransactionReads {
     keys: readonly Uint8Array[],
     options: CoreReadOptions,
     locked: boolean,
+    ahead: ReadAhead | undefined,
   ): PackedEntries | Promise<PackedEntries> {
     const own = this.writes.size === 0 ? [] : keys.map(key => this.writes.get(key))
-    const others = own.length === 0 ? keys : keys.filter((_, i) => own[i] === undefined)
+    const others = own.some(Boolean) ? keys.filter((_, i) => own[i] === undefined) : keys
     if (others.length === 0) return mergedEntries(this.packing(), keys, own, undefined)
     const entries = this.writes.hasAdditions
-      ? this.fetchSums(others, options, locked)
-      : this.fetchNoted(others, options, locked)
+      ? this.fetchSums(others, options, locked, ahead)
+      : this.fetchNoted(others, options, locked, ahead)
     if (others.length === keys.length) return entries
     const merged = (found: PackedEntries): PackedEntries => mergedEntries(this.packing(), keys, own, found)
     return entries instanceof Promise ? entries.then(merged) : merged(entries)
@@ -283,9 +296,10 @@ export class TransactionReads {
     keys: readonly Uint8Array[],
     options: CoreReadOptions,
     locked: boolean,
+    ahead: ReadAhead | undefined,
   ): Promise<PackedEntries> {
     const added = keys.map(key => this.writes.addedTo(key))
-    const stored = await this.fetchNoted(keys, options, locked)
+    const stored = await this.fetchNoted(keys, options, locked, ahead)
     return added.some(Boolean) ? withSums(this.packing(), keys, added, stored) : stored
   }
 
@@ -297,9 +311,11 @@ export class TransactionReads {
     keys: readonly Uint8Array[],
     options: CoreReadOptions,
     locked: boolean,
+    ahead?: ReadAhead,
   ): PackedEntries | Promise<PackedEntries> {
     try {
-      const fetched = this.fetchBytes(keys, options)
+      const atHand = ahead?.renewals === this.renewals ? ahead.entriesOf(this.packing(), keys) : undefined
+      const fetched = atHand ?? this.fetchBytes(keys, options)
       if (fetched instanceof Promise) return this.notedLater(fetched, keys, options, locked)
       this.note(keys, fetched, locked)
       return fetched

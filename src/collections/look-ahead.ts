@@ -1,0 +1,79 @@
+/**
+ * Each write of a transaction reads before it decides. If several wait, one message fetches what
+ * they are likely to read, so that a thousand writes do not need a thousand round trips.
+ *
+ * K14 Reading ahead changes no outcome. A write reads for itself what was not fetched, also if
+ *     the fetch has failed, and uses nothing that was fetched before its call.
+ */
+import { isHarmonyError } from '../base/errors.ts'
+import type { TransactionAccess } from '../database/collection-layer.ts'
+import type { ReadAhead } from '../database/transaction/read-ahead.ts'
+import { collectionIn } from './catalog.ts'
+import { keysToRead } from './change.ts'
+import type { Definition } from './definitions.ts'
+import type { Edit } from './edits.ts'
+import type { CatalogMemory } from './known-catalog.ts'
+import { catalogKey } from './layout.ts'
+import type { Soon } from './validation.ts'
+import { needsLoading } from './words/loaded.ts'
+
+export interface WaitingEdit {
+  readonly definition: Definition
+  /** A promise while its schema runs, or if that has failed. */
+  edit: Soon<Edit>
+}
+
+/** The sizes of the documents are unknown, so the first fetch is small, and later ones grow. */
+const keysAtFirst = 32
+const growth = 8
+/** A page handles the writes of one answer in one task, which must stay short. */
+const keysMax = 256
+const bytesWanted = 1024 * 1024
+
+export class LookAhead {
+  /** What was fetched for the write that runs. */
+  fetched: ReadAhead | undefined
+  private readonly access: TransactionAccess
+  private readonly catalogs: CatalogMemory
+  /** How many of the next writes the last fetch was for. */
+  private left = 0
+  private keysWanted = keysAtFirst
+
+  constructor(access: TransactionAccess, catalogs: CatalogMemory) {
+    this.access = access
+    this.catalogs = catalogs
+  }
+
+  /** Called before each write, in their order. Undefined: there is nothing to wait for. */
+  before(first: WaitingEdit, following: Iterable<WaitingEdit>): Promise<void> | undefined {
+    if (this.left > 0) return void this.left--
+    this.fetched = undefined
+    const keys: Uint8Array[] = [catalogKey]
+    if (!this.addKeys(first, keys)) return undefined
+    for (const waiting of following) {
+      if (keys.length > this.keysWanted || !this.addKeys(waiting, keys)) break
+      this.left++
+    }
+    return this.left === 0 ? undefined : this.fetch(keys)
+  }
+
+  /** False if they are not known yet. */
+  private addKeys({ definition, edit }: WaitingEdit, keys: Uint8Array[]): boolean {
+    const catalog = this.catalogs.newest?.catalog
+    const collection = catalog && collectionIn(catalog, definition.name)
+    if (edit instanceof Promise || collection === undefined || needsLoading(collection)) return false
+    keysToRead(catalog!, collection, edit, keys)
+    return true
+  }
+
+  private async fetch(keys: readonly Uint8Array[]): Promise<void> {
+    try {
+      this.fetched = await this.access.readAhead(keys)
+      const fitting = (keys.length * bytesWanted) / this.fetched.bytes.length
+      this.keysWanted = Math.min(keysMax, growth * this.keysWanted, Math.max(2, fitting))
+    } catch (error) {
+      // A guest may not be allowed to read one of the keys. That is an error of one write alone.
+      if (!isHarmonyError(error)) throw error
+    }
+  }
+}
