@@ -65,14 +65,14 @@ export function decompress(bytes: Uint8Array, into: Uint8Array): boolean {
 }
 
 /**
- * The size of the length field at the start, in its shortest form. If the field says another
+ * The size of the length field at `from`, in its shortest form. If the field says another
  * length, the result is larger than the input.
  */
-export function lengthBytes(bytes: Uint8Array, length: number): number {
-  let at = 0
+export function lengthBytes(bytes: Uint8Array, length: number, from = 0): number {
+  let at = from
   for (let rest = length; ; rest >>>= 7) {
     if (bytes[at] !== (rest < 128 ? rest : (rest & 127) | 128)) return bytes.length + 1
     at++
-    if (rest < 128) return at
+    if (rest < 128) return at - from
   }
 }

@@ -133,7 +133,7 @@ class WasmCodec implements Routines {
   decompress(bytes: Uint8Array, from: number, to: number, into: Uint8Array): boolean {
     const { length } = into
     if (length > contentBytesMax || to > extentBytes) return decompress(bytes.subarray(from, to), into)
-    const begin = from + lengthBytes(bytes.subarray(from, to), length)
+    const begin = from + lengthBytes(bytes, length, from)
     if (begin > to) return false
     const at = this.place(bytes, to)
     if (this.exports.decompress(at + begin, at + to, contentAt, contentAt + length) === 0) return false

@@ -5,13 +5,60 @@
 ;;    16384  the tables of CRC-32C: 16 of 256 words; the caller fills them in (base/checksum.ts)
 ;;    32768  for the caller, with spare bytes behind each range that is written: 16 for `compress`,
 ;;           36 for `decompress` (see $copy)
+;;   196608  for `crc32c`: the remainder, at 197120 zeros, at 197632 the quotient
 (module
-  (memory (export "memory") 3)
+  (memory (export "memory") 5)
 
-  ;; Continues from $crc, the checksum of the bytes before.
+  ;; The checksum of at most 128000 bytes. Continues from $crc, the checksum of the bytes before.
+  ;;
+  ;; Tables cost a load for each byte. So long input is first divided by a multiple of the CRC's
+  ;; polynomial, which leaves the checksum as it is: x^209 + x^144 + x^54 + x^39 + x^14 + 1, to the
+  ;; 16th power. It has six terms, all at whole bytes, so 16 bytes take six loads. Only the
+  ;; remainder, some 418 bytes, goes through the tables.
   (func (export "crc32c") (param $at i32) (param $end i32) (param $crc i32) (result i32)
-    (local $second i32) (local $third i32) (local $fourth i32)
+    (local $divided i32) (local $left i32)
     (local.set $crc (i32.xor (local.get $crc) (i32.const -1)))
+    (local.set $left (i32.sub (local.get $end) (local.get $at)))
+    (if (i32.ge_u (local.get $left) (i32.const 1024))
+      (then
+        (local.set $divided (i32.and (i32.sub (local.get $left) (i32.const 418)) (i32.const -16)))
+        (local.set $left (i32.sub (local.get $left) (local.get $divided)))
+        ;; The last term carries this into the first four bytes.
+        (i32.store (i32.const 197214) (local.get $crc))
+        (call $divide (local.get $at) (local.get $divided) (i32.const 197214) (i32.const 197632))
+        ;; The quotient ends here.
+        (memory.fill (i32.add (local.get $divided) (i32.const 197632)) (i32.const 0) (i32.const 448))
+        (call $divide
+          (i32.add (local.get $at) (local.get $divided))
+          (local.get $left)
+          (i32.add (local.get $divided) (i32.const 197214))
+          (i32.const 196608))
+        (local.set $at (i32.const 196608))
+        (local.set $crc (i32.const 0))))
+    (i32.xor
+      (call $byTables (local.get $at) (i32.add (local.get $at) (local.get $left)) (local.get $crc))
+      (i32.const -1)))
+
+  ;; Adds to each of $count bytes what the quotient carries into it, and writes the sums to $to.
+  ;; $earlier is the place in the quotient 418 bytes before them.
+  (func $divide (param $at i32) (param $count i32) (param $earlier i32) (param $to i32)
+    (local $end i32)
+    (local.set $end (i32.add (local.get $at) (local.get $count)))
+    (loop $sixteen
+      (v128.store (local.get $to)
+        (v128.xor
+          (v128.xor
+            (v128.xor (v128.load (local.get $at)) (v128.load (local.get $earlier)))
+            (v128.xor (v128.load offset=28 (local.get $earlier)) (v128.load offset=78 (local.get $earlier))))
+          (v128.xor (v128.load offset=108 (local.get $earlier)) (v128.load offset=288 (local.get $earlier)))))
+      (local.set $at (i32.add (local.get $at) (i32.const 16)))
+      (local.set $earlier (i32.add (local.get $earlier) (i32.const 16)))
+      (local.set $to (i32.add (local.get $to) (i32.const 16)))
+      (br_if $sixteen (i32.lt_u (local.get $at) (local.get $end)))))
+
+  ;; $crc and the result are not inverted.
+  (func $byTables (param $at i32) (param $end i32) (param $crc i32) (result i32)
+    (local $second i32) (local $third i32) (local $fourth i32)
     (block $rest
       (loop $sixteen
         (br_if $rest (i32.gt_u (i32.add (local.get $at) (i32.const 16)) (local.get $end)))
@@ -65,11 +112,22 @@
                 (i32.const 2)))))
         (local.set $at (i32.add (local.get $at) (i32.const 1)))
         (br $one)))
-    (i32.xor (local.get $crc) (i32.const -1)))
+    (local.get $crc))
 
   ;; Copies from $from to [$to, $end), the lower bytes first, so that a range may repeat itself.
   ;; Writes up to 15 bytes more, or 36 if the ranges are less than 16 bytes apart.
   (func $copy (param $from i32) (param $to i32) (param $end i32)
+    ;; The unused part of a page repeats a few zeros. In the loops, loads would wait for stores.
+    ;; The shift, which counts modulo 64, leaves the bytes that are repeated.
+    (if (i32.le_u (i32.sub (local.get $to) (local.get $from)) (i32.const 8))
+      (then
+        (if (i64.eqz
+              (i64.shl
+                (i64.load (local.get $from))
+                (i64.extend_i32_u (i32.shl (i32.sub (local.get $from) (local.get $to)) (i32.const 3)))))
+          (then
+            (memory.fill (local.get $to) (i32.const 0) (i32.sub (local.get $end) (local.get $to)))
+            (return)))))
     (loop $near
       ;; Of 16 bytes that overlap their source, those before the overlap are right. The distance
       ;; doubles each time.
@@ -114,10 +172,7 @@
             (local.set $next (i32.add (local.get $to) (local.get $length)))
             (br_if $invalid (i32.gt_u (i32.add (local.get $at) (local.get $length)) (local.get $end)))
             (br_if $invalid (i32.gt_u (local.get $next) (local.get $toEnd)))
-            ;; Most elements have at most 16 bytes.
-            (if (i32.le_u (local.get $length) (i32.const 16))
-              (then (v128.store (local.get $to) (v128.load (local.get $at))))
-              (else (call $copy (local.get $at) (local.get $to) (local.get $next))))
+            (local.set $from (local.get $at))
             (local.set $at (i32.add (local.get $at) (local.get $length))))
           (else
             ;; A copy of earlier output.
@@ -132,16 +187,33 @@
               (else
                 (br_if $invalid (i32.eq (i32.and (local.get $tag) (i32.const 3)) (i32.const 3)))
                 (local.set $distance (i32.load16_u (local.get $at)))
-                (local.set $at (i32.add (local.get $at) (i32.const 2)))))
+                (local.set $at (i32.add (local.get $at) (i32.const 2)))
+                ;; An element copies at most 64 bytes. Equal ones in a row are one long copy.
+                (if (i32.eq (local.get $length) (i32.const 64))
+                  (then
+                    (loop $same
+                      (if
+                        (i32.and
+                          (i32.lt_u (local.get $at) (local.get $end))
+                          (i32.eq
+                            (i32.and (i32.load (local.get $at)) (i32.const 0xffffff))
+                            (i32.or (local.get $tag) (i32.shl (local.get $distance) (i32.const 8)))))
+                        (then
+                          (local.set $length (i32.add (local.get $length) (i32.const 64)))
+                          (local.set $at (i32.add (local.get $at) (i32.const 3)))
+                          (br $same))))))))
             (local.set $next (i32.add (local.get $to) (local.get $length)))
             (br_if $invalid (i32.gt_u (local.get $at) (local.get $end)))
             (br_if $invalid (i32.gt_u (local.get $next) (local.get $toEnd)))
             (br_if $invalid (i32.eqz (local.get $distance)))
             (br_if $invalid (i32.gt_u (local.get $distance) (i32.sub (local.get $to) (local.get $begin))))
-            (local.set $from (i32.sub (local.get $to) (local.get $distance)))
-            (if (i32.and (i32.le_u (local.get $length) (i32.const 16)) (i32.ge_u (local.get $distance) (i32.const 16)))
-              (then (v128.store (local.get $to) (v128.load (local.get $from))))
-              (else (call $copy (local.get $from) (local.get $to) (local.get $next))))))
+            (local.set $from (i32.sub (local.get $to) (local.get $distance)))))
+        ;; Most elements have at most 16 bytes.
+        (if (i32.and
+              (i32.le_u (local.get $length) (i32.const 16))
+              (i32.ge_u (i32.sub (local.get $to) (local.get $from)) (local.get $length)))
+          (then (v128.store (local.get $to) (v128.load (local.get $from))))
+          (else (call $copy (local.get $from) (local.get $to) (local.get $next))))
         (local.set $to (local.get $next))
         (br $element)))
     (i32.const 0))

@@ -89,6 +89,36 @@ describe('page codec', () => {
     )
   })
 
+  it('checksums agree at every length around the division, and up to the longest extent', () => {
+    const random = seededRandom('checksums')
+    const bytes = new Uint8Array(200_000)
+    random.fill(bytes)
+    const { extent } = wasm
+    extent.set(bytes.subarray(0, extent.length))
+    // A short input follows a long one, whose quotient is still in memory.
+    for (let to = 1000; to < 1100; to++) {
+      for (const end of [to, extent.length - 1099 + to]) {
+        const [previous, from] = [random.below(2 ** 32), random.below(20)]
+        expect(wasm.checksum(extent, previous, from, end)).toBe(script.checksum(bytes, previous, from, end))
+      }
+    }
+    expect(wasm.checksum(bytes, 0, 0, bytes.length)).toBe(script.checksum(bytes, 0, 0, bytes.length))
+  })
+
+  it('repeats short patterns, with and without zeros, and refuses a repetition that is cut', () => {
+    for (let distance = 1; distance <= 17; distance++) {
+      for (let one = -1; one < distance; one++) {
+        const pattern = Array.from({ length: distance }, (_, i) => (i === one ? 1 : 0))
+        const copy = [0xfe, distance, 0]
+        const length = distance + 192
+        const stored = Uint8Array.of(length | 128, 1, (distance - 1) << 2, ...pattern, ...copy, ...copy, ...copy)
+        const expected = Uint8Array.from({ length }, (_, i) => pattern[i % distance]!)
+        expect(decompressed(wasm, stored, length)).toEqual(expected)
+        for (const cut of [1, 2, 3]) expect(decompressed(wasm, stored.subarray(0, -cut), length)).toBeUndefined()
+      }
+    }
+  })
+
   it('changed bytes: both refuse them, or both read the same', () => {
     let accepted = 0
     fc.assert(
