@@ -9,10 +9,12 @@ import type { Clock, Completion, Done, Platform } from '../platform.ts'
 import { membersOf } from '../raft/configuration.ts'
 import type { RaftStatus } from '../raft/types.ts'
 import type { Change, Compacted } from '../storage/engine.ts'
+import type { CompactOptions } from '../storage/page-file/compact.ts'
 import type { PagedEngine } from '../storage/paged-engine.ts'
 import { logStartRow } from '../storage/parts.ts'
 import type { Wal } from '../storage/wal/wal.ts'
 import type { RestoredGroup } from './group-log.ts'
+import { PageUse } from './page-use.ts'
 import type { LogBegin } from './state-machine/checkpoint-note.ts'
 
 /** Bytes of log that a restart may have to replay before a checkpoint is made. */
@@ -143,10 +145,12 @@ export class Checkpoints {
   private unsaved = { bytes: 0, sinceMs: 0, worthMs: 0 }
   /** Size of the page file after the last attempt to compact it; undefined during one. */
   private compactedTo: number | undefined = 0
+  private readonly use: PageUse
 
   constructor(host: CheckpointsHost) {
     this.host = host
     this.isTab = host.platform?.kind === 'tab'
+    this.use = new PageUse(host.clock.now())
     this.bytesBetween = host.checkpointBytes ?? checkpointBytesDefault
     this.keepsLog = host.keepsLog === true
   }
@@ -226,6 +230,7 @@ export class Checkpoints {
   /** Called at intervals. */
   tick(): void {
     const { engine, clock } = this.host
+    this.use.count(engine.pagesUsed, clock.now())
     const { uncheckpointedBytes: bytes, refusal } = engine
     if (refusal !== undefined) this.host.damaged(refusal)
     if (this.held.size > 0) this.step()
@@ -239,7 +244,7 @@ export class Checkpoints {
     if (nowMs - this.unsaved.sinceMs < idleMs && !this.isDueInTab(nowMs)) return
     if (!this.ready || engine.checkpointing || this.wanted.length > 0) return
     if (this.isDueWhenIdle) this.make(() => {})
-    else if (this.isWasteful) this.compact(() => {}, { freeShare })
+    else if (this.isWasteful && !this.isBusy()) this.compact(() => {}, { freeShare, yields: this.isBusy })
   }
 
   /** Without further writes, no tick would do anything. */
@@ -264,6 +269,8 @@ export class Checkpoints {
     return hasWaited(unsaved.sinceMs, inTabs.pauses) || hasWaited(unsaved.worthMs, inTabs.ages)
   }
 
+  private readonly isBusy = (): boolean => this.host.clock.now() - this.use.busyMs < idleMs
+
   private get isWasteful(): boolean {
     const { fileBytes, usedBytes } = this.host.engine.fileSize
     const wasted = fileBytes - usedBytes
@@ -274,7 +281,7 @@ export class Checkpoints {
   /**
    * Returns free space of the page file to the file system. Errors: CLOSED, those of the page file.
    */
-  compact(done: Completion<Compacted>, options?: { readonly freeShare: number }): void {
+  compact(done: Completion<Compacted>, options?: Pick<CompactOptions, 'freeShare' | 'yields'>): void {
     const { refusal } = this.host.engine
     if (refusal !== undefined) return done({ ok: false, error: refusal })
     const member = this.members.get(groupId(0))
@@ -286,7 +293,8 @@ export class Checkpoints {
         else this.make(next)
       },
       compacted => {
-        this.compactedTo = this.host.engine.fileSize.fileBytes
+        // One that has yielded to callers is continued in their next pause.
+        this.compactedTo = compacted.ok && options?.yields?.() ? 0 : this.host.engine.fileSize.fileBytes
         if (!compacted.ok && compacted.error.code === 'CORRUPT') this.host.damaged(compacted.error)
         done(compacted)
       },

@@ -300,6 +300,12 @@ export class PagedEngine implements GroupEngine, SharedTree {
     return this.pace.msFor(this.dirtyBytes / this.pool.pageBytes)
   }
 
+  /** How often operations have asked for a page. */
+  get pagesUsed(): number {
+    const { hits, misses } = this.pool.status()
+    return hits + misses
+  }
+
   /** Why the tree can no longer be changed. What is undamaged can still be read. */
   get refusal(): HarmonyError | undefined {
     return this.turns.refusal

@@ -26,6 +26,8 @@ export interface CompactOptions {
   readonly freeShare?: number
   /** Ends after so many rounds, with what they have moved. Default: as many as it takes. */
   readonly roundsMax?: number
+  /** Asked after each round. True ends it likewise. */
+  yields?(): boolean
 }
 
 export interface CompactSummary extends Compacted {
@@ -84,7 +86,7 @@ export function compact(store: PageStore, options: CompactOptions, done: Complet
   repeat(again =>
     round(result => {
       if (!result.ok) return done(result)
-      if (result.value === 'more' && ++rounds !== roundsMax) return again()
+      if (result.value === 'more' && ++rounds !== roundsMax && !options.yields?.()) return again()
       done({ ok: true, value: { bytesBefore, bytesAfter: store.stats.fileBytes, pagesMoved } })
     }),
   )

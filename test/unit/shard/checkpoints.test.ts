@@ -3,6 +3,7 @@ import { beforeEach, expect, it, vi } from 'vitest'
 import { World } from '../../../platform/simulation/world.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { clusterId, type GroupId, groupId, index, type Lsn, term } from '../../../src/base/ids.ts'
+import { seededRandom } from '../../../src/base/random.ts'
 import { type CheckpointMember, Checkpoints } from '../../../src/shard/checkpoints.ts'
 import { EntryOffsets } from '../../../src/shard/entry-offsets.ts'
 import { GroupLog } from '../../../src/shard/group-log.ts'
@@ -143,6 +144,62 @@ it('leaves a damaged store alone, so that the rest can still be read', () => {
   checkpoints.compact(compacted => found.push(compacted.ok || compacted.error.message))
   expect(found.at(-1)).toBe('a page is damaged')
   expect(events).toEqual([])
+})
+
+it('compacts in a pause of its callers, yields when they return, and continues in the next', () => {
+  const { engine } = store
+  const keys = Array.from({ length: 100 }, (_, i) => Uint8Array.of(9, i))
+  const change = (changed: readonly Uint8Array[], value: Uint8Array | undefined): void => {
+    let isChanged = false
+    const update = { changes: changed.map(key => ({ key, value })), result: undefined }
+    engine.changeRows(
+      () => update,
+      true,
+      () => (isChanged = true),
+    )
+    world.runUntil(() => isChanged)
+    checkpoint()
+  }
+  const noise = new Uint8Array(20 * engine.status().pages.pageBytes)
+  seededRandom('noise').fill(noise)
+  change(keys, noise)
+  change(keys.slice(0, 60), undefined)
+  const full = engine.fileSize.fileBytes
+  const rounds = (): number => events.filter(event => event === 'tell 0').length - 2
+  const read = (): void =>
+    engine.read(
+      view => {
+        for (let i = 0; i < 1000; i++) view.get(Uint8Array.of(9, 200))
+      },
+      () => {},
+    )
+  let nowMs = 0
+  checkpoints = new Checkpoints({ ...store, clock: { now: () => nowMs }, mayWrite: () => true, damaged: () => {} })
+  checkpoints.add(memberOf(home))
+  const tick = (): void => {
+    nowMs += 50
+    checkpoints.tick()
+  }
+  const pass = (ms: number, work: () => void): void => {
+    for (const untilMs = nowMs + ms; nowMs < untilMs; world.run(1000)) {
+      work()
+      tick()
+    }
+  }
+  pass(4000, read)
+  expect(rounds()).toBe(0)
+  onTold = () => {
+    onTold = () => {}
+    read()
+    tick()
+  }
+  pass(4000, () => {})
+  expect(rounds()).toBe(1)
+  expect(engine.fileSize.fileBytes).toBeGreaterThan(0.7 * full)
+  expect(checkpoints.isDone).toBe(false)
+  pass(4000, () => {})
+  expect(engine.fileSize.fileBytes).toBeLessThan(0.5 * full)
+  expect(checkpoints.isDone).toBe(true)
 })
 
 it('does not append entries again that a snapshot replaces', () => {

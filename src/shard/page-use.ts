@@ -1,0 +1,30 @@
+/**
+ * Tells whether callers keep a store busy, by how many pages they look at. Work that can wait, such
+ * as compaction, would take half of their thread.
+ */
+
+/** Some 3,000 gets or puts a second, which take a few percent of a thread. */
+const busyPagesPerMs = 10
+/** Each group ticks by itself, so ticks may follow each other at once. */
+const intervalMsMin = 50
+
+export class PageUse {
+  private pages = 0
+  private countedMs: number
+  /** When the store was last found busy. Opening counts, because callers follow it. */
+  busyMs: number
+
+  constructor(nowMs: number) {
+    this.countedMs = nowMs
+    this.busyMs = nowMs
+  }
+
+  /** @param pages Looked at since the store was opened. */
+  count(pages: number, nowMs: number): void {
+    const passedMs = nowMs - this.countedMs
+    if (passedMs < intervalMsMin) return
+    if (pages - this.pages > busyPagesPerMs * passedMs) this.busyMs = nowMs
+    this.pages = pages
+    this.countedMs = nowMs
+  }
+}
