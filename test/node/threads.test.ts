@@ -140,7 +140,7 @@ describe('the oracle detects each mutation', () => {
   const reader = 'src/storage/threads/shared-reader.ts'
   const pool = 'src/storage/buffer-pool/buffer-pool.ts'
   const signals = 'src/storage/buffer-pool/reader-signals.ts'
-  const bump = 'Atomics.add(this.header, frame * words + versionWord, 1)\n'
+  const bump = 'this.nextVersion(frame)\n'
   const mutations: Readonly<Record<string, Broken>> = {
     'no look at versions': {
       file: reader,

@@ -16,7 +16,7 @@ import { viewOf } from '../../base/bytes.ts'
 import type { HarmonyError } from '../../base/errors.ts'
 import { damagedStorage } from '../../base/storage-errors.ts'
 import type { BufferPool } from '../buffer-pool/buffer-pool.ts'
-import type { PageId, PageSource } from '../buffer-pool/page-source.ts'
+import { aheadBytesMax, type PageId, type PageSource } from '../buffer-pool/page-source.ts'
 import { type ChooseRest, nothing } from '../engine.ts'
 
 export const kindData = 3
@@ -41,11 +41,16 @@ export class ReadMemo {
 }
 
 /** The pages of chains: the owner's pool, or another thread's view of it. */
-export type ChainPool = Pick<BufferPool, 'pageBytes' | 'arena' | 'frameOf' | 'create' | 'discard'>
+export type ChainPool = Pick<BufferPool, 'pageBytes' | 'arena' | 'frameOf' | 'create' | 'discard'> &
+  Partial<Pick<BufferPool, 'copiedOut'>>
 
 const noBytes = new Uint8Array(0)
 /** `ChooseRest` sees at least as many bytes, or the whole value. */
 const beginBytes = 64
+/** Longer chains are read page by page, as all are once their operation has had to wait. */
+const pagesAtOnceMax = 64
+/** Reading so much costs little more than reading its beginning. */
+const shortBytesMax = aheadBytesMax / 2
 
 export class Chains {
   /** The memo of the running operation; undefined if it cannot miss. */
@@ -56,8 +61,8 @@ export class Chains {
   private readonly pool: ChainPool
   private readonly source: Pick<PageSource, 'allocate' | 'free'>
   private view: DataView
-  /** The data pages of a chain that is being read. */
-  private readonly ids = new Uint32Array(64)
+  /** The data pages of a chain that is being read, then its index page. */
+  private readonly ids = new Uint32Array(pagesAtOnceMax + 1)
 
   constructor(pool: ChainPool, source: Pick<PageSource, 'allocate' | 'free'>) {
     this.pool = pool
@@ -127,15 +132,18 @@ export class Chains {
 
   /**
    * The first `wanted` of the chain's `total` bytes.
-   * @param reused Where they may be put if they fit.
+   * @param reused Where they may be put if they fit. Rows give it; a change, which counts on the
+   *   pages that it has looked at, does not.
    * @throws PageMiss
    */
   read(first: PageId, total: number, wanted: number, reused?: Uint8Array): Uint8Array {
     if (wanted === 0) return noBytes
     // An operation that has had to wait continues where it was, in an array that it keeps.
-    if (this.memo === undefined && wanted <= this.dataBytes * this.ids.length) {
+    if (this.memo === undefined && wanted <= this.dataBytes * pagesAtOnceMax) {
       const into = reused !== undefined && wanted <= reused.length ? reused.subarray(0, wanted) : new Uint8Array(wanted)
-      this.copyPages(first, this.find(first, total, wanted), 0, into)
+      const pages = this.find(first, total, wanted)
+      this.copyPages(first, pages, 0, into)
+      if (reused !== undefined) this.copiedOut(pages, total)
       return into
     }
     const kept = wanted === total ? this.memo?.chains : this.memo?.rests
@@ -155,7 +163,8 @@ export class Chains {
         progress.next = this.nextOf(next)
         continue
       }
-      progress.at += this.copyData(page, bytes, progress.at, 0)
+      const along = Math.ceil((wanted - progress.at) / this.dataBytes) - 1
+      progress.at += this.copyData(page, bytes, progress.at, 0, along)
       progress.ids.pop()
     }
     return bytes
@@ -169,19 +178,23 @@ export class Chains {
     const { dataBytes } = this
     const total = restBytes + valueBytes
     const whole = (): Uint8Array => this.read(first, total, total, reused).subarray(restBytes)
-    if (this.memo !== undefined || restBytes + beginBytes > dataBytes || total > dataBytes * this.ids.length) {
+    if (this.memo !== undefined || restBytes + beginBytes > dataBytes || total > dataBytes * pagesAtOnceMax) {
       const value = whole()
       const left = choose(value, 0, valueBytes, valueBytes)
       return left === 0 ? value : left === nothing ? noBytes : value.slice(left)
     }
     const pages = this.find(first, total, total)
-    const begin = this.open(this.ids[0] as PageId, kindData) + headerBytes
+    const begin = this.open(this.ids[0] as PageId, kindData, total <= shortBytesMax ? pages - 1 : 0) + headerBytes
     const left = choose(this.pool.arena, begin + restBytes, begin + Math.min(total, dataBytes), valueBytes)
     if (left === 0) return whole()
-    if (left === nothing || left === valueBytes) return noBytes
-    const into = new Uint8Array(valueBytes - left)
-    this.copyPages(first, pages, restBytes + left, into)
+    const into = left === nothing || left === valueBytes ? noBytes : new Uint8Array(valueBytes - left)
+    if (into !== noBytes) this.copyPages(first, pages, restBytes + left, into)
+    this.copiedOut(pages, total)
     return into
+  }
+
+  private copiedOut(dataPages: number, total: number): void {
+    this.pool.copiedOut?.(this.ids, total > this.dataBytes ? dataPages + 1 : 1)
   }
 
   /** Notes the pages with the first `wanted` bytes in `ids`; returns their number. */
@@ -190,7 +203,9 @@ export class Chains {
     const pages = Math.ceil(wanted / dataBytes)
     ids[0] = first
     if (total > dataBytes) {
-      const base = this.open(first, kindIndex)
+      ids[pages] = first
+      // The index page was made right after the data pages.
+      const base = this.open(first, kindIndex, wanted === total && total <= shortBytesMax ? -pages : 0)
       const { view } = this
       if (view.getUint16(base + 2, true) < pages) throw corrupt(first)
       // All at once, because reading the data may evict this page.
@@ -202,13 +217,14 @@ export class Chains {
   /** Fills `into` with what follows the first `left` bytes, which end in the first page. */
   private copyPages(first: PageId, pages: number, left: number, into: Uint8Array): void {
     let at = 0
-    for (let i = 0; i < pages; i++) at += this.copyData(this.ids[i] as PageId, into, at, i === 0 ? left : 0)
+    for (let i = 0; i < pages; i++)
+      at += this.copyData(this.ids[i] as PageId, into, at, i === 0 ? left : 0, pages - 1 - i)
     if (at < into.length) throw corrupt(first)
   }
 
   /** Copies the content of a data page from `left` on, as far as it fits; returns its length. */
-  private copyData(page: PageId, into: Uint8Array, at: number, left: number): number {
-    const base = this.open(page, kindData)
+  private copyData(page: PageId, into: Uint8Array, at: number, left: number, along: number): number {
+    const base = this.open(page, kindData, along)
     const there = this.view.getUint32(base + 4, true)
     const length = Math.min(there - left, into.length - at)
     if (length <= 0 || there > this.dataBytes) throw corrupt(page)
@@ -240,8 +256,8 @@ export class Chains {
     }
   }
 
-  private open(page: PageId, kind: number): number {
-    const base = this.pool.frameOf(page) * this.pool.pageBytes
+  private open(page: PageId, kind: number, along = 0): number {
+    const base = this.pool.frameOf(page, along) * this.pool.pageBytes
     if (this.pool.arena[base] !== kind) throw corrupt(page)
     return base
   }

@@ -26,6 +26,7 @@
 import { assert } from '../../base/assert.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import type { Done } from '../../platform.ts'
+import { Admission } from './admission.ts'
 import type { BudgetedCache, CacheBudget } from './cache-budget.ts'
 import type { PageId, PageSource } from './page-source.ts'
 import { PageTable } from './page-table.ts'
@@ -106,6 +107,9 @@ export class BufferPool implements BudgetedCache {
   private readonly table: PageTable
   private readonly source: PageSource
   private readonly replacement: Replacement
+  private readonly admission = new Admission()
+  /** The page that was last read from the source. */
+  private lastLoaded = 0 as PageId
   private budget: CacheBudget | undefined
   /** After a refusal, the budget is asked again when there have been this many evictions. */
   private asksAt = 0
@@ -170,25 +174,27 @@ export class BufferPool implements BudgetedCache {
   }
 
   /**
+   * @param along As in `PageSource.read`.
    * @throws PageMiss (this pool's `miss`) if the operation has to wait for the page.
    * @throws HarmonyError of the source if reading it failed at once.
    */
-  frameOf(page: PageId): number {
+  frameOf(page: PageId, along = 0): number {
     const frame = this.table.find(page)
-    if (frame < 0) return this.loadNow(page)
+    if (frame < 0) return this.loadNow(page, along)
     this.counts.hits++
     this.replacement.touched(frame)
     return frame
   }
 
   /** A function of its own, because one with a closure makes an object in each call. */
-  private loadNow(page: PageId): number {
+  private loadNow(page: PageId, along: number): number {
     if (this.peeking && (this.isMemoryOnly || this.waits)) throw this.miss
     if (this.waits && this.loading.size >= this.frames / loadsShare) return this.missed(page)
     let failure: HarmonyError | undefined
-    this.load(page, error => {
+    const done: Done = error => {
       failure = error
-    })
+    }
+    this.load(page, done, along)
     if (failure !== undefined) throw this.peeking ? this.miss : failure
     const loaded = this.table.find(page)
     if (loaded >= 0) return loaded
@@ -202,7 +208,7 @@ export class BufferPool implements BudgetedCache {
   }
 
   /** Loads a page. Completes at once if it is in memory, or if the file answers at once. */
-  load(page: PageId, done: Done): void {
+  load(page: PageId, done: Done, along = 0): void {
     if (this.table.find(page) >= 0) return done(undefined)
     const waiting = this.loading.get(page)
     if (waiting !== undefined) {
@@ -210,6 +216,7 @@ export class BufferPool implements BudgetedCache {
       return
     }
     this.counts.misses++
+    this.lastLoaded = page
     const frame = this.take()
     if (frame === -1) return done(exhausted(this.frames))
     // Pinned, so that the frame is not reused meanwhile.
@@ -219,7 +226,7 @@ export class BufferPool implements BudgetedCache {
     let isOver = false
     const { arena } = this
     const into = this.bytes(frame)
-    this.source.read(page, into, error => {
+    const loaded: Done = error => {
       isOver = true
       if (arena !== this.arena) this.bytes(frame).set(into)
       this.header[frame * words + pinsWord] = 0
@@ -233,7 +240,8 @@ export class BufferPool implements BudgetedCache {
         this.free.push(frame)
         for (const waiter of dones) waiter(undefined)
       }
-    })
+    }
+    this.source.read(page, into, loaded, along)
     if (isOver) return
     isWaiting = true
     this.loading.set(page, dones)
@@ -245,6 +253,23 @@ export class BufferPool implements BudgetedCache {
    */
   prefetch(page: PageId): void {
     if (this.waits && this.table.find(page) < 0 && this.loading.size < this.frames >>> 4) this.load(page, () => {})
+  }
+
+  /**
+   * A long value was copied out of the first `count` of these pages. If it had to be loaded, and is
+   * not admitted (`admission.ts`), the next loads get its frames. Where loads take time, all stay.
+   */
+  copiedOut(pages: Uint32Array, count: number): void {
+    if (this.counts.evictions === 0 || this.waits) return
+    let wasLoaded = false
+    for (let i = 0; i < count; i++) wasLoaded ||= pages[i] === this.lastLoaded
+    if (!wasLoaded || this.admission.admits(pages[0] as PageId, count, this.capacity)) return
+    for (let i = 0; i < count; i++) {
+      const frame = this.table.find(pages[i] as PageId)
+      if (frame === -1 || this.isDirty(frame) || !this.mayGo(frame)) continue
+      this.vacate(frame)
+      this.free.push(frame)
+    }
   }
 
   /**
@@ -308,11 +333,11 @@ export class BufferPool implements BudgetedCache {
     this.writeClosing(frame)
     this.setDirty(frame)
     this.signals?.beginChange()
-    Atomics.add(this.header, frame * words + versionWord, 1)
+    this.nextVersion(frame)
   }
 
   endWrite(frame: number): void {
-    Atomics.add(this.header, frame * words + versionWord, 1)
+    this.nextVersion(frame)
   }
 
   /**
@@ -324,7 +349,7 @@ export class BufferPool implements BudgetedCache {
     assert(frame !== -1, 'frames that are lent are reserved before')
     this.settle(frame, page)
     this.pin(frame)
-    Atomics.add(this.header, frame * words + versionWord, 1)
+    this.nextVersion(frame)
     return frame
   }
 
@@ -334,7 +359,7 @@ export class BufferPool implements BudgetedCache {
    */
   takeBack(frame: number, made: boolean): PageId {
     const page = this.pageIn(frame)
-    if (!made) Atomics.add(this.header, frame * words + versionWord, 1)
+    if (!made) this.nextVersion(frame)
     this.unpin(frame)
     if (made) this.setDirty(frame)
     else this.discard(page)
@@ -419,9 +444,14 @@ export class BufferPool implements BudgetedCache {
 
   private settle(frame: number, page: PageId): void {
     this.header[frame * words + pageWord] = page
-    Atomics.add(this.header, frame * words + versionWord, 1)
+    this.nextVersion(frame)
     this.table.insert(page, frame)
     this.replacement.touched(frame)
+  }
+
+  /** Only other threads look at versions. */
+  private nextVersion(frame: number): void {
+    if (this.shared !== undefined) Atomics.add(this.header, frame * words + versionWord, 1)
   }
 
   private get freeCount(): number {
@@ -519,7 +549,8 @@ export class BufferPool implements BudgetedCache {
 
   /** Writes the frame if the closing epoch still needs it. It is clean then. */
   private writeClosing(frame: number): void {
-    if (!this.unwritten.delete(frame)) return
+    if (((this.header[frame * words + flagsWord] as number) & closing) === 0) return
+    this.unwritten.delete(frame)
     this.source.write(this.pageIn(frame), this.bytes(frame), 'closing')
     this.counts.writeBacks++
     this.setClean(frame)
@@ -529,7 +560,7 @@ export class BufferPool implements BudgetedCache {
     const page = this.pageIn(frame)
     // Odd until the next page is in the frame: readers that looked it up before must not trust its
     // content from now on.
-    Atomics.add(this.header, frame * words + versionWord, 1)
+    this.nextVersion(frame)
     const { signals } = this
     if (signals === undefined) {
       this.header[frame * words + pageWord] = 0

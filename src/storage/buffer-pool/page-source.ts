@@ -8,6 +8,8 @@ declare const brand: unique symbol
 /** Logical page number, 1 to 2^32 - 2. */
 export type PageId = number & { readonly [brand]: 'PageId' }
 export const pageIdMax = 0xffff_fffe
+/** The most that a source reads from its file at once. */
+export const aheadBytesMax = 65_536
 
 export interface PageSource {
   /** 512 to 65,536, a power of two. */
@@ -16,8 +18,10 @@ export interface PageSource {
    * Fills `into` (`pageBytes` long) with the page's newest written content, after verifying its
    * checksum. May complete before it returns. Errors: CORRUPT (names the page and its location),
    * and those of the page file.
+   * @param along So many pages with the next ids will probably be read soon; if negative, with the
+   *   ids before. Default: 0.
    */
-  read(page: PageId, into: Uint8Array, done: Done): void
+  read(page: PageId, into: Uint8Array, done: Done, along?: number): void
   /**
    * Copies the content before it returns: `bytes` is a frame and may change afterwards. The content
    * becomes part of `epoch`.

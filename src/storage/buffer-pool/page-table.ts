@@ -66,7 +66,7 @@ export class PageTable {
   delete(page: PageId): void {
     let hole = this.home(page)
     while (this.places[2 * hole] !== page) {
-      assert(this.places[2 * hole] !== 0, `page ${page} is not in the pool`)
+      assert(this.places[2 * hole] !== 0, 'only a page that is in the table is deleted')
       hole = (hole + 1) & this.mask
     }
     // Entries that probing had pushed past the hole move into it.

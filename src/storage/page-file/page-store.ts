@@ -50,6 +50,7 @@ import {
 } from './load.ts'
 import { createPageCodec, type PageCodec } from './page-codec.ts'
 import { PendingFrees } from './pending-frees.ts'
+import { ReadAhead } from './read-ahead.ts'
 import { checkpointMax, type SuperblockStore } from './superblock.ts'
 import type { PageStoreOptions, PageStoreStats } from './types.ts'
 import { allExtents, checkSpace, type Finding, type Owned, type VerifySummary, verifyContents } from './verify.ts'
@@ -79,6 +80,7 @@ export class PageStore implements PageSource {
   private readonly superblock: SuperblockStore
   private readonly codec: PageCodec
   private readonly encoder: ExtentEncoder
+  private readonly reader: ReadAhead
   private readonly space: FreeSpace
   /** Page ids that are allocated. */
   private readonly ids = new FreeSpace(1, 1)
@@ -113,6 +115,7 @@ export class PageStore implements PageSource {
     this.pageBytes = pageBytes
     this.codec = codec
     this.encoder = new ExtentEncoder(pages, codec, compress)
+    this.reader = new ReadAhead(pages, codec.extent)
     const perPiece = entriesPerPiece(pageBytes)
     this.space = loaded?.space ?? emptySpace(pages)
     this.frees = new PendingFrees(this.space)
@@ -168,7 +171,7 @@ export class PageStore implements PageSource {
   }
 
   /** Reads again if the page moved during the read: another page may have reused its old extent. */
-  read(page: PageId, into: Uint8Array, done: Done): void {
+  read(page: PageId, into: Uint8Array, done: Done, along = 0): void {
     assert(into.length === this.pageBytes, 'a frame has the size of a page')
     const extent = this.table.get(page)
     if (extent === undefined) return done(new HarmonyError('CORRUPT', `page ${page} is not in the page table`))
@@ -178,7 +181,7 @@ export class PageStore implements PageSource {
       const problem = decodeExtentInto(read.value, { kind: kinds.page, id: page, extent }, into, this.codec)
       done(problem === undefined ? undefined : damage(`page ${page}`, extent, this.pages, problem))
     }
-    readExtent(this.pages, extent, settle, this.codec.extent)
+    this.reader.read(this.table, page, extent, along, settle)
   }
 
   /**
