@@ -388,7 +388,8 @@ describe('paged engine', () => {
   it('peek loads what the file provides at once, unless it may use memory alone, and reports no damage', () => {
     for (const later of [false, true]) {
       const world = new World({ seed: 5, later, cachePages: 32, keySpace: 300 })
-      for (let i = 0; i < 60; i++) world.update()
+      // Without scans of the whole tree: one that has to wait needs all leaves in the cache.
+      for (let i = 0; i < 60; i++) world.update(false)
       const { engine, pages, model } = world
       const gets = [...model.keys()].map(key => (view: View) => view.get(hexDecode(key)!))
       const peeks = (): unknown[] => gets.map(get => engine.peek(get)).filter(peeked => peeked !== undefined)
