@@ -45,7 +45,7 @@ export class HeldPages implements PageAccess {
     if (this.writing.includes(frame)) return
     if (snapshots.needsCopy(page)) {
       const copy = source.allocate()
-      pool.bytes(pool.create(copy)).set(pool.bytes(frame))
+      pool.copy(frame, copy)
       snapshots.copied(page, copy)
     }
     this.core.filters?.forget(page)

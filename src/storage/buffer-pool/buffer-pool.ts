@@ -289,6 +289,18 @@ export class BufferPool implements BudgetedCache {
   }
 
   /**
+   * Creates a page with the content of a pinned frame that is about to change. Few copies are ever
+   * read. So one that the source has already takes no frame, if loads are known to take no time.
+   * @throws HarmonyError if every frame is in use.
+   */
+  copy(frame: number, copy: PageId): void {
+    const { source } = this
+    if (source.copy !== undefined && this.counts.misses > 0 && !this.waits && !this.isDirty(frame))
+      source.copy(this.pageIn(frame), copy)
+    else this.bytes(this.create(copy, this.pageBytes)).set(this.bytes(frame))
+  }
+
+  /**
    * The page no longer exists: its content need not be written, unless the closing epoch has it. A
    * pinned frame keeps the bytes until it is unpinned, but no longer belongs to a page; a pending
    * read is ignored.

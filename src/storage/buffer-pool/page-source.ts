@@ -28,6 +28,11 @@ export interface PageSource {
    * @param asIs Does not try to compress it. Default: false.
    */
   write(page: PageId, bytes: Uint8Array, epoch: 'closing' | 'current', asIs?: boolean): void
+  /**
+   * Gives the newly allocated `copy` the content that was last written for `page`, without reading
+   * it. The copy is never written, and is in no checkpoint. `page` is written before its next copy.
+   */
+  copy?(page: PageId, copy: PageId): void
   allocate(): PageId
   free(page: PageId): void
 }

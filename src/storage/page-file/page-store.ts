@@ -5,7 +5,7 @@
  * Invariants
  * - No write overwrites anything that the last durable superblock reaches: content always goes to a
  *   free extent. So a crash at any write leaves the last finished checkpoint intact.
- * - An extent is free as soon as no checkpoint reaches it (`pending-frees.ts`).
+ * - An extent is free as soon as no checkpoint and no copy reaches it (`pending-frees.ts`).
  * - Free space is what the tables do not reach: nothing has to be recovered after a crash, and
  *   nothing leaks.
  *
@@ -25,6 +25,7 @@ import type { Completion, Done, PageFile, Result } from '../../platform.ts'
 import { type PageId, type PageSource, pageIdMax } from '../buffer-pool/page-source.ts'
 import {
   decodeExtentInto,
+  type Expected,
   type Extent,
   ExtentEncoder,
   type ExtentKind,
@@ -87,6 +88,8 @@ export class PageStore implements PageSource {
   /** The newest state. */
   private table: ExtentTable
   private changed = new Set<number>()
+  /** Pages that are in no table: each has an extent that was written for the page `id`. */
+  private readonly copies = new Map<PageId, Numbered>()
   /** Pages that the last checkpoint left out of the table on disk. */
   private passing: ReadonlySet<PageId> = new Set()
   private readonly directory: ExtentTable
@@ -173,12 +176,12 @@ export class PageStore implements PageSource {
   /** Reads again if the page moved during the read: another page may have reused its old extent. */
   read(page: PageId, into: Uint8Array, done: Done, along = 0): void {
     assert(into.length === this.pageBytes, 'a frame has the size of a page')
-    const extent = this.table.get(page)
+    const extent = this.extentOf(page)
     if (extent === undefined) return done(new HarmonyError('CORRUPT', `page ${page} is not in the page table`))
     const settle = (read: Result<Uint8Array>): void => {
       if (!read.ok) return done(read.error)
-      if (!sameExtent(this.table.get(page), extent)) return this.read(page, into, done)
-      const problem = decodeExtentInto(read.value, { kind: kinds.page, id: page, extent }, into, this.codec)
+      if (!sameExtent(this.extentOf(page), extent)) return this.read(page, into, done)
+      const problem = decodeExtentInto(read.value, this.expected(page, extent), into, this.codec)
       done(problem === undefined ? undefined : damage(`page ${page}`, extent, this.pages, problem))
     }
     this.reader.read(this.table, page, extent, along, settle)
@@ -197,6 +200,13 @@ export class PageStore implements PageSource {
     }
   }
 
+  copy(page: PageId, copy: PageId): void {
+    const extent = this.table.get(page)
+    assert(extent !== undefined && this.extentOf(copy) === undefined, 'a stored page is copied to a new one')
+    this.frees.hold(extent, false)
+    this.copies.set(copy, { id: page, extent })
+  }
+
   allocate(): PageId {
     const page = this.ids.find(1)
     const { entriesPerPiece: perPiece } = this.directory
@@ -207,6 +217,9 @@ export class PageStore implements PageSource {
   }
 
   free(page: PageId): void {
+    const copy = this.copies.get(page)
+    if (copy !== undefined) this.frees.letGo(copy.extent)
+    this.copies.delete(page)
     this.replace(page, undefined)
     this.ids.release(page, 1)
   }
@@ -300,6 +313,7 @@ export class PageStore implements PageSource {
     this.table.forEach((id, extent) => {
       if (extent.sector + extent.sectors > sector) found.push({ id, extent })
     })
+    for (const [id, { extent }] of this.copies) if (extent.sector + extent.sectors > sector) found.push({ id, extent })
     found.sort((a, b) => b.extent.sector - a.extent.sector)
     return found.map(({ id }) => id as PageId)
   }
@@ -322,20 +336,27 @@ export class PageStore implements PageSource {
    * to become the newest state too. Errors: CORRUPT, and those of the file.
    */
   moveDown(page: PageId, done: Completion<boolean>): void {
-    const extent = this.table.get(page)
+    const extent = this.extentOf(page)
     const moves = (): boolean =>
       extent !== undefined &&
       this.closing === undefined &&
-      sameExtent(this.table.get(page), extent) &&
+      sameExtent(this.extentOf(page), extent) &&
       this.space.find(extent.sectors) < extent.sector
     if (extent === undefined || !moves()) return done({ ok: true, value: false })
     readExtent(this.pages, extent, read => {
       if (!read.ok) return done(read)
       if (!moves()) return done({ ok: true, value: false })
-      const problem = extentProblem(read.value, { kind: kinds.page, id: page, extent }, this.codec)
+      const problem = extentProblem(read.value, this.expected(page, extent), this.codec)
       if (problem !== undefined) return done({ ok: false, error: damage(`page ${page}`, extent, this.pages, problem) })
       // The extent keeps its epoch. At worst, its space is freed later than it could be.
-      this.replace(page, { ...extent, sector: this.place(read.value) })
+      const moved = { ...extent, sector: this.place(read.value) }
+      const copy = this.copies.get(page)
+      if (copy === undefined) this.replace(page, moved)
+      else {
+        this.frees.letGo(extent)
+        this.frees.hold(moved, true)
+        this.copies.set(page, { id: copy.id, extent: moved })
+      }
       done({ ok: true, value: true })
     })
   }
@@ -373,6 +394,14 @@ export class PageStore implements PageSource {
     checkSpace(states, this.space, pages, visit)
     if (durable === undefined) return done({ ok: true, value: { pages: 0, extents: 0, bytes: 0 } })
     verifyContents(durable, pages, pageBytes, this.codec, visit, done)
+  }
+
+  private extentOf(page: PageId): Extent | undefined {
+    return this.table.get(page) ?? this.copies.get(page)?.extent
+  }
+
+  private expected(page: PageId, extent: Extent): Expected {
+    return { kind: kinds.page, id: this.copies.get(page)?.id ?? page, extent }
   }
 
   private writeClosing(page: PageId, bytes: Uint8Array): void {

@@ -79,7 +79,7 @@ class Script {
     }
   }
 
-  private write(store: PageStore, page: PageId): void {
+  write(store: PageStore, page: PageId): void {
     const seed = this.next++
     this.model.set(page, seed)
     store.write(page, content(seed), 'current')
@@ -317,6 +317,76 @@ describe('page store', () => {
       }
     },
   )
+
+  it('a copy keeps its content through changes, checkpoints and moves, and leaves nothing behind', () => {
+    fc.assert(
+      fc.property(fc.nat(), seed => {
+        const random = seededRandom(seed)
+        const pages = new TestPages({ later: random.chance(0.5) })
+        const { store } = mustOpenStore(pages)
+        const script = new Script(random)
+        const copies: Model = new Map()
+        const copySome = (): void => {
+          for (const [page, stored] of script.model) {
+            if (!random.chance(0.2)) continue
+            const copy = store.allocate()
+            store.copy(page, copy)
+            copies.set(copy, stored)
+            script.write(store, page)
+          }
+        }
+        for (let round = 0; round < 6; round++) {
+          for (let i = 0; i < 12; i++) script.change(store)
+          copySome()
+          script.begin(store)
+          script.writeClosing(store)
+          copySome()
+          expect(finish(pages, store, someMeta(round))).toBe('done')
+          for (const page of store.pagesBeyond(store.packedEnd)) store.moveDown(page, () => {})
+          pages.settle()
+          store.trim()
+          for (const [copy, stored] of copies) {
+            expect(equalBytes(readPage(pages, store, copy) as Uint8Array, content(stored))).toBe(true)
+            if (round < 5 && random.chance(0.6)) continue
+            store.free(copy)
+            copies.delete(copy)
+          }
+          const findings: unknown[] = []
+          store.verify(
+            finding => findings.push(finding),
+            () => {},
+          )
+          pages.settle()
+          expect(findings).toEqual([])
+        }
+        checkpoint(pages, store, someMeta(6))
+        expectState(pages, store, script.model)
+        expectNoLeak(pages, store)
+      }),
+      { numRuns: 30 },
+    )
+  })
+
+  it('a copy at the end of the file moves down, and is gone after a crash', () => {
+    const pages = new TestPages()
+    const { store } = mustOpenStore(pages)
+    const ids = Array.from({ length: 50 }, () => store.allocate())
+    for (const page of ids) store.write(page, content(page), 'current')
+    checkpoint(pages, store, someMeta(1))
+    const copy = store.allocate()
+    store.copy(ids[49]!, copy)
+    for (const page of ids) store.free(page)
+    const before = pages.bytes
+    for (let round = 2; round < 5; round++) {
+      checkpoint(pages, store, someMeta(round))
+      for (const page of store.pagesBeyond(store.packedEnd)) store.moveDown(page, () => {})
+    }
+    store.trim()
+    expect(pages.bytes).toBeLessThan(before - 40 * 512)
+    expect(readPage(pages, store, copy)).toEqual(content(ids[49]!))
+    const again = mustOpenStore(pages.reopened()).store
+    expect([again.stats.pages, again.stats.usedBytes < store.stats.usedBytes]).toEqual([0, true])
+  })
 
   it('never overwrites anything that the durable superblock reaches', () => {
     const random = seededRandom(5)

@@ -1,4 +1,6 @@
-/** What reading a long value costs: calls to the file, and frames of the pool. */
+/**
+ * What long values, and the copies of snapshots, cost: calls to the file, and frames of the pool.
+ */
 import { describe, expect, it, vi } from 'vitest'
 import { equalBytes } from '../../../src/base/bytes.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
@@ -71,6 +73,19 @@ describe('a long value that is not in the pool', () => {
     const rounds = Array.from({ length: 6 }, () => [0, 1, 2, 3, 4, 5, 6, 7, 8, 9].reduce((sum, n) => sum + read(n), 0))
     expect([rounds[0], rounds[5]]).toEqual([10, 0])
   })
+})
+
+it('a snapshot takes no frame for the copy of a clean page, until it reads that', () => {
+  const { tree, pool } = coldTree(3, 100, 1024)
+  const put = (seed: number): void => void tree.batch([{ key: keyOf(1), value: content(seed, 100) }]).run()
+  const first = tree.snapshot()
+  put(7)
+  expect(pool.status()).toMatchObject({ resident: 1, dirty: 1 })
+  const second = tree.snapshot()
+  put(8)
+  expect(pool.status()).toMatchObject({ resident: 2, dirty: 2 })
+  expect([first, second, tree].map(one => one.get(keyOf(1)))).toEqual([1, 7, 8].map(seed => content(seed, 100)))
+  expect(pool.status()).toMatchObject({ resident: 3, dirty: 2 })
 })
 
 describe('reading ahead', () => {
