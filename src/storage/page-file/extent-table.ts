@@ -15,6 +15,8 @@ import type { Extent } from './extent-format.ts'
 
 export const entryBytes = 16
 
+export type SoundExtent = (sector: number, sectors: number, epoch: number) => boolean
+
 interface Piece {
   readonly words: Uint32Array
   readonly generation: number
@@ -107,17 +109,17 @@ export class ExtentTable {
 
   /**
    * Installs a piece read from the file. Returns false, and installs nothing, if an entry is
-   * impossible.
+   * impossible. It makes no objects: every start runs it for every page, before it is compiled.
    */
-  decodePiece(number: number, bytes: Uint8Array, sound: (extent: Extent) => boolean): boolean {
+  decodePiece(number: number, bytes: Uint8Array, sound: SoundExtent): boolean {
     if (bytes.length !== this.entriesPerPiece * entryBytes) return false
     const words = decodeWords(bytes)
     let entries = 0
     for (let at = 0; at < words.length; at += 4) {
-      const extent = entryAt(words, at)
-      if (extent === undefined) {
+      const sector = words[at]!
+      if (sector === 0) {
         if (words[at + 1] !== 0 || words[at + 2] !== 0 || words[at + 3] !== 0) return false
-      } else if (!sound(extent)) return false
+      } else if (!sound(sector, words[at + 1]!, words[at + 3]!)) return false
       else entries++
     }
     while (this.pieces.length < number) this.pieces.push(undefined)
@@ -160,8 +162,11 @@ export function encodeWords(words: Uint32Array): Uint8Array {
   return bytes
 }
 
+const isLittleEndian = new Uint8Array(Uint16Array.of(1).buffer)[0] === 1
+
 function decodeWords(bytes: Uint8Array): Uint32Array {
-  const words = new Uint32Array(bytes.length / 4)
+  const words = new Uint32Array(new Uint8Array(bytes).buffer)
+  if (isLittleEndian) return words
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
   for (let i = 0; i < words.length; i++) words[i] = view.getUint32(i * 4, true)
   return words

@@ -67,9 +67,20 @@ export class FreeSpace {
    * Returns false, and changes nothing, if a sector is already taken or belongs to the superblocks.
    */
   take(at: number, count: number): boolean {
-    if (at < this.first || this.freeFrom(at, count) < count) return false
-    this.grow(at + count)
-    this.flip(at, count)
+    if (at < this.first) return false
+    const { words } = this
+    const word = at >>> 5
+    const bit = at & 31
+    // A start takes the extent of every page, and most lie within one word.
+    if (bit + count < 32 && word < words.length) {
+      const bits = ~(-1 << count) << bit
+      if ((words[word]! & bits) !== 0) return false
+      words[word]! |= bits
+    } else {
+      if (this.freeFrom(at, count) < count) return false
+      this.grow(at + count)
+      this.flip(at, count)
+    }
     this.takenSectors += count
     return true
   }

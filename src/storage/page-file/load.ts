@@ -14,7 +14,7 @@ import { HarmonyError } from '../../base/errors.ts'
 import { damagedStorage } from '../../base/storage-errors.ts'
 import type { Completion, Done, PageFile, Result } from '../../platform.ts'
 import { decodeExtent, type Expected, type Extent, headerBytes, kinds } from './extent-format.ts'
-import { ExtentTable, entryBytes } from './extent-table.ts'
+import { ExtentTable, entryBytes, type SoundExtent } from './extent-table.ts'
 import { FreeSpace } from './free-space.ts'
 import type { PageCodec } from './page-codec.ts'
 import { type PageRoot, superblocksBytes } from './superblock.ts'
@@ -151,8 +151,11 @@ export function loadTables(
   done: Completion<LoadedTables>,
 ): void {
   const space = emptySpace(pages)
-  const sound = (extent: Extent): boolean =>
-    fits(extent, pages) && extent.epoch > 0 && extent.epoch <= checkpoint && space.take(extent.sector, extent.sectors)
+  const end = pages.bytes / pages.sectorBytes
+  const longest = pages.extentBytesMax / pages.sectorBytes
+  const takes: SoundExtent = (at, count, epoch) =>
+    count > 0 && count <= longest && at + count <= end && epoch > 0 && epoch <= checkpoint && space.take(at, count)
+  const sound = (extent: Extent): boolean => takes(extent.sector, extent.sectors, extent.epoch)
   const root: Extent = { sector, sectors, crc, epoch: checkpoint }
   const what = 'the root of the page table'
   const fail = (error: HarmonyError): void => done({ ok: false, error })
@@ -174,7 +177,7 @@ export function loadTables(
       const name = `piece ${id} of the ${kind === kinds.piece ? 'page table' : "page table's directory"}`
       readContent(pages, name, { kind, id, extent }, pageBytes, codec, piece => {
         if (!piece.ok) return next(piece.error)
-        if (into.decodePiece(id, piece.value, sound)) return next(undefined)
+        if (into.decodePiece(id, piece.value, takes)) return next(undefined)
         next(damage(name, extent, pages, 'an entry lies outside of the file, or over another one'))
       })
     }
@@ -199,11 +202,6 @@ export interface Numbered {
 
 export function numbered(extents: readonly (Extent | undefined)[]): Numbered[] {
   return extents.flatMap((extent, id) => (extent === undefined ? [] : [{ id, extent }]))
-}
-
-function fits({ sector, sectors }: Extent, pages: PageFile): boolean {
-  const { sectorBytes, extentBytesMax } = pages
-  return sectors > 0 && sectors * sectorBytes <= extentBytesMax && (sector + sectors) * sectorBytes <= pages.bytes
 }
 
 /** Total. */

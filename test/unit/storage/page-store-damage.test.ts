@@ -229,7 +229,7 @@ describe('page store, decoders are total', () => {
         const padded = new Uint8Array(512)
         padded.set(bytes)
         const table = new ExtentTable(32)
-        const sound = table.decodePiece(3, padded, ({ sectors }) => sectors < 1000)
+        const sound = table.decodePiece(3, padded, (_, sectors) => sectors < 1000)
         if (sound && table.encodePiece(3) !== undefined) expect(table.encodePiece(3)).toEqual(padded)
         expect(table.decodePiece(0, bytes, () => true)).toBe(false)
       }),
