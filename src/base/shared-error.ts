@@ -1,4 +1,4 @@
-/** Errors that are constants of a module. */
+/** Errors that a module keeps as constants, without creating them while it loads. */
 import { type HarmonyError, withoutStack } from './errors.ts'
 
 /**
