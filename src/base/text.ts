@@ -9,7 +9,7 @@
  * sequences.
  *
  * Written by hand because the host's `TextEncoder` replaces lone surrogates, and is slower than the
- * loop for short strings. Its strict decoder reads long texts.
+ * loop for short strings. It writes long ASCII texts, and the strict decoder reads long texts.
  */
 
 /** What the core uses of the host's `TextDecoder`. */
@@ -90,7 +90,9 @@ interface HostEncoder {
   encodeInto(text: string, target: Uint8Array): { readonly read: number }
 }
 
-const hostEncoder = new (globalThis as unknown as { TextEncoder: new () => HostEncoder }).TextEncoder()
+const { TextEncoder: HostEncoder } = globalThis as { TextEncoder?: new () => HostEncoder }
+/** Undefined if the host has none, like Jest's jsdom. */
+const hostEncoder = HostEncoder && new HostEncoder()
 /** Shorter texts are encoded faster by hand. */
 const hostUnitsMin = 256
 
@@ -100,7 +102,7 @@ const hostUnitsMin = 256
  */
 export function encodeAsciiInto(text: string, target: Uint8Array, offset: number): boolean {
   const { length } = text
-  if (length >= hostUnitsMin)
+  if (length >= hostUnitsMin && hostEncoder !== undefined)
     return hostEncoder.encodeInto(text, target.subarray(offset, offset + length)).read === length
   for (let i = 0; i < length; i++) {
     const unit = text.charCodeAt(i)

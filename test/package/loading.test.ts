@@ -1,4 +1,4 @@
-/** What the browser's scripts do while they load. */
+/** What the built scripts do and need while they load. */
 import { execFileSync } from 'node:child_process'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -29,4 +29,19 @@ it('no script creates an error while it loads', () => {
     encoding: 'utf8',
   })
   expect(JSON.parse(created)).toEqual([])
+})
+
+it("a database works in Node.js without the text coders, which Jest's jsdom lacks", () => {
+  const program = `
+    delete globalThis.TextEncoder
+    delete globalThis.TextDecoder
+    const { open } = await import(process.argv[1])
+    const db = await open({ name: 'app', storage: 'memory' })
+    await db.put('a', ['a'.repeat(1000), 'a'.repeat(1000) + '€'])
+    process.stdout.write(JSON.stringify(await db.get('a')))
+    await db.close()
+  `
+  const script = pathToFileURL(join(root, 'dist/node/index.js')).href
+  const read = execFileSync(process.execPath, ['--input-type=module', '-e', program, script], { encoding: 'utf8' })
+  expect(JSON.parse(read)).toEqual(['a'.repeat(1000), `${'a'.repeat(1000)}€`])
 })
