@@ -117,6 +117,53 @@ test('a worker that was started for wrong options is ended', async ({ page }) =>
   await ended
 })
 
+for (const tabs of ['shared', 'separate']) {
+  test(`a prerendered page starts no worker, and waits without a limit: ${tabs}`, async ({ page }) => {
+    let workers = 0
+    page.on('worker', () => workers++)
+    await page.clock.install()
+    const waits = page.waitForEvent('console', { predicate: message => message.text() === 'waits', timeout: 20_000 })
+    const running = runs(
+      page,
+      `${opening}
+      Object.defineProperty(document, 'prerendering', { value: true, configurable: true })
+      const shown = new Promise(resolve => document.addEventListener('prerenderingchange', resolve))
+      // Such a page gets no answer about locks.
+      const { query } = LockManager.prototype
+      LockManager.prototype.query = () => shown.then(() => query.call(navigator.locks))
+      document.addEventListener = (type, ...rest) => {
+        if (type === 'prerenderingchange') console.log('waits')
+        EventTarget.prototype.addEventListener.call(document, type, ...rest)
+      }
+      await (await open({ name: 'app', tabs: '${tabs}' })).put('a', 1)`,
+    )
+    await waits
+    await page.waitForLoadState('networkidle')
+    await page.clock.runFor(61_000)
+    expect(workers).toBe(0)
+    await page.evaluate(() => {
+      Object.defineProperty(document, 'prerendering', { value: false })
+      document.dispatchEvent(new Event('prerenderingchange'))
+    })
+    await running
+  })
+}
+
+test('the copy of the script is freed if no worker can be created', async ({ page }) => {
+  await runs(
+    page,
+    `${opening}
+    const [made, freed] = [[], []]
+    URL.revokeObjectURL = url => freed.push(url)
+    globalThis.Worker = function (url) {
+      made.push(url)
+      throw new Error('refused')
+    }
+    equal(await open('app').catch(error => error.code), 'VALIDATION')
+    equal([made.length > 0, freed], [true, made])`,
+  )
+})
+
 for (const script of ['open', 'inlined-worker', 'drafts']) {
   test(`open gives up on a script that never arrives: ${script}`, async ({ page }) => {
     await page.clock.install()

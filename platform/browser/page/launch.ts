@@ -23,10 +23,15 @@ export function launch(script: Script): Launched {
   const { trustedTypes } = globalThis as { trustedTypes?: { createPolicy(name: string, rules: UrlPolicy): UrlPolicy } }
   policy ??= trustedTypes?.createPolicy('harmonydb', { createScriptURL: url => url })
   const url = URL.createObjectURL(new Blob([script], { type: 'text/javascript' }))
-  const worker = new Worker(policy?.createScriptURL(url) ?? url, { name: 'harmonydb' })
   const revoke = (): void => URL.revokeObjectURL(url)
-  worker.addEventListener('message', revoke, { once: true })
-  return { worker, revoke }
+  try {
+    const worker = new Worker(policy?.createScriptURL(url) ?? url, { name: 'harmonydb' })
+    worker.addEventListener('message', revoke, { once: true })
+    return { worker, revoke }
+  } catch (error) {
+    revoke()
+    throw error
+  }
 }
 
 /**
@@ -37,7 +42,9 @@ export class EarlyWorker {
   private state: 'wanted' | Launched | 'over' = 'wanted'
 
   start(script: Script): void {
-    if (this.state !== 'wanted') return
+    // A prerendered page may never be shown.
+    const { document } = globalThis as { document?: { readonly prerendering?: boolean } }
+    if (this.state !== 'wanted' || document?.prerendering === true) return
     this.state = launch(script)
     this.state.worker.addEventListener('error', () => this.end())
   }

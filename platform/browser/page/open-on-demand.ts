@@ -70,6 +70,9 @@ export function listDatabases(options?: ListOptions): Promise<DatabaseInfo[]> {
 
 const loadStored = () => new Opening().run(() => loadPart(() => import('./stored-databases.ts'), 'listStored'))
 
+/** The order of the scripts is not worth more. A prerendered page gets no answer about locks. */
+const locksWaitMs = 50
+
 async function openWith<C extends CollectionDefinitions, M>(
   nameOrOptions: string | OpenOptions<C, M>,
   tabs: 'shared' | 'separate',
@@ -80,8 +83,10 @@ async function openWith<C extends CollectionDefinitions, M>(
     const page = await new Opening().run(async () => {
       // All scripts are requested together, the worker's first. The step that needs one of them
       // reports its failure.
-      if (await runsOwnWorker(options, tabs).catch(() => false))
-        import('./inlined-worker.ts').then(part => early.start(part.workerScript)).catch(() => {})
+      const requesting = runsOwnWorker(options, tabs).then(runs => {
+        if (runs) import('./inlined-worker.ts').then(part => early.start(part.workerScript)).catch(() => {})
+      })
+      await Promise.race([requesting.catch(() => {}), new Promise(resolve => setTimeout(resolve, locksWaitMs))])
       if (options.collections) import('../../../src/collections/layer.ts').catch(() => {})
       return loadPart(() => import('./open.ts'), 'openInPage')
     })
