@@ -3,15 +3,16 @@
  * operations, snapshots, checkpoints over many turns, resets, and crashes at any point.
  */
 import fc from 'fast-check'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { hexDecode, hexEncode } from '../../../src/base/hex.ts'
 import { index } from '../../../src/base/ids.ts'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
 import type { Completion, Done, Result } from '../../../src/platform.ts'
-import type { Change, EngineSnapshot, View } from '../../../src/storage/engine.ts'
+import type { Change, Compacted, EngineSnapshot, View } from '../../../src/storage/engine.ts'
 import { decodeMeta } from '../../../src/storage/meta.ts'
 import { openPagedEngine } from '../../../src/storage/open-paged-engine.ts'
+import { PendingFrees } from '../../../src/storage/page-file/pending-frees.ts'
 import type { PagedEngine } from '../../../src/storage/paged-engine.ts'
 import { applyTo, entryOf, expected, type Model, randomBytes } from './engine-kit.ts'
 import { mustOpenStore, type Shape, TestPages } from './store-kit.ts'
@@ -277,6 +278,44 @@ describe('paged engine', () => {
       // In this example, a queued read finds that its page was freed meanwhile.
       { numRuns, examples: [[{ seed: 2147483616, later: true, cachePages: 90, keySpace: 300 }]] },
     )
+  }, 600_000)
+
+  it('keeps snapshots whole while updates and a compaction move the pages that their copies hold', () => {
+    const holds = vi.spyOn(PendingFrees.prototype, 'hold')
+    for (let seed = 1; seed <= (process.env.DEEP === '1' ? 200 : 3); seed++) {
+      // Only where the file answers at once do copies hold extents.
+      const world = new World({ seed, later: false, cachePages: 64, keySpace: 300 })
+      const { engine, random } = world
+      const checkpoint = (done: Done): void =>
+        engine.checkpoint(Uint8Array.of(world.applied), durable => durable(undefined), done)
+      const kept: { snapshot: EngineSnapshot; entries: string[] }[] = []
+      for (let round = 0; round < 8; round++) {
+        const snapshot = world.wait<EngineSnapshot>(done => engine.snapshot(done))
+        kept.push({ snapshot, entries: expected(world.model, undefined, undefined, false) })
+        for (let i = 0; i < 5; i++) world.update(false)
+        world.wait<Compacted>(done =>
+          engine.compact(
+            next => {
+              if (random.chance(0.3)) world.update(false)
+              checkpoint(next)
+            },
+            done,
+            { pagesPerRoundMax: 16, roundsMax: 6 },
+          ),
+        )
+        for (const one of kept)
+          expect(
+            world.wait<string[]>(done => one.snapshot.read(entriesOf, done)),
+            `seed ${seed}`,
+          ).toEqual(one.entries)
+        if (kept.length === 3) kept.splice(random.below(3), 1)[0]!.snapshot.release()
+      }
+      world.durable = [{ model: world.model, applied: world.applied }]
+      world.crash()
+    }
+    const copiesMoved = holds.mock.calls.filter(([, isDead]) => isDead).length
+    holds.mockRestore()
+    expect(copiesMoved).toBeGreaterThan(0)
   }, 600_000)
 
   it('after a crash at any write or sync of a checkpoint, the state is the one before or after it', () => {
