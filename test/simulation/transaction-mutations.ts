@@ -206,7 +206,12 @@ export const transactionMutations: readonly TransactionMutation[] = [
   {
     name: 'a snapshot from another peer hides that transactions across spaces are undecided',
     file: 'src/cluster/clients/clients.ts',
-    edits: [['  installed(): void {\n    this.started()\n', '  installed(): void {\n']],
+    // They are looked up twice: when the state is there, and when it is durable. Until then, the
+    // replica's status says that nothing is applied.
+    edits: [
+      ['  started(): void {\n', '  started(): void {\n    if (this.host.replica()?.status().applied === 0) return\n'],
+      ['  installed(): void {\n    this.started()\n', '  installed(): void {\n'],
+    ],
     workload: 'spaces-list-append',
     isolation: 'serializable',
   },
