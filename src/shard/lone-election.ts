@@ -40,7 +40,10 @@ export class LoneElection {
     return term === result.term && vote === id && lastIndex <= result.index
   }
 
-  /** The commit index need not be written either. After a crash it is, but no read waits for it. */
+  /**
+   * The commit index need not be written either. If the log that was found had entries beyond it,
+   * a tick writes it. No read waits for that, because opening has made those entries durable.
+   */
   get leavesLogAsFound(): boolean {
     return this.wasCommitted && this.isAllThatHappened
   }

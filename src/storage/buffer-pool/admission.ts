@@ -1,7 +1,7 @@
 /**
- * Decides which long values stay in a full pool: those that are loaded for the second time within
- * about a poolful of them. A value that is read once would push out several pages that may be
- * needed again, and write to memory that has long left the processor's caches.
+ * Decides which long values stay in a full pool: those that are loaded again before the values that
+ * were turned away would have filled it. A value that is read once would push out several pages
+ * that may be needed again, and write to memory that has long left the processor's caches.
  */
 import type { PageId } from './page-source.ts'
 
