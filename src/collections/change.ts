@@ -11,7 +11,7 @@ import { equalBytes } from '../base/bytes.ts'
 import { HarmonyError, type Issue, isHarmonyError } from '../base/errors.ts'
 import { type Timestamp, timestamp } from '../base/ids.ts'
 import { KeyMap } from '../base/key-map.ts'
-import { importRow } from '../database/backup/rows.ts'
+import { importRow, underImport } from '../database/backup/rows.ts'
 import type { CoreOp } from '../database/core.ts'
 import type { WriteCheck } from '../shard/state-machine/command.ts'
 import {
@@ -247,13 +247,6 @@ const none: readonly Uint8Array[] = []
 
 /** How often to ask whether a prepared transaction was decided. */
 export const heldPauseMs = 200
-
-export const underImport = (): HarmonyError =>
-  new HarmonyError(
-    'CONFLICT',
-    'an import into this database is under way, or was interrupted: wait until it has ended, or import the file again',
-    { retryable: true },
-  )
 
 export const takenIn = ({ on }: StoredIndex): Issue[] => on.map(column => ({ message: 'is taken', path: [column] }))
 

@@ -6,10 +6,10 @@ import { encodeText } from '../../base/text.ts'
 import { parseVersion } from '../../shard/versioned.ts'
 import type { AbortSignalLike, ExportOptions } from '../api/types.ts'
 import type { CorePage, CoreReadOptions, CoreSnapshot, Data, DatabaseCore } from '../core.ts'
-import { lastKey } from '../entries.ts'
+import { EntryReader, lastKey } from '../entries.ts'
 import { aborted } from '../options/options.ts'
 import { PieceWriter } from './format.ts'
-import { savedRanges } from './rows.ts'
+import { documents, importRow, savedRanges, underImport } from './rows.ts'
 import { releaseStates, type SavedState, takeStates } from './states.ts'
 import type { Chunked } from './stream-of.ts'
 import { emptyLine, LineWriter } from './text.ts'
@@ -36,10 +36,17 @@ interface Saving extends Exporting {
   readonly states: readonly SavedState[]
 }
 
-/** Releases the snapshot in the end. */
+/** Releases the snapshot in the end. @throws CONFLICT during an import of documents. */
 export async function chunksOfExport(exporting: Exporting): Promise<Chunked> {
   const { core, whole, snapshot, read, format } = exporting
   const states = await takeStates({ name: new Uint8Array(), core, snapshot }, whole, read)
+  try {
+    // A host saves other ranges. Its backup goes on with the later commits, and gets the catalog.
+    if (exporting.ranges === undefined) for (const state of states) await assertNotImporting(state, read)
+  } catch (error) {
+    releaseStates(states)
+    throw error
+  }
   const saving = { ...exporting, states }
   const chunks = format === 'jsonl' ? textOf(saving) : piecesOf(saving)
   let ended = false
@@ -50,6 +57,15 @@ export async function chunksOfExport(exporting: Exporting): Promise<Chunked> {
       ended = true
     },
   }
+}
+
+/** An import writes the catalog last. Without it, a file would have documents that no app finds. */
+async function assertNotImporting({ core, snapshot }: SavedState, read: CoreReadOptions): Promise<void> {
+  const options = { ...read, snapshot: snapshot.name }
+  const first = { ...documents, reverse: false, keysOnly: true, limit: 1, continuation: undefined }
+  if ((await core.scan({ ...options, ...first })).entries.count === 0) return
+  const row = new EntryReader(await core.getMany([importRow], options))
+  if (row.next() && row.present) throw underImport()
 }
 
 async function* piecesOf(saving: Saving): AsyncGenerator<Uint8Array> {

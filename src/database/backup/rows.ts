@@ -6,12 +6,13 @@
  * reserved.
  */
 import { type ByteRange, equalBytes, isInRange } from '../../base/bytes.ts'
+import { HarmonyError } from '../../base/errors.ts'
 import { collectionsTag as tag } from '../encoding/range.ts'
 import { scheduledRows } from '../timers/rows.ts'
 
 const keysAndCatalog: ByteRange = { from: Uint8Array.of(0x10), to: Uint8Array.of(tag, 0, 1) }
 const blocks: ByteRange = { from: Uint8Array.of(tag, 0, 4), to: Uint8Array.of(tag, 0, 5) }
-const documents: ByteRange = { from: Uint8Array.of(tag, 0, 0x10), to: Uint8Array.of(tag + 1) }
+export const documents: ByteRange = { from: Uint8Array.of(tag, 0, 0x10), to: Uint8Array.of(tag + 1) }
 
 /** What an empty database does not have. */
 export const dataRanges: readonly ByteRange[] = [keysAndCatalog, documents]
@@ -33,6 +34,13 @@ export const isCatalog = ({ key }: { readonly key: Uint8Array }): boolean => equ
 
 /** The row of an import that is under way, or was interrupted. */
 export const importRow = Uint8Array.of(tag, 0, 0x0f)
+
+export const underImport = (): HarmonyError =>
+  new HarmonyError(
+    'CONFLICT',
+    'an import into this database is under way, or was interrupted: wait until it has ended, or import the file again',
+    { retryable: true },
+  )
 
 /** The head of a member's copy (`guests/copy/copy-layout.ts`). */
 export const copyRow = Uint8Array.of(0x70)

@@ -39,6 +39,26 @@ test.each(['binary', 'jsonl'] as const)('a complete space is not written again: 
   await Promise.all([from.close(), db.close()])
 })
 
+test.each(['binary', 'jsonl'] as const)('documents of an interrupted import are not exported: %s', async format => {
+  const from = await open({ name: 'notes', storage: 'memory', collections: { notes } })
+  await from.collections.notes.insert({ id: 1, mail: 'a@x' })
+  const file = await new Response(from.export()).blob()
+  const core = await openLoneCore()
+  const db = createDatabase(core)
+  const write = core.write.bind(core)
+  core.write = request =>
+    request.ops.at(-1)?.type === 'delete' ? Promise.reject(new HarmonyError('CLOSED', 'power failure')) : write(request)
+  await expect(db.import(file)).rejects.toMatchObject({ code: 'CLOSED' })
+  core.write = write
+  const exported = () => new Response(db.export({ format })).blob()
+  await expect(exported()).rejects.toMatchObject({ code: 'CONFLICT', message: expect.stringContaining('interrupted') })
+  expect(db.status().snapshots.held).toBe(0)
+  await db.import(file)
+  await from.import(await exported(), { replace: true })
+  expect(await from.collections.notes.count()).toBe(1)
+  await Promise.all([from.close(), db.close()])
+})
+
 test('with replace, nothing is deleted while a transaction is prepared', async () => {
   const db = createDatabase(await openLoneCore())
   const file = await new Response(db.export()).blob()
