@@ -146,13 +146,14 @@ describe('pitfall 16: a member whose store is damaged', () => {
   })
 
   it('damaged pages of a leader that has to send a snapshot: another peer leads and sends one', () => {
-    const { world, all } = leftBehind(9)
+    // More than the cache holds, so that the leader has to read its file.
+    const { world, all } = leftBehind(9, { count: 2 * rows })
     const leader = all.find(({ status }) => status.raft.role === 'leader')!
     world.run(5000)
     const { end } = file(leader, 'pages')
     for (let at = 16 * 1024; at < end; at += 512) leader.process.disk.rot('pages', at + 100, at % 8)
     world.network.heal()
-    expectWhole(world, all, rows)
+    expectWhole(world, all, 2 * rows)
     expect(leader.told).toContain('paused CORRUPT')
     expect(all[2]!.snapshots).toBeGreaterThan(0)
   })
