@@ -769,7 +769,9 @@ function advanceAsking(machine: Machine, earlier: Asking): void {
   const kin = kinOf(view)
   // ROOM11
   const isIgnored = leaderlessSinceMs !== undefined && now - leaderlessSinceMs > timing.leaderMsMax
-  if (other !== undefined && (isIgnored || !areMembers(kin) || outranks(other, kin)))
+  // A peer that has replaced its store makes all links anew, and any of them may come first.
+  const isGone = !areMembers(kin) && (leaderlessSinceMs === undefined || !isLinking(machine, leaderlessSinceMs))
+  if (other !== undefined && (isIgnored || isGone || outranks(other, kin)))
     return switchCluster(machine, visit, other.cluster)
   if (view.dissolvedInto !== undefined) return switchCluster(machine, visit, view.dissolvedInto)
   const phase = { ...earlier, leaderlessSinceMs, askedMs: askAdmission(machine, earlier) }

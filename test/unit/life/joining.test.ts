@@ -210,6 +210,19 @@ describe('a newcomer that finds a cluster', () => {
     expect([follows(9000), follows(2000)]).toEqual([['follow 8'], ['follow 9']])
   })
 
+  it('ROOM11 keeps to the cluster that it has chosen while its links are made anew', () => {
+    const { pass, sees, sight } = joining()
+    const follows = (ms: number) => pass(ms).filter(one => one !== 'ask')
+    sees(3, 8, 'member')
+    expect(follows(500)).toEqual(['follow 8'])
+    sight.linked.clear()
+    sight.linking = 'answered'
+    sees(4, 9, 'member')
+    expect(follows(1000)).toEqual([])
+    sight.linking = 'none'
+    expect(follows(500)).toEqual(['follow 9'])
+  })
+
   it.each([{}, { bootstrap: false, ...background }])('ROOM2 keeps its data, and gives up the room: %o', options => {
     const { pass, sees } = joining({ hasData: true }, options)
     sees(3, 9, 'member', true)
