@@ -122,6 +122,7 @@ export class CheckpointedGroup implements CheckpointMember {
       endLsn: storage.wal.endLsn,
       before: at => log.before(at),
       tailBytes: storage.checkpoints.bytesBetween,
+      loneTailBytes: storage.checkpoints.loneTailBytes,
       held: this.host.exchange()?.source.holds?.index,
       watched: storage.watched(),
       kept: this.host.keptAfter(),

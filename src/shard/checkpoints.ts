@@ -38,6 +38,11 @@ const checkpointBytesIdle = 1024 * 1024
  */
 const inTabs = { bytesMin: 16 * 1024, waitMsMin: 300, pauses: 6, ages: 25 } as const
 /**
+ * A lone tab keeps this share of a tail, 256 KiB. When another tab takes over, the watches of all
+ * tabs continue from there.
+ */
+const loneTabShare = 1 / 128
+/**
  * The log keeps this many tails for a follower that is alive, before that follower has to get a
  * snapshot.
  */
@@ -130,6 +135,8 @@ export class Checkpoints {
   /** Log between two checkpoints. About as much is kept for followers. */
   readonly bytesBetween: number
   readonly keepsLog: boolean
+  /** See `LogView.loneTailBytes`. */
+  readonly loneTailBytes: number
   private readonly host: CheckpointsHost
   private readonly isTab: boolean
   private readonly members = new Map<GroupId, CheckpointMember>()
@@ -153,6 +160,7 @@ export class Checkpoints {
     this.use = new PageUse(host.clock.now())
     this.bytesBetween = host.checkpointBytes ?? checkpointBytesDefault
     this.keepsLog = host.keepsLog === true
+    this.loneTailBytes = this.isTab ? Math.floor(loneTabShare * this.bytesBetween) : 0
   }
 
   /**
@@ -415,6 +423,8 @@ export interface LogView {
   before(at: Lsn): Index
   /** Bytes of log kept for followers that were away for a moment. */
   readonly tailBytes: number
+  /** Bytes of log kept without other members, for watches that are not open yet. Default: 0. */
+  readonly loneTailBytes?: number
   /** A snapshot of this entry is being sent, so its receiver will need the entries after it. */
   readonly held: Index | undefined
   /** Watchers on this peer will read the entries after these. */
@@ -428,12 +438,14 @@ export interface LogView {
  * other members, what watchers and a backup still need of that tail, what active followers still
  * need (up to a limit), and what follows a retained snapshot.
  */
-export function chooseBase({ status, endLsn, before, tailBytes, held, watched, kept }: LogView): Index {
+export function chooseBase(view: LogView): Index {
+  const { status, endLsn, before, tailBytes, loneTailBytes = 0, held, watched, kept } = view
   const { firstIndex, applied, role, progress, configuration } = status
   const alone = membersOf(configuration).length <= 1
   const behind = (bytes: number): Index => before(lsn(Math.max(0, endLsn - bytes)))
   const tail = behind(tailBytes)
   let base: number = alone ? applied : Math.min(applied, tail)
+  if (loneTailBytes > 0) base = Math.min(base, behind(loneTailBytes))
   for (const place of watched) if (place >= tail) base = Math.min(base, place)
   if (kept !== undefined) base = Math.min(base, Math.max(kept, tail))
   if (role === 'leader') {

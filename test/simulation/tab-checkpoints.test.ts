@@ -1,13 +1,17 @@
 /** A tab is ended without closing, so it makes checkpoints sooner than a process of Node. */
 import { expect, it } from 'vitest'
 import { World } from '../../platform/simulation/world.ts'
+import { unwrap } from '../../src/base/errors.ts'
+import { decodeCheckpointNote } from '../../src/shard/state-machine/checkpoint-note.ts'
 import { Host } from './simulated-host.ts'
 
 const tab = (): Host => new Host(new World(1), 'tab', 'profile').open()
 const checkpointsOf = ({ life }: Host): number => life.store.engine.status().pages.checkpoints
-const entriesFound = ({ life }: Host): number => {
-  const { base, lastIndex } = life.store.restored.log
-  return lastIndex - base.index
+const entriesToReplay = ({ life }: Host): number => {
+  const { restored, engine } = life.store
+  return (
+    restored.log.lastIndex - (engine.note === undefined ? 0 : unwrap(decodeCheckpointNote(engine.note)).machine.applied)
+  )
 }
 
 function write(host: Host, count: number, pauseMs = 0): void {
@@ -22,7 +26,7 @@ it('leaves nothing to replay after a short pause, where Node keeps its log', () 
     write(host, 40)
     host.world.run(1000)
     host.crash()
-    return entriesFound(host.restart())
+    return entriesToReplay(host.restart())
   })
   expect(found).toEqual([0, 42])
 })
@@ -31,10 +35,22 @@ it('does not replay the same log at every reload', () => {
   const host = tab()
   write(host, 40)
   host.crash()
-  expect(entriesFound(host.restart())).toBeGreaterThan(40)
+  expect(entriesToReplay(host.restart())).toBeGreaterThan(40)
   host.world.run(1000)
   host.crash()
-  expect([entriesFound(host.restart()), host.get('key 29')]).toEqual([0, 'x'.repeat(500)])
+  expect([entriesToReplay(host.restart()), host.get('key 29')]).toEqual([0, 'x'.repeat(500)])
+})
+
+it('keeps the last 256 KiB of its log, for the watches of the tabs that take over', () => {
+  const host = tab()
+  write(host, 1000)
+  host.world.run(1000)
+  host.crash()
+  const { base, lastIndex } = host.restart().life.store.restored.log
+  expect(entriesToReplay(host)).toBe(0)
+  // An entry has 500 bytes of value, and less than 150 beside them.
+  expect(lastIndex - base.index).toBeGreaterThan((256 * 1024) / 650)
+  expect(lastIndex - base.index).toBeLessThan((256 * 1024) / 500)
 })
 
 it('makes none for a few writes, and stops ticking', () => {
