@@ -55,7 +55,7 @@ function joining(first: Sight = {}, options: Partial<PeerJoin> = {}, role: State
 
   tell({ type: 'join', id: 1, options: joinOf(options) })
   return {
-    ...{ sight, errors, locks, tell },
+    ...{ sight, linked, errors, locks, tell },
     sees: (name: number, ...said: Parameters<typeof advert>) => void linked.set(id(name), advert(...said)),
     /** @returns What the machine has done since the last call. */
     pass(ms: number): string[] {
@@ -211,11 +211,11 @@ describe('a newcomer that finds a cluster', () => {
   })
 
   it('ROOM11 keeps to the cluster that it has chosen while its links are made anew', () => {
-    const { pass, sees, sight } = joining()
+    const { pass, sees, sight, linked } = joining()
     const follows = (ms: number) => pass(ms).filter(one => one !== 'ask')
     sees(3, 8, 'member')
     expect(follows(500)).toEqual(['follow 8'])
-    sight.linked.clear()
+    linked.clear()
     sight.linking = 'answered'
     sees(4, 9, 'member')
     expect(follows(1000)).toEqual([])
