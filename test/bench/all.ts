@@ -25,15 +25,10 @@ const runs: Readonly<Record<string, Run>> = {
   storage: { suite: 'storage', flags: { rounds: '5' }, minutes: 8 },
   scale: { suite: 'storage', flags: { scale: true }, minutes: 10 },
   'app-firefox': { suite: 'app', flags: { browser: 'firefox' }, minutes: 7 },
-  'app-200000': { suite: 'app', flags: { browser: 'chromium', records: '200000', cases: withMuchData }, minutes: 15 },
-  'storage-million': {
-    suite: 'storage',
-    flags: { records: '1000000', rounds: '5', engines: 'harmonydb,lmdb', cases: 'bulk-load,get,disk' },
-    minutes: 3,
-  },
+  'app-200000': { suite: 'app', flags: { browser: 'chromium', records: '200000', cases: withMuchData }, minutes: 8 },
   transactions: {
     suite: 'transactions',
-    flags: { rounds: '5', seconds: '1.6', engines: embedded, cases: transactionCaseNames.join(',') },
+    flags: { rounds: '3', seconds: '1', engines: embedded, cases: transactionCaseNames.join(',') },
     minutes: 5,
   },
   queries: { suite: 'queries', flags: {}, minutes: 2 },
@@ -46,7 +41,7 @@ const runs: Readonly<Record<string, Run>> = {
   },
   threads: { suite: 'threads', flags: {}, minutes: 1 },
   guests: { suite: 'guests', flags: {}, minutes: 2 },
-  host: { suite: 'host', flags: { rounds: '1' }, minutes: 8 },
+  host: { suite: 'host', flags: { rounds: '1', records: '1000' }, minutes: 5 },
   endurance: { suite: 'endurance', flags: { cases: 'return,dead-follower' }, minutes: 3 },
 }
 export const runNames: readonly string[] = Object.keys(runs)
