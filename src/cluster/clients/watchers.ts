@@ -16,6 +16,7 @@ import { HarmonyError } from '../../base/errors.ts'
 import { type Index, index, type Timestamp, timestamp } from '../../base/ids.ts'
 import { repeat } from '../../base/repeat.ts'
 import { partitionPoint } from '../../base/search.ts'
+import { sharedError } from '../../base/shared-error.ts'
 import type { Commit } from '../../shard/history.ts'
 import type { Replica } from '../../shard/replica.ts'
 import type { AppliedWrite } from '../../shard/state-machine/apply.ts'
@@ -198,7 +199,7 @@ export class Watchers {
   }
 }
 
-const ended = (): HarmonyError => new HarmonyError('CLOSED', 'this watch has ended')
+const ended = sharedError(() => new HarmonyError('CLOSED', 'this watch has ended'))
 
 export class Watcher {
   readonly ranges: readonly ByteRange[]

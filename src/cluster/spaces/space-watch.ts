@@ -5,6 +5,7 @@
 import type { ByteRange } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { index, timestamp } from '../../base/ids.ts'
+import { sharedError } from '../../base/shared-error.ts'
 import type { Cancel } from '../../platform.ts'
 import type { Watching } from '../clients/clients.ts'
 import type { WatchedCommit } from '../clients/watchers.ts'
@@ -108,4 +109,4 @@ export class SpaceWatch implements Watching {
 
 type Next = (result: readonly WatchedCommit[] | HarmonyError) => void
 
-const closed = (): HarmonyError => new HarmonyError('CLOSED', 'this watch has ended')
+const closed = sharedError(() => new HarmonyError('CLOSED', 'this watch has ended'))

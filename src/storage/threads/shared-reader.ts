@@ -39,6 +39,7 @@
 import { assert } from '../../base/assert.ts'
 import { compareBytes } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
+import { sharedError } from '../../base/shared-error.ts'
 import { corrupt, kindData, kindIndex } from '../btree/overflow.ts'
 import { kindBranch, kindLeaf, Pages, type RestOrder } from '../btree/page.ts'
 import { TreeRow } from '../btree/row.ts'
@@ -93,8 +94,9 @@ export interface SharedReaderCounts {
 
 const conflict = { conflict: true }
 /** Thrown for counts that no page can hold. */
-const rubbish = (): HarmonyError =>
-  new HarmonyError('CORRUPT', 'a page in memory is damaged: close the database and open it again')
+const rubbish = sharedError(
+  () => new HarmonyError('CORRUPT', 'a page in memory is damaged: close the database and open it again'),
+)
 const miss = { miss: true }
 const answers = {
   miss: { state: 'miss' },
