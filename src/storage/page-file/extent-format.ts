@@ -19,7 +19,7 @@
  * to 24 are bound to it. The checksum covers what is stored, so damage is found without the key. A
  * store has either only encrypted extents or none.
  */
-import { viewOf } from '../../base/bytes.ts'
+import { getU32, viewOf } from '../../base/bytes.ts'
 import { nonceBytes, sealBytes } from '../../base/encryption.ts'
 import type { PageFile } from '../../platform.ts'
 import { compressedBytesMax } from './compression.ts'
@@ -173,24 +173,20 @@ interface Header {
   readonly end: number
 }
 
-/** Making a `DataView` would take longer than all the checks of a header. */
-const wordAt = (bytes: Uint8Array, at: number): number =>
-  (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)) >>> 0
-
 function decodeHeader(bytes: Uint8Array, { kind, id, extent }: Expected, checker: PageCodec): Header | string {
   if (bytes.length < headerBytes) return 'it is shorter than its header'
-  const storedBytes = wordAt(bytes, 20)
-  const crc = wordAt(bytes, 0)
+  const storedBytes = getU32(bytes, 20)
+  const crc = getU32(bytes, 0)
   const end = headerBytes + storedBytes
   if (end > bytes.length || checker.checksum(bytes, 0, 4, end) !== crc) return 'its checksum is wrong'
   // A valid extent may still not be the last one written there, after a misdirected or a lost
   // write.
-  const epoch = wordAt(bytes, 8)
-  if (bytes[12] !== kind || wordAt(bytes, 4) !== id) return 'another page or table is stored there'
+  const epoch = getU32(bytes, 8)
+  if (bytes[12] !== kind || getU32(bytes, 4) !== id) return 'another page or table is stored there'
   if (epoch !== extent.epoch) return `it belongs to checkpoint ${epoch} instead of ${extent.epoch}`
   if (crc !== extent.crc) return 'its content is not what was last written'
   const codec = bytes[13] as number
-  const length = wordAt(bytes, 16)
+  const length = getU32(bytes, 16)
   const isEncrypted = checker.cipher !== undefined
   const method = isEncrypted ? codec - encrypted : codec
   const isKnown = method === raw || method === snappy

@@ -38,7 +38,7 @@
  */
 import { assert, unreachable } from '../../base/assert.ts'
 import { ByteReader, type ByteWriter } from '../../base/byte-codec.ts'
-import { copyBytes } from '../../base/bytes.ts'
+import { copyBytes, getU32 } from '../../base/bytes.ts'
 import { crc32c } from '../../base/checksum.ts'
 import { type Cipher, nonceBytes, tagBytes } from '../../base/encryption.ts'
 import {
@@ -271,10 +271,6 @@ export function readRecord(bytes: Uint8Array, place: Lsn, passing = false, ciphe
 
 function recordCrc(bytes: Uint8Array, at: number, length: number): number {
   return crc32c(bytes, crc32c(bytes, 0, at, at + 4), at + 8, at + length)
-}
-
-function getU32(bytes: Uint8Array, at: number): number {
-  return (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)) >>> 0
 }
 
 function putU32(bytes: Uint8Array, at: number, value: number): void {
