@@ -70,7 +70,7 @@ export function keyIn(number: number, end: Uint8Array, length = end.length): Uin
 const nothing = new Uint8Array(0)
 
 /** The range of all those keys. */
-export const rowsOf = (number: number) => ({ from: prefixOf(number), to: concatBytes(prefixOf(number), behindAll) })
+export const rowsOf = (number: number) => ({ from: prefixOf(number), to: keyIn(number, behindAll) })
 
 /**
  * Encodes an id or the value of a column.

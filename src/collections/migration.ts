@@ -3,7 +3,7 @@
  * no index is used. If newer code meets a document that does not fit, it stays as it is, and reads
  * of it fail.
  */
-import { concatBytes, equalBytes } from '../base/bytes.ts'
+import { equalBytes } from '../base/bytes.ts'
 import { isHarmonyError } from '../base/errors.ts'
 import type { CoreOp } from '../database/core.ts'
 import { EntryReader } from '../database/entries.ts'
@@ -12,7 +12,7 @@ import { type Background, pagesOf } from './background.ts'
 import { collectionIn, encodeCatalog, type StoredCollection, type StoredIndex, withState } from './catalog.ts'
 import type { UniqueEntry } from './change.ts'
 import type { Definition } from './definitions.ts'
-import { catalogKey, entryKeys, prefixBytes, prefixOf, rowsOf } from './layout.ts'
+import { catalogKey, entryKeys, keyIn, prefixBytes, rowsOf } from './layout.ts'
 import { documentOf, isOutdated } from './stored-document.ts'
 import { uniqueIndexesOf } from './unique-claims.ts'
 import { loadTextRules } from './words/loaded.ts'
@@ -80,7 +80,7 @@ async function madeRoom(
   const checks: WriteCheck[] = [{ key: catalogKey, at: known.at }]
   /** Undefined if the document is gone or rewritten. */
   const neededBy = async (owner: Uint8Array): Promise<readonly UniqueEntry[] | undefined> => {
-    const key = concatBytes(prefixOf(collection.number), owner)
+    const key = keyIn(collection.number, owner)
     const row = await background.read([key])
     row.next()
     checks.push({ key, at: row.timestamp() })

@@ -16,7 +16,7 @@ import type { StoredCollection, StoredIndex } from './catalog.ts'
 import { indexIn, isShared } from './catalog.ts'
 import type { DeclaredIndex, Definition } from './definitions.ts'
 import { type Include, includesOf, withIds } from './include.ts'
-import { encodeId, entryKeys, type Fields, hasMissingColumn, idOfEntry, prefixOf } from './layout.ts'
+import { encodeId, entryKeys, type Fields, hasMissingColumn, idOfEntry, keyIn } from './layout.ts'
 import { earlier, type GivenRanges, guestRangesMax, later, type QueryRange, selectionOf } from './query-ranges.ts'
 import { copyOf } from './values.ts'
 import { allOf, type Condition, conditionOf } from './where.ts'
@@ -125,7 +125,7 @@ export class QueryPlan {
   /** The keys of a document in the index, or its own key. @param term As for `entryKeys`. */
   keysOf(document: Fields, id: Uint8Array, term?: string): readonly Uint8Array[] {
     const { index, collection } = this
-    return index === undefined ? [concatBytes(prefixOf(collection.number), id)] : entryKeys(index, document, id, term)
+    return index === undefined ? [keyIn(collection.number, id)] : entryKeys(index, document, id, term)
   }
 
   /** False if the document has one entry at most. */

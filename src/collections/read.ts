@@ -17,7 +17,7 @@ import { type Catalog, collectionIn } from './catalog.ts'
 import type { Definition } from './definitions.ts'
 import { type Include, Included, type Named } from './include.ts'
 import { assertReadable, type CatalogMemory, readWithCatalog } from './known-catalog.ts'
-import { catalogKey, encodeId, type Fields, prefixBytes, prefixOf, rowsOf } from './layout.ts'
+import { catalogKey, encodeId, type Fields, keyIn, prefixBytes, prefixOf, rowsOf } from './layout.ts'
 import { type GivenQuery, planWithoutCatalog, QueryPlan } from './query.ts'
 import type { QueryRange } from './query-ranges.ts'
 import { type EntrySource, indexEntriesIn, type Paging, pagesIn, pagingOf } from './read-entries.ts'
@@ -67,7 +67,7 @@ export async function getIn(
   )
   if (collection === undefined) return ids.map(() => undefined)
   if (includes.length > 0 && ids.length > 0 && isMoving(given)) {
-    const key = concatBytes(prefixOf(collection.number), ids[0]!)
+    const key = keyIn(collection.number, ids[0]!)
     return getIn(await held(given, { from: key, to: keySuccessor(key) }), definition, ids, includes)
   }
   const read = ids.map(() => (reader.next() && reader.present ? documentOf(reader, definition) : undefined))

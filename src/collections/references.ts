@@ -8,7 +8,7 @@ import { HarmonyError } from '../base/errors.ts'
 import type { RangeCheck } from '../shard/state-machine/command.ts'
 import type { Catalog } from './catalog.ts'
 import type { Definition } from './definitions.ts'
-import { behindAll, prefixOf } from './layout.ts'
+import { behindAll, keyIn } from './layout.ts'
 
 export interface RangeTarget {
   /**
@@ -36,7 +36,7 @@ export async function assertNotReferred(
   for (const collection of collections) {
     for (const index of collection.indexes) {
       if (index.to !== name || index.state !== 'ready') continue
-      const from = concatBytes(prefixOf(index.number), id)
+      const from = keyIn(index.number, id)
       const { keys, check } = await target.lookAt(from, concatBytes(from, behindAll))
       // A document may refer to itself.
       const own = concatBytes(from, id)

@@ -8,7 +8,7 @@
  * So an index of an earlier build is taken over and repaired once. A copy shows that such a build
  * still writes. Queries then check each entry against its document, and each `open` repairs again.
  */
-import { concatBytes, equalBytes } from '../base/bytes.ts'
+import { equalBytes } from '../base/bytes.ts'
 import type { CoreOp } from '../database/core.ts'
 import { EntryReader } from '../database/entries.ts'
 import type { WriteCheck } from '../shard/state-machine/command.ts'
@@ -23,7 +23,7 @@ import {
   withReplaced,
 } from './catalog.ts'
 import type { KnownCatalog } from './known-catalog.ts'
-import { catalogKey, entryKeys, hasMissingColumn, isEmptyArray, prefixBytes, prefixOf, rowsOf } from './layout.ts'
+import { catalogKey, entryKeys, hasMissingColumn, isEmptyArray, keyIn, prefixBytes, rowsOf } from './layout.ts'
 import { storedFields } from './stored-document.ts'
 
 const rowsAtOnce = 500
@@ -128,7 +128,7 @@ async function corrected(
   index: StoredIndex,
   suspects: readonly Suspect[],
 ): Promise<boolean> {
-  const rowOf = (id: Uint8Array): Uint8Array => concatBytes(prefixOf(collection.number), id)
+  const rowOf = (id: Uint8Array): Uint8Array => keyIn(collection.number, id)
   background.begin()
   const reader = await background.read([catalogKey, ...suspects.flatMap(({ entry, id }) => [rowOf(id), entry])])
   reader.next()

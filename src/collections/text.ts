@@ -3,7 +3,6 @@
  * `version` of its schema from 2 on. The first one of a collection also has the `definition`: what
  * the catalog knows, so that an import needs no code of the app.
  */
-import { concatBytes } from '../base/bytes.ts'
 import { HarmonyError } from '../base/errors.ts'
 import type { CoreOp } from '../database/core.ts'
 import type { EntryReader } from '../database/entries.ts'
@@ -20,7 +19,7 @@ import {
   withCollection,
   withTotal,
 } from './catalog.ts'
-import { catalogKey, encodeId, entryKeys, type Fields, prefixOf } from './layout.ts'
+import { catalogKey, encodeId, entryKeys, type Fields, keyIn } from './layout.ts'
 import { encodeDocument, schemaVersionOf, storedFields } from './stored-document.ts'
 import type { DeclaredTotal } from './totals/declared.ts'
 import { loadTextRules } from './words/loaded.ts'
@@ -115,7 +114,7 @@ export class DocumentReader {
       ops.push({ type: 'put', key: catalogKey, value: encodeCatalog(this.catalog) })
     }
     const id = encodeId(document[collection.key], collection.key)
-    const row = concatBytes(prefixOf(collection.number), id)
+    const row = keyIn(collection.number, id)
     ops.push({ type: 'put', key: row, value: encodeDocument(document, { name, version }) })
     // Of two documents with one id, the entries of the first would stay.
     const absent = [row]

@@ -6,7 +6,7 @@
  *
  * Older code cannot write any more, so outdated documents only get fewer. They are read once.
  */
-import { concatBytes, equalBytes } from '../base/bytes.ts'
+import { equalBytes } from '../base/bytes.ts'
 import { isHarmonyError } from '../base/errors.ts'
 import { KeyMap } from '../base/key-map.ts'
 import type { Data } from '../database/core.ts'
@@ -16,7 +16,7 @@ import { collectionIn, type StoredCollection, type StoredIndex } from './catalog
 import { notUnique, type Planned, takenIn } from './change.ts'
 import type { Definition } from './definitions.ts'
 import type { KnownCatalog } from './known-catalog.ts'
-import { entryKeys, prefixBytes, prefixOf, rowsOf } from './layout.ts'
+import { entryKeys, keyIn, prefixBytes, rowsOf } from './layout.ts'
 import { documentOf, isOutdated } from './stored-document.ts'
 import type { Soon } from './validation.ts'
 
@@ -51,7 +51,7 @@ export class UniqueClaims {
       const owners = claims.get(entry) ?? []
       if (owners.length === 0 || owners.some(owner => equalBytes(owner, id))) continue
       // An owner that was rewritten or deleted since has left the matter to the index.
-      const rows = new EntryReader(await look(owners.map(owner => concatBytes(prefixOf(collection.number), owner))))
+      const rows = new EntryReader(await look(owners.map(owner => keyIn(collection.number, owner))))
       while (rows.next())
         if (rows.present && isOutdated(rows, definition)) throw notUnique(definition.name, takenIn(index))
     }

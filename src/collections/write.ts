@@ -17,7 +17,7 @@ import { assertIndexable, type Planned, planChange, type Seen, type SeenEntry, t
 import type { Definition } from './definitions.ts'
 import { type Edit, rewriteOf } from './edits.ts'
 import { type CatalogMemory, type KnownCatalog, readWithCatalog } from './known-catalog.ts'
-import { type Fields, prefixOf } from './layout.ts'
+import { type Fields, keyIn } from './layout.ts'
 import { assertNotReferred, type RangeTarget } from './references.ts'
 import { documentOf, isOutdated } from './stored-document.ts'
 import type { TotalsWriter } from './totals/plan.ts'
@@ -265,7 +265,7 @@ function assumed(target: WriteTarget, { name }: Definition, id: Uint8Array, isNe
   if (known.at === 0 && known.catalog.collections.length > 0) return undefined
   if (isNew) return { known, stored: undefined, entries: new KeyMap(), keys: [] }
   const collection = collectionIn(known.catalog, name)
-  const entries = collection && target.peek(concatBytes(prefixOf(collection.number), id))
+  const entries = collection && target.peek(keyIn(collection.number, id))
   if (entries === undefined) return undefined
   const reader = new EntryReader(entries)
   // An absent document may have been written a moment ago.

@@ -14,6 +14,7 @@ import {
   encodeColumn,
   entryKeys,
   idOfEntry,
+  keyIn,
   prefixBytes,
   prefixOf,
 } from '../../collections/layout.ts'
@@ -242,8 +243,7 @@ export class DocumentRights {
       const owner = isRow(key) ? this.documents.ownerOf(key) : undefined
       if (owner?.index === undefined || (type === 'put' && !owner.index.unique)) continue
       if (!this.prefixesIn(owner).some(prefix => startsWith(key, prefix))) continue
-      if (!owner.index.unique)
-        left.add(keyText(concatBytes(prefixOf(owner.collection.number), idOfEntry(key, owner.index))))
+      if (!owner.index.unique) left.add(keyText(keyIn(owner.collection.number, idOfEntry(key, owner.index))))
       // Such a key does not say whose it was, so the guest has to read again.
       else if (type === 'delete') resync = true
       else taken.add(owner.collection)
@@ -287,7 +287,7 @@ export class DocumentRights {
     if (scopes === undefined || scopes === 'all') return []
     return scopes.flatMap(scope => {
       const index = indexIn(collection, scope.index)
-      return index === undefined ? [] : [{ index, prefix: concatBytes(prefixOf(index.number), scope.columns) }]
+      return index === undefined ? [] : [{ index, prefix: keyIn(index.number, scope.columns) }]
     })
   }
 }
