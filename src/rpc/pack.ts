@@ -63,6 +63,13 @@ export function unpackKeys(packed: Uint8Array): Uint8Array[] {
   return unpack(packed, reader => list(reader, () => reader.bytes()))
 }
 
+function writeOptional(key: Uint8Array | undefined): void {
+  writer.bool(key !== undefined)
+  if (key !== undefined) writer.bytes(key)
+}
+
+const readOptional = (reader: ByteReader): Uint8Array | undefined => (reader.bool() ? reader.bytes() : undefined)
+
 const scanFlags = ['reverse', 'keysOnly', 'isWhole', 'resumes', 'last', 'stepwise', 'once', 'apart'] as const
 
 export function packScan(request: CoreScan): Uint8Array {
@@ -71,10 +78,7 @@ export function packScan(request: CoreScan): Uint8Array {
   writer.text(request.consistency).f64(request.maxStalenessMs).f64(request.timeoutMs).f64(request.limit)
   writer.varint(scanFlags.reduce((flags, name, bit) => (request[name] ? flags | (1 << bit) : flags), 0))
   writer.text(request.count ?? '').text(request.snapshot ?? '')
-  for (const key of [from, to, follow]) {
-    writer.bool(key !== undefined)
-    if (key !== undefined) writer.bytes(key)
-  }
+  for (const key of [from, to, follow]) writeOptional(key)
   writer.bool(keys !== undefined)
   if (keys !== undefined) writeKeys(keys)
   writer.bool(continuation !== undefined)
@@ -88,7 +92,6 @@ export function unpackScan(packed: Uint8Array): Required<Omit<CoreScan, 'mayFall
     const consistency = reader.name() as CoreScan['consistency']
     const [maxStalenessMs, timeoutMs, limit, flags] = [reader.f64(), reader.f64(), reader.f64(), reader.varint()]
     const has = (name: (typeof scanFlags)[number]): boolean => (flags & (1 << scanFlags.indexOf(name))) !== 0
-    const key = (): Uint8Array | undefined => (reader.bool() ? reader.bytes() : undefined)
     return {
       consistency,
       maxStalenessMs,
@@ -104,9 +107,9 @@ export function unpackScan(packed: Uint8Array): Required<Omit<CoreScan, 'mayFall
       apart: has('apart'),
       count: (reader.name() || undefined) as CoreScan['count'],
       snapshot: reader.text() || undefined,
-      from: key(),
-      to: key(),
-      follow: key(),
+      from: readOptional(reader),
+      to: readOptional(reader),
+      follow: readOptional(reader),
       with: reader.bool() ? list(reader, () => reader.bytes()) : undefined,
       continuation: reader.bool() ? { snapshot: reader.text(), after: reader.bytes() } : undefined,
     }
@@ -130,10 +133,8 @@ export function packWrite({
   checks.forEach(packCheck)
   writer.varint(ranges.length)
   for (const { from, to, at, count } of ranges) {
-    for (const bound of [from, to]) {
-      writer.bool(bound !== undefined)
-      if (bound !== undefined) writer.bytes(bound)
-    }
+    writeOptional(from)
+    writeOptional(to)
     writer.varint(at).varint(count)
   }
   writer.varint(ops.length)
@@ -161,8 +162,8 @@ export function unpackWrite(packed: Uint8Array): CoreWrite {
   return unpack(packed, reader => {
     const checks = list(reader, () => ({ key: reader.bytes(), at: timestamp(reader.varint()) }))
     const ranges = list(reader, () => ({
-      from: reader.bool() ? reader.bytes() : undefined,
-      to: reader.bool() ? reader.bytes() : undefined,
+      from: readOptional(reader),
+      to: readOptional(reader),
       at: timestamp(reader.varint()),
       count: reader.varint(),
     }))
