@@ -18,7 +18,7 @@ import { type MethodName, methods } from './methods.ts'
  * Both ends must come from one build. If a bundler or a cache has mixed two, opening fails instead
  * of a later call.
  */
-export const protocolVersion = 15
+export const protocolVersion = 16
 
 /** The part of MessagePort, Worker and a worker's global scope that is used. */
 export interface RpcPort {
