@@ -77,7 +77,8 @@ test('app: visits, reloads and calls are measured from the page', async () => {
   test.skip(process.platform === 'win32', 'the driver needs process groups')
   const names = ['first-visit', 'reload-after-writes', 'second-tab', 'insert-1000', 'page-50', 'insert-until-live']
   const chosen = ['--browser', 'chromium', '--engine', 'harmonydb', '--cases', names.join(',')]
-  const { status, out, err } = await bench('app', ...tiny, ...chosen)
+  const dir = test.info().outputPath('longer-than-the-path-of-a-socket-'.repeat(4))
+  const { status, out, err } = await bench('app', ...tiny, ...chosen, '--dir', dir)
   expect(status, err).toBe(0)
   expect(Array.from(out.matchAll(/^\| (\S+) +\| [\d.]+ ms/gm), row => row[1])).toEqual(names)
 })

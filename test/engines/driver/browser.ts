@@ -7,7 +7,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { type AddressInfo, createServer, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { Engine, RunningEngine } from './engine.ts'
+import type { Engine, EngineSetup, RunningEngine } from './engine.ts'
 import { absence, executableOf } from './installed.ts'
 import { ProcessGroup } from './process-group.ts'
 import { startChromium, startFirefox } from './puppeteer.ts'
@@ -16,18 +16,20 @@ import { startWebKit } from './webkit.ts'
 
 const starters = { chromium: startChromium, firefox: startFirefox, webkit: startWebKit }
 
+type Folders = Pick<EngineSetup, 'profile' | 'temporary'>
+
 export class Browser {
   readonly engine: Engine
   /** Those that are open. */
   readonly tabs = new Set<Tab>()
-  private readonly profile: string
+  private readonly folders: Folders
   private readonly proxy: Server
   private readonly processes = new ProcessGroup()
   private running: Promise<RunningEngine> | undefined
 
-  private constructor(engine: Engine, profile: string, proxy: Server) {
+  private constructor(engine: Engine, folders: Folders, proxy: Server) {
     this.engine = engine
-    this.profile = profile
+    this.folders = folders
     this.proxy = proxy
   }
 
@@ -35,7 +37,8 @@ export class Browser {
   static async create(engine: Engine, parent = tmpdir()): Promise<Browser> {
     const proxy = createServer(socket => socket.destroy()).listen(0, '127.0.0.1')
     await once(proxy, 'listening')
-    return new Browser(engine, await mkdtemp(join(parent, `harmonydb-${engine}-`)), proxy)
+    const profile = await mkdtemp(join(parent, `harmonydb-${engine}-`))
+    return new Browser(engine, { profile, temporary: await mkdtemp(join(tmpdir(), 'harmonydb-')) }, proxy)
   }
 
   /** Resolves when the page has loaded. */
@@ -61,18 +64,18 @@ export class Browser {
     await this.processes.kill()
   }
 
-  /** Kills it, and deletes its profile. */
+  /** Kills it, and deletes its folders. */
   async dispose(): Promise<void> {
     await this.kill()
     this.proxy.close()
-    await rm(this.profile, { recursive: true, force: true, maxRetries: 5 })
+    for (const folder of Object.values(this.folders)) await rm(folder, { recursive: true, force: true, maxRetries: 5 })
   }
 
   private async start(): Promise<RunningEngine> {
-    const { engine, profile, processes } = this
+    const { engine, folders, processes } = this
     const executable = executableOf(engine)
     if (executable === undefined) throw new Error(absence[engine])
     const proxyPort = (this.proxy.address() as AddressInfo).port
-    return starters[engine]({ executable, profile, proxyPort, processes })
+    return starters[engine]({ executable, ...folders, proxyPort, processes })
   }
 }

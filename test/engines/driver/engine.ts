@@ -7,6 +7,8 @@ export interface EngineSetup {
   readonly executable: string
   /** A folder for all that the browser stores. */
   readonly profile: string
+  /** Its path is short: Chromium puts a socket there, whose path may have about 100 bytes. */
+  readonly temporary: string
   /** The port on 127.0.0.1 to which requests for all other hosts go. */
   readonly proxyPort: number
   /** The engine starts its processes here, and the caller ends them. */

@@ -39,22 +39,19 @@ const firefoxPreferences = (proxyPort: number) => ({
   'dom.ipc.processPrelaunch.enabled': false,
 })
 
-export async function startFirefox({ executable, profile, proxyPort, processes }: EngineSetup): Promise<RunningEngine> {
+export async function startFirefox(setup: EngineSetup): Promise<RunningEngine> {
+  const { executable, profile, temporary, proxyPort, processes } = setup
   const preferences = Object.entries(firefoxPreferences(proxyPort))
   const lines = preferences.map(([name, value]) => `user_pref("${name}", ${JSON.stringify(value)});`)
   await writeFile(join(profile, 'user.js'), lines.join('\n'))
   const args = ['--headless', '--no-remote', '--profile', profile, '--remote-debugging-port=0', 'about:blank']
-  const env = { HOME: profile, TMPDIR: profile, MOZ_CRASHREPORTER_DISABLE: '1', MOZ_REMOTE_SETTINGS_DEVTOOLS: '1' }
+  const env = { HOME: profile, TMPDIR: temporary, MOZ_CRASHREPORTER_DISABLE: '1', MOZ_REMOTE_SETTINGS_DEVTOOLS: '1' }
   const address = await processes.start(executable, args, env).printed(/BiDi listening on (\S+)\n/)
   return connect({ browserWSEndpoint: `${address}/session`, protocol: 'webDriverBiDi' })
 }
 
-export async function startChromium({
-  executable,
-  profile,
-  proxyPort,
-  processes,
-}: EngineSetup): Promise<RunningEngine> {
+export async function startChromium(setup: EngineSetup): Promise<RunningEngine> {
+  const { executable, profile, temporary, proxyPort, processes } = setup
   const args = [
     ...['--headless', '--no-first-run', '--disable-gpu', `--user-data-dir=${profile}`, '--remote-debugging-port=0'],
     ...['--disable-background-networking', '--disable-component-update', `--proxy-server=127.0.0.1:${proxyPort}`],
@@ -63,7 +60,7 @@ export async function startChromium({
     ...(process.getuid?.() === 0 ? ['--no-sandbox'] : []),
     'about:blank',
   ]
-  const started = processes.start(executable, args, { HOME: profile, TMPDIR: profile })
+  const started = processes.start(executable, args, { HOME: profile, TMPDIR: temporary })
   return connect({ browserWSEndpoint: await started.printed(/DevTools listening on (\S+)\n/) })
 }
 
