@@ -10,7 +10,7 @@ const nodeDataChannel = createRequire(import.meta.url)('node-datachannel') as ty
 
 export interface OwnedLinks {
   /**
-   * Closes all connections, and until `mend` each new one, too.
+   * Closes all connections, and until `mend` each new one, too, before it answers.
    * @returns How many were connected.
    */
   cut(): number
@@ -27,8 +27,13 @@ export function ownLinks(): OwnedLinks {
       super(...args)
       for (const one of made) if (isOver(one)) made.delete(one)
       made.add(this)
+      if (!isCut) return
+      // If it answered and then closed, the other side would wait for its whole connect timeout.
+      // The leader would hand over meanwhile, and a new leader has another snapshot.
+      this.setRemoteDescription = () => {}
+      this.addRemoteCandidate = () => {}
       // Closed later, so that HarmonyDB can first attach its handlers.
-      if (isCut) setImmediate(() => this.close())
+      setImmediate(() => this.close())
     }
   }
   nodeDataChannel.PeerConnection = OwnedConnection
