@@ -159,7 +159,7 @@ export interface SlotState {
   /** Undefined: no holder has recorded one. */
   readonly entry: SlotEntry | undefined
   /**
-   * Only for a holder that keeps no entries (a tab of 6f2f1293): whether a process of the profile
+   * Only for a holder that keeps no entries (a tab of 0.2): whether a process of the profile
    * says that it has the data of the room.
    */
   readonly hasRoom?: boolean | undefined

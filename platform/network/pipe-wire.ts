@@ -1,7 +1,7 @@
 /**
  * The binary frames on the socket between a signalling server and a client (`signal-wire.ts`). The
  * server sends them only to clients that ask for them in their URL, and a client sends them only
- * after the server's `offer`. So each side works with the other one of 6f2f1293.
+ * after the server's `offer`. So each side works with the other one of 0.2.
  *
  *   frame   u8 type | u32 pipe | body                       big-endian; pipe 0 is the socket itself
  *

@@ -124,7 +124,7 @@ export function signalingUrl(url: string): string {
 interface Connection {
   readonly socket: SocketLike
   readonly openedMs: number
-  /** Both come with the server's offer. A server of 6f2f1293 makes none, and answers no ping. */
+  /** Both come with the server's offer. A server of 0.2 makes none, and answers no ping. */
   ticket?: string
   pipes?: SocketPipes
 }

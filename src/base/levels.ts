@@ -30,19 +30,19 @@ export const formatLevels = {
   document: 1,
   indexEntry: 1,
   catalog: 1,
-  /** 6f2f1293 reads it, and does not write it (K11). */
+  /** 0.2 reads it, and does not write it (K11). */
   catalogWithEmpties: 1,
   draftMark: 1,
   guestRow: 1,
-  /** Only hosts of many rooms have these, and 6f2f1293 is none. */
+  /** Only hosts of many rooms have these, and 0.2 is none. */
   hostRow: 1,
-  /** 6f2f1293 stores it with the other reserved rows, and runs no timers. */
+  /** 0.2 stores it with the other reserved rows, and runs no timers. */
   timerRow: 1,
-  /** 6f2f1293 keeps these rows, and does not read them. */
+  /** 0.2 keeps these rows, and does not read them. */
   callResultRow: 1,
-  /** With totals, or indexes with `words` or `fold`. 6f2f1293 would not maintain them. */
+  /** With totals, or indexes with `words` or `fold`. 0.2 would not maintain them. */
   catalogFormat2: 2,
-  /** With a Blob or a File, also as a document. 6f2f1293 cannot decode it. */
+  /** With a Blob or a File, also as a document. 0.2 cannot decode it. */
   valueWithBlob: 2,
 }
 

@@ -303,7 +303,7 @@ export class Group {
 
   private raftLinks(): RaftLinks {
     const { links } = this.host
-    // In space 0, earlier builds wait for every member. The first release knows no other way.
+    // In space 0, earlier builds wait for every member. Release 0.1 knows no other way.
     const waitsForAll = this.id === 0 && [...links.adverts.keys()].some(id => !links.isWatched(id))
     return { has: id => waitsForAll || links.adverts.has(id), isWatched: id => links.isWatched(id) }
   }

@@ -283,7 +283,7 @@ export class OtherSlots {
     const { entry } = slot
     const { mode } = this.host
     const { sinceMs, voters, failedMs } = free
-    // Without a leader the stores decide, not their entries: tabs of 6f2f1293 keep no entries.
+    // Without a leader the stores decide, not their entries: tabs of 0.2 keep no entries.
     const mayMatter = own !== undefined && (!own.hasLeader || (own.isEmpty && this.hasRoom(slot, own.join.room)))
     const isUnknown = entry === undefined || (voters === undefined && mayMatter)
     const isWanted = isUnknown

@@ -1,5 +1,5 @@
 /**
- * The mutators behind `db.draft`, by their names: `draft.notes.update`. A tab of an earlier release
+ * The mutators behind `db.draft`, by their names: `draft.notes.update`. A tab of 0.2
  * does not know these names, so it leaves such drafts to another tab (D7). A guest's tab sends them
  * like any other, because the host runs them.
  */

@@ -33,7 +33,7 @@ export interface StoredDraft {
   readonly args: Uint8Array
   /** Why it was refused; undefined if it is undecided. */
   readonly reason: string | undefined
-  /** The code of the error that refused it. Release 6f2f1293 stores none. */
+  /** The code of the error that refused it. Release 0.2 stores none. */
   readonly code?: string | undefined
   /** Absent until a preview has drawn some. */
   readonly defaults?: StoredDefaults

@@ -37,7 +37,7 @@
  *
  * The CRC covers the format byte, so a damaged byte is
  * not taken for another version, which would keep two peers apart for a minute. (Format 1, before
- * the first release, left the header out of its CRC.)
+ * release 0.1, left the header out of its CRC.)
  *
  * Decoding is total: it accepts any bytes. The CRC detects accidental damage by a bridge or a bug,
  * and always finds up to three flipped bits. DTLS and the handshake protect against deliberate

@@ -35,7 +35,7 @@ export function hearLeaderBytes(state: State): void {
   const isOverdue = promiseElapsed > 2 * limits.heartbeatTicks && promiseElapsed < bytesAloneMax * limits.electionTicks
   if (state.leaderLargeBytes <= before || !isOverdue || state.quiesced) return
   state.electionElapsed = 0
-  // A leader of release 6f2f1293 that still probes would answer with another copy of its entries.
+  // A leader of release 0.2 that still probes would answer with another copy of its entries.
   if (state.acknowledged > 0) state.messages.push({ type: 'heartbeatReply', from: id, to: leader, term, context: 0 })
 }
 

@@ -14,7 +14,7 @@ export interface HistoryLimit {
 
 /**
  * @param given As `StoreOptions.historyBytes`.
- * @param hasRuns The newest checkpoint has past versions. Earlier releases recorded no limit, so
+ * @param hasRuns The newest checkpoint has past versions. Releases before 0.3 recorded no limit, so
  *   such a store of theirs keeps all.
  */
 export function settleHistoryLimit(

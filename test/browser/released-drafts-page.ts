@@ -1,4 +1,4 @@
-/** Runs in the page: tabs of this build and of the last release, which share an outbox. */
+/** Runs in the page: tabs of this build and of 0.2, which share an outbox. */
 import { z } from 'zod'
 import * as current from '../../platform/browser/page/entry.ts'
 import type { Transaction } from '../../src/database/api/types.ts'

@@ -1,4 +1,4 @@
-/** Runs in the page: opens the database `shop` with this build, or with the last release. */
+/** Runs in the page: opens the database `shop` with this build, or with 0.2. */
 import * as current from '../../platform/browser/page/entry.ts'
 import { readEntries } from '../../platform/browser/tabs/list.ts'
 import { slotsWithStore } from '../../platform/browser/tabs/slots.ts'

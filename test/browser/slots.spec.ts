@@ -1,4 +1,4 @@
-/** The list of slots in a real Chromium, and the slots and tabs of release 6f2f1293 beside ours. */
+/** The list of slots in a real Chromium, and the slots and tabs of release 0.2 beside ours. */
 import { type BrowserContext, expect, type Page, test } from '@playwright/test'
 import { serveReleasedTab } from '../released/browser-build.ts'
 import { callsTo } from './page-calls.ts'
@@ -9,7 +9,7 @@ const call = callsTo<typeof import('./slots-page.ts')>('./slots-page.ts')
 
 let server: PageServer
 test.beforeAll(async () => {
-  server = await serveReleasedTab('6f2f1293')
+  server = await serveReleasedTab('0.2')
 })
 test.afterAll(() => server.stop())
 
@@ -83,9 +83,7 @@ for (const [owner, adopter] of [
 }
 
 for (const storage of ['opfs', 'indexeddb']) {
-  test(`ADOPT12, ${storage}: three voting tabs of 6f2f1293 become one slot, and other data stay`, async ({
-    context,
-  }) => {
+  test(`ADOPT12, ${storage}: three voting tabs of 0.2 become one slot, and other data stay`, async ({ context }) => {
     const tabs: Tab[] = []
     for (let n = 0; n < 3; n++) tabs.push(await member(context, 'released', storage))
     const apart = await opened(context, 'released', storage)
@@ -105,7 +103,7 @@ for (const storage of ['opfs', 'indexeddb']) {
   })
 }
 
-test('a tab of 6f2f1293 leaves a draft of db.draft to a newer one, and its own wait behind it', async ({ context }) => {
+test('a tab of 0.2 leaves a draft of db.draft to a newer one, and its own wait behind it', async ({ context }) => {
   const notes = callsTo<typeof import('./released-drafts-page.ts')>('./released-drafts-page.ts')
   const [newer, old] = [await context.newPage(), await context.newPage()]
   for (const page of [newer, old]) await page.goto(server.url)

@@ -155,8 +155,8 @@ test('drafts that a frozen page blocks do not make the listing fail @limits', as
   expect(await page.list()).toMatchObject([{ name: 'notes' }])
 })
 
-test('a tab of 6f2f1293 keeps its database from being deleted @limits', async ({ newTab, serve }) => {
-  const site = await serve(serveReleasedTab('6f2f1293'))
+test('a tab of 0.2 keeps its database from being deleted @limits', async ({ newTab, serve }) => {
+  const site = await serve(serveReleasedTab('0.2'))
   const old = await newTab(site)
   await old.run(async address => {
     await (await (await import(address)).open('notes')).put('note', 'old')

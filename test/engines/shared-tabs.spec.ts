@@ -324,8 +324,8 @@ test('a newer protocol gets the slot', async ({ newTab, sources }) => {
   }
 })
 
-test('tabs wait beside a tab of 6f2f1293, and then have its data @everywhere', async ({ newTab, serve }) => {
-  const site = await serve(serveReleasedTab('6f2f1293'))
+test('tabs wait beside a tab of 0.2, and then have its data @everywhere', async ({ newTab, serve }) => {
+  const site = await serve(serveReleasedTab('0.2'))
   const old = await newTab(site)
   const self = await old.run(async address => {
     const db = await (await import(address)).open('notes')

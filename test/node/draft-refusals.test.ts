@@ -86,8 +86,8 @@ test.each(['peer', 'encrypted peer', 'guest', 'member'] as const)(
   },
 )
 
-test('6f2f1293 opens an outbox that has codes, and its refusals have the code REFUSED here', async () => {
-  const old = await buildOf('6f2f1293')
+test('0.2 opens an outbox that has codes, and its refusals have the code REFUSED here', async () => {
+  const old = await buildOf('0.2')
   const app = { name: 'till', storage: { dir: folder() }, collections, mutators }
   let reason: string | undefined
   {
@@ -105,10 +105,10 @@ test('6f2f1293 opens an outbox that has codes, and its refusals have the code RE
   expect(db.drafts.current!.map(({ code }) => code)).toEqual(['UNIQUE', 'REFUSED'])
 })
 
-test('a guest of 6f2f1293 is told a refusal without the code behind it', async () => {
+test('a guest of 0.2 is told a refusal without the code behind it', async () => {
   const host = await startHost(defineRules({ version: 1, calls: { sell: tx => void tx.add('stock', -1, { min: 0 }) } }))
   onTestFinished(() => host.close())
-  const old = await buildOf('6f2f1293')
+  const old = await buildOf('0.2')
   const cluster = { guest: host.address }
   await using db = await old.open({ name: 'old', storage: 'memory', cluster, mutators: { sell() {} } })
   await expect(db.mutate.sell().committed).rejects.toMatchObject({ code: 'REFUSED', cause: { code: 'REFUSED' } })

@@ -124,9 +124,9 @@ it('SUM8 a refusal names only a group that the guest has sent, or may read', asy
   expect(hidden).not.toMatch(/secret|adding/)
 })
 
-it('a guest of 6f2f1293 reads and writes the collection, and keeps its bounds', async () => {
+it('a guest of 0.2 reads and writes the collection, and keeps its bounds', async () => {
   const { member } = await start({ bookings: true })
-  const old = await buildOf('6f2f1293')
+  const old = await buildOf('0.2')
   const options = { name: 'old', storage: 'memory', cluster: { guest: host.address } } as const
   await using db = await old.open({ ...options, collections: { bookings: collection({ schema, key: 'id', indexes }) } })
   const guest = db.collections.bookings

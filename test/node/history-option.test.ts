@@ -127,8 +127,8 @@ test('a peer that gives up its data for another room keeps the limit', async () 
   }
 })
 
-test('a store of 6f2f1293 keeps all past versions until it gets a limit, and still opens there', async () => {
-  const released = await buildOf('6f2f1293')
+test('a store of 0.2 keeps all past versions until it gets a limit, and still opens there', async () => {
+  const released = await buildOf('0.2')
   const openReleased = (): Promise<Database> => released.open(options({ history: {} }))
   await write(openReleased(), [1, 2], true)
   await write(open(options()), [3], true)

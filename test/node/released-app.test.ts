@@ -24,7 +24,7 @@ let folder: TemporaryFolder
 
 afterEach(() => folder.remove())
 
-/** With the document that release 6f2f1293 has left out of this index. */
+/** With the document that release 0.2 has left out of this index. */
 const redTeamOf = async (db: App): Promise<string[]> =>
   (await db.collections.people.find({ index: 'byTeam', eq: ['red'] })).map(({ id }) => id).sort()
 

@@ -23,7 +23,7 @@ afterEach(() => folder.remove())
 
 const device = (name: string) => ({ name, storage: { dir: folder.in(name) } })
 
-test('a store with a link and conflicts rejoins by itself, opens in 6f2f1293, and is deleted whole', async () => {
+test('a store with a link and conflicts rejoins by itself, opens in 0.2, and is deleted whole', async () => {
   await using laptop = await open(device('laptop'))
   await laptop.put('title', 'Groceries')
   const link = await laptop.cluster.share({ via })
@@ -34,7 +34,7 @@ test('a store with a link and conflicts rejoins by itself, opens in 6f2f1293, an
     expect(conflicts).toMatchObject([{ key: ['title'], value: 'Shopping', code: 'EXISTS' }])
   }
   {
-    await using released = await (await buildOf('6f2f1293')).open(device('phone'))
+    await using released = await (await buildOf('0.2')).open(device('phone'))
     expect(await released.scan({}, { consistency: 'local' }).toArray()).toMatchObject([{ value: 'Groceries' }])
   }
   {
@@ -48,10 +48,10 @@ test('a store with a link and conflicts rejoins by itself, opens in 6f2f1293, an
   expect(existsSync(folder.in('phone'))).toBe(false)
 })
 
-test('a merge heals a second room that 6f2f1293 has made', async () => {
+test('a merge heals a second room that 0.2 has made', async () => {
   const room = { room: 'list', secret, bootstrap: true }
   {
-    await using released = await (await buildOf('6f2f1293')).open({ ...device('phone'), cluster: room })
+    await using released = await (await buildOf('0.2')).open({ ...device('phone'), cluster: room })
     await released.put('milk', 2)
   }
   await using laptop = await open({ ...device('laptop'), cluster: { ...room, signaling: via } })

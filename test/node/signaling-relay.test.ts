@@ -289,8 +289,8 @@ it('a client that does not ask for binary frames gets none', async () => {
   expect(old.frames).toEqual([`{"from":"${idB}","message":1}`])
 })
 
-it('RELAY1: the server of 6f2f1293 introduces clients that take pipes, and offers none', async () => {
-  const released = (await buildOf('6f2f1293')) as unknown as typeof current
+it('RELAY1: the server of 0.2 introduces clients that take pipes, and offers none', async () => {
+  const released = (await buildOf('0.2')) as unknown as typeof current
   const server = await released.startSignalingServer({ port: 0 })
   toClose.push(() => server.close())
   const [a, b] = [await peer(server.url, idA), await peer(server.url, idB)]

@@ -12,7 +12,7 @@ const staff = [
   { id: 'ada', mail: 'ada@example.com', team: 'red', skills: ['math', 'tea'], joined: new Date(5), 'room.number': 7 },
   { id: 'bob', mail: 'bob@example.com', team: 'red' },
   { id: 'cleo', mail: 'cleo@example.com', team: 'blue', skills: ['tea'] },
-  // Release 6f2f1293 gives this document no entry in the index `byTeam`.
+  // Release 0.2 gives this document no entry in the index `byTeam`.
   { id: 'empty', mail: 'empty@example.com', team: 'red', skills: [] },
 ]
 const order = { id: 1, by: 'ada', owner: 'shop', item: 'lamp' }

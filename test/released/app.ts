@@ -1,5 +1,5 @@
 /**
- * A small application, as its author wrote it for release 6f2f1293: collections, mutators and rules
+ * A small application, as its author wrote it for release 0.2: collections, mutators and rules
  * for guests. Released builds and the current one run this same code, in Node and in browsers.
  */
 import { z } from 'zod'

@@ -4,6 +4,6 @@ import { type Files, readFixture } from './fixture.ts'
 
 /** A site with the sources, which also has the release at `/released/index.js`. */
 export function serveReleasedTab(release: string): Promise<PageServer> {
-  const files = Object.entries(readFixture<Files>('.', `${release}-browser`))
+  const files = Object.entries(readFixture<Files>(release, 'browser'))
   return startPageServer({ scripts: Object.fromEntries(files.map(([name, bytes]) => [`/released/${name}`, bytes])) })
 }

@@ -7,7 +7,7 @@ import { dirname, join, relative, sep } from 'node:path'
 import { deserialize, serialize } from 'node:v8'
 import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib'
 
-/** The releases whose stores are in this folder, each named by its commit. */
+/** The releases whose stores are in this folder, each named by its number. */
 export const releases = readdirSync(import.meta.dirname, { withFileTypes: true })
   .filter(entry => entry.isDirectory())
   .map(({ name }) => name)

@@ -4,7 +4,7 @@
  *   node test/released/make.mjs PACKAGE RELEASE
  *
  * PACKAGE is the folder of the released package, with its `dist/` and its dependencies. RELEASE is
- * the name of the new folder beside this file: the release's commit.
+ * the name of the new folder beside this file: the release's number.
  *
  *   node.br        an embedded database that was closed, one whose process was killed while it wrote,
  *                  and three members of a room with a prepared transaction
@@ -13,9 +13,8 @@
  *   app.br         what the application of `app.ts` stores in Node (`make-app.ts`)
  *   *-profile.br   what it stores in a browser profile with several tabs (`profile.ts`)
  *   package.br     the code for Node, without comments and indentation
+ *   browser.br     the code for browsers
  *   *.d.ts         the types of the package
- *
- * Its code for browsers goes beside that folder, into `RELEASE-browser.br`.
  */
 import { fork } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -77,7 +76,10 @@ async function makeAll() {
   }
   writeFixture(join(target, 'package'), await nodeCode())
   const isScript = ([name]) => name.endsWith('.js') && name !== 'worker.js'
-  writeFixture(`${target}-browser`, Object.fromEntries(Object.entries(filesIn(join(dist, 'browser'))).filter(isScript)))
+  writeFixture(
+    join(target, 'browser'),
+    Object.fromEntries(Object.entries(filesIn(join(dist, 'browser'))).filter(isScript)),
+  )
   copyTypes(target)
   process.exit(0)
 }

@@ -23,10 +23,10 @@ const outcome = (call: Promise<unknown>) =>
     (error: { code: string }) => error.code,
   )
 
-describe('while a peer of 6f2f1293 votes', () => {
+describe('while a peer of 0.2 votes', () => {
   let released: Build
   beforeAll(async () => {
-    released = await releasedBuild('6f2f1293')
+    released = await releasedBuild('0.2')
     await collectionLayer({ searched }).load?.()
   })
 

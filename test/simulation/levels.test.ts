@@ -1,5 +1,5 @@
 /**
- * Levels, in rooms of three builds: the real code of 6f2f1293, which has no levels; this build; and
+ * Levels, in rooms of three builds: the real code of 0.2, which has no levels; this build; and
  * this build with one more level.
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
@@ -28,11 +28,11 @@ let next: Build
 let first: Build
 
 beforeAll(async () => {
-  ;[released, next, first] = await Promise.all([releasedBuild('6f2f1293'), nextBuild(), firstReleaseLookalike()])
+  ;[released, next, first] = await Promise.all([releasedBuild('0.2'), nextBuild(), firstReleaseLookalike()])
 })
 afterAll(removeBundles)
 
-const older = { '6f2f1293': () => released, 'this build': () => thisBuild }
+const older = { '0.2': () => released, 'this build': () => thisBuild }
 const eachOlder = describe.each(Object.entries(older))
 
 const idsOf = (devices: readonly Device[]): string[] => devices.map(({ id }) => id).sort()
@@ -299,7 +299,7 @@ describe('raising the level', () => {
   })
 })
 
-describe('a peer of the first release', () => {
+describe('a peer of release 0.1', () => {
   const uses = {
     documents: ({ db }: Device) => db.collections.people.insert({ id: 'ada', mail: 'ada' }),
     everyone: ({ db }: Device) => db.cluster.setVoters('everyone'),

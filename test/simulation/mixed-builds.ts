@@ -34,7 +34,7 @@ export const nextBuild = async (): Promise<Build> =>
     }),
   )
 
-/** This build with the hello and the adverts of 68e9031, whose code is not among the fixtures. */
+/** This build with the hello and the adverts of 0.1, whose code is not among the fixtures. */
 export const firstReleaseLookalike = async (): Promise<Build> =>
   load(
     await bundle(entry, {

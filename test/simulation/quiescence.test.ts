@@ -151,8 +151,8 @@ describe('an idle cluster', () => {
   })
 })
 
-it('QUIET5 an idle room with 6f2f1293 keeps its leader, whichever build leads', async () => {
-  const released = await releasedBuild('6f2f1293')
+it('QUIET5 an idle room with 0.2 keeps its leader, whichever build leads', async () => {
+  const released = await releasedBuild('0.2')
   for (const builds of [
     [thisBuild, released, thisBuild],
     [released, thisBuild, thisBuild],

@@ -51,9 +51,9 @@ test('all lists converge after crashes, freezes and cuts, and no message comes t
   }
 })
 
-test('LEVEL8 a peer of 6f2f1293 is sent nothing of presence', async () => {
+test('LEVEL8 a peer of 0.2 is sent nothing of presence', async () => {
   const cluster = simulate('old peer')
-  const old = await new Device(cluster, 'old', {}).start(await releasedBuild('6f2f1293'))
+  const old = await new Device(cluster, 'old', {}).start(await releasedBuild('0.2'))
   const devices = [
     await new Device(cluster, 'a', {}).start(thisBuild),
     await new Device(cluster, 'b', {}).start(thisBuild),

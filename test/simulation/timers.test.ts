@@ -236,8 +236,8 @@ describe('jobs', () => {
     expect([await cluster.run(target.get(['found'])), await cluster.run(target.timers.list())]).toEqual([[7n, 1], []])
   })
 
-  it('TIME6: peers of 6f2f1293 carry timers, also as the leader, and see nothing of them', async () => {
-    const released = await releasedBuild('6f2f1293')
+  it('TIME6: peers of 0.2 carry timers, also as the leader, and see nothing of them', async () => {
+    const released = await releasedBuild('0.2')
     const room = new MixedRoom(1)
     const { cluster } = room
     const [old, , own] = await room.start([released, released, thisBuild])

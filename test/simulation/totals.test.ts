@@ -1,5 +1,5 @@
 /**
- * Totals with two versions of an app at once, and beside the real code of 6f2f1293. The rules of
+ * Totals with two versions of an app at once, and beside the real code of 0.2. The rules of
  * writers and of the builder also have a control: the same run without the rule has to fail.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -71,10 +71,10 @@ describe('without a rule, the run finds a mistake', () => {
   })
 })
 
-describe('beside 6f2f1293', () => {
+describe('beside 0.2', () => {
   let released: Build
   beforeAll(async () => {
-    released = await releasedBuild('6f2f1293')
+    released = await releasedBuild('0.2')
   })
 
   const schema = z.object({ id: z.number(), event: z.string() })

@@ -15,7 +15,7 @@ import { isTypeScript, ownModules } from './own-modules.ts'
 
 export interface LoadedRules {
   readonly rules: Rules
-  /** The hash of the file alone, as earlier releases compute it. */
+  /** The hash of the file alone, as 0.2 computes it. */
   readonly rulesHash: string
   /**
    * The hash of the imported modules of the app, without their paths: hosts may differ in those.

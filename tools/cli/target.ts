@@ -46,7 +46,7 @@ export interface Target {
 /**
  * - `existing`: the directory must have a database. Reading a misspelt one must not create one.
  * - `create`: a missing directory is created.
- * - `past`: as `existing`, for a command that reads past versions. An earlier release may have left
+ * - `past`: as `existing`, for a command that reads past versions. Release 0.2 may have left
  *   all of them in the log, and has not recorded that the store keeps any.
  */
 export type Opening = 'existing' | 'create' | 'past'

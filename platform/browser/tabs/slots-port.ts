@@ -6,7 +6,7 @@ import { opfsPathOf, removePlace } from '../worker/storage/store-place.ts'
 import { hasDrafts, readEntries, writeEntry } from './list.ts'
 import { adoptSlot, type Slot, slotLocks, slotsWithStore } from './slots.ts'
 
-/** How often to look whether a tab of 6f2f1293 still holds a slot. */
+/** How often to look whether a tab of 0.2 still holds a slot. */
 const pollMs = 250
 /** A slot is released when its entry is written, or after this time. */
 const recordMsMax = 1000

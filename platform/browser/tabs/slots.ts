@@ -24,7 +24,7 @@
  *       slot's own lock from the reloading owner, and from the tabs that are awake.
  * TAB7  The main slot of shared tabs is chosen once, as by TAB3 but among all stores, and recorded.
  *
- * Tabs of 6f2f1293 keep no list and hold no second lock. They know the slot's lock, the mark of
+ * Tabs of 0.2 keep no list and hold no second lock. They know the slot's lock, the mark of
  * adoption, the mark of a room's data and the messages of TAB4, so those keep their names.
  *
  * Caveats: a frozen tab keeps its lock. Without `indexedDB.databases` (old Firefox), TAB3 takes the
@@ -53,7 +53,7 @@ export interface Slot {
   readonly storeName: string
   /** Called if the lock is lost without having been released. */
   onLost: () => void
-  /** Tells tabs of 6f2f1293 that this slot has the data of the room, until it is released. */
+  /** Tells tabs of 0.2 that this slot has the data of the room, until it is released. */
   mark(room: string | undefined): void
   release(): void
 }
@@ -288,7 +288,7 @@ async function request(
   locks = navigator.locks,
 ): Promise<Slot | undefined> {
   const storeName = storeNameOf(name, index)
-  // It is requested first, so that no other tab mistakes this holder for one of 6f2f1293.
+  // It is requested first, so that no other tab mistakes this holder for one of 0.2.
   const tenure = holdLock(tenurePrefixOf(name, index) + randomName(), 'exclusive', locks)
   let marked: { readonly room: string; readonly lock: HeldLock } | undefined
   let isOver = false

@@ -8,7 +8,7 @@
  *
  * ADD8  While the numbers of a command are read from the disk, later commands wait behind it. So
  *       writes keep their order.
- * ADD9  A leader of release 6f2f1293 is sent no additions. The client's own peer replaces them, so
+ * ADD9  A leader of release 0.2 is sent no additions. The client's own peer replaces them, so
  *       they need no level.
  */
 import { unwrap } from '../../base/errors.ts'

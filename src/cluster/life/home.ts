@@ -16,7 +16,7 @@ export interface KnownHome {
   readonly room: RoomHash
 }
 
-/** Stores of the first release have no home, even if they are members. */
+/** Stores of release 0.1 have no home, even if they are members. */
 export type Home = KnownHome | { readonly standing: 'none'; readonly room?: undefined }
 
 const bitsOf = { asked: 0, member: 2, left: 3 } as const

@@ -81,7 +81,7 @@ export class AdminRequests {
     for (const end of ended) end()
   }
 
-  /** A voter of the first release could not read the rule `everyone`. */
+  /** A voter of release 0.1 could not read the rule `everyone`. */
   failEveryone(error: HarmonyError): void {
     const failed = this.pending.filter(({ order }) => order === 'everyone')
     this.pending = this.pending.filter(one => !failed.includes(one))

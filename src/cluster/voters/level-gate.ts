@@ -7,7 +7,7 @@
  * The level counts once it is committed. An entry that is truncated later would otherwise cut this
  * peer off from the very majority that has gone on without it.
  *
- * The first release cannot read all of level 1. It stays in a room that uses none of the rest. In
+ * Release 0.1 cannot read all of level 1. It stays in a room that uses none of the rest. In
  * any other, the leader removes it as for a higher level, and the members then refuse it.
  */
 import type { PeerId } from '../../base/ids.ts'
@@ -18,7 +18,7 @@ import { leaderOf } from '../peer-types.ts'
 import type { VotersHost } from './host.ts'
 import { supportedLevel } from './raise.ts'
 
-/** Documents, and the rows of drafts and guests. The first release takes them for damaged keys. */
+/** Documents, and the rows of drafts and guests. Release 0.1 takes them for damaged keys. */
 const laterRows = Uint8Array.of(0x60)
 
 function hasLaterRows(view: View): boolean {
@@ -51,14 +51,14 @@ export class LevelGate {
     // A lone newcomer may yet give up its own history for that of an older room.
     if (links.about(self)?.standing !== 'member' && members.every(id => id === self)) return firstReleaseLevel
     if (status.level > 1) return status.level
-    // A leader without levels admits the first release, whatever the other members do.
+    // A leader without levels admits release 0.1, whatever the other members do.
     const leader = leaderOf(status)
     if (leader === undefined || links.about(leader)?.level === undefined || members.includes(peer))
       return firstReleaseLevel
     return this.isBeyondFirstRelease() ? 1 : firstReleaseLevel
   }
 
-  /** A peer of the first release is linked, and cannot read what the room has. */
+  /** A peer of release 0.1 is linked, and cannot read what the room has. */
   hasOutgrownLink(): boolean {
     for (const advert of this.host.links.adverts.values())
       if (supportedLevel(advert) === firstReleaseLevel) return this.isBeyondFirstRelease()

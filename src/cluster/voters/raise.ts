@@ -21,7 +21,7 @@ import { oddSize, spread } from './voting.ts'
 /** What a peer has last said about its build; undefined if it was never linked. */
 export type BuildOf = (id: PeerId) => Pick<Advert, 'level' | 'levelMax' | 'server'> | undefined
 
-/** The highest level that this build can read. Only the first release tells nothing of servers. */
+/** The highest level that this build can read. Only release 0.1 tells nothing of servers. */
 export const supportedLevel = ({ level, server }: NonNullable<ReturnType<BuildOf>>): number =>
   level ?? (server === undefined ? firstReleaseLevel : 1)
 

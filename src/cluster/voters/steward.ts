@@ -170,12 +170,12 @@ export class Steward {
       return build === undefined || supportedLevel(build) >= needed || voters.includes(id) || learners.includes(id)
     }
     const members = view.members.filter(isWelcome)
-    // The first release could not read the new rule.
+    // Release 0.1 could not read the new rule.
     const isRuleHeld = level === 1 && step?.type !== 'done' && !everyone
     return planMembership({ ...view, members, everyone: view.everyone && !isRuleHeld }, this.policy)
   }
 
-  /** The lowest level that is asked for. Level 1 asks for a room without the first release. */
+  /** The lowest level that is asked for. Level 1 asks for a room without release 0.1. */
   private wantedLevel(committed: number): number | undefined {
     for (const [id, { level, atMs }] of this.raises) if (level <= committed || !this.fresh(atMs)) this.raises.delete(id)
     if (this.isEveryoneAsked()) return 1

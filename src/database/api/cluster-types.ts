@@ -341,7 +341,7 @@ export interface Cluster {
    * remains a separate cluster.
    */
   recover(options: { confirmDataLoss: true }): Promise<Recovered>
-  /** Programs of the first release expect no result. */
+  /** Programs of release 0.1 expect no result. */
   recover(options: { confirmDataLoss: true }): Promise<void>
   /** Disconnects this peer from all others, or reconnects it, for demonstrations and tests. */
   partition(cut: boolean): void

@@ -59,7 +59,7 @@ export interface Status {
   snapshots: { held: number; bytes: number; givenUp: number }
   /**
    * Past versions (`OpenOptions.history`): the oldest state that `at` can read on this peer, and
-   * their size. Undefined if none are kept. A store of an earlier release has no `bytesMax` until
+   * their size. Undefined if none are kept. A store of 0.2 has no `bytesMax` until
    * it is given one, and keeps all.
    */
   history: { from: string; bytes: number; bytesMax?: number } | undefined

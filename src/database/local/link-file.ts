@@ -1,6 +1,6 @@
 /**
  * The file `link`: the link of a peer's room, and its options there. Each record is an encoded
- * value, and the last one counts. Earlier releases ignore the file.
+ * value, and the last one counts. Releases before 0.3 ignore the file.
  */
 import { equalBytes } from '../../base/bytes.ts'
 import type { Directory } from '../../platform.ts'

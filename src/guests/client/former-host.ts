@@ -1,4 +1,4 @@
-/** What a host of 6f2f1293 cannot take. It would close the connection without a reason. */
+/** What a host of 0.2 cannot take. It would close the connection without a reason. */
 import { HarmonyError } from '../../base/errors.ts'
 import { hasBlobs } from '../../database/blob-writes.ts'
 import type { HostLink } from './host-link.ts'

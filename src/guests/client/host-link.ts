@@ -406,7 +406,7 @@ export class HostLink {
     const answer = this.shake?.answer
     if (answer === undefined || this.host !== undefined) return false
     // This attempt began before `presume`. The next one names the room, and is refused.
-    // A host of an earlier release names no id, and has proved its room by the guest key.
+    // A host of 0.2 names no id, and has proved its room by the guest key.
     if (this.roomId !== undefined && (about?.roomId ?? this.roomId) !== this.roomId) return false
     this.cancelTimer()
     this.epoch++

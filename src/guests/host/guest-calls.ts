@@ -63,7 +63,7 @@ export class GuestCalls {
     try {
       return await this.encoded(result, name)
     } catch (error) {
-      // A mutator may end with any expression: the drafts of earlier releases had no results.
+      // A mutator may end with any expression: the drafts of 0.2 had no results.
       if (typeof call === 'function' && direct === undefined) return new Uint8Array(0)
       this.host.report(error instanceof ForGuest ? error.error : error)
       throw error instanceof ForGuest ? error : new ForGuest(new HarmonyError('REFUSED', `${name} has failed`))

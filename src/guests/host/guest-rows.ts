@@ -41,7 +41,7 @@ export interface RulesInForce {
   readonly version: number
   readonly hash: string
   /**
-   * Of the modules that the rules import. Hosts of earlier releases record none, and leave that of
+   * Of the modules that the rules import. Hosts of 0.2 record none, and leave that of
    * former rules in the row. So it names its version.
    */
   readonly imports?: { readonly version: number; readonly hash: string }

@@ -104,7 +104,7 @@ export class RulesGuard {
     const inForce = row.value as RulesInForce | undefined
     const isSameFile = inForce?.version === own.version && inForce.hash === own.hash
     const recorded = inForce?.imports?.version === own.version ? inForce.imports.hash : undefined
-    // An earlier release has put these rules in force. The first host that knows their imports adds
+    // Release 0.2 has put these rules in force. The first host that knows their imports adds
     // them.
     const addsImports = isSameFile && recorded === undefined && importsHash !== undefined
     if (inForce === undefined || inForce.version < own.version || addsImports) {

@@ -14,7 +14,7 @@
  *           | u32 CRC-32C of the rows | rows
  *   rows    { bytes key | bytes stored value } to the end
  *
- * Without the last two fields an ask is for one piece. Release 6f2f1293 neither sends nor reads
+ * Without the last two fields an ask is for one piece. Release 0.2 neither sends nor reads
  * them, so a transfer from or to it has one piece on its way at a time.
  *
  * The note comes first, in as many parts as necessary. To request the rest of it, `after` is not a

@@ -104,7 +104,7 @@ export function exploreOne(scene: Scene): Found {
   const members = new Map(scene.room === 'empty' ? [] : [[id(3), advert(scene.room === 'kin' ? 5 : 9, 'member', true)]])
   const isKinHere = ({ disk, hasLinks }: World): boolean =>
     hasLinks && scene.room === (disk.cluster === 5 ? 'kin' : 'other')
-  /** LIFE10: `asked` counts, and so does a store of the first release. */
+  /** LIFE10: `asked` counts, and so does a store of release 0.1. */
   const isMemberHere = ({ disk: { seat, home } }: World): boolean =>
     seat === 'shared' && home.standing !== 'left' && (home.standing === 'none' || home.room === room)
 

@@ -14,7 +14,7 @@ const disks = {
   'a new peer': { home: { standing: 'none' }, seat: 'alone', hasData: false, cluster: 5 },
   'a lone peer with data': { home: { standing: 'none' }, seat: 'alone', hasData: true, cluster: 5 },
   'a member': member(at('member', 'r')),
-  'a member of the first release': member({ standing: 'none' }),
+  'a member of release 0.1': member({ standing: 'none' }),
   'a member of another room': member(at('member', 's')),
   'a peer that has left another room': member(at('left', 's')),
   'a peer that waits for the data of another room': {

@@ -332,7 +332,7 @@ describe('a snapshot on a far line', () => {
     return counts
   }
   const sum = (counts: readonly number[]): number => counts.reduce((a, b) => a + b)
-  // Release 6f2f1293 neither sends nor reads the window.
+  // Release 0.2 neither sends nor reads the window.
   const released = (): number[] => turns({ ask: ({ snapshot, after }) => ({ snapshot, after }) })
 
   it('has one piece on its way without a window', () => {
