@@ -57,7 +57,16 @@ export default defineConfig({
     hookTimeout: hangMs,
     expect: { poll: { timeout: 60_000 } },
     projects: [
-      { extends: true, test: { name: 'tidy', include: ['test/tidy/**/*.test.ts'], ...shared } },
+      {
+        extends: true,
+        test: {
+          name: 'tidy',
+          include: ['test/tidy/**/*.test.ts'],
+          ...shared,
+          // They call TypeScript for each node of the tree, and Vitest would put a proxy before it.
+          server: { deps: { external: [/\/test\/tidy\/(tree|language)\.ts/] } },
+        },
+      },
       {
         extends: true,
         test: { name: 'unit', include: ['test/{unit,golden,fuzz}/**/*.test.ts'], ...shared },

@@ -3,34 +3,30 @@
  * or of Node may resolve, not even one that a package's types bring in. Each test adds a probe file
  * to an area, and compiles it with the area's own configuration.
  */
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import ts from 'typescript'
-import { describe, expect, it } from 'vitest'
+import { API } from 'typescript-native/unstable/sync'
+import { afterAll, describe, expect, it } from 'vitest'
 import { root } from './tree.ts'
 
-/** Syntax trees that the areas share. Parsing the libraries and `src/` takes most of the time. */
-const parsed = new Map<string, ts.SourceFile | undefined>()
+/** Files that only the compiler sees. */
+const added = new Map<string, string>()
+
+/** The native compiler loads all areas in a fraction of the time of the one in JavaScript. */
+const compiler = new API({ cwd: root, fs: { readFile: path => added.get(join(path)) } })
+
+afterAll(() => compiler.close())
 
 /** The compiler's messages for `text` as a file of the area. */
 function probe(area: string, text: string): string[] {
-  const folder = join(root, area)
-  const { config } = ts.readConfigFile(join(folder, 'tsconfig.json'), ts.sys.readFile)
-  const { options, fileNames } = ts.parseJsonConfigFileContent(config, ts.sys, folder)
-  const path = join(folder, 'probe.ts')
-  const host = ts.createCompilerHost(options)
-  const { getSourceFile, fileExists } = host
-  host.fileExists = name => name === path || fileExists(name)
-  host.getSourceFile = (name, how, ...rest) => {
-    if (name === path) return ts.createSourceFile(name, text, ts.ScriptTarget.Latest)
-    const key = JSON.stringify([name, how])
-    if (!parsed.has(key)) parsed.set(key, getSourceFile(name, how, ...rest))
-    return parsed.get(key)
-  }
-  const program = ts.createProgram([...fileNames, path], options, host)
-  const source = program.getSourceFile(path)
-  return program
-    .getSemanticDiagnostics(source)
-    .map(({ messageText }) => ts.flattenDiagnosticMessageText(messageText, ' '))
+  const path = join(root, area, 'probe.ts')
+  const config = join(root, area, 'tsconfig.probe.json')
+  const own = JSON.parse(readFileSync(join(root, area, 'tsconfig.json'), 'utf8'))
+  added.set(path, text)
+  // Without references, the compiler reads the sources of other areas and needs no build of them.
+  added.set(config, JSON.stringify({ ...own, files: [...(own.files ?? []), path], references: [] }))
+  const { program } = compiler.updateSnapshot({ openProjects: [config] }).getProject(config)!
+  return program.getSemanticDiagnostics(path).map(diagnostic => diagnostic.text)
 }
 
 /** The names that resolve to a value in the area, and the errors about the others and `more`. */
