@@ -24,6 +24,8 @@ afterEach(() => folder.remove())
 
 const idsOf = (documents: readonly { id: unknown }[] | null | undefined) => documents?.map(({ id }) => id)
 
+const codeOf = ({ code }: current.HarmonyError) => code
+
 /** Each side adds to one counter at the same time. */
 async function countTogether(sides: readonly App[], key: current.Key): Promise<void> {
   const add = (db: App) => db.transaction(async tx => void tx.put(key, ((await tx.get<number>(key)) ?? 0) + 1))
@@ -144,7 +146,7 @@ describe.each(releasesWith('package'))('the code of release %s', release => {
     await older.collections.people.delete('a')
     await older.collections.people.update('b', { team: 'blue', skills: undefined })
     await newer.collections.people.insert(person('d'))
-    expect(await redIn(older)).toEqual([['z'], 1])
+    expect(await redIn(older)).toEqual(release === '0.2' ? [['z'], 1] : [['c', 'd', 'z'], 3])
     expect(await redIn(newer)).toEqual([['c', 'd', 'z'], 3])
 
     await older.collections.people.insert(person('e'))
@@ -218,24 +220,31 @@ describe.each(releasesWith('package'))('the code of release %s', release => {
       expect([refused.reason, await member.get(['booked', 1])]).toEqual(['taken', me])
 
       await member.put(['own', me, 'photo'], new Blob(['photo']))
-      await expect(guest.get(['own', me, 'photo'])).rejects.toMatchObject({ code: 'VERSION_MISMATCH' })
+      const photo = guest.get<Blob>(['own', me, 'photo']).then(blob => blob?.text())
+      expect(await photo.catch(codeOf)).toBe(release === '0.2' ? 'VERSION_MISMATCH' : 'photo')
       expect(await guest.get(['own', me, 'count'])).toBe(6)
 
       await member.cluster.revoke(me)
       await expect.poll(() => guest.get(['booked', 1]).catch(error => error.code)).toBe('UNAUTHORIZED')
     })
 
-    test('is a host after a rollback, which runs the drafts of this build, but no `db.call`', async () => {
+    test('is a host after a rollback, which runs the drafts of this build, and refuses what it lacks', async () => {
       const before = await start(await bundle(), 'host')
       await using guest = await current.open({ name: 'guest', cluster: { guest: before.guest }, ...app })
       await guest.call['book']!({ seat: 1 })
       await before.stop()
       await start(entriesOf(release), 'host', '--port', new URL(before.guest).port)
       expect(await guest.mutate.book({ seat: 2 }).committed).toEqual({ version: expect.any(String) })
-      await expect(guest.call['book']!({ seat: 3 })).rejects.toMatchObject({ code: 'VERSION_MISMATCH' })
-      await expect(guest.put('photo', new Blob([]))).rejects.toMatchObject({ code: 'VERSION_MISMATCH' })
-      await expect(guest.add(['booked', 4], 1)).rejects.toMatchObject({ code: 'VERSION_MISMATCH' })
-      expect(() => guest.presence.set('here')).toThrow(expect.objectContaining({ code: 'VERSION_MISMATCH' }))
+      const own = ['own', guest.cluster.status().guest!.id]
+      const newerCalls = [
+        () => guest.call['book']!({ seat: 3 }),
+        () => guest.put([...own, 'photo'], new Blob([])),
+        () => guest.add([...own, 'count'], 1),
+      ]
+      for (const call of newerCalls)
+        expect(await call().then(() => 'done', codeOf)).toBe(release === '0.2' ? 'VERSION_MISMATCH' : 'done')
+      if (release === '0.2')
+        expect(() => guest.presence.set('here')).toThrow(expect.objectContaining({ code: 'VERSION_MISMATCH' }))
       expect(await guest.get(['booked', 1])).toBe(guest.cluster.status().guest?.id)
     })
 

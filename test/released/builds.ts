@@ -3,8 +3,9 @@
  * with the application's rules in a project that has one of the builds installed.
  */
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import type * as hosting from '../../platform/node/hosting/entry.ts'
 import { bundlesOf } from '../node/bundles.ts'
 import { eventOf, type Listening, startServe, type Watched } from '../node/cli-kit.ts'
 import { type Build, room } from './app.ts'
@@ -33,6 +34,12 @@ export function entriesOf(release: string): Entries {
 }
 
 export const buildOf = (release: string): Promise<Build> => import(pathToFileURL(entriesOf(release).index).href)
+
+export type HostBuild = Pick<typeof hosting, 'createHost'>
+
+/** `harmonydb/host`, from 0.3 on. */
+export const hostBuildOf = (release: string): Promise<HostBuild> =>
+  import(pathToFileURL(join(dirname(entriesOf(release).index), 'host.js')).href)
 
 export type Host = Watched & Listening & { readonly guest: string }
 

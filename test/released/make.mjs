@@ -95,8 +95,8 @@ async function nodeCode() {
 
 function copyTypes(target) {
   const sources = Object.fromEntries([
-    ...['node', 'browser', 'simulation', 'level'].map(entry => [entry, `${entry}/index.d.ts`]),
-    ['host', 'node/host.d.ts'],
+    ...['node', 'browser', 'simulation', 'level', 'devtools'].map(entry => [entry, `${entry}/index.d.ts`]),
+    ...['host', 'vite'].map(entry => [entry, `node/${entry}.d.ts`]),
     ...['react', 'vue'].map(entry => [entry, `bindings/${entry}.d.ts`]),
     ['bindings', `bindings/${readdirSync(join(dist, 'bindings')).find(name => /-.*\.d\.ts$/.test(name))}`],
   ])

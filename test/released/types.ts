@@ -9,9 +9,12 @@
  */
 import * as react from '../../integrations/bindings/react.ts'
 import * as vue from '../../integrations/bindings/vue.ts'
+import type * as devtools from '../../integrations/devtools/entry.ts'
 import * as level from '../../integrations/level/entry.ts'
+import type * as vite from '../../integrations/vite/entry.ts'
 import type * as browser from '../../platform/browser/page/entry.ts'
 import * as node from '../../platform/node/entry.ts'
+import * as host from '../../platform/node/hosting/entry.ts'
 import * as simulation from '../../platform/simulation/entry.ts'
 import type * as node01 from './0.1/node.d.ts'
 import type * as simulation01 from './0.1/simulation.d.ts'
@@ -22,6 +25,15 @@ import type * as node02 from './0.2/node.d.ts'
 import type * as react02 from './0.2/react.d.ts'
 import type * as simulation02 from './0.2/simulation.d.ts'
 import type * as vue02 from './0.2/vue.d.ts'
+import type * as browser03 from './0.3/browser.d.ts'
+import type * as devtools03 from './0.3/devtools.d.ts'
+import type * as host03 from './0.3/host.d.ts'
+import type * as level03 from './0.3/level.d.ts'
+import type * as node03 from './0.3/node.d.ts'
+import type * as react03 from './0.3/react.d.ts'
+import type * as simulation03 from './0.3/simulation.d.ts'
+import type * as vite03 from './0.3/vite.d.ts'
+import type * as vue03 from './0.3/vue.d.ts'
 import type { Arguments, collections } from './app.ts'
 
 /** The exports of this build, as the programs of each release see them. */
@@ -33,6 +45,15 @@ export const released = {
     level satisfies Record<keyof typeof level02, unknown>,
     react satisfies Omit<typeof react02, 'useCluster'>,
     vue satisfies Omit<typeof vue02, 'useCluster'>,
+  ],
+  '0.3': [
+    node satisfies Omit<Functions<typeof node03>, 'openDatabase' | 'collection' | 'defineRules'> &
+      Record<keyof typeof node03, unknown>,
+    host satisfies Record<keyof typeof host03, unknown>,
+    simulation satisfies Record<keyof typeof simulation03, unknown>,
+    level satisfies Record<keyof typeof level03, unknown>,
+    react satisfies typeof react03,
+    vue satisfies typeof vue03,
   ],
 } as const
 
@@ -46,6 +67,8 @@ export type Known = [
   Expect<node02.ErrorCode, node.ErrorCode>,
   Expect<node02.DatabaseEvent['type'], node.DatabaseEvent['type']>,
   Expect<node02.Member['link'], node.Member['link']>,
+  Expect<node03.ErrorCode, node.ErrorCode>,
+  Expect<node03.DatabaseEvent['type'], node.DatabaseEvent['type']>,
 ]
 /** Options that a program of then passes. */
 export type Taken = [
@@ -63,6 +86,13 @@ export type Taken = [
   Expect<node02.RulesTest, node.RulesTest>,
   Expect<level02.HarmonyLevelOptions<string, string>, level.HarmonyLevelOptions<string, string>>,
   Expect<Parameters<typeof node02.collection>, Parameters<typeof node.collection>>,
+  Expect<Omit<node03.OpenOptions, 'onEvent'>, node.OpenOptions>,
+  Expect<Omit<browser03.OpenOptions, 'onEvent'>, browser.OpenOptions>,
+  Expect<Omit<simulation03.PeerOptions, 'onEvent'>, simulation.PeerOptions>,
+  Expect<node03.Rules, node.Rules>,
+  Expect<host03.HostOptions, host.HostOptions>,
+  Expect<Parameters<typeof node03.collection>, Parameters<typeof node.collection>>,
+  Expect<level03.HarmonyLevelOptions<string, string>, level.HarmonyLevelOptions<string, string>>,
 ]
 /** Objects that a program of then receives and passes on. */
 export type Returned = [
@@ -85,6 +115,14 @@ export type Returned = [
   Expect<keyof typeof browser02, keyof typeof browser>,
   Expect<Methods<simulation.SimulatedCluster>, Omit<Methods<simulation02.SimulatedCluster>, 'peer' | 'peers'>>,
   Expect<Methods<simulation.SimulatedPeer>, Methods<simulation02.SimulatedPeer>>,
+  Expect<node.Database, node03.Database>,
+  Expect<node.Database<Collections, Arguments>, node03.Database<Collections, Arguments>>,
+  Expect<host.Host<Collections>, host03.Host<Collections>>,
+  Expect<keyof typeof browser03, keyof typeof browser>,
+  Expect<typeof devtools, typeof devtools03>,
+  Expect<typeof vite, typeof vite03>,
+  Expect<Methods<simulation.SimulatedCluster>, Omit<Methods<simulation03.SimulatedCluster>, 'peer' | 'peers'>>,
+  Expect<Methods<simulation.SimulatedPeer>, Methods<simulation03.SimulatedPeer>>,
 ]
 /** Its `members` may have any kind of link. */
 type AnyLink<T extends { members: unknown }> = Omit<T, 'members'> & {
