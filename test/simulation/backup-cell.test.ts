@@ -3,9 +3,10 @@ import { describe, expect, it } from 'vitest'
 import { messageOf } from '../../src/base/errors.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import type { BackupSettings } from '../../src/host/backup/backup-host.ts'
+import { SimulatedBucket } from '../../tools/runs/hosts/bucket.ts'
+import { type CellMachine, CellWorld } from '../../tools/runs/hosts/cell.ts'
 import { seedsOf } from '../seeds.ts'
-import { latest, SimulatedBucket, Steps } from './backup-world.ts'
-import { type CellMachine, CellWorld } from './cell-world.ts'
+import { latest, Steps } from './backup-world.ts'
 
 async function world(seed: number, names: readonly string[]) {
   const cell = new CellWorld(seed, { sleepAfterMs: 2000 })

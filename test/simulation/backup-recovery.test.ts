@@ -1,7 +1,8 @@
 /** A bucket that has lost its objects, and the rollback of a room, in virtual time. */
 import { describe, expect, it } from 'vitest'
-import { dayMs, latest } from './backup-world.ts'
-import { hostKey } from './host-world.ts'
+import { dayMs } from '../../tools/runs/hosts/bucket.ts'
+import { hostKey } from '../../tools/runs/hosts/machine.ts'
+import { latest } from './backup-world.ts'
 import { newKey, refusal, toLatest, world } from './saved-host.ts'
 
 describe('a bucket that was emptied', () => {

@@ -5,8 +5,9 @@
 import { SimulatedCluster } from '../../platform/simulation/cluster.ts'
 import { isHarmonyError, messageOf } from '../../src/base/errors.ts'
 import { seededRandom } from '../../src/base/random.ts'
-import { latest, SimulatedBucket, Steps } from './backup-world.ts'
-import { HostMachine } from './host-world.ts'
+import { SimulatedBucket } from '../../tools/runs/hosts/bucket.ts'
+import { HostMachine } from '../../tools/runs/hosts/machine.ts'
+import { latest, Steps } from './backup-world.ts'
 
 const names = ['ash', 'birch', 'cedar']
 const spoilings = ['remove', 'swap', 'cut', 'foreign'] as const

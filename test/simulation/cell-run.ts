@@ -10,7 +10,7 @@ import type { AwakeRoom, RoomService } from '../../src/host/ports.ts'
 import { roomTimers } from '../../src/host/room-timers.ts'
 import { checkCalls } from '../../tools/checkers/check.ts'
 import { Recorder } from '../../tools/checkers/recorder.ts'
-import { type CellMachine, CellWorld } from './cell-world.ts'
+import { type CellMachine, CellWorld } from '../../tools/runs/hosts/cell.ts'
 
 export const faultKinds = ['kill', 'power', 'blackout', 'wipe', 'lose room', 'isolate', 'cut', 'restart'] as const
 export type FaultKind = (typeof faultKinds)[number]

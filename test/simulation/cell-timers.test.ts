@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest'
 import { roomTimers } from '../../src/host/room-timers.ts'
 import type { ActionContext } from '../../src/index.ts'
-import { CellWorld } from './cell-world.ts'
+import { CellWorld } from '../../tools/runs/hosts/cell.ts'
 
 it('TIME4: an action of a sleeping room runs on one host, and on another only if that one dies', async () => {
   const calls: { readonly n: number; readonly id: string; readonly self: string }[] = []

@@ -3,8 +3,8 @@ import { describe, expect, it } from 'vitest'
 import { vacantSeat } from '../../src/cluster/voters/autopilot.ts'
 import type { Database } from '../../src/database/api/types.ts'
 import type { MakeService } from '../../src/host/ports.ts'
-import { type CellMachine, CellWorld } from './cell-world.ts'
-import { hostKey, type MachineOptions } from './host-world.ts'
+import { type CellMachine, CellWorld } from '../../tools/runs/hosts/cell.ts'
+import { hostKey, type MachineOptions } from '../../tools/runs/hosts/machine.ts'
 
 const names = (count: number): string[] => Array.from({ length: count }, (_, n) => `r${n}`)
 const messagesOf = ({ reports }: CellMachine): string => reports.map(({ error }) => String(error)).join('\n')

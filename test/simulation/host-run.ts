@@ -7,7 +7,7 @@ import { isHarmonyError } from '../../src/base/errors.ts'
 import type { Database, Transaction } from '../../src/database/api/types.ts'
 import type { HostCore } from '../../src/host/host.ts'
 import type { AwakeRoom, RoomRow, RoomService } from '../../src/host/ports.ts'
-import { HostMachine } from './host-world.ts'
+import { HostMachine } from '../../tools/runs/hosts/machine.ts'
 
 const local = { consistency: 'local' } as const
 

@@ -7,8 +7,8 @@ import { rulesRow } from '../../src/guests/host/guest-rows.ts'
 import type { Rules } from '../../src/guests/rules/rules.ts'
 import { roomTimers } from '../../src/host/room-timers.ts'
 import type { ActionContext, ScheduleOptions, Transaction } from '../../src/index.ts'
+import { HostMachine, type MachineOptions } from '../../tools/runs/hosts/machine.ts'
 import { isDeep } from '../seeds.ts'
-import { HostMachine, type MachineOptions } from './host-world.ts'
 import { fewerSeeds } from './seeds.ts'
 
 const never = (): Promise<never> => new Promise(() => {})

@@ -5,8 +5,8 @@ import { isHarmonyError } from '../../src/base/errors.ts'
 import { encodeText } from '../../src/base/text.ts'
 import type { Database, Who } from '../../src/database/api/types.ts'
 import type { RoomService, SleepNote } from '../../src/host/ports.ts'
+import { HostMachine, hostKey, type MachineOptions } from '../../tools/runs/hosts/machine.ts'
 import { bellsWith } from './host-run.ts'
-import { HostMachine, hostKey, type MachineOptions } from './host-world.ts'
 
 const newKey = `hs1_${'n'.repeat(26)}`
 const user = (id: string): Who => ({ id, claims: {} })

@@ -2,7 +2,7 @@
 import { describe, expect, it, vi } from 'vitest'
 import { HarmonyError } from '../../src/base/errors.ts'
 import type { LocalCore } from '../../src/database/local/local-core.ts'
-import { CellWorld } from './cell-world.ts'
+import { CellWorld } from '../../tools/runs/hosts/cell.ts'
 
 async function started() {
   const cell = await new CellWorld(1, { sleepAfterMs: 200 }).start()

@@ -6,8 +6,9 @@ import type { Database } from '../../src/database/api/types.ts'
 import type { BackupSettings } from '../../src/host/backup/backup-host.ts'
 import { HostCore } from '../../src/host/host.ts'
 import type { HostPlatform } from '../../src/host/ports.ts'
-import { latest, SimulatedBucket, Steps } from './backup-world.ts'
-import { HostMachine, type MachineOptions } from './host-world.ts'
+import { SimulatedBucket } from '../../tools/runs/hosts/bucket.ts'
+import { HostMachine, type MachineOptions } from '../../tools/runs/hosts/machine.ts'
+import { latest, Steps } from './backup-world.ts'
 
 export const newKey = `hs1_${'n'.repeat(26)}`
 export const toLatest = { restore: { atMs: latest, isPartial: false } }

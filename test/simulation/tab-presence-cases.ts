@@ -17,8 +17,8 @@ import { decodeHostMessage } from '../../src/guests/wire/answers.ts'
 import { RoomGuests } from '../../src/host/room-guests.ts'
 import { graceMs, silentTicks, tickMs } from '../../src/presence/limits.ts'
 import { encodeTabRequest, noBytes } from '../../src/presence/wire.ts'
+import { CellWorld } from '../../tools/runs/hosts/cell.ts'
 import { SimulatedBrowser } from '../../tools/runs/workloads/tabs/browser.ts'
-import { CellWorld } from './cell-world.ts'
 import { GuestWorld } from './guest-world.ts'
 
 /** Until a silent tab is off every list. */

@@ -21,6 +21,9 @@ type Area =
   | 'tools/cli'
   | 'tools/runs'
   | 'tools/runs/workloads'
+  | 'tools/runs/hosts'
+  | 'tools/runs/lifetime'
+  | 'tools/runs/lifetime/oracle'
   | 'platform/simulation'
   | 'integrations/level'
   | 'integrations/vite'
@@ -101,6 +104,7 @@ const allowed: Readonly<Record<Area, readonly Area[]>> = {
     'tools/checkers',
     'tools/runs',
     'tools/runs/workloads',
+    'tools/runs/lifetime',
   ],
   'platform/browser/page': [...ports, 'platform/network', 'platform/memory', 'platform/browser/tabs'],
   'platform/browser/tabs': [...ports, 'platform/network', 'platform/browser/worker'],
@@ -110,6 +114,19 @@ const allowed: Readonly<Record<Area, readonly Area[]>> = {
   'integrations/devtools': [...ports, 'src/database', 'src/collections'],
   'tools/runs': [...peer, 'src/cluster', 'platform/simulation', 'tools/checkers'],
   'tools/runs/workloads': [...ports, 'platform/simulation', 'tools/runs', 'tools/checkers'],
+  'tools/runs/hosts': [...ports, 'src/database', 'src/host', 'platform/simulation'],
+  // It assembles pages and hosts, as a platform does.
+  'tools/runs/lifetime': [
+    ...layers,
+    'src/host',
+    'src/index.ts',
+    'platform/simulation',
+    'tools/runs/workloads',
+    'tools/runs/hosts',
+    'tools/runs/lifetime/oracle',
+  ],
+  // A fault of the product must not be able to hide in its judge.
+  'tools/runs/lifetime/oracle': [],
   'platform/simulation': [...ports, 'tools/checkers'],
   'integrations/level': ports,
   'integrations/vite': ['src/database', 'src/index.ts', 'platform/node', 'platform/node/hosting'],
@@ -138,6 +155,9 @@ const allowed: Readonly<Record<Area, readonly Area[]>> = {
     'tools/cli',
     'tools/runs',
     'tools/runs/workloads',
+    'tools/runs/hosts',
+    'tools/runs/lifetime',
+    'tools/runs/lifetime/oracle',
     'scripts',
     'demo',
   ],

@@ -1,11 +1,11 @@
 /** A host of many rooms on a simulated machine. Each of its directories is a disk of its own. */
-import type { SimulatedCluster } from '../../platform/simulation/cluster.ts'
-import type { SimulatedDisk } from '../../platform/simulation/disk/disk.ts'
-import type { SimulatedProcess } from '../../platform/simulation/process.ts'
-import { isId128 } from '../../src/base/ids.ts'
-import { openLocalCore } from '../../src/database/local/local-core.ts'
-import { HostCore, type HostCoreOptions } from '../../src/host/host.ts'
-import type { HostDisk, HostPlatform } from '../../src/host/ports.ts'
+import type { SimulatedCluster } from '../../../platform/simulation/cluster.ts'
+import type { SimulatedDisk } from '../../../platform/simulation/disk/disk.ts'
+import type { SimulatedProcess } from '../../../platform/simulation/process.ts'
+import { isId128 } from '../../../src/base/ids.ts'
+import { openLocalCore } from '../../../src/database/local/local-core.ts'
+import { HostCore, type HostCoreOptions } from '../../../src/host/host.ts'
+import type { HostDisk, HostPlatform } from '../../../src/host/ports.ts'
 
 export const hostKey = `hs1_${'k'.repeat(26)}`
 
@@ -48,6 +48,23 @@ export class HostMachine {
     return this.directories.get(name)!.disk
   }
 
+  get disks(): SimulatedDisk[] {
+    return [...this.directories.values()].map(({ disk }) => disk)
+  }
+
+  /** Copies all directories at one moment. The result puts them back, while no host runs. */
+  copyDirectories(): () => void {
+    const copies = [...this.directories].map(([name, { disk }]) => {
+      const copy = this.newDirectory()
+      copy.disk.copyFrom(disk)
+      return [name, copy] as const
+    })
+    return () => {
+      this.directories.clear()
+      for (const [name, copy] of copies) this.directories.set(name, copy)
+    }
+  }
+
   /** As `rm -r`. */
   lose(name: string): void {
     this.directories.delete(name)
@@ -80,6 +97,10 @@ export class HostMachine {
     for (const process of [this.process, ...this.directories.values()]) if (process.running) process.crash(cache)
   }
 
+  private newDirectory(): SimulatedProcess {
+    return this.cluster.world.process(`${this.name}/${++this.made}`)
+  }
+
   private platform(): HostPlatform {
     const { platform, rendezvous } = this.process
     const { clock, random } = platform
@@ -94,7 +115,7 @@ export class HostMachine {
       open: async name => {
         await later(0.1)
         this.opened.push(name)
-        const process = directories.get(name) ?? this.cluster.world.process(`${this.name}/${++this.made}`)
+        const process = directories.get(name) ?? this.newDirectory()
         directories.set(name, process)
         return new Promise((resolve, reject) =>
           process.openDirectory(result => (result.ok ? resolve(result.value) : reject(result.error))),

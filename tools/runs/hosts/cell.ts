@@ -1,13 +1,13 @@
 /** Three simulated hosts in a cell, and the sockets between them. */
-import { type SimulatedCluster, simulate } from '../../platform/simulation/cluster.ts'
-import type { Database } from '../../src/database/api/types.ts'
-import type { LocalCoreOptions } from '../../src/database/local/options.ts'
-import { CellOfThree } from '../../src/host/cell/cell.ts'
-import type { CellSocket, SocketEvents } from '../../src/host/cell/trunk.ts'
-import { HostCore } from '../../src/host/host.ts'
-import type { HostPlatform } from '../../src/host/ports.ts'
-import type { Clock } from '../../src/platform.ts'
-import { HostMachine, type MachineOptions } from './host-world.ts'
+import { type SimulatedCluster, simulate } from '../../../platform/simulation/cluster.ts'
+import type { Database } from '../../../src/database/api/types.ts'
+import type { LocalCoreOptions } from '../../../src/database/local/options.ts'
+import { CellOfThree } from '../../../src/host/cell/cell.ts'
+import type { CellSocket, SocketEvents } from '../../../src/host/cell/trunk.ts'
+import { HostCore } from '../../../src/host/host.ts'
+import type { HostPlatform } from '../../../src/host/ports.ts'
+import type { Clock } from '../../../src/platform.ts'
+import { HostMachine, type MachineOptions } from './machine.ts'
 
 export const addresses = ['a', 'b', 'c'] as const
 
@@ -28,13 +28,18 @@ export class CellMachine extends HostMachine {
   }
 
   /** Starts a host of the cell, and does not wait for the others. */
-  async boot(options: MachineOptions = {}): Promise<HostCore> {
+  boot(options: MachineOptions = {}): Promise<HostCore> {
+    return this.cell.cluster.run(this.open(options))
+  }
+
+  /** As `boot`, but does not advance time. */
+  async open(options: MachineOptions): Promise<HostCore> {
     const cell = (host: HostCore): CellOfThree =>
       new CellOfThree(host, { addresses, dial: (to, events) => this.cell.dial(this, host, to, events) })
     const { platform, ...all } = this.optionsWith({ cell, ...options })
     const openCore: HostPlatform['openCore'] = (name, directory, own) =>
       platform.openCore(name, directory, { ...own, ...this.cell.coreOptions })
-    this.running = await this.cell.cluster.run(HostCore.open({ ...all, platform: { ...platform, openCore } }))
+    this.running = await HostCore.open({ ...all, platform: { ...platform, openCore } })
     return this.running
   }
 
