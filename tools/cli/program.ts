@@ -358,7 +358,11 @@ function addSimulate(program: Command, output: Output, script: string | undefine
     .option('--seeds <number>', 'number of seeds to run (default: 100)', positive)
     .option('--from <number>', 'the first seed', seed, 1)
     .option('--peers <number>', 'peers per cluster (default: 3 to 5, chosen by the seed)', integer(1, 7))
-    .option('--duration <seconds>', 'how long faults occur, in virtual time (default: 20)', integer(1, 3600))
+    .option(
+      '--duration <seconds>',
+      'how long faults occur, in virtual time (default: 20; lifetime: 25)',
+      integer(1, 3600),
+    )
     .option('--schedule <file>', 'run a saved plan: the JSON that a failed run printed')
     .option('--shrink', 'after a violation, search for a shorter list of faults that causes it', false)
     .option('--trace <file>', 'write every protocol event as a JSON line')
@@ -373,17 +377,23 @@ function addSimulate(program: Command, output: Output, script: string | undefine
     .addOption(
       new Option(
         '--workload <name>',
-        'run transactions instead of gets and puts, and check what their clients saw (see the command check)',
-      ).choices([...workloadNames, 'all']),
+        'run transactions instead of gets and puts, and check what their clients saw (see the command check); or lifetime: a whole app with releases, restores and bad days',
+      ).choices([...workloadNames, 'all', 'lifetime']),
     )
     .addOption(
       new Option('--isolation <level>', 'isolation level of the transactions of --workload')
         .choices([...isolations, 'all'])
         .default('all'),
     )
+    .option('--events <kinds>', 'for lifetime: the kinds of events to draw from, with commas, or all')
     .option('--jobs <number>', 'number of processes (default: one per core)', positive)
     .option('--json', 'print one JSON line per seed', false)
-    .action(async ({ workload, isolation, ...options }) => {
+    .action(async ({ workload, isolation, events, ...options }) => {
+      if (workload === 'lifetime') {
+        const { simulateLifetimes } = await import('./lifetime-command.ts')
+        return simulateLifetimes({ ...options, isolation, events }, output, script)
+      }
+      if (events !== undefined) throw usage('--events needs --workload lifetime')
       if (workload !== undefined) {
         const { simulateWorkloads } = await import('./workload-command.ts')
         return simulateWorkloads({ ...options, workload, isolation }, output, script)

@@ -2,26 +2,29 @@
  * Delta debugging (Zeller and Hildebrandt, 2002): finds a shorter list of faults that still causes
  * the same kind of violation.
  */
-import type { Fault, Plan } from './plan.ts'
+
+interface Scheduled {
+  readonly schedule: readonly unknown[]
+}
 
 /**
  * @param fails Whether a run of this plan has the same kind of violation as the first one.
  * @param triesMax Maximum number of runs. The result is the shortest plan found by then.
  */
-export async function shrinkPlan(
+export async function shrinkPlan<Plan extends Scheduled>(
   plan: Plan,
   fails: (plan: Plan) => boolean | Promise<boolean>,
   triesMax = 200,
 ): Promise<Plan> {
-  let schedule: readonly Fault[] = plan.schedule
+  let schedule: readonly unknown[] = plan.schedule
   let tries = 0
-  const stillFails = async (shorter: readonly Fault[]): Promise<boolean> =>
+  const stillFails = async (shorter: readonly unknown[]): Promise<boolean> =>
     tries++ < triesMax && fails({ ...plan, schedule: shorter })
   if (schedule.length > 0 && (await stillFails([]))) return { ...plan, schedule: [] }
   let pieces = 2
   while (schedule.length > 1 && tries < triesMax) {
     const size = Math.ceil(schedule.length / pieces)
-    let shorter: readonly Fault[] | undefined
+    let shorter: readonly unknown[] | undefined
     for (let from = 0; from < schedule.length && shorter === undefined; from += size) {
       const without = [...schedule.slice(0, from), ...schedule.slice(from + size)]
       if (await stillFails(without)) shorter = without
@@ -39,7 +42,7 @@ export async function shrinkPlan(
 export const kindOf = (violation: string): string => violation.split(':', 1)[0] ?? violation
 
 /** Runs the plan. With `shrinks`, a violation leads to the shortest plan with one of its kind. */
-export async function runShrunk<R extends { readonly violations: readonly string[] }>(
+export async function runShrunk<Plan extends Scheduled, R extends { readonly violations: readonly string[] }>(
   drawn: Plan,
   shrinks: boolean,
   runOf: (plan: Plan) => R | Promise<R>,

@@ -5,7 +5,7 @@
 import { isHarmonyError } from '../../base/errors.ts'
 import type { DatabaseEvent } from '../../database/api/types.ts'
 import type { Core, CoreConflicts, DatabaseCore } from '../../database/core.ts'
-import { loadPart } from '../../database/load-part.ts'
+import { partOf } from '../../database/load-part.ts'
 import type { MergeWork } from '../../database/merge/hosted.ts'
 import { timeoutMsDefault } from '../../database/options/options.ts'
 import { pause } from '../../database/pause.ts'
@@ -15,6 +15,8 @@ import { Follower, type FollowerHost } from './follower.ts'
 import { type OnConflict, settleOwnData } from './own-data.ts'
 import { conflictAfter, conflictRow, isMergingIn, writeRow } from './own-rows.ts'
 import { StoredCopy, stateRanges } from './stored-copy.ts'
+
+export const loadOwnMerge = partOf(() => import('./own-merge.ts'), 'mergeOwnData')
 
 /** After a failure of the store, for example while its disk is full. */
 const pauseMs = 200
@@ -69,7 +71,7 @@ export class Copy {
 
   /** @throws As `mergeOwnData`. */
   async merge(core: DatabaseCore, work: MergeWork): Promise<void> {
-    const { mergeOwnData } = await loadPart(() => import('./own-merge.ts'), 'mergeOwnData')
+    const { mergeOwnData } = await loadOwnMerge()
     await mergeOwnData({ ...work, core, local: this.local })
     await this.lookAtMerge()
     this.host.onChange()

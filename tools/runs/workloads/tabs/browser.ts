@@ -25,6 +25,15 @@ const { structuredClone } = globalThis as unknown as {
   structuredClone(value: unknown, options: { transfer: object[] }): unknown
 }
 
+/**
+ * A peer pushes its status at each heartbeat, and computes the parts that are read. To copy all of
+ * them would take a third of a run.
+ */
+function copyOf(message: unknown, transfer: object[]): unknown {
+  const { mirror } = message as { readonly mirror?: ReturnType<Core['mirror']> }
+  return mirror?.cluster === undefined ? structuredClone(message, { transfer }) : message
+}
+
 type Listener = Parameters<RpcPort['addEventListener']>[1]
 
 /** One end of a link. Its process gets no message while it is frozen, and none after its death. */
@@ -49,7 +58,7 @@ class Port implements RpcPort {
   }
 
   postMessage(message: unknown, transfer: object[]): void {
-    if (this.isOpen) this.other.arrive('message', structuredClone(message, { transfer }))
+    if (this.isOpen) this.other.arrive('message', copyOf(message, transfer))
   }
 
   addEventListener(type: string, listener: Listener): void {
@@ -118,6 +127,11 @@ export class SimulatedBrowser {
   /** Called with an error that no fault explains. */
   onError: (error: unknown) => void = error => {
     throw error
+  }
+  /** What a new holder runs on the process of `store`. */
+  startPeer = async (): Promise<Core> => {
+    await this.store.start()
+    return coreOf(this.store)
   }
   /** The disk that all tabs share, and the worker of the holder. */
   readonly store: SimulatedPeer
@@ -243,13 +257,10 @@ export class SimulatedBrowser {
   private async hold(tab: SimulatedTab): Promise<void> {
     const holder: Holder = { tab, ports: [], serving: undefined }
     this.current = holder
-    try {
-      await this.store.start()
-    } catch (error) {
+    const core = await this.startPeer().catch(error => {
       if (this.current === holder) throw error
-    }
-    if (this.current !== holder) return
-    const core = coreOf(this.store)
+    })
+    if (core === undefined || this.current !== holder) return
     const saveLeaves = async (leaves: number): Promise<void> => {
       if (this.current === holder) this.leaves = leaves
     }

@@ -1,0 +1,111 @@
+/**
+ * `harmonydb simulate --workload lifetime`. `tools/runs/lifetime` implements a run; this file
+ * handles options and the report.
+ */
+import {
+  drawLifetimePlan,
+  type EventKind,
+  eventKinds,
+  isLifetimePlan,
+  type LifetimePlan,
+  switchedOff,
+} from '../runs/lifetime/plan.ts'
+import { type LifetimeRun, runLifetime } from '../runs/lifetime/run.ts'
+import { runShrunk } from '../runs/shrink.ts'
+import { CommandExit, exitStatus, readNamedFile, usage } from './exit-status.ts'
+import { evenUnread, type Output } from './output.ts'
+import { isOneRun, printCounts, type SimulateOptions, seconds, shapeArguments } from './simulate-command.ts'
+import { addCounts, type Counts, runSeeds } from './simulation-seeds.ts'
+
+interface LifetimeOptions extends SimulateOptions {
+  readonly isolation: string
+  readonly events: string | undefined
+}
+
+/** @param script As for `simulate`. */
+export async function simulateLifetimes(
+  options: LifetimeOptions,
+  output: Output,
+  script: string | undefined,
+): Promise<void> {
+  const { seed = 1, schedule, duration, isolation } = options
+  const unused = (['peers', 'trace', 'history', 'diagram'] as const).find(name => options[name] !== undefined)
+  if (unused !== undefined || isolation !== 'all')
+    throw usage(`--${unused ?? 'isolation'} cannot be combined with --workload lifetime`)
+  if (schedule !== undefined && options.events !== undefined)
+    throw usage('--schedule contains the events; omit --events')
+  const shape = { events: kindsOf(options.events), durationMs: duration && duration * 1000 }
+  const planOf = (one: number): LifetimePlan => drawLifetimePlan(one, shape)
+  if (!isOneRun(options, 'runs with --shrink')) return many(options, planOf, output, script)
+  await one(schedule === undefined ? planOf(seed) : readPlan(schedule), options, evenUnread(output))
+}
+
+function kindsOf(text: string | undefined): readonly EventKind[] | undefined {
+  if (text === 'all') return eventKinds
+  return text?.split(',').map(name => {
+    const kind = eventKinds.find(known => known === name.trim())
+    if (kind === undefined) throw usage(`there is no event "${name}", only: all, ${eventKinds.join(', ')}`)
+    return kind
+  })
+}
+
+function readPlan(path: string): LifetimePlan {
+  const text = readNamedFile(path).toString()
+  try {
+    const plan: unknown = JSON.parse(text)
+    if (isLifetimePlan(plan)) return plan
+  } catch {
+    // The message below fits that, too.
+  }
+  throw usage(`${path} is no plan of the workload lifetime; save the last line that a failed run prints`)
+}
+
+async function one(drawn: LifetimePlan, { shrink, json }: LifetimeOptions, output: Output): Promise<void> {
+  const { plan, run } = await runShrunk(drawn, shrink, runLifetime)
+  const isClean = run.violations.length === 0
+  const lines = [
+    ...run.story,
+    `seed ${run.seed}, ${run.setup}: ${isClean ? 'clean' : 'BROKEN'}`,
+    ...run.violations.map(violation => `  ${violation}`),
+    `${run.judged.edits} edits, ${run.judged.screens} screens; ${run.days} days and ${seconds(run.virtualMs)}, hash ${run.hash}`,
+  ]
+  const again = 'Plan (to run it again, save it to a file: harmonydb simulate --workload lifetime --schedule FILE):'
+  if (!isClean) lines.push(again, JSON.stringify(plan))
+  for (const line of json ? [JSON.stringify({ ...run, plan })] : lines) await output.line(line)
+  if (!isClean) throw new CommandExit(exitStatus.failed, `seed ${run.seed} broke a promise`)
+}
+
+async function many(
+  options: LifetimeOptions,
+  planOf: (seed: number) => LifetimePlan,
+  output: Output,
+  script: string | undefined,
+): Promise<void> {
+  const { events, from, json } = options
+  const jobArguments = ['--workload', 'lifetime', ...(events ? ['--events', events] : []), ...shapeArguments(options)]
+  const judged: Counts = {}
+  const { seeds, virtualMs, faults, again, tookS } = await runSeeds<LifetimeRun>(
+    options,
+    {
+      ofSeed: [seed => runLifetime(planOf(seed))],
+      jobArguments,
+      unit: 'seeds',
+      titleOf: ({ seed, setup }) => `seed ${seed}, ${setup}`,
+      replay: ({ seed }) => `harmonydb simulate ${jobArguments.join(' ')} --seed ${seed} --shrink`,
+      onReport: run => addCounts(judged, { ...run.judged, days: run.days, [`runs, ${run.setup}`]: 1 }),
+    },
+    output,
+    script,
+  )
+  if (!json) {
+    const verdict = again.length === 0 ? 'clean' : `${again.length} BROKEN`
+    await output.line(
+      `${seeds} seeds from ${from}: ${verdict}; ${seconds(virtualMs)} simulated in ${tookS.toFixed(1)} s`,
+    )
+    await printCounts('Judged', judged, output)
+    await printCounts('Events', faults, output)
+    if (events === undefined) await output.line(`Switched off (see --events): ${Object.keys(switchedOff).join(', ')}`)
+    for (const command of again) await output.line(`again: ${command}`)
+  }
+  if (again.length > 0) throw new CommandExit(exitStatus.failed, `${again.length} runs broke a promise`)
+}

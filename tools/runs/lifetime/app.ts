@@ -1,0 +1,183 @@
+/**
+ * The simulated app: its functions, what its users type, and what it shows. It uses the public API.
+ */
+import type { SeededRandom } from '../../../src/base/random.ts'
+import type { Database, Draft, Live, Transaction } from '../../../src/database/api/types.ts'
+import type { Values } from './oracle/history.ts'
+import { type Column, changes, columnsOf, type Fields, photoOf, type Release, valuesOf } from './releases.ts'
+
+/** The schemas are made at run time, so the compiler cannot derive this type. */
+export interface AppDatabase extends Omit<Database, 'collections' | 'draft' | 'mutate'> {
+  readonly collections: Readonly<Record<'notes' | 'labels', Documents>>
+  readonly draft: Readonly<Record<'notes' | 'labels', Writes<Draft>>>
+  readonly mutate: Readonly<Record<keyof typeof mutators, (args: object) => Draft>>
+}
+
+interface Writes<Result> {
+  insert(document: Fields): Result
+  put(document: Fields): Result
+  update(id: string, change: Fields): Result
+  delete(id: string): Result
+}
+
+interface Documents extends Writes<Promise<unknown>> {
+  find(query?: object, options?: object): Promise<readonly Fields[]>
+  live(query?: object): Live<readonly Fields[]>
+  liveTotal(name: string): Live<number>
+}
+
+const countUp = async (tx: Transaction, key: readonly string[]): Promise<void> =>
+  tx.put(key, ((await tx.get<number>(key)) ?? 0) + 1)
+
+export const mutators = {
+  async book(tx: Transaction, { seat, edit }: { seat: string; edit: number }) {
+    if ((await tx.get(['register', seat])) !== undefined) throw new Error('this seat is taken')
+    tx.put(['register', seat], edit)
+  },
+  /** A second run would count 2. */
+  async order(tx: Transaction, { order }: { order: string }) {
+    await countUp(tx, ['register', order])
+    tx.schedule('ship', { order }, { afterMs: 2000 })
+  },
+}
+
+export const jobs = { ship: (tx: Transaction, { order }: { order: string }) => countUp(tx, ['shipped', order]) }
+
+/** All users edit these notes, and none deletes them. */
+export const sharedNotes = ['a', 'b'] as const
+
+export interface Typed {
+  readonly text: string
+  readonly writes: Values
+  /** The code with which other users' data may refuse it. */
+  readonly excuse?: string
+  run(db: AppDatabase): Draft | Promise<unknown>
+}
+
+export interface Typist {
+  readonly release: Release
+  readonly random: SeededRandom
+  /** The ids of the notes on the screen. */
+  readonly ids: readonly string[]
+  readonly photoBytes: number
+}
+
+const fieldsOf = (columns: readonly Column[], edit: number, id: string): Fields =>
+  Object.fromEntries(columns.map(({ name, write }) => [name, write(edit, id)]))
+
+export function wholeNote(how: 'insert' | 'put', release: Release, edit: number, id = `n${edit}`): Typed {
+  const columns = columnsOf(release)
+  const note = { id, ...fieldsOf(columns, edit, id) }
+  return { text: `${how} ${id}`, writes: valuesOf(columns, id, note), run: db => db.draft.notes[how](note) }
+}
+
+export function drawEdit(typist: Typist, edit: number): Typed {
+  const { release, random, ids } = typist
+  const id = ids.length === 0 ? undefined : random.pick(random.chance(0.7) ? ids.slice(0, 2) : ids)
+  const kind = random.pick(['update', 'update', 'update', 'update', 'whole', 'insert', 'function', 'label'] as const)
+  if (kind === 'function') return call(random, edit)
+  if (kind === 'label' && release.includes('adds a collection')) {
+    const label = { id: `l${edit % 3}`, label: `${edit}` }
+    return { text: `put ${label.id}`, writes: { [`${label.id}.label`]: edit }, run: db => db.draft.labels.put(label) }
+  }
+  if (kind === 'insert' || id === undefined) return wholeNote('insert', release, edit)
+  if (kind !== 'whole') return update(typist, edit, id)
+  if (isShared(id)) return wholeNote('put', release, edit, id)
+  const registers = columnsOf(changes).flatMap(column => column.registers)
+  const writes = Object.fromEntries(registers.map(register => [`${id}.${register}`, undefined]))
+  return { text: `delete ${id}`, writes, run: db => db.draft.notes.delete(id) }
+}
+
+const isShared = (id: string): boolean => sharedNotes.some(one => one === id)
+
+function call(random: SeededRandom, edit: number): Typed {
+  const [order, seat] = [`o${edit}.order`, `s${random.below(4)}.seat`]
+  return random.chance(0.6)
+    ? { text: 'order', writes: { [order]: 1 }, run: db => db.mutate.order({ order }) }
+    : { text: 'book', writes: { [seat]: edit }, excuse: 'REFUSED', run: db => db.mutate.book({ seat, edit }) }
+}
+
+function update({ release, random, photoBytes }: Typist, edit: number, id: string): Typed {
+  const editable = columnsOf(release).filter(({ registers }) => registers.length > 0)
+  const columns = random.shuffle(editable).slice(0, random.between(1, 3))
+  const fields = fieldsOf(columns, edit, id)
+  const change = 'photo' in fields ? { ...fields, photo: photoOf(edit, photoBytes) } : fields
+  const way = random.chance(0.15) ? 'collections' : 'draft'
+  return {
+    text: `${way} update of ${Object.keys(change).join(', ')} in ${id}`,
+    writes: valuesOf(columns, id, change),
+    ...(!isShared(id) && { excuse: 'ABSENT' }),
+    run: db => db[way].notes.update(id, change),
+  }
+}
+
+type Rows = readonly { readonly key: readonly unknown[]; readonly value: unknown }[]
+
+function registersOf(columns: readonly Column[], notes: readonly Fields[], labels: readonly Fields[], rows: Rows) {
+  const values: Record<string, number> = {}
+  for (const note of notes) Object.assign(values, valuesOf(columns, `${note.id}`, note))
+  for (const { id, label } of labels) values[`${id}.label`] = Number(label)
+  for (const { key, value } of rows) values[`${key[1]}`] = Number(value)
+  return values
+}
+
+const newest = { consistency: 'linearizable' } as const
+
+/** Reads what is committed. `unshipped`: the orders whose job has not run exactly once. */
+export async function readRoom(db: AppDatabase, release: Release) {
+  const { notes, labels } = db.collections
+  const rowsOf = (prefix: string): Promise<Rows> => db.scan({ prefix: [prefix] }, newest).toArray()
+  const found = release.includes('adds a collection') ? await labels.find({}, newest) : []
+  const values = registersOf(columnsOf(release), await notes.find({}, newest), found, await rowsOf('register'))
+  const shipped = registersOf([], [], [], await rowsOf('shipped'))
+  return { values, unshipped: Object.keys(values).filter(name => name.endsWith('.order') && shipped[name] !== 1) }
+}
+
+/** The live results of a page. */
+export class View {
+  private readonly columns: readonly Column[]
+  private readonly results
+
+  constructor(db: AppDatabase, release: Release) {
+    const { notes, labels } = db.collections
+    const isWider = release.includes('adds an index')
+    this.columns = columnsOf(release)
+    this.results = {
+      notes: notes.live(),
+      sorted: notes.live({ index: isWider ? 'byAmountAndId' : 'byAmount' }),
+      amounts: notes.liveTotal('amounts'),
+      rows: db.live<Rows>(['registers'], state => state.scan({ prefix: ['register'] }).toArray()),
+      ...(isWider && { count: notes.liveTotal('count') }),
+      ...(release.includes('adds a collection') && { labels: labels.live() }),
+    }
+  }
+
+  subscribe(listener: () => void): void {
+    for (const result of Object.values(this.results)) result.subscribe(listener)
+  }
+
+  get ids(): string[] {
+    return this.results.notes.current?.map(({ id }) => `${id}`) ?? []
+  }
+
+  /** The first result that has failed, or has nothing yet. */
+  get missing(): { readonly name: string; readonly error: unknown } | undefined {
+    for (const [name, { current, error }] of Object.entries(this.results))
+      if (current === undefined || error !== undefined) return { name, error }
+    return undefined
+  }
+
+  /**
+   * An index or total that contradicts the notes appears as a register that no edit has written.
+   */
+  get values(): Values {
+    const { notes, sorted, amounts, count, labels, rows } = this.results
+    const values = registersOf(this.columns, notes.current!, labels?.current ?? [], rows.current!)
+    const amountsIn = (found: Live<readonly Fields[]>) => found.current!.map(({ amount }) => amount as number)
+    const wanted = amountsIn(notes).sort((a, b) => a - b)
+    if (`${amountsIn(sorted)}` !== `${wanted}`) values['entries of a wrong index'] = sorted.current!.length
+    if (amounts.current !== wanted.reduce((a, b) => a + b, 0)) values['a wrong sum'] = amounts.current!
+    if (count !== undefined && count.current !== wanted.length) values['a wrong count'] = count.current!
+    return values
+  }
+}

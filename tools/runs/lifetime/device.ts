@@ -1,0 +1,234 @@
+/**
+ * A user's device: its storage, its line, its login and its pages. In a browser, tabs share the
+ * store through a holder. Otherwise the app is one process, as in Node.
+ */
+import type { SimulatedDisk } from '../../../platform/simulation/disk/disk.ts'
+import type { SimulatedProcess } from '../../../platform/simulation/process.ts'
+import type { DatabaseEvent } from '../../../src/index.ts'
+import { SimulatedBrowser, type SimulatedTab } from '../workloads/tabs/browser.ts'
+import type { AppDatabase } from './app.ts'
+import { type Context, said } from './context.ts'
+import { Line, type Listener } from './line.ts'
+import { Login } from './login.ts'
+import { type OnConflict, type Opening, openMember, openPeer, openStore } from './open.ts'
+import { Page } from './page.ts'
+import { Profile } from './profile.ts'
+import { addedBy, type Change, type Release } from './releases.ts'
+
+/** Where the app opens its database. `apart`: alone, until it brings its data into the room. */
+export type Place =
+  | { readonly type: 'alone' | 'apart' }
+  | { readonly type: 'link'; readonly link: string }
+  | { readonly type: 'host'; readonly user: string; readonly listener: () => Listener | undefined }
+
+interface Running {
+  readonly tab: SimulatedTab | undefined
+  readonly process: SimulatedProcess
+  end(): void
+}
+
+export class Device {
+  readonly name: string
+  readonly line: Line
+  readonly login: Login
+  place: Place
+  /** For the openings from now on. */
+  onConflict: OnConflict
+  /** What its cache has. */
+  release: Release
+  /** `busy`: an event closes, freezes or restarts it, and other such events leave it alone. */
+  state: 'free' | 'busy' | 'frozen' = 'free'
+  /** Infinite during a disturbance. */
+  undisturbedMs = 0
+  /** A page has heard that the room has another history, and the app has yet to decide. */
+  hasConflict = false
+  private readonly context: Context
+  private readonly process: SimulatedProcess
+  private readonly browser: SimulatedBrowser | undefined
+  private readonly profile: Profile
+  private readonly running = new Map<Page, Running>()
+  private readonly counts = { pages: 0, stores: 0, queues: 0, absences: 0, backups: 0 }
+  private aheadMs = 0
+
+  constructor(context: Context, name: string, place: Place) {
+    const { cluster } = context
+    const isBrowser = cluster.world.random(`kind of ${name}`).chance(0.6)
+    this.context = context
+    this.name = name
+    this.place = place
+    this.release = context.published
+    this.process = cluster.world.process(name, { kind: isBrowser ? 'tab' : 'node' })
+    this.profile = new Profile(cluster.world.process(`${name} profile`))
+    this.line = new Line(context, name)
+    this.login = new Login(context)
+    context.tell(`${name} uses ${isBrowser ? 'a browser' : 'Node'}`)
+    if (!isBrowser) return
+    this.browser = new SimulatedBrowser(cluster, name)
+    this.browser.startPeer = () => openStore(this.process)
+    this.browser.onError = error => {
+      for (const page of this.pages) page.fail(error)
+    }
+  }
+
+  get pages(): Page[] {
+    return [...this.running.keys()]
+  }
+
+  get db(): AppDatabase | undefined {
+    return this.pages[0]?.db
+  }
+
+  get hasTabs(): boolean {
+    return this.browser !== undefined
+  }
+
+  get disks(): SimulatedDisk[] {
+    return [this.process.disk, this.profile.process.disk]
+  }
+
+  get isApart(): boolean {
+    return this.place.type === 'apart'
+  }
+
+  get isCutOff(): boolean {
+    return this.place.type === 'host' && this.line.state !== 'up'
+  }
+
+  open(): Page {
+    const { context, name, place, release, profile, onConflict, line } = this
+    const tab = this.browser?.open()
+    const process = tab?.process ?? this.process
+    if (!process.running) process.restart()
+    const { clock, random } = process.platform
+    let end = (): void => {}
+    const opening: Opening = {
+      ...{ clock, random, release, profile, onConflict },
+      ended: new Promise<void>(resolve => {
+        end = resolve
+      }).then(() => line.closeSocketsOf(clock)),
+      store: () => tab?.opened ?? openStore(process),
+      onEvent: event => this.onEvent(page, event),
+    }
+    const db =
+      place.type === 'host'
+        ? openMember(opening, {
+            token: () => this.login.token(place.user, clock),
+            isOffline: () => line.state === 'offline',
+            openSocket: (_, events) => line.connect(clock, place.listener(), events),
+          })
+        : openPeer(opening, place.type === 'link' ? place.link : undefined)
+    const page: Page = new Page(context, this, { ...this.nextViewer(), device: name, release }, db)
+    this.running.set(page, { tab, process, end })
+    this.setClock(this.aheadMs)
+    context.tell(`  ${page.viewer.name} opens with release ${release.length}`)
+    return page
+  }
+
+  /** Ends pages at once, as a reload does. `lost`: the power fails. */
+  kill(pages = this.pages, cache: 'lost' | 'kept' = 'kept'): void {
+    for (const page of pages.toReversed()) {
+      const running = this.running.get(page)
+      if (running === undefined) continue
+      this.running.delete(page)
+      page.state = { type: 'ended' }
+      if (running.tab === undefined) running.process.crash(cache)
+      else this.browser!.kill(running.tab, cache)
+      running.end()
+    }
+    if (this.running.size === 0) this.profile.stop(cache)
+  }
+
+  async close(): Promise<void> {
+    for (const page of this.pages) {
+      const { db } = page
+      page.state = { type: 'ended' }
+      if (db !== undefined) await this.context.within(20_000, db.close()).catch(() => {})
+    }
+    this.kill()
+  }
+
+  /** @param isWarned Tabs hear of it, and give up the store first. */
+  async freeze(ms: number, isWarned: boolean): Promise<void> {
+    const frozen = [...this.running.values()]
+    this.state = 'frozen'
+    for (const { tab, process } of frozen.toReversed()) {
+      if (tab === undefined) process.freeze()
+      else this.browser![isWarned ? 'freeze' : 'hang'](tab)
+    }
+    await this.disturb(() => this.context.sleep(ms))
+    for (const { tab, process } of frozen) {
+      if (tab === undefined) process.thaw()
+      else this.browser!.thaw(tab)
+    }
+  }
+
+  /** Meanwhile its pages need not keep up. */
+  async disturb(work: () => Promise<void>): Promise<void> {
+    this.undisturbedMs = Number.POSITIVE_INFINITY
+    await work()
+    this.undisturbedMs = this.context.nowMs
+  }
+
+  setClock(aheadMs: number): void {
+    this.aheadMs = aheadMs
+    for (const { process } of [{ process: this.process }, ...this.running.values()])
+      this.context.setClock(process, aheadMs)
+  }
+
+  /** While no page runs. */
+  moveTo(place: Place): void {
+    // The copy of one member replaces that of another.
+    if (place.type === 'host' && this.place.type === 'host') this.counts.stores++
+    if (place.type === 'apart') this.counts.absences++
+    this.place = place
+  }
+
+  /** While no page runs. */
+  wipe(): void {
+    for (const disk of this.disks) disk.wipe()
+    this.profile.texts = new Map()
+    this.counts.stores++
+    this.counts.queues++
+  }
+
+  /** Copies all storage at one moment. The result puts it back, while no page runs. */
+  backUp(): () => void {
+    const texts = new Map(this.profile.texts)
+    const copies = this.disks.map(disk => {
+      const copy = this.context.cluster.world.process(`${this.name} backup ${++this.counts.backups}`).disk
+      copy.copyFrom(disk)
+      return [disk, copy] as const
+    })
+    return () => {
+      this.wipe()
+      this.profile.texts = texts
+      for (const [disk, copy] of copies) disk.copyFrom(copy)
+    }
+  }
+
+  dispose(): void {
+    this.kill()
+    this.browser?.dispose()
+  }
+
+  private nextViewer() {
+    const { name, place, release, counts, context } = this
+    // A peer keeps its store and its outbox when it joins. A member has others beside them.
+    const absence = this.isApart && context.plan.setup !== 'link' ? counts.absences : ''
+    const owner = `${name}/${place.type === 'host' ? place.user : absence}`
+    const unknown = Object.entries(addedBy).filter(([change]) => !release.includes(change as Change))
+    return {
+      name: `${name}'s page ${++counts.pages}`,
+      store: `${owner}/${counts.stores}`,
+      queue: `${owner}/${counts.queues}`,
+      hidden: unknown.map(([, register]) => `.${register}`),
+      openedMs: context.nowMs,
+    }
+  }
+
+  private onEvent(page: Page, event: DatabaseEvent): void {
+    if (event.type !== 'error' || page.state.type === 'ended') return
+    this.context.tell(`  ${page.viewer.name} hears of ${said(event.error)}`)
+    if (event.error.code === 'ROOM_CONFLICT' || event.error.code === 'CORRUPT') this.hasConflict = true
+  }
+}

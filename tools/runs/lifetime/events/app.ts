@@ -1,0 +1,85 @@
+/** Events of the app: what its users type, and what its developers release or roll back. */
+import { dayMs } from '../../hosts/bucket.ts'
+import { drawEdit, wholeNote } from '../app.ts'
+import type { Page } from '../page.ts'
+import { derivedBy, needsVersion, type Release } from '../releases.ts'
+import { type Events, occupy, type Scene } from './scene.ts'
+
+const pageOf = ({ device, random }: Scene): Page | undefined =>
+  device.state === 'frozen' || device.pages.length === 0 ? undefined : random.pick(device.pages)
+
+export async function type(scene: Scene): Promise<void> {
+  const { context, device, random } = scene
+  for (let left = random.pick([1, 1, 2, 5]); left > 0; left--) {
+    const page = pageOf(scene)
+    if (page === undefined) return
+    const { release } = page.viewer
+    // Large photos make a run slow, and matter only where they take long.
+    const photoBytes = device.line.shape.bytesPerMs < 100 ? 600_000 : 20_000
+    // A merge reports a conflict for anything else that two sides have written.
+    page.type((edit, ids) =>
+      device.isApart ? wholeNote('insert', release, edit) : drawEdit({ release, random, ids, photoBytes }, edit),
+    )
+    await context.sleep(random.pick([0, 5, 100]))
+  }
+}
+
+/** Pages and hosts get the release in either order. Some devices keep their old pages. */
+async function publish(scene: Scene, release: Release): Promise<void> {
+  const { context, devices, server, random, forMs } = scene
+  context.published = release
+  const [pagesMs, hostMs] = random.shuffle([0, forMs]) as [number, number]
+  const reloads = devices
+    .filter(() => random.chance(0.5))
+    .map(async device => {
+      await context.sleep(pagesMs + random.below(3000))
+      await occupy({ context, device }, 'gets the published release', () => {
+        device.release = context.published
+        device.kill()
+      })
+    })
+  await context.sleep(hostMs)
+  await server?.inTurn('the host gets the published release', () => server.deploy(context.published))
+  await Promise.all(reloads)
+}
+
+function rollBack(scene: Scene, hasVersion: boolean): Promise<void> | undefined {
+  const { context } = scene
+  const last = context.published.at(-1)
+  if (last === undefined || needsVersion(last) !== hasVersion) return undefined
+  context.tell(`the release that ${last} is rolled back`)
+  context.excuse(({ release }) => (release.includes(last) ? '*' : undefined))
+  return publish(scene, context.published.slice(0, -1))
+}
+
+export const appEvents = {
+  type,
+  withdraw(scene) {
+    const page = pageOf(scene)
+    if (page !== undefined && page.waiting.length > 0) page.withdraw(scene.random.pick(page.waiting))
+  },
+  'weeks-pass'({ context, random }) {
+    const days = random.between(7, 60)
+    context.tell(`${days} days pass`)
+    context.skippedMs += days * dayMs
+    for (const { time } of context.cluster.world.processes) time.jumpWall(days * dayMs)
+    // A host does not remember for ever which drafts took effect.
+    context.excuse(({ exposedMs }) => (exposedMs <= context.nowMs ? 'COMMIT_UNKNOWN' : undefined))()
+  },
+  async release(scene) {
+    const { context, server } = scene
+    const change = context.plan.changes[context.newest.length]
+    if (change === undefined) return
+    context.newest = [...context.newest, change]
+    context.tell(`release ${context.newest.length} ${change}`)
+    const isDerived = (register: string) => derivedBy[change]?.some(name => register.endsWith(`.${name}`))
+    context.excuse(({ release, writes }) =>
+      !release.includes(change) && Object.keys(writes).some(isDerived) ? '*' : undefined,
+    )
+    const onDeployed = server && context.excuse(({ release }) => (release.includes(change) ? '*' : undefined))
+    await publish(scene, context.newest)
+    onDeployed?.()
+  },
+  'release-rolled-back': scene => rollBack(scene, false),
+  'version-rolled-back': scene => rollBack(scene, true),
+} satisfies Events

@@ -1,0 +1,80 @@
+/** What happens to the line and to the login of a device. */
+import type { Login } from '../login.ts'
+import { typeAndMerge } from './device.ts'
+import { type Events, occupy, type Scene, seconds } from './scene.ts'
+
+export async function interrupt({ context, device, forMs }: Scene, state: 'offline' | 'silent'): Promise<void> {
+  if (device.line.state !== 'up') return
+  context.tell(`the line of ${device.name} is ${state} for ${seconds(forMs)}`)
+  device.line.become(state)
+  await context.sleep(forMs)
+  device.line.become('up')
+}
+
+async function failLogin({ context, device, forMs }: Scene, state: Login['state']): Promise<void> {
+  context.tell(`the token of ${device.name}, for ${seconds(forMs)}: ${state}`)
+  device.login.state = state
+  await context.sleep(forMs)
+  device.login.state = 'well'
+}
+
+const isAtHome = ({ device: { place, name, state } }: Scene): boolean =>
+  state === 'free' && place.type === 'host' && place.user === name
+
+export const connectionEvents = {
+  offline: scene => interrupt(scene, 'offline'),
+  'silent-line': scene => interrupt(scene, 'silent'),
+  // These two do not end: every queue has to drain on such a line, too.
+  'slow-line'({ context, device, random }) {
+    // The round trip between two peers is the sum of their lines.
+    const roundTripMs = random.pick([20, 100, 300, 600, 2000]) / (context.plan.setup === 'link' ? 2 : 1)
+    context.tell(`the line of ${device.name} has a round trip of ${roundTripMs} ms`)
+    device.line.reshape({ roundTripMs })
+  },
+  'narrow-line'({ context, device, random }) {
+    const bytesPerMs = random.pick([30, 30, 300])
+    context.tell(`the line of ${device.name} carries ${bytesPerMs} kB/s`)
+    device.line.reshape({ bytesPerMs })
+  },
+  'line-cut'({ context, device }) {
+    context.tell(`the connections of ${device.name} are cut`)
+    device.line.cut()
+  },
+  'token-slow': scene => failLogin(scene, 'slow'),
+  'token-hangs': scene => failLogin(scene, 'hangs'),
+  'token-throws': scene => failLogin(scene, 'throws'),
+  'token-null': scene => failLogin(scene, 'null once'),
+  'token-expires'({ context, device, random }) {
+    device.login.validMs = random.pick([20_000, 60_000])
+    context.tell(`the tokens of ${device.name} expire after ${seconds(device.login.validMs)}`)
+    device.line.cut()
+  },
+  async 'sign-out'(scene) {
+    if (!isAtHome(scene)) return
+    await occupy(scene, 'signs out', async () => {
+      await scene.device.close()
+      scene.device.moveTo({ type: 'apart' })
+    })
+    await typeAndMerge(scene)
+  },
+  async 'other-user'(scene) {
+    const { context, device, placeOf, forMs } = scene
+    if (!isAtHome(scene)) return
+    const signIn = (user: string) =>
+      occupy(scene, `is signed in as ${user}`, async () => {
+        await device.close()
+        device.moveTo(placeOf(user))
+      })
+    await signIn('dee')
+    await context.sleep(forMs)
+    await signIn(device.name)
+  },
+  async removal({ context, device, server, forMs }) {
+    const key = ['removed', `token:${device.name}`]
+    // The device may hear of its return much later.
+    context.excuse(edit => (edit.device === device.name ? 'FORBIDDEN' : undefined))
+    await server!.inTurn(`${device.name} is removed`, () => server!.use(db => db.put(key, true)))
+    await context.sleep(forMs)
+    await server!.inTurn(`${device.name} is invited again`, () => server!.use(db => db.delete(key)))
+  },
+} satisfies Events

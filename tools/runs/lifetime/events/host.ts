@@ -1,0 +1,113 @@
+/** Events of the server: what happens to the hosts and their bucket, and what operators do. */
+import { dayMs } from '../../hosts/bucket.ts'
+import type { HostMachine } from '../../hosts/machine.ts'
+import { said } from '../context.ts'
+import { roomName } from '../open.ts'
+import { type Server, sleepAfterMs } from '../server.ts'
+import { interrupt } from './connection.ts'
+import { type Events, type Scene, seconds } from './scene.ts'
+
+type HostScene = Scene & { readonly server: Server; readonly machine: HostMachine }
+
+const hosted = (event: (scene: HostScene) => unknown) => (scene: Scene) =>
+  event({ ...scene, server: scene.server!, machine: scene.random.pick(scene.server!.machines) })
+
+/** An event that keeps the operator busy until it is over. */
+const task = (text: string, work: (scene: HostScene) => Promise<unknown>) =>
+  hosted(scene => scene.server.inTurn(text, () => work(scene)))
+
+export const hostEvents = {
+  'host-restart': task('a host restarts', ({ server, machine }) => server.restart(machine, 'close')),
+  'host-kill': task('a host dies', ({ context, server, machine, random, forMs }) =>
+    server.restart(machine, random.pick(['kept', 'lost']), () => context.sleep(forMs / 2)),
+  ),
+  'room-sleeps': scene =>
+    Promise.all(scene.devices.map(device => interrupt({ ...scene, device, forMs: 2 * sleepAfterMs }, 'offline'))),
+  'host-disk-full': task('the disk of a host is full', async ({ context, machine: { disks }, forMs }) => {
+    for (const disk of disks) disk.full = true
+    await context.sleep(forMs)
+    for (const disk of disks) disk.full = false
+  }),
+  'room-limit': task('the room reaches a limit', async ({ context, server, random, forMs }) => {
+    const limit = random.pick(['bytes', 'writesPerSecond'])
+    await server.insist(host => host.rooms.update(roomName, { limits: { [limit]: 1 } }))
+    await context.sleep(forMs / 2)
+    await server.insist(host => host.rooms.update(roomName, { limits: { [limit]: null } }))
+  }),
+  'directory-put-back': task('the directory of the host is copied', async ({ context, server, machine, forMs }) => {
+    const [fromMs, putBack] = [context.nowMs, machine.copyDirectories()]
+    await context.sleep(forMs)
+    context.tell('the directory of the host is put back')
+    await server.restart(machine, 'close', () => {
+      putBack()
+      context.lose(fromMs)
+    })
+  }),
+  'room-replaced': task('the operator notes the time', async ({ context, server, forMs }) => {
+    const [fromMs, at] = [context.nowMs, Math.ceil(context.wallMs)]
+    await context.sleep(forMs / 2)
+    await context.until(() => server.isSaved, 120_000)
+    context.tell(`the room is rolled back to ${seconds(fromMs)}`)
+    const loss = context.lose(fromMs)
+    // A restore may fail, for example if the moment is no longer kept.
+    await server.machines[0]!.host.rooms.restore(roomName, { at, replace: true }).catch(error =>
+      context.tell(`  it fails with ${said(error)}`),
+    )
+    await server.insist(host => host.rooms.update(roomName, { timersPaused: false }))
+    loss.untilMs = context.nowMs
+  }),
+  'room-imported': task('the room is exported', async ({ context, server, devices, forMs }) => {
+    const chunks = await server.use(async db => {
+      const all: Uint8Array[] = []
+      for await (const chunk of db.export()) all.push(chunk)
+      return all
+    })
+    async function* file() {
+      yield* chunks
+    }
+    await context.sleep(forMs / 4)
+    context.tell('the export replaces the data of the room')
+    // An import is a series of ordinary commits, of which the first ones delete everything.
+    const loss = context.lose(0)
+    for (const { name } of devices) context.notify(name)
+    await server.use(db => db.import(file(), { replace: true }))
+    loss.untilMs = context.nowMs
+  }),
+  'key-change': task('the host key is changed', async ({ server, random }) => {
+    const key = `hs1_${Array.from({ length: 26 }, () => random.pick([...'abcdefgh'])).join('')}`
+    const former = server.keys
+    for (const keys of [former.concat(key), [key, ...former]]) {
+      server.keys = keys
+      await server.restartAll()
+    }
+  }),
+  'second-host': task('a second host restores from the bucket, and writes', ({ context, server, forMs }) =>
+    server
+      .withSpare(server.bucket, db => db.put('rehearsal', forMs).then(() => context.sleep(forMs)))
+      .catch(error => context.tell(`  it fails with ${said(error)}`)),
+  ),
+  'host-clock-jump': task('the clock of a host is 40 days ahead', async ({ context, machine, forMs }) => {
+    context.setClock(machine.process, 40 * dayMs)
+    await context.sleep(forMs)
+    context.setClock(machine.process)
+  }),
+  'bucket-fails': hosted(async ({ context, server: { bucket }, random, forMs }) => {
+    bucket.state = random.pick(['down', 'shaky', 'hanging'])
+    context.tell(`the bucket is ${bucket.state} for ${seconds(forMs)}`)
+    await context.sleep(forMs)
+    bucket.state = 'up'
+  }),
+  'bucket-unsorted': task('the bucket lists out of order', async ({ server }) => {
+    server.bucket.listing = 'unsorted'
+  }),
+  'bucket-empty-pages': task('the bucket lists empty pages', async ({ server }) => {
+    server.bucket.listing = 'sparse'
+  }),
+  'bucket-moved': task('the bucket is copied to another endpoint', async ({ context, server, forMs }) => {
+    const copy = server.bucket.copy()
+    await context.sleep(forMs)
+    context.tell('the hosts get the new endpoint')
+    server.bucket = copy
+    await server.restartAll()
+  }),
+} satisfies Events

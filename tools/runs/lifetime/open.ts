@@ -1,0 +1,105 @@
+/** `openDatabase` for a simulated page: assembles the layers as `platform/node/open.ts` does. */
+import type { SimulatedProcess } from '../../../platform/simulation/process.ts'
+import { hexDecode, hexEncode } from '../../../src/base/hex.ts'
+import { randomBytes } from '../../../src/base/random.ts'
+import { collectionLayer } from '../../../src/collections/layer.ts'
+import { openDrafts } from '../../../src/drafts/open-drafts.ts'
+import { type GuestCoreOptions, openGuestCore } from '../../../src/guests/client/guest-core.ts'
+import { draftsOf } from '../../../src/guests/client/guest-drafts.ts'
+import { Copy, isForApp, loadOwnMerge } from '../../../src/guests/copy/copy.ts'
+import { type Device, MemberCore } from '../../../src/guests/copy/member-core.ts'
+import {
+  type Core,
+  createDatabase,
+  createLivePage,
+  type DatabaseEvent,
+  joinOnOpen,
+  openLocalCore,
+  outsideCore,
+  whileMerging,
+} from '../../../src/index.ts'
+import type { Random } from '../../../src/platform.ts'
+import { openTimers } from '../../../src/timers/open-timers.ts'
+import { type AppDatabase, jobs, mutators } from './app.ts'
+import { newAborter } from './context.ts'
+import type { OutboxUser, Profile } from './profile.ts'
+import { collectionsOf, type Release } from './releases.ts'
+
+// To load a file takes real time, and a run would not repeat.
+await loadOwnMerge()
+
+export const roomName = 'home'
+export type OnConflict = 'merge' | 'discard-local' | undefined
+
+export interface Opening extends OutboxUser {
+  readonly random: Random
+  readonly release: Release
+  readonly profile: Profile
+  readonly store: () => Promise<Core>
+  readonly onConflict: OnConflict
+  readonly onEvent: (event: DatabaseEvent) => void
+}
+
+export async function openStore(process: SimulatedProcess): Promise<Core> {
+  if (!process.running) process.restart()
+  const { platform, directory, rendezvous } = process
+  const core = await openLocalCore({
+    platform,
+    directory,
+    storageKind: 'simulation',
+    cacheBytes: 512 * 1024,
+    // So that a device which was away for long gets a snapshot.
+    checkpointBytes: 64 * 1024,
+    mayHaveCopy: true,
+    rendezvous: () => [rendezvous],
+  })
+  core.rejoin()
+  return core
+}
+
+/** @param link Undefined: the database is alone, or remembers its room. */
+export async function openPeer(opening: Opening, link: string | undefined): Promise<AppDatabase> {
+  const { clock, random, release, profile, onConflict } = opening
+  const onEvent = outsideCore(clock, opening.onEvent)
+  const core = await opening.store()
+  core.events(onEvent)
+  const collections = collectionLayer(collectionsOf(release), onEvent)
+  const db = createDatabase(core, undefined, { collections, live: createLivePage, merges: { onEvent }, random })
+  if (link !== undefined) await joinOnOpen(core, { link, onConflict }, true)
+  const outbox = await profile.openOutbox('outbox', opening)
+  await openDrafts(db, { core, outbox, mutators, offline: true, random, onEvent })
+  openTimers(db, { core, jobs, actions: undefined, newAborter, onFailure: onEvent })
+  return db as unknown as AppDatabase
+}
+
+export async function openMember(
+  opening: Opening,
+  network: Pick<GuestCoreOptions, 'token' | 'openSocket' | 'isOffline'>,
+): Promise<AppDatabase> {
+  const { clock, random, release, profile, onConflict } = opening
+  const { texts } = profile
+  const onEvent = outsideCore(clock, opening.onEvent)
+  const device: Device = {
+    onConflict,
+    hasCopy: async () => texts.has('copy'),
+    noteCopy: async () => void texts.set('copy', ''),
+    async open(host) {
+      const store = await opening.store()
+      store.events(event => void (isForApp(event) && onEvent(event)))
+      return Copy.open(store, host)
+    },
+  }
+  if (!texts.has('visitor')) texts.set('visitor', hexEncode(randomBytes(random, 32)))
+  const where = { host: 'http://localhost/db', room: roomName }
+  const seed = hexDecode(texts.get('visitor')!)!
+  const core = await openGuestCore(where, seed, { clock, random, ...network }, all => new MemberCore(all, device))
+  core.events(onEvent)
+  const collections = collectionLayer(collectionsOf(release), onEvent, false)
+  const db = createDatabase(core, undefined, { collections, live: createLivePage, merges: { onEvent } })
+  await whileMerging(db)
+  const name = `outbox-${core.room.slice(0, 12)}-${core.who().id.replace(/\W/g, '').slice(0, 16)}`
+  const note = { read: () => texts.get(name) ?? null, write: (text: string) => void texts.set(name, text) }
+  const outbox = await profile.openOutbox(name, opening)
+  await openDrafts(db, { core, outbox, mutators, offline: true, random, onEvent, elsewhere: draftsOf(core, note) })
+  return db as unknown as AppDatabase
+}

@@ -1,0 +1,92 @@
+/**
+ * What the users of a lifetime run did and saw. Data are *registers*, such as `a.title`, which keep
+ * their names and values over all schemas. Times are virtual milliseconds.
+ */
+
+/** A missing register is absent. */
+export type Values = Readonly<Record<string, number | undefined>>
+
+/** A draft, or a write that was sent at once. */
+export interface Edit {
+  /** Grows with each edit of the run. */
+  readonly number: number
+  /** The call, for reports. */
+  readonly text: string
+  readonly device: string
+  /** The edits of one queue take effect in order. A restored device has a new one. */
+  readonly queue: string
+  readonly writes: Values
+  /** The changes of the app that its page had. */
+  readonly release: readonly string[]
+  /** It was made outside of the room, and gets there by a merge. */
+  readonly isApart: boolean
+  readonly madeMs: number
+  /** Until then it cannot have taken effect, because its device had no network. */
+  exposedMs: number
+  keptMs?: number
+  /** The first that its user has heard. */
+  outcome?: Outcome
+  /** Codes with which the data, or the events so far, may refuse it. `*`: any. */
+  readonly excuses: Set<string>
+}
+
+export type Outcome = { readonly atMs: number } & (
+  | { readonly type: 'committed' | 'withdrawn' }
+  | { readonly type: 'refused'; readonly code: string; readonly reason: string; readonly hasArguments: boolean }
+  /** The draft was not stored, or the write has timed out. */
+  | { readonly type: 'unknown' }
+)
+
+/** An open database. */
+export interface Viewer {
+  readonly name: string
+  readonly device: string
+  /**
+   * The data on the device that it reads. An eviction, a restore or another user gives new ones.
+   */
+  readonly store: string
+  readonly queue: string
+  readonly release: readonly string[]
+  /** The last parts of the names of the registers that its schema lacks. */
+  readonly hidden: readonly string[]
+  readonly openedMs: number
+}
+
+/** The live results of a page at one moment. */
+export interface Screen {
+  readonly viewer: Viewer
+  readonly atMs: number
+  /** A text says why it shows nothing. */
+  readonly shown: Values | string
+  /** Since then, neither a freeze nor a failing storage has held the page up. */
+  readonly undisturbedMs: number
+  /** Numbers of the drafts that are listed with `wouldBeRefused`. */
+  readonly doubted: readonly number[]
+  readonly isMerging: boolean
+}
+
+/** Storage was wiped or put back, so what happened in this time may be gone. */
+export interface Loss {
+  readonly fromMs: number
+  readonly atMs: number
+  /** Two histories go on until an app has decided between them. */
+  untilMs: number
+  /** Only the outbox of this device is concerned. Undefined: the room. */
+  readonly device?: string
+}
+
+export class History {
+  readonly edits: Edit[] = []
+  readonly screens: Screen[] = []
+  readonly losses: Loss[] = []
+  /** A device has heard that its history was replaced, or its app has asked for that. */
+  readonly notices: { readonly device: string; readonly atMs: number }[] = []
+  /** A call of the storage of this device has failed. */
+  readonly storageErrors: { readonly device: string; readonly atMs: number }[] = []
+  /** What the room has in the end, and what the pages that report `ok` show then. */
+  end: { readonly room: Values; readonly screens: readonly Screen[] } | undefined
+  /** What was still stuck long after the last fault. */
+  readonly stuck: string[] = []
+  /** Restores from the bucket while the hosts reported nothing unsent. A text is an error. */
+  readonly restores: { readonly room: Values; readonly restored: Values | string }[] = []
+}

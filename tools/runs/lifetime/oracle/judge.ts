@@ -1,0 +1,190 @@
+/**
+ * Judges a history by the seven promises (`docs/promises.md`). It imports nothing of the product.
+ *
+ * Users do not see the order of all commits, only a part of it: an edit *precedes* the later ones
+ * of its queue, and all that were made after it was known to be committed. A register is right if
+ * it has the value of an edit that precedes none of the edits that its reader is *owed*.
+ */
+import type { Edit, History, Loss, Screen, Values, Viewer } from './history.ts'
+
+/** The time that a page may take to open, to show a draft, or to report what it shows. */
+const patienceMs = 4000
+const never = Number.POSITIVE_INFINITY
+
+/** Each violation begins with the name of its promise. */
+export const judge = (history: History): string[] => [...new Judge(history).violations()]
+
+export const disagreements = ({ room, screens }: NonNullable<History['end']>): string[] =>
+  screens.flatMap(({ viewer, shown }) => {
+    const differs = typeof shown === 'string' ? shown : difference(shown, room)
+    return differs === undefined ? [] : `Agreement: ${viewer.name} reports ok, but ${differs}`
+  })
+
+class Judge {
+  private readonly history: History
+  private readonly writers = new Map<string, Edit[]>()
+  /** The losses that may have undone an edit, or its refusal. */
+  private readonly risks = new Map<Edit, readonly Loss[]>()
+  private readonly committedMs = new Map<Edit, number>()
+  /** When each page first showed an edit. A page that never showed data has no entry. */
+  private readonly seen = new Map<Viewer, { readonly firstMs: number; readonly edits: Map<Edit, number> }>()
+
+  constructor(history: History) {
+    this.history = history
+    for (const edit of history.edits) {
+      for (const register of Object.keys(edit.writes))
+        this.writers.set(register, [...(this.writers.get(register) ?? []), edit])
+      if (edit.outcome?.type === 'committed' && !edit.isApart) this.committedMs.set(edit, edit.outcome.atMs)
+      this.risks.set(
+        edit,
+        history.losses.filter(loss => isAtRisk(edit, loss)),
+      )
+    }
+  }
+
+  *violations(): Iterable<string> {
+    const { edits, screens, end, stuck, restores } = this.history
+    const broken = new Set<string>()
+    for (const screen of screens) {
+      const { store, name } = screen.viewer
+      const fault = broken.has(store) ? undefined : this.faultOfScreen(screen)
+      if (fault === undefined) continue
+      broken.add(store)
+      yield `${this.promiseOf(screen)}: at ${(screen.atMs / 1000).toFixed(3)} s, ${name} ${fault}`
+    }
+    for (const what of stuck) yield `Progress: ${what}`
+    for (const edit of edits) yield* this.faultsOfRefusal(edit)
+    if (end !== undefined) yield* [...this.faultsOfEnd(end.room), ...disagreements(end)]
+    for (const { room, restored } of restores) {
+      const fault = typeof restored === 'string' ? `fails with ${restored}` : difference(restored, room)
+      if (fault !== undefined) yield `Restore: nothing was unsent, but the restored room ${fault}`
+    }
+  }
+
+  private promiseOf({ viewer, atMs, shown }: Screen): string {
+    if (typeof shown === 'string') return this.seen.has(viewer) ? 'Screen' : 'Offline'
+    const hadError = this.history.storageErrors.some(one => one.device === viewer.device && one.atMs <= atMs)
+    return hadError ? 'No deletion on doubt' : 'Screen'
+  }
+
+  private faultOfScreen(screen: Screen): string | undefined {
+    const { viewer, atMs, shown, undisturbedMs } = screen
+    const earlier = [...this.seen].filter(
+      ([other, { firstMs }]) => other === viewer || (other.store === viewer.store && firstMs <= viewer.openedMs),
+    )
+    if (typeof shown === 'string')
+      return earlier.length > 0 && atMs - undisturbedMs > patienceMs ? `has data, but ${shown}` : undefined
+    const own = this.seen.get(viewer) ?? { firstMs: atMs, edits: new Map<Edit, number>() }
+    this.seen.set(viewer, own)
+    const foreign: Edit[] = []
+    for (const [register, value] of Object.entries(shown)) {
+      const [edit, rival] = this.writers.get(register)?.filter(({ writes }) => writes[register] === value) ?? []
+      if (edit === undefined || rival !== undefined) continue
+      if (!own.edits.has(edit)) own.edits.set(edit, atMs)
+      if (edit.device === viewer.device || edit.isApart) continue
+      foreign.push(edit)
+      this.committedMs.set(edit, Math.min(atMs, this.committedMs.get(edit) ?? never))
+    }
+    const wasShown = (edit: Edit): boolean =>
+      earlier.some(([other, { edits }]) => (edits.get(edit) ?? never) <= (other === viewer ? atMs : viewer.openedMs))
+    const isOwed = (edit: Edit): boolean => {
+      if (!isMeant(edit) || this.isForgiven(edit, screen)) return false
+      if (edit.queue === viewer.queue && atMs - Math.max(edit.keptMs!, undisturbedMs) > patienceMs) return true
+      // A committed state has all that precedes any of its edits.
+      return wasShown(edit) || (this.isSure(edit) && !edit.isApart && foreign.some(next => this.precedes(edit, next)))
+    }
+    const isPreviewed = ({ device, outcome }: Edit): boolean =>
+      device === viewer.device && atMs - Math.max(outcome?.atMs ?? never, undisturbedMs) <= patienceMs
+    const isPossible = (edit: Edit): boolean => edit.madeMs <= atMs && (this.mayStand(edit) || isPreviewed(edit))
+    return this.faultOfValues(shown, viewer.hidden, isPossible, new Set(this.history.edits.filter(isOwed)))
+  }
+
+  /** Whether the page has a reason, which its user can know, not to show this edit. */
+  private isForgiven(edit: Edit, { viewer, atMs, doubted, isMerging }: Screen): boolean {
+    if (doubted.includes(edit.number) || (isMerging && edit.device === viewer.device)) return true
+    const mayWait = edit.device === viewer.device && (edit.outcome?.atMs ?? never) > atMs - patienceMs
+    if (mayWait && edit.release.some(change => !viewer.release.includes(change))) return true
+    const notices = this.history.notices.filter(one => one.device === viewer.device && one.atMs <= atMs + patienceMs)
+    return this.risks
+      .get(edit)!
+      .some(loss => (loss.device === undefined ? notices.some(one => one.atMs >= loss.atMs) : mayWait))
+  }
+
+  private faultOfValues(
+    values: Values,
+    hidden: readonly string[],
+    isPossible: (edit: Edit) => boolean,
+    owed: ReadonlySet<Edit>,
+  ): string | undefined {
+    for (const register of new Set([...Object.keys(values), ...this.writers.keys()])) {
+      if (hidden.some(name => register.endsWith(name))) continue
+      const value = values[register]
+      const writers = this.writers.get(register) ?? []
+      const due = writers.filter(edit => owed.has(edit))
+      if (value === undefined && due.length === 0) continue
+      const sources = writers.filter(edit => edit.writes[register] === value)
+      if (sources.some(source => isPossible(source) && !due.some(edit => this.precedes(source, edit)))) continue
+      const has = `has ${register} = ${value}`
+      if (value === undefined || sources.some(isPossible)) return `${has}, and so lacks ${described(due.at(-1)!)}`
+      return sources[0] === undefined ? `${has}, which no edit has written` : `${has} of ${described(sources[0])}`
+    }
+    return undefined
+  }
+
+  private *faultsOfRefusal(edit: Edit): Iterable<string> {
+    const { outcome, excuses } = edit
+    if (outcome?.type !== 'refused') return
+    if (!outcome.hasArguments) yield `Intent: ${described(edit)} is listed without its arguments`
+    const isExcused = excuses.has('*') || excuses.has(outcome.code) || this.risks.get(edit)!.length > 0
+    if (!isExcused) yield `Intent: nothing explains ${described(edit)}: ${outcome.code}, ${outcome.reason}`
+  }
+
+  private *faultsOfEnd(room: Values): Iterable<string> {
+    const sure = this.history.edits.filter(edit => this.isSure(edit))
+    const fault = this.faultOfValues(room, [], edit => this.mayStand(edit), new Set(sure))
+    if (fault !== undefined) yield `Intent: in the end the room ${fault}`
+    for (const [register, writers] of this.writers) {
+      const [first, second] = register.endsWith('.seat') ? writers.filter(edit => sure.includes(edit)) : []
+      if (first && second) yield `Intent: ${register} went to ${described(first)} and to ${described(second)}`
+    }
+  }
+
+  /** It has to take effect, and to last. */
+  private isSure(edit: Edit): boolean {
+    return isMeant(edit) && this.risks.get(edit)!.length === 0
+  }
+
+  private mayStand(edit: Edit): boolean {
+    const { outcome, excuses } = edit
+    if (this.risks.get(edit)!.length > 0) return true
+    if (outcome?.type !== 'refused') return outcome?.type !== 'withdrawn'
+    // A removed user cannot ask what became of a draft whose answer was lost.
+    return outcome.code === 'COMMIT_UNKNOWN' || (outcome.code === 'FORBIDDEN' && excuses.has('FORBIDDEN'))
+  }
+
+  private precedes(first: Edit, next: Edit): boolean {
+    if (first.queue === next.queue) return first.number < next.number
+    // After a loss, an edit may take effect a second time.
+    return (this.committedMs.get(first) ?? never) < next.madeMs && this.risks.get(first)!.length === 0
+  }
+}
+
+/** It was kept, and its user has not heard that it failed. */
+const isMeant = ({ keptMs, outcome }: Edit): boolean =>
+  keptMs !== undefined && (outcome === undefined || outcome.type === 'committed')
+
+function isAtRisk({ device, madeMs, exposedMs, outcome, isApart }: Edit, loss: Loss): boolean {
+  if (loss.device !== undefined && loss.device !== device) return false
+  // No user hears when a merge has added it.
+  if (isApart) return madeMs <= loss.untilMs
+  if ((outcome?.atMs ?? never) < loss.fromMs) return false
+  return loss.device === undefined ? exposedMs <= loss.untilMs : madeMs <= loss.untilMs && outcome?.type !== 'committed'
+}
+
+function difference(values: Values, room: Values): string | undefined {
+  const register = Object.keys({ ...values, ...room }).find(name => values[name] !== room[name])
+  return register && `has ${register} = ${values[register]}, and the room has ${room[register]}`
+}
+
+const described = ({ number, device, text, outcome }: Edit): string =>
+  `edit ${number} of ${device} (${text}; ${outcome?.type ?? 'kept'})`

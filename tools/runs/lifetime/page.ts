@@ -1,0 +1,184 @@
+/** One page of the app, from its opening to its end. It records what its user types and sees. */
+import { isHarmonyError } from '../../../src/base/errors.ts'
+import type { Draft } from '../../../src/database/api/types.ts'
+import { type AppDatabase, type Typed, View } from './app.ts'
+import { type Context, said } from './context.ts'
+import type { Edit, Outcome, Screen, Viewer } from './oracle/history.ts'
+import { type Release, versionOf } from './releases.ts'
+
+/** What a page needs to know of its device. */
+export interface Surroundings {
+  /** It is not in the room yet, or its user has signed out. */
+  readonly isApart: boolean
+  /** Nothing that it does now can take effect. */
+  readonly isCutOff: boolean
+  /** As `Screen.undisturbedMs`. */
+  readonly undisturbedMs: number
+}
+
+type State =
+  | { readonly type: 'opening' | 'ended' }
+  | { readonly type: 'open'; readonly db: AppDatabase; readonly view: View }
+  | { readonly type: 'failed'; readonly error: unknown }
+
+export class Page {
+  readonly viewer: Viewer & { readonly release: Release }
+  state: State = { type: 'opening' }
+  private readonly context: Context
+  private readonly device: Surroundings
+  private readonly followed = new Set<string>()
+
+  constructor(context: Context, device: Surroundings, viewer: Page['viewer'], opening: Promise<AppDatabase>) {
+    this.context = context
+    this.device = device
+    this.viewer = viewer
+    opening.then(db => this.show(db), this.fail).catch(context.crash)
+  }
+
+  get db(): AppDatabase | undefined {
+    return this.state.type === 'open' ? this.state.db : undefined
+  }
+
+  get waiting(): Draft[] {
+    return this.db?.drafts.current?.filter(({ state }) => state !== 'refused') ?? []
+  }
+
+  readonly fail = (error: unknown): void => {
+    if (this.state.type === 'ended') return
+    if (!isHarmonyError(error)) this.context.crash(error)
+    this.context.tell(`  ${this.viewer.name} fails with ${said(error)}`)
+    this.state = { type: 'failed', error }
+  }
+
+  /** @param draw Gets the number of the edit, and the ids on the screen. */
+  type(draw: (edit: number, ids: readonly string[]) => Typed): void {
+    if (this.state.type !== 'open') return
+    const { context } = this
+    const { name, device, queue, release } = this.viewer
+    const number = context.history.edits.length + 1
+    const { text, writes, excuse, run } = draw(number, this.state.view.ids)
+    let made: Draft | Promise<unknown>
+    try {
+      made = run(this.state.db)
+    } catch (error) {
+      if (!isHarmonyError(error)) throw error
+      return context.tell(`${name} cannot ${text}: ${said(error)}`)
+    }
+    context.tell(`${name} makes edit ${number}: ${text}`)
+    const edit: Edit = {
+      ...{ number, text, device, writes, release },
+      queue: 'kept' in made ? queue : `write ${number}`,
+      isApart: this.device.isApart,
+      madeMs: context.nowMs,
+      exposedMs: this.device.isCutOff ? Number.POSITIVE_INFINITY : context.nowMs,
+      excuses: new Set(excuse === undefined ? [] : [excuse]),
+    }
+    context.history.edits.push(edit)
+    context.applyExcuses(edit)
+    const isDraft = 'kept' in made
+    if ('kept' in made) {
+      context.drafts.set(made.id, { edit, args: made.args })
+      this.follow(made)
+    }
+    ;('kept' in made ? made.kept : made).then(
+      () => {
+        edit.keptMs = context.nowMs
+        if (!isDraft) this.decide(edit, { type: 'committed', atMs: context.nowMs })
+      },
+      () => {
+        edit.outcome = { type: 'unknown', atMs: context.nowMs }
+      },
+    )
+  }
+
+  withdraw(draft: Draft): void {
+    const { context } = this
+    const { edit } = context.drafts.get(draft.id)!
+    if (edit.outcome !== undefined) return
+    context.tell(`${this.viewer.name} tries to withdraw edit ${edit.number}`)
+    // The page may end before it hears whether that has worked.
+    const asked: Outcome = { type: 'unknown', atMs: Number.POSITIVE_INFINITY }
+    edit.outcome = asked
+    draft.withdraw().then(
+      () => {
+        edit.outcome = { type: 'withdrawn', atMs: context.nowMs }
+      },
+      error => {
+        if (isHarmonyError(error, 'CONFLICT') && edit.outcome === asked) delete edit.outcome
+      },
+    )
+  }
+
+  /** Undefined if the page has ended, or rightly asks for a reload. */
+  get screen(): Screen | undefined {
+    const { state, viewer, context } = this
+    if (state.type === 'ended') return undefined
+    const missing = state.type === 'open' ? state.view.missing : undefined
+    const isOutdated = versionOf(viewer.release) < versionOf(context.newest)
+    if (isOutdated && isHarmonyError(missing?.error, 'VERSION_MISMATCH')) return undefined
+    let shown: Screen['shown'] = 'does not open'
+    if (state.type === 'failed') shown = `fails with ${said(state.error)}`
+    else if (missing !== undefined) shown = `its result "${missing.name}" gives ${said(missing.error ?? 'nothing')}`
+    else if (state.type === 'open') shown = state.view.values
+    const doubted = this.waiting.filter(draft => draft.wouldBeRefused !== undefined)
+    return {
+      viewer,
+      shown,
+      atMs: context.nowMs,
+      undisturbedMs: Math.max(viewer.openedMs, this.device.undisturbedMs),
+      doubted: doubted.flatMap(({ id }) => context.drafts.get(id)?.edit.number ?? []),
+      isMerging: this.db?.cluster.status().merge === 'adding',
+    }
+  }
+
+  look(): void {
+    const { screen } = this
+    if (screen !== undefined) this.context.history.screens.push(screen)
+  }
+
+  private show(db: AppDatabase): void {
+    if (this.state.type !== 'opening') return
+    const view = new View(db, this.viewer.release)
+    this.state = { type: 'open', db, view }
+    let isFrameDue = false
+    view.subscribe(() => {
+      if (isFrameDue) return
+      isFrameDue = true
+      void this.context.sleep(0).then(() => {
+        isFrameDue = false
+        this.look()
+      })
+    })
+    db.drafts.subscribe(drafts => {
+      for (const draft of drafts ?? []) this.follow(draft)
+    })
+  }
+
+  private follow({ id, state, code = 'REFUSED', reason = '', args, committed }: Draft): void {
+    const { context } = this
+    const made = context.drafts.get(id)
+    if (made === undefined) return
+    if (state === 'refused' && !this.followed.has(`refusal of ${id}`)) {
+      this.followed.add(`refusal of ${id}`)
+      const hasArguments = textOf(args) === textOf(made.args)
+      this.decide(made.edit, { type: 'refused', code, reason, hasArguments, atMs: context.nowMs })
+    }
+    if (this.followed.has(id)) return
+    this.followed.add(id)
+    committed.then(
+      () => this.decide(made.edit, { type: 'committed', atMs: context.nowMs }),
+      // A refusal counts only if it is listed.
+      () => {},
+    )
+  }
+
+  private decide(edit: Edit, outcome: Outcome): void {
+    if (Number.isFinite(edit.outcome?.atMs)) return
+    edit.outcome = outcome
+    const why = outcome.type === 'refused' ? ` with ${outcome.code}` : ''
+    this.context.tell(`  edit ${edit.number} is ${outcome.type}${why}`)
+  }
+}
+
+const textOf = (args: unknown): string =>
+  JSON.stringify(args, (_, value) => (value instanceof Uint8Array ? value.length : value))

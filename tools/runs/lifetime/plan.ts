@@ -1,0 +1,160 @@
+/**
+ * The plan of a lifetime run: a set-up, and timed events. Each seed switches on a few kinds of
+ * events, so that rare pairs meet. An event draws its details from its own `seed`, so leaving one
+ * out shifts no other.
+ */
+import { seededRandom } from '../../../src/base/random.ts'
+import { type Change, changes } from './releases.ts'
+
+export const setups = ['alone', 'link', 'host', 'cell'] as const
+export type Setup = (typeof setups)[number]
+
+const shared = ['link', 'host', 'cell'] as const
+const hosted = ['host', 'cell'] as const
+
+/** The set-ups in which each kind of event can happen. `events.ts` says what it does. */
+const kinds = {
+  type: setups,
+  withdraw: setups,
+  'weeks-pass': setups,
+
+  release: setups,
+  'release-rolled-back': setups,
+  'version-rolled-back': hosted,
+
+  reload: setups,
+  close: setups,
+  kill: setups,
+  'power-failure': setups,
+  freeze: setups,
+  'second-tab': setups,
+  eviction: shared,
+  'device-restored': setups,
+  'full-quota': setups,
+  'storage-error': setups,
+  'wrong-clock': setups,
+  'new-device': shared,
+  recover: ['link'],
+
+  offline: shared,
+  'slow-line': shared,
+  'narrow-line': shared,
+  'silent-line': shared,
+  'line-cut': shared,
+
+  'token-slow': hosted,
+  'token-hangs': hosted,
+  'token-throws': hosted,
+  'token-null': hosted,
+  'token-expires': hosted,
+  'sign-out': hosted,
+  'other-user': hosted,
+  removal: hosted,
+
+  'host-restart': hosted,
+  'host-kill': hosted,
+  'room-sleeps': hosted,
+  'host-disk-full': hosted,
+  'room-limit': hosted,
+  'directory-put-back': ['host'],
+  'room-replaced': hosted,
+  'room-imported': hosted,
+  'key-change': hosted,
+  'second-host': hosted,
+  'host-clock-jump': hosted,
+
+  'bucket-fails': hosted,
+  'bucket-unsorted': hosted,
+  'bucket-empty-pages': hosted,
+  'bucket-moved': hosted,
+} as const satisfies Record<string, readonly Setup[]>
+
+export type EventKind = keyof typeof kinds
+export const eventKinds = Object.keys(kinds) as readonly EventKind[]
+
+/** Events under which the product still breaks a promise. Only `--events` switches them on. */
+export const switchedOff: Readonly<Partial<Record<EventKind, string>>> = {
+  'narrow-line': 'a photo that takes longer than a call may is sent again for ever',
+  'token-slow': 'an opening without a network waits for the token',
+  'token-hangs': 'an opening without a network waits for the token',
+  'token-throws': 'a failing login keeps the copy closed',
+  'token-null': 'the page stays a visitor',
+  'version-rolled-back': 'older rules under a greater version cannot read the room',
+  'host-disk-full': 'a cell does not go on without the full host',
+  'key-change': 'a restore needs the retired key',
+  'second-host': 'the second host takes over the backup',
+  'host-clock-jump': 'restores stop at the commit with the fast clock',
+  'bucket-unsorted': 'a restore gives an old state',
+  'bucket-moved': 'the new endpoint gets no new backup',
+}
+
+export const deviceNames = ['ada', 'bob', 'cy'] as const
+
+export interface LifeEvent {
+  readonly atMs: number
+  readonly kind: EventKind
+  /** The position of its device, or of its host. */
+  readonly target: number
+  /** How long it lasts, if it is of a kind that ends. */
+  readonly forMs: number
+  readonly seed: number
+}
+
+export interface LifetimePlan {
+  readonly seed: number
+  readonly setup: Setup
+  /** What the releases change, in their order. */
+  readonly changes: readonly Change[]
+  readonly schedule: readonly LifeEvent[]
+}
+
+export interface LifetimeShape {
+  /** Default: all that are not switched off. */
+  readonly events?: readonly EventKind[] | undefined
+  readonly durationMs?: number | undefined
+}
+
+/** Of all seeds. A run of a cell takes longest. */
+const shares = { alone: 2, link: 5, host: 8, cell: 1 }
+
+/** They happen to every app, and most faults need one of them. */
+const everyday: readonly EventKind[] = ['release', 'offline', 'reload']
+
+export function drawLifetimePlan(seed: number, { events, durationMs = 25_000 }: LifetimeShape = {}): LifetimePlan {
+  const random = seededRandom(`lifetime ${seed}`)
+  const setup = random.pick(setups.flatMap(one => Array<Setup>(shares[one]).fill(one)))
+  const possible = (events ?? eventKinds.filter(kind => !(kind in switchedOff))).filter(kind =>
+    kinds[kind].some(one => one === setup),
+  )
+  const common = possible.filter(kind => everyday.includes(kind) && random.chance(0.6))
+  const chosen = [...common, ...random.shuffle(possible).slice(0, random.between(2, 6))]
+  const schedule: LifeEvent[] = []
+  let target = 0
+  for (let atMs = 0; atMs < durationMs; atMs += random.between(1, random.pick([50, 500, 1500, 5000]))) {
+    const kind = chosen.length === 0 || random.chance(0.55) ? 'type' : random.pick(chosen)
+    if (random.chance(0.5)) target = random.below(6)
+    const forMs = random.between(100, random.pick([2000, 8000, 20_000]))
+    schedule.push({ atMs, kind, target, forMs, seed: random.below(1_000_000) })
+  }
+  return { seed, setup, changes: random.shuffle([...changes]), schedule }
+}
+
+const hourMs = 3_600_000
+
+/** Whether parsed JSON is a plan that can be run. */
+export function isLifetimePlan(value: unknown): value is LifetimePlan {
+  const isUpTo = (most: number, ...all: unknown[]) =>
+    all.every(one => typeof one === 'number' && Number.isInteger(one) && one >= 0 && one <= most)
+  const isEvent = (event: Partial<LifeEvent> | null): boolean =>
+    eventKinds.some(kind => kind === event?.kind && kinds[kind].some(one => one === plan.setup)) &&
+    isUpTo(hourMs, event?.atMs, event?.forMs, event?.target, event?.seed)
+  const plan = (value ?? {}) as Partial<LifetimePlan>
+  return (
+    isUpTo(Number.MAX_SAFE_INTEGER, plan.seed) &&
+    setups.some(one => one === plan.setup) &&
+    Array.isArray(plan.changes) &&
+    plan.changes.every((change, at, all) => changes.includes(change) && all.indexOf(change) === at) &&
+    Array.isArray(plan.schedule) &&
+    plan.schedule.every(isEvent)
+  )
+}

@@ -1,0 +1,164 @@
+/**
+ * The schemas of the simulated app. A release is the list of the changes that it has. In each one,
+ * a note is a set of columns, and a column stands for one or two registers of the oracle.
+ */
+import type { StandardSchemaV1 } from '@standard-schema/spec'
+import type { CollectionDefinitions } from '../../../src/index.ts'
+import type { Values } from './oracle/history.ts'
+
+export type Fields = Readonly<Record<string, unknown>>
+
+/** The changes that need a new version. Each converts a note of the version before it. */
+const migrations = {
+  'renames a field': ({ title, ...rest }) => ({ ...rest, heading: title }),
+  'splits a field': ({ place, ...rest }) => {
+    const [shelf, box] = (place as string).split('/')
+    return { ...rest, shelf, box }
+  },
+  'joins two fields': ({ first, last, ...rest }) => ({ ...rest, name: `${first}/${last}` }),
+  'converts a text to a flag': ({ visibility, ...rest }) => ({ ...rest, isPublic: visibility === 'public' }),
+  'converts a price by its unit': ({ price, unit, ...rest }) => ({
+    ...rest,
+    cents: unit === 'cent' ? price : (price as number) * 100,
+  }),
+} satisfies Record<string, (note: Fields) => Fields>
+
+type Migration = keyof typeof migrations
+const additions = ['adds a field', 'adds a nested field', 'adds an index', 'adds a collection'] as const
+export type Change = Migration | (typeof additions)[number]
+export type Release = readonly Change[]
+
+export const changes: readonly Change[] = [...additions, ...(Object.keys(migrations) as Migration[])]
+export const needsVersion = (change: Change): change is Migration => change in migrations
+export const versionOf = (release: Release): number => 1 + release.filter(needsVersion).length
+
+export interface Column {
+  readonly name: string
+  readonly registers: readonly string[]
+  readonly isOptional?: true
+  /** The value that the edit with this number writes. */
+  write(edit: number, id: string): unknown
+  /** One for each register. */
+  read(value: never, id: string): readonly (number | undefined)[]
+}
+
+const text = (name: string, ...registers: string[]): Column => ({
+  name,
+  registers,
+  write: edit => registers.map(() => edit).join('/'),
+  read: (value: string) => value.split('/').map(Number),
+})
+
+const single = <T>(
+  name: string,
+  register: string,
+  write: (edit: number, id: string) => T,
+  read: (value: T, id: string) => number,
+): Column => ({ name, registers: [register], write, read: (value: T, id) => [read(value, id)] })
+
+const nested = (name: string, ...registers: string[]): Column => ({
+  name,
+  registers,
+  write: edit => Object.fromEntries(registers.map(register => [register, edit])),
+  read: (value: Values) => registers.map(register => value[register]),
+})
+
+const unitOf = (id: string): string => (id === 'a' ? 'cent' : 'euro')
+const scaleOf = (id: string): number => (unitOf(id) === 'cent' ? 100 : 1)
+
+export function photoOf(edit: number, bytes = 3000): Uint8Array {
+  const photo = new Uint8Array(bytes).fill(edit)
+  photo[0] = edit >> 8
+  return photo
+}
+
+// biome-ignore format: one column a line
+export function columnsOf(release: Release): readonly Column[] {
+  const by = (change: Change, before: Column[], after: Column[]) => (release.includes(change) ? after : before)
+  return [
+    single('amount', 'amount', edit => edit, Number),
+    { ...single('photo', 'photo', edit => photoOf(edit), photo => photo[0]! * 256 + photo.at(-1)!), isOptional: true },
+    ...by('adds a field', [], [{ ...text('due', 'due'), isOptional: true }]),
+    ...by('adds a nested field', [nested('style', 'color')], [nested('style', 'color', 'size')]),
+    ...by('renames a field', [text('title', 'title')], [text('heading', 'title')]),
+    ...by('splits a field', [text('place', 'shelf', 'box')], [text('shelf', 'shelf'), text('box', 'box')]),
+    ...by('joins two fields', [text('first', 'first'), text('last', 'last')], [text('name', 'first', 'last')]),
+    ...by(
+      'converts a text to a flag',
+      [single('visibility', 'public', edit => (edit % 2 ? 'public' : 'private'), value => Number(value === 'public'))],
+      [single('isPublic', 'public', edit => edit % 2 === 1, Number)],
+    ),
+    ...by(
+      'converts a price by its unit',
+      [
+        single('price', 'price', (edit, id) => edit * scaleOf(id), (price, id) => price / scaleOf(id)),
+        { name: 'unit', registers: [], write: (_, id) => unitOf(id), read: () => [] },
+      ],
+      [single('cents', 'price', edit => edit * 100, cents => cents / 100)],
+    ),
+  ]
+}
+
+/** The registers that a change adds, and those that it computes anew. */
+export const addedBy: Partial<Record<Change, string>> = {
+  'adds a field': 'due',
+  'adds a nested field': 'size',
+  'adds a collection': 'label',
+}
+export const derivedBy: Partial<Record<Change, readonly string[]>> = {
+  'splits a field': ['shelf', 'box'],
+  'joins two fields': ['first', 'last'],
+  'converts a text to a flag': ['public'],
+  'converts a price by its unit': ['price'],
+}
+
+/** The registers of the columns that these fields of a note have. */
+export function valuesOf(columns: readonly Column[], id: string, fields: Fields): Values {
+  const values: Record<string, number> = {}
+  for (const { name, registers, read } of columns) {
+    if (fields[name] === undefined) continue
+    for (const [at, value] of read(fields[name] as never, id).entries())
+      if (value !== undefined) values[`${id}.${registers[at]}`] = value
+  }
+  return values
+}
+
+export function collectionsOf(release: Release): CollectionDefinitions {
+  const steps = release.filter(needsVersion)
+  const isWider = release.includes('adds an index')
+  const notes = {
+    schema: schemaOf(columnsOf(release)),
+    key: 'id',
+    version: versionOf(release),
+    ...(steps.length > 0 && {
+      migrate: (note: Fields, from: number) =>
+        steps.slice(from - 1).reduce((old, step): Fields => migrations[step](old), note),
+    }),
+    indexes: { byAmount: ['amount'], ...(isWider && { byAmountAndId: ['amount', 'id'] }) },
+    totals: { amounts: { sum: 'amount' }, ...(isWider && { count: {} }) },
+  }
+  const labels = { schema: schemaOf([text('label', 'label')]), key: 'id' }
+  return { notes, ...(release.includes('adds a collection') && { labels }) } as unknown as CollectionDefinitions
+}
+
+/**
+ * Checks types, and strips unknown fields at each depth, as zod does. The package depends on no
+ * validator, and this app is a part of its command line.
+ */
+function schemaOf(columns: readonly Column[]): StandardSchemaV1 {
+  const all = [text('id', 'id'), ...columns].map(column => ({ ...column, sample: column.write(1, '') }))
+  const validate = (input: unknown): StandardSchemaV1.Result<unknown> => {
+    const value: Record<string, unknown> = {}
+    const issues: StandardSchemaV1.Issue[] = []
+    for (const { name, isOptional, sample } of all) {
+      const given = (input as Fields)[name]
+      if (given === undefined && isOptional) continue
+      if (given?.constructor !== sample?.constructor)
+        issues.push({ path: [name], message: `expected ${typeof sample}` })
+      else if (given?.constructor !== Object) value[name] = given
+      else value[name] = Object.fromEntries(Object.entries(given).filter(([inner]) => inner in (sample as Fields)))
+    }
+    return issues.length > 0 ? { issues } : { value }
+  }
+  return { '~standard': { version: 1, vendor: 'harmonydb', validate } }
+}

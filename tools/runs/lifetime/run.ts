@@ -1,0 +1,251 @@
+/**
+ * The workload `lifetime`: sets up an app and its devices, plays the events of a plan, lets
+ * everything settle, and gives the history to the oracle. `docs/internals/lifetime.md` has the
+ * whole.
+ */
+import { simulate } from '../../../platform/simulation/cluster.ts'
+import { seededRandom } from '../../../src/base/random.ts'
+import { CellWorld } from '../hosts/cell.ts'
+import { HostMachine } from '../hosts/machine.ts'
+import { type AppDatabase, readRoom, sharedNotes, wholeNote } from './app.ts'
+import { Context, said } from './context.ts'
+import { Device, type Place } from './device.ts'
+import { appEvents } from './events/app.ts'
+import { connectionEvents } from './events/connection.ts'
+import { deviceEvents } from './events/device.ts'
+import { hostEvents } from './events/host.ts'
+import { type Events, occupy } from './events/scene.ts'
+import { disagreements, judge } from './oracle/judge.ts'
+import type { Page } from './page.ts'
+import { deviceNames, type LifeEvent, type LifetimePlan, type Setup } from './plan.ts'
+import { Server } from './server.ts'
+
+export interface LifetimeRun {
+  readonly seed: number
+  readonly setup: Setup
+  readonly violations: readonly string[]
+  readonly story: readonly string[]
+  /** The events of the plan, by kind. */
+  readonly faults: Readonly<Record<string, number>>
+  /** What the oracle has judged. */
+  readonly judged: Readonly<Record<'edits' | 'refusals' | 'screens' | 'restores', number>>
+  /** Without the days that the calendar has skipped. */
+  readonly virtualMs: number
+  readonly days: number
+  readonly hash: string
+}
+
+const events: Required<Events> = { ...appEvents, ...deviceEvents, ...connectionEvents, ...hostEvents }
+
+const lookEveryMs = 1500
+/** How long users bear a page that has failed, or that reports a conflict. */
+const patienceMs = 5000
+/** Longer than any backoff. Each waiting draft adds its own time. */
+const settleMs = 150_000
+const overtimeMs = 3_600_000
+
+/**
+ * Node runs such a callback when no promise can continue. So computing takes no virtual time,
+ * however long a chain of promises is, and no event of the real world comes between.
+ */
+const { nextTick } = (globalThis as unknown as { process: { nextTick(run: () => void): void } }).process
+
+export const runLifetime = (plan: LifetimePlan): Promise<LifetimeRun> => new Life(plan).run()
+
+class Life {
+  private readonly context: Context
+  private readonly server: Server | undefined
+  private readonly devices: Device[] = []
+  private readonly faults: Record<string, number> = {}
+  private link: string | undefined
+
+  constructor(plan: LifetimePlan) {
+    const cell = plan.setup === 'cell' ? new CellWorld(plan.seed) : undefined
+    const cluster = cell?.cluster ?? simulate(plan.seed, { network: { relay: plan.seed % 2 === 0 } })
+    const machines = plan.setup === 'host' ? [new HostMachine(cluster, 'host')] : cell?.machines
+    this.context = new Context(plan, cluster)
+    this.server = machines && new Server(this.context, machines)
+  }
+
+  async run(): Promise<LifetimeRun> {
+    const { context, faults } = this
+    const { plan, cluster, history } = context
+    await this.drive().catch(context.crash)
+    const { edits, screens, restores } = history
+    const refusals = edits.filter(({ outcome }) => outcome?.type === 'refused').length
+    const run = {
+      seed: plan.seed,
+      setup: plan.setup,
+      violations: [...context.crashes, ...judge(history)],
+      story: [...context.story],
+      faults,
+      judged: { edits: edits.length, refusals, screens: screens.length, restores: restores.length },
+      virtualMs: cluster.nowMs,
+      days: Math.round(context.skippedMs / 86_400_000),
+      hash: cluster.hash,
+    }
+    for (const device of this.devices) device.dispose()
+    return run
+  }
+
+  private async drive(): Promise<void> {
+    const { cluster, plan, crash } = this.context
+    const endMs = overtimeMs + Math.max(0, ...plan.schedule.map(({ atMs }) => atMs))
+    let isOver = false
+    // From a callback, `nextTick` would run before the promises.
+    await undefined
+    void this.live()
+      .catch(crash)
+      .then(() => {
+        isOver = true
+      })
+    for (;;) {
+      await new Promise<void>(nextTick)
+      if (isOver) return
+      if (cluster.nowMs > endMs || !cluster.world.step()) throw new Error('an event does not end')
+    }
+  }
+
+  private readonly placeOf = (user: string): Place => {
+    if (this.server !== undefined) return { type: 'host', user, listener: this.server.listener }
+    return this.link === undefined ? { type: 'alone' } : { type: 'link', link: this.link }
+  }
+
+  private get pages(): Page[] {
+    return this.devices.flatMap(({ pages }) => pages)
+  }
+
+  private async live(): Promise<void> {
+    const { context } = this
+    await this.setUp()
+    this.watchScreens().catch(context.crash)
+    await Promise.all(context.plan.schedule.map(event => this.play(event)))
+    await this.finish()
+  }
+
+  private async setUp(): Promise<void> {
+    const { context, devices } = this
+    const { setup, seed } = context.plan
+    await this.server?.setUp()
+    for (const name of deviceNames.slice(0, setup === 'alone' ? 1 : seed % 5 === 0 ? 3 : 2)) {
+      const device = new Device(context, name, this.placeOf(name))
+      devices.push(device)
+      const page = device.open()
+      await this.settle()
+      if (devices.length > 1) continue
+      for (const id of sharedNotes) page.type(edit => wholeNote('insert', [], edit, id))
+      await this.settle()
+      if (setup === 'link') this.link = await page.db!.cluster.share({ via: 'ws://localhost/signal' })
+      device.place = this.placeOf(name)
+    }
+  }
+
+  private async play({ atMs, kind, target, forMs, seed }: LifeEvent): Promise<void> {
+    const { context, devices, server, placeOf, faults } = this
+    await context.sleep(atMs)
+    faults[kind] = (faults[kind] ?? 0) + 1
+    const device = devices[target % devices.length]!
+    await events[kind]({ context, devices, server, placeOf, device, forMs, random: seededRandom(seed) })
+  }
+
+  /** Users look at their pages, reload those that have failed, and decide conflicts. */
+  private async watchScreens(): Promise<never> {
+    const { context } = this
+    for (;;) {
+      await context.sleep(lookEveryMs)
+      for (const device of this.devices) {
+        if (device.state === 'frozen') continue
+        for (const page of device.pages) page.look()
+        if (device.state !== 'free') continue
+        const isGivenUp = ({ state, viewer }: Page) =>
+          state.type === 'failed' && context.nowMs - viewer.openedMs > patienceMs
+        if (device.hasConflict) this.decideConflict(device).catch(context.crash)
+        else if (device.pages.some(isGivenUp)) await occupy({ context, device }, 'tries again', () => device.kill())
+      }
+    }
+  }
+
+  private decideConflict(device: Device): Promise<void> {
+    const { context } = this
+    const onConflict = context.plan.seed % 3 === 0 ? 'discard-local' : 'merge'
+    return occupy({ context, device }, `will end a conflict with ${onConflict}`, async () => {
+      await context.sleep(patienceMs)
+      const forks = context.history.losses.filter(loss => loss.device === undefined)
+      if (forks.length === 0) context.crash(`${device.name} reports a conflict, but the room has one history`)
+      // Either side may yield, and both can commit until then.
+      if (this.server === undefined) for (const loss of forks) loss.untilMs = Number.POSITIVE_INFINITY
+      context.notify(device.name)
+      device.hasConflict = false
+      device.onConflict = onConflict
+      device.kill()
+    })
+  }
+
+  private async finish(): Promise<void> {
+    const { context, server, devices } = this
+    const { newest, history } = context
+    context.tell('the events end')
+    if (server !== undefined && server.release.length < newest.length)
+      await server.inTurn('the host gets the newest release', () => server.deploy(newest))
+    for (const device of devices) {
+      device.release = newest
+      if (device.pages.some(({ viewer }) => viewer.release.length < newest.length))
+        await occupy({ context, device }, 'gets the newest release', () => device.kill())
+    }
+    if (!(await this.settle())) return
+    // The drafts of a user wait until that user has signed in again.
+    for (const device of devices.filter(({ name }) => history.edits.some(e => e.queue.startsWith(`${name}/dee`)))) {
+      await occupy({ context, device }, 'is signed in as dee', () => {
+        device.kill()
+        device.moveTo(this.placeOf('dee'))
+      })
+      if (!(await this.settle())) return
+    }
+    // Commits take time to reach all pages, jobs to run, and a dead connection to be noticed.
+    let stuck: string[] = []
+    for (const waitMs of [2500, 10_000, 60_000]) {
+      await context.sleep(waitMs)
+      if (!(await this.settle())) return
+      stuck = await this.recordEnd().catch(error => [`the room cannot be read: ${said(error)}`])
+      if (stuck.length === 0 && disagreements(history.end!).length === 0) break
+    }
+    history.stuck.push(...stuck)
+    if (stuck.length === 0) await server?.rehearseRestore()
+  }
+
+  /** Returns what is still to be done. */
+  private async recordEnd(): Promise<string[]> {
+    const { context, server, devices, faults } = this
+    const read = (db: AppDatabase) => readRoom(db, context.newest)
+    const { values, unshipped } = await (server?.use(read) ?? context.within(60_000, read(devices[0]!.db!)))
+    context.history.end = { room: values, screens: this.pages.map(({ screen }) => screen!) }
+    // A job that was scheduled by a fast clock is not due yet.
+    if ('wrong-clock' in faults || 'host-clock-jump' in faults) return []
+    return unshipped.map(order => `the job of ${order} has not run exactly once`)
+  }
+
+  /** Waits until nothing is left to do. Returns false, and records why, if that does not happen. */
+  private async settle(): Promise<boolean> {
+    const { context } = this
+    const stuck = (): string[] => [
+      ...this.devices.filter(one => one.hasConflict).map(({ name }) => `${name} has a conflict`),
+      ...this.pages.flatMap(page => this.unfinished(page)?.replace(/^/, `${page.viewer.name} `) ?? []),
+    ]
+    const slowestMs = Math.max(
+      ...this.devices.map(({ line }) => 4 * line.shape.roundTripMs + 6e5 / line.shape.bytesPerMs),
+    )
+    const undecided = context.history.edits.filter(({ outcome }) => outcome === undefined)
+    if (await context.until(() => stuck().length === 0, settleMs + undecided.length * slowestMs)) return true
+    context.history.stuck.push(...stuck())
+    return false
+  }
+
+  private unfinished({ db, waiting: [draft], state }: Page): string | undefined {
+    if (state.type === 'open' && state.view.missing !== undefined) return 'shows nothing'
+    if (db === undefined) return state.type === 'failed' ? `fails with ${said(state.error)}` : 'does not open'
+    const { health, merge } = db.cluster.status()
+    if (health !== (this.placeOf('').type === 'alone' ? 'solo' : 'ok')) return `has the health ${health}`
+    if (merge !== undefined) return `has a merge that is ${merge}`
+    return draft && `does not send edit ${this.context.drafts.get(draft.id)?.edit.number}`
+  }
+}

@@ -1,0 +1,154 @@
+/**
+ * The app's server: one host or a cell of three, their bucket, and what an operator does with them.
+ */
+import type { SeededRandom } from '../../../src/base/random.ts'
+import type { Rules } from '../../../src/guests/rules/rules.ts'
+import type { BackupSettings } from '../../../src/host/backup/backup-host.ts'
+import type { HostCore } from '../../../src/host/host.ts'
+import { RoomGuests } from '../../../src/host/room-guests.ts'
+import { roomTimers } from '../../../src/host/room-timers.ts'
+import { SimulatedBucket } from '../hosts/bucket.ts'
+import { CellMachine } from '../hosts/cell.ts'
+import { HostMachine, hostKey, type MachineOptions } from '../hosts/machine.ts'
+import { type AppDatabase, jobs, mutators, readRoom } from './app.ts'
+import { type Context, newAborter, said } from './context.ts'
+import type { Listener } from './line.ts'
+import { authenticate } from './login.ts'
+import { roomName } from './open.ts'
+import { collectionsOf, type Release } from './releases.ts'
+
+export const sleepAfterMs = 3000
+const toLatest = { restore: { atMs: Number.POSITIVE_INFINITY, isPartial: false } }
+
+export class Server {
+  readonly machines: readonly HostMachine[]
+  /** These three count from the next start of a host. */
+  bucket: SimulatedBucket
+  keys = [hostKey]
+  release: Release = []
+  private rulesVersion = 1
+  private readonly context: Context
+  private readonly random: SeededRandom
+  private readonly listeners = new Map<HostMachine, Listener>()
+  private tasks: Promise<void> = Promise.resolve()
+  private spares = 0
+
+  constructor(context: Context, machines: readonly HostMachine[]) {
+    this.context = context
+    this.machines = machines
+    this.random = context.cluster.world.random('balancer')
+    this.bucket = new SimulatedBucket(context.cluster, context.plan.seed)
+  }
+
+  /** As a load balancer, which asks `/ready`. */
+  readonly listener = (): Listener | undefined => {
+    const ready = [...this.listeners].filter(([{ running }]) => running?.isReady)
+    return ready.length === 0 ? undefined : this.random.pick(ready)[1]
+  }
+
+  get isSaved(): boolean {
+    return this.machines.every(({ running }) => running?.backups?.stats().unsentRooms === 0)
+  }
+
+  async setUp(): Promise<void> {
+    for (const machine of this.machines) await this.start(machine)
+    await this.untilReady()
+    await this.insist(host => host.rooms.create(roomName))
+  }
+
+  /** The operator does one thing at a time. */
+  inTurn(text: string, task: () => Promise<unknown>): Promise<void> {
+    this.tasks = this.tasks.then(async () => {
+      this.context.tell(text)
+      await task()
+    })
+    return this.tasks
+  }
+
+  /** Repeats a call until it works. @throws Its last error. */
+  async insist<T>(call: (host: HostCore) => Promise<T>): Promise<T> {
+    for (let tries = 1; ; tries++) {
+      try {
+        return await this.context.within(120_000, call(this.random.pick(this.machines).host))
+      } catch (error) {
+        if (tries === 40) throw error
+        await this.context.sleep(3000)
+      }
+    }
+  }
+
+  use<T>(run: (db: AppDatabase) => Promise<T>): Promise<T> {
+    return this.insist(host => host.use(roomName, db => run(db as unknown as AppDatabase)))
+  }
+
+  async deploy(release: Release): Promise<void> {
+    this.release = release
+    this.rulesVersion++
+    await this.restartAll()
+  }
+
+  async restartAll(): Promise<void> {
+    for (const machine of this.machines) await this.restart(machine, 'close')
+  }
+
+  /** @param how As in `HostMachine.crash`, or in order. */
+  async restart(machine: HostMachine, how: 'close' | 'kept' | 'lost', meanwhile?: () => unknown): Promise<void> {
+    if (how === 'close') await this.context.within(60_000, machine.host.close())
+    if (how !== 'lost') for (const end of [...this.listeners.get(machine)!.sockets]) end()
+    this.listeners.delete(machine)
+    machine.crash(how === 'lost' ? 'lost' : 'kept')
+    await meanwhile?.()
+    await this.start(machine)
+    await this.untilReady()
+  }
+
+  /** Runs a host with empty disks, which restores from this bucket with the present key alone. */
+  async withSpare<T>(bucket: SimulatedBucket, run: (db: AppDatabase) => Promise<T>): Promise<T> {
+    const spare = new HostMachine(this.context.cluster, `spare ${++this.spares}`)
+    this.context.setClock(spare.process)
+    const using = spare
+      .start({ ...this.optionsFor(spare, bucket, toLatest), keys: this.keys.slice(0, 1) })
+      .then(host => host.use(roomName, db => run(db as unknown as AppDatabase)))
+    return this.context.within(120_000, using).finally(() => spare.crash())
+  }
+
+  /** While no user writes. */
+  async rehearseRestore(): Promise<void> {
+    const { history } = this.context
+    const read = async (db: AppDatabase) => (await readRoom(db, this.release)).values
+    const room = await this.use(read)
+    if (await this.context.until(() => this.isSaved, 180_000))
+      history.restores.push({ room, restored: await this.withSpare(this.bucket.copy(), read).catch(said) })
+    else history.stuck.push('the backup has unsent commits')
+  }
+
+  private async untilReady(): Promise<void> {
+    const isReady = await this.context.until(() => this.machines.every(({ running }) => running?.isReady), 120_000)
+    if (!isReady) this.context.history.stuck.push('a host does not become ready')
+  }
+
+  private async start(machine: HostMachine): Promise<void> {
+    const options = this.optionsFor(machine, this.bucket)
+    const host = await (machine instanceof CellMachine ? machine.open(options) : machine.start(options))
+    const guests = new RoomGuests(host)
+    this.listeners.set(machine, {
+      clock: host.platform.clock,
+      sockets: new Set(),
+      accept: link => guests.door.accept(link, guests.destination(roomName)),
+    })
+  }
+
+  private optionsFor(machine: HostMachine, bucket: SimulatedBucket, more?: Partial<BackupSettings>): MachineOptions {
+    const rules: Rules = {
+      version: this.rulesVersion,
+      collections: collectionsOf(this.release),
+      calls: mutators,
+      jobs,
+      authenticate,
+      access: async ({ id }, read) => id.startsWith('token:') && !(await read.get(['removed', id])) && 'member',
+      members: { limits: { valueBytes: 2 ** 21, messageBytes: 2 ** 22 } },
+    }
+    const backup = bucket.settingsFor(machine.process, more)
+    return { rules, backup, keys: this.keys, sleepAfterMs, services: host => [roomTimers(host, newAborter)] }
+  }
+}
