@@ -372,10 +372,10 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
 
   /** Drafts reach the outbox in the order of their calls, also if the Blobs of one take time. */
   private store(draft: NewDraft): Promise<StoredDraft> {
-    const { outbox } = this.options
+    const add = () => this.options.outbox.add(draft, this.sender.serialFloor())
     const [before, reading] = [this.unread, filled(draft.args)]
-    if (before === undefined && reading === undefined) return outbox.add(draft)
-    const added = Promise.all([before, reading]).then(() => ({ stored: outbox.add(draft) }))
+    if (before === undefined && reading === undefined) return add()
+    const added = Promise.all([before, reading]).then(() => ({ stored: add() }))
     const last = Promise.allSettled([before, added]).then(() => {
       if (this.unread === last) this.unread = undefined
     })

@@ -37,8 +37,8 @@ export class EncryptedOutbox implements Outbox {
     return this.outbox.id
   }
 
-  async add(draft: NewDraft): Promise<StoredDraft> {
-    const { serial } = await this.outbox.add(this.encrypted(draft))
+  async add(draft: NewDraft, after?: number): Promise<StoredDraft> {
+    const { serial } = await this.outbox.add(this.encrypted(draft), after)
     return { ...draft, serial, reason: undefined }
   }
 

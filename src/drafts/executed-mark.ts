@@ -25,6 +25,8 @@ export const outboxOf = (key: Uint8Array): string | undefined =>
 export class ExecutedMark {
   private readonly core: Pick<DatabaseCore, 'getMany'>
   private readonly key: Uint8Array
+  /** The greatest serial that a read of the newest state has found. Undefined: none was made. */
+  reached: number | undefined
 
   constructor(core: Pick<DatabaseCore, 'getMany'>, outbox: Uint8Array) {
     this.core = core
@@ -33,15 +35,25 @@ export class ExecutedMark {
 
   /**
    * Moves the mark to this draft when the transaction commits.
-   * @returns False if the mark is there already: the draft was executed before.
+   * @returns Where the mark was. Unless that is below `serial`, the draft must not run.
    */
-  async pass(tx: Transaction, serial: number): Promise<boolean> {
+  async pass(tx: Transaction, serial: number): Promise<number> {
     // Transactions of the database are of this class.
     const bytes = tx as CoreTransaction
     const last = markIn(await bytes.entriesOf([this.key], readDefaults, undefined))
-    if (last >= serial) return false
-    bytes.change({ type: 'put', key: this.key, value: encodeValue(serial) })
-    return true
+    this.saw(last)
+    if (last < serial) bytes.change({ type: 'put', key: this.key, value: encodeValue(serial) })
+    return last
+  }
+
+  /** Reads the newest state, and returns `reached`. */
+  async read(timeoutMs = readDefaults.timeoutMs): Promise<number> {
+    return this.saw(markIn(await this.core.getMany([this.key], { ...readDefaults, timeoutMs })))
+  }
+
+  private saw(serial: number): number {
+    this.reached = Math.max(this.reached ?? 0, serial)
+    return this.reached
   }
 
   get range(): ByteRange {
@@ -54,9 +66,9 @@ export class ExecutedMark {
   }
 
   /** Waits until this peer has the drafts that others have committed. Never rejects. */
-  async catchUp(timeoutMs: number): Promise<void> {
+  async catchUp(timeoutMs?: number): Promise<void> {
     try {
-      await this.core.getMany([this.key], { ...readDefaults, timeoutMs })
+      await this.read(timeoutMs)
     } catch {
       // The drafts are committed all the same.
     }

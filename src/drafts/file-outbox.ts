@@ -82,10 +82,10 @@ class FileOutbox implements Outbox {
     this.id = (await this.load()).id
   }
 
-  async add(draft: NewDraft): Promise<StoredDraft> {
+  async add(draft: NewDraft, after = 0): Promise<StoredDraft> {
     const record = await this.write(({ next }) => ({
       type: 'draft',
-      draft: { ...draft, serial: next, reason: undefined },
+      draft: { ...draft, serial: Math.max(next, after + 1), reason: undefined },
     }))
     await this.turns?.pause(1)
     return (record as Extract<OutboxRecord, { type: 'draft' }>).draft
@@ -167,7 +167,7 @@ class FileOutbox implements Outbox {
         for (const { record } of batch) {
           const made = record(loaded)
           records.push(made)
-          if (made.type === 'draft') loaded.next++
+          if (made.type === 'draft') loaded.next = made.draft.serial + 1
           append(loaded.file, made)
         }
         await sync(loaded.file)

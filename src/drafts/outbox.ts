@@ -4,7 +4,8 @@
  * share.
  *
  * OUT1  `add` resolves once the draft survives a crash. Serials grow in the order of the calls, and
- *       none is used again under the same `id`, not even after the draft is gone.
+ *       none is used again under the same `id`, not even after the draft is gone. A serial is
+ *       greater than the `after` of its call.
  * OUT2  `drafts` returns what is durable and was not removed, in the order of the serials.
  * OUT3  `refuse` and `remove` resolve once their effect survives a crash. Without such a draft they
  *       do nothing.
@@ -66,7 +67,7 @@ export interface Outbox {
   readonly id: Uint8Array
   /** The owner sets it before its first call of `drafts`. */
   onChange: (change: OutboxChange) => void
-  add(draft: NewDraft): Promise<StoredDraft>
+  add(draft: NewDraft, after?: number): Promise<StoredDraft>
   drafts(): Promise<readonly StoredDraft[]>
   keepDefaults(draft: StoredDraft, defaults: StoredDefaults): Promise<StoredDefaults | undefined>
   refuse(draft: StoredDraft, reason: string, code?: string): Promise<void>

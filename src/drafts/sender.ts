@@ -1,7 +1,13 @@
 /**
  * Sends the drafts of the outbox, in order and one at a time. Each runs as a transaction on the
  * newest state, which also writes the draft's serial number under a key of the outbox. If that key
- * has this number or a later one, the draft was executed before, and its answer was lost.
+ * has this number, the draft was executed before, and its answer was lost.
+ *
+ * D15  An outbox may be an older copy of itself, and cannot tell. So the serials of each opening
+ *      begin above the wall clock, and above the mark once that is read. A new draft then has no
+ *      serial that the lost outbox has used.
+ * D16  A draft counts as executed before only if this outbox has sent it, and the mark is exactly
+ *      its serial. Any other draft that the mark has reached is refused.
  *
  * Nothing is polled. The sender starts when a draft was added, when another user of the outbox has
  * changed something, and when the cluster can write again. Only if a draft fails although the
@@ -21,6 +27,10 @@ import { hiddenName, type Outbox, type StoredDraft } from './outbox.ts'
 import { codeOf, limitOf, refusalOf } from './refusal.ts'
 
 const pauseMs = { min: 100, max: 30_000 } as const
+/** More than an outbox can store in that time, so that serials do not overtake the clock. */
+const serialsPerMs = 100
+/** Leaves room for safe integers, whatever the clock says. */
+const clockSerialMax = 2 ** 52
 /** Another attempt would most likely meet these again, for as long as this tab is open. */
 const lasting: readonly ErrorCode[] = ['CORRUPT', 'QUOTA', 'UNAUTHORIZED', 'VERSION_MISMATCH']
 
@@ -76,9 +86,8 @@ export interface SenderEvents {
 }
 
 /**
- * The outbox has not sent a draft with this number, but the room has got one. So the outbox is an
- * older copy, for example from a backup of the device. This can be another draft, which must not
- * pass for committed, or the same one, which must not be executed again.
+ * The room has got a draft that this outbox has not sent. So the outbox is an older copy, for
+ * example from a backup of the device. The lost outbox may have committed this draft, or not.
  */
 export function untraceable(): Outcome {
   const reason =
@@ -127,6 +136,8 @@ export class Sender {
   private waiting = 0
   /** The limit of a host that the last attempt has met. */
   private limit: string | undefined
+  /** By the clock, when the first draft was made here. */
+  private clockSerial: number | undefined
 
   constructor(options: SenderOptions) {
     this.options = options
@@ -144,6 +155,7 @@ export class Sender {
       this.isAlone = this.canWrite && health === 'solo' && home === undefined
       if (this.isCutOff !== wasCutOff) options.events.onReach()
       if (!this.canWrite || (could && wasAway === this.isAway)) return
+      if (health === 'ok' && this.mark.reached === undefined) void this.mark.catchUp()
       this.waitMs = pauseMs.min
       this.wake()
     })
@@ -152,6 +164,12 @@ export class Sender {
   /** No draft can be sent until the cluster changes. */
   get isCutOff(): boolean {
     return !this.canWrite || this.isAway
+  }
+
+  /** A new draft needs a greater serial (D15). */
+  serialFloor(): number {
+    this.clockSerial ??= Math.min(Math.floor(this.options.core.clock.wall() * serialsPerMs), clockSerialMax)
+    return Math.max(this.clockSerial, this.mark.reached ?? 0)
   }
 
   wake(): void {
@@ -272,15 +290,19 @@ export class Sender {
     const { serial, args, mutator: name } = draft
     const defaults = events.defaultsOf(draft)
     let running: Promise<unknown> | undefined
-    let isNew = true
+    let executed: CoreTransaction | undefined
+    let last = this.mark.reached ?? (await this.mark.read())
+    // Before the note: with it, this draft would pass for the executed one after a crash.
+    if (last >= serial && !attempt.isRepeated) return untraceable()
     await attempt.note()
     try {
       await this.db.transaction(async tx => {
-        isNew = await this.mark.pass(tx, serial)
+        last = await this.mark.pass(tx, serial)
         // The merge has begun after this draft was taken up.
         if (core.mirror().cluster.merge !== undefined) throw duringMerge()
-        if (!isNew) return
+        if (last >= serial) return
         const own = tx as CoreTransaction
+        executed = own
         const isFirst = defaults.lend(own.defaults)
         // Decoded for each attempt, because a mutator may change what it gets.
         running = Promise.resolve(mutator(tx, decodeArgument(args)))
@@ -297,11 +319,12 @@ export class Sender {
       // All drafts after it would wait, too.
       return { reason: `${name} does not return; a mutator may await nothing but its transaction`, cause }
     }
-    if (!isNew && !attempt.isRepeated) return untraceable()
+    if (last > serial || (last === serial && !attempt.isRepeated)) return untraceable()
     try {
+      await executed?.partsApplied()
       return { version: await this.mark.version() }
     } catch (cause) {
-      throw new HarmonyError('COMMIT_UNKNOWN', `${name} was committed, but its version is not known`, { cause })
+      throw new HarmonyError('COMMIT_UNKNOWN', `${name} was committed, but this peer cannot read that yet`, { cause })
     }
   }
 }

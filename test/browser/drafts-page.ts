@@ -3,6 +3,7 @@
  */
 
 import { isHarmonyError, open } from '../../platform/browser/page/entry.ts'
+import { openSharedOutbox } from '../../platform/browser/page/shared-outbox.ts'
 import type { Mutator } from '../../src/database/api/types.ts'
 import { secret } from '../room-secret.ts'
 
@@ -62,3 +63,12 @@ export const seats = async () =>
     key[1],
     value,
   ])
+
+/** The serials that two users of one outbox get with these bounds, and those that it lists. */
+export async function serialsAfter(bounds: readonly number[]): Promise<readonly number[][]> {
+  const users = [await openSharedOutbox('harmonydb/serials/outbox'), await openSharedOutbox('harmonydb/serials/outbox')]
+  const given: number[] = []
+  for (const [i, after] of bounds.entries())
+    given.push((await users[i % 2]!.add({ id: `${i}`, mutator: 'book', args: new Uint8Array(1) }, after)).serial)
+  return [given, (await users[0]!.drafts()).map(({ serial }) => serial)]
+}

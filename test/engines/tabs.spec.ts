@@ -71,3 +71,9 @@ test('tabs share an outbox, which survives a reload and is sent once the room is
     await expect.poll(() => page.onScreen()).toEqual(sold)
   }
 })
+
+test('OUT1 serials begin above their bound, which replaces no draft @everywhere', async ({ newTab, sources }) => {
+  const high = 2 ** 47
+  const serials = [1, high + 1, high + 2, high + 3]
+  expect(await draftsPage(await newTab(sources)).serialsAfter([0, high, high + 1, 5])).toEqual([serials, serials])
+})

@@ -31,7 +31,7 @@ describe('drafts of a peer that is killed while it sends them', () => {
   it('would be refused after their own success without the serial number', async () => {
     const mutation: Mutation = {
       file: 'src/drafts/executed-mark.ts',
-      edits: [['last >= serial) return false', 'last >= serial) return true']],
+      edits: [['    return last\n', '    return 0\n']],
     }
     const { runDrafts } = (await import(await bundle('test/simulation/drafts-run.ts', mutation))) as typeof Runs
     const run = async (seed: number): Promise<readonly string[]> => (await runDrafts(seed, killsMax)).violations

@@ -68,6 +68,8 @@ class SharedOutbox implements Outbox {
   /** Calls that `close` waits for. */
   private readonly pending = new Set<Promise<unknown>>()
   private closed = false
+  /** Of the last draft that this tab has added. */
+  private lastSerial = 0
   /** Fires when the page is frozen, and is replaced when it runs again. */
   private awake = new AbortController()
   /** Called then. */
@@ -115,11 +117,16 @@ class SharedOutbox implements Outbox {
     })
   }
 
-  async add(given: NewDraft): Promise<StoredDraft> {
+  async add(given: NewDraft, after = 0): Promise<StoredDraft> {
     const draft = { ...given, reason: undefined }
     const serial = await this.use(db =>
-      atOnce(db.transaction('drafts', 'readwrite', strict), store => store.add(draft)),
+      atOnce(db.transaction('drafts', 'readwrite', strict), async store => {
+        // A key moves the key generator past it. No draft has a fraction, so none is overwritten.
+        const skip = after > this.lastSerial ? [store.put({} as never, after + 0.5), store.delete(after + 0.5)] : []
+        return (await Promise.all([store.add(draft), ...skip]))[0]
+      }),
     )
+    this.lastSerial = serial
     const stored = { ...draft, serial }
     this.tell({ type: 'added', draft: stored })
     return stored

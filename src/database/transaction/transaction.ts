@@ -413,6 +413,14 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
     for (const part of this.others?.values() ?? []) await part.finishDocuments()?.catch(() => {})
   }
 
+  /** After the commit: waits until this peer has applied what was written in other spaces. */
+  async partsApplied(): Promise<void> {
+    for (const { ref } of this.others?.values() ?? []) {
+      const { name } = await ref.core.snapshot({ ...readDefaults, consistency: 'local', isWhole: true })
+      ref.core.release(name)
+    }
+  }
+
   private commitAcross(others: readonly SpacePart[]): Promise<Committed> {
     const { isolation, idempotencyKey } = this.options
     return commitAcross(this.ownPart(), others, { isolation, idempotencyKey, timeoutMs: this.commitMs() })

@@ -45,6 +45,9 @@ export function draftsOf(core: GuestCore, note: Note = noteHere()): DraftsElsewh
   async function startVersionOf(run: string, serial: number, isRepeated: boolean): Promise<number | Outcome> {
     const { visitor } = core
     const sender = `${visitor}/${run}`
+    const done = await core.done(run)
+    // D16: the host would answer that it is done, also if it has refused this one.
+    if (done.serial > serial) return untraceable()
     if (isRepeated) {
       const [noted, at] = (note.read() ?? '').split(' ')
       if (noted === sender) return Number(at)
@@ -52,7 +55,6 @@ export function draftsOf(core: GuestCore, note: Note = noteHere()): DraftsElsewh
       // unless it has forgotten something since version 0.
       if (owner === visitorName(visitor)) return 0
     }
-    const done = await core.done(run)
     if (done.serial >= serial !== isRepeated) return untraceable()
     if (isRepeated) return { version: versionOf(done.version as never) }
     await note.write(`${sender} ${done.version}`)

@@ -26,8 +26,8 @@ async function profile(core = new MemoryCore()) {
     const own: Outbox = {
       id: stored.id,
       onChange: () => {},
-      async add(given) {
-        const draft = await stored.add(given)
+      async add(given, after) {
+        const draft = await stored.add(given, after)
         tell({ type: 'added', draft })
         return draft
       },

@@ -1,0 +1,160 @@
+/** D15, D16: drafts on a device whose storage was restored from an older copy. */
+import { describe, expect, test } from 'vitest'
+import { coreOf, type SimulatedPeer, simulate } from '../../platform/simulation/cluster.ts'
+import type { Database, NoNames, Transaction } from '../../src/database/api/types.ts'
+import { openFileOutbox } from '../../src/drafts/file-outbox.ts'
+import { openDrafts } from '../../src/drafts/open-drafts.ts'
+import type { GuestCore } from '../../src/guests/client/guest-core.ts'
+import { draftsOf } from '../../src/guests/client/guest-drafts.ts'
+import { Copy } from '../../src/guests/copy/copy.ts'
+import type { Device } from '../../src/guests/copy/member-core.ts'
+import { defineRules } from '../../src/guests/rules/rules.ts'
+import { joinOnOpen } from '../../src/index.ts'
+import { GuestWorld } from './guest-world.ts'
+
+type App = Database<NoNames, { add: string }>
+const room = { room: 'simulation', secret: 'hs1_simulationsimulationsimulation' }
+const yearMs = 365 * 24 * 3600 * 1000
+
+async function add(tx: Transaction, letter: string): Promise<void> {
+  if (letter === '!') throw new Error('no letter')
+  tx.put(['text'], `${(await tx.get(['text'])) ?? ''}${letter}`)
+}
+
+async function household(kind: 'peer' | 'member' | 'guest') {
+  const cluster = simulate('restored outbox')
+  const [home] = (await cluster.peers(1)) as [SimulatedPeer]
+  const guests = new GuestWorld(cluster, 'restored outbox')
+  const access = () => (kind === 'member' ? kind : 'guest')
+  const rules = defineRules({ version: 1, access, read: () => [[]], calls: { add } })
+  const phone = cluster.peer('phone')
+  const process = cluster.world.process('phone')
+  const { disk: backup } = cluster.world.process('backup')
+  let hasCopy = false
+  let lives = 0
+
+  async function connect(): Promise<Database> {
+    const life = lives
+    const local = await phone.open()
+    if (kind === 'peer') {
+      await cluster.run(joinOnOpen(coreOf(phone), room, true))
+      return local
+    }
+    const device: Device = {
+      hasCopy: async () => hasCopy,
+      async noteCopy() {
+        hasCopy = true
+      },
+      open: host => Copy.open(coreOf(phone), host),
+    }
+    return cluster.run(guests.member(device, process.platform.clock, () => life !== lives))
+  }
+
+  function kill(): void {
+    lives++
+    phone.crash('kept')
+  }
+
+  async function reload() {
+    kill()
+    const db = (await connect()) as unknown as App
+    const { core } = db as unknown as { readonly core: GuestCore }
+    const { random } = process.platform
+    const outbox = await cluster.run(openFileOutbox(process.directory, random))
+    const elsewhere = kind === 'peer' ? undefined : draftsOf(core)
+    await cluster.run(openDrafts(db, { core, outbox, mutators: { add }, random, elsewhere }))
+    await cluster.advance(5000)
+    return { db, outbox }
+  }
+
+  const online = async () => (kind === 'peer' ? cluster.heal() : cluster.run(guests.serve(home, rules)))
+  await online()
+  return {
+    ...{ cluster, phone, reload, online },
+    offline: () => (kind === 'peer' ? cluster.isolate('phone') : guests.leave(home)),
+    backUp: () => backup.copyFrom(process.disk),
+    restore() {
+      kill()
+      process.disk.copyFrom(backup)
+    },
+    type: (db: App, letters: string) =>
+      cluster.run(Promise.allSettled([...letters].map(one => db.mutate.add(one).committed))),
+    text: () => cluster.run(home.db.get(['text'])),
+  }
+}
+
+const listed = (db: App) => db.drafts.current!.map(({ args, code }) => [args, code])
+
+describe.each(['peer', 'member', 'guest'] as const)('a restored %s', kind => {
+  test.each([
+    ['right', 0],
+    ['a year behind', -yearMs],
+  ])('D15 commits new drafts, with a clock that is %s', async (_, jumpMs) => {
+    const { phone, reload, backUp, restore, type, text } = await household(kind)
+    const { db } = await reload()
+    await type(db, 'a')
+    backUp()
+    await type(db, 'bc')
+    restore()
+    phone.time.jumpWall(jumpMs)
+    const { db: restored } = await reload()
+    await type(restored, 'xyz')
+    expect([await text(), listed(restored)]).toEqual(['abcxyz', []])
+  })
+
+  test('D16 does not take a draft for committed that was being sent, and then refused', async () => {
+    const { cluster, reload, backUp, restore, type, text } = await household(kind)
+    const { db, outbox } = await reload()
+    const refuse = outbox.refuse.bind(outbox)
+    outbox.refuse = (...refusal) => {
+      backUp()
+      return refuse(...refusal)
+    }
+    await type(db, '!a')
+    restore()
+    const { db: restored } = await reload()
+    await cluster.advance(5000)
+    expect([await text(), ...listed(restored)]).toEqual(['a', ['!', 'COMMIT_UNKNOWN'], ['a', 'COMMIT_UNKNOWN']])
+  })
+})
+
+test.each(['peer', 'member'] as const)('D15 a restored %s keeps what is typed offline over a reload', async kind => {
+  const { cluster, reload, online, offline, backUp, restore, type, text } = await household(kind)
+  const { db } = await reload()
+  await type(db, 'a')
+  await cluster.run(db.mutate.add('b').kept)
+  backUp()
+  await type(db, 'cd')
+  await type((await reload()).db, 'e')
+  offline()
+  restore()
+  await cluster.run((await reload()).db.mutate.add('x').kept)
+  const { db: restored } = await reload()
+  const screens: unknown[] = []
+  restored.live(['text'], state => state.get(['text'])).subscribe(now => void (now === undefined || screens.push(now)))
+  await cluster.advance(1000)
+  await online()
+  await type(restored, 'y')
+  expect([await text(), ...listed(restored)]).toEqual(['abcdexy', ['b', 'COMMIT_UNKNOWN']])
+  expect([screens[0], screens.at(-1)]).toEqual(['abx', 'abcdexy'])
+  expect(screens.filter(screen => !`${screen}`.includes('x'))).toEqual([])
+})
+
+test('D16 a peer notes no attempt for a serial that the room has got, so a crash cannot commit it', async () => {
+  const { cluster, phone, reload, online, offline, backUp, restore, type, text } = await household('peer')
+  const { db } = await reload()
+  await type(db, 'a')
+  backUp()
+  await type(db, 'b')
+  offline()
+  restore()
+  phone.time.jumpWall(-yearMs)
+  const { db: restored, outbox } = await reload()
+  restored.mutate.add('x')
+  const refusing = new Promise(resolve => {
+    outbox.refuse = () => new Promise(() => resolve(undefined))
+  })
+  await online()
+  await cluster.run(refusing)
+  expect([...listed((await reload()).db), await text()]).toEqual([['x', 'COMMIT_UNKNOWN'], 'ab'])
+})
