@@ -50,11 +50,14 @@ export type Completion<T> = (result: Result<T>) => void
  *       medium, and that a plain sync does not write.
  * LOG10 If `copies` is true, the caller may change `bytes` as soon as `append` has returned.
  * LOG11 As PAGE8, for `read`.
+ * LOG12 While `isWritten` is true, every appended byte survives the end of the process, though not
+ *       a power failure. It is absent where only a sync stores anything.
  */
 export interface LogFile {
   readonly start: number
   readonly end: number
   readonly copies?: boolean
+  readonly isWritten?: boolean
   append(bytes: Uint8Array): void
   sync(done: Done): void
   /**

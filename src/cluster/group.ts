@@ -7,6 +7,7 @@ import {
   type ClusterId,
   type GroupId,
   type Index,
+  index,
   type PeerId,
   type Term,
   type Timestamp,
@@ -28,7 +29,15 @@ import { Forwarding } from './clients/forwarding.ts'
 import type { PostResult } from './clients/writes.ts'
 import { Comparison } from './comparison.ts'
 import type { Links } from './links.ts'
-import { type AcknowledgedCommits, hasNoMembers, leaderOf, type PeerTiming, seatOf, votersOf } from './peer-types.ts'
+import {
+  type AcknowledgedCommits,
+  hasNoMembers,
+  isSole,
+  leaderOf,
+  type PeerTiming,
+  seatOf,
+  votersOf,
+} from './peer-types.ts'
 import type { GroupMessage } from './wire.ts'
 
 /** What a group needs from its peer, and what it reports to it. */
@@ -38,7 +47,7 @@ export interface GroupHost {
   readonly clientClock: Clock
   readonly self: PeerId
   readonly links: Links
-  readonly store: Pick<Store, 'directory' | 'wal'>
+  readonly store: Pick<Store, 'directory' | 'wal' | 'generation'>
   readonly limits: RaftLimits
   readonly checkpoints: Checkpoints
   readonly leaseMs: number
@@ -109,6 +118,8 @@ export class Group {
   /** When this peer last saw a term begin. That happens only if a majority would vote in it. */
   private termSeenMs = Number.NEGATIVE_INFINITY
   private hadData = false
+  /** Clients may have seen data in a history or a store that this peer has given up. */
+  private hadOtherData: boolean
   private hasEnded = false
   private lastTimestamp = timestamp(0)
   /** All versions in a space are newer. Undefined for space 0. */
@@ -121,6 +132,7 @@ export class Group {
     this.floor = floor
     this.host = host
     this.engine = engine
+    this.hadOtherData = host.store.generation > 1
     const { platform, clientClock, self, links } = host
     const { clock, random } = platform
     this.leaderSeenMs = clock.now()
@@ -133,7 +145,7 @@ export class Group {
       group: id,
       send: (to, message) => void links.send(to, message),
       replica: () => this.replica,
-      localFrom: () => this.localFrom,
+      localFrom: () => this.localFrom ?? (this.servesAsNewcomer ? index(0) : undefined),
       unusable: () => host.unusable(),
       refusal: () => host.refusal(),
       seeks: () => host.seeks(),
@@ -222,13 +234,24 @@ export class Group {
     return this.localFrom !== undefined
   }
 
+  /**
+   * SHOWN3  A peer that never had data goes on serving local reads while it seeks its room, or
+   *       finds no leader there. That may take days, and its live results have drafts to show.
+   */
+  private get servesAsNewcomer(): boolean {
+    if (this.id !== 0 || this.hadOtherData) return false
+    return this.host.seeks() || (this.leader === undefined && !this.isElecting)
+  }
+
   /** Continues from what the store has of this group. */
   start(restored: RestoredGroup): void {
     this.replica = this.makeReplica(restored)
     this.clients.started()
     this.clients.undecided.remember(this.host.acknowledged?.get(this.id) ?? [])
     this.replica.linksChanged(this.raftLinks(), undefined)
-    const { commit, term } = restored.log.hardState
+    const { hardState, lastIndex } = restored.log
+    const { term } = hardState
+    const commit = isSole(restored, this.host.self) ? lastIndex : hardState.commit
     // A peer must not serve local reads until it has caught up once: if it is not a member yet, or
     // if the others have written to this space before it started here.
     const isBehind = hasNoMembers(restored) || (this.floor !== undefined && term === 0)
@@ -248,6 +271,7 @@ export class Group {
     this.replica = undefined
     this.followed = undefined
     this.localFrom = undefined
+    this.hadOtherData ||= this.hadData
     this.hadData = false
   }
 

@@ -133,6 +133,12 @@ export class Raft implements RaftCore {
     return state.role === 'leader' && knowsCommit(state) && isSoleVoter(state)
   }
 
+  /** This peer leads, and a committed configuration makes it the only member. */
+  get isAlone(): boolean {
+    const { state } = this
+    return state.peers.followers.length === 0 && this.leadsAlone && !changePending(state)
+  }
+
   tick(): void {
     const { state } = this
     state.now++

@@ -386,7 +386,7 @@ export class ReconnectingClient {
       async connection => {
         const result = await attempt(connection)
         if (method === 'dropSpace') this.spaces.get(textOf(args[0] as Uint8Array))?.dropped()
-        for (const name of changedBy(call)) this.spaceOf(name, connection).mark('seen')
+        for (const name of changedBy(call)) this.spaceOf(name, connection).changed(connection)
         return result
       }
     try {

@@ -11,15 +11,16 @@
  */
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { SerialWindow } from '../base/serial-window.ts'
-import type { CorePrepare, CoreWrite, NamedAnswer } from '../database/core.ts'
+import type { CorePrepare, CoreReadOptions, CoreWrite, NamedAnswer } from '../database/core.ts'
+import { timeoutMsDefault } from '../database/options/options.ts'
 import { hasFound } from '../shard/versioned.ts'
 import type { Connection, SpaceName } from './client.ts'
 import { insertInOrder, type TabCall, unanswered } from './tab-call.ts'
 
 /** Half of the answers that a session remembers (`outcomesPerSessionMax`). */
 const windowMax = 2048
-/** Above every version. */
-const unknownVersion = '~'
+
+type Level = CoreReadOptions['consistency']
 
 interface Session {
   readonly id: string
@@ -56,7 +57,9 @@ export class TabSpace {
   private lastCommitted = 0
   /** The newest version that this tab has written, and the newest that it knows of otherwise. */
   private marks = { cluster: '', written: '', seen: '' }
-  /** The holder that is known to have applied both. */
+  /** Changes that no holder is known to have applied, and whose versions the tab was not told. */
+  private readonly unconfirmed = new Set<object>()
+  /** The holder that is known to have applied all of these. */
   private caughtUpOn: Connection | undefined
 
   /** @param cluster The id of the cluster, as the holder has pushed it last. */
@@ -176,11 +179,32 @@ export class TabSpace {
     if (this.openingOn === connection) this.openingOn = undefined
   }
 
-  /** @param version Undefined for a change whose version in this space the tab is not told. */
-  mark(kind: 'written' | 'seen', version = unknownVersion): void {
+  mark(kind: 'written' | 'seen', version: string): void {
     const cluster = this.cluster()
     if (this.marks.cluster !== cluster) this.marks = { cluster, written: '', seen: '' }
     if (version > this.marks[kind]) this.marks[kind] = version
+  }
+
+  /**
+   * For a change whose version in this space the tab is not told. It asks for one, because without
+   * it each later holder would need a leader before its first local read.
+   */
+  changed(connection: Connection): void {
+    const change = {}
+    this.unconfirmed.add(change)
+    this.confirm([change], connection, 'local', timeoutMsDefault).catch(() => {})
+  }
+
+  /** A whole snapshot waits for the parts of commits across spaces. */
+  private async confirm(changes: readonly object[], connection: Connection, consistency: Level, timeoutMs: number) {
+    this.mark('seen', await this.versionAt(connection, { consistency, timeoutMs, isWhole: true }))
+    for (const change of changes) this.unconfirmed.delete(change)
+  }
+
+  private async versionAt(connection: Connection, options: Omit<CoreReadOptions, 'maxStalenessMs'>): Promise<string> {
+    const { name, version } = await connection.ask(this.name, 'snapshot', { ...options, maxStalenessMs: 0 })
+    connection.send(this.name, 'release', [name])
+    return version
   }
 
   /** The space was dropped, and its versions and sessions with it. */
@@ -194,24 +218,19 @@ export class TabSpace {
   }
 
   /**
-   * Resolves once the holder has applied what this tab knows. A restarted member may need its
-   * leader for that. Without one, only the tab's own writes are a reason to refuse local reads.
+   * Resolves once the holder has applied what this tab knows. It finds that in its log (SHOWN1),
+   * unless the holder before it ran 0.3. Then it needs its leader. Without one, only the tab's own
+   * writes are a reason to refuse local reads.
    * @param expectsLeader The holder has just started, so NO_QUORUM is a reason to try again.
    * @returns False if local reads go ahead though the holder may be behind.
    */
   async catchUp(connection: Connection, timeoutMs: number, expectsLeader: boolean): Promise<boolean> {
-    const versionAt = async (consistency: 'local' | 'linearizable'): Promise<string> => {
-      const options = { consistency, maxStalenessMs: 0, timeoutMs, isWhole: consistency === 'linearizable' }
-      const { name, version } = await connection.ask(this.name, 'snapshot', options)
-      connection.send(this.name, 'release', [name])
-      return version
-    }
-    const applied = await versionAt('local')
-    const { cluster, written, seen } = this.marks
+    const applied = await this.versionAt(connection, { consistency: 'local', timeoutMs, isWhole: false })
+    const { written = '', seen = '' } = this.marks.cluster === this.cluster() ? this.marks : {}
     let isCurrent = true
-    if (cluster === this.cluster() && (applied < written || applied < seen)) {
+    if (applied < written || applied < seen || this.unconfirmed.size > 0) {
       try {
-        await versionAt('linearizable')
+        await this.confirm([...this.unconfirmed], connection, 'linearizable', timeoutMs)
       } catch (error) {
         if (applied < written || expectsLeader || !isHarmonyError(error, 'NO_QUORUM')) throw error
         isCurrent = false

@@ -2,6 +2,7 @@
 import { HarmonyError } from '../base/errors.ts'
 import { type ClusterId, type GroupId, type Index, index, type Lsn, lsn, term } from '../base/ids.ts'
 import { repeat } from '../base/repeat.ts'
+import type { Done } from '../platform.ts'
 import type {
   Configuration,
   Entry,
@@ -77,20 +78,23 @@ export class GroupLog {
   private start: Lsn
   /**
    * A hard state that differs from the written one only in its commit index. It is written with the
-   * next record that has to be written anyway.
+   * next record that has to be written anyway, or by `storeCommit`.
    */
   private lazyHardState: HardState | undefined
+  /** The commit index that a restart finds at least, and the end of its record. */
+  private stored: { readonly commit: Index; readonly end: Lsn }
   /** The newest note lacks something that was written since. */
   private changed = true
   private copying = false
   /** Counts the appended entries, and the snapshots that replace the log. */
   private appends = 0
 
-  constructor(host: GroupLogHost, { group, positions, from }: RestoredGroup) {
+  constructor(host: GroupLogHost, { group, positions, from, log }: RestoredGroup) {
     this.host = host
     this.group = group
     this.positions = positions
     this.start = from
+    this.stored = { commit: log.hardState.commit, end: lsn(0) }
   }
 
   get from(): Lsn {
@@ -115,16 +119,35 @@ export class GroupLog {
     this.changed = false
   }
 
-  get hasUnwritten(): boolean {
-    return this.lazyHardState !== undefined
+  /** A power failure could take the commit index back. */
+  get hasUnsyncedCommit(): boolean {
+    return this.lazyHardState !== undefined || this.stored.end > this.host.wal.durableLsn
   }
 
-  /** Writes the commit index, so that a restart knows what was committed. */
-  writeHardState(isOptional = false): void {
+  /**
+   * Completes once a process that follows this one would find the entries up to `commit`, and know
+   * that they are committed. The noted hard state covers them. One call at a time.
+   */
+  storeCommit(commit: Index, done: Done): void {
+    if (commit <= this.stored.commit) return done(undefined)
+    this.writeHardState()
+    this.stored = { commit, end: this.host.wal.endLsn }
+    this.host.wal.write(done)
+  }
+
+  /**
+   * Writes the commit index, so that a restart knows what was committed.
+   * @param next The entries that are appended next. A crash may keep this record without them, so
+   *   it must not commit the entries that they replace.
+   */
+  writeHardState(isOptional = false, next?: readonly Entry[]): void {
     if (this.lazyHardState === undefined) return
+    const { term, vote, commit: known } = this.lazyHardState
+    const from = next?.[0]?.index
+    const commit = from !== undefined && from <= this.positions.lastIndex ? index(Math.min(known, from - 1)) : known
     this.changed = true
-    this.host.wal.append({ type: 'hardState', group: this.group, ...this.lazyHardState }, isOptional)
-    this.lazyHardState = undefined
+    this.host.wal.append({ type: 'hardState', group: this.group, term, vote, commit }, isOptional)
+    if (commit === known) this.lazyHardState = undefined
   }
 
   /** Replaces everything at or after the index of the first entry. */

@@ -6,6 +6,11 @@
  * Order of effects for each Ready (duties RAFT1 to RAFT4 in `raft/types.ts`): send what may be sent
  * at once, append to the log, apply; once the append is durable, send what waited for it.
  * Everything that arrives in one turn of the event loop shares one Ready and one sync.
+ *
+ * SHOWN1  A restart after a killed process applies at least what clients have seen here, without
+ *       any other peer. So the commit index is written to the log file before entries are applied.
+ *       An only member needs none, because all of its log is committed.
+ * SHOWN2  That write is synced with the next entry, or within `commitMarkEveryTicks`.
  */
 
 import { type HarmonyError, isHarmonyError } from '../base/errors.ts'
@@ -44,10 +49,7 @@ import { encodeOwnBody, type SessionId, stampBody, type WritesCommand } from './
 import type { PreparedTransactions } from './state-machine/prepared.ts'
 import type { Settlements } from './state-machine/settlements.ts'
 
-/**
- * How often a commit index is written on its own if no other record carries it to the log. A
- * restarted peer can show its data up to there before it meets the others.
- */
+/** How often a commit index is synced on its own if no entry follows it. */
 const commitMarkEveryTicks = 20
 const handOverMsMax = 1000
 
@@ -70,7 +72,7 @@ export class Replica {
   private readonly lease: Lease
   private readonly election: LoneElection
   private ticks = 0
-  /** When the commit index was last written on its own. */
+  /** When the commit index was last synced on its own. */
   private markedMs = Number.NEGATIVE_INFINITY
   private pumpScheduled = false
   private pumping = false
@@ -234,9 +236,9 @@ export class Replica {
     return clock.now() - this.markedMs >= commitMarkEveryTicks * tickMs
   }
 
-  /** A tick will write the commit index. */
+  /** A tick will sync the commit index. */
   private get owesCommitMark(): boolean {
-    return this.log.hasUnwritten && !this.election.leavesLogAsFound
+    return this.log.hasUnsyncedCommit && !this.election.leavesLogAsFound
   }
 
   /** Returns which peer has lost entries, if the message proves that one has. */
@@ -352,9 +354,14 @@ export class Replica {
     this.schedule()
   }
 
+  /** A snapshot counts only when it is durable (SHOWN1). */
+  hasApplied(through: Index): boolean {
+    return this.machine.applied >= through && !this.isReplaced
+  }
+
   /** Calls `run` once everything up to `through` is applied, or at once if it is. */
   whenApplied(through: Index, run: () => void): void {
-    if (this.machine.applied >= through) run()
+    if (this.hasApplied(through)) run()
     else this.waiters.add(through, run)
   }
 
@@ -472,7 +479,7 @@ export class Replica {
     if (ready.hardState !== undefined) this.log.note(ready.hardState)
     if (ready.append === undefined) return
     const isOptional = this.election.isAllThatHappened
-    this.log.writeHardState(isOptional)
+    this.log.writeHardState(isOptional, ready.entries)
     this.log.append(ready.entries, isOptional)
     if (isOptional) {
       this.election.appended()
@@ -497,6 +504,18 @@ export class Replica {
     // again.
     if (entries.length === 0 || this.isReplaced) return
     this.applying = true
+    if (this.raft.isAlone) return this.applyStored(entries)
+    this.log.storeCommit(entries[entries.length - 1]!.index, error => {
+      if (error !== undefined) return this.fail(error)
+      try {
+        this.applyStored(entries)
+      } catch (thrown) {
+        this.fail(thrown)
+      }
+    })
+  }
+
+  private applyStored(entries: readonly Entry[]): void {
     applyInOrder(this.machine, entries, {
       stopped: () => this.stopped,
       mayContinue: resume => this.host.checkpoints.mayApply(this.checkpointed, resume),

@@ -103,13 +103,6 @@ test('notes are written alone, synced to a phone, and deleted', async ({ app, ne
       await status(tab, 'Synced on 2 devices')
     }
     await showsPhoto(mobile)
-    // A device stores how far the log is committed with the next entry, or a moment later. This
-    // edit is that entry, so the reload below finds all notes without the laptop.
-    await mobile.press('Milk')
-    await fill(mobile, labelled('Text'), 'Two litres')
-    await mobile.press('Done')
-    await expect.poll(() => second.texts('.note span')).toContain('Two litres')
-    await shows(mobile, '.waits')
   })
 
   await test.step('the phone is alone', async () => {

@@ -31,6 +31,20 @@ export const logFileRules: readonly Rule<StorageHarness>[] = [
     },
   },
   {
+    id: 'LOG12',
+    title: 'what a log calls written survives a killed process without a sync',
+    needs: ['kill'],
+    async run(harness) {
+      const directory = await harness.open()
+      const log = await openLog(harness, directory)
+      await synced(harness, log)
+      log.append(pattern(3, 700))
+      if (!log.isWritten) await synced(harness, log)
+      const found = await openLog(harness, await harness.kill!(directory))
+      checkEqual(await read(harness, found, 0, 700), pattern(3, 700), 'after the kill')
+    },
+  },
+  {
     id: 'LOG11',
     title: 'a read uses the memory that it is given only if it answers at once',
     async run(harness) {

@@ -198,7 +198,7 @@ export const ofClusters: readonly NamedMutation[] = [
     name: 'terms and votes are not written',
     seed: 10,
     file: 'src/shard/replica.ts',
-    edits: [['this.log.writeHardState(isOptional)\n', '']],
+    edits: [['this.log.writeHardState(isOptional, ready.entries)\n', '']],
   },
   {
     name: 'every read is local',

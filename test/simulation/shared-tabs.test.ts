@@ -18,7 +18,7 @@ import {
   serveClient,
 } from '../../src/index.ts'
 import { MemoryCore, testClock } from '../conformance/memory-core.ts'
-import { browserWith, delay, room } from './shared-tabs-setup.ts'
+import { browserWith, delay, room, storeOf } from './shared-tabs-setup.ts'
 
 describe('when the holder ends', () => {
   test.each(['serializable', 'snapshot', 'read-committed'] as const)(
@@ -172,6 +172,8 @@ describe('a new holder that is behind, and has no leader', () => {
     const live = db.live(['k'], state => state.get('k'))
     const shown = new Promise(resolve => live.subscribe(value => value === 2 && resolve(value)))
     await run(live.ready)
+    // As a holder of 0.3, which shows a commit before it stores the commit index.
+    storeOf(browser.store).wal.write = done => done(undefined)
     await run(Promise.all([shown, (writer === 'the tab' ? db : others[0]!).put('k', 2)]))
     cluster.isolate('browser')
     browser.crashWorker('lost')

@@ -126,6 +126,10 @@ class NodeLogFile implements LogFile {
     return this.to
   }
 
+  get isWritten(): boolean {
+    return this.syncs.refusal() === undefined
+  }
+
   append(bytes: Uint8Array): void {
     const at = this.to
     const refusal = this.syncs.refusal()

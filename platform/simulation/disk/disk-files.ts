@@ -140,7 +140,7 @@ abstract class OpenFile {
     else this.idle.push(finish)
   }
 
-  private refusal(): HarmonyError | undefined {
+  protected refusal(): HarmonyError | undefined {
     return this.closed ? this.closedError() : this.death
   }
 
@@ -173,6 +173,10 @@ export class SimulatedLogFile extends OpenFile implements LogFile {
 
   get end(): number {
     return this.stored.current.end
+  }
+
+  get isWritten(): boolean {
+    return this.owned && this.refusal() === undefined
   }
 
   append(bytes: Uint8Array): void {

@@ -58,7 +58,7 @@ export interface ClientsHost {
   send(to: PeerId, message: PeerMessage): void
   /** Undefined while the peer starts a new history. */
   replica(): Replica | undefined
-  /** Local reads wait for this index. Undefined until the first catch-up. */
+  /** Local reads wait for this index. Undefined: for the first catch-up. */
   localFrom(): Index | undefined
   /** Why every operation is refused (the peer is closed, or an error stopped it). */
   unusable(): HarmonyError | undefined
@@ -104,6 +104,8 @@ export class Clients {
   private readonly deadlines: PreparedDeadlines
   /** Calls that wait for the replay of the log, or search it, and until when. */
   private readonly locals = new Map<Done, number>()
+  /** Local reads that wait for the first catch-up, or until they need none (SHOWN3). */
+  private readonly early = new Set<Done>()
 
   constructor(host: ClientsHost) {
     this.host = host
@@ -286,7 +288,7 @@ export class Clients {
   get localReady(): boolean {
     const from = this.host.localFrom()
     const replica = this.host.replica()
-    return this.host.unusable() === undefined && from !== undefined && replica !== undefined && replica.applied >= from
+    return this.host.unusable() === undefined && from !== undefined && replica?.hasApplied(from) === true
   }
 
   /**
@@ -436,6 +438,7 @@ export class Clients {
     this.writes.tick()
     this.reads.tick()
     if (this.locals.size > 0) this.expireLocals()
+    if (this.early.size > 0 && this.localReady) for (const pass of [...this.early]) pass(undefined)
     this.watchers.tick()
     this.locks.tick()
     this.deadlines.tick()
@@ -477,11 +480,19 @@ export class Clients {
   }
 
   private awaitLocal(replica: Replica, from: Index, timeoutMs: number, done: Done): void {
-    if (replica.applied >= from) return done(undefined)
+    if (replica.hasApplied(from)) return done(undefined)
     this.locals.set(done, this.host.clock.now() + timeoutMs)
     replica.whenApplied(from, () => {
       if (this.locals.delete(done)) done(undefined)
     })
+  }
+
+  private awaitCatchUp(timeoutMs: number, done: Done): void {
+    const end: Done = error => {
+      if (this.early.delete(end)) done(error)
+    }
+    this.early.add(end)
+    this.barrier({ consistency: 'linearizable' }, timeoutMs, end)
   }
 
   private expireLocals(): void {
@@ -502,6 +513,7 @@ export class Clients {
       const from = this.host.localFrom()
       const replica = this.host.replica()
       if (from !== undefined && replica !== undefined) return this.awaitLocal(replica, from, timeoutMs, done)
+      return this.awaitCatchUp(timeoutMs, done)
     }
     if (this.isPassed({ consistency: 'linearizable' })) return done(undefined)
     const refusal = this.host.refusal()

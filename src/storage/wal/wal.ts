@@ -7,9 +7,9 @@
  * WAL1  `flush` completes without an error once everything appended before the call is durable.
  *       Flushes complete in the order of their calls, possibly before `flush` returns.
  * WAL2  Group commit: one sync runs at a time. Records appended meanwhile stay in memory and go to
- *       the log file in one piece, with the next sync. So a record on disk whose durable LSN is x
- *       proves that all bytes before x were synced. Where a sync blocks the thread, it starts only
- *       after the events that are ready have been handled.
+ *       the log file in one piece, with the next sync or `write`. A record on disk whose durable
+ *       LSN is x proves that all bytes before x were synced. Where a sync blocks the thread, it
+ *       starts only after the events that are ready have been handled.
  * WAL3  After a failed sync the log is dead: every flush and read completes with that error, and
  *       appends are dropped. The owner treats it as its own crash. Nothing is retried.
  * WAL4  Replay yields a prefix of what was appended that includes everything whose flush completed,
@@ -18,6 +18,8 @@
  *       never another record.
  * WAL6  A log that is proven to be durable to its end is opened without a write. What opening does
  *       for any other log then precedes the first sync.
+ * WAL7  `write` completes without an error once everything appended before the call survives the
+ *       end of the process. It syncs only if the log file needs that (LOG12).
  *
  * The owner limits what is buffered here: it checks `bufferedBytes` before it accepts more work.
  */
@@ -200,6 +202,15 @@ export class Wal {
     this.pump()
   }
 
+  /** WAL7 */
+  write(done: Done): void {
+    const { log } = this
+    if (this.settle !== undefined || this.death !== undefined || this.closing || !log.isWritten) return this.flush(done)
+    this.handOver()
+    if (log.isWritten) done(undefined)
+    else this.flush(done)
+  }
+
   /**
    * Completes before it returns for records that are still buffered. Reads may complete in any
    * order.
@@ -312,25 +323,26 @@ export class Wal {
   private startSync(): void {
     const { settle } = this
     this.syncing = true
-    if (settle !== undefined) {
-      this.settle = undefined
-      return settle(error => this.synced(this.durable, error))
-    }
-    if (this.pending.length > 0) {
-      const batch = this.log.copies ? this.pending.peek() : this.pending.finish()
-      assert(this.log.end === this.handed, 'the log file has another writer')
-      sealRecords(batch, this.durableLsn, this.cipher)
-      this.log.append(batch)
-      this.pending.reset()
-      this.handed += batch.length
-    }
+    if (settle !== undefined) return settle(error => this.synced(this.durable, error))
+    this.handOver()
     const through = this.handed
     this.dropping = false
     this.counts.syncs++
     this.log.sync(error => this.synced(through, error))
   }
 
+  private handOver(): void {
+    if (this.pending.length === 0) return
+    const batch = this.log.copies ? this.pending.peek() : this.pending.finish()
+    assert(this.log.end === this.handed, 'the log file has another writer')
+    sealRecords(batch, this.durableLsn, this.cipher)
+    this.log.append(batch)
+    this.pending.reset()
+    this.handed += batch.length
+  }
+
   private synced(through: number, error: HarmonyError | undefined): void {
+    this.settle = undefined
     this.syncing = false
     if (error === undefined) this.durable = through
     else {

@@ -165,6 +165,11 @@ class OpfsLogFile implements LogFile {
     return this.to
   }
 
+  /** Opening discards a file without a head, which only a sync writes. */
+  get isWritten(): boolean {
+    return this.refusal() === undefined && this.last.headWritten
+  }
+
   append(bytes: Uint8Array): void {
     const refusal = this.refusal()
     if (refusal?.code === 'CLOSED') return
