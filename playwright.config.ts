@@ -3,11 +3,20 @@
  */
 import { defineConfig } from '@playwright/test'
 import { chromiumAdvice, findChromium } from './test/browser/find-chromium.mjs'
+import { filesOf } from './test/selection.mjs'
 
 const executablePath = findChromium()
 if (executablePath === undefined) throw new Error(chromiumAdvice)
 
 const isDeep = process.env.DEEP === '1'
+
+/** The files that `npm test` has selected. Null if Playwright was started by itself. */
+const selected: { project: string; path: string }[] | null = JSON.parse(process.env.HARMONYDB_TEST_FILES ?? 'null')
+
+function project(name: string) {
+  const paths = selected?.filter(file => file.project === name).map(({ path }) => path) ?? filesOf(name)
+  return { name, testMatch: paths.map(path => `**/test/${path}`), outputDir: `test-results/${name}` }
+}
 
 /**
  * These projects use Playwright's runner, and the driver in `test/engines/driver`. Each has one
@@ -15,11 +24,9 @@ const isDeep = process.env.DEEP === '1'
  * @param byDefault What it runs without `--deep`.
  */
 const inEngine = (name: string, byDefault: { grep: RegExp } | { grepInvert: RegExp }) => ({
-  name,
+  ...project(name),
   testDir: 'test/engines',
-  outputDir: `test-results/${name}`,
   workers: 1,
-  ...(name !== 'firefox' && { testIgnore: '**/room.spec.ts' }),
   ...(!isDeep && byDefault),
 })
 
@@ -35,9 +42,9 @@ export default defineConfig({
   reporter: 'list',
   projects: [
     // These tests wait more than they compute, so two workers can run them (`--workers 2`).
-    { name: 'browser', testIgnore: '**/demo-*.spec.ts', outputDir: 'test-results/browser' },
+    project('browser'),
     // These tests open up to ten tabs, so they run one after the other.
-    { name: 'demo', testMatch: '**/demo-*.spec.ts', outputDir: 'test-results/demo', workers: 1 },
+    { ...project('demo'), workers: 1 },
     // `@limits` marks tests of time limits, which are the same in every engine. `@webkit` and
     // `@chromium` mark what only that engine provokes.
     inEngine('firefox', { grepInvert: /@limits|@webkit|@chromium/ }),

@@ -1,6 +1,6 @@
 /**
- * `npm test`: runs all tests from a fresh clone, with only Node and npm. It is plain JavaScript and
- * imports no packages, because it installs them.
+ * `npm test`: runs the tests from a fresh clone, with only Node and npm. It is plain JavaScript and
+ * imports no packages, because it installs them. `plan.mjs` has its options.
  *
  * Two parts run at the same time, because most tests spend their time waiting. Nothing is retried.
  * Each part prints its output and its duration when it ends, and the test runner's own report says
@@ -8,125 +8,102 @@
  * repeated at the end, where a truncated log still has them. The last line is the total.
  */
 import { spawn } from 'node:child_process'
-import { mkdirSync, rmSync } from 'node:fs'
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { installPackages } from '../scripts/install-packages.mjs'
 import { chromiumAdvice, findChromium, installChromium } from './browser/find-chromium.mjs'
+import { help, planOf } from './plan.mjs'
+import { readProgress } from './progress.mjs'
 import { countPlaywright, countVitest, none, oneFailure, readReport } from './reports.mjs'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const reports = join(root, 'test-results', 'reports')
 
 const lanesMax = 2
+const progressEveryMs = 15_000
+const slowestShown = 10
 
-const vitest =
-  (project, ...more) =>
-  reportPath => ({
-    command: bin('vitest/vitest.mjs'),
-    args: [
-      ...['run', '--project', project, ...more],
-      ...['--reporter=dot', '--reporter=json', `--outputFile.json=${reportPath}`],
-    ],
-    count: countVitest,
-  })
+const bin = path => join(root, 'node_modules', path)
+const reportOf = ({ name }) => join(reports, `${name}.json`)
+const progressOf = ({ name }) => join(reports, `${name}.progress.jsonl`)
+const reporter = './test/progress.mjs'
 
-const playwright = (projects, workers) => reportPath => ({
-  command: bin('@playwright/test/cli.js'),
-  args: ['test', ...projects.map(name => `--project=${name}`), '--workers', String(workers), '--reporter=dot,json'],
-  env: { PLAYWRIGHT_JSON_OUTPUT_NAME: reportPath },
+const vitest = part => ({
+  command: [
+    ...['vitest/vitest.mjs', 'run', '--project', part.vitest, ...part.files.map(({ path }) => `test/${path}`)],
+    ...['--reporter=dot', '--reporter=json', `--reporter=${reporter}`, `--outputFile.json=${reportOf(part)}`],
+  ],
+  env: part.env,
+  count: countVitest,
+})
+
+/** Its configuration gets the files, because those on a command line count for all projects. */
+const playwright = part => ({
+  command: [
+    ...['@playwright/test/cli.js', 'test', ...part.playwright.map(name => `--project=${name}`)],
+    ...['--workers=2', '--pass-with-no-tests', `--reporter=dot,json,${reporter}`],
+  ],
+  env: { PLAYWRIGHT_JSON_OUTPUT_NAME: reportOf(part), HARMONYDB_TEST_FILES: JSON.stringify(part.files) },
   count: countPlaywright,
 })
 
-/**
- * The longest parts come first, so that both lanes end at about the same time. But `demo` waits for
- * `browser`, because both have many tabs, which wait more than they compute. A part without `count`
- * counts as one test.
- */
-const parts = {
-  build: () => ({ command: bin('tsup/dist/cli-default.js'), args: [] }),
-  page: () => ({ command: bin('vite/bin/vite.js'), args: ['build', 'demo', '--logLevel', 'warn'] }),
-  simulation: vitest('simulation'),
-  browser: playwright(['browser'], 2),
-  node: vitest('node'),
-  demo: playwright(['demo'], 1),
-  engines: playwright(['firefox', 'webkit', 'chromium'], 2),
-  apps: playwright(['apps-firefox', 'apps-chromium'], 2),
-  package: vitest('package'),
-  unit: vitest('unit'),
-  conformance: vitest('conformance'),
-  tidy: vitest('tidy'),
-  types: () => ({ command: bin('typescript-native/bin/tsc'), args: ['-b'] }),
-  lint: () => ({ command: bin('@biomejs/biome/bin/biome'), args: ['check', '--error-on-warnings', '.'] }),
-  seeds: reportPath => ({
-    ...vitest('simulation', 'test/simulation/cluster.test.ts')(reportPath),
-    env: { SEEDS: '10' },
-  }),
-}
-
-/** The builds in dist/ that these parts use. */
-const needed = {
-  page: ['build'],
-  node: ['build'],
-  package: ['build'],
-  browser: ['build', 'page'],
-  demo: ['build', 'page'],
-  engines: ['build'],
-  apps: ['build'],
-}
-
-const quickParts = ['types', 'lint', 'tidy', 'unit', 'conformance', 'seeds']
-/** `seeds` is left out because `simulation` contains it. */
-const allParts = Object.keys(parts).filter(part => part !== 'seeds')
-
-const help = `npm test -- [options]
-
-  --quick       run types, lint, tidy rules, unit and conformance tests and a few simulated
-                seeds, in less than three minutes
-  --only PART   run one part and the builds that it needs; repeatable. Parts:
-                ${allParts.join(', ')}
-  --deep        run longer, with new seeds for property tests (or set DEEP=1)
-  --help        show this help
-
-The last line is "N passed, N failed", followed by ", N skipped" if tests were skipped.
-Browsers are searched in the usual places; CHROMIUM_PATH, FIREFOX_PATH and WEBKIT_PATH name others.
-The tests in Firefox and WebKit are skipped where these are not installed.`
-
-function bin(path) {
-  return join(root, 'node_modules', path)
-}
-
 async function main() {
-  const chosen = parseArguments(process.argv.slice(2))
+  const { options, wanted, parts } = readPlan()
+  if (options.help) return console.log(help)
+  if (options.list) return console.log(parts.flatMap(listOf).join('\n'))
+  if (options.deep) process.env.DEEP = '1'
   const begunMs = performance.now()
   installPackages()
-  if (chosen.some(part => ['browser', 'demo', 'engines', 'apps', 'package'].includes(part))) provideChromium()
+  if (parts.some(part => part.playwright || part.name === 'package')) provideChromium()
   rmSync(reports, { recursive: true, force: true })
   mkdirSync(reports, { recursive: true })
-  const counts = await runAll(chosen)
+  const counts = await runAll(parts, begunMs)
+  showSlowest(parts)
   const total = { passed: 0, failed: 0, skipped: 0 }
   for (const { counted } of counts.values()) for (const key of Object.keys(total)) total[key] += counted[key]
   for (const [part, { counted }] of counts)
     for (const failure of counted.failures) console.log(`\nfailed in ${part}: ${failure}`)
   console.log(`\n${[...counts.values()].map(({ line }) => line).join('\n')}\n${'all'.padEnd(12)} ${seconds(begunMs)}\n`)
+  if (!wanted.tiers.includes('extended')) console.log('npm test -- --extended runs the other tests.\n')
   console.log(summary(total))
   process.exitCode = total.failed === 0 && total.passed > 0 ? 0 : 1
 }
 
-function parseArguments(args) {
-  const only = []
-  while (args.length > 0) {
-    const [argument, value] = [args.shift(), args[0]]
-    if (argument === '--help' || argument === '-h') end(help, 0)
-    else if (argument === '--deep') process.env.DEEP = '1'
-    else if (argument === '--quick') only.push(...quickParts)
-    else if (argument === '--only' && value !== undefined && Object.hasOwn(parts, value)) only.push(args.shift())
-    else end(`${argument === '--only' ? `unknown part ${value}` : `unknown option ${argument}`}\n\n${help}`, 2)
+function readPlan() {
+  try {
+    return planOf([...(process.env.DEEP === '1' ? ['--deep'] : []), ...process.argv.slice(2)])
+  } catch (error) {
+    return end(`${error.message}\n\n${help}`, 2)
   }
-  if (only.length === 0) return allParts
-  const wanted = new Set(only.flatMap(part => [...(needed[part] ?? []), part]))
-  return Object.keys(parts).filter(part => wanted.has(part))
+}
+
+const listOf = ({ name, command, files }) =>
+  command ? [name] : files.map(({ project, path }) => `${project.padEnd(14)} test/${path}`)
+
+function showSlowest(parts) {
+  const files = parts.flatMap(part => readProgress(progressOf(part)).files).sort((a, b) => b.ms - a.ms)
+  const lines = files.map(({ name, ms }) => `${(ms / 1000).toFixed(1).padStart(7)} s  ${name}`)
+  if (lines.length === 0) return
+  writeFileSync(join(reports, 'durations.txt'), `${lines.join('\n')}\n`)
+  console.log('\nThe slowest files (test-results/reports/durations.txt has all):')
+  console.log(lines.slice(0, slowestShown).join('\n'))
+}
+
+/** Prints whole lines, which a log shows as a terminal does. Returns the function that stops. */
+function showProgress(part, begunMs, isAlone) {
+  let failuresShown = 0
+  const timer = setInterval(() => {
+    const { filesInAll, files, passed, failed } = readProgress(progressOf(part))
+    const counted = summary({ passed: passed.length, failed: failed.length })
+    const state = filesInAll === undefined ? 'running' : `${files.length} of ${filesInAll} files, ${counted}`
+    // A part that runs alone is in the middle of its line of dots.
+    console.log(`${isAlone ? '\n' : ''}-- ${seconds(begunMs).padStart(8)}  ${part.name}: ${state}`)
+    for (const { name } of failed.slice(failuresShown)) console.log(`   failed: ${name}`)
+    failuresShown = failed.length
+  }, progressEveryMs)
+  return () => clearInterval(timer)
 }
 
 function end(text, status) {
@@ -142,10 +119,10 @@ function provideChromium() {
 }
 
 /** Each lane takes the next part whose builds are done, until no part is left. */
-async function runAll(chosen) {
+async function runAll(chosen, begunMs) {
   const waiting = [...chosen]
   const counts = new Map()
-  const isReady = part => (needed[part] ?? []).every(build => counts.has(build))
+  const isReady = part => part.needs.every(build => counts.has(build))
   const lanes = Math.min(lanesMax, availableParallelism(), chosen.length)
   let wake = []
   const lane = async () => {
@@ -157,10 +134,12 @@ async function runAll(chosen) {
       }
       const [part] = waiting.splice(at, 1)
       const partBegunMs = performance.now()
-      console.log(`== ${part} started`)
+      console.log(`== ${part.name} started (part ${chosen.length - waiting.length} of ${chosen.length})`)
+      const stopProgress = showProgress(part, begunMs, lanes === 1)
       const counted = await runPart(part, lanes === 1)
-      const line = `${part.padEnd(12)} ${seconds(partBegunMs).padStart(7)}  ${summary(counted)}`
-      counts.set(part, { counted, line })
+      stopProgress()
+      const line = `${part.name.padEnd(12)} ${seconds(partBegunMs).padStart(7)}  ${summary(counted)}`
+      counts.set(part.name, { counted, line })
       console.log(`== ${line}`)
       for (const resolve of wake.splice(0)) resolve()
       wake = []
@@ -171,15 +150,20 @@ async function runAll(chosen) {
 }
 
 async function runPart(part, isAlone) {
-  const reportPath = join(reports, `${part}.json`)
-  const { command, args, env = {}, count } = parts[part](reportPath)
-  const { status, output } = await run(command, args, env, isAlone)
+  const { command, env, count } = part.vitest ? vitest(part) : part.playwright ? playwright(part) : part
+  const [program, ...args] = command
+  const variables = { ...env, HARMONYDB_TEST_PROGRESS: progressOf(part) }
+  const { status, output } = await run(bin(program), args, variables, isAlone)
   if (count === undefined) return status === 0 ? { ...none, passed: 1 } : oneFailure(`ended with status ${status}`)
-  const counted = readReport(reportPath, count)
+  const counted = readReport(reportOf(part), count)
   // A file that cannot be loaded, an error outside any test, or a crashed runner: no test has
   // failed, but the part has.
   if (status !== 0 && counted.failed === 0)
     return { ...oneFailure(`ended with status ${status}${hangNotice(output)}`), passed: counted.passed }
+  // Vitest silently leaves out a named file that its configuration does not include.
+  const { filesInAll } = readProgress(progressOf(part))
+  if (status === 0 && part.vitest && filesInAll !== part.files.length)
+    return { ...oneFailure(`ran ${filesInAll} files, but ${part.files.length} were selected`), passed: counted.passed }
   return counted
 }
 
@@ -199,7 +183,7 @@ function inherited() {
 const running = new Set()
 
 /** Every part prints a sign for each test, so one that is silent for longer hangs. */
-const silentMsMax = (process.env.DEEP === '1' ? 120 : 10) * 60_000
+const silentMsMax = () => (process.env.DEEP === '1' ? 120 : 10) * 60_000
 
 /**
  * Runs a command, and ends it if it hangs. Its output is printed when it ends, or at once if no
@@ -217,11 +201,11 @@ function run(command, args, env, isAlone) {
     running.add(child)
     const output = []
     const end = () => {
-      console.error(`${command} printed nothing for ${silentMsMax / 60_000} minutes and was stopped`)
+      console.error(`${command} printed nothing for ${silentMsMax() / 60_000} minutes and was stopped`)
       child.kill('SIGTERM')
       setTimeout(() => child.kill('SIGKILL'), 5_000).unref()
     }
-    const timer = isWatched ? undefined : setTimeout(end, silentMsMax)
+    const timer = isWatched ? undefined : setTimeout(end, silentMsMax())
     for (const stream of [child.stdout, child.stderr])
       stream?.on('data', piece => {
         timer?.refresh()

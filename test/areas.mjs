@@ -1,0 +1,38 @@
+/**
+ * The features for `npm test -- --area NAME`. A test file belongs to an area if a word of its path
+ * below `test/` begins with one of the terms, which are regular expressions. A file may be in
+ * several areas, or in none.
+ * @type {Record<string, string>}
+ */
+export const areas = {
+  api: 'database conformance/ways browser/ways rpc open peek blobs fuzz/keys values unit/base first-results',
+  backups: 'backup import restore csv',
+  bench: 'bench',
+  cells: 'cell trunk',
+  cli: 'cli\\b command-line control serve\\b',
+  cluster: `cluster life/ lives membership adopt join comebacks successors survivors divergence discarded old-copies
+    lone-peer lost-disks damaged-member quiescence reach unreachable suspended servers`,
+  collections: 'collections document queries totals words migration',
+  demo: 'demo',
+  drafts: 'draft offline simulation/rules apps/notes engines/shared-tabs node/members',
+  encryption: 'encrypt',
+  examples: 'apps/ examples guide manual booking',
+  guests: 'guest rules call-',
+  hosts: 'host(?!ile) cell room-changes deploy key-server',
+  integrations: 'bindings devtools vite node/level keyv hot-update',
+  live: 'live\\b watch bindings first-results conformance/queries',
+  members: 'members\\b member- simulation/copies golden/copy households',
+  network: 'mesh rtc webrtc signaling nostr tcp relay routers endpoint meeting frames messages slow-lines',
+  package: 'package built-worker runtimes',
+  presence: 'presence',
+  raft: 'raft shard snapshot pitfalls membership simulation/cluster simulation/mutations quiescence',
+  releases: 'released levels level-2 upgrade',
+  rooms: 'room merge\\b share\\b sharing link\\b join',
+  simulator: 'unit/simulation plans trace own-tests simulation/platform simulation/faults simulate workloads',
+  spaces: 'spaces space-clients database-space groups commit\\b',
+  storage: 'storage store\\b opfs crash damage disk log- recover deleting databases checkpoints history past',
+  tabs: 'tab\\b tabs slots adopt reloads',
+  threads: 'threads readers writers shared-reader shared-writer parallel-batch',
+  timers: 'timers',
+  transactions: 'transaction locks commit\\b prepared bank across-spaces additions contended checkers',
+}

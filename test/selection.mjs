@@ -1,0 +1,67 @@
+/**
+ * Finds the test files of each project of Vitest and Playwright, and selects them by tier
+ * (`tiers.mjs`) and by area (`areas.mjs`).
+ */
+import { readdirSync } from 'node:fs'
+import { sep } from 'node:path'
+import { areas } from './areas.mjs'
+import { split } from './tiers.mjs'
+
+/**
+ * The paths below `test/` that each project runs. The group is the file's name in `tiers.mjs`.
+ * @type {Record<string, RegExp>}
+ */
+const paths = {
+  tidy: /^tidy\/(.+)\.test\.ts$/,
+  unit: /^(?:unit\/|(?=golden\/|fuzz\/))(.+)\.test\.ts$/,
+  conformance: /^conformance\/(.+)\.test\.ts$/,
+  simulation: /^simulation\/(.+)\.test\.ts$/,
+  node: /^node\/(.+)\.test\.ts$/,
+  package: /^package\/(.+)\.test\.ts$/,
+  browser: /^browser\/(?!demo-)(.+)\.spec\.ts$/,
+  demo: /^browser\/(demo-.+)\.spec\.ts$/,
+  firefox: /^engines\/(.+)\.spec\.ts$/,
+  // `room.spec.ts` starts the other engines itself.
+  webkit: /^engines\/(?!room\.)(.+)\.spec\.ts$/,
+  chromium: /^engines\/(?!room\.)(.+)\.spec\.ts$/,
+  'apps-firefox': /^apps\/(.+)\.spec\.ts$/,
+  'apps-chromium': /^apps\/(.+)\.spec\.ts$/,
+}
+
+export const projects = Object.keys(paths)
+
+export const tiers = ['basic', 'extended']
+
+/** Every test file, as a path below `test/`. */
+export const testFiles = readdirSync(import.meta.dirname, { recursive: true, encoding: 'utf8' })
+  .map(path => path.replaceAll(sep, '/'))
+  .filter(path => /\.(test|spec)\.[cm]?[jt]sx?$/.test(path) && !path.includes('node_modules/'))
+  .sort()
+
+/** @param {string} list */
+export const wordsOf = list => list.match(/\S+/g) ?? []
+
+/** Whether a pattern of `tiers.mjs` names this file of the project. */
+export const isNamedBy = (pattern, project, path) =>
+  new RegExp(`^${pattern.replaceAll('*', '.*')}$`).test(paths[project].exec(path)[1])
+
+/** Whether a word of the path begins with this term of `areas.mjs`. */
+export const hasTerm = (term, path) => new RegExp(`\\b${term}`).test(path)
+
+function tierOf(project, path) {
+  const { basic, extended = '' } = split[project] ?? {}
+  const isIn = list => wordsOf(list).some(pattern => isNamedBy(pattern, project, path))
+  return (basic === undefined ? !isIn(extended) : isIn(basic)) ? 'basic' : 'extended'
+}
+
+/**
+ * The files of a project that are in one of the wanted tiers and in one of the wanted areas.
+ * @param {string} project
+ * @param {{ tiers?: readonly string[], areas?: readonly string[] }} wanted Without areas: any file.
+ */
+export function filesOf(project, wanted = {}, among = testFiles) {
+  const terms = (wanted.areas ?? []).flatMap(area => wordsOf(areas[area]))
+  return among
+    .filter(path => paths[project].test(path) && (wanted.tiers ?? tiers).includes(tierOf(project, path)))
+    .filter(path => terms.length === 0 || terms.some(term => hasTerm(term, path)))
+}

@@ -1,0 +1,34 @@
+/**
+ * Which test files `npm test` runs (the basic tier), and which need `npm test -- --extended`.
+ * The basic tier tries every layer in about eight minutes on two cores.
+ *
+ * A project lists the files of one tier. All its other files, and so the new ones, are in the other
+ * tier. A project that is not listed is basic. A name is the path below the project's folder,
+ * without `.test.ts` or `.spec.ts`, and `*` stands for any text.
+ * @type {Record<string, { basic?: string, extended?: string }>}
+ */
+export const split = {
+  simulation: {
+    extended: `
+      *mutations across-spaces additions adoption backup backup-* cell cell-* cluster-second comebacks
+      commit-kills crash-points damaged-* endurance full-disk groups host-kills host-timers hostile-relay
+      imports levels lives lost-* merge moving-adopters old-* prepared-spaces quiescence reach reloads
+      room-changes rules servers shared-tabs-writes slow-* snapshot-* spaces successors survivors
+      suspended tab-* tabs timers totals trace unreachable upgrades watches`,
+  },
+  node: {
+    extended: `
+      bench cell cli-bench cli-host* cli-input cli-output cli-past cli-rooms cli-simulate cli-workloads
+      damage deploy event-loop full-disk guest-attack guest-memory held-states host-backup* hosted-heap
+      log-* *memory open-cost pool-writers released-peers released-upgrade routers/* rtc rtc-adoption
+      rtc-own-stack runtimes serve-app-errors signaling-attack threads vite writers`,
+  },
+  package: { extended: 'bundlers examples git-url linked' },
+  browser: { basic: 'built-worker drafts hosted live open' },
+  demo: { basic: 'demo-bank' },
+  chromium: { basic: 'blobs members tabs' },
+  'apps-chromium': { basic: 'notes' },
+  firefox: { basic: '' },
+  webkit: { basic: '' },
+  'apps-firefox': { basic: '' },
+}
