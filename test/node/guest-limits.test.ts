@@ -68,6 +68,24 @@ describe('a user', () => {
     await watch(second)
   })
 
+  it.each<[keyof GuestLimits, Partial<GuestLimits>, (db: Database, i: number) => Promise<unknown>]>([
+    ['watches', { watches: 3 }, (db, i) => db.watch({ prefix: ['w', i] }).next()],
+    ['bytesPerSecond', { bytesPerSecond: 0.01, bytesBurst: 8_000 }, (db, i) => db.get(['a', i])],
+    ['writesPerSecond', { writesPerSecond: 0.01, writesBurst: 3 }, (db, i) => db.put(['b', i], 1)],
+    ['bytesPerDay', { bytesPerDay: 11_000 }, (db, i) => db.put(['b', i], text)],
+  ])('keeps to %s with requests that come at once', async (name, limits, use) => {
+    await start(limits)
+    const numbers = [0, 1, 2, 3, 4]
+    for (const i of numbers) await host.db.put(['a', i], text)
+    const devices = [await user('ada'), await user('ada')]
+    const watched = numbers.map(i => ({ type: 'put' as const, key: ['w', i, 0], value: 1 }))
+    const writing = setInterval(() => void host.db.batch(watched).catch(() => {}), 20)
+    const outcomes = await Promise.allSettled(devices.flatMap(db => numbers.map(i => use(db, i))))
+    clearInterval(writing)
+    const refusals = outcomes.flatMap(outcome => (outcome.status === 'rejected' ? [outcome.reason] : []))
+    expect(refusals).toMatchObject(Array(7).fill(over(name)))
+  })
+
   it('shares its snapshots, and hears of that limit before its call times out', async () => {
     await start({ snapshots: 1, snapshotMs: 60_000 })
     const [first, second] = [await user('ada'), await user('ada')]

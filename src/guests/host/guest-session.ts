@@ -351,7 +351,7 @@ export class GuestSession implements Inside {
         return this.reads.hold(request)
       case 'watch':
         await rights.allow(request)
-        return { type: 'watching', ...(await this.watches.start(request.ranges, request.since, rights)) }
+        return this.watch(request, rights)
       case 'write':
       case 'call':
         return this.writes!.write(request)
@@ -369,6 +369,20 @@ export class GuestSession implements Inside {
     }
   }
 
+  /** Nothing may wait between the check of the limit and `start`, which counts the watch. */
+  private async watch({ ranges, since }: Executed & { readonly type: 'watch' }, rights: RightsWatch): Promise<Answer> {
+    const { watches } = this.host.limits
+    if (this.allowance!.held('watches') >= watches)
+      throw overLimit('watches', `a guest has at most ${watches} watches at a time`)
+    return { type: 'watching', ...(await this.watches.start(ranges, since, rights)) }
+  }
+
+  private bytesOverload(): ForGuest | undefined {
+    const { core, limits } = this.host
+    if (this.allowance!.sent.waitMs(core.clock.now()) === 0) return undefined
+    return overLimit('bytesPerSecond', `a guest receives ${limits.bytesPerSecond} bytes a second`)
+  }
+
   private writeOverload(nowMs: number): ForGuest | undefined {
     const { writesPerSecond, writesBurst } = this.host.limits
     return this.allowance!.writes.take(nowMs)
@@ -378,7 +392,7 @@ export class GuestSession implements Inside {
 
   private overload(request: GuestRequest, nowMs: number): ForGuest | undefined {
     const { limits, memory } = this.host
-    const { requestsPerSecond, requestsBurst, bytesPerSecond, memoryBytes, watches } = limits
+    const { requestsPerSecond, requestsBurst, memoryBytes } = limits
     const allowance = this.allowance!
     const lookups = lookupsOf(request)
     if (lookups > lookupsMax)
@@ -391,11 +405,10 @@ export class GuestSession implements Inside {
     allowance.requests.spend(nowMs, Math.floor(lookups / lookupsPerRequest))
     if (allowance.held('requests') >= requestsBurst)
       return overLimit('requestsBurst', `a guest has at most ${requestsBurst} requests at a time`)
-    if (request.type === 'watch' && allowance.held('watches') >= watches)
-      return overLimit('watches', `a guest has at most ${watches} watches at a time`)
-    if (allowance.sent.waitMs(nowMs) > 0)
-      return overLimit('bytesPerSecond', `a guest receives ${bytesPerSecond} bytes a second`)
-    return memory.bytes > memoryBytes ? overLimit('memoryBytes', 'the host is busy with other guests') : undefined
+    return (
+      this.bytesOverload() ??
+      (memory.bytes > memoryBytes ? overLimit('memoryBytes', 'the host is busy with other guests') : undefined)
+    )
   }
 
   private answerWith(number: number, answer: Promise<Answer>): void {
@@ -416,7 +429,12 @@ export class GuestSession implements Inside {
   private answer(number: number, given: Answer): void {
     // Guests of version 1 close the connection at a field that they do not know.
     const answer = given.type === 'error' && this.entrant.version < 2 ? { ...given, refusedBy: undefined } : given
-    const send = (): void => this.send({ type: 'answer', number, answer })
+    const send = (): void => {
+      // Reads that came at once have all passed the limit before the first answer was counted.
+      const refusal = answer.type === 'entries' || answer.type === 'page' ? this.bytesOverload() : undefined
+      if (refusal === undefined) this.send({ type: 'answer', number, answer })
+      else this.answer(number, errorAnswer(refusal, this.host.report))
+    }
     if (withData.has(answer.type)) this.unlessExcluded(send)
     else send()
   }
