@@ -1,6 +1,7 @@
 /** Documents as commits have changed them: decoded once for all live results that show them. */
 import { keyText } from '../base/key-map.ts'
 import type { CoreOp } from '../database/core.ts'
+import { originalDocuments } from '../database/equal-results.ts'
 import type { Definition } from './definitions.ts'
 import { type Fields, prefixBytes } from './layout.ts'
 import type { QueryPlan } from './query.ts'
@@ -68,7 +69,7 @@ export class ChangedDocuments {
 
   remember(document: Fields, at: number): Fields {
     this.known().set(document, at)
-    return document
+    return originalDocuments.record(document)
   }
 
   /** The versions known in the present lineage. In another one, they name other documents. */

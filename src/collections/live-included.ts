@@ -7,7 +7,7 @@ import { concatBytes } from '../base/bytes.ts'
 import { keyText } from '../base/key-map.ts'
 import type { CoreOp, Data } from '../database/core.ts'
 import type { EntryReader } from '../database/entries.ts'
-import { isEqual, markDrafted } from '../database/equal-results.ts'
+import { markDrafted, originalDocuments } from '../database/equal-results.ts'
 import type { LiveEffect } from '../database/live-result.ts'
 import type { Definition } from './definitions.ts'
 import type { Included, Named } from './include.ts'
@@ -54,14 +54,14 @@ export class LiveIncluded {
       const document = await documentOf(entry, target)
       // Only what drafts have written has no version.
       if (entry.timestamp() === 0) markDrafted(document)
-      return document
+      return originalDocuments.record(document)
     }
     await readIncluded({ ...state, decode }, this.included, this.named)
     if (before === undefined) return
     this.rows = before.rows
     for (const [key, document] of this.documents) {
       const known = before.documents.get(key)
-      if (isEqual(known, document)) this.documents.set(key, known)
+      if (originalDocuments.canKeep(known, document)) this.documents.set(key, known)
     }
   }
 
@@ -72,8 +72,8 @@ export class LiveIncluded {
     if (change === undefined) return 'due'
     const { document } = change
     if (document !== undefined && this.core.isDrafted?.(document)) markDrafted(document)
-    if (isEqual(this.documents.get(key), document)) return 'none'
-    this.documents.set(key, document)
+    if (originalDocuments.canKeep(this.documents.get(key), document)) return 'none'
+    this.documents.set(key, originalDocuments.record(document))
     return 'changed'
   }
 
@@ -86,7 +86,7 @@ export class LiveIncluded {
     const rows = documents.map(document => {
       const row = this.included.rowOf(document, this.rows.get(document))
       this.rows.set(document, row)
-      return row
+      return originalDocuments.record(row)
     })
     return Object.freeze(rows)
   }

@@ -9,7 +9,7 @@ import { isHarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
 import type { CoreOp, CoreSnapshot, Data } from '../database/core.ts'
 import type { EntryReader } from '../database/entries.ts'
-import { isEqual, markDrafted } from '../database/equal-results.ts'
+import { markDrafted, originalDocuments } from '../database/equal-results.ts'
 import type { LiveEffect, LiveQuery, LiveResult } from '../database/live-result.ts'
 import { readOptions } from '../database/options/options.ts'
 import { RangeSet } from '../database/range-set.ts'
@@ -123,9 +123,10 @@ export class LiveDocuments implements LiveQuery {
     // Most commits concern other results.
     if (old === undefined && place === undefined) return 'none'
     if (change.document !== undefined && this.core.isDrafted?.(change.document)) markDrafted(change.document)
-    if (old !== undefined && isEqual(old.document, change.document)) return 'none'
+    if (old !== undefined && originalDocuments.canKeep(old.document, change.document)) return 'none'
     if (old !== undefined) this.remove(old)
     const { id, document } = change
+    originalDocuments.record(document)
     const isAdded = place !== undefined && document !== undefined && this.add({ owner: this, place, id, document })
     if (isAdded && this.included?.lacks(document)) return 'due'
     return !this.hasMore || this.rows.length >= plan.limit ? 'changed' : 'due'
@@ -140,7 +141,7 @@ export class LiveDocuments implements LiveQuery {
     const documents = this.rows.first(limit)
     const value = this.view(this.included?.rowsOf(documents) ?? documents)
     // It may have been read again, or later commits have undone earlier ones.
-    if (result.isReady && result.error === undefined && isEqual(value, result.value)) return false
+    if (result.isReady && result.error === undefined && isShown(value, result.value)) return false
     result.show(value)
     return true
   }
@@ -154,15 +155,21 @@ export class LiveDocuments implements LiveQuery {
   private async readFrom(snapshot: CoreSnapshot): Promise<void> {
     const { source, catalogs } = this.space
     const { key } = this.definition
+    // A document that the app has changed in place stays until it is written. But its stored
+    // content, the key here, decides about its place.
+    const modified = new Map<Fields, Fields>()
     const decode = (entry: EntryReader): Fields | Promise<Fields> => {
       const at = entry.timestamp()
       const known = this.group.rowOf(this, idIn(entry.bytes, entry.keyFrom, entry.keyTo))?.document
-      if (known !== undefined && this.changes.versionOf(known) === at) return known
+      const isCurrent = known !== undefined && this.changes.versionOf(known) === at
+      if (isCurrent && !originalDocuments.isModified(known)) return known
       const document = documentOf(entry, this.definition)
       const kept = (read: Fields): Fields => {
+        if (isCurrent) modified.set(read, known)
         // Only what drafts have written has no version.
         if (at === 0) markDrafted(read)
-        const same = known !== undefined && isEqual(known, read) ? known : read
+        const same =
+          known !== undefined && originalDocuments.canKeep(known, read) ? known : originalDocuments.record(read)
         return at === 0 ? same : this.changes.remember(same, at)
       }
       return document instanceof Promise ? document.then(kept) : kept(document)
@@ -181,7 +188,8 @@ export class LiveDocuments implements LiveQuery {
     if (plan !== undefined && most > 0) {
       await visitDocuments(state, this.definition, plan, most + 1, document => {
         const id = encodeId(document[key], key)
-        rows.push({ owner: this, place: plan.place(document, id) ?? id, id: keyText(id), document })
+        const place = plan.place(document, id) ?? id
+        rows.push({ owner: this, place, id: keyText(id), document: modified.get(document) ?? document })
         return rows.length <= most
       })
     }
@@ -222,6 +230,14 @@ export class LiveDocuments implements LiveQuery {
     this.rows.remove(row, position)
     if (position.at < (this.plan?.limit ?? 0)) this.hasChanged = true
   }
+}
+
+/** Lists are frozen, so the app can have changed only their documents. */
+function isShown(value: unknown, shown: unknown): boolean {
+  if (!Array.isArray(value) || !Array.isArray(shown)) return value === shown || originalDocuments.canKeep(shown, value)
+  if (value.length !== shown.length) return false
+  for (let i = 0; i < value.length; i++) if (value[i] !== shown[i] && !isShown(value[i], shown[i])) return false
+  return true
 }
 
 /** Without an index, only documents in the range matter. */

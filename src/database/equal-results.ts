@@ -3,6 +3,7 @@
  *
  * L7  An equal result calls no listener, and equal parts of a changed one stay the same objects.
  *     A document that a draft wrote differs from the committed one, because views mark it.
+ *     An object that the app has changed in place is never kept: views show its former content.
  *
  * Plain objects, arrays, maps, sets, dates, binary data and stored Blobs are compared by content.
  * Everything else is equal only to itself.
@@ -13,6 +14,7 @@ import { areEqualBlobs, isBlob } from './encoding/blobs.ts'
 import { isPlainObject } from './encoding/intrinsics.ts'
 
 type Fields = Readonly<Record<string, unknown>>
+type Binary = ArrayBuffer | ArrayBufferView
 
 /** A value that is nested deeper may have a cycle, and is left alone. */
 const depthMax = 64
@@ -35,7 +37,7 @@ export function noteOrigin(row: object, document: object): void {
 export const originOf = <T>(value: T): T => (isObject(value) ? ((origins.get(value) as T) ?? value) : value)
 
 /** One of the two must be without cycles. */
-export function isEqual(a: unknown, b: unknown): boolean {
+function isEqual(a: unknown, b: unknown): boolean {
   if (Object.is(a, b)) return true
   if (!isObject(a) || !isObject(b) || Object.getPrototypeOf(a) !== Object.getPrototypeOf(b)) return false
   if (Array.isArray(a)) return areEqual(a, b as readonly unknown[])
@@ -46,9 +48,8 @@ export function isEqual(a: unknown, b: unknown): boolean {
   }
   if (a instanceof Date) return Object.is(a.getTime(), (b as Date).getTime())
   if (a instanceof Map || a instanceof Set) return areEqual([...a], [...(b as typeof a)])
-  if (a instanceof ArrayBuffer) return equalBytes(new Uint8Array(a), new Uint8Array(b as ArrayBuffer))
   if (isBlob(a)) return areEqualBlobs(a, b as typeof a)
-  return ArrayBuffer.isView(a) && equalBytes(bytesOf(a), bytesOf(b as ArrayBufferView))
+  return isBinary(a) && equalBytes(bytesOf(a), bytesOf(b as Binary))
 }
 
 function areEqual(a: readonly unknown[], b: readonly unknown[]): boolean {
@@ -57,17 +58,72 @@ function areEqual(a: readonly unknown[], b: readonly unknown[]): boolean {
   return true
 }
 
+/** The content that objects had before the app got them. */
+export class Originals {
+  private readonly contents = new WeakMap<object, readonly unknown[]>()
+
+  /** Records the content of all objects in a value. An object keeps its first record. */
+  record<T>(value: T): T {
+    if (!isObject(value) || this.contents.has(value)) return value
+    const content = contentOf(value)
+    this.contents.set(value, content)
+    if (!isBinary(value)) for (const part of content) this.record(part)
+    return value
+  }
+
+  /** Whether the app has changed a recorded value in place, at any depth. */
+  isModified(value: unknown): boolean {
+    const content = isObject(value) && this.contents.get(value)
+    if (!content) return false
+    return !areEqual(content, contentOf(value)) || content.some(part => this.isModified(part))
+  }
+
+  /** Whether `before` may stay in the place of `now`. */
+  canKeep(before: unknown, now: unknown): boolean {
+    return isEqual(now, before) && !this.isModified(before)
+  }
+}
+
+/** One for all live queries, because they share their documents. */
+export const originalDocuments = new Originals()
+
+/** A shallow copy of what `isEqual` compares. */
+function contentOf(value: object): readonly unknown[] {
+  if (isPlainObject(value)) return Object.values(value).concat(Object.keys(value))
+  if (Array.isArray(value) || value instanceof Set) return [...value]
+  if (value instanceof Map) return [...value.keys(), ...value.values()]
+  if (value instanceof Date) return [value.getTime()]
+  return isBinary(value) ? [bytesOf(value).slice()] : []
+}
+
+/** The record of one result of a function, which may fill the same objects in its next run. */
+export function originalsOf(result: unknown): Originals {
+  const originals = new Originals()
+  try {
+    originals.record(result)
+  } catch {
+    // One of its getters has thrown, so `sharedWith` keeps nothing that contains it.
+  }
+  return originals
+}
+
 /**
  * Returns `before` if the two are equal. Otherwise returns `now`, or a copy of it that has the
  * objects of `before` in place of equal ones. Changes neither.
  * @param isDrafted Whether a draft has written an object of `now`.
+ * @param originals The record of `before`.
  */
-export function sharedWith(before: unknown, now: unknown, isDrafted?: (document: object) => boolean): unknown {
+export function sharedWith(
+  before: unknown,
+  now: unknown,
+  isDrafted?: (document: object) => boolean,
+  originals = new Originals(),
+): unknown {
   try {
     const isTree = eachObject(now, one => {
       if (isDrafted?.(one) === true) drafted.add(one)
     })
-    return isTree && isObject(before) ? new Sharing(before).of(before, now) : now
+    return isTree && isObject(before) ? new Sharing(before, originals).of(before, now) : now
   } catch {
     return now // One of its getters has thrown, which is for the reader of the result to see.
   }
@@ -75,13 +131,15 @@ export function sharedWith(before: unknown, now: unknown, isDrafted?: (document:
 
 class Sharing {
   private readonly before: object
+  private readonly originals: Originals
   /** The plain objects of `before` by their signatures. Made when the first one is missed. */
   private bySignature: Map<string, Fields[]> | undefined
   /** Views may use objects as keys, so two that were different must not become one. */
   private readonly used = new Set<unknown>()
   private readonly results = new Map<object, unknown>()
 
-  constructor(before: object) {
+  constructor(before: object, originals: Originals) {
+    this.originals = originals
     this.before = before
   }
 
@@ -98,7 +156,7 @@ class Sharing {
   }
 
   private equalTo(there: unknown, now: object): unknown {
-    const fits = (one: unknown): boolean => !this.used.has(one) && isEqual(now, one)
+    const fits = (one: unknown): boolean => !this.used.has(one) && this.originals.canKeep(one, now)
     if (fits(there)) return there
     return isFields(now) ? this.formerLike(now).find(fits) : undefined
   }
@@ -177,5 +235,12 @@ const isObject = (value: unknown): value is object => typeof value === 'object' 
 const isFields = (value: object): value is Fields =>
   isPlainObject(value) && Object.getOwnPropertySymbols(value).length === 0
 
-const bytesOf = ({ buffer, byteOffset, byteLength }: ArrayBufferView): Uint8Array =>
-  new Uint8Array(buffer, byteOffset, byteLength)
+const isBinary = (value: object): value is Binary => value instanceof ArrayBuffer || ArrayBuffer.isView(value)
+
+function bytesOf(value: Binary): Uint8Array {
+  // A buffer that the app has transferred is empty, and allows no view.
+  if (value.byteLength === 0) return new Uint8Array()
+  return ArrayBuffer.isView(value)
+    ? new Uint8Array(value.buffer, value.byteOffset, value.byteLength)
+    : new Uint8Array(value)
+}

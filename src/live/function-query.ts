@@ -5,7 +5,7 @@
  */
 import { HarmonyError } from '../base/errors.ts'
 import type { CoreSnapshot } from '../database/core.ts'
-import { sharedWith } from '../database/equal-results.ts'
+import { type Originals, originalsOf, sharedWith } from '../database/equal-results.ts'
 import type { LiveEffect, LiveQuery, LiveRead, LiveResult, RangesGroup } from '../database/live-result.ts'
 import type { LiveHost } from '../database/lives.ts'
 import { timeoutMsDefault } from '../database/options/options.ts'
@@ -21,6 +21,7 @@ export class FunctionQuery implements LiveQuery {
   private readonly host: LiveHost
   private readonly run: LiveRead
   private outcome: Outcome | undefined
+  private originals: Originals | undefined
 
   constructor(host: LiveHost, group: RangesGroup, result: LiveResult, run: LiveRead) {
     this.host = host
@@ -49,7 +50,8 @@ export class FunctionQuery implements LiveQuery {
     if (outcome === undefined) return false
     this.outcome = undefined
     if ('error' in outcome) return result.fail(outcome.error)
-    const value = sharedWith(result.value, outcome.value, this.host.core.isDrafted)
+    const value = sharedWith(result.value, outcome.value, this.host.core.isDrafted, this.originals)
+    this.originals = originalsOf(value)
     const isSame = result.error === undefined && Object.is(result.value, value)
     result.show(value)
     return !isSame
