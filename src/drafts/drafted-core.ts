@@ -155,12 +155,15 @@ export class DraftedCore implements Data {
     if (feed?.name !== watch) throw new HarmonyError('CLOSED', 'this feed has been closed')
     this.isProgressRequested = false
     const found: CoreBatch[] = []
+    // Under an older preview, commits would show as a state that the room never had.
+    const awaitsPreview = (): boolean => found.length > 0 && this.isStale && this.previews.size === 0
     for (;;) {
       if (this.coming === undefined && this.isDue()) await this.takePreview()
-      if (this.coming === undefined && found.length > 0) return packBatches(found)
+      if (this.coming === undefined && found.length > 0 && !awaitsPreview()) return packBatches(found)
       const next = this.core.watched(feed.inner)
       // Commits up to the coming preview are there already.
-      if (this.coming !== undefined || this.isProgressRequested) this.core.requestProgress(feed.inner)
+      if (this.coming !== undefined || (this.isProgressRequested && !awaitsPreview()))
+        this.core.requestProgress(feed.inner)
       const commits = unpackBatches(await next)
       // A guest may have other rights now, with the same data.
       if (commits.some(({ resync }) => resync)) this.latest = undefined
@@ -171,7 +174,7 @@ export class DraftedCore implements Data {
       feed.version = before.at(-1)?.version ?? feed.version
       if (coming === undefined) {
         // Commits and what the drafts make of them are shown together.
-        if (this.isDue()) continue
+        if (this.isDue() || awaitsPreview()) continue
         return packBatches(found)
       }
       if (commits.length > 0 && before.length === commits.length) continue

@@ -167,3 +167,19 @@ it('D14 a waiting draft says why it would be refused, for as long as it would', 
   expect(drafts.map(({ code }) => code)).toEqual([undefined, undefined, 'EXISTS', undefined, 'REFUSED'])
   expect(codes()).toEqual([undefined, undefined])
 })
+
+it('D5 a commit is not shown under a slow preview of the state before it', async () => {
+  async function append(tx: Tx, id: number) {
+    await new Promise(resolve => setTimeout(resolve, 100))
+    await tx.collections.rows.insert({ id, group: 0, rank: await tx.collections.rows.count() })
+  }
+  const { db } = await (await offlineDevice({ rows }, { append }))()
+  await db.collections.rows.insert({ id: 0, group: 0, rank: 0 })
+  const list = db.collections.rows.live()
+  await list.ready
+  db.mutate.append(9)
+  await shownBy(list, ({ length }) => length === 2)
+  const all = shownBy(list, ({ length }) => length === 3)
+  await db.collections.rows.insert({ id: 1, group: 0, rank: 1 })
+  expect((await all).map(({ rank }) => rank)).toEqual([0, 1, 2])
+})
