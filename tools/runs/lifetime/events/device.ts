@@ -41,7 +41,12 @@ export const deviceEvents = {
   reload: scene => ifFree(scene, 'reloads', () => scene.device.kill()),
   close: scene => stop(scene, 'closes the app', () => scene.device.close()),
   kill: scene => stop(scene, 'is killed', () => scene.device.kill()),
-  'power-failure': scene => stop(scene, 'loses power', () => scene.device.kill(scene.device.pages, 'lost')),
+  'power-failure': scene =>
+    stop(scene, 'loses power', () => {
+      const { context, device } = scene
+      device.kill(device.pages, 'lost')
+      if (device.place.type === 'link') context.history.powerFailures.push({ device: device.name, atMs: context.nowMs })
+    }),
   freeze(scene) {
     const isWarned = scene.random.chance(0.6)
     const text = `is frozen for ${seconds(scene.forMs)}${isWarned ? '' : ' without a warning'}`

@@ -83,6 +83,8 @@ export class History {
   readonly notices: { readonly device: string; readonly atMs: number }[] = []
   /** A call of the storage of this device has failed. */
   readonly storageErrors: { readonly device: string; readonly atMs: number }[] = []
+  /** Of peers in a room. They sync that an entry is committed up to a second after they show it. */
+  readonly powerFailures: { readonly device: string; readonly atMs: number }[] = []
   /** What the room has in the end, and what the pages that report `ok` show then. */
   end: { readonly room: Values; readonly screens: readonly Screen[] } | undefined
   /** What was still stuck long after the last fault. */

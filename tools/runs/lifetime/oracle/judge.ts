@@ -9,6 +9,7 @@ import type { Edit, History, Loss, Screen, Values, Viewer } from './history.ts'
 
 /** The time that a page may take to open, to show a draft, or to report what it shows. */
 const patienceMs = 4000
+const syncMs = 1500
 const never = Number.POSITIVE_INFINITY
 
 /** Each violation begins with the name of its promise. */
@@ -104,10 +105,20 @@ class Judge {
     if (doubted.includes(edit.number) || (isMerging && edit.device === viewer.device)) return true
     const mayWait = edit.device === viewer.device && (edit.outcome?.atMs ?? never) > atMs - patienceMs
     if (mayWait && edit.release.some(change => !viewer.release.includes(change))) return true
+    const failures = this.history.powerFailures.filter(one => one.device === viewer.device && one.atMs <= atMs)
+    if (failures.some(one => this.learnedMs(edit, one.device) > one.atMs - syncMs && edit.madeMs <= one.atMs))
+      return true
     const notices = this.history.notices.filter(one => one.device === viewer.device && one.atMs <= atMs + patienceMs)
     return this.risks
       .get(edit)!
       .some(loss => (loss.device === undefined ? notices.some(one => one.atMs >= loss.atMs) : mayWait))
+  }
+
+  /** When the device first knew that the edit was committed. */
+  private learnedMs(edit: Edit, device: string): number {
+    if (edit.device === device) return edit.outcome?.atMs ?? never
+    const pages = [...this.seen].filter(([viewer]) => viewer.device === device)
+    return Math.min(...pages.map(([, { edits }]) => edits.get(edit) ?? never))
   }
 
   private faultOfValues(
