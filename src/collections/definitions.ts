@@ -4,6 +4,7 @@ import type { CollectionDefinitions } from '../database/api/collection-types.ts'
 import { optionsOf } from '../database/options/option-names.ts'
 import { invalid, isArray, record, shown } from '../database/options/options.ts'
 import type { MigrationMemory } from './migration-memory.ts'
+import type { RecentDocuments } from './recent-documents.ts'
 import { type DeclaredTotal, totalsOf } from './totals/declared.ts'
 import type { TextOptions } from './words/loaded.ts'
 
@@ -21,6 +22,8 @@ export interface Definition {
   readonly declaredTotals?: readonly DeclaredTotal[] | undefined
   /** Migrated documents of this space. Undefined: each read migrates again. */
   readonly migrated?: MigrationMemory
+  /** Undefined in previews, and in the spaces that `db.draft` cannot write. */
+  readonly recent?: RecentDocuments | undefined
   /** Finds another collection of this space, for `include`. */
   readonly beside?: (name: string) => Definition | undefined
   /** A host limits the requests of its queries. */

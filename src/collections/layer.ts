@@ -5,9 +5,11 @@ import type { DatabaseEvent } from '../database/api/types.ts'
 import type { CollectionLayer } from '../database/collection-layer.ts'
 import { DocumentCollection } from './collection.ts'
 import { type Definition, definitionsOf } from './definitions.ts'
-import { draftedArgument } from './drafted.ts'
+import { draftedArgument } from './drafted/argument.ts'
+import { targetOf } from './drafted/target.ts'
 import { CatalogMemory } from './known-catalog.ts'
 import { MigrationMemories } from './migration-memory.ts'
+import { RecentDocuments } from './recent-documents.ts'
 import { CollectionSpace } from './space.ts'
 import { documentsIn, readersIn } from './transaction.ts'
 import { loadTextRules } from './words/loaded.ts'
@@ -36,10 +38,18 @@ export function layerOf<C extends CollectionDefinitions>(
   const order = new WriteOrder()
   const memories = new MigrationMemories()
   const announced = new Map<string, string>()
+  const recent = new RecentDocuments()
   return {
     declared,
     draftedArgument: (collection, ...call) =>
       draftedArgument(declared.find(({ name }) => name === collection)!, ...call),
+    draftTargets() {
+      recent.start()
+      return (collection, ...draft) => {
+        const definition = declared.find(({ name }) => name === collection)
+        return definition && targetOf(definition, recent, ...draft)
+      }
+    },
     load: () => loadTextRules(...declared),
     in(access) {
       const definitions: readonly Definition[] = declared.map(one => ({
@@ -47,6 +57,7 @@ export function layerOf<C extends CollectionDefinitions>(
         migrated: memories.of(access.name, one.name),
         beside: name => definitions.find(other => other.name === name),
         isOfGuest: !builds,
+        recent: access.name === '' && !access.isPreview ? recent : undefined,
       }))
       const nameOf = (collection: string): string => `${access.name.length} ${access.name}${collection}`
       const space = new CollectionSpace(access, definitions, onEvent, builds, order, {

@@ -10,8 +10,8 @@ import { HarmonyError } from '../base/errors.ts'
 import { shapeOf } from './declared-shape.ts'
 import type { Definition } from './definitions.ts'
 import type { Fields } from './layout.ts'
-import { partsOf, type Sides, withUnknownFields } from './unknown-fields.ts'
-import { listed, probed, type Steps, validated } from './validation.ts'
+import { missingIn, partsOf, type Sides, withUnknownFields } from './unknown-fields.ts'
+import { invalidDocument, listed, probed, type Steps, validated } from './validation.ts'
 import {
   areTimesInOrder,
   fieldOf,
@@ -45,11 +45,21 @@ export function* upgraded(definition: Definition, stored: Fields, given: unknown
 /**
  * What a host stores for a guest, which sends the output of its own schema. The host cannot know
  * the input, so it accepts only values that its schema leaves alone, or changes once and for all.
+ *
+ * K15  A host refuses a write that sets, changes or removes a field which its schema does not know.
  * @throws VALIDATION
  */
 export function* acceptedOutput(definition: Definition, sent: Fields, before: Fields | undefined): Steps<Fields> {
   const made = yield* validated(definition, sent)
-  return yield* replacing(definition, { stored: before ?? {}, given: sent, made }, () => 'guest')
+  const document = yield* replacing(definition, { stored: before ?? {}, given: sent, made }, () => 'guest')
+  const changed = missingIn(made, sent).filter(path => !isSame(valueAt(sent, path), valueAt(document, path)))
+  const removed = missingIn(made, document).filter(path => valueAt(sent, path) === undefined)
+  if (changed.length + removed.length === 0) return document
+  const message = 'is not in the schema of the host; update the host, or reload the page'
+  throw invalidDocument(
+    definition.name,
+    [...changed, ...removed].map(path => ({ message, path })),
+  )
 }
 
 /** Where a value of the schema's input comes from. */

@@ -4,7 +4,7 @@
  * Documents of an older version are migrated when they are read, until they are rewritten.
  */
 
-import { concatBytes, equalBytes } from '../base/bytes.ts'
+import { concatBytes, copyBytes, equalBytes } from '../base/bytes.ts'
 import { HarmonyError, isHarmonyError, messageOf } from '../base/errors.ts'
 import { gapsIn, leaveGaps } from '../database/encoding/blobs.ts'
 import { encodeHead, headOf } from '../database/encoding/document-head.ts'
@@ -56,6 +56,10 @@ export const isOutdated = (stored: StoredBytes, { version }: Definition): boolea
  */
 export function documentOf(stored: StoredBytes, definition: Definition): Fields | Promise<Fields> {
   const fields = storedFields(stored, definition.name)
+  if (definition.recent?.isStarted && schemaVersionOf(stored) <= definition.version)
+    definition.recent.remember(definition.name, fields[definition.key], () =>
+      copyBytes(stored.bytes, stored.valueFrom, stored.valueTo),
+    )
   if (!isOutdated(stored, definition)) return fields
   const from = headIn(stored).version
   const migrate = (): Promise<Fields> => migrated(fields, from, definition)

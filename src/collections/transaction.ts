@@ -23,7 +23,7 @@ import { EntriesReader, type ReadSource, readDefaults } from '../database/reader
 import { versionOf } from '../shard/versioned.ts'
 import type { Planned } from './change.ts'
 import type { Definition } from './definitions.ts'
-import { draftedEdit } from './drafted.ts'
+import { draftedEdit } from './drafted/edit.ts'
 import { deleteOf, type Edit, insertOf, putOf, storeOf, updateOf } from './edits.ts'
 import { splitOptions } from './include.ts'
 import type { CatalogMemory } from './known-catalog.ts'

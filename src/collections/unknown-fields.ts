@@ -11,7 +11,7 @@ import type { Definition } from './definitions.ts'
 import type { Fields } from './layout.ts'
 import { originsOf, partnersOf } from './list-pairs.ts'
 import { probed, type Steps } from './validation.ts'
-import { fieldOf, isRecord, type Path, valueAt, withValueAt } from './values.ts'
+import { fieldOf, isRecord, isSame, type Path, valueAt, withValueAt } from './values.ts'
 
 /** The same place in four documents. */
 export interface Sides<T = unknown> {
@@ -55,6 +55,22 @@ interface Part extends Sides {
   readonly step: string | number
   /** Differs from `step` in a list that the schema sorts or filters. */
   readonly givenStep: string | number
+}
+
+/**
+ * The fields of `given` that `made` lacks, at every depth.
+ * @param orDiffers Also those that have another value there.
+ */
+export function missingIn(made: unknown, given: unknown, orDiffers = false, path: Path = []): Path[] {
+  if (isSame(made, given)) return []
+  if (isArray(made) && isArray(given))
+    return originsOf(made, given)?.flatMap((j, i) => missingIn(made[i], given[j], orDiffers, [...path, j])) ?? []
+  if (!isRecord(made) || !isRecord(given)) return []
+  return Object.entries(given).flatMap(([name, value]) => {
+    const [field, at] = [fieldOf(made, name), [...path, name]]
+    const isMissing = orDiffers ? !isSame(field, value) : value !== undefined && !Object.hasOwn(made, name)
+    return [...(isMissing ? [at] : []), ...missingIn(field, value, orDiffers, at)]
+  })
 }
 
 /** Each probe validates the whole document. After that many, further fields are kept. */

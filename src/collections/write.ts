@@ -6,10 +6,11 @@
  * Several edits of one document go out as one write. It stores the last result, under the
  * conditions of all of them, so each edit succeeds or fails as it would alone.
  */
-import { concatBytes } from '../base/bytes.ts'
+import { concatBytes, equalBytes } from '../base/bytes.ts'
 import { KeyMap, keyText } from '../base/key-map.ts'
 import type { CoreOp } from '../database/core.ts'
 import { EntryReader, type PackedEntries } from '../database/entries.ts'
+import { onlyOf } from '../database/reader.ts'
 import type { RangeCheck } from '../shard/state-machine/command.ts'
 import { versionOf } from '../shard/versioned.ts'
 import { collectionIn } from './catalog.ts'
@@ -19,7 +20,7 @@ import { type Edit, rewriteOf } from './edits.ts'
 import { type CatalogMemory, type KnownCatalog, readWithCatalog } from './known-catalog.ts'
 import { type Fields, keyIn } from './layout.ts'
 import { assertNotReferred, type RangeTarget } from './references.ts'
-import { documentOf, isOutdated } from './stored-document.ts'
+import { documentOf, isOutdated, storedFields } from './stored-document.ts'
 import type { TotalsWriter } from './totals/plan.ts'
 import { assertCountable } from './totals/shares.ts'
 import type { UniqueClaims } from './unique-claims.ts'
@@ -134,6 +135,9 @@ export async function applyEdits(target: WriteTarget, definition: Definition, ba
       // An earlier write with the same idempotency key has taken effect instead of this one. In a
       // transaction, nothing has a version yet.
       const isRepeat = !target.looksFirst && stored !== undefined && version <= versionOf(stored.at)
+      if (!isRepeat && !target.looksFirst) remember(definition, rowOf(planned), outcomes.at(-1)!)
+      if (!isRepeat && target.isGuest === true)
+        return { version, outcomes: asOnHost(target, definition, planned, { version, outcomes }) }
       if (!isRepeat || kind === 'delete') return { version, outcomes }
       return { version, outcomes: [{ document: await documentOf(stored, definition) }] }
     }
@@ -151,6 +155,30 @@ export async function applyEdits(target: WriteTarget, definition: Definition, ba
     // Nothing was sent yet. If it repeats an earlier insert, only the write itself can tell.
     if (isNew && unseen.length > 0 && !target.looksFirst && batch.edits.length === 1)
       seen = { ...seen, stored: undefined }
+  }
+}
+
+function remember({ recent, name, key }: Definition, row: CoreOp, outcome: Outcome): void {
+  if (row.type === 'put' && 'document' in outcome) recent?.remember(name, outcome.document?.[key], () => row.value)
+}
+
+/** A host may have another schema, and store another document. A member's copy has it by now. */
+function asOnHost(
+  target: WriteTarget,
+  definition: Definition,
+  planned: Planned,
+  { version, outcomes }: Applied,
+): readonly Outcome[] {
+  const [row, last] = [rowOf(planned), outcomes.at(-1)!]
+  if (row.type === 'delete' || 'error' in last) return outcomes
+  try {
+    const entries = target.peek?.(row.key)
+    const stored = entries && onlyOf(entries)
+    if (stored === undefined || versionOf(stored.timestamp()) !== version) return outcomes
+    if (equalBytes(stored.bytes.subarray(stored.valueFrom, stored.valueTo), row.value)) return outcomes
+    return [...outcomes.slice(0, -1), { document: storedFields(stored, definition.name) }]
+  } catch {
+    return outcomes // The write has succeeded, even if the database was closed since.
   }
 }
 

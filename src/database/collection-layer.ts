@@ -25,13 +25,38 @@ export interface DeclaredCollection {
 /** The calls of `db.draft`. */
 export type DraftedWrite = 'insert' | 'put' | 'update' | 'delete'
 
-/** What such a call stores (`collections/drafted.ts`). */
+/** What such a call stores (`collections/drafted/argument.ts`). */
 export interface DraftedArgument {
   readonly version: number
   readonly document?: object
   readonly id?: unknown
   readonly change?: object
+  readonly names?: object
 }
+
+export type Fields = Readonly<Record<string, unknown>>
+
+/** The document that such a call writes. All fields here are of the draft's schema version. */
+export interface DraftTarget {
+  /** Equal for the drafts of one document and version. */
+  readonly document: string
+  /** This code has a newer version. */
+  readonly isOld: boolean
+  /** Undefined if the document is absent, or has been migrated. */
+  read(entriesOf: (keys: readonly Uint8Array[]) => PackedEntries | Promise<PackedEntries>): Promise<Fields | undefined>
+  /** Gives away the document as the page had seen it last when this target was made. */
+  takeShown(): () => Promise<Fields | undefined>
+  /** Later targets take this for what the page has seen last. */
+  remember(document: Fields): void
+  /** The fields for which the schema stores another value than the draft has. @throws VALIDATION */
+  madeOn(base: Fields): Promise<Fields | undefined>
+  /** The document after the draft. */
+  after(base: Fields | undefined, made: Fields | undefined): Fields | undefined
+  isSame(a: Fields | undefined, b: Fields | undefined): boolean
+}
+
+/** Returns undefined for a draft that this code cannot run. */
+export type DraftTargets = (collection: string, write: DraftedWrite, argument: unknown) => DraftTarget | undefined
 
 /** What each collection of a transaction has for it. */
 export interface DraftedWriter {
@@ -42,6 +67,8 @@ export interface CollectionLayer<C> {
   readonly declared: readonly DeclaredCollection[]
   /** @throws VALIDATION, INVALID_KEY */
   draftedArgument(collection: string, write: DraftedWrite, given: readonly unknown[]): DraftedArgument
+  /** From this call on, the layer remembers the documents that the page has seen last. */
+  draftTargets(): DraftTargets
   /** Loads what the declared indexes need, if anything. Live queries cannot wait for it. */
   load?(): Promise<void> | undefined
   /** Called once for each handle of a space. */

@@ -16,6 +16,12 @@ export function parseBuiltIn(name: string): { readonly collection: string; reado
   return collection === undefined ? undefined : { collection, write: write as DraftedWrite }
 }
 
+/** Whether the drafts of this mutator change a document that is there (`bases.ts`). */
+export const hasBase = (name: string): boolean => ['put', 'update'].includes(parseBuiltIn(name)?.write ?? '')
+
+/** A guest first sends this in place of a base. A host that needs it answers VERSION_MISMATCH. */
+export const baseOnRequest = true
+
 export function builtInMutators(collections: readonly string[]) {
   return collections.flatMap(collection =>
     draftedWrites.map(write => {

@@ -7,6 +7,7 @@ import { type ErrorCode, errorCodes, HarmonyError } from '../base/errors.ts'
 import type { Draft, DraftRefusal } from '../database/api/types.ts'
 import { invalid } from '../database/options/options.ts'
 import { decodeArgument } from './arguments.ts'
+import { hasBase } from './built-in.ts'
 import { KeptDefaults } from './kept-defaults.ts'
 import type { NewDraft, StoredDraft } from './outbox.ts'
 
@@ -14,6 +15,8 @@ import type { NewDraft, StoredDraft } from './outbox.ts'
 export interface CallHost {
   dismiss(call: Call): Promise<void>
   withdraw(call: Call): Promise<void>
+  /** As `Bases.keep`. */
+  keepBase(call: Call): Promise<void> | undefined
 }
 
 export class Call implements Draft {
@@ -31,6 +34,8 @@ export class Call implements Draft {
   reason: string | undefined
   code: ErrorCode | undefined
   wouldBeRefused: DraftRefusal | undefined
+  /** Resolves when the outbox has it, perhaps still without its base. */
+  readonly added: Promise<void>
   readonly kept: Promise<void>
   readonly committed: Draft['committed']
   private readonly host: CallHost
@@ -42,15 +47,19 @@ export class Call implements Draft {
   private resolve: (committed: Awaited<Draft['committed']>) => void = () => {}
   private reject: (error: HarmonyError) => void = () => {}
 
-  /** @param kept Undefined: it was found in the outbox. */
-  constructor(host: CallHost, { id, mutator, args }: NewDraft, kept: Promise<void> | undefined) {
+  /** @param added Undefined: it was found in the outbox. */
+  constructor(host: CallHost, { id, mutator, args }: NewDraft, added: Promise<void> | undefined) {
     this.host = host
     this.bytes = args
     this.id = id
     this.mutator = mutator
-    this.args = readable(args)
-    this.isOwn = kept !== undefined
-    this.kept = kept ?? Promise.resolve()
+    this.args = this.argument()
+    // The declared names are no part of what the caller has passed.
+    if (hasBase(mutator)) delete (this.args as { names?: unknown } | undefined)?.names
+    this.isOwn = added !== undefined
+    this.added = added ?? Promise.resolve()
+    const base = added && host.keepBase(this)
+    this.kept = base === undefined ? this.added : this.added.then(() => base)
     this.committed = new Promise((resolve, reject) => {
       this.resolve = resolve
       this.reject = reject
@@ -58,6 +67,11 @@ export class Call implements Draft {
     // Most callers look at the list instead, and must not be stopped by an unhandled rejection.
     this.kept.catch(() => {})
     this.committed.catch(() => {})
+  }
+
+  /** A copy that the app has not seen. Undefined if it cannot be read. */
+  argument(): unknown {
+    return readable(this.bytes)
   }
 
   get isDecided(): boolean {

@@ -17,7 +17,8 @@ import { untilShown } from '../database/lives.ts'
 import { invalid, shown } from '../database/options/options.ts'
 import { endsWithin } from '../database/pause.ts'
 import type { Cancel, Random } from '../platform.ts'
-import { encodeArgument } from './arguments.ts'
+import { decodeArgument, encodeArgument } from './arguments.ts'
+import { Bases } from './bases.ts'
 import { builtInMutators, draftCollections } from './built-in.ts'
 import { byName } from './by-name.ts'
 import { Call, type CallHost } from './draft.ts'
@@ -25,6 +26,7 @@ import { DraftedCore } from './drafted-core.ts'
 import { KeptDefaults } from './kept-defaults.ts'
 import { OfflineReads } from './offline-reads.ts'
 import { hiddenName, type NewDraft, type Outbox, type OutboxChange, type StoredDraft } from './outbox.ts'
+import type { PreviewHost } from './preview.ts'
 import { codeOf, limitOf } from './refusal.ts'
 import { type AnyMutator, type DraftsElsewhere, Sender, type SenderEvents, type SenderOptions } from './sender.ts'
 
@@ -71,7 +73,8 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   private list: readonly Draft[] | undefined
   private former: readonly Draft[] = []
   private drafted: DraftedCore | undefined
-  private readonly mutators: ReadonlyMap<string, AnyMutator>
+  private readonly previewHost: PreviewHost
+  private readonly bases: Bases
   /** Drafts that this tab could not send when it was their turn: the id, and the code or limit. */
   private readonly held = new Set<string>()
   /** Resolves when the defaults that previews have drawn so far are stored. */
@@ -87,7 +90,6 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     const { db, core, outbox, collections, elsewhere, room } = options
     const names = collections?.declared.map(({ name }) => name) ?? []
     const mutators = new Map<string, AnyMutator>([...builtInMutators(names), ...Object.entries(options.mutators)])
-    this.mutators = mutators
     const caller = (name: string) => (args?: unknown) => this.call(name, args)
     const known = Object.freeze(Object.fromEntries(Object.keys(options.mutators).map(name => [name, caller(name)])))
     // A host runs every draft, so a function here is only a preview.
@@ -100,6 +102,24 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     for (const draft of stored) this.add(draft)
     this.ready = Promise.resolve(this.current)
     this.sender = new Sender({ db, core, outbox, mutators, events: this, elsewhere, room })
+    const previewed = collections && {
+      ...collections,
+      in: (space: SpaceAccess) => collections.in({ ...space, isPreview: true }),
+    }
+    this.previewHost = {
+      mark: this.sender.mark,
+      mutators,
+      elsewhere,
+      undecided: () => this.undecided(),
+      outbox: outbox.id,
+      argumentOf: call => (this.bases.isOld(call) ? this.bases.withBase(call) : decodeArgument(call.bytes)),
+      saveDefaults: call => this.saveDefaults(call),
+      onForeseen: () => this.tell(),
+      // Transactions use nothing else of a core.
+      over: state => createDatabase(state as Core, undefined, { collections: previewed, isPreview: true }),
+    }
+    this.bases = new Bases(core, collections?.draftTargets(), this.previewHost)
+    this.bases.keepMissing()
   }
 
   /** @throws The errors of the outbox. */
@@ -162,26 +182,11 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
 
   /** Lets live results of the database, but not of its spaces, show what the drafts would write. */
   below(given: LayersAbove): LayersAbove {
-    const { core, elsewhere, offline } = this.options
+    const { core, offline } = this.options
     const layers = offline === true ? { ...given, fallback: new OfflineReads(core) } : given
-    const { collections, live } = layers
+    const { live } = layers
     if (live === undefined) return layers
-    const { mutators } = this
-    const previewed = collections && {
-      ...collections,
-      in: (space: SpaceAccess) => collections.in({ ...space, isPreview: true }),
-    }
-    const drafted = new DraftedCore(core, {
-      mark: this.sender.mark,
-      mutators,
-      elsewhere,
-      undecided: () => this.undecided(),
-      outbox: this.options.outbox.id,
-      saveDefaults: call => this.saveDefaults(call),
-      onForeseen: () => this.tell(),
-      // Transactions use nothing else of a core.
-      over: state => createDatabase(state as Core, undefined, { collections: previewed, isPreview: true }),
-    })
+    const drafted = new DraftedCore(core, this.previewHost)
     this.drafted = drafted
     const { hasDrafts } = this
     return { ...layers, hasDrafts, live: host => live(host.core === core ? { ...host, core: drafted } : host) }
@@ -202,6 +207,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       await this.finish(last)
     this.sender.stop()
     if (this.unread !== undefined) await this.unread
+    await this.bases.settled
     await this.saved
     await this.options.outbox.close()
     for (const call of this.calls.values()) call.leave()
@@ -240,11 +246,16 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       const stored = drafts.find(({ id, reason }) => id === call.id && reason === undefined)
       if (stored === undefined || call.isDecided || (await outbox.attempted()) === stored.serial)
         throw new HarmonyError('CONFLICT', `${call.mutator} was sent already, so it cannot be withdrawn`)
+      // Other tabs do not announce the bases that they store.
+      for (const draft of drafts) this.calls.get(draft.id)?.defaults.read(draft.defaults)
+      await this.bases.settled
+      await this.bases.takeOut(call)
       outbox.assertTurn?.()
       await outbox.remove(stored, undefined)
     })
     this.onWithdrawn(call)
     this.changed()
+    await this.bases.readAgainAfter(call)
   }
 
   onSending(draft: StoredDraft, isSending: boolean): void {
@@ -257,6 +268,22 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
 
   defaultsOf({ id }: StoredDraft): KeptDefaults {
     return this.calls.get(id)?.defaults ?? new KeptDefaults()
+  }
+
+  keepBase(call: Call): Promise<void> | undefined {
+    return this.bases.keep(call)
+  }
+
+  async argumentOf({ id, args }: StoredDraft, receiver: 'here' | 'newer'): Promise<unknown> {
+    const call = this.calls.get(id)
+    if (call === undefined || (receiver === 'here' && !this.bases.isOld(call))) return decodeArgument(args)
+    await this.bases.settled
+    return this.bases.withBase(call)
+  }
+
+  onLeaving({ id }: StoredDraft): Promise<void> | undefined {
+    const call = this.calls.get(id)
+    return call && this.bases.passOn(call)
   }
 
   onCommitted(id: string, version: string, result?: Uint8Array): void {
@@ -272,6 +299,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   private refuse(id: string, reason: string, code: string | undefined, cause?: unknown): void {
     const call = this.calls.get(id)
     if (call === undefined || call.isDecided) return
+    void this.bases.passOn(call)
     call.refuse(reason, code, cause)
     this.options.onEvent?.({ type: 'refused', draft: call.shown })
   }
@@ -314,6 +342,8 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     sent: 'here' | 'by another tab',
   ): Promise<void> {
     const { core } = this.options
+    // Its successor may be newer than its sending, or its sender a tab of release 0.3.
+    void this.bases.passOn(call)
     call.commit(version, result)
     // Without drafts, a preview costs nothing, so there is no reason to put it off.
     this.drafted?.renew(this.undecided().length === 0)
@@ -330,7 +360,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   /** Never rejects. If they cannot be stored, they hold until this database is closed. */
   private saveDefaults(call: Call): Promise<void> {
     const { era } = call.defaults
-    const saving = call.kept
+    const saving = call.added
       .then(() =>
         call.defaults.save(defaults => this.options.outbox.keepDefaults(call.stored as StoredDraft, defaults)),
       )
@@ -355,8 +385,8 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     const id = hexEncode(randomBytes(random, 16))
     const adding = this.store({ id, mutator, args: bytes })
     // Its argument may be an id that an earlier draft has drawn.
-    const kept = Promise.all([adding, this.saved]).then(() => {})
-    const call = new Call(this, { id, mutator, args: bytes }, kept)
+    const added = Promise.all([adding, this.saved]).then(() => {})
+    const call = new Call(this, { id, mutator, args: bytes }, added)
     this.calls.set(id, call)
     this.changed(true)
     adding.then(
@@ -426,6 +456,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
 
   /** Does nothing if the draft was refused, and has been dismissed now. */
   private onWithdrawn(call: Call): void {
+    void this.bases.takeOut(call)
     call.refuse('it was withdrawn', 'ABORTED')
     this.calls.delete(call.id)
   }

@@ -3,8 +3,12 @@
  *
  * D9  All runs of a draft get the defaults of the first one: previews, the sender, other tabs, and
  *     runs after a restart. A later draft may name an id that was on the screen.
+ *
+ * The draft's base (`bases.ts`) is stored as one more entry of their list. It is that of no write,
+ * so a tab of release 0.3 keeps it as it is.
  */
 import { equalBytes } from '../base/bytes.ts'
+import type { Fields } from '../database/collection-layer.ts'
 import { decodeValue } from '../database/encoding/value-decode.ts'
 import { encodeValue } from '../database/encoding/value-encode.ts'
 import type { FilledDefaults, TransactionDefaults } from '../database/transaction/defaults.ts'
@@ -15,18 +19,28 @@ interface Values {
   readonly bytes: Uint8Array
 }
 
+export interface KeptBase {
+  /** Undefined if it follows from the drafts before, or is not known. */
+  readonly document?: Fields | undefined
+  /** As `DraftTarget.madeOn`. */
+  readonly made?: Fields | undefined
+}
+
+const noWrite: FilledDefaults = { space: '', collection: '', input: 0, id: 0, parts: [], fields: [] }
+const noBase: KeptBase = {}
 const none: Values = { list: [], bytes: new Uint8Array() }
 
 export class KeptDefaults {
   /** Grows when those of another tab replace the ones that runs here have used. */
   era = 0
+  base = noBase
   private values = none
   /** What the outbox has. */
-  private stored = { revision: 0, values: none }
+  private stored = { revision: 0, values: none, base: noBase }
   private saving: Promise<void> | undefined
 
   get isSaved(): boolean {
-    return this.values === this.stored.values
+    return this.values === this.stored.values && this.base === this.stored.base
   }
 
   /**
@@ -58,27 +72,37 @@ export class KeptDefaults {
     this.saving ??= this.saveAll(keep).finally(() => {
       this.saving = undefined
     })
-    return this.saving
+    // The save that is under way may be past its last look at the values.
+    return this.saving.then(() => (this.isSaved ? undefined : this.save(keep)))
   }
 
   private async saveAll(keep: (defaults: StoredDefaults) => Promise<StoredDefaults | undefined>): Promise<void> {
     while (!this.isSaved) {
-      const { values } = this
+      const { values, base } = this
       const revision = this.stored.revision + 1
-      const other = await keep({ revision, bytes: values.bytes })
-      if (other === undefined) this.stored = { revision, values }
+      const bytes = base === noBase ? values.bytes : encodeValue([...values.list, { ...noWrite, base }])
+      const other = await keep({ revision, bytes })
+      if (other === undefined) this.stored = { revision, values, base }
       else this.adopt(other)
     }
   }
 
   private adopt({ revision, bytes }: StoredDefaults): void {
-    if (!equalBytes(bytes, this.values.bytes)) {
-      // What cannot be read is drawn again: that must not keep the draft from being sent.
-      const decoded = decodeValue(bytes)
-      this.values = decoded.ok && Array.isArray(decoded.value) ? { list: decoded.value, bytes } : none
+    // What cannot be read is drawn again: that must not keep the draft from being sent.
+    const decoded = decodeValue(bytes)
+    const entries: (FilledDefaults & { base?: KeptBase })[] =
+      decoded.ok && Array.isArray(decoded.value) ? decoded.value : []
+    const base = entries.find(entry => entry?.base)?.base ?? noBase
+    const values = valuesOf(entries.filter(entry => !entry?.base)) ?? none
+    const isEqual = equalBytes(values.bytes, this.values.bytes)
+    // A tab that has stored only a base has drawn nothing that could replace the values here.
+    if (!isEqual && (values !== none || base === noBase)) {
+      this.values = values
       this.era++
     }
-    this.stored = { revision, values: this.values }
+    // A base that is still to be saved is the newer one.
+    this.base = this.base === this.stored.base ? base : { ...this.base, made: this.base.made ?? base.made }
+    this.stored = { revision, values: isEqual ? this.values : values, base }
   }
 }
 

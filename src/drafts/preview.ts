@@ -15,7 +15,6 @@ import { headOf } from '../database/encoding/document-head.ts'
 import { RangeSet } from '../database/range-set.ts'
 import { calledBy } from '../database/transaction/callers.ts'
 import type { CoreTransaction } from '../database/transaction/transaction.ts'
-import { decodeArgument } from './arguments.ts'
 import type { Call } from './draft.ts'
 import { DraftedState, type TransactionCore } from './drafted-state.ts'
 import type { ExecutedMark } from './executed-mark.ts'
@@ -29,6 +28,10 @@ export interface PreviewHost {
   readonly elsewhere: DraftsElsewhere | undefined
   /** `Outbox.id` */
   readonly outbox: Uint8Array
+  /** Another object at each call, because a mutator may change it. */
+  argumentOf(call: Call): unknown
+  /** Is awaited before a draft runs on this state. */
+  readonly before?: (call: Call, state: DraftedState) => Promise<void>
   /** Stores the defaults that a run has drawn. Never rejects. */
   saveDefaults(call: Call): Promise<void>
   /** `Draft.wouldBeRefused` of some drafts has changed. */
@@ -133,6 +136,7 @@ export class Preview {
     )
     await this.state.prepare(calls.flatMap(call => known.get(call)?.trace ?? []))
     for (const call of calls) {
+      if (host.before !== undefined) await host.before(call, this.state)
       const step = known.get(call)
       const trace = step && (await this.state.repeat(step.trace))
       this.take(step && trace ? { ...step, trace } : await this.run(call, host))
@@ -150,7 +154,7 @@ export class Preview {
     const trace = new Trace()
     let ops: readonly CoreOp[] = []
     // The ids of a guest follow from the serial.
-    if (elsewhere !== undefined) await call.kept.catch(() => {})
+    if (elsewhere !== undefined) await call.added.catch(() => {})
     const { era } = call.defaults
     if (hanging.has(call)) trace.reach = 'none'
     if (mutator === undefined || hanging.has(call)) return { call, trace, ops, era }
@@ -170,7 +174,7 @@ export class Preview {
           const { defaults } = own
           isFirst = call.defaults.lend(defaults)
           if (call.stored !== undefined) elsewhere?.shareIds?.(defaults, host.outbox, call.stored.serial)
-          running = Promise.resolve(mutator(calledBy(tx, elsewhere?.who()), decodeArgument(call.bytes)))
+          running = Promise.resolve(mutator(calledBy(tx, elsewhere?.who()), host.argumentOf(call)))
           await running
         },
         // Another attempt would read the same state.

@@ -19,7 +19,7 @@ import type { DatabaseCore } from '../database/core.ts'
 import type { TransactionDefaults } from '../database/transaction/defaults.ts'
 import type { CoreTransaction } from '../database/transaction/transaction.ts'
 import type { Cancel } from '../platform.ts'
-import { decodeArgument } from './arguments.ts'
+import { hasBase } from './built-in.ts'
 import { ExecutedMark } from './executed-mark.ts'
 import { hangs } from './hanging.ts'
 import type { KeptDefaults } from './kept-defaults.ts'
@@ -52,6 +52,8 @@ export interface Delivery {
   readonly isRepeated: boolean
   /** Has to be called before the draft is sent: this process may end before the answer. */
   note(): Promise<void>
+  /** Returns the argument with the draft's base. Undefined: drafts of this mutator have none. */
+  readonly withBase?: (() => Promise<unknown>) | undefined
 }
 
 /** The drafts of a guest are executed by its host. */
@@ -71,6 +73,10 @@ export interface SenderEvents {
   onSending(draft: StoredDraft, isSending: boolean): void
   /** Called after `onSending`. */
   defaultsOf(draft: StoredDraft): KeptDefaults
+  /** The argument for a run here, or for a host with a newer schema version. */
+  argumentOf(draft: StoredDraft, receiver: 'here' | 'newer'): Promise<unknown>
+  /** Stores what later drafts need of this one. Never rejects. */
+  onLeaving(draft: StoredDraft): Promise<void> | undefined
   onCommitted(id: string, version: string, result?: Uint8Array): void
   onRefused(id: string, reason: string, cause: unknown): void
   /**
@@ -252,6 +258,7 @@ export class Sender {
     const { id, serial } = draft
     const wasAttempted = (await outbox.attempted()) === serial
     let mayCommit = wasAttempted
+    let leaving: Promise<void> | undefined
     outbox.assertTurn?.()
     events.onSending(draft, true)
     try {
@@ -260,10 +267,14 @@ export class Sender {
         isRepeated: wasAttempted,
         note: async () => {
           if (!wasAttempted) await outbox.noteAttempt(serial)
+          // While the draft is under way, so that it takes no time of its own.
+          leaving = events.onLeaving(draft)
         },
+        withBase: hasBase(draft.mutator) ? () => events.argumentOf(draft, 'newer') : undefined,
       }
       const outcome = await (elsewhere?.execute(draft, attempt) ?? this.execute(draft, mutator!, attempt))
       mayCommit = true
+      await leaving
       outbox.assertTurn?.()
       if ('version' in outcome) {
         await outbox.remove(draft, outcome.version, outcome.result)
@@ -287,7 +298,7 @@ export class Sender {
 
   private async execute(draft: StoredDraft, mutator: AnyMutator, attempt: Delivery): Promise<Outcome> {
     const { core, events, outbox } = this.options
-    const { serial, args, mutator: name } = draft
+    const { serial, mutator: name } = draft
     const defaults = events.defaultsOf(draft)
     let running: Promise<unknown> | undefined
     let executed: CoreTransaction | undefined
@@ -305,7 +316,7 @@ export class Sender {
         executed = own
         const isFirst = defaults.lend(own.defaults)
         // Decoded for each attempt, because a mutator may change what it gets.
-        running = Promise.resolve(mutator(tx, decodeArgument(args)))
+        running = Promise.resolve(mutator(tx, await events.argumentOf(draft, 'here')))
         await running
         await own.documentsWritten()
         outbox.assertTurn?.()

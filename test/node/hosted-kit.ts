@@ -48,7 +48,7 @@ export interface Hosted extends AsyncDisposable {
   /** Ends all connections, as a network would. */
   cut(): void
   /** @param meanwhile Runs while no host is there. */
-  restart(meanwhile?: () => Promise<void>): Promise<void>
+  restart(meanwhile?: () => Promise<void>, rules?: Rules): Promise<void>
 }
 
 export async function startHosted(rules: Rules, options: Partial<HostOptions> = {}): Promise<Hosted> {
@@ -59,8 +59,14 @@ export async function startHosted(rules: Rules, options: Partial<HostOptions> = 
   const sockets = new Set<{ destroy(): void }>()
   server.on('connection', socket => sockets.add(socket))
   const url = `${await originOf(server)}/db`
-  const start = async (): Promise<Host> => {
-    const host = await createHost({ dir, key: secret, rules, onError: error => reports.push(error), ...options })
+  const start = async (inForce = rules): Promise<Host> => {
+    const host = await createHost({
+      dir,
+      key: secret,
+      rules: inForce,
+      onError: error => reports.push(error),
+      ...options,
+    })
     host.attach(server, { path: '/db' })
     return host
   }
@@ -89,10 +95,10 @@ export async function startHosted(rules: Rules, options: Partial<HostOptions> = 
       return db
     },
     cut,
-    async restart(meanwhile) {
+    async restart(meanwhile, next) {
       await host.close()
       await meanwhile?.()
-      host = await start()
+      host = await start(next)
     },
     async [Symbol.asyncDispose]() {
       await Promise.all(guests.map(db => db.close()))

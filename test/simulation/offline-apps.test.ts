@@ -155,11 +155,10 @@ test('D11 drafts of an old schema are migrated, and change only their own fields
   await c!.join()
   await decided(cluster, db.drafts.current!)
   expect(await cluster.run(db.collections.items.find())).toEqual([
-    { ...document, cents: 700 },
+    { ...document, cents: 700, by: 'C B' },
     { id: 'y', title: 'desk', cents: 100, by: 'A B', stamp: expect.any(Number) },
   ])
-  // The last name is no longer stored.
-  expect(db.drafts.current).toMatchObject([{ reason: expect.stringContaining('version 1') }])
+  expect(db.drafts.current).toEqual([])
 })
 
 test('D12 reads wait once for a lost quorum, and are linearizable again when it is back', async () => {

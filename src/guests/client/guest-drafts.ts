@@ -14,6 +14,8 @@
  */
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
+import { decodeArgument, encodeArgument } from '../../drafts/arguments.ts'
+import { baseOnRequest } from '../../drafts/built-in.ts'
 import { limitOf } from '../../drafts/refusal.ts'
 import { type DraftsElsewhere, type Outcome, untraceable } from '../../drafts/sender.ts'
 import { versionOf } from '../../shard/versioned.ts'
@@ -73,7 +75,7 @@ export function draftsOf(core: GuestCore, note: Note = noteHere()): DraftsElsewh
       const taken = new Set(defaults.earlier.flatMap(({ fields }) => fields.map(([, value]) => value)))
       defaults.newId = draftIds(owner, hexEncode(outbox), serial, taken)
     },
-    async execute({ serial, mutator: name, args }, { outbox, isRepeated, note: noteAttempt }) {
+    async execute({ serial, mutator: name, args }, { outbox, isRepeated, note: noteAttempt, withBase }) {
       assertOwner()
       if (core.exclusion !== undefined) return refusedFor(core.exclusion, isRepeated)
       const run = hexEncode(outbox)
@@ -82,7 +84,8 @@ export function draftsOf(core: GuestCore, note: Note = noteHere()): DraftsElsewh
       await noteAttempt()
       const { connection } = core
       try {
-        return await core.call({ run, serial, startVersion, name, args }, owner)
+        const call = (bytes: Uint8Array) => core.call({ run, serial, startVersion, name, args: bytes }, owner)
+        return await (withBase === undefined ? call(args) : offeringBase(call, args, withBase))
       } catch (cause) {
         // The host has refused the connection, perhaps that of another user, and not this draft.
         const isTurnedAway = isHarmonyError(cause, 'FORBIDDEN') && core.connection === undefined
@@ -96,6 +99,25 @@ export function draftsOf(core: GuestCore, note: Note = noteHere()): DraftsElsewh
         throw new HarmonyError(code, message, { retryable, maybeCommitted: true, cause })
       }
     },
+  }
+}
+
+/** Sends the base of a draft only to a host that has to migrate it. */
+async function offeringBase(
+  call: (args: Uint8Array) => Promise<Outcome>,
+  args: Uint8Array,
+  withBase: () => Promise<unknown>,
+): Promise<Outcome> {
+  try {
+    return await call(encodeArgument({ ...(decodeArgument(args) as object), base: baseOnRequest }))
+  } catch (error) {
+    if (!isHarmonyError(error, 'VERSION_MISMATCH')) throw error
+  }
+  try {
+    return await call(encodeArgument(await withBase()))
+  } catch (error) {
+    if (!isHarmonyError(error, 'TOO_LARGE')) throw error
+    return call(args)
   }
 }
 

@@ -5,13 +5,15 @@
 import { concatBytes } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { timestamp } from '../../base/ids.ts'
-import { draftedEdit } from '../../collections/drafted.ts'
+import { draftedEdit, needsBase } from '../../collections/drafted/edit.ts'
 import { documentOf, encodeDocument } from '../../collections/stored-document.ts'
+import { fieldOf } from '../../collections/values.ts'
 import type { DraftedWrite } from '../../database/collection-layer.ts'
 import type { CoreOp } from '../../database/core.ts'
 import { onlyOf, readDefaults } from '../../database/reader.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { decodeArgument } from '../../drafts/arguments.ts'
+import { baseOnRequest } from '../../drafts/built-in.ts'
 import { codeOf, refusalOf, refusedBy } from '../../drafts/refusal.ts'
 import type { CallRequest, WriteRequest } from '../wire/door.ts'
 import { ForGuest } from '../wire/errors.ts'
@@ -41,7 +43,12 @@ export async function writeOfDraft(
   const prefix = documents.prefixOf(collection)
   const from = await documents.rightFrom(keys => tx.entriesOf(keys, readDefaults, undefined))
   if (prefix === undefined || from === Number.POSITIVE_INFINITY) throw new ForGuest(restoring())
-  const edit = await (async () => draftedEdit(definition, write, decodeArgument(request.args)))().catch(untilUpdated)
+  const argument = decodeArgument(request.args)
+  const edit = await (async () => draftedEdit(definition, write, argument))().catch(untilUpdated)
+  if (fieldOf(argument, 'base') === baseOnRequest && needsBase(definition, argument))
+    throw new ForGuest(
+      new HarmonyError('VERSION_MISMATCH', 'this host has a newer schema; send the draft with its base'),
+    )
   const key = concatBytes(prefix, edit.id)
   const refusal = write === 'insert' ? undefined : rights.refusesKey(key)
   if (refusal !== undefined) throw new ForGuest(refusal)

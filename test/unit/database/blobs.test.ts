@@ -167,6 +167,8 @@ test('close stores the drafts whose Blobs are being read, in order, and jobs and
   await laptop.open()
   const link = await cluster.run(laptop.db.cluster.share({ via: 'wss://app.example/signal' }))
   await cluster.run(phone.db.cluster.join(link, { onConflict: 'merge' }))
+  // The laptop has no data, so it is the one that gives up its cluster (ROOM3).
+  while (laptop.db.cluster.status().clusterId !== phone.db.cluster.status().clusterId) await cluster.advance(100)
   const photo = await cluster.run(laptop.db.collections.photos.get('a'))
   const texts = [await textOf(photo?.file), await textOf(cluster.run(laptop.db.get('by a job')))]
   expect([texts, photo?.all, laptop.db.cluster.status().level]).toEqual([['photo', 'argument'], new Map(), 2])

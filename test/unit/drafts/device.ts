@@ -26,9 +26,9 @@ export async function offlineDevice<const C extends CollectionDefinitions, M>(
     },
   })
   const directory = createMemoryDirectory()
-  return async function start(wrap = (outbox: Outbox) => outbox) {
+  return async function start(wrap = (outbox: Outbox) => outbox, release = definitions) {
     const db = createDatabase<C, M>(core, undefined, {
-      collections: collectionLayer(definitions),
+      collections: collectionLayer(release),
       live: createLivePage,
     })
     const outbox = await openFileOutbox(directory, nodeRandom)
@@ -37,7 +37,7 @@ export async function offlineDevice<const C extends CollectionDefinitions, M>(
     outbox.exclusively = work => online.then(() => exclusively(work))
     await openDrafts(db, { core, outbox: wrap(outbox), mutators, random: nodeRandom })
     onTestFinished(() => db.close())
-    return { db, connect }
+    return { db, connect, outbox, core }
   }
 }
 

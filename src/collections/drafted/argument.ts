@@ -1,0 +1,81 @@
+/**
+ * What a call of `db.draft` stores.
+ *
+ * D10  The schema runs once for a new document, at the call. Its output is the argument of the
+ *      draft, so the caller knows the id, and every run stores the same defaults.
+ *
+ * The argument is a value: `{ version, document }` for insert and put, `{ version, id, change }`
+ * for update, and `{ version, id }` for delete. `version` is that of the caller's schema. Put and
+ * update also have `names` (D17), which release 0.3 neither writes nor reads.
+ */
+import { equalBytes } from '../../base/bytes.ts'
+import type { DraftedArgument, DraftedWrite } from '../../database/collection-layer.ts'
+import { invalid, isArray, shown } from '../../database/options/options.ts'
+import type { Definition } from '../definitions.ts'
+import { insertOf } from '../edits.ts'
+import { assertNoRow } from '../include.ts'
+import { encodeId, type Fields } from '../layout.ts'
+import { invalidDocument, issueOf } from '../validation.ts'
+import { copyOf, withoutUndefined } from '../values.ts'
+import { type DeclaredNames, declaredNames, namesIn } from './declared-names.ts'
+
+/** @throws VALIDATION, INVALID_KEY */
+export function draftedArgument(
+  definition: Definition,
+  write: DraftedWrite,
+  [first, second]: readonly unknown[],
+): DraftedArgument {
+  const { name, key, version } = definition
+  if (write === 'insert' || write === 'put') {
+    const edit = insertOf(definition, first)
+    if (!(edit instanceof Promise)) {
+      const document = edit.decide(undefined) as Fields
+      return write === 'insert'
+        ? { version, document }
+        : { version, document, names: namesOfDraft(definition, write, document) }
+    }
+    edit.catch(() => {})
+    throw invalid(`db.draft.${name}.${write} returns at once, but this schema is asynchronous; write a mutator`)
+  }
+  encodeId(first, key)
+  if (write === 'delete') return { version, id: first }
+  if (typeof second === 'function')
+    throw invalid('a draft is stored, and a function cannot be; pass the changed fields, or write a mutator')
+  if (typeof second !== 'object' || second === null || isArray(second))
+    throw invalid(`update takes an object with the changed fields, not ${shown(second)}`)
+  assertNoRow(definition, second)
+  const change: Fields = { ...second }
+  assertChange(definition, first, change)
+  return { version, id: first, change, names: namesOfDraft(definition, write, change) }
+}
+
+/** Refuses what is wrong whatever the rest of the document is. The run validates the whole. */
+function assertChange({ name, key, schema }: Definition, id: unknown, change: Fields): void {
+  if (change[key] !== undefined && !equalBytes(encodeId(change[key], key), encodeId(id, key))) {
+    const message = 'an update cannot change the id; delete the document, and insert another one'
+    throw invalidDocument(name, [{ message, path: [key] }])
+  }
+  let result: ReturnType<(typeof schema)['~standard']['validate']>
+  try {
+    // With an id of a wrong type, schemas skip checks across fields, which would see defaults.
+    result = schema['~standard'].validate({ ...withoutUndefined(copyOf(change)), [key]: Symbol() })
+  } catch {
+    return // No caller has given it this input.
+  }
+  if (result instanceof Promise) return void result.catch(() => {})
+  const issues = Array.from(result.issues ?? [], issueOf).filter(
+    ({ path: [field] }) => field !== undefined && field !== key && Object.hasOwn(change, field),
+  )
+  if (issues.length > 0) throw invalidDocument(name, issues)
+}
+
+/** Equal schemas give equal results for one draft. */
+export function namesOfDraft(definition: Definition, write: 'put' | 'update', fields: Fields): DeclaredNames {
+  // The wrong id keeps the schema from running checks and transforms of the whole document.
+  const input = { ...fields, [definition.key]: Symbol() }
+  const names = declaredNames(definition, input)
+  if (write === 'put') return names
+  // An update leaves the other fields alone in any case.
+  const declared = namesIn(names)([])
+  return { ...names, '[]': Object.keys(input).filter(name => declared?.has(name)) }
+}

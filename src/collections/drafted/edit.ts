@@ -1,0 +1,104 @@
+/** The edit that a draft of `db.draft` becomes when it runs, on this device or on a host. */
+import { HarmonyError } from '../../base/errors.ts'
+import type { DraftedWrite } from '../../database/collection-layer.ts'
+import { invalid } from '../../database/options/options.ts'
+import type { DefaultsIn } from '../defaults.ts'
+import type { Definition } from '../definitions.ts'
+import { deleteOf, type Edit, insertedOf, replacedOf, updateOf } from '../edits.ts'
+import type { Fields } from '../layout.ts'
+import { migrated, type StoredBytes, schemaVersionOf, storedFields } from '../stored-document.ts'
+import { missingIn } from '../unknown-fields.ts'
+import { awaited, carriedOut, invalidDocument, type Soon, type Steps } from '../validation.ts'
+import { fieldOf, isRecord, isSame } from '../values.ts'
+import { namesOfDraft } from './argument.ts'
+import { declaredNames, type NamesAt, namesIn, withFieldsOf } from './declared-names.ts'
+import { migratedWrite, type OldWrite } from './migrated-write.ts'
+
+/**
+ * @param argument From an outbox, or from a guest.
+ * @throws VALIDATION, INVALID_KEY, and VERSION_MISMATCH for a draft of a newer schema.
+ */
+export function draftedEdit(
+  definition: Definition,
+  write: DraftedWrite,
+  argument: unknown,
+  defaults?: DefaultsIn,
+): Soon<Edit> {
+  const { name, version } = definition
+  const [from, id] = [fieldOf(argument, 'version'), fieldOf(argument, 'id')]
+  const [fields, names, base, made] = [write === 'update' ? 'change' : 'document', 'names', 'base', 'made']
+    .map(field => fieldOf(argument, field))
+    .map(value => (isRecord(value) ? value : undefined))
+  if (write === 'delete') return deleteOf(definition, id)
+  if (typeof from !== 'number' || !Number.isInteger(from) || from < 1 || fields === undefined)
+    throw invalid(`this is no draft of db.draft.${name}.${write}`)
+  if (from > version) {
+    const message = `the draft is for version ${from} of "${name}", and this code has version ${version}; update it`
+    throw new HarmonyError('VERSION_MISMATCH', message)
+  }
+  if (write === 'insert') {
+    if (from === version) return insertedOf(definition, fields)
+    return migrated(fields, from, definition).then(document => insertedOf(definition, document))
+  }
+  const editOf = (given: Fields): Edit =>
+    write === 'put' ? replacedOf(definition, given) : updateOf(definition, id, given, defaults)
+  const edit = editOf(fields)
+  const author = namesIn(names)
+  const over = (plain: Edit, decide: (current: Fields, stored?: StoredBytes) => Soon<Fields>): Edit => ({
+    ...plain,
+    decide: (current, stored) => (current === undefined ? plain.decide(current) : decide(current, stored)),
+  })
+  if (from === version) {
+    const ownNames = namesOfDraft(definition, write, fields)
+    if (isSame(ownNames, names) && author([])?.has(definition.key)) return edit
+    const draft = { write, fields, author, own: namesIn(ownNames), editOf }
+    return over(edit, current => carriedOut(underOtherSchema(definition, draft, current)))
+  }
+  const old: OldWrite = {
+    write,
+    from,
+    fields: { ...fields, ...made },
+    author,
+    base,
+    isOutput: write === 'put' || !!base,
+  }
+  const migrating = (plain: Edit): Edit =>
+    over(plain, (current, stored) => {
+      // A document that is not rewritten yet also has what others have written since the base.
+      const isOld = stored !== undefined && schemaVersionOf(stored) === from
+      return migratedWrite(definition, isOld ? { ...old, base: storedFields(stored, name) } : old, current, defaults)
+    })
+  return write === 'update' ? migrating(edit) : migrated(fields, from, definition).then(one => migrating(editOf(one)))
+}
+
+/** Whether the edit would use the base of this draft. */
+export const needsBase = ({ version }: Definition, argument: unknown): boolean =>
+  fieldOf(argument, 'version') !== version
+
+interface ForeignDraft {
+  readonly write: 'put' | 'update'
+  readonly fields: Fields
+  readonly author: NamesAt
+  readonly own: NamesAt
+  editOf(given: Fields): Edit
+}
+
+/** D17. The result may have fields that this schema lacks, which a host then refuses (K15). */
+function* underOtherSchema(definition: Definition, draft: ForeignDraft, current: Fields): Steps<Fields> {
+  const { write, fields, author, own, editOf } = draft
+  const given = { ...fields, ...withFieldsOf(fields, current, own, author) }
+  const made = (yield* awaited(editOf(given).decide(current)))!
+  if (author([])?.has(definition.key)) return withFieldsOf(made, fields, author, own)
+  if (write === 'put') return made
+  // The author's names are not known, so a field that this schema ignores may have been meant.
+  const declared = namesIn(declaredNames(definition, { ...current, ...fields }))
+  const ignored = missingIn(made, fields, true).filter(path => {
+    const steps = path.filter(step => typeof step === 'string')
+    return declared(steps.slice(0, -1))?.has(steps.at(-1)) === false
+  })
+  if (ignored.length === 0) return made
+  throw invalidDocument(
+    definition.name,
+    ignored.map(path => ({ message: 'is not in the schema of the code that runs this draft', path })),
+  )
+}

@@ -1,0 +1,69 @@
+/** The document that a draft of `db.draft` writes, as this device has it (`drafts/bases.ts`). */
+import type { DraftedWrite, DraftTarget } from '../../database/collection-layer.ts'
+import { onlyOf } from '../../database/reader.ts'
+import { collectionIn, decodeCatalog } from '../catalog.ts'
+import type { Definition } from '../definitions.ts'
+import { replacedOf, updateOf } from '../edits.ts'
+import { catalogKey, encodeId, type Fields, keyIn } from '../layout.ts'
+import { documentName, type RecentDocuments } from '../recent-documents.ts'
+import { documentOf, encodeDocument, type StoredBytes, schemaVersionOf, storedFields } from '../stored-document.ts'
+import { fieldOf, isRecord, isSame, withoutUndefined } from '../values.ts'
+
+/** Undefined if this code cannot run the draft. */
+export function targetOf(
+  definition: Definition,
+  recent: RecentDocuments,
+  write: DraftedWrite,
+  argument: unknown,
+): DraftTarget | undefined {
+  const { name, key } = definition
+  const version = fieldOf(argument, 'version')
+  const fields = write === 'delete' ? {} : fieldOf(argument, write === 'update' ? 'change' : 'document')
+  if (typeof version !== 'number' || version > definition.version || !isRecord(fields)) return undefined
+  const id = fieldOf(argument, 'id') ?? fields[key]
+  const isOld = version < definition.version
+  const inVersion = (stored: StoredBytes | undefined) => {
+    if (stored === undefined || schemaVersionOf(stored) > version) return undefined
+    if (schemaVersionOf(stored) === version) return storedFields(stored, name)
+    return isOld ? undefined : documentOf(stored, definition)
+  }
+  // Now, before a preview shows the draft itself.
+  let shown = recent.recall(name, id)
+  return {
+    document: `${version} ${documentName(name, id)}`,
+    isOld,
+    async read(entriesOf) {
+      const catalog = onlyOf(await entriesOf([catalogKey]))
+      const found = catalog && collectionIn(decodeCatalog(catalog.bytes, catalog.valueFrom, catalog.valueTo), name)
+      return found && inVersion(onlyOf(await entriesOf([keyIn(found.number, encodeId(id, key))])))
+    },
+    takeShown() {
+      const bytes = shown
+      shown = undefined
+      return async () => inVersion(bytes && { bytes, valueFrom: 0, valueTo: bytes.length })
+    },
+    remember(document) {
+      try {
+        recent.remember(name, id, () => encodeDocument(document, { name, version }))
+      } catch {
+        // It is too large, so the draft that leads to it is refused.
+      }
+    },
+    async madeOn(base) {
+      if (isOld) return undefined
+      const edit = write === 'put' ? replacedOf(definition, fields) : updateOf(definition, id, fields)
+      const result = (await edit.decide(base))!
+      const given: Fields = { ...base, ...fields }
+      const names = Object.keys(write === 'put' ? given : fields).filter(
+        one => !isSame(given[one], fieldOf(result, one)),
+      )
+      return names.length === 0 ? undefined : Object.fromEntries(names.map(one => [one, fieldOf(result, one)]))
+    },
+    after(base, made) {
+      if (write === 'insert') return base ?? fields
+      if (write === 'delete' || (write === 'update' && base === undefined)) return undefined
+      return withoutUndefined({ ...base, ...fields, ...made })
+    },
+    isSame,
+  }
+}

@@ -1,0 +1,209 @@
+/**
+ * The base of an update or put of `db.draft`: the document as this device had it. Newer code needs
+ * it to migrate the draft (D11).
+ *
+ * D18  A draft is kept only when its base is. A draft stores its base unless that follows from the
+ *      waiting drafts before it, and a draft that leaves passes its base on to the next one.
+ *
+ * The draft itself is stored first, because a page that is being left cannot wait for a read.
+ */
+import type { DraftTarget, DraftTargets, Fields } from '../database/collection-layer.ts'
+import type { DatabaseCore } from '../database/core.ts'
+import { readOptions } from '../database/options/options.ts'
+import { decodeArgument } from './arguments.ts'
+import { hasBase, parseBuiltIn } from './built-in.ts'
+import type { Call } from './draft.ts'
+import { Preview, type PreviewHost } from './preview.ts'
+
+/** A member whose copy is not whole reads from its host, which may be away. */
+const local = readOptions({ consistency: 'local', timeoutMs: 1000 })
+
+/** A draft is kept all the same if its base cannot be read. */
+const unknown = (): undefined => undefined
+
+export class Bases {
+  private readonly core: DatabaseCore
+  private readonly targetOf: DraftTargets | undefined
+  private readonly host: PreviewHost
+  private readonly targets = new WeakMap<Call, DraftTarget | undefined>()
+  /** The drafts for the next pass. */
+  private readonly queued = new Set<Call>()
+  private preview: Preview | undefined
+  /** Resolves when the bases of the drafts so far are stored. Never rejects. */
+  settled: Promise<void> = Promise.resolve()
+
+  constructor(core: DatabaseCore, targetOf: DraftTargets | undefined, host: PreviewHost) {
+    this.core = core
+    this.targetOf = targetOf
+    this.host = host
+  }
+
+  /** Reads and stores the base of a draft. Undefined if it needs none. */
+  keep(call: Call): Promise<void> | undefined {
+    if (!hasBase(call.mutator) || this.target(call) === undefined) return undefined
+    if (this.queued.size === 0) this.settled = this.settled.then(() => this.keepQueued())
+    this.queued.add(call)
+    return this.settled
+  }
+
+  /** For the drafts of release 0.3, and after a crash between a draft and its base. */
+  keepMissing(): void {
+    for (const run of this.runs(this.host.undecided()))
+      for (const [i, base] of this.basesOf(run).entries()) if (base === undefined) void this.keep(run[i]!)
+  }
+
+  /** Whether this code has to migrate the draft. */
+  isOld(call: Call): boolean {
+    return this.target(call)?.isOld === true
+  }
+
+  /** The argument of a draft, for a receiver with a newer version. */
+  withBase(call: Call): unknown {
+    const run = this.runOf(call)
+    const base = this.basesOf(run.slice(0, run.indexOf(call) + 1)).at(-1)
+    return { ...(decodeArgument(call.bytes) as object), base, made: call.defaults.base.made }
+  }
+
+  /** Call it before a draft is committed or refused. Its successor was made on its result. */
+  passOn(call: Call): Promise<void> | undefined {
+    const run = this.runOf(call)
+    const at = run.indexOf(call)
+    const result = at < 0 ? undefined : this.after(call, this.basesOf(run.slice(0, at + 1))[at])
+    if (result === undefined) return undefined
+    const next = run[at + 1]
+    if (next === undefined) this.target(call)!.remember(result)
+    return next !== undefined && next.defaults.base.document === undefined ? this.store(next, result) : undefined
+  }
+
+  /** Call it before a draft is withdrawn. The bases of its successors lose its change. */
+  async takeOut(call: Call): Promise<void> {
+    const run = this.runOf(call)
+    const at = run.indexOf(call)
+    if (at < 0) return
+    const target = this.target(call)!
+    const bases = this.basesOf(run)
+    const saving: Promise<void>[] = []
+    let base = bases[at]
+    for (let i = at + 1; i < run.length && base !== undefined; i++) {
+      const next = run[i]!
+      // Another write lies between the two.
+      if (!target.isSame(bases[i], this.after(run[i - 1]!, bases[i - 1]))) break
+      if (i === at + 1 || next.defaults.base.document !== undefined) saving.push(this.store(next, base))
+      base = this.after(next, base)
+    }
+    if (base !== undefined) target.remember(base)
+    await Promise.all(saving)
+  }
+
+  /** Call it after a draft was withdrawn here. Its mutator may have written any document. */
+  async readAgainAfter({ mutator }: Call): Promise<void> {
+    if (!this.isOfApp(mutator) || !this.hasData) return
+    for (const call of this.host.undecided()) void this.keep(call)
+    await this.settled
+  }
+
+  private isOfApp(mutator: string): boolean {
+    return this.host.mutators.has(mutator) && parseBuiltIn(mutator) === undefined
+  }
+
+  private async keepQueued(): Promise<void> {
+    const wanted = new Set(this.queued)
+    this.queued.clear()
+    // Before the reads: a draft committed meanwhile may count twice, but must not be missed.
+    const waiting = this.host.undecided()
+    const previewed = await this.previewed(waiting, wanted).catch(unknown)
+    const runs = this.runs(waiting).filter(run => run.some(call => wanted.has(call)))
+    const found = new Map<Call, { readonly document: Fields; readonly made: Fields | undefined }>()
+    const reading = runs.map(async run => {
+      const [shown] = run.filter(call => wanted.has(call)).map(call => this.target(call)!.takeShown())
+      const entriesOf = (keys: readonly Uint8Array[]) => this.core.getMany(keys, local)
+      const stored = this.hasData ? await this.target(run[0]!)!.read(entriesOf).catch(unknown) : undefined
+      let document = stored ?? run[0]!.defaults.base.document ?? (await shown!().catch(unknown))
+      for (const call of run) {
+        const target = this.target(call)!
+        let { made } = call.defaults.base
+        document = previewed?.get(call) ?? document
+        if (wanted.has(call) && document !== undefined) {
+          made = (await target.madeOn(document).catch(unknown)) ?? made
+          found.set(call, { document, made })
+        }
+        document = target.after(document, made)
+      }
+    })
+    await Promise.all(reading)
+    const saving: Promise<void>[] = []
+    for (const run of runs) {
+      let implied: Fields | undefined
+      for (const call of run.filter(({ isDecided }) => !isDecided)) {
+        const base = found.get(call)
+        const isImplied = base !== undefined && this.target(call)!.isSame(base.document, implied)
+        if (base !== undefined && (!isImplied || base.made !== undefined || call.defaults.base.document !== undefined))
+          saving.push(this.store(call, isImplied ? undefined : base.document, base.made))
+        implied = this.after(call, call.defaults.base.document ?? implied)
+      }
+    }
+    await Promise.all(saving)
+  }
+
+  /** A mutator may write any document, so only a preview has the bases of the drafts after it. */
+  private async previewed(waiting: readonly Call[], wanted: ReadonlySet<Call>): Promise<Map<Call, Fields | undefined>> {
+    const { core, host } = this
+    const found = new Map<Call, Fields | undefined>()
+    const calls = waiting.slice(0, waiting.map(call => wanted.has(call)).lastIndexOf(true) + 1)
+    const former = this.preview
+    this.preview = undefined
+    if (!this.hasData || !calls.some(({ mutator }) => this.isOfApp(mutator))) return found
+    const before: PreviewHost['before'] = async (call, state) => {
+      if (wanted.has(call)) found.set(call, await this.target(call)!.read(keys => state.getMany(keys, local)))
+    }
+    const state = await core.snapshot(local)
+    const previewing = Preview.of(core, state, { ...host, before, undecided: () => calls }, former)
+    this.preview = await previewing.finally(() => core.release(state.name))
+    return found
+  }
+
+  private get hasData(): boolean {
+    return this.core.mirror().cluster.access !== 'guest'
+  }
+
+  private store(call: Call, document: Fields | undefined, made = call.defaults.base.made): Promise<void> {
+    call.defaults.base = { document, made }
+    return this.host.saveDefaults(call)
+  }
+
+  private target(call: Call): DraftTarget | undefined {
+    if (!this.targets.has(call)) {
+      const builtIn = parseBuiltIn(call.mutator)
+      this.targets.set(call, builtIn && this.targetOf?.(builtIn.collection, builtIn.write, call.argument()))
+    }
+    return this.targets.get(call)
+  }
+
+  /** The drafts of each document, in order. */
+  private runs(calls: readonly Call[]): Call[][] {
+    const runs = new Map<string, Call[]>()
+    for (const call of calls) {
+      const document = this.target(call)?.document
+      if (document !== undefined && runs.get(document)?.push(call) === undefined) runs.set(document, [call])
+    }
+    return [...runs.values()]
+  }
+
+  private runOf(call: Call): Call[] {
+    const document = this.target(call)?.document
+    return document === undefined ? [] : this.host.undecided().filter(one => this.target(one)?.document === document)
+  }
+
+  private basesOf(run: readonly Call[]): (Fields | undefined)[] {
+    let implied: Fields | undefined
+    return run.map(call => {
+      const base = call.defaults.base.document ?? implied
+      implied = this.after(call, base)
+      return base
+    })
+  }
+
+  private after(call: Call, base: Fields | undefined): Fields | undefined {
+    return this.target(call)!.after(base, call.defaults.base.made)
+  }
+}

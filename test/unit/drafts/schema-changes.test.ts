@@ -1,0 +1,298 @@
+/** Drafts that run under another schema than their author's (D11, D17, D18). */
+import { type } from 'arktype'
+import * as v from 'valibot'
+import { describe, expect, test } from 'vitest'
+import { z } from 'zod'
+import { seededRandom } from '../../../src/base/random.ts'
+import { collectionLayer } from '../../../src/collections/layer.ts'
+import { createDatabase } from '../../../src/database/database.ts'
+import { encodeArgument } from '../../../src/drafts/arguments.ts'
+import type { Draft } from '../../../src/index.ts'
+import { offlineDevice } from './device.ts'
+import { declaring, migrations, type Old, type Row, type Rows, releasesOf, rowsWith } from './migrations.ts'
+
+/** The first release has the document "a", and cannot send drafts. */
+async function deviceWith([first, second]: readonly [Rows, Rows], stored?: Row) {
+  const start = await offlineDevice(first, { set: (tx, change: Row) => tx.collections.rows.update('a', change) })
+  const { db, outbox, core } = await start()
+  // Withdrawals get their turn. The sender has asked for its own already, and goes on waiting.
+  outbox.exclusively = work => work()
+  if (stored !== undefined) await db.collections.rows.put({ id: 'a', ...stored })
+  return {
+    db,
+    outbox,
+    rows: db.draft.rows,
+    /** A tab with the second release migrates the document while the first stays open. */
+    async migrate() {
+      const tab = createDatabase<Rows>(core, undefined, { collections: collectionLayer(second) })
+      await tab.collections.rows.update('a', {})
+    },
+    /** @param other Is written before the drafts are sent. */
+    async upgrade(other: Row | null = {}) {
+      await db.close()
+      const between = await start(box => Object.assign(box, { drafts: async () => [] }), second)
+      const before = stored && other ? (await between.db.collections.rows.update('a', other)).document : undefined
+      await between.db.close()
+      const { db: newer, connect } = await start(undefined, second)
+      const shown = await newer.collections.rows.liveOne('a').ready
+      connect()
+      await Promise.allSettled(newer.drafts.current!.map(({ committed }) => committed))
+      return { before, shown, row: await newer.collections.rows.get('a'), refused: newer.drafts.current! }
+    },
+  }
+}
+
+const releasedUpdate = (change: Row) => ({
+  id: 'released',
+  mutator: 'draft.rows.update',
+  args: encodeArgument({ version: 1, id: 'a', change }),
+})
+
+describe.each(Object.entries(migrations))('D11 %s', (_, migration) => {
+  const { stored, change, other, effect, withoutBase = effect } = migration
+  test.each(['with', 'without'])('%s a base', async way => {
+    const device = await deviceWith(releasesOf(migration), stored)
+    if (way === 'with') device.rows.update('a', change)
+    else await device.outbox.add(releasedUpdate(change))
+    const wanted = way === 'with' ? effect : withoutBase === 'refused' ? undefined : withoutBase
+    const { before, shown, row, refused } = await device.upgrade(other)
+    expect(
+      refused.map(({ code, args }) => [code, args]),
+      refused[0]?.reason,
+    ).toEqual(wanted ? [] : [['VALIDATION', { version: 1, id: 'a', change }]])
+    expect(row).toEqual({ ...before, ...wanted })
+    expect(shown).toEqual(row)
+  })
+})
+
+const joined = releasesOf(migrations['a join']!)
+const ab = { first: 'A', last: 'B' }
+
+test('D18 a released draft gets its base if the device still has the former document', async () => {
+  const device = await deviceWith(joined, ab)
+  await device.outbox.add(releasedUpdate({ first: 'C' }))
+  expect((await device.upgrade(null)).row).toEqual({ id: 'a', name: 'C B' })
+})
+
+test('D18 an outdated page takes the document that it has seen last', async () => {
+  const { rows, migrate, upgrade } = await deviceWith(joined, ab)
+  await migrate()
+  rows.update('a', { first: 'C' })
+  expect((await upgrade()).row).toEqual({ id: 'a', name: 'C B' })
+})
+
+test('D18 the base can be a document that is only a draft', async () => {
+  const { rows, upgrade } = await deviceWith(joined)
+  rows.insert({ id: 'a', ...ab })
+  rows.update('a', { first: 'C' })
+  rows.update('a', { last: 'D' })
+  expect((await upgrade()).row).toEqual({ id: 'a', name: 'C D' })
+})
+
+test.each(['C D', 'C B'])('D18 the base has what a mutator writes, unless that is withdrawn: %s', async name => {
+  const { db, rows, upgrade } = await deviceWith(joined, ab)
+  const first = db.mutate.set({ last: 'D', name: 'A D' })
+  await rows.update('a', { first: 'C' }).kept
+  if (name === 'C B') await first.withdraw()
+  expect((await upgrade()).row).toEqual({ id: 'a', name })
+})
+
+test('D18 a run of drafts stores one base, and another after a write between them', async () => {
+  const { db, rows, outbox, upgrade } = await deviceWith(joined, ab)
+  const bases = async () => (await outbox.drafts()).filter(({ defaults }) => defaults !== undefined).length
+  for (let i = 0; i < 20; i++) await rows.update('a', { first: `${i}` }).kept
+  expect(await bases()).toBe(1)
+  await db.collections.rows.update('a', { last: 'D' })
+  await rows.update('a', { first: 'C' }).kept
+  expect(await bases()).toBe(2)
+  expect((await upgrade({ name: '19 D' })).row).toEqual({ id: 'a', name: 'C D' })
+})
+
+test('D11 the elements of a list keep the ids and times that their migration has drawn', async () => {
+  let count = 0
+  const migrate = (old: Old) => ({ ...old, list: old.list.map(text => ({ text, id: ++count, at: Date.now() })) })
+  const { rows, upgrade } = await deviceWith(
+    [rowsWith(declaring('list')), rowsWith(declaring('list'), { version: 2, migrate })],
+    { list: ['x', 'y'] },
+  )
+  rows.update('a', { list: ['y', 'z'] })
+  const { before, row } = await upgrade()
+  expect(row!.list).toEqual([(before!.list as Row[])[1], expect.objectContaining({ text: 'z' })])
+})
+
+test.each([1, 2, 3, 5, 8, 13, 21, 24, 25, 34])(
+  'D11 a clock that ticks at every %i. run makes no edit',
+  async period => {
+    let runs = 0
+    const migrate = (old: Old) => ({ ...old, cents: old.price * 100, at: 2e12 + Math.floor(runs++ / period) })
+    const { rows, upgrade } = await deviceWith(
+      [rowsWith(declaring('price')), rowsWith(declaring('cents', 'at'), { version: 2, migrate })],
+      { price: 1 },
+    )
+    for (const price of [2, 3, 4, 5]) rows.update('a', { price })
+    const { before, row } = await upgrade()
+    expect(row).toEqual({ ...before, cents: 500 })
+  },
+)
+
+test.each(['keeps', 'drops'])('K8 a transform runs once if the new version %s it', async way => {
+  const inCents = z.object({ id: z.string(), price: z.number().transform(euros => euros * 100) })
+  const newer = rowsWith(way === 'keeps' ? inCents : declaring('price'), { version: 2 })
+  const { rows, upgrade } = await deviceWith([rowsWith(inCents), newer], { price: 5 })
+  rows.update('a', { price: 6 })
+  expect((await upgrade()).row).toEqual({ id: 'a', price: 600 })
+})
+
+test('D11 a put replaces what follows from its fields, and keeps the rest', async () => {
+  let count = 0
+  const migrate = (old: Old) => ({
+    ...old,
+    title: old.name,
+    cents: old.price * 100,
+    pinned: false,
+    token: ++count,
+    list: old.list.map(text => ({ text, done: false })),
+  })
+  const newer = rowsWith(declaring('title', 'cents', 'pinned', 'token', 'due', 'list'), { version: 2, migrate })
+  const { rows, upgrade } = await deviceWith([rowsWith(declaring('name', 'price', 'list')), newer], {
+    price: 5,
+    list: ['x'],
+  })
+  rows.put({ id: 'a', price: 5, list: ['y', 'x'] })
+  const ticked = { text: 'x', done: true }
+  const { before, row } = await upgrade({ title: 'b', cents: 1, pinned: true, due: 1, list: [ticked] })
+  expect(row).toEqual({ ...before, title: undefined, cents: 500, list: [{ text: 'y', done: false }, ticked] })
+})
+
+/** Each makes an object with an id, these optional numbers, and these parts. */
+const validators: Record<string, (numbers: string[], part?: never) => object> = {
+  zod: (numbers, part) =>
+    z.object({
+      id: z.string(),
+      ...fieldsOf(numbers, z.number().optional()),
+      ...(part ? { place: part, list: z.array(part), map: z.record(z.string(), z.number()) } : {}),
+    }),
+  valibot: (numbers, part) =>
+    v.object({
+      id: v.string(),
+      ...fieldsOf(numbers, v.optional(v.number())),
+      ...(part ? { place: part, list: v.array(part), map: v.record(v.string(), v.number()) } : {}),
+    }),
+  arktype: (numbers, part) =>
+    type.raw({
+      id: 'string',
+      ...fieldsOf(numbers, 'number?'),
+      ...(part ? { place: part, list: [part, '[]'], map: 'Record<string, number>' } : {}),
+    }),
+}
+const fieldsOf = <T>(names: string[], value: T) => Object.fromEntries(names.map(name => [name, value]))
+
+describe.each(Object.entries(validators))('D17 with %s', (_, object) => {
+  const release = (numbers: string[], version = 1) => rowsWith(object(numbers, object(numbers) as never), { version })
+  const documentWith = (fields: Row, map: Row = {}) => ({
+    id: 'a',
+    ...fields,
+    place: { id: 'p', ...fields },
+    list: [{ id: 'e', ...fields }],
+    map,
+  })
+
+  test.each([
+    ['put', 1],
+    ['update', 1],
+    ['put', 2],
+    ['update', 2],
+  ] as const)('an older %s removes only what its schema declares (version %i)', async (write, version) => {
+    const { rows, upgrade } = await deviceWith(
+      [release(['known']), release(['known', 'added'], version)],
+      documentWith({}),
+    )
+    if (write === 'put') rows.put(documentWith({}))
+    else rows.update('a', { ...documentWith({}), known: undefined })
+    const { row } = await upgrade(documentWith({ known: 1, added: 2 }, { entry: 3 }))
+    expect(row).toEqual(documentWith({ added: 2 }))
+  })
+
+  test.each(['put', 'update'])('older code sets and removes the fields of a newer %s', async write => {
+    const { rows, upgrade } = await deviceWith(
+      [release(['added', 'gone']), release([])],
+      documentWith({ added: 1, gone: 1 }),
+    )
+    if (write === 'put') rows.put(documentWith({ added: 2 }))
+    else rows.update('a', { ...documentWith({ added: 2 }), gone: undefined })
+    expect((await upgrade()).row).toEqual(documentWith({ added: 2 }))
+  })
+})
+
+test('D17 a field that no schema declares is ignored, unless the draft is of release 0.3', async () => {
+  const { rows, outbox, upgrade } = await deviceWith([joined[0], joined[0]], ab)
+  rows.update('a', { first: 'C', isOpen: true })
+  await outbox.add(releasedUpdate({ last: 'D', due: 1 }))
+  const { row, refused } = await upgrade()
+  expect(row).toEqual({ id: 'a', first: 'C', last: 'B' })
+  expect(refused).toMatchObject([{ code: 'VALIDATION', reason: expect.stringContaining('due') }])
+})
+
+test('D17 a newer field is not lost behind a preprocessing step that copies the document', async () => {
+  const copying = (schema: z.ZodType) => rowsWith(z.preprocess(row => ({ ...(row as Row) }), schema))
+  const { rows, upgrade } = await deviceWith([copying(declaring().extend({ due: z.number() })), copying(declaring())], {
+    due: 1,
+  })
+  rows.update('a', { due: 2, isOpen: true })
+  expect((await upgrade()).row).toEqual({ id: 'a', due: 2 })
+})
+
+const migrateAll = (old: Old & Row): Row => ({
+  id: old.id,
+  title: old.text,
+  by: `${old.first} ${old.last}`.trim(),
+  cents: old.price * (old.unit === 'cent' ? 1 : 100),
+  isPublic: old.state === 'public',
+  labels: old.tags.split(','),
+  progress: { isOpen: !old.done, count: old.count },
+})
+
+/** The old fields with their values, and the new field that follows from them. */
+const parts: readonly (readonly [Record<string, readonly unknown[]>, string])[] = [
+  [{ text: ['', 'a', 'b'] }, 'title'],
+  [{ first: ['A', 'B'], last: ['', 'C'] }, 'by'],
+  [{ price: [0, 6, 600], unit: ['cent', 'euro'] }, 'cents'],
+  [{ state: ['draft', 'private', 'public'] }, 'isPublic'],
+  [{ tags: ['x', 'x,y', 'y,x'] }, 'labels'],
+  [{ done: [true, false], count: [0, 1] }, 'progress'],
+]
+
+test.each(Array.from({ length: Number(process.env.SEEDS ?? 25) }, (_, seed) => seed))(
+  'D11 drafts end as if they were committed before the migration: seed %i',
+  async seed => {
+    const random = seededRandom(`drafts over a migration ${seed}`)
+    const theirs = random.pick(parts)
+    const valuesOf = (some: typeof parts, chance = 1): Row =>
+      Object.fromEntries(
+        some
+          .flatMap(([fields]) => Object.entries(fields))
+          .filter(() => random.chance(chance))
+          .map(([name, values]) => [name, random.pick(values)]),
+      )
+    const migrate = migrateAll as (old: Row) => Row
+    const stored = { id: 'a', ...valuesOf(parts) }
+    const newer = rowsWith(declaring(...Object.keys(migrate(stored))), { version: 2, migrate })
+    const { rows, upgrade } = await deviceWith([rowsWith(declaring(...Object.keys(stored))), newer], stored)
+    const waiting: { readonly draft: Draft; readonly change: Row }[] = []
+    for (let step = 0; step < 8; step++) {
+      const change = valuesOf(
+        parts.filter(part => part !== theirs),
+        0.3,
+      )
+      waiting.push({ draft: rows.update('a', change), change })
+      if (random.chance(0.5)) await waiting.at(-1)!.draft.kept
+      if (random.chance(0.25)) await waiting.splice(random.below(waiting.length), 1)[0]!.draft.withdraw()
+    }
+    const other = { [theirs[1]]: migrate(valuesOf(parts))[theirs[1]] }
+    const { row, shown, refused } = await upgrade(other)
+    const model: Row = Object.assign(stored, ...waiting.map(({ change }) => change))
+    expect(refused.map(({ reason }) => reason)).toEqual([])
+    expect(row).toEqual({ ...migrate(model), ...other })
+    expect(shown).toEqual(row)
+  },
+)
