@@ -188,7 +188,7 @@ export class Peer {
   }
 
   /** Undefined while the peer starts a new history. */
-  private get replica(): Replica | undefined {
+  get replica(): Replica | undefined {
     return this.group.replica
   }
 

@@ -346,6 +346,12 @@ export interface Data {
    * from then on, the same versions name other data. Cores without this method have one history.
    */
   lineage?(): string
+  /**
+   * The newest epochs of the state, the oldest first, with the timestamps of their first versions.
+   * Two histories that have the same epoch at a version are equal up to it. Only the core of a peer
+   * has this method.
+   */
+  epochs?(): readonly { readonly id: string; readonly first: number }[]
 }
 
 /**

@@ -133,6 +133,9 @@ export class RoomCore implements Core {
   lineage() {
     return this.local.lineage()
   }
+  epochs() {
+    return this.local.epochs()
+  }
   diagnose() {
     return this.local.diagnose()
   }

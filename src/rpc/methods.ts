@@ -8,7 +8,17 @@ import { ownEntries } from '../database/entries.ts'
 import { ownPart, packKeys, packScan, packWrite, unpackKeys, unpackScan, unpackWrite } from './pack.ts'
 
 /** These members need no message: each realm answers them itself. */
-type Local = 'clock' | 'liveRangesMax' | 'mayHide' | 'isDrafted' | 'find' | 'peek' | 'peekPage' | 'mirror' | 'lineage'
+type Local =
+  | 'clock'
+  | 'liveRangesMax'
+  | 'mayHide'
+  | 'isDrafted'
+  | 'find'
+  | 'peek'
+  | 'peekPage'
+  | 'mirror'
+  | 'lineage'
+  | 'epochs'
 
 export type SpaceMethod = Exclude<keyof SpaceCore, Local>
 export type PeerMethod = Exclude<keyof Core, keyof SpaceCore | 'space' | 'subscribe' | 'events' | 'asGuest'>

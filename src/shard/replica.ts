@@ -46,6 +46,7 @@ import type { SnapshotAsk, SnapshotPiece } from './snapshot/wire.ts'
 import { ApplyMachine } from './state-machine/apply.ts'
 import { applyInOrder } from './state-machine/apply-in-order.ts'
 import { encodeOwnBody, type SessionId, stampBody, type WritesCommand } from './state-machine/command.ts'
+import type { Epoch } from './state-machine/epochs.ts'
 import type { PreparedTransactions } from './state-machine/prepared.ts'
 import type { Settlements } from './state-machine/settlements.ts'
 
@@ -172,6 +173,10 @@ export class Replica {
   /** No version in the state is newer than this. */
   get stateTimestamp(): Timestamp {
     return this.machine.stateTimestamp
+  }
+  /** See `ApplyMachine.epochs`. */
+  get epochs(): readonly Epoch[] {
+    return this.machine.epochs
   }
   /**
    * This replica has the newest state, and no other peer can make a newer one. So reads need no

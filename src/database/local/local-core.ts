@@ -12,6 +12,7 @@ import type { Peer } from '../../cluster/peer.ts'
 import { type PeerJoin, type PeerStatus, seatOf } from '../../cluster/peer-types.ts'
 import { fatalError, withOutages } from '../../cluster/refusals.ts'
 import type { DataClients } from '../../cluster/spaces/space-clients.ts'
+import type { Epoch } from '../../shard/state-machine/epochs.ts'
 import type { SharedPool } from '../../storage/buffer-pool/pool-memory.ts'
 import type { Compacted } from '../../storage/engine.ts'
 import { linkFile } from '../../store/files.ts'
@@ -221,6 +222,10 @@ export class LocalCore extends LocalSpace implements Core {
 
   protected get clients(): Clients {
     return this.life.peer.clients
+  }
+
+  epochs(): readonly Epoch[] {
+    return this.peer.replica?.epochs ?? []
   }
 
   space(name: Uint8Array): NamedSpace {

@@ -29,14 +29,16 @@
  * 10 busy: text id; 11 late; 12 repeated: u64 at).
  *
  * Sessions, keys, decided transactions and rollbacks are in the order in which they will be
- * forgotten. The decoder is total.
+ * forgotten. The epochs are among the outcomes (`note-extension.ts`). The decoder is total.
  */
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { type ClusterId, clusterId, type Index, index, type Timestamp, timestamp } from '../../base/ids.ts'
 import type { Result } from '../../platform.ts'
 import { decodeWrite, encodeWrite } from './command.ts'
+import type { EpochTable } from './epochs.ts'
 import type { IdleTable, IdleWrite } from './idle-writes.ts'
+import { splitExtension, withExtension } from './note-extension.ts'
 import { type Decision, decisions, decodeGroups, encodeGroups, idBytesMax, isAcrossSpaces, isStored } from './phase.ts'
 import { type Kept, type PreparedTable, tableOf } from './prepared.ts'
 import { decidedMax, preparedMax } from './prepared-limits.ts'
@@ -54,6 +56,7 @@ export interface Note {
   readonly idle: IdleTable
   readonly prepared: PreparedTable
   readonly settlements: SettlementTable
+  readonly epochs?: EpochTable
 }
 
 const format = 6
@@ -69,7 +72,8 @@ export function encodeNote(note: Note): Uint8Array {
     .u64(note.applied)
     .u64(note.timestamp)
   writer.bool(note.everWritten).bool(note.dissolved).u32(note.fingerprint)
-  const { sessions, keys } = note.sessions
+  const { keys } = note.sessions
+  const sessions = withExtension(note.sessions.sessions, note.epochs)
   writer.varint(sessions.length)
   for (const { id, floor, outcomes } of sessions) {
     writer.id128(id).varint(floor).varint(outcomes.length)
@@ -165,7 +169,8 @@ export function decodeNote(bytes: Uint8Array): Result<Note> {
   const everWritten = reader.bool()
   const dissolved = reader.bool()
   const fingerprint = reader.u32()
-  const sessions = readSessions(reader)
+  const listed = readSessions(reader)
+  const { sessions, ...extension } = (listed && splitExtension(listed)) ?? {}
   const keys = readKeys(reader)
   const idle = found === 1 ? { behind: applied, writes: [] } : readIdle(reader)
   const prepared = found < usualFormat ? { kept: [], decided: [] } : readPrepared(reader, found)
@@ -195,6 +200,7 @@ export function decodeNote(bytes: Uint8Array): Result<Note> {
     idle,
     prepared,
     settlements,
+    ...extension,
   }
   return { ok: true, value }
 }

@@ -31,6 +31,7 @@ import {
   type WriteOp,
   type WritesCommand,
 } from './command.ts'
+import { type Epoch, type EpochTable, withEpoch } from './epochs.ts'
 import { IdleWrites } from './idle-writes.ts'
 import type { Phase } from './phase.ts'
 import { PhasedWrites } from './phased-writes.ts'
@@ -81,6 +82,7 @@ interface Writes {
 
 /** Entries are batched up to this size. */
 const batchBytesMax = 32 * 1024
+const noEpochs: EpochTable = { known: [], isDue: false }
 
 export class ApplyMachine {
   private readonly engine: GroupEngine
@@ -101,6 +103,7 @@ export class ApplyMachine {
   private everWritten = false
   private dissolved = false
   private hash = 0
+  private epochTable = noEpochs
   private applying = false
   private failed: (error: unknown) => void = thrown
 
@@ -134,6 +137,11 @@ export class ApplyMachine {
   /** No version in the state is newer than this. */
   get stateTimestamp(): Timestamp {
     return this.settledTimestamp
+  }
+  /** Those of the current state, the oldest first. */
+  get epochs(): readonly Epoch[] {
+    const { known } = this.epochTable
+    return (known.at(-1)?.index ?? 0) > this.appliedIndex ? known.slice(0, -1) : known
   }
   /** True once any write of a user was executed, even if all keys were deleted since. */
   get hasData(): boolean {
@@ -185,6 +193,7 @@ export class ApplyMachine {
     assert(!this.applying && entry?.index === appliedIndex + 1, `entry ${entry?.index} after ${appliedIndex}`)
     this.applying = true
     const { index } = entry
+    if (entry.kind === 'noop') this.epochTable = { ...this.epochTable, isDue: true }
     if (entry.kind !== 'command') return this.skip(index, undefined, done)
     const decoded = decodeCommand(entry.data)
     if (!decoded.ok) throw decoded.error
@@ -228,6 +237,7 @@ export class ApplyMachine {
     this.everWritten = false
     this.dissolved = false
     this.hash = 0
+    this.epochTable = noEpochs
   }
 
   /** True between two entries. */
@@ -265,6 +275,7 @@ export class ApplyMachine {
       idle: this.idle.export(),
       prepared: this.prepared.export(),
       settlements: this.settlements.export(),
+      epochs: this.epochTable,
     })
   }
 
@@ -280,12 +291,15 @@ export class ApplyMachine {
     this.idle.import(note.idle)
     this.prepared.import(note.prepared)
     this.settlements.import(note.settlements)
+    this.epochTable = note.epochs ?? { known: [], isDue: note.timestamp === 0 }
   }
 
-  private begin({ data, index }: Entry, { at }: CommandHeader, stamps: number): void {
+  private begin(entry: Entry, { at }: CommandHeader, stamps: number): void {
+    const { data, index } = entry
     this.hash = crc32c(data, this.hash)
     assert(at > this.lastTimestamp, `timestamp ${at} after ${this.lastTimestamp} at index ${index}`)
     this.lastTimestamp = timestamp(at + stamps - 1)
+    if (this.epochTable.isDue) this.epochTable = withEpoch(this.epochTable, entry, at)
   }
 
   /** Applies an entry that changes no key. */

@@ -90,7 +90,11 @@ const note: fc.Arbitrary<Note> = fc.record({
   fingerprint: fc.nat(0xffff_ffff),
   sessions: fc.record({
     sessions: fc.array(
-      fc.record({ id, floor: count, outcomes: fc.array(fc.tuple(count, outcome), { maxLength: 5 }) }),
+      fc.record({
+        id,
+        floor: count,
+        outcomes: fc.uniqueArray(fc.tuple(count, outcome), { maxLength: 5, selector: ([serial]) => serial }),
+      }),
       {
         maxLength: 5,
       },
