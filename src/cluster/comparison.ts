@@ -49,6 +49,11 @@ export class Comparison {
     })
   }
 
+  /** Sends the next summary even if the state is the same. */
+  repeat(): void {
+    this.sent = undefined
+  }
+
   /** Forgets the comparison in progress, because the replica was replaced. */
   restart(): void {
     this.waiting = false

@@ -24,6 +24,7 @@ import type { Command, SessionId } from '../shard/state-machine/command.ts'
 import type { EngineStatus, GroupEngine } from '../storage/engine.ts'
 import { randomUint32, type Store } from '../store/store.ts'
 import { allowanceMs, stretchedMs } from './allowance.ts'
+import { Ancestry, type Checked } from './ancestry.ts'
 import { Clients, type ClientsHost } from './clients/clients.ts'
 import { Forwarding } from './clients/forwarding.ts'
 import type { PostResult } from './clients/writes.ts'
@@ -85,6 +86,8 @@ export interface GroupHost {
    * @param isOutdated The leader has what this peer has lost.
    */
   diverged(error: HarmonyError, isOutdated?: boolean): void
+  /** The history contradicts that of the room. See `AncestryHost`. */
+  forked(isRedundant: boolean): void
   onFatal(error: unknown): void
   /** Something in the group's status has changed. */
   onChange(): void
@@ -107,6 +110,8 @@ export class Group {
   private readonly engine: GroupEngine
   private readonly forwarding: Forwarding
   private readonly comparison: Comparison
+  /** That of the present replica. */
+  private ancestry: Ancestry | undefined
   /**
    * Local reads wait for this index: the commit index found on disk, or the end of the first
    * catch-up.
@@ -246,6 +251,7 @@ export class Group {
   /** Continues from what the store has of this group. */
   start(restored: RestoredGroup): void {
     this.replica = this.makeReplica(restored)
+    this.ancestry = this.makeAncestry(this.replica)
     this.clients.started()
     this.clients.undecided.remember(this.host.acknowledged?.get(this.id) ?? [])
     this.replica.linksChanged(this.raftLinks(), undefined)
@@ -269,6 +275,7 @@ export class Group {
   discard(): void {
     this.replica?.stop()
     this.replica = undefined
+    this.ancestry = undefined
     this.followed = undefined
     this.localFrom = undefined
     this.hadOtherData ||= this.hadData
@@ -292,6 +299,10 @@ export class Group {
   }
 
   received(from: PeerId, message: GroupMessage): void {
+    this.ancestry?.received(from, message)
+  }
+
+  private deliver(from: PeerId, message: Checked): void {
     const { replica, clients } = this
     if (replica === undefined) return
     switch (message.type) {
@@ -299,7 +310,7 @@ export class Group {
         // The link authenticates the sender; the message must not claim another one.
         if (message.message.from !== from || message.message.to !== this.host.self) return
         this.host.traceReceived?.(message.message, this.id)
-        return this.lost(replica.step(message.message), from)
+        return this.lost(replica.step(message.message))
       case 'snapshotAsk':
         return replica.snapshotAsked(from, message.ask)
       case 'snapshotPiece':
@@ -319,6 +330,10 @@ export class Group {
 
   /** A link opened or closed. `linked` is the peer with a new link. */
   linksChanged(linked: PeerId | undefined): void {
+    this.ancestry?.linksChanged(linked)
+    if (this.id === 0) this.ancestry?.tellAll()
+    // A released peer has no other way to notice a fork.
+    if (linked !== undefined && !this.host.links.checksAncestry(linked)) this.comparison.repeat()
     // The leader of space 0 decides about voters by who is there.
     if (this.id === 0) this.replica?.wake()
     this.replica?.linksChanged(this.raftLinks(), linked)
@@ -375,17 +390,25 @@ export class Group {
     return replica
   }
 
-  private lost(loser: Loser | undefined, leader: PeerId): void {
+  private makeAncestry(replica: Replica): Ancestry {
+    const { id: group, host } = this
+    return new Ancestry({
+      ...{ group, replica, clock: host.platform.clock, links: host.links },
+      deliver: (from, message) => this.deliver(from, message),
+      forked: isRedundant => host.forked(isRedundant),
+    })
+  }
+
+  private lost(loser: Loser | undefined): void {
     if (loser === undefined) return
-    const cause = 'its files are an old copy, or its disk has lost what was written'
+    if (loser === 'leader') return this.host.forked(false)
     const message =
-      loser === 'self'
-        ? `this peer lacks log entries that it had confirmed: ${cause}.`
-        : `the leader ${leader} lacks log entries that were committed here: ${cause}. This peer has stopped. To keep its data, stop the leader, and call recover here; otherwise give this peer a new directory`
-    this.host.diverged(new HarmonyError('CORRUPT', message), loser === 'self')
+      'this peer lacks log entries that it had confirmed: its files are an old copy, or its disk has lost what was written.'
+    this.host.diverged(new HarmonyError('CORRUPT', message), true)
   }
 
   private send(message: Message): void {
+    this.ancestry?.sending(message)
     // Raft tolerates lost messages: a peer without a link catches up later.
     this.host.trace?.(message, this.id)
     this.host.links.send(message.to, { type: 'raft', group: this.id, message })
@@ -430,6 +453,7 @@ export class Group {
       // A leader may pass on its leadership before the next tick has seen it.
       if (leader !== undefined) this.leaderSeenMs = this.host.platform.clock.now()
       this.host.onLeader(leader)
+      if (this.id === 0) this.ancestry?.tellAll()
       if (leader !== undefined) this.follow(leader, status.term)
     } else this.clients.writes.kick(false)
     this.host.onChange()

@@ -26,7 +26,7 @@ import { Hub } from '../presence/hub.ts'
 import { BulkBacklog } from './bulk-backlog.ts'
 import type { PeerEvent, PeerJoin, StartMesh } from './peer-types.ts'
 import { Troubles } from './troubles.ts'
-import { decodePeerMessage, encodePeerMessage, type PeerMessage, presenceType } from './wire.ts'
+import { decodePeerMessage, encodePeerMessage, type PeerMessage, presenceType, type Wish } from './wire.ts'
 
 /** Larger messages take the bulk lane, so that heartbeats do not wait behind them. */
 const consensusBytesMax = 1024 * 1024
@@ -185,6 +185,11 @@ export class Links {
     return this.latest.get(peer)
   }
 
+  askAdmission(wish: Wish): void {
+    for (const [peer, { cluster, standing }] of this.known)
+      if (cluster === this.host.cluster() && standing === 'member') this.send(peer, { type: 'admit', wish })
+  }
+
   /** Tells the linked peers if something has changed. */
   advertise({ cluster, standing, hasData }: Pick<Advert, 'cluster' | 'standing' | 'hasData'>): void {
     const { mesh, self } = this
@@ -242,6 +247,9 @@ export class Links {
   /** Both ends of the link to this peer wake their quiesced groups when it ends (QUIET5). */
   isWatched(peer: PeerId): boolean {
     return ((this.mesh?.featuresOf(peer) ?? 0) & linkFeatures.rest) !== 0
+  }
+  checksAncestry(peer: PeerId): boolean {
+    return ((this.mesh?.featuresOf(peer) ?? 0) & linkFeatures.ancestry) !== 0
   }
   setPace(pace: Pace): void {
     this.pace = pace

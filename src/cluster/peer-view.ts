@@ -1,20 +1,39 @@
 /** What the life machine sees of a peer, on every tick. */
 import type { Store } from '../store/store.ts'
 import type { Group } from './group.ts'
+import type { Vitals } from './life/health.ts'
 import { decodeHome } from './life/home.ts'
 import type { View } from './life/view.ts'
 import type { Links } from './links.ts'
+import type { PeerHost } from './peer-host.ts'
 import { seatOf } from './peer-types.ts'
 import type { Steward } from './voters/steward.ts'
 
 interface Seen
-  extends Pick<View, 'cluster' | 'failure' | 'health' | 'isRestored' | 'dissolvedInto' | 'hasFoundingLock'> {
+  extends Pick<
+    View,
+    'cluster' | 'failure' | 'health' | 'isRestored' | 'isForked' | 'dissolvedInto' | 'hasFoundingLock'
+  > {
   readonly store: Store
   /** The Raft group of space 0. */
   readonly group: Group
   readonly links: Links
   readonly steward: Steward
   isHeldNearby(): boolean
+}
+
+export function peerVitals(host: PeerHost, group: Group, own: Pick<Vitals, 'isRestored' | 'isForked'>): Vitals {
+  const { identity, superblock } = host.store
+  const seat = () => seatOf(identity.id, group.replica?.status())
+  return {
+    ...own,
+    seat,
+    hasData: () => group.hasData,
+    hasLeader: () => group.leader !== undefined,
+    hasLeftHome: () => decodeHome(superblock.home).standing === 'left',
+    isElecting: () => group.isElecting,
+    now: () => host.clientClock.now(),
+  }
 }
 
 /** The getters are for what few phases need. */
@@ -33,6 +52,7 @@ export function peerView(seen: Seen): View {
     failure: seen.failure,
     health: seen.health,
     isRestored: seen.isRestored,
+    isForked: seen.isForked,
     hasData: group.hasData,
     // Files that have replaced damaged ones wait for data which this peer once had.
     isBlank: isEmpty && !store.isReplacement,

@@ -16,18 +16,18 @@ import type { Replica } from '../shard/replica.ts'
 import { group0, noMembers } from '../store/group-replay.ts'
 import { writeBirth } from '../store/groups.ts'
 import { closeStore, randomId, type Store, sole } from '../store/store.ts'
-import type { AwakeClock } from './awake-clock.ts'
 import type { Clients } from './clients/clients.ts'
 import { ClusterNote } from './cluster-note.ts'
 import { Group, type SharedHost } from './group.ts'
-import { buildIn, hasLeft, healthOf, holdsRequests, isArriving, isAtRest, type Vitals } from './life/health.ts'
-import { decodeHome } from './life/home.ts'
-import { fullDiskIn, roomOf, type State } from './life/machine.ts'
+import { absence, buildIn, healthOf, holdsRequests, isArriving, isAtRest, type Vitals } from './life/health.ts'
+import { fullDiskIn, isUnattended, roomOf } from './life/machine.ts'
 import type { Failure, View } from './life/view.ts'
 import { Links } from './links.ts'
+import type { PeerHost } from './peer-host.ts'
 import { counts } from './peer-status.ts'
 import {
   type AcknowledgedCommits,
+  committedIfSole,
   defaultLimits,
   defaultTiming,
   initialStatus,
@@ -41,32 +41,15 @@ import {
   type PeerStatus,
   type PeerSummary,
   type PeerTiming,
-  seatOf,
 } from './peer-types.ts'
-import { peerView } from './peer-view.ts'
-import { fatalError, noQuorumError } from './refusals.ts'
+import { peerView, peerVitals } from './peer-view.ts'
+import { fatalError, forkError, forkFailure, noQuorumError } from './refusals.ts'
 import { changesSpaces, Directory } from './spaces/space-list.ts'
 import { Spaces } from './spaces/spaces.ts'
 import { Ticker } from './ticker.ts'
 import { Administration } from './voters/administration.ts'
 import { type DepartureKind, defaultDeparture, transferLeadership } from './voters/departures.ts'
-import type { Order, PeerMessage, Wish } from './wire.ts'
-
-/** What a peer gets from the driver of its life, and what it tells the driver. */
-export interface PeerHost {
-  readonly store: Store
-  /** For the time limits of clients. */
-  readonly clientClock: AwakeClock
-  /** What clients were told by the peer that this one replaces. */
-  readonly acknowledged: AcknowledgedCommits | undefined
-  state(): State
-  /** Time has passed, or something in `view` has changed. */
-  onView(): void
-  /** A handshake with a peer of the room has failed. */
-  onRefused(error: HarmonyError): void
-  /** An administrator has removed this peer from the cluster. */
-  onDismissed(): void
-}
+import type { Order, PeerMessage } from './wire.ts'
 
 export class Peer {
   readonly id: PeerId
@@ -74,7 +57,7 @@ export class Peer {
   readonly clients: Clients
   readonly spaces: Spaces
   readonly links: Links
-  /** The cluster whose history the peer has; a join may change it. */
+  /** The cluster whose history the peer has; a join may change it, and so does a fork. */
   cluster: ClusterId
   private readonly options: PeerOptions
   private readonly host: PeerHost
@@ -106,7 +89,7 @@ export class Peer {
     this.store = store
     this.id = store.identity.id
     this.timing = { ...defaultTiming, ...options.timing }
-    this.cluster = store.restored.cluster
+    this.cluster = store.superblock.current?.isForked ? clusterId(this.id) : store.restored.cluster
     const { clock } = platform
     this.clusterNote = new ClusterNote({
       store,
@@ -145,15 +128,7 @@ export class Peer {
       build: () => buildIn(host.state(), options.levelMax),
       dismissed: () => host.onDismissed(),
     })
-    this.vitals = {
-      hasData: () => this.group.hasData,
-      hasLeader: () => this.replica?.leader !== undefined,
-      isRestored: () => this.isRestored,
-      hasLeftHome: () => decodeHome(store.superblock.home).standing === 'left',
-      seat: () => seatOf(this.id, this.replica?.status()),
-      isElecting: () => this.group.isElecting,
-      now: () => host.clientClock.now(),
-    }
+    this.vitals = peerVitals(host, this.group, { isRestored: () => this.isRestored, isForked: () => this.isForked })
     this.ticker = new Ticker({
       ...{ clock, clientClock: host.clientClock, ...this.timing },
       tick: () => {
@@ -174,14 +149,15 @@ export class Peer {
   private start(): void {
     const { restored } = this.store
     const isAlone = isSole(restored, this.id)
-    this.group.start(restored)
+    this.group.start(this.isForked ? committedIfSole(restored, this.id) : restored)
     this.directory.reload()
     this.ticker.start()
     this.replica?.whenApplied(isAlone ? restored.log.lastIndex : restored.log.hardState.commit, () => {
       this.isRestored = true
       this.host.onView()
     })
-    if (this.paused !== undefined) this.replica?.applyCommitted()
+    if (this.isForked) this.platform.clock.soon(() => this.reportFork())
+    if (this.paused !== undefined || this.isForked) this.replica?.applyCommitted()
     else if (isAlone) this.replica?.campaign()
     // The links open once the log is applied, and a caller waits for each wake of a hosted room.
     else if (this.options.limits?.isHasty === true) this.replica?.applyCommitted()
@@ -195,6 +171,11 @@ export class Peer {
   /** Why the storage accepts no writes. Only local reads work then. */
   private get paused(): HarmonyError | undefined {
     return fullDiskIn(this.host.state().phase)?.why
+  }
+
+  /** FORK5. Its own id serves as that of its cluster, so the room is another cluster to it. */
+  get isForked(): boolean {
+    return this.cluster === (this.id as string)
   }
 
   // Status
@@ -214,7 +195,7 @@ export class Peer {
   summary(): PeerSummary {
     const { id, cluster, raft, fingerprint, receivedBytes } = this.progress()
     const runs = this.end === undefined
-    const room = runs ? roomOf(this.host.state()) : undefined
+    const room = runs && (this.links.open || !this.isForked) ? roomOf(this.host.state()) : undefined
     const paused = runs ? this.paused : undefined
     const { hasData } = this.group
     return { id, cluster, raft, fingerprint, receivedBytes, room, health: this.health(), hasData, paused }
@@ -231,11 +212,12 @@ export class Peer {
   }
 
   view(isHeldNearby: () => boolean): View {
-    const { cluster, store, group, links, isRestored, dissolvedInto, end: failure } = this
+    const { cluster, store, group, links, isRestored, isForked, dissolvedInto, end: failure } = this
     const { steward } = this.administration
     const hasFoundingLock = this.platform.foundingLock !== undefined
     const parts = { store, group, links, steward, isHeldNearby }
-    return peerView({ cluster, failure, health: this.health(), isRestored, dissolvedInto, hasFoundingLock, ...parts })
+    const facts = { cluster, failure, isRestored, isForked, dissolvedInto, hasFoundingLock }
+    return peerView({ health: this.health(), ...facts, ...parts })
   }
 
   // Refusals
@@ -247,10 +229,7 @@ export class Peer {
 
   /** Why requests that need a quorum are refused in all spaces. */
   private inactive(): HarmonyError | undefined {
-    const refusal = this.unusable() ?? this.paused
-    if (refusal !== undefined || !hasLeft(this.host.state(), this.vitals)) return refusal
-    const message = 'this peer has left its cluster: join a room again to write, or to read current data'
-    return new HarmonyError('NOT_MEMBER', message)
+    return this.unusable() ?? this.paused ?? absence(this.host.state(), this.vitals)
   }
 
   /** Why requests that need a quorum are refused in space 0. */
@@ -308,11 +287,6 @@ export class Peer {
 
   advertise(standing: Advert['standing']): void {
     this.links.advertise({ cluster: this.cluster, standing, hasData: this.group.hasData })
-  }
-
-  askAdmission(wish: Wish): void {
-    for (const [peer, { cluster, standing }] of this.links.adverts)
-      if (cluster === this.cluster && standing === 'member') this.links.send(peer, { type: 'admit', wish })
   }
 
   proposeDissolution(into: ClusterId): void {
@@ -411,10 +385,27 @@ export class Peer {
    * The storage or the state cannot be trusted. To the other members this looks like a crash.
    * @param isSpare A new member may take this peer's place, and gets the data from the others.
    */
-  fail(error: unknown, isSpare = this.clusterNote.isSpare()): void {
+  fail(error: unknown, isSpare = !this.isForked && this.clusterNote.isSpare()): void {
     if (this.end !== undefined) return
     this.stop(fatalError(error), isSpare)
     this.host.onView()
+  }
+
+  /** FORK5 */
+  private forked(isRedundant: boolean): void {
+    if (this.end !== undefined || this.isForked) return
+    // The verdict of one group says nothing about the writes in other spaces.
+    if (isRedundant && this.store.groups.opened.length === 0) return this.fail(forkFailure(true), true)
+    if (isUnattended(this.host.state())) return this.fail(forkFailure(false), false)
+    this.links.close()
+    this.cluster = clusterId(this.id)
+    for (const { clients } of this.groups) clients.failAll(sent => forkError('NO_QUORUM', sent))
+    this.store.superblock.markForked(error => (error === undefined ? this.reportFork() : this.fail(error)))
+    this.host.onView()
+  }
+
+  private reportFork(): void {
+    this.options.onEvent({ type: 'error', error: forkError('ROOM_CONFLICT') })
   }
 
   /** An exception is a bug. It stops the peer, but not the process of the application. */
@@ -442,7 +433,7 @@ export class Peer {
       ...this.groupHost(),
       refusal: () => this.refusal(),
       onProgress: status => {
-        if (this.paused === undefined) this.clusterNote.note(this.cluster, status)
+        if (this.paused === undefined && !this.isForked) this.clusterNote.note(this.cluster, status)
       },
       onLeader: leader => {
         if (leader === this.id) this.administration.steward.onElected()
@@ -482,6 +473,7 @@ export class Peer {
       onSnapshotRefused: message => options.onEvent({ type: 'snapshotRefused', message }),
       damaged: error => this.damaged(error),
       diverged: (error, isOutdated = false) => this.fail(error, isOutdated),
+      forked: isRedundant => this.forked(isRedundant),
       onFatal: error => this.fail(error),
       onChange: () => this.changed(),
       onLock: () => this.ticker.rouse(),
@@ -535,7 +527,7 @@ export class Peer {
 
   private onTick(): void {
     const wasHealth = this.health()
-    const isWritable = this.paused === undefined
+    const isWritable = this.paused === undefined && !this.isForked
     if (wasHealth !== 'left' && isWritable) this.replica?.tick()
     if (this.replica?.leader !== undefined && !this.holdsRequests) this.group.leaderSeenMs = this.platform.clock.now()
     this.administration.tick()
@@ -546,8 +538,7 @@ export class Peer {
     if (isWritable) this.clusterNote.tick()
     this.host.onView()
     const health = this.health()
-    if (health === 'no-quorum' && this.paused === undefined)
-      this.clients.failAll(sent => this.noQuorum(this.group, sent))
+    if (health === 'no-quorum' && isWritable) this.clients.failAll(sent => this.noQuorum(this.group, sent))
     if (health !== wasHealth) this.changed()
     this.setPace()
   }

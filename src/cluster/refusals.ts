@@ -46,6 +46,24 @@ export function noQuorumError({ id: self, links, configuration, maybeCommitted }
   return new HarmonyError('NO_QUORUM', message, { maybeCommitted })
 }
 
+const fork =
+  "this peer's history differs from that of its room: a voter runs on an old copy of its files, or its disk has lost writes."
+
+/** ROOM_CONFLICT reports a fork. Requests get NO_QUORUM, so that apps go on as they do offline. */
+export function forkError(code: 'ROOM_CONFLICT' | 'NO_QUORUM', maybeCommitted = false): HarmonyError {
+  const remedy =
+    "This peer keeps its data, and reads with consistency 'local' answer. Join with onConflict: 'merge' to add them to the room, or with 'discard-local' to give them up, or call recover to go on with them"
+  return new HarmonyError(code, `${fork} ${remedy}`, { maybeCommitted })
+}
+
+/** For a forked replica that no application decides about. */
+export function forkFailure(isRedundant: boolean): HarmonyError {
+  const outcome = isRedundant
+    ? 'The room has all writes of this peer.'
+    : 'This peer has stopped, and keeps its files. To go on with the data of the others, give it a new directory'
+  return new HarmonyError('CORRUPT', `${fork} ${outcome}`)
+}
+
 /**
  * An error that stops the peer. Anything but a HarmonyError is a bug (a failed assertion) or a host
  * that violated its port's contract.

@@ -30,6 +30,11 @@
  *    16 raise          u16 level. To the leader, if its build has levels.
  *    17 notRaised      u16 level | varint count | count × (id128 voter | u8 why: 0 its build is too
  *                      old, 1 its build is not known, 2 its `levelMax`). From the leader.
+ *    19 position       varint group | the leader's position (`shard/position.ts`)
+ *    20 positionAsk    varint group. To the leader, for its position with all epochs.
+ *    21 refuted        varint group. To a leader whose history has to give way (FORK4).
+ *
+ * Only links with the feature `ancestry` carry types 19 to 21.
  *
  * Type 18 has no cluster: a frame of `presence/wire.ts` follows it. Only links with the feature
  * `presence` carry it, and `links.ts` takes it out.
@@ -56,6 +61,7 @@ import {
 import type { Result } from '../platform.ts'
 import { decodeMessage, writeMessage } from '../raft/message-codec.ts'
 import type { Message } from '../raft/types.ts'
+import { type LeaderPosition, readPosition, writePosition } from '../shard/position.ts'
 import type { StateMark } from '../shard/replica-host.ts'
 import {
   decodeAsk,
@@ -94,6 +100,9 @@ export type GroupMessage = { readonly group: GroupId } & (
   | { readonly type: 'snapshotAsk'; readonly ask: SnapshotAsk }
   | { readonly type: 'snapshotPiece'; readonly piece: SnapshotPiece }
   | { readonly type: 'state'; readonly mark: StateMark }
+  | { readonly type: 'position'; readonly position: LeaderPosition }
+  | { readonly type: 'positionAsk' }
+  | { readonly type: 'refuted' }
   | LockMessage
 )
 
@@ -127,6 +136,9 @@ const typeNumbers = {
   locking: 15,
   raise: 16,
   notRaised: 17,
+  position: 19,
+  positionAsk: 20,
+  refuted: 21,
 } as const
 
 export const presenceType = 18
@@ -179,6 +191,13 @@ export function encodePeerMessage(cluster: ClusterId, message: PeerMessage): Uin
       writer.varint(message.group).u64(at).u32(fingerprint).u64(keys).u64(bytes)
       break
     }
+    case 'position':
+      writePosition(writer.varint(message.group), message.position)
+      break
+    case 'positionAsk':
+    case 'refuted':
+      writer.varint(message.group)
+      break
     case 'snapshotAsk':
       encodeAsk(writer.varint(message.group), message.ask)
       break
@@ -281,6 +300,12 @@ function readFields(type: number, reader: ByteReader): PeerMessage | undefined {
       const mark = { index: at, fingerprint: reader.u32(), keys: reader.u64(), bytes: reader.u64() }
       return { type: 'state', group, mark }
     }
+    case typeNumbers.position:
+      return { type: 'position', group: groupId(reader.varint()), position: readPosition(reader) }
+    case typeNumbers.positionAsk:
+      return { type: 'positionAsk', group: groupId(reader.varint()) }
+    case typeNumbers.refuted:
+      return { type: 'refuted', group: groupId(reader.varint()) }
     case typeNumbers.snapshotAsk:
       return { type: 'snapshotAsk', group: groupId(reader.varint()), ask: decodeAsk(reader) }
     case typeNumbers.snapshotPiece: {

@@ -94,6 +94,8 @@ export const linkFeatures = {
   rest: 2,
   /** The peer has presence (`presence/hub.ts`). */
   presence: 4,
+  /** The peer sends its position as a leader, and checks that of others (`cluster/ancestry.ts`). */
+  ancestry: 8,
 } as const
 
 const rejectCodes = ['unauthorized', 'version', 'copy'] as const

@@ -40,6 +40,7 @@ import { Lease } from './lease.ts'
 import { LoneElection } from './lone-election.ts'
 import { type Loser, loserIn } from './lost-entries.ts'
 import { LocalOracle } from './oracle.ts'
+import type { Position } from './position.ts'
 import type { ReplicaHost, StateMark } from './replica-host.ts'
 import { SnapshotExchange } from './snapshot/exchange.ts'
 import type { SnapshotAsk, SnapshotPiece } from './snapshot/wire.ts'
@@ -213,6 +214,22 @@ export class Replica {
     if (this.stopped || this.isReplaced || !settled) return undefined
     const { keys, bytes } = this.host.engine.status()
     return { index: applied, fingerprint, keys, bytes }
+  }
+
+  /** Undefined while a snapshot is being installed. */
+  position(): Position | undefined {
+    if (this.isReplaced) return undefined
+    const { applied, stateTimestamp: at, epochs } = this.machine
+    return { index: applied, term: this.raft.baseAt(applied).term, at, epochs }
+  }
+
+  has(entry: Pick<Entry, 'index' | 'term'>): boolean {
+    return this.raft.has(entry)
+  }
+
+  /** Completes with undefined if the entry is not in the write-ahead log. */
+  readEntry(at: Index, done: (entry: Entry | undefined) => void): void {
+    this.log.read({ from: at, through: at, bytesMax: 1 }, ([entry]) => done(entry))
   }
 
   tick(): void {

@@ -71,10 +71,11 @@ export interface Recovery extends RecoveryPlan {
 /**
  * The old cluster; undefined if this peer is its only member, so that there is nothing to recover.
  */
-function recoverable({ restored, identity }: Pick<Store, 'restored' | 'identity'>): RecoveryPlan['from'] | undefined {
+function recoverable({ restored, identity, superblock }: Store): RecoveryPlan['from'] | undefined {
   const { configurations, base } = restored.log
   const { configuration } = configurations[configurations.length - 1] ?? base
-  if (!membersOf(configuration).some(id => id !== identity.id)) return undefined
+  const isAlone = membersOf(configuration).every(id => id === identity.id)
+  if (isAlone && superblock.current?.isForked !== true) return undefined
   return { cluster: restored.cluster, peer: identity.id, voters: configuration.voters }
 }
 

@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { crc32c } from '../../src/base/checksum.ts'
 import { hexEncode } from '../../src/base/hex.ts'
-import { clusterId, groupId, index, term } from '../../src/base/ids.ts'
+import { clusterId, groupId, index, term, timestamp } from '../../src/base/ids.ts'
 import { keyText } from '../../src/base/key-map.ts'
 import {
   decodePeerMessage,
@@ -28,6 +28,12 @@ const base = fc.record({
   term: fc.integer({ min: 1, max: 2 ** 40 }).map(term),
   configuration: anyConfiguration,
 })
+const epochs = [{ term: term(2), index: index(3), first: timestamp(1), id: '00000002fedcba98' }]
+const position = fc.record({
+  ...{ index: fc.nat().map(index), commit: fc.nat().map(index), lastIndex: fc.nat().map(index) },
+  ...{ term: fc.nat().map(term), leadsIn: fc.nat().map(term), at: fc.maxSafeNat().map(timestamp) },
+  ...{ voters: fc.nat(9), isAbridged: fc.boolean(), epochs: fc.subarray(epochs) },
+})
 const message: fc.Arbitrary<PeerMessage> = fc.oneof(
   fc.record({ type: fc.constant('raft' as const), group, message: anyMessage(anyPeer, anyPeer) }),
   fc.record({ type: fc.constant('forward' as const), group, session: id, serial: fc.nat(), body: bytes }),
@@ -40,6 +46,8 @@ const message: fc.Arbitrary<PeerMessage> = fc.oneof(
   }),
   fc.record({ type: fc.constant('admit' as const), wish: fc.constantFrom(...wishes) }),
   fc.record({ type: fc.constant('depart' as const), remove: fc.boolean() }),
+  fc.record({ type: fc.constant('position' as const), group, position }),
+  fc.record({ type: fc.constantFrom('positionAsk' as const, 'refuted' as const), group }),
   fc.constant({ type: 'departed' as const }),
   fc.constant({ type: 'dismissed' as const }),
   fc.record({

@@ -54,12 +54,12 @@ it('a follower that was recovered before it could become a new member keeps its 
   expect(chosen.get('k')).toBe('old')
 })
 
-it('a follower stops if its leader lacks what was committed, and can go on in its place', () => {
+it('a follower leaves the room if its leader lacks what was committed, and can go on in its place', () => {
   const { world, chosen, others } = restored(2, 2, ({ status }) => status.raft.role === 'leader')
   const [follower] = others as [Host]
   expect(chosen.join()).toBeUndefined()
-  expect(world.runUntil(() => follower.told.includes('error CORRUPT'), 20_000)).toBe(true)
-  expect(follower.get('k')).toMatchObject({ code: 'CORRUPT' })
+  expect(world.runUntil(() => follower.told.includes('error ROOM_CONFLICT'), 20_000)).toBe(true)
+  expect(follower.get('k')).toMatchObject({ code: 'NO_QUORUM' })
   expect(chosen.get('k')).toBe('old')
   chosen.crash('kept')
   follower.crash('kept')

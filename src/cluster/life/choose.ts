@@ -19,8 +19,9 @@ import { areMembers, type Kin, type Other, outranks } from './view.ts'
 /**
  * Where the peer comes from. `alone`: its cluster has no other members. `moved`: it is a member in
  * another room. `left`, `leftAnother`: it has left others behind, in this room or in another.
+ * `forked`: its history contradicts that of its room, so it has no kin.
  */
-export type Origin = 'alone' | 'moved' | 'left' | 'leftAnother'
+export type Origin = 'alone' | 'moved' | 'left' | 'leftAnother' | 'forked'
 
 export interface Facts {
   readonly origin: Origin

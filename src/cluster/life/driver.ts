@@ -195,7 +195,7 @@ export class Life {
       case 'unlockFounding':
         return this.unlockFounding()
       case 'askAdmission':
-        return peer.askAdmission(effect.wish)
+        return peer.links.askAdmission(effect.wish)
       case 'proposeDissolution':
         return peer.proposeDissolution(effect.into)
       case 'barrier':

@@ -7,8 +7,10 @@
  * - `no-quorum`: no leader for longer. Linearizable reads and writes are refused at once.
  * - `left`: the peer has left its cluster.
  */
+import { HarmonyError } from '../../base/errors.ts'
 import { anyLevel, buildLevel } from '../../base/levels.ts'
 import type { PeerHealth, Seat } from '../peer-types.ts'
+import { forkError } from '../refusals.ts'
 import { fullDiskIn, hasMovedOrLeft, roomPhaseIn, type State, standingIn, type Visit } from './machine.ts'
 import { arrivalMs } from './timing.ts'
 
@@ -16,6 +18,7 @@ import { arrivalMs } from './timing.ts'
 export interface Vitals {
   hasData(): boolean
   hasLeader(): boolean
+  isForked(): boolean
   /** The log that was found on disk is applied. */
   isRestored(): boolean
   /** The superblock says so. */
@@ -30,6 +33,7 @@ export function healthOf(state: State, vitals: Vitals): PeerHealth {
   const { phase } = state
   if (hasLeft(state, vitals)) return 'left'
   if (fullDiskIn(phase) !== undefined) return 'no-quorum'
+  if (vitals.isForked()) return 'no-quorum'
   const inRoom = roomPhaseIn(phase)
   if (vitals.hasLeader() && !holdsRequests(state, vitals)) return inRoom && !isStranger(state, vitals) ? 'ok' : 'solo'
   const { inConfiguration, hasOtherMembers } = vitals.seat()
@@ -38,8 +42,15 @@ export function healthOf(state: State, vitals: Vitals): PeerHealth {
   return isJoining || vitals.isElecting() ? 'electing' : 'no-quorum'
 }
 
+/** Why the peer takes no part in its cluster. */
+export function absence(state: State, vitals: Vitals): HarmonyError | undefined {
+  if (!hasLeft(state, vitals)) return vitals.isForked() ? forkError('NO_QUORUM') : undefined
+  const message = 'this peer has left its cluster: join a room again to write, or to read current data'
+  return new HarmonyError('NOT_MEMBER', message)
+}
+
 /** The Raft group of a peer that has left gets no ticks, so the peer first applies its log. */
-export function hasLeft({ wish, phase }: State, vitals: Vitals): boolean {
+function hasLeft({ wish, phase }: State, vitals: Vitals): boolean {
   const isRestarted = wish.type === 'none' && vitals.hasLeftHome()
   if ((wish.type !== 'left' && !isRestarted) || roomPhaseIn(phase) !== undefined || !vitals.isRestored()) return false
   const { hasOtherMembers, isSoleVoter } = vitals.seat()
@@ -49,9 +60,10 @@ export function hasLeft({ wish, phase }: State, vitals: Vitals): boolean {
 
 /**
  * A newcomer that was told not to found the room commits and confirms nothing, if it would give up
- * its history there: writes would be acknowledged, and then discarded.
+ * its history there: writes would be acknowledged, and then discarded. Nor does a forked peer.
  */
-export function holdsRequests(state: State, { hasData }: Vitals): boolean {
+export function holdsRequests(state: State, { hasData, isForked }: Vitals): boolean {
+  if (isForked()) return true
   const visit = seekingVisit(state)
   return visit !== undefined && (!hasData() || visit.wish.options.onConflict === 'discard-local')
 }

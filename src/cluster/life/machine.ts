@@ -48,6 +48,9 @@
  *       After a recovery, members of the old cluster may still be in the room, and can admit
  *       nobody.
  * ROOM12 A peer that waits for the data of one room, and enters another one, starts as a new peer.
+ * FORK5  A forked peer (`cluster/ancestry.ts`) stays outside with its data, also after a restart,
+ *       until `recover` or a join with `merge` or `discard-local`. Such a join replaces the wish.
+ *       The option of a join that was complete before the fork decides nothing.
  * REACH1 A peer founds no room while it hears a member there, even one that it cannot link to. It
  *       also lets a newcomer with a lower id go first, so that two which cannot link do not both
  *       found the room. This holds neither for `bootstrap: true` nor for a peer with this room's
@@ -354,7 +357,11 @@ function call(machine: Machine, event: Call): void {
   } else if (event.type === 'join') {
     const obstacle = phase.type === 'stopped' ? phase.why : fullDiskIn(phase)?.why
     if (obstacle !== undefined) return refuse(obstacle)
-    if (wish.type === 'room') return refuse(messages.inRoomAlready(wish.options.room))
+    const { isForked } = machine.view
+    if (isForked && event.options.onConflict === 'fail' && event.options.background !== true)
+      return refuse(messages.forked())
+    if (wish.type === 'room' && (!isForked || isWaiting(machine, 'join')))
+      return refuse(messages.inRoomAlready(wish.options.room))
     machine.wish = { type: 'room', id, room: roomHash(event.options.room), options: event.options }
   } else if (event.type === 'leave') {
     answer(machine, 'join', messages.leftWhileJoining())
@@ -386,6 +393,7 @@ function advance(machine: Machine): void {
   if (phase.type === 'paused') return advancePaused(machine, phase)
   if (isWaiting(machine, 'recover') && !isWaiting(machine, 'leave') && wish.type !== 'closed') return recover(machine)
   if (phase.type === 'outside') return advanceOutside(machine)
+  if (view.isForked && (phase.visit.origin !== 'forked' || wish.type !== 'room')) return leaveAsForked(machine, phase)
   if (isWaiting(machine, 'leave')) return go(machine, { type: 'departing', kind: 'remove', from: phase })
   if (wish.type === 'closed') return go(machine, { type: 'departing', kind: wish.departure, from: phase })
   // The join was refused.
@@ -509,15 +517,23 @@ function close(machine: Machine): void {
 }
 
 function recover(machine: Machine): void {
-  const { health, seat } = machine.view
+  const { health, seat, isForked } = machine.view
   const caller = machine.callers.find(({ type }) => type === 'recover')
   assert(caller !== undefined, 'a recovery without a caller')
-  if (health === 'ok' || seat.isLeader || (roomOf(machine) !== undefined && health !== 'no-quorum'))
+  if (health === 'ok' || (seat.isLeader && !isForked) || (roomOf(machine) !== undefined && health !== 'no-quorum'))
     return answer(machine, 'recover', messages.nothingToRecover())
   const why = messages.recovering()
   refuseJoin(machine, why)
   machine.effects.push({ type: 'stop', why })
   go(machine, { type: 'recovering', caller: caller.id })
+}
+
+/** FORK5. No leader counts on this peer, so it has no duties to hand over. */
+function leaveAsForked(machine: Machine, { type, visit }: InRoom): void {
+  const { wish } = machine
+  if (type === 'member' && wish.type === 'room' && wish.id === visit.wish.id)
+    machine.wish = { ...wish, options: { ...wish.options, onConflict: 'fail' } }
+  go(machine, outside)
 }
 
 // Failures
@@ -556,6 +572,8 @@ function enter(machine: Machine, wish: RoomWish): void {
   const { view, now } = machine
   const { options, room } = wish
   const origin = originOf(view, room)
+  if (origin === 'forked' && options.onConflict === 'fail')
+    return options.background === true ? answer(machine, 'join', undefined) : refuseJoin(machine, messages.forked())
   // ROOM12
   if (origin === 'admitting' && isElsewhere(view.home, room)) return giveUpData(machine, undefined)
   const inBackground = options.background === true || !isWaiting(machine, 'join')
@@ -566,7 +584,7 @@ function enter(machine: Machine, wish: RoomWish): void {
   const visit: Visit = { wish, sinceMs: now, origin, inBackground, isCreator, isSeeking, reported: [] }
   machine.effects.push({ type: 'openLinks', options })
   if (origin === 'admitting') return go(machine, asking(machine, visit))
-  if (options.bootstrap === 'settled') {
+  if (options.bootstrap === 'settled' && origin !== 'forked') {
     const member: Member = { type: 'member', visit, askedMs: never, proposedMs: never }
     // The home of an adopted replica is its owner's to write.
     return machine.role === 'adopted' ? go(machine, member) : record(machine, 'member', member)
@@ -578,7 +596,11 @@ function enter(machine: Machine, wish: RoomWish): void {
   go(machine, { type: 'looking', visit, sinceMs: now, reachableSinceMs: undefined, lock, founder: undefined })
 }
 
-function originOf({ home, seat: { hasOtherMembers, inConfiguration } }: View, room: RoomHash): Visit['origin'] {
+function originOf(
+  { home, isForked, seat: { hasOtherMembers, inConfiguration } }: View,
+  room: RoomHash,
+): Visit['origin'] {
+  if (isForked) return 'forked'
   if (!hasOtherMembers) return inConfiguration ? 'alone' : 'admitting'
   if (home.standing === 'left') return home.room === room ? 'left' : 'leftAnother'
   return isElsewhere(home, room) ? 'moved' : 'member'
@@ -586,7 +608,7 @@ function originOf({ home, seat: { hasOtherMembers, inConfiguration } }: View, ro
 
 /** The peer's data belong to a cluster with others, of which it is no member in this room. */
 export const hasMovedOrLeft = (origin: Visit['origin']): boolean =>
-  origin === 'moved' || origin === 'left' || origin === 'leftAnother'
+  origin === 'moved' || origin === 'left' || origin === 'leftAnother' || origin === 'forked'
 
 function mayFound({ wish: { options }, isCreator }: Visit): boolean | 'auto' {
   return isCreator || options.bootstrap === 'settled' ? 'auto' : options.bootstrap
@@ -603,6 +625,7 @@ function mayAnswerEarly({ view, now, phase }: Machine, visit: Visit): boolean {
   const { origin, wish } = visit
   if (!visit.inBackground) return false
   if (visit.isSeeking || origin === 'member' || origin === 'moved' || origin === 'left') return true
+  if (origin === 'forked') return true
   if (origin === 'alone' && wish.options.bootstrap === true) return phase.type === 'catchingUp'
   // Without a way into the room, a peer with data of its own works alone.
   return !view.isReachable && view.hasData && now - visit.sinceMs >= timing.offlineMs
@@ -950,6 +973,10 @@ export function standingIn(phase: Phase): Advert['standing'] | undefined {
   const type = roomPhaseIn(phase)?.type
   return type && (type === 'looking' || type === 'asking' ? 'newcomer' : 'member')
 }
+
+/** No application decides for an adopted replica, or for a room in a cell. */
+export const isUnattended = ({ role, wish }: State): boolean =>
+  role === 'adopted' || (wish.type === 'room' && wish.options.mesh !== undefined)
 
 /** Undefined while the disk takes writes. */
 export function fullDiskIn(phase: Phase): FullDisk | undefined {

@@ -4,6 +4,7 @@
 import { HarmonyError } from '../../base/errors.ts'
 import type { ClusterId } from '../../base/ids.ts'
 import type { HeardPeer } from '../../mesh/types.ts'
+import { forkError } from '../refusals.ts'
 import type { Origin } from './choose.ts'
 
 export const closed = (): HarmonyError => new HarmonyError('CLOSED', 'the database is closed')
@@ -35,6 +36,8 @@ export const notAdmitted = (): HarmonyError =>
     'the room exists, but no leader admitted this peer: the room has lost its majority, or this peer has no way to the leader',
   )
 
+export const forked = (): HarmonyError => forkError('ROOM_CONFLICT')
+
 export const ownerMustDecide = (): HarmonyError =>
   new HarmonyError('ROOM_CONFLICT', 'this replica would have to give up its data, which only its owner may do')
 
@@ -58,6 +61,7 @@ const kinAway = (room: string): string =>
 /** For the verdict `conflict`. */
 export function conflict(origin: Origin, room: string, other: ClusterId): HarmonyError {
   if (origin === 'alone') return twoDatabases(room, other, false)
+  if (origin === 'forked') return forked()
   const message = {
     moved: `${stillMember}: leave that one before you join "${room}", or use a new database`,
     left: `${kinAway(room)}, but another database: join with onConflict: 'discard-local' to discard this peer's data, or with 'merge' to add them`,
@@ -75,6 +79,7 @@ export function nobody(origin: Origin, room: string, isAwaited: boolean): Harmon
     moved: `${stillMember}, and too few of the others are in "${room}": start them there, too`,
     left: `${kinAway(room)}: it can return when they are back`,
     leftAnother: `${foreignData(room)}, where no member was found; create that room with another database`,
+    forked: `no member of the room "${room}" was found, so this peer keeps its own history: join again when one is there`,
   }
   return new HarmonyError(origin === 'moved' ? 'NO_QUORUM' : 'TIMEOUT', message[origin])
 }

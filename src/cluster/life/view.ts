@@ -22,6 +22,8 @@ export interface View {
   /** Durable whenever no job runs and the peer has not failed. */
   readonly home: Home
   readonly failure: Failure | undefined
+  /** FORK5 */
+  readonly isForked: boolean
   readonly health: PeerHealth
   /** The log that was found on disk is applied. Only then is `hasData` known. */
   readonly isRestored: boolean

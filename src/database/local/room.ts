@@ -78,6 +78,7 @@ export class Room {
   }
 
   join(join: CoreJoin): Promise<void> {
+    if (this.host.life.peer.isForked) return this.joinForked(join)
     const { stay } = this
     if (stay !== undefined) {
       const isAgain = (join.link ?? this.file.remembered) !== undefined && isSameRoom(stay.join, join)
@@ -103,6 +104,17 @@ export class Room {
       }
     }
     return this.enter(join, joining).joined
+  }
+
+  /** FORK5. Whatever fails, the peer keeps its link, with which the application can try again. */
+  private async joinForked(join: CoreJoin): Promise<void> {
+    // The life machine refuses it.
+    if (join.onConflict === 'fail' && join.background !== true) return this.host.join(join)
+    await this.enter(join).joined
+    if (this.stay?.join !== join) return
+    const before = this.file.remembered
+    if (join.link !== undefined) await this.file.save(rememberedOf(join, join.link))
+    else if (before !== undefined && !isSameRoom(decodeLink(before.link), join)) await this.file.save(undefined)
   }
 
   /** INVITE4 */

@@ -109,7 +109,8 @@ class Channel implements Mesh {
 
   news(): PeerNews {
     const { room, number: channel, peer } = this.options
-    return { type: 'peer', room, channel, peer, advert: this.advert, linked: this.linked.map(({ said }) => said.peer) }
+    const linked = this.linked.map(({ said }) => said.peer)
+    return { type: 'peer', room, channel, peer, advert: this.advert, linked, features: linkFeatures.ancestry }
   }
 
   announce(): void {
@@ -185,7 +186,8 @@ class Channel implements Mesh {
   }
 
   featuresOf(peer: PeerId): number {
-    return this.linkTo(peer) === undefined ? 0 : linkFeatures.rest | linkFeatures.presence
+    const said = this.linkTo(peer)?.said
+    return said === undefined ? 0 : linkFeatures.rest | linkFeatures.presence | (said.features ?? 0)
   }
 
   bulkBytesFrom(peer: PeerId): number {

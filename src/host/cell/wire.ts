@@ -14,6 +14,7 @@
  *     6 use         id128 room | text name | u8 (0 idle, 1 recent, 2 held). The room is awake.
  *     7 peer        id128 room | varint channel | id128 peer | id128 cluster | bool isMember
  *                   | bool hasData | u16 level | u16 levelMax | varint count | count × id128 linked
+ *                   | after 0.3: varint further features of its links
  *     8 noPeer      id128 room
  *     9 closed      id128 room | text name | varint version | bool isSleep | f64 wakeAtMs
  *                   | bool isUnsent
@@ -50,6 +51,8 @@ export interface PeerNews {
   readonly peer: PeerId
   readonly advert: Advert
   readonly linked: readonly PeerId[]
+  /** The bits of `linkFeatures` that not every host has. */
+  readonly features?: number
 }
 
 const uses = ['idle', 'recent', 'held'] as const
@@ -137,7 +140,7 @@ function writeHead(writer: ByteWriter, frame: Frame): ByteWriter {
       writer.bool(standing === 'member').bool(hasData)
       writer.u16(level).u16(levelMax).varint(frame.linked.length)
       for (const id of frame.linked) writer.id128(id)
-      return writer
+      return frame.features === undefined ? writer : writer.varint(frame.features)
     }
     case 'noPeer':
       return writer.id128(frame.room)
@@ -188,6 +191,7 @@ function readFrame(type: Frame['type'], reader: ByteReader): Frame {
           ...{ hasData: reader.bool(), level: reader.u16(), levelMax: reader.u16() },
         },
         linked: Array.from({ length: reader.count(16) }, () => peerId(reader.id128())),
+        ...(reader.remaining > 0 && { features: reader.varint() }),
       }
     case 'noPeer':
       return { type, room: reader.id128() }

@@ -13,7 +13,8 @@
  *   16   8  epoch: 1 for the first ever written, one more each time
  *   24   4  page size in bytes, chosen when the file was made
  *   28   1  1: the peer closed in order and wrote nothing since; else 0
- *   29   3  zeros
+ *   29   1  1: the peer's history has forked from that of its room; releases up to 0.3 write 0
+ *   30   2  zeros
  *   32  32  seed of the peer's Ed25519 key
  *   64  16  peer id
  *   80   8  the write-ahead log had been durable up to here
@@ -75,6 +76,8 @@ export interface Superblock extends SuperblockFields {
   readonly root?: PageRoot
   /** The store has, or had, other groups than group 0. */
   readonly hasGroups?: boolean
+  /** See `SuperblockStore.markForked`. */
+  readonly isForked?: true
   /** Undefined: 1. */
   readonly level?: number
   /** The room of the peer's cluster (`cluster/life/home.ts`). Undefined: not known. */
@@ -220,7 +223,8 @@ function decodeFields(reader: ByteReader, writtenVersion: number): DecodedSuperb
   const epoch = reader.u64()
   const pageBytes = reader.u32()
   const clean = reader.bool()
-  reader.raw(3)
+  const fork = reader.u8() === 1 ? ({ isForked: true } as const) : undefined
+  reader.raw(2)
   const identitySeed = copyBytes(reader.raw(32))
   const id = peerId(reader.id128())
   const durableLsn = lsn(reader.u64())
@@ -231,7 +235,7 @@ function decodeFields(reader: ByteReader, writtenVersion: number): DecodedSuperb
   const history = writtenVersion >= 3 && reader.bool() ? { historyBytes: reader.f64() } : undefined
   if (history !== undefined && !(history.historyBytes >= 0)) reader.fail()
   if (reader.failed || epoch === 0 || pageBytes === 0 || sectorBytes === 0) return { state: 'damaged' }
-  const known = { epoch, pageBytes, sectorBytes, clean, identitySeed, peerId: id, durableLsn, ...history }
+  const known = { epoch, pageBytes, sectorBytes, clean, identitySeed, peerId: id, durableLsn, ...history, ...fork }
   const base = home === 0 ? known : { ...known, home }
   const single = sharedWith === noCluster ? base : { ...base, sharedWith: clusterId(sharedWith) }
   const found = writtenVersion === version ? { ...single, hasGroups: true } : single
@@ -252,7 +256,8 @@ const noRoot: PageRoot = { checkpoint: 0, sector: 0, sectors: 0, crc: 0 }
 export function encodeSuperblock(block: Superblock): Uint8Array {
   const writer = new ByteWriter(blockBytes)
   const written = block.hasGroups === true ? version : versionSingle
-  writer.raw(magic).u32(written).u32(0).u64(block.epoch).u32(block.pageBytes).bool(block.clean).raw(new Uint8Array(3))
+  writer.raw(magic).u32(written).u32(0).u64(block.epoch).u32(block.pageBytes).bool(block.clean)
+  writer.bool(block.isForked === true).u16(0)
   writer.raw(block.identitySeed).id128(block.peerId).u64(block.durableLsn)
   const { checkpoint, sector, sectors, crc } = block.root ?? noRoot
   writer
@@ -342,6 +347,7 @@ export class SuperblockStore {
   private newestHome: number
   private admitsGroups: boolean
   private level: number
+  private forkedPeer: PeerId | undefined
   /** What was found in the file is known to be durable. */
   private isSettled: boolean
 
@@ -356,6 +362,7 @@ export class SuperblockStore {
     this.historyBytes = current?.historyBytes
     this.admitsGroups = current?.hasGroups === true
     this.level = current?.level ?? 1
+    this.forkedPeer = current?.isForked && current.peerId
   }
 
   /**
@@ -411,6 +418,17 @@ export class SuperblockStore {
   writeHome(home: number, done: Done): void {
     this.newestHome = home
     this.rewrite(done)
+  }
+
+  /**
+   * Records that this peer has data which its room lacks, so no other member could replace them.
+   * The flag ends with the peer's identity.
+   */
+  markForked(done: Done): void {
+    const { block } = this
+    assert(block !== undefined, 'a superblock begins with an identity')
+    this.forkedPeer = block.peerId
+    this.write({ ...block, clean: false, sharedWith: undefined }, done)
   }
 
   /** Makes the values of this object durable. Call it only after the first `write`. */
@@ -481,6 +499,7 @@ export class SuperblockStore {
       ...(this.newestHome === 0 ? {} : { home: this.newestHome }),
       ...(this.historyBytes === undefined ? {} : { historyBytes: this.historyBytes }),
       ...(this.admitsGroups ? { hasGroups: true } : {}),
+      ...(this.forkedPeer === fields.peerId ? { isForked: true } : {}),
       ...(this.level > 1 ? { level: this.level } : {}),
       ...(this.keys === undefined ? {} : { keys: this.keys }),
     }

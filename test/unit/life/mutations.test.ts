@@ -105,8 +105,8 @@ const mutations: readonly Broken[] = [
     'LIFE8',
     'a second join takes the place of the first',
     0,
-    "if (wish.type === 'room') return refuse(",
-    "if (isWaiting(machine, 'join')) return refuse(",
+    "if (wish.type === 'room' && (!isForked || isWaiting(machine, 'join')))",
+    "if (isWaiting(machine, 'join'))",
   ),
   broken('LIFE9', 'a member of another room does not look', 2, "? 'moved' : 'member'", "? 'member' : 'member'"),
   broken(

@@ -1,0 +1,21 @@
+/** What a peer gets from the driver of its life, and what it tells the driver. */
+import type { HarmonyError } from '../base/errors.ts'
+import type { Store } from '../store/store.ts'
+import type { AwakeClock } from './awake-clock.ts'
+import type { State } from './life/machine.ts'
+import type { AcknowledgedCommits } from './peer-types.ts'
+
+export interface PeerHost {
+  readonly store: Store
+  /** For the time limits of clients. */
+  readonly clientClock: AwakeClock
+  /** What clients were told by the peer that this one replaces. */
+  readonly acknowledged: AcknowledgedCommits | undefined
+  state(): State
+  /** Time has passed, or something in `view` has changed. */
+  onView(): void
+  /** A handshake with a peer of the room has failed. */
+  onRefused(error: HarmonyError): void
+  /** An administrator has removed this peer from the cluster. */
+  onDismissed(): void
+}
