@@ -20,8 +20,8 @@ export const split = {
     extended: `
       bench cell cli-bench cli-host* cli-input cli-output cli-past cli-rooms cli-simulate cli-workloads
       damage deploy event-loop full-disk guest-attack guest-memory held-states host-backup* hosted-heap
-      log-* *memory open-cost pool-writers released-peers released-upgrade routers/* rtc rtc-adoption
-      rtc-own-stack runtimes serve-app-errors signaling-attack threads vite writers`,
+      log-* *memory open-cost pool-writers released-mixed released-peers released-upgrade routers/* rtc
+      rtc-adoption rtc-own-stack runtimes serve-app-errors signaling-attack threads vite writers`,
   },
   package: { extended: 'bundlers examples git-url linked' },
   browser: { basic: 'built-worker drafts hosted live open' },

@@ -89,14 +89,15 @@ export async function putBackDatabases(databases: readonly StoredDatabase[]): Pr
         opening.result.createObjectStore(store, { autoIncrement: counting.includes(store) })
     }
     const database = await settled(opening)
-    const transaction = database.transaction(Object.keys(stores), 'readwrite')
-    for (const [store, records] of Object.entries(stores))
+    for (const [store, records] of Object.entries(stores)) {
+      const transaction = database.transaction(store, 'readwrite')
       for (const { key, value } of records)
         transaction.objectStore(store).put(typeof value === 'string' ? bytesOf(value) : value, key)
-    await new Promise((resolve, reject) => {
-      transaction.oncomplete = resolve
-      transaction.onabort = reject
-    })
+      await new Promise((resolve, reject) => {
+        transaction.oncomplete = resolve
+        transaction.onabort = reject
+      })
+    }
     database.close()
   }
 }

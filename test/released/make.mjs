@@ -4,7 +4,7 @@
  *   node test/released/make.mjs PACKAGE RELEASE
  *
  * PACKAGE is the folder of the released package, with its `dist/` and its dependencies. RELEASE is
- * the name of the new folder beside this file: the release's number.
+ * the name of the new folder beside this file: the release's number. Fixtures that exist are kept.
  *
  *   node.br        an embedded database that was closed, one whose process was killed while it wrote,
  *                  and three members of a room with a prepared transaction
@@ -12,12 +12,14 @@
  *   indexeddb.br   the same, in IndexedDB
  *   app.br         what the application of `app.ts` stores in Node (`make-app.ts`)
  *   *-profile.br   what it stores in a browser profile with several tabs (`profile.ts`)
+ *   board.br       what `board.ts` stores in Node and in buckets (`make-board.ts`)
+ *   *-tabs.br      what it stores in a browser profile with shared tabs (`make-tabs.ts`)
  *   package.br     the code for Node, without comments and indentation
  *   browser.br     the code for browsers
  *   *.d.ts         the types of the package
  */
 import { fork } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import http from 'node:http'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
@@ -36,6 +38,8 @@ if (packageFolder === undefined || release === undefined) {
 const dist = join(resolve(packageFolder), 'dist')
 const released = await import(pathToFileURL(join(dist, 'node/index.js')).href)
 const { open } = released
+const { createHost } = await import(pathToFileURL(join(dist, 'node/host.js')).href)
+const { filesIn, writeFixture } = await import('./fixture.ts')
 const { fill, roomOptions } = await import('./content.ts')
 
 async function bundled(name, external = []) {
@@ -44,44 +48,74 @@ async function bundled(name, external = []) {
   return (await build({ entryPoints, absWorkingDir: here, ...options })).outputFiles[0].text
 }
 
+const target = join(here, release)
+
 if (killedFolder === undefined) await makeAll()
 else await writeUntilKilled(killedFolder)
 
 async function makeAll() {
-  const { filesIn, writeFixture } = await import('./fixture.ts')
-  const { makeApp, makeHost } = await import('./make-app.ts')
-  const target = join(here, release)
-  const folder = mkdtempSync(join(tmpdir(), 'harmonydb-release-'))
+  // Each part is named by the fixture that it writes last.
+  const parts = { node: writeNode, app: writeApp, board: writeBoard, 'indexeddb-tabs': writeTabs, package: writeCode }
   mkdirSync(target, { recursive: true })
-  try {
-    await makeSolo(join(folder, 'node/solo'))
-    await makeKilled(join(folder, 'node/killed'))
-    await makeRoom(join(folder, 'node/room'))
-    writeFixture(join(target, 'node'), filesIn(join(folder, 'node')))
-    await makeApp(released, join(folder, 'app'))
-    await inChromium(async (browser, url) => {
-      const visitors = []
-      const appCode = await bundled('app.ts', ['zod'])
-      await makeHost(released, dist, appCode, join(folder, 'app/host'), async guest => {
-        for (const storage of ['opfs', 'indexeddb']) visitors.push(await visit(browser, url, storage, guest))
-      })
-      for (const { storage, page } of visitors) {
-        writeFixture(join(target, storage), await makeStore(browser, url, storage))
-        writeFixture(join(target, `${storage}-profile`), await makeProfile(page, storage))
-      }
-    })
-    writeFixture(join(target, 'app'), filesIn(join(folder, 'app')))
-  } finally {
-    rmSync(folder, { recursive: true })
+  for (const [name, write] of Object.entries(parts)) {
+    if (existsSync(join(target, `${name}.br`))) continue
+    const folder = mkdtempSync(join(tmpdir(), 'harmonydb-release-'))
+    await write(folder).finally(() => rmSync(folder, { recursive: true }))
   }
-  writeFixture(join(target, 'package'), await nodeCode())
+  process.exit(0)
+}
+
+async function writeNode(folder) {
+  await makeSolo(join(folder, 'solo'))
+  await makeKilled(join(folder, 'killed'))
+  await makeRoom(join(folder, 'room'))
+  writeFixture(join(target, 'node'), filesIn(folder))
+}
+
+async function writeApp(folder) {
+  const { makeApp, makeHost } = await import('./make-app.ts')
+  await makeApp(released, folder)
+  await inChromium(async (browser, url) => {
+    const visitors = []
+    const appCode = await bundled('app.ts', ['zod'])
+    await makeHost(released, dist, appCode, join(folder, 'host'), async guest => {
+      for (const storage of ['opfs', 'indexeddb']) visitors.push(await visit(browser, url, storage, guest))
+    })
+    for (const { storage, page } of visitors) {
+      writeFixture(join(target, storage), await makeStore(browser, url, storage))
+      writeFixture(join(target, `${storage}-profile`), await makeProfile(page, storage))
+    }
+  })
+  writeFixture(join(target, 'app'), filesIn(folder))
+}
+
+async function writeBoard(folder) {
+  const { makeBoard } = await import('./make-board.ts')
+  writeFixture(join(target, 'board'), await makeBoard({ open, createHost }, folder))
+}
+
+async function writeTabs(folder) {
+  const { makeTabs } = await import('./make-tabs.ts')
+  await inChromium(async (browser, url) => {
+    for (const storage of ['opfs', 'indexeddb']) {
+      const context = await browser.newContext()
+      const tabs = [await tab(context, url), await tab(context, url)]
+      writeFixture(
+        join(target, `${storage}-tabs`),
+        await makeTabs({ createHost }, join(folder, storage), tabs, storage),
+      )
+    }
+  })
+}
+
+async function writeCode() {
+  copyTypes()
   const isScript = ([name]) => name.endsWith('.js') && name !== 'worker.js'
   writeFixture(
     join(target, 'browser'),
     Object.fromEntries(Object.entries(filesIn(join(dist, 'browser'))).filter(isScript)),
   )
-  copyTypes(target)
-  process.exit(0)
+  writeFixture(join(target, 'package'), await nodeCode())
 }
 
 async function nodeCode() {
@@ -93,7 +127,7 @@ async function nodeCode() {
   return files
 }
 
-function copyTypes(target) {
+function copyTypes() {
   const sources = Object.fromEntries([
     ...['node', 'browser', 'simulation', 'level', 'devtools'].map(entry => [entry, `${entry}/index.d.ts`]),
     ...['host', 'vite'].map(entry => [entry, `node/${entry}.d.ts`]),
@@ -143,7 +177,8 @@ async function makeRoom(folder) {
 
 async function inChromium(run) {
   const own = new Map()
-  for (const name of ['content', 'browser-stores', 'profile']) own.set(`/${name}.js`, await bundled(`${name}.ts`))
+  for (const name of ['content', 'browser-stores', 'profile', 'board-tab'])
+    own.set(`/${name}.js`, await bundled(`${name}.ts`))
   const server = http.createServer(({ url }, response) => {
     const isPage = url === '/'
     const body = isPage

@@ -1,0 +1,113 @@
+/**
+ * Shared tabs of releases from 0.3 on: this build continues what they have stored, and their real
+ * code runs in a tab beside it.
+ */
+import { type BrowserContext, expect, type Page, test } from '@playwright/test'
+import { type TemporaryFolder, temporaryFolder } from '../node/cli-kit.ts'
+import type { Build as NodeBuild } from '../released/app.ts'
+import { boardDifferences } from '../released/board-content.ts'
+import { Site, storedPorts } from '../released/board-site.ts'
+import type { TabOptions } from '../released/board-tab.ts'
+import { serveReleasedTab } from '../released/browser-build.ts'
+import type { HostBuild } from '../released/builds.ts'
+import { putFiles, readFixture, releasesWith } from '../released/fixture.ts'
+import type { StoredTabs } from '../released/make-tabs.ts'
+import { callsTo } from './page-calls.ts'
+import type { PageServer } from './page-server.ts'
+import type { Build } from './released-tabs-page.ts'
+
+const call = callsTo<typeof import('./released-tabs-page.ts')>('./released-tabs-page.ts')
+const built = <T>(name: string): Promise<T> => import(new URL(`../../dist/node/${name}.js`, import.meta.url).href)
+
+let server: PageServer
+let folder: TemporaryFolder
+let site: Site
+
+test.beforeEach(() => {
+  folder = temporaryFolder()
+  site = new Site(folder.path)
+})
+
+test.afterEach(async ({ context }) => {
+  await Promise.all(context.pages().map(page => page.close()))
+  await site.close()
+  folder.remove()
+})
+
+/** @param stored Is put back first. */
+async function start(context: BrowserContext, build: Build, options: TabOptions, stored?: StoredTabs): Promise<Page> {
+  const page = await context.newPage()
+  await page.goto(server.url)
+  if (stored !== undefined) await call(page, 'putBackProfile', stored.profile)
+  await call(page, 'start', build, options)
+  return page
+}
+
+for (const release of releasesWith('opfs-tabs')) {
+  test.describe(`release ${release}`, () => {
+    test.beforeAll(async () => {
+      server = await serveReleasedTab(release)
+    })
+    test.afterAll(() => server.stop())
+
+    for (const storage of ['opfs', 'indexeddb'] as const) {
+      test(`${storage}: shared tabs are the same peer, in the room of their link`, async ({ context }) => {
+        const stored = readFixture<StoredTabs>(release, `${storage}-tabs`)
+        site.signal(await site.listen(storedPorts.browser))
+        await start(context, 'current', { name: 'own', storage }, stored)
+        const client = await start(context, 'current', { name: 'own', storage })
+        expect(await call(client, 'self')).toBe(stored.self)
+        const laptop = await site.peer(await built<NodeBuild>('index'), 'laptop')
+        await laptop.cluster.join(stored.link, { role: 'learner' })
+        expect(await boardDifferences(laptop)).toEqual([])
+        expect(await call(client, 'run', 'continueBoard')).toEqual([])
+      })
+
+      test(`${storage}: a copy opens without its host, and then sends its drafts`, async ({ context }) => {
+        const stored = readFixture<StoredTabs>(release, `${storage}-tabs`)
+        putFiles(folder.path, stored.files)
+        const listener = await site.listen(storedPorts.browser)
+        const page = await start(context, 'current', { name: 'ada', storage, host: listener.url }, stored)
+        expect(await call(page, 'run', 'boardDifferences')).toEqual([])
+        expect(await call(page, 'run', 'waitingDifferences', 'ada')).toEqual([])
+        await site.host(await built<HostBuild>('host'), 'host', {}, listener)
+        expect(await call(page, 'run', 'sentDifferences', 'ada')).toEqual([])
+        expect(await call(page, 'run', 'changeBoard')).toEqual([])
+      })
+    }
+
+    for (const [first, second] of [
+      ['released', 'current'],
+      ['current', 'released'],
+    ] as const) {
+      test(`a ${second} tab is the client of a ${first} one, and takes over`, async ({ context }) => {
+        const holder = await start(context, first, { name: 'own', storage: 'opfs' })
+        const client = await start(context, second, { name: 'own', storage: 'opfs' })
+        await call(client, 'run', 'fillBoard')
+        await call(client, 'run', 'decideEdits', 'own')
+        for (const page of [holder, client]) expect(await call(page, 'run', 'boardDifferences')).toEqual([])
+        await call(holder, 'run', 'leaveEdits', 'own')
+        await holder.close()
+        expect(await call(client, 'run', 'sentDifferences', 'own')).toEqual([])
+        expect(await call(client, 'run', 'continueBoard')).toEqual([])
+      })
+
+      test(`a member's ${second} tab shows and sends the drafts of a ${first} one`, async ({ context }) => {
+        const listener = await site.listen()
+        const hosting = await built<HostBuild>('host')
+        const host = await site.host(hosting, 'host', {}, listener)
+        await host.rooms.create('home')
+        const options = { name: 'ada', storage: 'opfs', host: listener.url } as const
+        const holder = await start(context, first, options)
+        await call(holder, 'run', 'decideEdits', 'ada')
+        await host.close()
+        await call(holder, 'run', 'leaveEdits', 'ada')
+        const client = await start(context, second, options)
+        expect(await call(client, 'run', 'waitingDifferences', 'ada')).toEqual([])
+        await holder.close()
+        await site.host(hosting, 'host', {}, listener)
+        expect(await call(client, 'run', 'sentDifferences', 'ada')).toEqual([])
+      })
+    }
+  })
+}

@@ -1,0 +1,122 @@
+/** Runs the hosts and devices of `board.ts` in Node, each with any build, in one folder. */
+import { once } from 'node:events'
+import { createServer, type Server } from 'node:http'
+import type { AddressInfo, Socket } from 'node:net'
+import { join } from 'node:path'
+import type { Host, HostOptions } from '../../platform/node/hosting/entry.ts'
+import { attachSignaling } from '../../platform/node/signaling/server.ts'
+import { s3Keys, startS3Mock } from '../node/s3-mock.ts'
+import { type Build, encryptionKey } from './app.ts'
+import { type Board, board, type collections, rules, timerCode } from './board.ts'
+import { until } from './board-content.ts'
+import type { HostBuild } from './builds.ts'
+import type { Files } from './fixture.ts'
+
+export type BoardHost = Host<typeof collections>
+
+export const hostKey = 'hs1_releasedreleasedhostkeyone'
+export const secondHostKey = 'hs1_releasedreleasedhostkeytwo'
+
+/**
+ * Copies and links store the address of their server, so its port is a part of the fixtures. These
+ * are below the range from which systems take free ports.
+ */
+export const storedPorts = { node: 21_303, browser: 21_304 }
+
+export interface Listener {
+  readonly server: Server
+  /** Of a host on this server. */
+  readonly url: string
+}
+
+export class Site {
+  /** What the hosts have reported. */
+  readonly errors: unknown[] = []
+  readonly folder: string
+  private readonly closers: (() => unknown)[] = []
+
+  constructor(folder: string) {
+    this.folder = folder
+  }
+
+  /** Answers with status 502 until a host is attached. Waits for a port that is in use. */
+  async listen(port = 0): Promise<Listener> {
+    const server = createServer((_, response) => response.writeHead(502).end())
+    const sockets: Socket[] = []
+    server.on('connection', socket => sockets.push(socket))
+    await until(`port ${port} is free`, () => once(server.listen(port, '127.0.0.1'), 'listening').catch(() => false))
+    this.closers.push(() => {
+      server.close()
+      for (const socket of sockets) socket.destroy()
+    })
+    return { server, url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/db` }
+  }
+
+  /** @returns The address for `via`. */
+  signal({ server, url }: Listener): string {
+    const signaling = attachSignaling(server)
+    this.closers.push(() => signaling.close())
+    return `ws://${new URL(url).host}/signal`
+  }
+
+  /** A host stores the name of its bucket, but not the endpoint. A folder's path would change. */
+  async bucket(stored: Files = {}) {
+    const { endpoint, objects, close } = await startS3Mock()
+    this.closers.push(close)
+    for (const [name, bytes] of Object.entries(stored)) objects.set(name, Buffer.from(bytes))
+    return { objects, backup: { url: 's3://bucket/board', endpoint, ...s3Keys } }
+  }
+
+  async host({ createHost }: HostBuild, name: string, options: Partial<HostOptions> = {}, at?: Listener) {
+    const onError = (error: unknown): void => void this.errors.push(error)
+    const dir = join(this.folder, name)
+    const host = await createHost({ dir, key: hostKey, rules, control: false, onError, ...options })
+    this.closers.push(() => host.close())
+    if (at !== undefined) host.attach(at.server, { path: '/db' })
+    return host as unknown as BoardHost
+  }
+
+  /** The servers of three hosts, and a function that starts one of these. */
+  async cell() {
+    const listeners = [await this.listen(), await this.listen(), await this.listen()]
+    const cell = listeners.map(({ url }) => url)
+    return {
+      listeners,
+      start: (build: HostBuild, at: number) => this.host(build, `cell/${at}`, { cell }, listeners[at]),
+    }
+  }
+
+  peer(build: Build, name: string, options: object = {}): Promise<Board> {
+    return this.device(build, name, { ...timerCode, ...options })
+  }
+
+  /** The device of this user, in the room `home`. */
+  user(build: Build, name: string, { url }: Listener, options: object = {}): Promise<Board> {
+    return this.device(build, name, { cluster: { host: url, room: 'home', token: () => name }, ...options })
+  }
+
+  async close(): Promise<void> {
+    for (const close of this.closers.splice(0).reverse()) await close()
+  }
+
+  private async device({ open }: Build, name: string, options: object): Promise<Board> {
+    const key = name.startsWith('encrypted') ? { encryptionKey: await encryptionKey() } : {}
+    const db = await open({ name, storage: { dir: join(this.folder, name) }, ...board, ...key, ...options })
+    this.closers.push(() => db.close())
+    return db
+  }
+}
+
+export const untilSaved = (host: BoardHost): Promise<void> =>
+  until('the bucket has everything', () => host.stats().backup?.unsentRooms === 0)
+
+export const untilCaughtUp = (hosts: readonly BoardHost[]): Promise<void> =>
+  until('each host has every room', () =>
+    hosts
+      .map(host => host.stats())
+      .every(({ ready, cell }) => ready && cell?.hostsLinked === 2 && cell.roomsBehind === 0),
+  )
+
+/** After a host of a cell has stopped, calls fail until the room has a leader again. */
+export const untilLed = (host: BoardHost): Promise<void> =>
+  until('the room has a leader', () => host.use('home', db => db.get('owner')).catch(() => false))

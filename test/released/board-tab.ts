@@ -1,0 +1,28 @@
+/** Runs in a page: one shared tab of the application of `board.ts`, with any build. */
+import type * as browser from '../../platform/browser/page/entry.ts'
+import { type Board, board, timerCode } from './board.ts'
+import * as content from './board-content.ts'
+
+export interface TabOptions {
+  readonly name: string
+  readonly storage: 'opfs' | 'indexeddb'
+  /** Makes the user `name` a member of this host's room `home`. */
+  readonly host?: string
+}
+
+export type Step = Exclude<keyof typeof content, 'until'>
+
+let db: Board
+
+export async function openBoard(
+  { openDatabase }: Pick<typeof browser, 'openDatabase'>,
+  { host, ...options }: TabOptions,
+) {
+  const role = host === undefined ? timerCode : { cluster: { host, room: 'home', token: () => options.name } }
+  db = await openDatabase({ ...options, ...board, ...role })
+}
+
+export const run = (step: Step, list: string) => ({ ...content })[step](db, list)
+export const share = (via?: string) => db.cluster.share(via === undefined ? {} : { via })
+export const self = () => db.cluster.status().self
+export const close = () => db.close()

@@ -1,0 +1,73 @@
+/**
+ * A second application, as its author wrote it for release 0.3: totals, words, Blobs, timers,
+ * drafts of documents, and the rules of a host. Every build runs it, in Node and in browsers.
+ */
+import { z } from 'zod'
+import { collection } from '../../src/collections/define.ts'
+import type { Database, Transaction } from '../../src/database/api/types.ts'
+import type { Rules } from '../../src/guests/rules/rules.ts'
+
+const fields = {
+  id: z.string(),
+  title: z.string(),
+  list: z.string(),
+  grams: z.number().default(1),
+  isPrivate: z.boolean().default(false),
+  photo: z.instanceof(Blob).optional(),
+}
+
+const layout = {
+  key: 'id',
+  indexes: { list: ['list'], text: { words: ['title'] }, title: { on: ['title'], unique: true, fold: true } },
+  totals: { count: { by: ['list'], max: 4 }, weight: { by: ['list'], sum: 'grams' } },
+} as const
+
+const schema = z.object({ ...fields, price: z.number() })
+
+export const collections = { cards: collection({ ...layout, schema }) }
+
+/** The next version of the application converts a field. */
+export const nextCollections = {
+  cards: collection({
+    ...layout,
+    schema: z.object({ ...fields, cents: z.number() }),
+    version: 2,
+    migrate: ({ price, ...rest }: z.output<typeof schema>) => ({ ...rest, cents: price * 100 }),
+  }),
+}
+
+interface Line {
+  readonly list: string
+  readonly text: string
+}
+
+/** Shows the order of the calls, and each one that takes effect twice. */
+async function log(tx: Pick<Transaction, 'get' | 'put'>, { list, text }: Line): Promise<number> {
+  const lines = [...((await tx.get<string[]>(['log', list])) ?? []), text]
+  tx.put(['log', list], lines)
+  return lines.length
+}
+
+export const timerCode = {
+  jobs: { log },
+  actions: { mail: (line: Line, { db }: { db: Pick<Database, 'put'> }) => db.put(['mailed', line.list], line.text) },
+}
+
+export const board = { collections, mutators: { log }, offline: true } as const
+
+export type Board = Database<typeof collections, { log: Line }>
+
+/** A token is the name of its user. All but `guest` are members. */
+export const rules: Rules = {
+  version: 1,
+  collections,
+  authenticate: async sub => ({ sub, expiresMs: Date.now() + 3_600_000 }),
+  setUp: (tx, who) => tx.put('owner', who.id),
+  access: who => (who.id === 'token:guest' ? 'guest' : 'member'),
+  read: () => [['log'], { cards: true }],
+  write: { cards: { collection: 'cards', allow: () => true } },
+  calls: { log },
+  ...timerCode,
+}
+
+export const nextRules: Rules = { ...rules, version: 2, collections: nextCollections }

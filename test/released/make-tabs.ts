@@ -1,0 +1,62 @@
+/**
+ * Lets two shared tabs of a released build fill a browser profile with the application of
+ * `board.ts`:
+ *
+ *   own   a database that was shared by a link
+ *   ada   a member's copy, with waiting drafts
+ */
+import type { Page } from 'playwright-core'
+import { fillBoard } from './board-content.ts'
+import { Site, storedPorts } from './board-site.ts'
+import type { TabOptions } from './board-tab.ts'
+import type { StoredProfile } from './browser-stores.ts'
+import type { HostBuild } from './builds.ts'
+import { type Files, filesIn } from './fixture.ts'
+
+export interface StoredTabs {
+  readonly profile: StoredProfile
+  /** Of the member's host. */
+  readonly files: Files
+  /** The link and the peer id of `own`. */
+  readonly link: string
+  readonly self: string
+}
+
+const call = <T>(page: Page, module: string, name: string, ...args: unknown[]): Promise<T> =>
+  page.evaluate(`import('/${module}.js').then(found => found.${name}(...${JSON.stringify(args)}))`)
+
+const open = (page: Page, options: TabOptions): Promise<unknown> =>
+  page.evaluate(
+    `import('/board-tab.js').then(async tab => tab.openBoard(await import('/index.js'), ${JSON.stringify(options)}))`,
+  )
+
+export async function makeTabs(
+  build: HostBuild,
+  folder: string,
+  tabs: readonly [Page, Page],
+  storage: TabOptions['storage'],
+): Promise<StoredTabs> {
+  const [holder, client] = tabs
+  const site = new Site(folder)
+  const via = site.signal(await site.listen(storedPorts.browser))
+  for (const page of tabs) await open(page, { name: 'own', storage })
+  await call(client, 'board-tab', 'run', 'fillBoard')
+  const link = await call<string>(holder, 'board-tab', 'share', via)
+  const self = await call<string>(holder, 'board-tab', 'self')
+  for (const page of [client, holder]) await call(page, 'board-tab', 'close')
+  await site.close()
+
+  const listener = await site.listen(storedPorts.browser)
+  const host = await site.host(build, 'host', {}, listener)
+  await host.rooms.create('home')
+  await host.use('home', fillBoard)
+  for (const page of tabs) await open(page, { name: 'ada', storage, host: listener.url })
+  await call(holder, 'board-tab', 'run', 'decideEdits', 'ada')
+  await host.close()
+  await call(client, 'board-tab', 'run', 'leaveEdits', 'ada')
+  // Users close no database: they leave the page.
+  await client.close()
+  await holder.reload()
+  await site.close()
+  return { profile: await call(holder, 'browser-stores', 'copyProfile'), files: filesIn(folder), link, self }
+}
