@@ -23,6 +23,7 @@ import { builtInMutators, draftCollections } from './built-in.ts'
 import { byName } from './by-name.ts'
 import { Call, type CallHost } from './draft.ts'
 import { DraftedCore } from './drafted-core.ts'
+import type { FormerDrafts } from './former-drafts.ts'
 import { KeptDefaults } from './kept-defaults.ts'
 import { OfflineReads } from './offline-reads.ts'
 import { hiddenName, type NewDraft, type Outbox, type OutboxChange, type StoredDraft } from './outbox.ts'
@@ -39,6 +40,8 @@ export interface DraftsOptions {
   readonly collections: LayersAbove['collections']
   readonly random: Random
   readonly elsewhere?: DraftsElsewhere | undefined
+  /** The database closes them. */
+  readonly former?: FormerDrafts | undefined
   /** The room for which the database was opened. */
   readonly room?: string | undefined
   /** As `OpenOptions.offline`. */
@@ -100,6 +103,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       (mutator, argument) => this.call(mutator, argument),
     )
     for (const draft of stored) this.add(draft)
+    if (options.former !== undefined) options.former.onChange = () => this.tell()
     this.ready = Promise.resolve(this.current)
     this.sender = new Sender({ db, core, outbox, mutators, events: this, elsewhere, room })
     const previewed = collections && {
@@ -137,6 +141,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   get current(): readonly Draft[] {
     if (this.list !== undefined) return this.list
     const now = [...this.calls.values()].sort(bySerial).map(({ shown }) => shown)
+    now.unshift(...(this.options.former?.current ?? []))
     const { former } = this
     this.list = now.length === former.length && now.every((draft, i) => draft === former[i]) ? former : now
     this.former = this.list
@@ -209,7 +214,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     if (this.unread !== undefined) await this.unread
     await this.bases.settled
     await this.saved
-    await this.options.outbox.close()
+    await Promise.all([this.options.outbox.close(), this.options.former?.close()])
     for (const call of this.calls.values()) call.leave()
   }
 
@@ -228,6 +233,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   clear(why: HarmonyError): void {
     for (const call of this.calls.values()) call.leave(why)
     this.calls.clear()
+    this.options.former?.clear()
     this.tell()
   }
 

@@ -107,7 +107,7 @@ const overtaken = Symbol('overtaken')
 const away = (room: string | undefined): HarmonyError =>
   new HarmonyError('NOT_MEMBER', `it waits until this database is a member of the room "${room}"`)
 
-const duringMerge = (): HarmonyError =>
+export const duringMerge = (): HarmonyError =>
   new HarmonyError('TIMEOUT', 'it waits until the merge is complete', { retryable: true })
 
 export interface SenderOptions {
@@ -155,7 +155,7 @@ export class Sender {
       // A draft may need data that a merge has not added yet, and the mark is among those.
       // The drafts of a guest without access, or whose room is gone, are refused at once.
       const isExcluded = health === 'left' && access !== undefined
-      this.canWrite = (health === 'ok' || health === 'solo' || isExcluded) && merge === undefined
+      this.canWrite = isExcluded || ((health === 'ok' || health === 'solo') && merge === undefined)
       // Alone in its room, it still looks for the others, and what it writes may not be theirs.
       this.isAway = home !== undefined && (health === 'solo' || home !== room?.normalize())
       this.isAlone = this.canWrite && health === 'solo' && home === undefined

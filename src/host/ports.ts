@@ -42,6 +42,8 @@ export interface RoomRow {
   readonly name: string
   /** 32 hexadecimal digits. */
   readonly id: string
+  /** The id of the room that this restored one continues (SAVE10). */
+  readonly continues?: string
   readonly state: 'creating' | 'ready' | 'deleting'
   /** `Cell.self` of the host that founds its cluster. */
   readonly founder: string
@@ -57,6 +59,9 @@ export interface RoomRow {
   /** It is not the room that its name leads to: it will replace that one, or was replaced. */
   readonly isAside?: true
 }
+
+/** Devices keep their copies and drafts under it. */
+export const idForDevices = ({ id, continues }: Pick<RoomRow, 'id' | 'continues'>): string => continues ?? id
 
 /** A room whose store may not be open yet. */
 export interface RoomPlace {

@@ -20,7 +20,7 @@ import { pause } from '../database/pause.ts'
 import { isPassing, LimitError } from '../guests/wire/errors.ts'
 import { fingerprintOf, type HostKeys } from './host-keys.ts'
 import { JointTransactions } from './joint-transactions.ts'
-import type { RoomRow } from './ports.ts'
+import { idForDevices, type RoomRow } from './ports.ts'
 import type { HostLimits, ListRoomsOptions } from './types.ts'
 
 type Named = Pick<RoomRow, 'id' | 'name'>
@@ -235,7 +235,12 @@ export class Register {
       const { isAside: _, touchedMs: __, ...kept } = row
       // Until now, the name has meant the old room. A restore finds a room by this time.
       const createdMs = Math.max(Math.floor(this.core.clock.wall()), (old?.createdMs ?? 0) + 1)
-      const next: RoomRow = { ...kept, state: 'ready', createdMs }
+      const next: RoomRow = {
+        ...kept,
+        state: 'ready',
+        createdMs,
+        ...(old?.state === 'ready' && { continues: idForDevices(old) }),
+      }
       tx.delete(keyOf(row))
       putRow(tx, next)
       return next

@@ -11,6 +11,8 @@
  *       comes back under its name. Deleting resumes after a crash.
  * SAVE9  A room that replaces another one is created aside. One transaction makes it `ready`, and
  *       the other one `deleting`. So the name is never free, and a failure changes nothing.
+ * SAVE10  For devices, a restored room continues the one that it replaces, or else the deleted one
+ *       whose name and backup it has. So they follow it, and send their drafts there.
  */
 import { HarmonyError } from '../base/errors.ts'
 import { generateSecret } from '../base/secret.ts'
@@ -29,11 +31,14 @@ import type { AwakeRoom, Cell, Hold, RoomRow } from './ports.ts'
 import { isSameCreation, isUnsure, type OnReplaced, type Register } from './register.ts'
 import type { HostLimits } from './types.ts'
 
-export interface Creation extends Partial<Pick<RoomRow, 'limits' | 'labels' | 'creator' | 'timersPaused'>> {
+export interface Creation
+  extends Partial<Pick<RoomRow, 'limits' | 'labels' | 'creator' | 'timersPaused' | 'continues'>> {
   /** For `setUp`. */
   readonly who?: Who
   /** For a whole restore: the room gets this id, secret and time, and no new ones. */
   readonly origin?: RoomRow
+  /** For a rollback: the room gets the secret of this one, so that invitations stay valid. */
+  readonly secretOf?: RoomRow
   /** Runs in place of `setUp`, and may take long. */
   readonly fill?: (room: AwakeRoom) => Promise<void>
   /** With it, the new room replaces the one that has the name when it is complete. */
@@ -202,9 +207,9 @@ export class RoomChanges {
 
   /** Undefined: another creation was faster. */
   private async make(name: string, id: string, creation: Creation): Promise<Hold | undefined> {
-    const { who, fill, origin, onReplaced, ...given } = creation
+    const { who, fill, origin, secretOf = origin, onReplaced, ...given } = creation
     const { register, cell, keys, limits, platform } = this.host
-    const sealed = keys.seal(id, origin === undefined ? generateSecret(platform.random) : keys.unseal(origin))
+    const sealed = keys.seal(id, secretOf === undefined ? generateSecret(platform.random) : keys.unseal(secretOf))
     const touchedMs = Math.floor(platform.clock.wall())
     const own = { name, id, founder: cell.self, sealed, createdMs: origin?.createdMs ?? touchedMs, touchedMs }
     const row: RoomRow = {

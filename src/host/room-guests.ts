@@ -12,7 +12,8 @@ import { refusal } from '../guests/host/single-call.ts'
 import type { Caller, Destination } from '../guests/host/way-in.ts'
 import { ForGuest, LimitError } from '../guests/wire/errors.ts'
 import type { HostCore } from './host.ts'
-import type { AwakeRoom, Hold, RoomService } from './ports.ts'
+import { type AwakeRoom, type Hold, idForDevices, type RoomRow, type RoomService } from './ports.ts'
+import { registrationOf } from './registration.ts'
 import { isRoomName } from './room-options.ts'
 
 /** The limits of a process, for one that has many rooms. */
@@ -68,11 +69,13 @@ export class RoomGuests {
 
   private async enter(name: string, { who, wishes: { create, roomId } }: Caller) {
     const isKnown = roomId !== undefined
-    if (isKnown && (await this.rowOf(name))?.id !== roomId) throw otherRoom(name)
+    // A host of 0.3 tells devices the own id of a restored room.
+    const isWanted = (row: RoomRow | undefined): boolean => row?.id === roomId || row?.continues === roomId
+    if (isKnown && !isWanted(await this.rowOf(name))) throw otherRoom(name)
     const hold = await this.host.enter(name, { who, create: create === true && !isKnown })
     try {
       // The room may have been replaced since the look above.
-      if (isKnown && hold.room.id !== roomId) throw otherRoom(name)
+      if (isKnown && !isWanted(hold.room.row)) throw otherRoom(name)
       return await this.linked(hold)
     } catch (error) {
       hold.release()
@@ -94,7 +97,17 @@ export class RoomGuests {
   private readonly guestsOf = (room: AwakeRoom): Guests => {
     const { db, core, name, id, secret } = room
     const report = (error: unknown): void => room.report(error)
-    const guests = new GuestHost({ door: this.door, db, core, room: name, roomId: id, secret, report })
+    const registration = registrationOf(this.host.register, room)
+    const guests = new GuestHost({
+      door: this.door,
+      db,
+      core,
+      room: name,
+      roomId: idForDevices(room.row),
+      registration,
+      secret,
+      report,
+    })
     let done = (): void => {}
     const started = new Promise<void>(resolve => {
       const cancel = this.door.clock.after(startMs, resolve)

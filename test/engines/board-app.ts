@@ -40,6 +40,7 @@ const db = await openDatabase({
     host: 'https://app.example/db',
     room,
     create: true,
+    onConflict: sessionStorage.onConflict,
     token: async () => (await fetch('/token')).text(), // from your login
   },
   mutators: {
@@ -49,6 +50,9 @@ const db = await openDatabase({
 
 db.cluster.subscribe(({ access, health }) => {
   status.textContent = access === false ? 'removed' : health === 'ok' ? 'online' : 'offline'
+})
+db.drafts.subscribe(drafts => {
+  document.title = drafts.map(({ state }) => state).join()
 })
 db.live(['cards'], state => state.scan<string>({ prefix: 'card' }).toArray()).subscribe((cards = []) => {
   list.replaceChildren(...cards.map(({ value }) => Object.assign(document.createElement('li'), { textContent: value })))

@@ -1,5 +1,5 @@
 /** Members with a login, on the board of `board-app.ts`. */
-import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
+import { cp, mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import http from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
 import type { Host } from '../../platform/node/hosting/entry.ts'
@@ -141,5 +141,56 @@ test('a board is created, edited offline, shared and taken away @chromium', asyn
     await host.close()
     network.set('down')
     server.close()
+  }
+})
+
+test('two tabs keep what their host has lost, and the drafts of a deleted room @chromium', async ({
+  newTab,
+  serve,
+}, info) => {
+  const network = new Network()
+  let { server, host } = await startServer(info.outputPath('first'))
+  const hostUrl = await urlOf(server)
+  const stop = async (): Promise<void> => {
+    await host.close()
+    server.close().closeAllConnections()
+  }
+  const startFromFirst = async (name: string): Promise<void> => {
+    await stop()
+    await cp(info.outputPath('first/rooms'), info.outputPath(name, 'rooms'), { recursive: true })
+    ;({ server, host } = await startServer(info.outputPath(name)))
+    network.carry(server.listen(Number(new URL(hostUrl).port), '127.0.0.1'))
+  }
+  const lists = (tab: Tab, drafts: string) => expect.poll(() => tab.run(() => document.title)).toBe(drafts)
+  const cards = () => host.use('plans', async db => (await db.scan({ prefix: 'card' }).toArray()).length)
+  try {
+    const url = await serve(siteOf('ada', hostUrl, network))
+    const first = await newTab(url)
+    await shows(first, 'online')
+    await startFromFirst('second')
+    const second = await newTab(url)
+    await shows(second, 'online')
+    await press(second, 'Add', 'lost')
+    await shows(first, 'online', 'lost')
+    await lists(second, '')
+
+    await startFromFirst('third')
+    await second.reload()
+    await shows(second, 'offline', 'lost')
+    await press(second, 'Add', 'waiting')
+    await shows(first, 'offline', 'lost', 'waiting')
+    await second.run(() => sessionStorage.setItem('onConflict', 'merge'))
+    await second.reload()
+    await expect.poll(cards).toBe(2)
+    for (const tab of [first, second]) await shows(tab, 'online', 'lost', 'waiting')
+
+    await host.rooms.delete('plans')
+    await press(first, 'Add', 'late')
+    for (const tab of [first, second]) await lists(tab, 'refused')
+    await second.reload()
+    await shows(second, 'online')
+    await lists(second, 'refused')
+  } finally {
+    await stop()
   }
 })

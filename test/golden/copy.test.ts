@@ -2,17 +2,30 @@
 import { expect, it } from 'vitest'
 import { hexDecode, hexEncode } from '../../src/base/hex.ts'
 import type { CoreOp } from '../../src/database/core.ts'
-import { decodeHead, type Head, headOp, sideOf } from '../../src/guests/copy/copy-layout.ts'
+import { decodeHead, type Head, headOp, reachedIn, sideOf } from '../../src/guests/copy/copy-layout.ts'
 
 const textOf = (op: CoreOp): string => `${hexEncode(op.key)} ${op.type === 'put' ? hexEncode(op.value) : ''}`
 
 it('a row has the side and the version of the host', () => {
   const put = { type: 'put', key: Uint8Array.of(0x20, 0x61, 0), value: Uint8Array.of(1, 4) } as const
-  expect([sideOf(2).op(put, 0x1_0000_0203), ...sideOf(3).reached(0x0102)].map(textOf)).toEqual([
-    '7102206100 000001000002030104',
-    '7200 00000000000102',
-    '720100000000000102 ',
-  ])
+  expect(
+    [
+      sideOf(2).op(put, 0x1_0000_0203),
+      ...sideOf(3).reached({ version: 0x0102, changed: 0x0102, ancestry: undefined }),
+    ].map(textOf),
+  ).toEqual(['7102206100 000001000002030104', '7200 00000000000102', '720100000000000102 '])
+})
+
+it('the version of a side may be followed by its ancestry', () => {
+  const ancestry = [
+    { id: 'aa'.repeat(8), first: 1, last: 4 },
+    { id: 'bb'.repeat(8), first: 5, last: Number.POSITIVE_INFINITY },
+  ]
+  const reached = { version: 9, changed: 7, ancestry }
+  const stored = '000000000000090702aaaaaaaaaaaaaaaa0104bbbbbbbbbbbbbbbb0500'
+  expect(textOf(sideOf(3).reached(reached)[0]!)).toBe(`7200 ${stored}`)
+  expect(reachedIn(hexDecode(stored)!)).toEqual(reached)
+  expect(reachedIn(hexDecode(stored.slice(0, 14))!)).toEqual({ version: 9, changed: 9, ancestry: undefined })
 })
 
 it('the head stays readable', () => {

@@ -113,7 +113,10 @@ describe('a guest of a host', () => {
     expect(enter).not.toHaveBeenCalled()
     await old.close()
     const again = await hosted.guest('ada.hall', cluster, options)
-    expect([again.drafts.current, await again.get(['k', 1])]).toEqual([[], undefined])
+    expect([again.drafts.current?.map(({ state }) => state), await again.get(['k', 1])]).toEqual([
+      ['refused'],
+      undefined,
+    ])
   })
 
   it('HOST6 stores no results of calls in a full room, and lets a call with a key delete', async () => {

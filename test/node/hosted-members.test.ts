@@ -76,7 +76,10 @@ it('HOST5 neither the copy nor the drafts of a deleted room reach a new one of i
   expect([stale.cluster.status().health, await stale.get('old', local)]).toEqual(['left', 1])
   await stale.close()
   const db = await enter(hosted, 'a')
-  expect([await db.getMany(['old', 'note']), db.drafts.current]).toEqual([[undefined, undefined], []])
+  expect([await db.getMany(['old', 'note']), db.drafts.current?.map(({ state }) => state)]).toEqual([
+    [undefined, undefined],
+    ['refused'],
+  ])
 })
 
 it('a call over HTTP needs access, and is answered if it gives that up', async () => {

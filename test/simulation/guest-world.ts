@@ -123,7 +123,7 @@ export class GuestWorld {
     const options = { clock, random: this.random.fork(), openSocket }
     const address = `ws://localhost/guest#${this.key}`
     const core = await openGuestCore(address, new Uint8Array(32), options, all => new MemberCore(all, device))
-    return createDatabase(core, undefined, { live: createLivePage })
+    return createDatabase(core, undefined, { live: createLivePage, merges: { onEvent: undefined } })
   }
 
   /** A guest that no code of ours controls can use it, too. */

@@ -196,7 +196,7 @@ export async function runMembers(seed: number) {
 }
 
 /** The store stays open for the other tab. */
-const ofTab = (core: Core): Core =>
+export const ofTab = (core: Core): Core =>
   new Proxy(core, {
     get(_, name: keyof Core) {
       const member = name === 'close' ? async () => {} : core[name]

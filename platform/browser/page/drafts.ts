@@ -28,7 +28,7 @@ export async function openPageDrafts(
   await openDrafts(db, { ...host, outbox: await openOutbox(), random })
 }
 
-async function loadOutbox(
+export async function loadOutbox(
   name: string | undefined,
   key: EncryptionKey | undefined,
   isShared: boolean,

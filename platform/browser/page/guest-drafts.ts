@@ -1,9 +1,9 @@
 /** The drafts of a guest in a page. `open` loads this module only for guests with mutators. */
 import type { EncryptionKey } from '../../../src/database/api/types.ts'
 import type { GuestCore } from '../../../src/guests/client/guest-core.ts'
-import { draftsOf } from '../../../src/guests/client/guest-drafts.ts'
+import { draftsOf, formerDraftsOf } from '../../../src/guests/client/guest-drafts.ts'
 import { noteIn } from './device-note.ts'
-import { openPageDrafts, type PageDraftsHost } from './drafts.ts'
+import { loadOutbox, openPageDrafts, type PageDraftsHost } from './drafts.ts'
 
 /**
  * Each user of this browser profile has an outbox of their own for each room. All tabs share it.
@@ -19,7 +19,15 @@ export async function openGuestDrafts(
   key: EncryptionKey | undefined,
 ): Promise<void> {
   const { locks } = navigator as { readonly locks?: unknown }
-  const outbox = locks === undefined ? undefined : `harmonydb/${name}/guest/${core.room}/${core.who().id}`
-  const elsewhere = draftsOf(core, outbox === undefined ? undefined : noteIn(`${outbox}/sent`))
-  await openPageDrafts(db, { ...given, core, elsewhere }, outbox, key)
+  if (locks === undefined) return openPageDrafts(db, { ...given, core, elsewhere: draftsOf(core) }, undefined, key)
+  const user = core.who().id
+  const pathOf = (room: string): string => `harmonydb/${name}/guest/${room}/${user}`
+  const outbox = pathOf(core.room)
+  const elsewhere = draftsOf(core, noteIn(`${outbox}/sent`))
+  const openOutbox = async (room: string) => (await loadOutbox(pathOf(room), key, false))()
+  const former = await formerDraftsOf(core, noteIn(`${pathOf(core.address)}/rooms`), openOutbox, given.onEvent)
+  await openPageDrafts(db, { ...given, core, elsewhere, former }, outbox, key).catch(async error => {
+    await former.close()
+    throw error
+  })
 }

@@ -4,7 +4,8 @@
  *   visitor                32 bytes: the seed of this visitor's key
  *   copy                   empty: the store around this folder has the copy of a member
  *   outbox-<hash>.*.log    an outbox (`file-outbox.ts`) for each room and user
- *   outbox-<hash>.sent     the note of that outbox (`guest-drafts.ts`)
+ *   outbox-<hash>.sent     the note of that outbox (`guest-drafts.ts`), or the rooms of an address
+ *                          and a user. `deleteDatabase` of 0.3 knows no other name for a note.
  *
  * The visitor is stored because the host remembers by visitor which drafts took effect.
  */
@@ -30,8 +31,10 @@ const seedBytes = 32
 
 export interface GuestStore {
   readonly seed: Uint8Array
-  /** Call it once. @throws The errors of the outbox. */
+  /** Call it once for a room. @throws The errors of the outbox. */
   openOutbox(room: string, user: string): Promise<{ readonly outbox: Outbox; readonly note: Note }>
+  /** For `formerDraftsOf`. */
+  roomsNote(address: string, user: string): Promise<Note>
   noteCopy(): Promise<void>
   /** After the outbox. */
   close(): Promise<void>
@@ -62,8 +65,9 @@ export async function openGuestStore(
       seed,
       close,
       noteCopy: async () => (hasCopyNote(dir) ? undefined : replace(copyNoteIn(dir), '')),
+      roomsNote: (address, user) => noteIn(join(path, `${nameOf(address, user)}.sent`)),
       async openOutbox(room, user) {
-        const name = `outbox-${createHash('sha256').update(`${room}/${user}`).digest('hex').slice(0, 24)}`
+        const name = nameOf(room, user)
         const note = await noteIn(join(path, `${name}.sent`))
         const file = await openFileOutbox(directory, nodeRandom, { clock: nodeClock, nextTurn }, name)
         const { encryption } = directory
@@ -75,6 +79,9 @@ export async function openGuestStore(
     throw error
   }
 }
+
+const nameOf = (room: string, user: string): string =>
+  `outbox-${createHash('sha256').update(`${room}/${user}`).digest('hex').slice(0, 24)}`
 
 async function seedIn(file: string, seed: Uint8Array): Promise<Uint8Array> {
   const known = await contentOf(file)

@@ -3,7 +3,7 @@
 import { openFileOutbox } from '../../../src/drafts/file-outbox.ts'
 import { type DraftsHost, openDrafts } from '../../../src/drafts/open-drafts.ts'
 import { type GuestCore, type GuestCoreOptions, openGuestCore } from '../../../src/guests/client/guest-core.ts'
-import { draftsOf } from '../../../src/guests/client/guest-drafts.ts'
+import { draftsOf, formerDraftsOf } from '../../../src/guests/client/guest-drafts.ts'
 import { MemberCore } from '../../../src/guests/copy/member-core.ts'
 import type { GuestOptions, HostedOptions } from '../../../src/index.ts'
 import { createMemoryDirectory } from '../../memory/directory.ts'
@@ -38,8 +38,12 @@ export async function openGuestDrafts(
   given: Pick<DraftsHost, 'mutators' | 'offline' | 'onEvent'>,
   store: GuestStore | undefined,
 ): Promise<void> {
-  const stored = await store?.openOutbox(core.room, core.who().id)
+  const user = core.who().id
+  const stored = await store?.openOutbox(core.room, user)
   const outbox =
     stored?.outbox ?? (await openFileOutbox(createMemoryDirectory(), nodeRandom, { clock: nodeClock, nextTurn }))
-  await openDrafts(db, { ...given, core, outbox, random: nodeRandom, elsewhere: draftsOf(core, stored?.note) })
+  const openOutbox = async (room: string) => (await store!.openOutbox(room, user)).outbox
+  const former =
+    store && (await formerDraftsOf(core, await store.roomsNote(core.address, user), openOutbox, given.onEvent))
+  await openDrafts(db, { ...given, core, outbox, former, random: nodeRandom, elsewhere: draftsOf(core, stored?.note) })
 }

@@ -181,6 +181,11 @@ export type DatabaseEvent =
   | { type: 'blocked'; message: string }
   /** `deleteDatabase` has ended this database. Its calls fail with `CLOSED`. */
   | { type: 'deleted'; message: string }
+  /**
+   * The room's history was replaced, for example by a restore. Data that were shown may be gone,
+   * and versions from before mean nothing now. Live results follow, and watches report `resync`.
+   */
+  | { type: 'replaced'; message: string }
   /** A draft of this device was refused. It stays in `Database.drafts` until it is dismissed. */
   | { type: 'refused'; draft: Draft }
   | TimerFailure

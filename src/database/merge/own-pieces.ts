@@ -1,5 +1,5 @@
 /** Reads a peer's own data as pieces, page by page. Index entries are left out. */
-import type { ByteRange } from '../../base/bytes.ts'
+import { type ByteRange, concatBytes } from '../../base/bytes.ts'
 import { unwrap } from '../../base/errors.ts'
 import { catalogRow } from '../backup/rows.ts'
 import type { SavedState } from '../backup/states.ts'
@@ -44,7 +44,10 @@ interface Listed {
 export const prefixOfRows = (collection: Piece['collection']): Uint8Array =>
   collection.length === 0 ? none : rowsOf((unwrap(decodeValue(collection)) as Listed).number).from!
 
-export async function* ownPieces(states: readonly SavedState[], read: CoreReadOptions): AsyncGenerator<Piece> {
+/** With `prefix`, the keys of its rows begin with these bytes. */
+export type OwnState = SavedState & { readonly prefix?: Uint8Array }
+
+export async function* ownPieces(states: readonly OwnState[], read: CoreReadOptions): AsyncGenerator<Piece> {
   for (const state of states) {
     for await (const piece of piecesOf(state, read)) {
       yield piece
@@ -54,11 +57,11 @@ export async function* ownPieces(states: readonly SavedState[], read: CoreReadOp
   }
 }
 
-async function* piecesOf(state: SavedState, read: CoreReadOptions): AsyncGenerator<Piece> {
-  const { name: space, core, snapshot } = state
+async function* piecesOf(state: OwnState, read: CoreReadOptions): AsyncGenerator<Piece> {
+  const { name: space, core, snapshot, prefix = none } = state
   for (const range of entryRanges)
     for await (const items of itemsIn(state, range, 0, read)) yield { space, collection: none, source: 0, items }
-  const found = await core.getMany([catalogRow], { ...read, snapshot: snapshot.name })
+  const found = await core.getMany([concatBytes(prefix, catalogRow)], { ...read, snapshot: snapshot.name })
   const { collections = [] } = (nextRow(new EntryReader(found)).value ?? {}) as { collections?: readonly Listed[] }
   const references = ({ indexes }: Listed): number => indexes.filter(({ to }) => to !== undefined).length
   // Documents that come before those to which they refer need another attempt.
@@ -71,11 +74,12 @@ async function* piecesOf(state: SavedState, read: CoreReadOptions): AsyncGenerat
 
 /** @param skipped How many bytes of each key are left out. */
 async function* itemsIn(
-  { core, snapshot: { name: snapshot } }: SavedState,
-  range: ByteRange,
+  { core, snapshot: { name: snapshot }, prefix = none }: OwnState,
+  { from, to }: ByteRange,
   skipped: number,
   read: CoreReadOptions,
 ): AsyncGenerator<readonly Item[]> {
+  const range = { from: concatBytes(prefix, from!), to: concatBytes(prefix, to!) }
   let items: Item[] = []
   let bytes = 0
   let after: Uint8Array | undefined
@@ -85,7 +89,7 @@ async function* itemsIn(
     done = page.done
     if (page.entries.count > 0) after = lastKey(page.entries)
     for (const entry = new EntryReader(page.entries); entry.next(); ) {
-      const key = entry.bytes.slice(entry.keyFrom + skipped, entry.keyTo)
+      const key = entry.bytes.slice(entry.keyFrom + prefix.length + skipped, entry.keyTo)
       const value = entry.bytes.slice(entry.valueFrom, entry.valueTo)
       if (items.length === pieceItemsMax || (items.length > 0 && bytes + value.length > pieceBytesMax)) {
         yield items

@@ -31,7 +31,8 @@ import { makeIdentity } from '../../mesh/identity.ts'
 import { decodeInteger } from '../../shard/additions/addition.ts'
 import { hasFound, parseVersion, versionOf } from '../../shard/versioned.ts'
 import { noAccess } from '../wire/access.ts'
-import { type CallRequest, type GuestRequest, type StateWish, visitorName, watchRangesMax } from '../wire/door.ts'
+import { wrongAnswer } from '../wire/answers.ts'
+import { type CallRequest, type GuestRequest, visitorName, watchRangesMax } from '../wire/door.ts'
 import { hostedAddress, parseGuestAddress } from '../wire/guest-address.ts'
 import { historyIn } from '../wire/history-mark.ts'
 import { isRow } from '../wire/rows.ts'
@@ -40,10 +41,8 @@ import { markEntry } from './draft-mark.ts'
 import { assertTakesBlobs } from './former-host.ts'
 import { guestMirror } from './guest-mirror.ts'
 import { GuestPresence } from './guest-presence.ts'
-import { HostLink, type HostLinkOptions } from './host-link.ts'
-
-/** Reads that may be stale see at most what a host may answer without its leader. */
-const staleMsMax = 10_000
+import { type Host, HostLink, type HostLinkOptions } from './host-link.ts'
+import { nameOf, StateReads, staleMsMax, stateOf, wishOf } from './host-states.ts'
 
 /**
  * What a watch outlasts: a lost connection, other rights, and a host that is busy, has no leader,
@@ -55,6 +54,8 @@ interface Watched {
   readonly ranges: CoreWatch['ranges']
   /** The last commit that was delivered. */
   since: string
+  /** The lineage of `since`. */
+  history: string
   /** On the host, in this connection. */
   at: { readonly watch: number; readonly epoch: number; readonly rights: number } | undefined
   /** The mark of the rights with which its user has read. Undefined: of earlier ones. */
@@ -74,7 +75,8 @@ type Numbered = (head: {
 
 export type { GuestSocket, SocketEvents } from './host-link.ts'
 
-export interface GuestCoreOptions extends Omit<HostLinkOptions, 'onChange' | 'onRefused' | 'onAttempt' | 'clock'> {
+export interface GuestCoreOptions
+  extends Omit<HostLinkOptions, 'onChange' | 'onRefused' | 'onAttempt' | 'check' | 'clock'> {
   readonly clock: DatabaseCore['clock']
 }
 
@@ -89,6 +91,8 @@ export class GuestCore implements CallingCore {
   readonly mayHide = isRow
   /** The id of this device, also if its user has signed in. */
   readonly visitor: string
+  /** The URL of the room. */
+  readonly address: string
   private readonly guestKey: Uint8Array | undefined
   readonly hostCalls = directCalls(this, async (call, timeoutMs) => {
     const { result } = await this.inTurn(timeoutMs, undefined, head => ({ ...head, ...call, type: 'invoke' }))
@@ -99,14 +103,17 @@ export class GuestCore implements CallingCore {
   private readonly mirrorListeners = new Set<(mirror: CoreMirror) => void>()
   private readonly eventListeners = new Set<(event: DatabaseEvent) => void>()
   private readonly random: GuestCoreOptions['random']
+  private readonly reads: StateReads
   private seat: GuestPresence | undefined
   private nextWatch = 1
   private writes = 0
   private lastWrite: Promise<unknown> = Promise.resolve()
-  /** The last of the reads that the host has refused for a moment. */
-  private refused: Promise<unknown> = Promise.resolve()
   /** The newest version that any answer has shown. */
   protected seen = 0
+  /** The lineage of `seen`. */
+  private seenIn = ''
+  /** The lineage that the app has been shown, and that its listeners know. */
+  protected shownIn: string | undefined
   /** The mark of what the rules let this guest read (`rights-watch.ts`). */
   private rights: number | undefined
   /** `seen` when that was last found to be new. */
@@ -118,19 +125,48 @@ export class GuestCore implements CallingCore {
   constructor(options: GuestCoreOptions) {
     this.clock = options.clock
     this.random = options.random
+    this.reads = new StateReads(options.clock)
     this.visitor = options.visitor.id
+    this.address = options.address.url
     this.guestKey = options.address.key
     this.link = new HostLink({
       ...options,
       onChange: () => this.changed(),
+      check: host => this.check?.(host),
       onAttempt: () => this.attempted(),
       onRefused: error => this.tell({ type: 'error', error }),
     })
   }
 
+  /** As `HostLinkOptions.check`. */
+  protected check?(host: Host): Promise<void>
+
+  /** A room that had this address before, if a copy tells of one. */
+  get formerRoom(): string | undefined {
+    return undefined
+  }
+
+  /** By outbox, the last draft whose effect was merged from a forked copy. */
+  get mergedDrafts(): ReadonlyMap<string, number> | undefined {
+    return undefined
+  }
+
+  get isMerging(): boolean {
+    return this.mirror().cluster.merge !== undefined
+  }
+
+  /** The host's name for its history. A restore changes it. */
+  get hostHistory(): string {
+    return historyIn(this.link.last?.rights ?? 0)
+  }
+
   /** Another text for each room, also for two that had the same name. */
   get room(): string {
-    return this.guestKey === undefined ? (this.link.roomId ?? '') : hexEncode(this.guestKey)
+    return this.roomOf(this.link.roomId)
+  }
+
+  protected roomOf(roomId = ''): string {
+    return this.guestKey === undefined ? roomId : hexEncode(this.guestKey)
   }
 
   /** What the rule `access` has said of this user last. */
@@ -186,6 +222,7 @@ export class GuestCore implements CallingCore {
     // It takes effect once, so it can be repeated like a read.
     const { version, result } = await this.link.ask('written', number => ({ ...call, type: 'call', number }), {
       timeoutMs: callMs,
+      history: this.link.history,
       user,
     })
     await this.wrote(version, callMs)
@@ -194,7 +231,7 @@ export class GuestCore implements CallingCore {
 
   /** The last draft of this outbox that took effect, and the version of the state that says so. */
   async done(run: string, options = readDefaults): Promise<{ readonly serial: number; readonly version: number }> {
-    const { at, epoch } = this.wish(options)
+    const { at, epoch } = wishOf(options, this.seen)
     const { timeoutMs } = options
     const answer = await this.link.ask('done', number => ({ type: 'done', number, at, run }), { epoch, timeoutMs })
     this.see(answer.version)
@@ -204,9 +241,9 @@ export class GuestCore implements CallingCore {
   async getMany(keys: readonly Uint8Array[], options: CoreReadOptions): Promise<PackedEntries> {
     const outbox = keys.length === 1 ? outboxOf(keys[0]!) : undefined
     if (outbox !== undefined) return markEntry(keys[0]!, (await this.done(outbox, options)).serial)
-    const { at, epoch } = this.wish(options)
+    const { at, epoch } = wishOf(options, this.seen)
     const { timeoutMs } = options
-    const answer = await this.inState(epoch, () =>
+    const answer = await this.reads.read(epoch, () =>
       this.link.ask('entries', number => ({ type: 'get', number, at, keys }), { epoch, timeoutMs }),
     )
     this.see(answer.version)
@@ -219,8 +256,8 @@ export class GuestCore implements CallingCore {
     const [catalog, follow] = [request.with !== undefined, request.follow !== undefined]
     const keysOnly = count === undefined ? request.keysOnly : count === 'entries'
     const snapshot = request.snapshot ?? continuation?.snapshot
-    const { at, epoch } = this.wish(snapshot === undefined ? request : { ...request, snapshot })
-    const answer = await this.inState(epoch, () =>
+    const { at, epoch } = wishOf(snapshot === undefined ? request : { ...request, snapshot }, this.seen)
+    const answer = await this.reads.read(epoch, () =>
       this.link.ask(
         'page',
         number => ({
@@ -308,7 +345,7 @@ export class GuestCore implements CallingCore {
   }
 
   async snapshot(options: CoreReadOptions): Promise<CoreSnapshot> {
-    const { at } = this.wish(options)
+    const { at } = wishOf(options, this.seen)
     const { timeoutMs } = options
     const { state, version } = await this.link.ask('state', number => ({ type: 'hold', number, at }), { timeoutMs })
     this.see(version)
@@ -327,6 +364,7 @@ export class GuestCore implements CallingCore {
     const after = since === undefined ? undefined : parseVersion(since)
     if (since !== undefined && after === undefined)
       throw new HarmonyError('VALIDATION', `since must be a version of this database, not "${since.slice(0, 40)}"`)
+    const { history } = this.link
     const { version, ...at } = await this.startWatch(ranges, after, timeoutMs)
     const name = `${this.nextWatch++}`
     const from = versionOf(version as never)
@@ -334,6 +372,7 @@ export class GuestCore implements CallingCore {
     this.watches.set(name, {
       ranges,
       since: from,
+      history,
       at,
       rights,
       isAsked: false,
@@ -370,11 +409,16 @@ export class GuestCore implements CallingCore {
   private async commitsOf(watched: Watched): Promise<Uint8Array> {
     if (watched.at === undefined) {
       await this.link.ready(staleMsMax)
-      watched.at = await this.startWatch(watched.ranges, parseVersion(watched.since), staleMsMax)
+      const { history } = this.link
+      const since = history === watched.history ? parseVersion(watched.since) : undefined
+      const at = await this.startWatch(watched.ranges, since, staleMsMax)
+      watched.at = at
+      if (since === undefined)
+        Object.assign(watched, { history, since: versionOf(at.version as never), rights: undefined })
     }
     const { watch, epoch, rights } = watched.at
-    if (watched.isOver) {
-      // It was ended while the host started it.
+    if (watched.isOver || watched.history !== this.link.history) {
+      // It was ended, or the history was replaced, while the host started it.
       this.link.tell({ type: 'unwatch', watch }, epoch)
       throw closed()
     }
@@ -419,7 +463,7 @@ export class GuestCore implements CallingCore {
   }
 
   lineage(): string {
-    return this.rights === undefined ? '' : historyIn(this.rights)
+    return this.rights === undefined ? '' : this.link.history
   }
 
   mirror(): CoreMirror {
@@ -436,6 +480,8 @@ export class GuestCore implements CallingCore {
     this.eventListeners.add(listener)
     // A removed user opens the copy before anything can listen.
     if (this.access === false) listener({ type: 'access', access: false })
+    if (this.link.problem?.code === 'ROOM_CONFLICT') listener({ type: 'error', error: this.link.problem })
+    this.tellOfLineage()
     return () => this.eventListeners.delete(listener)
   }
 
@@ -444,47 +490,24 @@ export class GuestCore implements CallingCore {
     this.link.close()
   }
 
-  private wish({ consistency, maxStalenessMs, snapshot }: CoreReadOptions): { at: StateWish; epoch?: number } {
-    const { seen } = this
-    if (snapshot !== undefined) {
-      const { state, epoch } = stateOf(snapshot)
-      return { at: { state, staleMs: 0, seen }, epoch }
-    }
-    if (consistency === 'linearizable') return { at: { state: 0, staleMs: 0, seen } }
-    const staleMs = consistency === 'bounded' ? Math.min(Math.floor(maxStalenessMs), staleMsMax) : staleMsMax
-    return { at: { state: 0, staleMs, seen } }
-  }
-
-  /**
-   * All live results of a page read one state together, which can be more than the host allows at
-   * once. What it refuses for a moment is asked again, one request at a time.
-   * @param epoch Undefined: the read names no state, and its caller hears of the limit.
-   */
-  private async inState<T>(epoch: number | undefined, ask: () => Promise<T>): Promise<T> {
-    const endMs = this.clock.now() + patienceMs
-    const isRefused = (error: unknown): boolean =>
-      epoch !== undefined && isHarmonyError(error, 'TIMEOUT') && error.retryable && this.clock.now() < endMs
-    try {
-      return await ask()
-    } catch (error) {
-      if (!isRefused(error)) throw error
-    }
-    const asking = this.refused.then(async () => {
-      for (;;) {
-        try {
-          return await ask()
-        } catch (error) {
-          if (!isRefused(error)) throw error
-          await new Promise<void>(resolve => void this.clock.after(refusedMs, resolve))
-        }
-      }
-    })
-    this.refused = asking.catch(() => {})
-    return asking
-  }
-
   protected see(version: number): void {
     if (version > this.seen) this.seen = version
+    this.link.seen.see(version)
+    this.shownIn ??= this.lineage()
+  }
+
+  /** In another history, the same versions name other data. */
+  protected followHistory(): void {
+    if (this.link.history === this.seenIn) return
+    if (this.seen > 0) this.rightsAt = this.seen
+    this.seen = 0
+    this.seenIn = this.link.history
+  }
+
+  protected tellOfLineage(): void {
+    if (this.shownIn === undefined || this.shownIn === this.lineage() || this.eventListeners.size === 0) return
+    this.shownIn = this.lineage()
+    this.tell({ type: 'replaced', message: 'the history of the room was replaced; data that were shown may be gone' })
   }
 
   /** What was read until now may not be what the guest may read. */
@@ -501,11 +524,13 @@ export class GuestCore implements CallingCore {
   protected changed(): void {
     const { link, access, told } = this
     if (link.host !== undefined) this.seeRights(link.host.rights)
+    this.followHistory()
     const { cluster } = this.mirror()
     this.told = cluster
     this.push()
     if (cluster.health !== told?.health) this.tell({ type: 'health', health: cluster.health })
     if (access !== (told?.access ?? access)) this.tell({ type: 'access', access })
+    this.tellOfLineage()
   }
 
   protected push(): void {
@@ -521,24 +546,7 @@ export class GuestCore implements CallingCore {
 
 const closed = (): HarmonyError => new HarmonyError('CLOSED', 'this database was closed; open it again')
 
-const wrongAnswer = (): HarmonyError =>
-  new HarmonyError('VERSION_MISMATCH', 'the host has answered something else; reload the page')
-
-const nameOf = (state: number, { history, epoch }: HostLink): string => `${history}.${state}@${epoch}`
-
-/** A cursor can hold any text. An unknown state is refused by the host. */
-function stateOf(name: string): { readonly state: number; readonly epoch: number } {
-  const [state = 0, epoch = 0] = name
-    .slice(name.indexOf('.') + 1)
-    .split('@')
-    .map(Number)
-  return Number.isSafeInteger(state) && state > 0 ? { state, epoch } : { state: 1, epoch: -1 }
-}
-
 const againMs = 500
-const refusedMs = 100
-/** Hosts keep a state for ten seconds, if the rules do not say otherwise. */
-const patienceMs = 5_000
 const callMs = 15_000
 export const openMs = 10_000
 

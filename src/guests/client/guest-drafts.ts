@@ -14,15 +14,18 @@
  */
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
+import type { DatabaseEvent } from '../../database/api/types.ts'
 import { decodeArgument, encodeArgument } from '../../drafts/arguments.ts'
 import { baseOnRequest } from '../../drafts/built-in.ts'
+import { FormerDrafts } from '../../drafts/former-drafts.ts'
+import type { Outbox } from '../../drafts/outbox.ts'
 import { limitOf } from '../../drafts/refusal.ts'
-import { type DraftsElsewhere, type Outcome, untraceable } from '../../drafts/sender.ts'
+import { type DraftsElsewhere, duringMerge, type Outcome, untraceable } from '../../drafts/sender.ts'
 import { versionOf } from '../../shard/versioned.ts'
 import { visitorName } from '../wire/door.ts'
 import { draftIds } from '../wire/draft-ids.ts'
 import type { GuestCore } from './guest-core.ts'
-import { otherUser } from './host-link.ts'
+import { otherUser } from './link-errors.ts'
 
 /** One text that survives the page, and that all its tabs share. */
 export interface Note {
@@ -51,15 +54,17 @@ export function draftsOf(core: GuestCore, note: Note = noteHere()): DraftsElsewh
     // D16: the host would answer that it is done, also if it has refused this one.
     if (done.serial > serial) return untraceable()
     if (isRepeated) {
-      const [noted, at] = (note.read() ?? '').split(' ')
-      if (noted === sender) return Number(at)
+      if (done.serial < serial && core.mergedDrafts?.get(run) === serial) return merged()
+      const [noted, at, history] = (note.read() ?? '').split(' ')
+      // After a restore, versions count anew.
+      if (noted === sender) return history === undefined || history === core.hostHistory ? Number(at) : 0
       // The outbox of a user who has not signed in belongs to one visitor. So the host can tell,
       // unless it has forgotten something since version 0.
       if (owner === visitorName(visitor)) return 0
     }
     if (done.serial >= serial !== isRepeated) return untraceable()
     if (isRepeated) return { version: versionOf(done.version as never) }
-    await note.write(`${sender} ${done.version}`)
+    await note.write(`${sender} ${done.version} ${core.hostHistory}`)
     return done.version
   }
 
@@ -81,6 +86,7 @@ export function draftsOf(core: GuestCore, note: Note = noteHere()): DraftsElsewh
       const run = hexEncode(outbox)
       const startVersion = await startVersionOf(run, serial, isRepeated)
       if (typeof startVersion !== 'number') return startVersion
+      if (core.isMerging) throw duringMerge()
       await noteAttempt()
       const { connection } = core
       try {
@@ -119,6 +125,42 @@ async function offeringBase(
     if (!isHarmonyError(error, 'TOO_LARGE')) throw error
     return call(args)
   }
+}
+
+/**
+ * Opens the outboxes of the rooms that had this address before. An outbox that fails is reported,
+ * and opened again next time.
+ * @param note One for each address and user. It lists the rooms with an outbox.
+ */
+export async function formerDraftsOf(
+  core: GuestCore,
+  note: Note,
+  openOutbox: (room: string) => Promise<Outbox>,
+  onEvent: (event: DatabaseEvent) => void = () => {},
+): Promise<FormerDrafts> {
+  const former = new FormerDrafts()
+  const report = (error: unknown): void => {
+    if (!isHarmonyError(error)) throw error
+    onEvent({ type: 'error', error })
+  }
+  // 0.3 kept no such note, but the copy of a member knows its last room.
+  const noted = (note.read() ?? core.formerRoom)?.split(' ') ?? []
+  const rooms = [...noted.filter(room => room !== core.room), core.room]
+  const empty = new Set<string>()
+  for (const room of rooms.slice(0, -1)) {
+    await openOutbox(room)
+      .then(outbox => former.add(outbox, draft => onEvent({ type: 'refused', draft })))
+      .then(hasDrafts => hasDrafts || empty.add(room), report)
+  }
+  const text = rooms.filter(room => !empty.has(room)).join(' ')
+  if (text !== note.read()) await Promise.resolve(note.write(text)).catch(report)
+  return former
+}
+
+function merged(): Outcome {
+  const reason =
+    'the host did this and then lost it, and its result was merged from this device; look, and repeat it if it is missing'
+  return { reason, cause: new HarmonyError('COMMIT_UNKNOWN', reason) }
 }
 
 /** @param mayBeDone It was sent before, and no answer has come. */

@@ -2,16 +2,20 @@
  * A guest's connection to a host. It is made again whenever it breaks, and requests that were not
  * answered are then repeated: they only read. States and watches belong to one connection, which
  * `epoch` counts.
+ *
+ *   state      known by        until
+ *   waiting    no `socket`     the pause has ended
+ *   greeting   `socket`        the welcome
+ *   checking   `shake.host`    the host's history is compared with what this device has
+ *   up         `host`          the connection ends
  */
 
 import { concatBytes } from '../../base/bytes.ts'
-import { HarmonyError } from '../../base/errors.ts'
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
 import { randomBytes } from '../../base/random.ts'
-import { encodeText } from '../../base/text.ts'
 import type { HostedOptions } from '../../database/api/types.ts'
-import { conflict } from '../../database/conflicts.ts'
-import { limitOf, refusedBy } from '../../drafts/refusal.ts'
+import { limitOf } from '../../drafts/refusal.ts'
 import {
   commonVersion,
   decodeHostHello,
@@ -22,18 +26,18 @@ import {
   isHostProof,
   ownVersions,
   proveGuest,
-  tokenBytesMax,
-  tokenTooLarge,
 } from '../../mesh/guest-handshake.ts'
 import type { Identity } from '../../mesh/types.ts'
 import { type Cancel, type Clock, offlineReason, type Random } from '../../platform.ts'
-import { type Answer, decodeHostMessage, type HostMessage, type Welcome } from '../wire/answers.ts'
+import { type Answer, decodeHostMessage, type HostMessage, type Welcome, wrongAnswer } from '../wire/answers.ts'
 import { encodeRequest, type GuestRequest, helloType, proofType, versionFor, wishingProofType } from '../wire/door.ts'
 import type { GuestAddress } from '../wire/guest-address.ts'
 import { historyIn } from '../wire/history-mark.ts'
-import { isOutage } from '../wire/outage.ts'
 import { type Wishes, withWishes } from '../wire/wishes.ts'
+import { errorOf, lost, type Outgoing, refusalOf, unknown } from './link-errors.ts'
+import { SeenHistory } from './seen-history.ts'
 import { Silence } from './silence.ts'
+import { tokenOf } from './token.ts'
 
 /** What a WebSocket has in browsers and in Node. */
 export interface GuestSocket {
@@ -66,6 +70,8 @@ export interface HostLinkOptions {
   readonly onRefused: (error: HarmonyError) => void
   /** A connection has ended before the host admitted this guest. */
   readonly onAttempt?: () => void
+  /** The connection is up once this has resolved. @throws Why it must not be used. */
+  readonly check?: (host: Host) => Promise<void> | undefined
 }
 
 export interface Host extends Welcome {
@@ -75,18 +81,12 @@ export interface Host extends Welcome {
   readonly protocol: number
 }
 
-interface Pending {
-  readonly bytes: Uint8Array
-  /** The version of the protocol that it needs. */
-  readonly protocol: number
+interface Pending extends Outgoing {
   /** It names a state or a watch of this connection, and cannot be repeated. */
   readonly isBound: boolean
   readonly isWrite: boolean
   /** It does not wait for something to happen, as a watch does. */
   readonly isPrompt: boolean
-  /** See `Asking`. */
-  readonly history: string | undefined
-  readonly user: string | undefined
   /** It has been sent, and may have taken effect without an answer. */
   mayCommit: boolean
   /** It was sent on an earlier connection, too. */
@@ -102,6 +102,11 @@ interface Asking {
   readonly history?: string | undefined
   /** Who asks. It must not take effect in the name of another user, who has signed in since. */
   readonly user?: string | undefined
+}
+
+const probing = {
+  ...{ protocol: 2, history: undefined, user: undefined },
+  ...{ isBound: true, isPrompt: true, isWrite: false, mayCommit: false, isRepeated: false },
 }
 
 const connectMs = 10_000
@@ -124,13 +129,14 @@ export class HostLink {
   problem: HarmonyError | undefined
   /** The last FORBIDDEN since the last admission. */
   refusal: HarmonyError | undefined
+  readonly seen = new SeenHistory(request => this.probe(request))
   private readonly options: HostLinkOptions
   private readonly silence: Silence
   private run: string
   private readonly pending = new Map<number, Pending>()
   private readonly waiting = new Set<(error?: HarmonyError) => void>()
   private socket: GuestSocket | undefined
-  private shake: { readonly hello: Uint8Array; answer?: Pick<Host, 'peer' | 'protocol'> } | undefined
+  private shake: { readonly hello: Uint8Array; answer?: Pick<Host, 'peer' | 'protocol'>; host?: Host } | undefined
   private nextNumber = 1
   private delayMs = delayFirstMs
   private heardMs = 0
@@ -169,7 +175,7 @@ export class HostLink {
     return this.problem?.code === 'ABSENT'
   }
 
-  /** For a device that opens without its host: takes an earlier admission for the last one. */
+  /** For a device that opens without a connection: takes this admission for the last one. */
   presume(earlier: Host): void {
     this.last = earlier
   }
@@ -187,12 +193,12 @@ export class HostLink {
   }
 
   private wishes(): Wishes {
-    return { create: this.options.address.create, roomId: this.roomId }
+    return { create: this.options.address.create, roomId: this.roomId, ancestry: true }
   }
 
   /** The lineage of the host's data, as of the last established connection. */
   get history(): string {
-    return historyIn(this.last?.rights ?? 0)
+    return this.seen.lineageOf(historyIn(this.last?.rights ?? 0))
   }
 
   /**
@@ -202,6 +208,11 @@ export class HostLink {
   private renew(): void {
     this.run = newRun(this.options.random)
     this.startVersion = undefined
+    this.reconnect()
+  }
+
+  /** Ends the connection. The next one is checked anew. */
+  reconnect(): void {
     const { socket } = this
     this.lose()
     socket?.close()
@@ -213,6 +224,7 @@ export class HostLink {
   ready(timeoutMs: number): Promise<void> {
     if (this.ended !== undefined) return Promise.reject(this.ended)
     if (this.host !== undefined) return Promise.resolve()
+    if (this.problem?.code === 'ROOM_CONFLICT') return Promise.reject(this.problem)
     return new Promise((resolve, reject) => {
       const settle = (error?: HarmonyError): void => {
         cancel()
@@ -243,7 +255,7 @@ export class HostLink {
     const number = this.nextNumber++
     const asked = request(number)
     const sent = { bytes: encodeRequest(asked), protocol: versionFor(asked), history, user }
-    const refusal = refusalOf(sent, this.host)
+    const refusal = refusalOf(sent, this)
     if (refusal !== undefined) return Promise.reject(refusal)
     return new Promise((resolve, reject) => {
       let cancel: Cancel = () => {}
@@ -257,7 +269,7 @@ export class HostLink {
           else reject(errorOf(result))
           if (isWrite && result.code === 'COMMIT_UNKNOWN') this.renew()
         } else if (result.type === type) resolve(result as Answer & { readonly type: T })
-        else reject(new HarmonyError('VERSION_MISMATCH', 'the host has answered something else; reload the page'))
+        else reject(wrongAnswer())
       }
       if (timeoutMs !== undefined)
         cancel = this.options.clock.after(timeoutMs, () =>
@@ -270,6 +282,22 @@ export class HostLink {
       if (this.host === undefined) return
       if (isPrompt) this.silence.expect()
       this.socket?.send(sent.bytes)
+    })
+  }
+
+  private probe(request: (number: number) => GuestRequest): Promise<Answer> {
+    return new Promise((resolve, reject) => {
+      if (this.socket === undefined || this.shake?.host === undefined) return reject(lost())
+      const number = this.nextNumber++
+      const bytes = encodeRequest(request(number))
+      const settle = (result: Answer | HarmonyError): void => {
+        this.pending.delete(number)
+        if (result instanceof HarmonyError) reject(result)
+        else if (result.type === 'error') reject(errorOf(result))
+        else resolve(result)
+      }
+      this.pending.set(number, { ...probing, bytes, settle })
+      this.socket.send(bytes)
     })
   }
 
@@ -331,6 +359,7 @@ export class HostLink {
     const nonce = randomBytes(random, guestNonceBytes)
     const hello = encodeGuestHello({ ...this.versions, publicKey: visitor.publicKey, nonce, run: this.run })
     this.shake = { hello }
+    this.seen.ancestry = undefined
     this.socket?.send(concatBytes(Uint8Array.of(helloType), hello))
   }
 
@@ -344,8 +373,11 @@ export class HostLink {
         return this.onHello(message.hello, message.proof)
       case 'welcome':
         return this.onWelcome(message)
+      case 'ancestry':
+        this.seen.ancestry = message.ancestry
+        return this.shake?.answer !== undefined
       case 'answer': {
-        if (this.host === undefined) return false
+        if (this.shake?.host === undefined) return false
         const pending = this.pending.get(message.number)
         if (pending === undefined) this.giveBack(message.answer)
         else pending.settle(message.answer)
@@ -384,9 +416,8 @@ export class HostLink {
     shake.answer = { peer: decoded.peer, protocol }
     const prove = (bytes: Uint8Array): void => {
       if (this.shake !== shake) return
-      const wishes = this.wishes()
-      const hasWishes = protocol >= 2 && Object.values(wishes).some(wish => wish !== undefined)
-      const proof = proveGuest(visitor, transcript, hasWishes ? withWishes(wishes, bytes) : bytes)
+      const hasWishes = protocol >= 2
+      const proof = proveGuest(visitor, transcript, hasWishes ? withWishes(this.wishes(), bytes) : bytes)
       socket?.send(concatBytes(Uint8Array.of(hasWishes ? wishingProofType : proofType), proof))
     }
     const { token } = this.options
@@ -403,22 +434,61 @@ export class HostLink {
   }
 
   private onWelcome({ id, claims, version, rules, rights, messageBytes, about }: Welcome): boolean {
-    const answer = this.shake?.answer
-    if (answer === undefined || this.host !== undefined) return false
+    const { shake, socket } = this
+    if (shake?.answer === undefined || shake.host !== undefined) return false
+    const { answer } = shake
+    const host = {
+      id,
+      claims,
+      version,
+      rules,
+      rights,
+      messageBytes,
+      about,
+      ...answer,
+      peer: about?.peer ?? answer.peer,
+    }
+    shake.host = host
+    this.check(host).then(
+      isForked => this.socket === socket && this.goUp(host, isForked),
+      cause => {
+        if (this.socket !== socket) return
+        this.fail(isHarmonyError(cause) ? cause : new HarmonyError('CORRUPT', `${cause}`, { cause }))
+        if (this.socket === socket) this.reconnect()
+      },
+    )
+    return true
+  }
+
+  /** Returns whether the host lacks what this tab has seen under the same name of a history. */
+  private async check(host: Host): Promise<boolean> {
+    const isNamedAlike = this.last !== undefined && historyIn(this.last.rights) === historyIn(host.rights)
+    const isForked = isNamedAlike && (await this.seen.isLost(host.version))
+    await this.options.check?.(host)
+    return isForked
+  }
+
+  private goUp(host: Host, isForked: boolean): void {
     // This attempt began before `presume`. The next one names the room, and is refused.
     // A host of 0.2 names no id, and has proved its room by the guest key.
-    if (this.roomId !== undefined && (about?.roomId ?? this.roomId) !== this.roomId) return false
+    if (this.roomId !== undefined && (host.about?.roomId ?? this.roomId) !== this.roomId) return this.reconnect()
     this.cancelTimer()
     this.epoch++
-    this.host = { id, claims, version, rules, rights, messageBytes, about, ...answer, peer: about?.peer ?? answer.peer }
-    this.startVersion ??= version
-    this.last = this.host
+    const { history } = this
+    this.host = host
+    this.last = host
+    if (isForked) this.seen.fork()
+    if (this.history !== history) {
+      this.seen.forget()
+      this.startVersion = undefined
+    }
+    this.startVersion ??= host.version
     this.delayMs = delayFirstMs
     this.problem = undefined
     this.refusal = undefined
     this.pingLater()
     for (const pending of [...this.pending.values()]) {
-      const refusal = refusalOf(pending, this.host)
+      const refusal = refusalOf(pending, this)
       if (refusal !== undefined) {
         pending.settle(pending.mayCommit ? unknown(refusal.message) : refusal)
         continue
@@ -429,11 +499,10 @@ export class HostLink {
     }
     for (const settle of [...this.waiting]) settle()
     this.options.onChange()
-    return true
   }
 
   /** A later attempt may succeed, but callers are told at once. */
-  private fail(error: HarmonyError): void {
+  fail(error: HarmonyError): void {
     const isNew = this.problem?.message !== error.message
     this.problem = error
     if (error.code === 'FORBIDDEN') this.refusal = error
@@ -477,12 +546,7 @@ export class HostLink {
   private pingLater(): void {
     const { clock } = this.options
     this.cancelTimer = clock.after(pingMs, () => {
-      if (clock.now() - this.heardMs > silentMsMax) {
-        const { socket } = this
-        this.lose()
-        socket?.close()
-        return
-      }
+      if (clock.now() - this.heardMs > silentMsMax) return this.reconnect()
       this.ping()
       this.pingLater()
     })
@@ -502,68 +566,4 @@ export class HostLink {
   }
 }
 
-/**
- * Empty for a visitor. @throws UNAUTHORIZED, or a retryable TIMEOUT during an outage of the login.
- */
-async function tokenOf(token: NonNullable<HostedOptions['token']>): Promise<Uint8Array> {
-  let text: unknown
-  try {
-    text = (typeof token === 'string' ? token : await token()) ?? ''
-  } catch (cause) {
-    const why = cause instanceof Error ? cause.message : typeof cause === 'string' ? cause : 'see the cause'
-    throw new HarmonyError(isOutage(cause) ? 'TIMEOUT' : 'UNAUTHORIZED', `the function token has failed: ${why}`, {
-      cause,
-    })
-  }
-  if (typeof text !== 'string')
-    throw new HarmonyError(
-      'UNAUTHORIZED',
-      `the function token must return a string or null, not a value of type ${typeof text}`,
-    )
-  const bytes = encodeText(text)
-  if (bytes.length > tokenBytesMax) throw new HarmonyError('UNAUTHORIZED', tokenTooLarge)
-  return bytes
-}
-
-/** Sent, it would only end the connection, and be sent again over the next one. */
-function refusalOf(
-  { bytes: { length }, protocol, history, user }: Pick<Pending, 'bytes' | 'protocol' | 'history' | 'user'>,
-  host: Host | undefined,
-): HarmonyError | undefined {
-  if (host === undefined) return undefined
-  if (protocol > host.protocol)
-    return new HarmonyError(
-      'VERSION_MISMATCH',
-      'the host runs an older version of HarmonyDB, which lacks this; update it',
-    )
-  if (user !== undefined && user !== host.id) return otherUser()
-  if (history !== undefined && history !== historyIn(host.rights))
-    return conflict('what was read belongs to data that the host has given up to join a room; read it again and retry')
-  if (length <= host.messageBytes) return undefined
-  const who = host.about?.access === 'member' ? 'member' : 'guest'
-  const advice = `send less at once, or raise messageBytes and valueBytes in ${who}s.limits of the rules`
-  const message = `a request of a ${who} has at most ${host.messageBytes} bytes (limit messageBytes), not ${length}; ${advice}`
-  return new HarmonyError('TOO_LARGE', message)
-}
-
-const errorOf = (answer: Answer & { readonly type: 'error' }): HarmonyError =>
-  answer.refusedBy === undefined
-    ? new HarmonyError(answer.code, answer.message, answer)
-    : refusedBy(answer.refusedBy, answer.message, answer.issues)
-
-export const otherUser = (): HarmonyError =>
-  new HarmonyError(
-    'UNAUTHORIZED',
-    'the user has signed out, or another user has signed in; close this database, and open it again',
-  )
-
-const unknown = (why: string): HarmonyError =>
-  new HarmonyError(
-    'COMMIT_UNKNOWN',
-    `this write may have taken effect (${why}); read the keys, or repeat it with its idempotencyKey`,
-  )
-
 const newRun = (random: Random): string => hexEncode(randomBytes(random, 16))
-
-const lost = (): HarmonyError =>
-  new HarmonyError('SNAPSHOT_TOO_OLD', 'the connection to the host was lost, and with it this state; read again')

@@ -4,12 +4,15 @@
  *   70                  the head (`Head`), encoded as a value
  *   71 or 72            a side. Generations of the copy use the two in turn.
  *   side 00             7 bytes: the version of the host that this side has reached
+ *                       | [varint version of its last change | ancestry (`wire/ancestry.ts`)]
  *   side 01 | version   empty. The local write of this row has applied that version.
  *   side 02 | key       7 bytes version of the host | value
  *   73                  a merge of the device's own data (`own-rows.ts`)
  *
- * Versions have their most significant byte first.
+ * Versions have their most significant byte first. A tab of 0.3 writes the version without the
+ * rest, so an ancestry is never older than its version.
  */
+import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { type ByteRange, concatBytes } from '../../base/bytes.ts'
 import { HarmonyError, unwrap } from '../../base/errors.ts'
 import { copyRow } from '../../database/backup/rows.ts'
@@ -17,6 +20,8 @@ import type { CoreOp } from '../../database/core.ts'
 import { decodeValue } from '../../database/encoding/value-decode.ts'
 import { encodeValue } from '../../database/encoding/value-encode.ts'
 import type { Host } from '../client/host-link.ts'
+import { type Ancestry, type Position, readAncestry, writeAncestry } from '../wire/ancestry.ts'
+import type { Executed } from './copied-rows.ts'
 
 export const headRow = copyRow
 export const versionBytes = 7
@@ -40,6 +45,8 @@ export interface Admission {
   readonly hint: string
   /** The last one. Undefined: the room was deleted. */
   readonly welcome: Host | undefined
+  /** That of the last welcome as a member. It outlasts `welcome`. */
+  readonly registration?: string | undefined
 }
 
 /** The next generation, on the side that is not shown. */
@@ -51,6 +58,30 @@ export interface Filling {
   readonly version: number
   /** That of the newest page. The side is one state once `version` has reached it. */
   readonly until: number
+  /** Covers `version` and `until`. */
+  readonly ancestry?: Ancestry | undefined
+  /** As `Reached.changed`. */
+  readonly changed?: number | undefined
+}
+
+export interface Reached extends Position {
+  /** The newest commit that has left a trace in the copy. */
+  readonly changed: number
+}
+
+/**
+ * The host's history does not contain the generation that is shown.
+ *
+ *   undecided   the copy has commits that the host lacks, and the app has not said what to do
+ *   staging     their rows are being set aside for a merge
+ *   replacing   the next generation is being filled
+ */
+export interface Fork {
+  readonly state: 'undecided' | 'staging' | 'replacing'
+  /** The host has the commits up to this version. */
+  readonly shared: number
+  /** A tab of 0.3 passes the fork on to the next one. */
+  readonly generation: number
 }
 
 export interface Head {
@@ -63,6 +94,27 @@ export interface Head {
   /** Of the data that this generation has (`About.history`). Undefined: it has none. */
   readonly history: string | undefined
   readonly filling: Filling | undefined
+  /** Read it with `forkOf`. */
+  readonly fork?: Fork | undefined
+  /** Counts the generations that have replaced a forked one. */
+  readonly forks?: number | undefined
+  /** The forked generations whose staged rows wait for their merge. */
+  readonly staged?: readonly number[] | undefined
+  /** The drafts that were part of the last of those. */
+  readonly mergedDrafts?: Executed | undefined
+  /** The room that had this address before. */
+  readonly formerRoom?: string | undefined
+}
+
+export const forkOf = (head: Head | undefined): Fork | undefined =>
+  head?.fork?.generation === head?.generation ? head?.fork : undefined
+
+/** @param row The value of `Side.versionRow`. */
+export function reachedIn(row: Uint8Array): Reached {
+  const version = versionAt(row, 0)
+  const reader = new ByteReader(row, versionBytes)
+  const [changed, ancestry] = [reader.varint(), readAncestry(reader)]
+  return reader.failed ? { version, changed: version, ancestry: undefined } : { version, changed, ancestry }
 }
 
 export const headOp = (head: Head): CoreOp => ({ type: 'put', key: headRow, value: encodeValue({ format, ...head }) })
@@ -123,9 +175,11 @@ export class Side {
   }
 
   /** Notes that the side has reached this version. */
-  reached(version: number): readonly CoreOp[] {
+  reached({ version, changed, ancestry }: Reached): readonly CoreOp[] {
+    const writer = new ByteWriter(256).raw(encodeVersion(version))
+    if (ancestry !== undefined) writeAncestry(writer.varint(changed), ancestry)
     return [
-      { type: 'put', key: this.versionRow, value: encodeVersion(version) },
+      { type: 'put', key: this.versionRow, value: writer.finish() },
       { type: 'put', key: this.mark(version), value: new Uint8Array(0) },
     ]
   }

@@ -11,7 +11,6 @@ import { outboxOf } from '../../drafts/executed-mark.ts'
 import { versionOf } from '../../shard/versioned.ts'
 import { markEntry } from '../client/draft-mark.ts'
 import { differentValues } from '../client/guest-core.ts'
-import { lineageOf } from '../wire/history-mark.ts'
 import { type Executed, executedRow } from './copied-rows.ts'
 import { type Head, headRow, rowPrefixBytes, type Side, sideOf, versionAt, versionBytes } from './copy-layout.ts'
 import { CopyWatches } from './copy-watches.ts'
@@ -28,18 +27,24 @@ const packer = new EntryPacker()
 export class CopyView {
   readonly generation: number
   readonly history: string
+  /** As `Data.lineage`. */
+  readonly lineage: string
+  /** As `Head.forks`. */
+  readonly forks: number
   readonly watches: CopyWatches
   private readonly stored: StoredCopy
   private readonly ownedFrom: number
   /** The names of its snapshots begin with it. */
   private readonly prefix: string
 
-  constructor(stored: StoredCopy, { generation, ownedFrom }: Head, history: string) {
+  constructor(stored: StoredCopy, { generation, ownedFrom, forks = 0 }: Head, history: string, lineage: string) {
     this.stored = stored
     this.generation = generation
     this.ownedFrom = ownedFrom
     this.history = history
-    this.prefix = `${lineageOf(history)}.c${generation}.`
+    this.lineage = lineage
+    this.forks = forks
+    this.prefix = `${lineage}.c${generation}.`
     this.watches = new CopyWatches(stored, generation)
   }
 

@@ -2,16 +2,20 @@
  * The copy of one open database: its store, its owner, and the generation that it shows. Platforms
  * load this module only for a member.
  */
-import { isHarmonyError } from '../../base/errors.ts'
+import { type HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import type { DatabaseEvent } from '../../database/api/types.ts'
 import type { Core, CoreConflicts, DatabaseCore } from '../../database/core.ts'
 import { partOf } from '../../database/load-part.ts'
 import type { MergeWork } from '../../database/merge/hosted.ts'
 import { timeoutMsDefault } from '../../database/options/options.ts'
 import { pause } from '../../database/pause.ts'
-import { type Admission, isSameOwner, type Owner } from './copy-layout.ts'
+import type { Host } from '../client/host-link.ts'
+import type { Verdict } from '../wire/ancestry.ts'
+import { lineageOf } from '../wire/history-mark.ts'
+import { type Admission, type Fork, forkOf, type Head, isSameOwner, type Owner } from './copy-layout.ts'
 import { CopyView, releaseIn } from './copy-view.ts'
 import { Follower, type FollowerHost } from './follower.ts'
+import { forkConflict, noteVerdict, settleFork } from './forks.ts'
 import { type OnConflict, settleOwnData } from './own-data.ts'
 import { conflictAfter, conflictRow, isMergingIn, writeRow } from './own-rows.ts'
 import { StoredCopy, stateRanges } from './stored-copy.ts'
@@ -38,8 +42,8 @@ export class Copy {
   /** Undefined while the store has no whole copy of this owner. */
   view: CopyView | undefined
   follower: Follower | undefined
-  /** The device's own data are on their way into the room. */
-  isMerging = false
+  /** The data that the device has beside the copy. `settled`: none, or the app was told of them. */
+  private ownData: 'unchecked' | 'merging' | 'settled' = 'unchecked'
   private readonly host: CopyHost
   private isClosed = false
 
@@ -52,7 +56,7 @@ export class Copy {
   /** Closes the store if it fails. @throws The errors of the store. */
   static async open(local: Core, host: CopyHost): Promise<Copy> {
     const copy = new Copy(local, host)
-    await Promise.all([copy.stored.refresh(), copy.lookAtMerge()]).catch(async error => {
+    await Promise.all([copy.stored.refresh(), copy.lookAtMerge('unchecked')]).catch(async error => {
       await local.close().catch(() => {})
       throw error
     })
@@ -61,19 +65,79 @@ export class Copy {
   }
 
   /** Takes the copy for this owner, also from another. @throws ROOM_CONFLICT, and as a write. */
-  async claim(owner: Owner, admission: Admission, onConflict: OnConflict | undefined): Promise<void> {
-    const goesOn = this.isMerging && isSameOwner(owner, this.stored.state.head?.owner)
-    if (!goesOn) await settleOwnData(this.local, onConflict)
+  async claim(owner: Owner, admission: Admission, onConflict: OnConflict): Promise<void> {
+    const { head } = this.stored.state
+    if (!this.belongsTo(owner)) {
+      const isRelated =
+        head?.owner.room === owner.room ||
+        (head?.owner.user === owner.user && head.admission.address === admission.address)
+      if (head !== undefined) await settleFork(this.stored, onConflict === 'merge' && !isRelated ? 'fail' : onConflict)
+      this.ownData = 'unchecked'
+    }
+    await this.settle(onConflict)
     await this.stored.claim(owner, admission)
-    await this.lookAtMerge()
     this.use(owner)
+  }
+
+  /** Applies `onConflict` to the device's own data, once. @throws ROOM_CONFLICT, and as a write. */
+  async settle(onConflict: OnConflict): Promise<void> {
+    if (this.ownData !== 'unchecked' || this.isTaken) return
+    await settleOwnData(this.local, onConflict).catch(error => {
+      if (this.owner !== undefined && isHarmonyError(error, 'ROOM_CONFLICT')) this.ownData = 'settled'
+      throw error
+    })
+    await this.lookAtMerge('settled')
+    this.host.onChange()
+  }
+
+  /**
+   * Compares the copy, whoever owns it, with the history of a host of this room.
+   * @returns The room of the copy. Undefined: it has nothing to do with this host.
+   * @throws As `HostLink.ask`, and as a write.
+   */
+  async check(
+    address: string,
+    room: string,
+    { version, about }: Host,
+    onConflict: OnConflict,
+  ): Promise<string | undefined> {
+    const { head, ...state } = this.stored.state
+    if (head?.history === undefined || (head.owner.room !== room && head.admission.address !== address))
+      return undefined
+    const { seen } = this.host.link
+    const registration = about?.registration && head.admission.registration
+    let verdict: Verdict | undefined
+    if (head.history === about?.history) verdict = await seen.compare(state, version)
+    // Otherwise the operator has restored or deleted the room, unless the host has lost it.
+    else if (registration && (await seen.isRoomLost(registration))) verdict = { type: 'forked', shared: 0 }
+    await noteVerdict(this.stored, { ...state, head }, verdict, onConflict)
+    return head.owner.room
+  }
+
+  belongsTo(owner: Owner): boolean {
+    return isSameOwner(owner, this.stored.state.head?.owner)
+  }
+
+  get fork(): Fork | undefined {
+    return forkOf(this.stored.state.head)
+  }
+
+  /** Why this owner must not use its host (COPY6). */
+  conflictFor(owner: Owner): HarmonyError | undefined {
+    return this.fork?.state === 'undecided' && this.belongsTo(owner) ? forkConflict() : undefined
+  }
+
+  /** Data of this device are on their way into the room. */
+  get isMerging(): boolean {
+    const hasStaged = this.fork?.state === 'staging' || !!this.stored.state.head?.staged?.length
+    return this.ownData === 'merging' || (hasStaged && !this.isTaken)
   }
 
   /** @throws As `mergeOwnData`. */
   async merge(core: DatabaseCore, work: MergeWork): Promise<void> {
     const { mergeOwnData } = await loadOwnMerge()
-    await mergeOwnData({ ...work, core, local: this.local })
-    await this.lookAtMerge()
+    await mergeOwnData({ ...work, core, local: this.local, stored: this.stored })
+    await this.lookAtMerge(this.ownData === 'unchecked' ? 'unchecked' : 'settled')
     this.host.onChange()
   }
 
@@ -85,8 +149,8 @@ export class Copy {
     return writeRow(this.local, { type: 'delete', key: conflictRow(name) })
   }
 
-  private async lookAtMerge(): Promise<void> {
-    this.isMerging = await isMergingIn(this.local)
+  private async lookAtMerge(otherwise: 'unchecked' | 'settled'): Promise<void> {
+    this.ownData = (await isMergingIn(this.local)) ? 'merging' : otherwise
   }
 
   /** Shows and follows the copy for as long as it is this owner's. */
@@ -99,7 +163,7 @@ export class Copy {
 
   /** Another tab has taken the copy for another user or room. */
   get isTaken(): boolean {
-    return this.owner !== undefined && !isSameOwner(this.owner, this.stored.state.head?.owner)
+    return this.owner !== undefined && !this.belongsTo(this.owner)
   }
 
   release(snapshot: string): void {
@@ -112,11 +176,25 @@ export class Copy {
     return this.local.close()
   }
 
-  private changed(): void {
+  /** Call it also when the lineage of the link may have changed. */
+  changed(): void {
     const { head } = this.stored.state
     if (head?.history === undefined || this.owner === undefined || this.isTaken) this.view = undefined
-    else if (this.view?.generation !== head.generation) this.view = new CopyView(this.stored, head, head.history)
+    else this.view = this.viewOf(head, head.history)
     this.host.onChange()
+  }
+
+  /** A view has the lineage of the link only while its versions may be conditions at the host. */
+  private viewOf(head: Head, history: string): CopyView {
+    const { view: former, fork } = this
+    const { seen } = this.host.link
+    const lineage = (): string => seen.lineageOf(lineageOf(history))
+    // Another tab has replaced a forked copy before this one heard of the fork.
+    if (former?.lineage === lineage() && former.forks !== (head.forks ?? 0)) seen.fork()
+    const stays = former?.generation === head.generation && (fork !== undefined || former.lineage === lineage())
+    const view = stays ? former : new CopyView(this.stored, head, history, lineage())
+    if (fork !== undefined && fork.state !== 'undecided' && view.lineage === lineage()) seen.fork()
+    return view
   }
 
   private async hearOfTabs(): Promise<void> {

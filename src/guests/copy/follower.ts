@@ -7,6 +7,7 @@
  *   some pages                        stores the next page
  *   all pages, of several versions    applies the commits since the first; then the side is shown
  *   a whole copy                      applies the next commits; after a gap, as in the first row
+ *   a fork (`forks.ts`)               none, or stages its rows; then as in the first row
  *
  * Each tab has a follower. One that finds its work done by another lets that one go first.
  */
@@ -15,7 +16,9 @@ import type { CoreOp } from '../../database/core.ts'
 import { EntryReader, type PackedEntries } from '../../database/entries.ts'
 import { type CoreBatch, unpackBatches } from '../../database/watch/watch-batches.ts'
 import type { HostLink } from '../client/host-link.ts'
-import { type Filling, isSameOwner, type Owner } from './copy-layout.ts'
+import type { Position } from '../wire/ancestry.ts'
+import { type Filling, forkOf, isSameOwner, type Owner } from './copy-layout.ts'
+import { stage } from './forks.ts'
 import type { Owned, StoredCopy } from './stored-copy.ts'
 
 /** How long another tab has for the same commits, and for the next page. */
@@ -36,11 +39,13 @@ export interface FollowerHost {
 interface Line {
   readonly epoch: number
   readonly history: string
+  /** That of the welcome. */
+  readonly version: number
 }
 
-interface Changes {
+/** All commits up to this position. */
+interface Changes extends Position {
   readonly commits: readonly CoreBatch[]
-  readonly through: number
 }
 
 export class Follower {
@@ -93,7 +98,7 @@ export class Follower {
     const { host, epoch } = this.host.link
     const history = host?.about?.access === 'member' && host.id === this.owner.user ? host.about.history : undefined
     const isOwn = !this.isOver && isSameOwner(this.owner, this.stored.state.head?.owner)
-    return isOwn && history !== undefined ? { epoch, history } : undefined
+    return isOwn && history !== undefined ? { epoch, history, version: host!.version } : undefined
   }
 
   private async run(): Promise<void> {
@@ -124,29 +129,46 @@ export class Follower {
 
   private async step(line: Line, state: Owned): Promise<void> {
     const { filling, history } = state.head
-    if (filling === undefined && history === line.history) return this.follow(line, state)
+    const fork = forkOf(state.head)
+    // Another tab has found it. The next connection of this one gets the same verdict, or lifts it.
+    if (fork?.state === 'undecided') return this.host.link.reconnect()
+    if (fork === undefined && filling === undefined && history === line.history) return this.follow(line, state)
     if (this.isSecond) await this.pause(courtesyMs.page)
     if (this.stored.state.at !== state.at) return
-    if (filling === undefined) this.isSecond = !(await this.begin(line, state))
+    if (fork?.state === 'staging') this.isSecond = !(await stage(this.stored, state, fork))
+    else if (filling === undefined) this.isSecond = !(await this.begin(line, state))
     else if (filling.history !== line.history) await this.stored.abandon(state)
     else this.isSecond = !(await this.goOn(line, state, filling))
   }
 
   private async follow(line: Line, state: Owned): Promise<void> {
     const { stored } = this
+    const { ancestry } = this.host.link.seen
+    if (state.ancestry === undefined && ancestry !== undefined && state.version <= line.version)
+      await stored.addAncestry(state, ancestry)
     await this.tidy(state)
     const changes = await this.changes(line, state.version, this.isBehind)
     if (this.isSecond && !this.isBehind) await this.pause(courtesyMs.commits)
     const now = stored.state as Owned
     const isSameCopy = now.head.generation === state.head.generation && now.head.filling === undefined
-    if (!isSameCopy || now.version < state.version) return
-    if (changes === undefined) {
+    if (!isSameCopy || now.version < state.version || forkOf(now.head) !== undefined) return
+    // Another tab may have brought commits from another history since this connection was checked.
+    const isNews = changes === undefined || changes.version > now.version
+    const verdict = isNews ? await this.compare(line, now, changes?.version) : undefined
+    if (verdict === 'forked') return this.host.link.reconnect()
+    if (changes === undefined || verdict === 'forgotten') {
       // The gap may be behind what another tab has applied.
       if (now.version === state.version) this.isSecond = !(await this.begin(line, now))
-    } else if (changes.through > now.version)
-      this.isSecond = !(await stored.apply(now, changes.commits, changes.through))
+    } else if (changes.version > now.version) this.isSecond = !(await stored.apply(now, changes.commits, changes))
     // Without progress, asking again at once would not bring what a caller waits for.
-    else if (changes.through === state.version && this.isBehind) await this.pause(pauseMs.min)
+    else if (changes.version === state.version && this.isBehind) await this.pause(pauseMs.min)
+  }
+
+  /** @param version One that the host has reached. @throws As `HostLink.ask`. */
+  private async compare(line: Line, position: Position, version = line.version) {
+    const { type } = await this.host.link.seen.compare(position, version)
+    if (this.line?.epoch === line.epoch) return type
+    throw new HarmonyError('TIMEOUT', 'the connection to the host was lost')
   }
 
   /** Deletes the former generation, and old marks. */
@@ -159,24 +181,34 @@ export class Follower {
 
   private async begin(line: Line, state: Owned): Promise<boolean> {
     if (!(await this.stored.clearSpare(state))) return this.stored.refresh().then(() => false)
-    const { version, last, entries } = await this.page(line, undefined)
-    return this.stored.fill(state, { history: line.history, after: last, version, until: version }, rowsOf(entries))
+    const { version, ancestry, last, entries } = await this.page(line, undefined)
+    return this.stored.fill(
+      state,
+      { history: line.history, after: last, version, until: version, ancestry },
+      rowsOf(entries),
+    )
   }
 
   private async goOn(line: Line, state: Owned, filling: Filling): Promise<boolean> {
     const { stored } = this
+    const position = { version: Math.max(filling.version, filling.until), ancestry: filling.ancestry }
+    const isContinued = async (version: number) =>
+      ['contained', 'assumed'].includes(await this.compare(line, position, version))
     if (filling.after !== undefined) {
-      const { version, last, entries } = await this.page(line, filling.after)
-      if (version < filling.until) return stored.abandon(state)
-      return stored.fill(state, { ...filling, after: last, until: version }, rowsOf(entries))
+      const { version, ancestry, last, entries } = await this.page(line, filling.after)
+      if (version < filling.until || !(await isContinued(version))) return stored.abandon(state)
+      return stored.fill(state, { ...filling, after: last, until: version, ancestry }, rowsOf(entries))
     }
     const changes = await this.changes(line, filling.version, true)
-    if (changes === undefined || changes.through === filling.version) return stored.abandon(state)
-    return stored.fill(state, { ...filling, version: changes.through }, changes.commits)
+    if (changes === undefined || changes.version === filling.version || !(await isContinued(changes.version)))
+      return stored.abandon(state)
+    return stored.fill(state, { ...filling, version: changes.version, ancestry: changes.ancestry }, changes.commits)
   }
 
-  private page({ epoch }: Line, after: Uint8Array | undefined) {
-    return this.host.link.ask('rows', number => ({ type: 'rows', number, after }), { epoch })
+  private async page({ epoch }: Line, after: Uint8Array | undefined) {
+    const { link } = this.host
+    const page = await link.ask('rows', number => ({ type: 'rows', number, after }), { epoch })
+    return { ...page, ancestry: link.seen.ancestry }
   }
 
   /** Undefined: there is a gap after this version. */
@@ -188,7 +220,9 @@ export class Follower {
         this.waitsOn = undefined
       })
     const commits = unpackBatches(batches)
-    return commits.some(({ resync }) => resync) ? undefined : { commits, through: version }
+    return commits.some(({ resync }) => resync)
+      ? undefined
+      : { commits, version, ancestry: this.host.link.seen.ancestry }
   }
 
   private pause(ms: number): Promise<void> {

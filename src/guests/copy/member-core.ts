@@ -25,7 +25,7 @@ import { pause } from '../../database/pause.ts'
 import { limitOf } from '../../drafts/refusal.ts'
 import { parseVersion } from '../../shard/versioned.ts'
 import { GuestCore, type GuestCoreOptions, openMs } from '../client/guest-core.ts'
-import { lineageOf } from '../wire/history-mark.ts'
+import type { Host } from '../client/host-link.ts'
 import type { Copy, CopyHost } from './copy.ts'
 import type { Admission } from './copy-layout.ts'
 import type { CopyView } from './copy-view.ts'
@@ -59,11 +59,13 @@ interface Waiter {
 
 export class MemberCore extends GuestCore implements HostedMerging {
   private readonly device: Device
-  private readonly address: string
+  private readonly onConflict: OnConflict
   private readonly token: () => Promise<unknown>
   /** Stands for the token of the last attempt to connect. */
   private readonly presented: { hint: string }
   private copy: Copy | undefined
+  /** Resolves when a copy of an earlier opening is open. */
+  private loading: Promise<unknown> | undefined
   /** The last step that has changed `copy` or its head. They run one after the other. */
   private admitting: Promise<unknown> | undefined
   /** What is read. Undefined: the host. */
@@ -82,8 +84,6 @@ export class MemberCore extends GuestCore implements HostedMerging {
   private confirmedMs = Number.NEGATIVE_INFINITY
   /** The connection whose admission was passed on to the copy. */
   private admittedOn: number | undefined
-  /** The history of `seen`. */
-  private seenIn = ''
   private attempts = 0
 
   constructor(options: GuestCoreOptions, device: Device) {
@@ -98,26 +98,60 @@ export class MemberCore extends GuestCore implements HostedMerging {
     }
     super({ ...options, token: given ? presenting : undefined })
     this.device = device
-    this.address = options.address.url
+    this.onConflict = device.onConflict ?? 'fail'
     this.token = token
     this.presented = presented
   }
 
   override async open(): Promise<void> {
     const graceEndMs = this.clock.now() + graceMs
-    if (await this.device.hasCopy()) await this.openCopy()
-    if (!(await this.resume(graceEndMs))) await super.open()
+    this.loading = this.device.hasCopy().then(hasCopy => (hasCopy ? this.openCopy() : undefined))
+    await this.loading
+    if (!(await this.resume(graceEndMs)))
+      await super.open().catch(error => (this.isInConflict ? undefined : Promise.reject(error)))
     this.admitting = this.admit()
     await this.admitting
-    while (this.view === undefined && this.copy?.owner !== undefined && this.isOwner && !this.copy.isTaken) {
+    while (this.awaitsCopy && this.copy?.owner !== undefined && this.isOwner && !this.copy.isTaken) {
       const { stored, follower } = this.copy
       const { at } = stored.state
       this.device.onProgress?.()
-      const isDone = (): boolean => this.view !== undefined || this.access !== 'member' || follower?.fault !== undefined
+      const isDone = (): boolean => !this.awaitsCopy || this.access !== 'member' || follower?.fault !== undefined
       await this.until(() => stored.state.at !== at || isDone(), pageMs)
       if (follower?.fault !== undefined) throw follower.fault
       if (this.access === false) throw this.link.refusal
     }
+  }
+
+  /** The first state is on its way, or the one for which the app has given up a forked copy. */
+  private get awaitsCopy(): boolean {
+    return this.view === undefined || (this.copy?.fork !== undefined && this.mirror().cluster.health === 'ok')
+  }
+
+  private get isInConflict(): boolean {
+    return this.link.problem?.code === 'ROOM_CONFLICT'
+  }
+
+  override get formerRoom(): string | undefined {
+    return this.copy?.stored.state.head?.formerRoom
+  }
+
+  override get mergedDrafts(): ReadonlyMap<string, number> {
+    return new Map(this.copy?.stored.state.head?.mergedDrafts)
+  }
+
+  /** COPY6: no request is sent, and the health is not `ok`, until the copy has passed this. */
+  protected override async check(host: Host): Promise<void> {
+    await this.loading
+    const { copy, link } = this
+    if (copy === undefined || host.about?.access !== 'member') return
+    const room = await copy.check(this.address, this.roomOf(host.about.roomId), host, this.onConflict)
+    if (room === undefined) return
+    const conflict = copy.conflictFor({ room, user: host.id, visitor: this.visitor })
+    if (conflict === undefined) return
+    // The copy opens in its own room, also if another one has the name now.
+    const roomId = room === this.roomOf(host.about.roomId) ? host.about.roomId : room
+    if (link.last === undefined) link.presume({ ...host, about: { ...host.about, roomId } })
+    throw conflict
   }
 
   /** Call it when the device has got a network. */
@@ -133,7 +167,11 @@ export class MemberCore extends GuestCore implements HostedMerging {
         this.tell({ type: 'error', error })
         this.update(false)
       },
-      onChange: () => this.update(true),
+      onChange: () => {
+        // Another tab has decided.
+        if (this.isInConflict && this.copy?.fork?.state !== 'undecided') this.link.retry()
+        this.update(true)
+      },
     }
     const copy = await this.device.open(host)
     this.copy = copy
@@ -163,21 +201,49 @@ export class MemberCore extends GuestCore implements HostedMerging {
     const isOwner = isAnswered() ? this.isRefused(welcome.id) : (found ?? hint) === hint
     if (link.last !== undefined || !isOwner) return false
     link.presume(welcome)
+    const conflict =
+      this.onConflict === 'fail' && link.refusal === undefined ? copy!.conflictFor(head.owner) : undefined
+    if (conflict !== undefined) link.fail(conflict)
     copy!.use(head.owner)
     this.changed()
+    // The other choices wait for the host to confirm the user. A failure is repeated then.
+    if (this.onConflict === 'merge') await copy!.settle('merge').catch(error => this.report(error))
     return true
   }
 
   /** Stores what the host has said of this user. A new member gets a copy. */
   private async admit(): Promise<void> {
-    const { host, isRoomGone } = this.link
+    const { isRoomGone } = this.link
     const owned = this.copy?.owner
-    if (owned !== undefined && isRoomGone) return this.copy!.stored.admit(owned, { welcome: undefined })
+    const host = this.isInConflict && owned === undefined ? this.link.last : this.link.host
+    const staysReadable = this.copy?.fork?.state === 'undecided' && this.onConflict === 'fail'
+    if (owned !== undefined && isRoomGone && !staysReadable)
+      return this.copy!.stored.admit(owned, { welcome: undefined })
     if (host === undefined) return
     const owner = { room: this.room, user: host.id, visitor: this.visitor }
-    const admission: Admission = { address: this.address, hint: this.presented.hint, welcome: host }
-    if (owned !== undefined || host.about?.access !== 'member') return this.copy?.stored.admit(owner, admission)
-    await (this.copy ?? (await this.openCopy())).claim(owner, admission, this.device.onConflict)
+    const { registration } = host.about ?? {}
+    const admission: Admission = {
+      address: this.address,
+      hint: this.presented.hint,
+      welcome: host,
+      ...(registration && { registration }),
+    }
+    const head = this.copy?.stored.state.head
+    const isSucceeded = head?.admission.address === this.address && head.owner.room !== owner.room
+    if (owned === undefined && isSucceeded && head.admission.welcome !== undefined) {
+      // Offline, the old room would pass for the present one, and that for a former one.
+      await this.copy!.stored.admit(head.owner, { welcome: undefined })
+    }
+    if (owned !== undefined || host.about?.access !== 'member') {
+      await this.copy?.stored.admit(owner, admission)
+      if (this.isOwner) await this.copy!.settle(this.onConflict).catch(error => this.report(error))
+      return
+    }
+    // A new owner never gets a view of the former history, but this device has shown it.
+    const isFormer =
+      head?.history !== undefined && (head.history !== host.about.history || this.copy?.fork !== undefined)
+    if (isFormer && head.admission.address === this.address && !this.copy!.belongsTo(owner)) this.shownIn ??= 'former'
+    await (this.copy ?? (await this.openCopy())).claim(owner, admission, this.onConflict)
     await this.device.noteCopy()
   }
 
@@ -190,10 +256,8 @@ export class MemberCore extends GuestCore implements HostedMerging {
 
   protected override changed(): void {
     super.changed()
-    // In another history, the same versions name other data.
-    if (this.link.history !== this.seenIn) this.seen = 0
-    this.seenIn = this.link.history
-    this.update(false)
+    if (this.copy === undefined) this.update(false)
+    else this.copy.changed()
     // A connection that falls silent, or is heard again, is no new admission.
     const { connection } = this
     if (connection !== undefined && connection !== this.admittedOn) this.admitLater()
@@ -201,10 +265,11 @@ export class MemberCore extends GuestCore implements HostedMerging {
   }
 
   private admitLater(): void {
-    const report = (error: unknown): void => {
-      if (!this.isClosed && isHarmonyError(error)) this.tell({ type: 'error', error })
-    }
-    this.admitting &&= this.admitting.then(() => this.admit().catch(report), ignore)
+    this.admitting &&= this.admitting.then(() => this.admit().catch(error => this.report(error)), ignore)
+  }
+
+  private report(error: unknown): void {
+    if (!this.isClosed && isHarmonyError(error)) this.tell({ type: 'error', error })
   }
 
   /** Whether the last word of the host leaves the copy to this user. A removed one keeps it. */
@@ -215,6 +280,7 @@ export class MemberCore extends GuestCore implements HostedMerging {
   }
 
   private update(hasCopyChanged: boolean): void {
+    this.followHistory()
     const whole = this.isOwner ? this.copy?.view : undefined
     // Reads must not go back behind what the host has shown.
     const isBehind = this.view === undefined && whole !== undefined && !this.has(whole, this.seen) && this.seen > 0
@@ -223,14 +289,16 @@ export class MemberCore extends GuestCore implements HostedMerging {
       this.view = view
       this.moving.move()
     }
-    if (view !== undefined && this.has(view, 0)) this.see(view.version)
+    if (view !== undefined && this.has(view, 0)) this.seen = Math.max(this.seen, view.version)
+    this.shownIn ??= view?.lineage
+    this.tellOfLineage()
     for (const { check } of [...this.waiters]) check()
     this.copy?.follower?.wake()
     if (hasCopyChanged) this.push()
   }
 
   private has(view: CopyView, version: number): boolean {
-    return view.history === this.link.last?.about?.history && view.version >= version
+    return this.copy?.fork === undefined && view.history === this.link.last?.about?.history && view.version >= version
   }
 
   /** @throws TIMEOUT, CLOSED */
@@ -389,14 +457,14 @@ export class MemberCore extends GuestCore implements HostedMerging {
   }
 
   override lineage(): string {
-    return this.view === undefined ? super.lineage() : lineageOf(this.view.history)
+    return this.view === undefined ? super.lineage() : this.view.lineage
   }
 
   override mirror(): CoreMirror {
     const mirror = super.mirror()
     const { copy, view } = this
     if (copy === undefined || !this.isOwner) return mirror
-    const merge = view === undefined ? 'waiting' : 'adding'
+    const merge = view === undefined || !this.has(view, 0) ? 'waiting' : 'adding'
     const cluster: CoreMirror['cluster'] = copy.isMerging ? { ...mirror.cluster, merge } : mirror.cluster
     if (view === undefined) return { ...mirror, cluster }
     // An export names the history of its versions.

@@ -1,6 +1,7 @@
 /**
  * Adds the data that a device had before it became a member to its hosted room. They are ordinary
  * writes of this member, so the rules decide about them. This file is loaded with such a merge.
+ * The staged rows of a forked copy (`forks.ts`) take the same way.
  *
  * OWN1  A row leaves the device's own data only when the room has it, or in the write that stores
  *       it as a conflict.
@@ -20,7 +21,7 @@ import { encodeKey } from '../../database/encoding/key.ts'
 import { encodeValue } from '../../database/encoding/value-encode.ts'
 import { EntryReader } from '../../database/entries.ts'
 import type { MergeWork } from '../../database/merge/hosted.ts'
-import { ownPieces, prefixOfRows } from '../../database/merge/own-pieces.ts'
+import { type OwnState, ownPieces, prefixOfRows } from '../../database/merge/own-pieces.ts'
 import { type Item, type Piece, type Refusal, writePiece } from '../../database/merge/piece.ts'
 import { timeoutMsDefault } from '../../database/options/options.ts'
 import { pause } from '../../database/pause.ts'
@@ -28,8 +29,10 @@ import { nextRow, readDefaults } from '../../database/reader.ts'
 import { timerIdOf } from '../../database/timers/rows.ts'
 import { limitOf } from '../../drafts/refusal.ts'
 import { parseVersion } from '../../shard/versioned.ts'
+import { dropStaged } from './forks.ts'
 import { discardOwnData } from './own-data.ts'
-import { conflictRow, isMergingIn, type Sending, sendingRow } from './own-rows.ts'
+import { conflictRow, isMergingIn, type Sending, sendingRow, stagedPrefix } from './own-rows.ts'
+import type { StoredCopy } from './stored-copy.ts'
 
 /** A piece of large values takes long on a narrow line. */
 const timeoutMs = 120_000
@@ -42,6 +45,7 @@ const noTimers: Refusal = { code: 'FORBIDDEN', message: 'members with a login sc
 export interface OwnMergeHost extends MergeWork {
   /** The store of the device. */
   readonly local: Core
+  readonly stored: StoredCopy
   /** Below `db`. */
   readonly core: DatabaseCore
 }
@@ -54,18 +58,22 @@ type Verdict = readonly [Item, Refusal | undefined]
  * @throws The errors of a transaction. Another call goes on from there.
  */
 export async function mergeOwnData(host: OwnMergeHost): Promise<void> {
-  const { local } = host
+  const { local, stored } = host
   await settleSending(host)
   let final = new Map<string, Refusal>()
-  while (await isMergingIn(local)) {
+  for (;;) {
+    const staged = (await stored.refresh()).head?.staged?.[0]
+    if (staged === undefined && !(await isMergingIn(local))) return
     const snapshot = await local.snapshot({ ...readDefaults, isWhole: true })
-    const states = await takeStates({ name: new Uint8Array(), core: local, snapshot }, local, readDefaults)
+    const main = { name: new Uint8Array(), core: local, snapshot }
+    const states =
+      staged === undefined ? await takeStates(main, local, readDefaults) : [{ ...main, prefix: stagedPrefix(staged) }]
     const pass = new Pass(host, states, final)
     await pass.run().finally(() => releaseStates(states))
     // What was deferred has had its chance once a pass adds nothing.
     final = pass.hasAdded ? new Map() : pass.deferred
     // Only the catalog, index entries and empty spaces are left.
-    if (!pass.hasSeenItems) await discardOwnData(local)
+    if (!pass.hasSeenItems) await (staged === undefined ? discardOwnData(local) : dropStaged(stored, staged))
   }
 }
 
@@ -112,12 +120,12 @@ class Pass {
   /** By the text of their keys in the store. */
   readonly deferred = new Map<string, Refusal>()
   private readonly host: OwnMergeHost
-  private readonly states: readonly SavedState[]
+  private readonly states: readonly OwnState[]
   private readonly final: ReadonlyMap<string, Refusal>
   private named = 0
 
   /** @param final Refusals that become conflicts without another attempt. */
-  constructor(host: OwnMergeHost, states: readonly SavedState[], final: ReadonlyMap<string, Refusal>) {
+  constructor(host: OwnMergeHost, states: readonly OwnState[], final: ReadonlyMap<string, Refusal>) {
     this.host = host
     this.states = states
     this.final = final
@@ -131,7 +139,7 @@ class Pass {
         if (isEntry && timerIdOf(item.key) !== undefined) return [[item, noTimers]]
         // The marks of drafts and the blocked guests of the former database.
         if (isEntry && !isUsers(item.key)) return [[item, undefined]]
-        const refusal = piece.space.length > 0 ? noSpaces : this.final.get(keyText(keyOf(piece, item)))
+        const refusal = piece.space.length > 0 ? noSpaces : this.final.get(keyText(this.keyOf(piece, item)))
         return refusal === undefined ? [] : [[item, refusal]]
       })
       if (known.length > 0) await this.settle(piece, known)
@@ -160,7 +168,7 @@ class Pass {
     }
     const settled = verdicts.filter(([item, refusal]) => {
       if (refusal === undefined || !mayPassLater.includes(refusal.code)) return true
-      this.deferred.set(keyText(keyOf(piece, item)), { code: refusal.code, message: refusal.message })
+      this.deferred.set(keyText(this.keyOf(piece, item)), { code: refusal.code, message: refusal.message })
       return false
     })
     await this.settle(piece, settled)
@@ -182,7 +190,7 @@ class Pass {
     const tx = await db.begin({ timeoutMs, idempotencyKey })
     try {
       const outcomes = await addItems(tx as unknown as Part, piece, declared)
-      const keys = piece.items.filter((_, at) => outcomes[at]!.isAdded).map(item => keyOf(piece, item))
+      const keys = piece.items.filter((_, at) => outcomes[at]!.isAdded).map(item => this.keyOf(piece, item))
       if (keys.length > 0) {
         const { checks } = await deletionOf(local, keys, version)
         if (checks.length < keys.length) throw overtaken()
@@ -201,7 +209,7 @@ class Pass {
   private async settle(piece: Piece, verdicts: readonly Verdict[]): Promise<void> {
     const { local } = this.host
     const state = this.states.find(({ name }) => name === piece.space)!
-    const keys = verdicts.map(([item]) => keyOf(piece, item))
+    const keys = verdicts.map(([item]) => this.keyOf(piece, item))
     const deletion = await deletionOf(state.core, keys, this.versionOf(state))
     const deleted = new Set(deletion.ops.map(({ key }) => keyText(key)))
     const conflicts = verdicts.flatMap(([item, refusal], at): CoreOp | [] =>
@@ -229,14 +237,16 @@ class Pass {
     return { type: 'put', key: conflictRow(name), value: writePiece(new ByteWriter(256), { ...piece, items }).finish() }
   }
 
+  private keyOf({ collection }: Piece, { key }: Item): Uint8Array {
+    return concatBytes(this.states[0]!.prefix ?? new Uint8Array(), prefixOfRows(collection), key)
+  }
+
   private versionOf({ snapshot }: SavedState): number {
     return parseVersion(snapshot.version)!
   }
 }
 
 const unconditional = { checks: [], idempotencyKey: undefined, timeoutMs } as const
-
-const keyOf = ({ collection }: Piece, { key }: Item): Uint8Array => concatBytes(prefixOfRows(collection), key)
 
 const overtaken = (): HarmonyError =>
   new HarmonyError('CONFLICT', 'another tab has merged or changed these data meanwhile', { retryable: true })

@@ -5,6 +5,7 @@
  *   73 00          `true` while a merge is under way
  *   73 01          a `Sending`, encoded as a value
  *   73 02 | name   a conflict: a piece (`database/merge/piece.ts`) with one item
+ *   73 03 | generation | key   a row of a forked copy that waits for its merge (`forks.ts`)
  */
 import { ByteReader } from '../../base/byte-codec.ts'
 import { concatBytes, keySuccessor } from '../../base/bytes.ts'
@@ -14,6 +15,7 @@ import type { CoreConflicts, CoreOp, Data } from '../../database/core.ts'
 import { readPiece } from '../../database/merge/piece.ts'
 import { timeoutMsDefault } from '../../database/options/options.ts'
 import { onlyOf } from '../../database/reader.ts'
+import { encodeVersion } from './copy-layout.ts'
 import { keysIn, locally } from './stored-copy.ts'
 
 export const mergeRow = Uint8Array.of(0x73, 0)
@@ -27,6 +29,9 @@ export interface Sending {
   readonly keys: readonly Uint8Array[]
   readonly version: number
 }
+
+export const stagedPrefix = (generation: number): Uint8Array =>
+  concatBytes(Uint8Array.of(0x73, 3), encodeVersion(generation))
 
 export const conflictRow = (name: string): Uint8Array => concatBytes(conflictRows.from, encodeText(name))
 

@@ -13,18 +13,22 @@ import type { CoreOp, CoreScan, CoreWrite, Data } from '../../database/core.ts'
 import { EntryReader, keysOf, lastKey, type PackedEntries } from '../../database/entries.ts'
 import { readOptions } from '../../database/options/options.ts'
 import type { CoreBatch } from '../../database/watch/watch-batches.ts'
+import type { Position } from '../wire/ancestry.ts'
 import {
   type Admission,
   decodeHead,
   type Filling,
+  forkOf,
   type Head,
   headOp,
   headRow,
   isSameOwner,
   type Owner,
+  type Reached,
+  reachedIn,
+  type Side,
   sideOf,
   sides,
-  versionAt,
 } from './copy-layout.ts'
 
 export const locally = readOptions({ consistency: 'local' })
@@ -46,22 +50,31 @@ const anyVersion = timestamp(Number.MAX_SAFE_INTEGER)
 const stateRows = [headRow, ...sides.map(({ versionRow }) => versionRow)]
 export const stateRanges: readonly ByteRange[] = stateRows.map(from => ({ from, to: keySuccessor(from) }))
 
-/** What the store had at one moment. */
-export interface CopyState {
+const nothing: Reached = { version: 0, changed: 0, ancestry: undefined }
+
+/** What the store had at one moment, and what the generation of the head had reached. */
+export interface CopyState extends Reached {
   /** Undefined: there is no copy. */
   readonly head: Head | undefined
   /** The local version of the head. */
   readonly at: Timestamp
-  /** The version of the host that the generation of the head has reached. */
-  readonly version: number
 }
 
 export type Owned = CopyState & { readonly head: Head }
 
+/** The condition that this is the last version that a side has applied. */
+function isAt(side: Side, version: number): CoreWrite['ranges'] {
+  const behind = keySuccessor(side.mark(version))
+  return [
+    { from: side.mark(version), to: behind, count: 1, at: anyVersion },
+    { from: behind, to: side.marks.to, count: 0, at: anyVersion },
+  ]
+}
+
 export class StoredCopy {
   readonly local: Data
   /** As of the last `refresh`. */
-  state: CopyState = { head: undefined, at: timestamp(0), version: 0 }
+  state: CopyState = { head: undefined, at: timestamp(0), ...nothing }
   private readonly onChange: () => void
   private asked = 0
   private answered = 0
@@ -92,11 +105,15 @@ export class StoredCopy {
     const reader = new EntryReader(rows)
     reader.next()
     const at = reader.timestamp()
-    if (at === 0) return { head: undefined, at, version: 0 }
+    if (at === 0) return { head: undefined, at, ...nothing }
     const head =
       (at === this.state.at && this.state.head) || decodeHead(reader.bytes.slice(reader.valueFrom, reader.valueTo))
     for (let side = 0; side <= head.generation % 2; side++) reader.next()
-    return { head, at, version: reader.present ? versionAt(reader.bytes, reader.valueFrom) : 0 }
+    return {
+      head,
+      at,
+      ...(reader.present ? reachedIn(reader.bytes.subarray(reader.valueFrom, reader.valueTo)) : nothing),
+    }
   }
 
   /** Makes it the copy of this owner. What another one had is never shown again. */
@@ -106,39 +123,48 @@ export class StoredCopy {
       const { head } = state
       const generation = (head?.generation ?? 0) + 1
       const fresh = { owner, admission, generation, ownedFrom: generation, history: undefined, filling: undefined }
-      const next = head !== undefined && isSameOwner(owner, head.owner) ? { ...head, admission } : fresh
+      const isHere = head?.admission.address === admission.address
+      const formerRoom = !isHere ? undefined : head.owner.room === owner.room ? head.formerRoom : head.owner.room
+      const next =
+        head !== undefined && isSameOwner(owner, head.owner)
+          ? { ...head, admission }
+          : { ...fresh, formerRoom, staged: head?.staged }
       if (await this.change(state, [headOp(next)])) return
     }
   }
 
   /** Does nothing if the copy has another owner by now. */
-  async admit(owner: Owner, change: Partial<Admission>): Promise<void> {
+  admit(owner: Owner, change: Partial<Admission>): Promise<void> {
+    return this.amend(head =>
+      isSameOwner(owner, head.owner) ? { admission: { ...head.admission, ...change } } : undefined,
+    )
+  }
+
+  /** Changes the newest head, unless `fieldsOf` returns undefined. */
+  async amend(fieldsOf: (head: Head) => Partial<Head> | undefined): Promise<void> {
     for (;;) {
       const state = await this.refresh()
-      const { head } = state
-      if (head === undefined || !isSameOwner(owner, head.owner)) return
-      if (await this.change(state, [headOp({ ...head, admission: { ...head.admission, ...change } })])) return
+      const fields = state.head && fieldsOf(state.head)
+      if (fields === undefined || (await this.change(state, [headOp({ ...state.head!, ...fields })]))) return
     }
   }
 
   /**
    * Applies what follows `state`, each commit in a write of its own: watches read them from the
    * local log. Returns false if another tab was first.
-   * @param through There are no other commits up to this version.
+   * @param position There are no other commits up to it.
    */
-  async apply(state: Owned, commits: readonly CoreBatch[], through: number): Promise<boolean> {
+  async apply(state: Owned, commits: readonly CoreBatch[], position: Position): Promise<boolean> {
+    const { version: through, ancestry } = position
     const side = sideOf(state.head.generation)
     const steps = commits.at(-1)?.version === through ? commits : [...commits, { version: through, ops: [] }]
     const writes: Promise<boolean>[] = []
-    let before = state.version
+    let { version: before, changed } = state
     for (const { version, ops } of steps) {
       if (version <= before) continue
-      const behind = keySuccessor(side.mark(before))
-      const ranges = [
-        { from: side.mark(before), to: behind, count: 1, at: anyVersion },
-        { from: behind, to: side.marks.to, count: 0, at: anyVersion },
-      ]
-      writes.push(this.write(state, [...ops.map(op => side.op(op, version)), ...side.reached(version)], ranges))
+      if (ops.length > 0) changed = version
+      const reached = side.reached({ version, changed, ancestry })
+      writes.push(this.write(state, [...ops.map(op => side.op(op, version)), ...reached], isAt(side, before)))
       before = version
     }
     const areWritten = await Promise.all(writes)
@@ -155,10 +181,20 @@ export class StoredCopy {
     const generation = state.head.generation + 1
     const side = sideOf(generation)
     const ops = changes.flatMap(({ version, ops }) => ops.map(op => side.op(op, version)))
+    const changed = changes.reduce((max, { version }) => Math.max(max, version), filling.changed ?? 0)
     if (filling.after !== undefined || filling.version < filling.until)
-      return this.change(state, [...ops, headOp({ ...state.head, filling })])
-    const whole = { ...state.head, generation, history: filling.history, filling: undefined }
-    return this.change(state, [...ops, ...side.reached(filling.version), headOp(whole)])
+      return this.change(state, [...ops, headOp({ ...state.head, filling: { ...filling, changed } })])
+    const { history, version, ancestry } = filling
+    const forks = (state.head.forks ?? 0) + Number(forkOf(state.head) !== undefined)
+    const whole = { ...state.head, generation, history, filling: undefined, fork: undefined, forks }
+    return this.change(state, [...ops, ...side.reached({ version, changed, ancestry }), headOp(whole)])
+  }
+
+  /** Gives a copy of 0.3 the ancestry of its version, unless another tab has gone further. */
+  async addAncestry(state: Owned, ancestry: Position['ancestry']): Promise<void> {
+    const side = sideOf(state.head.generation)
+    await this.write(state, side.reached({ ...state, ancestry }).slice(0, 1), isAt(side, state.version))
+    await this.refresh()
   }
 
   /** Gives up the generation that is being filled. */
@@ -178,7 +214,8 @@ export class StoredCopy {
     if (!done) await this.clear(state, { from: marks.from, to: lastKey(entries) })
   }
 
-  private async clear(state: Owned, range: ByteRange): Promise<boolean> {
+  /** Returns false if the head has changed meanwhile. */
+  async clear(state: Owned, range: ByteRange): Promise<boolean> {
     for (;;) {
       const { entries } = await this.local.scan(keysIn(range, keysAtOnce))
       if (entries.count === 0) return true
@@ -187,7 +224,8 @@ export class StoredCopy {
     }
   }
 
-  private async change(state: CopyState, ops: readonly CoreOp[]): Promise<boolean> {
+  /** Returns false if the head has changed meanwhile. */
+  async change(state: CopyState, ops: readonly CoreOp[]): Promise<boolean> {
     const isWritten = await this.write(state, ops)
     await this.refresh()
     return isWritten

@@ -34,7 +34,7 @@ import { keysOfInvitations, type TokenKeys } from './logins.ts'
 import { OldRows } from './old-rows.ts'
 import { RulesGuard } from './rules-guard.ts'
 import { SharedWatches } from './shared-watches.ts'
-import type { Destination, Entrant, GuestConnection, GuestLink, Inside, OpenRoom } from './way-in.ts'
+import type { Destination, Entrant, GuestConnection, GuestLink, Inside, OpenRoom, Registration } from './way-in.ts'
 
 export { explainWrite } from '../rules/explain.ts'
 export type { Verdict } from '../rules/write-rules.ts'
@@ -58,6 +58,7 @@ export interface GuestRoomOptions {
   readonly room: string
   /** Default: one that follows from the name and the secret. */
   readonly roomId?: string
+  readonly registration?: Registration
   /** A generated one. */
   readonly secret: string
   /** Receives what guests are not told: errors of rules, and of the database. */
@@ -129,6 +130,7 @@ export class GuestHost implements OpenRoom {
       queue: door.queue.lane(),
       turns,
       room: { seed },
+      registration: options.registration,
       about: () => ({ room, roomId, peer: self(), ...(rules.presence && { presence: true }) }),
       allowances: new Allowances(core.clock, limits),
       members: { limits: door.memberLimits, allowances: new Allowances(core.clock, door.memberLimits) },

@@ -24,6 +24,7 @@ import { CopyFeed, latestVersion } from '../copy/copy-feed.ts'
 import { accessUnknown } from '../rules/read-rule.ts'
 import type { Rules } from '../rules/rules.ts'
 import { noAccess } from '../wire/access.ts'
+import { ancestryFor, ancestryOf } from '../wire/ancestry.ts'
 import { type About, type Answer, encodeHostMessage, type HostMessage } from '../wire/answers.ts'
 import { decodeRequest, directCall, firstVersionOf, type GuestRequest, lookupsOf, requests } from '../wire/door.ts'
 import { errorAnswer, ForGuest, isPassing, overLimit } from '../wire/errors.ts'
@@ -37,7 +38,7 @@ import { GuestWatches } from './guest-watches.ts'
 import { blockedGuest, GuestWrites, type WritesHost } from './guest-writes.ts'
 import { type RightsHost, RightsWatch } from './rights-watch.ts'
 import type { SharedWatches } from './shared-watches.ts'
-import type { Entrant, GuestLink, Inside } from './way-in.ts'
+import type { Entrant, GuestLink, Inside, Registration } from './way-in.ts'
 import { turnOfReadRule } from './work-time.ts'
 
 export interface SessionHost
@@ -52,6 +53,7 @@ export interface SessionHost
   readonly queue: Lane
   /** What its guests are told of the room. */
   readonly about: () => About
+  readonly registration?: Registration | undefined
   readonly allowances: Allowances
   /** In the place of those of guests. */
   readonly members: Pick<SessionHost, 'limits' | 'allowances'>
@@ -92,6 +94,8 @@ type Executed = GuestRequest & {
     | 'rows'
     | 'changes'
     | 'latest'
+    | 'compare'
+    | 'wasLost'
 }
 
 export class GuestSession implements Inside {
@@ -118,6 +122,8 @@ export class GuestSession implements Inside {
   private rights: RightsWatch | undefined
   private writes: GuestWrites | undefined
   private cancelRenewal: () => void = () => {}
+  /** The newest epoch that the guest knows; empty if there is none. */
+  private toldEpoch: string | undefined
   private inFlight = 0
   private unsentBytes = 0
   private heardMs: number
@@ -211,6 +217,7 @@ export class GuestSession implements Inside {
     const rights = new RightsWatch(this.host, who, () => this.onRights(rights), turn)
     this.rights = rights
     await rights.start()
+    const registration = this.entrant.wishes.ancestry ? await this.host.registration?.text() : undefined
     const { name, version } = await core.snapshot(readDefaults)
     core.release(name)
     const admitted = await admission(core, this.admitted)
@@ -243,6 +250,9 @@ export class GuestSession implements Inside {
       busy: this.allowance.busy,
     })
     this.stage = 'open'
+    const about = host.about()
+    // The entrance has checked it. A restored room has two.
+    const { roomId = about.roomId } = this.entrant.wishes
     this.send({
       type: 'welcome',
       id: who.id,
@@ -253,7 +263,7 @@ export class GuestSession implements Inside {
       messageBytes: Math.floor(limits.messageBytes),
       about:
         this.entrant.version >= 2
-          ? { ...host.about(), ...(access === 'member' && { access, history: rights.dataHistory }) }
+          ? { ...about, roomId, ...(access === 'member' && { access, history: rights.dataHistory, registration }) }
           : undefined,
     })
     if (signed === undefined) return
@@ -364,6 +374,13 @@ export class GuestSession implements Inside {
         return this.feed.answer(request)
       case 'latest':
         return { type: 'latest', version: await latestVersion(this.host.core) }
+      case 'compare': {
+        const { core } = this.host
+        const version = await latestVersion(core)
+        return { type: 'compared', version, ancestry: ancestryFor(core.epochs?.() ?? [], request.ancestry) }
+      }
+      case 'wasLost':
+        return { type: 'lost', isLost: (await this.host.registration?.isLost(request.registration)) === true }
       case 'done':
         return this.reads.done(request, this.entrant.visitor)
     }
@@ -470,6 +487,7 @@ export class GuestSession implements Inside {
   private send(message: HostMessage): void {
     if (this.stage === 'over') return
     if (this.isFormer) return this.end()
+    if (message.type === 'welcome' || message.type === 'answer') this.tellAncestry()
     const { limits, memory, core } = this.host
     const bytes = encodeHostMessage(message)
     const { length } = bytes
@@ -482,6 +500,14 @@ export class GuestSession implements Inside {
     })
     // It reads too slowly, or not at all.
     if (this.unsentBytes > 2 * limits.bytesBurst) this.end()
+  }
+
+  private tellAncestry(): void {
+    const epochs = this.entrant.wishes.ancestry ? this.host.core.epochs?.() : undefined
+    const newest = epochs?.at(-1)?.id ?? ''
+    if (epochs === undefined || newest === this.toldEpoch) return
+    this.toldEpoch = newest
+    this.send({ type: 'ancestry', ancestry: ancestryOf(epochs) })
   }
 
   /** The peer has other data now. */

@@ -74,3 +74,11 @@ export interface Destination {
   /** The room stays awake until `release`. @throws ForGuest */
   enter(caller: Caller): Promise<{ readonly guests: OpenRoom; release(): void }>
 }
+
+/** Where a hosted room stands in its register (`host/registration.ts`). */
+export interface Registration {
+  /** As `About.registration`. */
+  text(): Promise<string | undefined>
+  /** Whether the register has lost the room that had this text. */
+  isLost(text: string): Promise<boolean>
+}

@@ -7,6 +7,7 @@
  *                | varint mark of its rights | varint messageBytes
  *                | from version 2 on: bytes `About`, encoded as a value
  *    3 refused   text code | text message. The host closes the connection.
+ *    4 ancestry  that of the versions in the next messages (`ancestry.ts`), if the guest has asked
  *   16 entries   number | varint version | varint count | packed entries (`database/entries.ts`)
  *   17 page      number | varint version | varint state | bool done | bool has last | [bytes last]
  *                | varint count | packed entries
@@ -20,6 +21,8 @@
  *                | varint count | packed entries
  *   33 changes   number | varint version | packed batches
  *   34 latest    number | varint version
+ *   35 compared  number | varint version | an ancestry
+ *   36 lost      number | bool
  *   70 presence  number | the answer of the hub (`presence/wire.ts`)
  *   22 error     number | text code | bool retryable | text message
  *                | bytes issues (`Issue`), encoded as a value; empty if there are none
@@ -29,18 +32,20 @@
  */
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { concatBytes } from '../../base/bytes.ts'
-import { type ErrorCode, errorCodes, type Issue } from '../../base/errors.ts'
+import { type ErrorCode, errorCodes, HarmonyError, type Issue } from '../../base/errors.ts'
 import { decodeValue } from '../../database/encoding/value-decode.ts'
 import { encodeValue } from '../../database/encoding/value-encode.ts'
 import { isPacked, type PackedEntries } from '../../database/entries.ts'
 import { isPackedBatches } from '../../database/watch/watch-batches.ts'
 import { signatureBytes } from '../../mesh/identity.ts'
+import { type Ancestry, readAncestry, writeAncestry } from './ancestry.ts'
 import { fieldsOf } from './wishes.ts'
 
 const types = {
   hello: 1,
   welcome: 2,
   refused: 3,
+  ancestry: 4,
   entries: 16,
   page: 17,
   state: 18,
@@ -51,6 +56,8 @@ const types = {
   rows: 32,
   changes: 33,
   latest: 34,
+  compared: 35,
+  lost: 36,
   presence: 70,
   pong: 21,
   error: 22,
@@ -83,6 +90,8 @@ export type Answer =
   /** All commits up to this version, or a `resync` for a gap. */
   | { readonly type: 'changes'; readonly version: number; readonly batches: Uint8Array }
   | { readonly type: 'latest'; readonly version: number }
+  | { readonly type: 'compared'; readonly version: number; readonly ancestry: Ancestry }
+  | { readonly type: 'lost'; readonly isLost: boolean }
   | { readonly type: 'presence'; readonly bytes: Uint8Array }
   | { readonly type: 'pong' }
   | {
@@ -99,7 +108,7 @@ export type Answer =
 export interface About {
   /** The name of the room. */
   readonly room?: string | undefined
-  /** Of a hosted room. A name that is used again has another id. */
+  /** Of a hosted room. A name that is used again has another id, and a rollback the same. */
   readonly roomId?: string | undefined
   /** The peer that answers. */
   readonly peer?: string | undefined
@@ -107,6 +116,8 @@ export interface About {
   readonly access?: string | undefined
   /** For a member. In another history, the same versions name other data. */
   readonly history?: string | undefined
+  /** For a member of a hosted room (`host/registration.ts`). Only hosts read it. */
+  readonly registration?: string | undefined
   /** The rules may let guests take part in presence. */
   readonly presence?: boolean | undefined
 }
@@ -117,6 +128,7 @@ const typeOfAbout: { readonly [Name in keyof Required<About>]: 'boolean' | 'stri
   peer: 'string',
   access: 'string',
   history: 'string',
+  registration: 'string',
   presence: 'boolean',
 }
 
@@ -138,7 +150,11 @@ export type HostMessage =
   | { readonly type: 'hello'; readonly hello: Uint8Array; readonly proof: Uint8Array }
   | ({ readonly type: 'welcome' } & Welcome)
   | { readonly type: 'refused'; readonly code: ErrorCode; readonly message: string }
+  | { readonly type: 'ancestry'; readonly ancestry: Ancestry }
   | { readonly type: 'answer'; readonly number: number; readonly answer: Answer }
+
+export const wrongAnswer = (): HarmonyError =>
+  new HarmonyError('VERSION_MISMATCH', 'the host has answered something else; reload the page')
 
 export function encodeHostMessage(message: HostMessage): Uint8Array {
   if (message.type === 'answer') return encodeAnswer(message.number, message.answer)
@@ -156,6 +172,8 @@ export function encodeHostMessage(message: HostMessage): Uint8Array {
         .varint(message.messageBytes)
       if (message.about !== undefined) writer.bytes(encodeValue(message.about))
       return writer.finish()
+    case 'ancestry':
+      return writeAncestry(writer, message.ancestry).finish()
     case 'refused':
       return writer.text(message.code).text(message.message).finish()
   }
@@ -200,6 +218,12 @@ function encodeAnswer(number: number, answer: Answer): Uint8Array {
     case 'changes':
       writer.varint(answer.version).raw(answer.batches)
       break
+    case 'compared':
+      writeAncestry(writer.varint(answer.version), answer.ancestry)
+      break
+    case 'lost':
+      writer.bool(answer.isLost)
+      break
     case 'latest':
       writer.varint(answer.version)
       break
@@ -243,6 +267,8 @@ function readMessage(reader: ByteReader, type: keyof typeof types): HostMessage 
         messageBytes: reader.varint(),
         about: reader.remaining === 0 ? undefined : readAbout(reader),
       }
+    case 'ancestry':
+      return { type, ancestry: readAncestry(reader) }
     case 'refused':
       return { type, code: readCode(reader), message: reader.text() }
     default:
@@ -287,6 +313,10 @@ function readAnswer(reader: ByteReader, type: Answer['type']): Answer {
         issues: readIssues(reader),
         ...(reader.remaining > 0 && { refusedBy: readCode(reader) }),
       }
+    case 'compared':
+      return { type, version: reader.varint(), ancestry: readAncestry(reader) }
+    case 'lost':
+      return { type, isLost: reader.bool() }
     case 'latest':
       return { type, version: reader.varint() }
     case 'written': {

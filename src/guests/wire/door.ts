@@ -37,6 +37,8 @@
  *   changes        number | varint since | bool urgent (it does not wait for a commit)
  *   hurry          nothing
  *   latest         number
+ *   compare        number | an ancestry (`ancestry.ts`)
+ *   wasLost        number | text registration
  *   presence       number | id128 key (`presence-id.ts`) | a request (`presence/wire.ts`)
  *   ping           number
  *   bye            nothing
@@ -53,6 +55,7 @@ import { signedBytesMax } from '../../mesh/guest-handshake.ts'
 import { signatureBytes } from '../../mesh/identity.ts'
 import { type Addition, bigintBitsMax, readAdditions, writeAdditions } from '../../shard/additions/addition.ts'
 import type { RangeCheck, WriteCheck } from '../../shard/state-machine/command.ts'
+import { type Ancestry, readAncestry, writeAncestry } from './ancestry.ts'
 import { isCatalog, isRow } from './rows.ts'
 
 /**
@@ -88,6 +91,8 @@ export const requests = {
   changes: { type: 33, needs: 'member', cost: 1, since: 2 },
   hurry: { type: 34, needs: 'none', cost: 0, since: 2 },
   latest: { type: 35, needs: 'none', cost: 1, since: 2 },
+  compare: { type: 36, needs: 'none', cost: 1, since: 2 },
+  wasLost: { type: 37, needs: 'none', cost: 1, since: 2 },
   presence: { type: 70, needs: 'presence', cost: 0, since: 2 },
   ping: { type: 24, needs: 'none', cost: 0 },
   bye: { type: 25, needs: 'none', cost: 0 },
@@ -191,6 +196,10 @@ export type GuestRequest =
   | { readonly type: 'hurry' }
   /** Asks for the version of a linearizable read. */
   | { readonly type: 'latest'; readonly number: number }
+  /** The same, with the host's ends of these epochs. Only for a host that has sent an ancestry. */
+  | { readonly type: 'compare'; readonly number: number; readonly ancestry: Ancestry }
+  /** Asks whether the host has lost the room of an earlier `About.registration`. */
+  | { readonly type: 'wasLost'; readonly number: number; readonly registration: string }
   | { readonly type: 'presence'; readonly number: number; readonly key: string; readonly request: Uint8Array }
   | { readonly type: 'ping'; readonly number: number }
   | { readonly type: 'bye' }
@@ -238,6 +247,7 @@ export function lookupsOf(request: GuestRequest): number {
 
 /** 256 characters. */
 const idempotencyKeyBytesMax = 3 * 256
+const registrationBytesMax = 128
 export const callNameLengthMax = 256
 const callNameBytesMax = 3 * callNameLengthMax
 /** A prefix ends with one byte behind its key. */
@@ -304,6 +314,12 @@ export function encodeRequest(request: GuestRequest): Uint8Array {
       break
     case 'changes':
       writer.varint(request.since).bool(request.isUrgent)
+      break
+    case 'compare':
+      writeAncestry(writer, request.ancestry)
+      break
+    case 'wasLost':
+      writer.text(request.registration)
       break
     case 'presence':
       writer.id128(request.key).raw(request.request)
@@ -404,6 +420,10 @@ function readRequest(reader: ByteReader, type: RequestType): GuestRequest {
       return { type, number: reader.varint(), after: reader.bool() ? reader.bytes(boundBytesMax) : undefined }
     case 'changes':
       return { type, number: reader.varint(), since: reader.varint(), isUrgent: reader.bool() }
+    case 'compare':
+      return { type, number: reader.varint(), ancestry: readAncestry(reader) }
+    case 'wasLost':
+      return { type, number: reader.varint(), registration: reader.text(registrationBytesMax) }
     case 'presence':
       return { type, number: reader.varint(), key: reader.id128(), request: reader.rest() }
     case 'latest':

@@ -16,11 +16,14 @@ export interface Wishes {
   readonly create?: boolean | undefined
   /** The room that this guest has been in. It enters no other one of the same name (HOST5). */
   readonly roomId?: string | undefined
+  /** Send the message `ancestry` before the welcome, and when an epoch has begun. */
+  readonly ancestry?: boolean | undefined
 }
 
 const typeOfWish: { readonly [Name in keyof Required<Wishes>]: 'boolean' | 'string' | 'number' } = {
   create: 'boolean',
   roomId: 'string',
+  ancestry: 'boolean',
 }
 
 export const withWishes = (wishes: Wishes, token: Uint8Array): Uint8Array =>

@@ -10,7 +10,15 @@ import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
 import type { LocalCore } from '../../database/local/local-core.ts'
 import type { Cancel, Clock } from '../../platform.ts'
 import type { Listed } from '../local-list.ts'
-import type { AwakeRoom, HostPlatform, RoomRow, RoomService, SleepNote, StopReason } from '../ports.ts'
+import {
+  type AwakeRoom,
+  type HostPlatform,
+  idForDevices,
+  type RoomRow,
+  type RoomService,
+  type SleepNote,
+  type StopReason,
+} from '../ports.ts'
 import type { OnReplaced } from '../register.ts'
 import type { BackupStats } from '../types.ts'
 import type { BackupHost, BackupSettings } from './backup-host.ts'
@@ -158,7 +166,8 @@ export class Backups {
   ): Promise<{ row: RoomRow; momentMs: number }> {
     const { host, vault } = this
     const { source, isLive } = await this.roomAt(name, atMs)
-    if (!replaces && (await host.register.get(as))?.state === 'ready') {
+    const present = await host.register.get(as)
+    if (!replaces && present?.state === 'ready') {
       const remedy = 'restore under another name, with as (--as), or in its place, with replace (--replace)'
       throw new HarmonyError('EXISTS', `there is a room "${as}" already; ${remedy}`)
     }
@@ -173,8 +182,15 @@ export class Backups {
     }
     const onReplaced: OnReplaced = (tx, old) => tx.put(deletedKey(old), deletedOf(old, Math.floor(this.clock.wall())))
     const { limits, labels } = source
+    const continues = idForDevices(source)
+    const isRollback = as === name && present !== undefined && idForDevices(present) === continues
     try {
-      const row = await host.create(as, { limits, labels, timersPaused: true, fill, ...(replaces && { onReplaced }) })
+      const row = await host.create(as, {
+        ...{ limits, labels, timersPaused: true, fill },
+        ...(as === name && { continues }),
+        ...(isRollback && { secretOf: present }),
+        ...(replaces && { onReplaced }),
+      })
       if (unsent !== undefined) this.reportLoss(unsent)
       return { row, momentMs }
     } catch (error) {

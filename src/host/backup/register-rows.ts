@@ -20,14 +20,17 @@ export const restoringKey = ['backup', 'restoring']
 export const restoredKey = ['backup', 'restored']
 export const deletedPrefix = ['backup', 'deleted']
 
-export interface Deleted extends Pick<RoomRow, 'name' | 'id' | 'limits' | 'labels' | 'createdMs'> {
+export interface Deleted extends Pick<RoomRow, 'name' | 'id' | 'continues' | 'limits' | 'labels' | 'createdMs'> {
   readonly deletedMs: number
 }
 
 export const deletedKey = ({ name, id }: Pick<RoomRow, 'name' | 'id'>): string[] => [...deletedPrefix, name, id]
 
-export const deletedOf = ({ name, id, limits, labels, createdMs }: Omit<Deleted, 'deletedMs'>, deletedMs: number) =>
-  ({ name, id, limits, labels, createdMs, deletedMs }) satisfies Deleted
+export const deletedOf = (
+  { name, id, continues, limits, labels, createdMs }: Omit<Deleted, 'deletedMs'>,
+  deletedMs: number,
+) =>
+  ({ name, id, limits, labels, createdMs, deletedMs, ...(continues !== undefined && { continues }) }) satisfies Deleted
 
 export interface SavedRegister extends Replayed {
   readonly rooms: readonly RoomRow[]

@@ -152,7 +152,7 @@ async function work(host: BackupHost, vault: Vault, wish: WholeRestore): Promise
 /** Returns why the backup does not have the room. */
 async function restoreRoom(host: BackupHost, vault: Vault, wish: WholeRestore, row: RoomRow) {
   const { register, changes } = host
-  const { name, limits, labels, creator, timersPaused } = row
+  const { name, limits, labels, creator, timersPaused, continues } = row
   if ((await changes.readyRow(name)) !== undefined || (await register.db.get(restoringKey)) !== wish.atMs) return
   let problem: HarmonyError | undefined
   try {
@@ -160,6 +160,7 @@ async function restoreRoom(host: BackupHost, vault: Vault, wish: WholeRestore, r
       ...{ limits, labels, origin: row },
       ...(creator !== undefined && { creator }),
       ...(timersPaused !== undefined && { timersPaused }),
+      ...(continues !== undefined && { continues }),
       async fill(room) {
         const { gap } = await fillFrom(vault, row, wish.atMs, room.local).catch(error => {
           if (isHarmonyError(error, 'ABSENT') || isHarmonyError(error, 'CORRUPT')) problem = error

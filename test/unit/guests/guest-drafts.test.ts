@@ -107,3 +107,17 @@ it('the drafts of a page for one room are not found by its pages for another one
   expect(names[0]).toBe(names[2])
   expect(names[0]).not.toBe(names[1])
 })
+
+it('a draft without an answer is not done twice in another history', async () => {
+  const run = '0'.repeat(32)
+  const call = vi.fn(async () => ({ version: '9' }))
+  const done = async () => ({ serial: 0, version: 8 })
+  const repeated = (more: Partial<GuestCore>) => {
+    const guest = { visitor: 'a', who: () => ({ id: 'shop:ada', claims: {} }), done, call, ...more } as GuestCore
+    return draftsOf(guest, { read: () => `a/${run} 700 old`, write() {} }).execute(draft, attempt(true))
+  }
+  const mergedDrafts = new Map([[run, 1]])
+  expect(await repeated({ hostHistory: 'old', mergedDrafts })).toMatchObject({ cause: { code: 'COMMIT_UNKNOWN' } })
+  await repeated({ hostHistory: 'restored' })
+  expect(call.mock.calls).toMatchObject([[{ startVersion: 0 }, 'shop:ada']])
+})

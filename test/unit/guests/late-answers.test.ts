@@ -22,7 +22,7 @@ import { defaultLimits } from '../../../src/guests/rules/limits.ts'
 import { ReadRights } from '../../../src/guests/rules/read-rights.ts'
 import { WriteRules } from '../../../src/guests/rules/write-rules.ts'
 import { type Answer, encodeHostMessage, type HostMessage } from '../../../src/guests/wire/answers.ts'
-import { decodeRequest, type GuestRequest, helloType, proofType } from '../../../src/guests/wire/door.ts'
+import { decodeRequest, type GuestRequest, helloType, wishingProofType } from '../../../src/guests/wire/door.ts'
 import { encodeHostHello, guestTranscript, ownVersions, proveHost } from '../../../src/mesh/guest-handshake.ts'
 import { encodeGuestKey } from '../../../src/mesh/guest-key.ts'
 import { makeIdentity } from '../../../src/mesh/identity.ts'
@@ -47,7 +47,7 @@ const hostThat =
           const hello = encodeHostHello({ ...ownVersions, peer: room.id as never, nonce: new Uint8Array(32) })
           return say({ type: 'hello', hello, proof: proveHost(room, guestTranscript(bytes.subarray(1), hello)) })
         }
-        if (bytes[0] === proofType) return say({ ...welcome, id: signedIn() })
+        if (bytes[0] === wishingProofType) return say({ ...welcome, id: signedIn() })
         const request = decodeRequest(bytes)
         if (request !== undefined) onRequest(request, say, events)
       },

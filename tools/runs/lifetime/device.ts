@@ -227,6 +227,7 @@ export class Device {
   }
 
   private onEvent(page: Page, event: DatabaseEvent): void {
+    if (event.type === 'replaced') this.context.notify(this.name)
     if (event.type !== 'error' || page.state.type === 'ended') return
     this.context.tell(`  ${page.viewer.name} hears of ${said(event.error)}`)
     if (event.error.code === 'ROOM_CONFLICT' || event.error.code === 'CORRUPT') this.hasConflict = true

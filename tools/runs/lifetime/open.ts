@@ -5,7 +5,7 @@ import { randomBytes } from '../../../src/base/random.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
 import { openDrafts } from '../../../src/drafts/open-drafts.ts'
 import { type GuestCoreOptions, openGuestCore } from '../../../src/guests/client/guest-core.ts'
-import { draftsOf } from '../../../src/guests/client/guest-drafts.ts'
+import { draftsOf, formerDraftsOf } from '../../../src/guests/client/guest-drafts.ts'
 import { Copy, isForApp, loadOwnMerge } from '../../../src/guests/copy/copy.ts'
 import { type Device, MemberCore } from '../../../src/guests/copy/member-core.ts'
 import {
@@ -97,9 +97,15 @@ export async function openMember(
   const collections = collectionLayer(collectionsOf(release), onEvent, false)
   const db = createDatabase(core, undefined, { collections, live: createLivePage, merges: { onEvent } })
   await whileMerging(db)
-  const name = `outbox-${core.room.slice(0, 12)}-${core.who().id.replace(/\W/g, '').slice(0, 16)}`
-  const note = { read: () => texts.get(name) ?? null, write: (text: string) => void texts.set(name, text) }
-  const outbox = await profile.openOutbox(name, opening)
-  await openDrafts(db, { core, outbox, mutators, offline: true, random, onEvent, elsewhere: draftsOf(core, note) })
+  const nameOf = (room: string) => `outbox-${room.slice(0, 12)}-${core.who().id.replace(/\W/g, '').slice(0, 16)}`
+  const noteOf = (name: string) => ({
+    read: () => texts.get(name) ?? null,
+    write: (text: string) => void texts.set(name, text),
+  })
+  const openOutbox = (room: string) => profile.openOutbox(nameOf(room), opening)
+  const outbox = await openOutbox(core.room)
+  const former = await formerDraftsOf(core, noteOf(nameOf('rooms')), openOutbox, onEvent)
+  const elsewhere = draftsOf(core, noteOf(nameOf(core.room)))
+  await openDrafts(db, { core, outbox, former, mutators, offline: true, random, onEvent, elsewhere })
   return db as unknown as AppDatabase
 }

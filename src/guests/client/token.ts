@@ -1,0 +1,29 @@
+/** Gets the token for a connection from the app, and checks what the app has returned. */
+import { HarmonyError } from '../../base/errors.ts'
+import { encodeText } from '../../base/text.ts'
+import type { HostedOptions } from '../../database/api/types.ts'
+import { tokenBytesMax, tokenTooLarge } from '../../mesh/guest-handshake.ts'
+import { isOutage } from '../wire/outage.ts'
+
+/**
+ * Empty for a visitor. @throws UNAUTHORIZED, or a retryable TIMEOUT during an outage of the login.
+ */
+export async function tokenOf(token: NonNullable<HostedOptions['token']>): Promise<Uint8Array> {
+  let text: unknown
+  try {
+    text = (typeof token === 'string' ? token : await token()) ?? ''
+  } catch (cause) {
+    const why = cause instanceof Error ? cause.message : typeof cause === 'string' ? cause : 'see the cause'
+    throw new HarmonyError(isOutage(cause) ? 'TIMEOUT' : 'UNAUTHORIZED', `the function token has failed: ${why}`, {
+      cause,
+    })
+  }
+  if (typeof text !== 'string')
+    throw new HarmonyError(
+      'UNAUTHORIZED',
+      `the function token must return a string or null, not a value of type ${typeof text}`,
+    )
+  const bytes = encodeText(text)
+  if (bytes.length > tokenBytesMax) throw new HarmonyError('UNAUTHORIZED', tokenTooLarge)
+  return bytes
+}

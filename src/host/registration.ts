@@ -1,0 +1,32 @@
+/**
+ * Tells a room that was deleted or restored from one that the host has lost, because its directory
+ * was put back. A member keeps the position in the register at which its room had its row.
+ *
+ *   registration   8 digits of the register's cluster id, the epoch and the version, with spaces
+ */
+import { latestVersion } from '../guests/copy/copy-feed.ts'
+import type { Registration } from '../guests/host/way-in.ts'
+import { parseVersion } from '../shard/versioned.ts'
+import type { RoomRow } from './ports.ts'
+import type { Register } from './register.ts'
+
+export function registrationOf(register: Register, room: Pick<RoomRow, 'id' | 'name'>): Registration {
+  const { core } = register
+  const cluster = (): string => core.lineage().slice(0, 8)
+  const epochAt = (version: number): string => core.epochs().findLast(({ first }) => first <= version)?.id ?? ''
+  return {
+    async text() {
+      const row = await register.find(room, { consistency: 'local' })
+      const version = row && parseVersion(row.version)
+      return version === undefined ? undefined : `${cluster()} ${epochAt(version)} ${version}`
+    },
+    async isLost(text) {
+      const [of, epoch, version] = text.split(' ')
+      // A whole restore makes a new register.
+      if (of !== cluster()) return false
+      if (Number(version) > (await latestVersion(core))) return true
+      const own = epochAt(Number(version))
+      return own !== '' && epoch !== '' && own !== epoch
+    },
+  }
+}

@@ -1,0 +1,150 @@
+/** A member with two tabs and a guest, whose host restarts often, and gets older files back. */
+import { expect, it } from 'vitest'
+import { coreOf, simulate } from '../../platform/simulation/cluster.ts'
+import { seededRandom } from '../../src/base/random.ts'
+import type { Database } from '../../src/database/api/types.ts'
+import { Copy, loadOwnMerge } from '../../src/guests/copy/copy.ts'
+import type { Device } from '../../src/guests/copy/member-core.ts'
+import { visitorName } from '../../src/guests/wire/door.ts'
+import { makeIdentity } from '../../src/mesh/identity.ts'
+import { seedsOf } from '../seeds.ts'
+import { GuestWorld } from './guest-world.ts'
+import { ofTab } from './member-run.ts'
+
+await loadOwnMerge()
+
+const member = visitorName(makeIdentity(new Uint8Array(32)).id)
+const local = { consistency: 'local' } as const
+const keysIn = async (db: Pick<Database, 'scan'>, options = {}): Promise<string[]> =>
+  (await db.scan({ prefix: ['k'] }, options).toArray()).map(({ key }) => `${key}`)
+
+function screenOf(db: Database): () => string[] | undefined {
+  const live = db.live(['keys'], read => keysIn(read as Database))
+  live.subscribe(() => {})
+  return () => live.current
+}
+
+function household(seed: number | string) {
+  const cluster = simulate(`forks ${seed}`)
+  const world = new GuestWorld(cluster, `${seed}`)
+  const [host, phone] = [cluster.peer('host'), cluster.peer('phone')]
+  const { disk } = cluster.world.process('host')
+  const shelf = cluster.world.process('shelf').disk
+  let life = { isOver: false }
+  let hasCopy = false
+  const serve = async (): Promise<void> => {
+    await host.start()
+    await world.serve(host, {
+      version: 1,
+      access: ({ id }) => (id === member ? 'member' : 'guest'),
+      read: () => [['k']],
+    })
+  }
+  return {
+    ...{ cluster, world, host, serve },
+    pause: (ms: number) => new Promise<void>(resolve => void cluster.world.after(ms, 'pause', resolve)),
+    backUp: () => shelf.copyFrom(disk),
+    restart(files: 'own' | 'older'): Promise<void> {
+      world.leave(host)
+      host.crash()
+      if (files === 'older') disk.copyFrom(shelf)
+      return serve()
+    },
+    kill(): void {
+      life.isOver = true
+      phone.crash()
+    },
+    async boot(): Promise<void> {
+      life = { isOver: false }
+      await phone.start()
+    },
+    tab(onConflict: Device['onConflict']): Promise<Database> {
+      const [own, store] = [life, coreOf(phone)]
+      const device: Device = {
+        onConflict,
+        hasCopy: async () => hasCopy,
+        async noteCopy() {
+          hasCopy = true
+        },
+        open: given => Copy.open(ofTab(store), given),
+      }
+      return world.member(device, store.clock, () => own.isOver)
+    },
+  }
+}
+
+it('COPY6 one tab decides for all, and what another has read before is no condition', async () => {
+  const { cluster, host, serve, pause, backUp, restart, boot, tab } = household('tabs')
+  await cluster.run(async () => {
+    await Promise.all([serve(), boot()])
+    backUp()
+    const first = await tab('fail')
+    const screen = screenOf(first)
+    await host.db.put(['k', 'lost'], 1)
+    const { version } = await host.db.put('stock', 1)
+    const tx = await first.begin({ timeoutMs: 60_000 })
+    tx.put('stock', (await tx.get<number>('stock'))! + 1)
+    await restart('older')
+    while ((await host.db.put('stock', 100)).version < version);
+    expect((await host.db.getEntry('stock'))?.version).toBe(version)
+    await pause(3000)
+    expect([first.cluster.status().health, screen()]).toEqual(['no-quorum', ['k,lost']])
+    await tab('discard-local')
+    await pause(500)
+    expect([first.cluster.status().health, screen()]).toEqual(['ok', []])
+    await expect(tx.commit()).rejects.toMatchObject({ code: 'CONFLICT' })
+    await first.transaction(async next => next.put('stock', (await next.get<number>('stock'))! + 1))
+    expect(await host.db.get('stock')).toBe(101)
+  })
+})
+
+it('a member that was away for many epochs has no conflict', async () => {
+  const { cluster, host, serve, restart, boot, kill, tab } = household('away')
+  await cluster.run(async () => {
+    await Promise.all([serve(), boot()])
+    for (let epoch = 0; epoch < 14; epoch++) {
+      await restart('own')
+      await host.db.put('epoch', epoch)
+      if (epoch === 2) await tab('fail').then(kill)
+    }
+    await boot()
+    expect(await (await tab('fail')).get('epoch')).toBe(13)
+  })
+})
+
+it.each(seedsOf(2, 200))('COPY6 merges bring back all that a copy has had, under kills (seed %i)', async seed => {
+  const random = seededRandom(`forks ${seed}`)
+  const { cluster, world, host, serve, pause, backUp, restart, boot, kill, tab } = household(seed)
+  const had = new Set<string>()
+  let tabs: { db: Database; screen: ReturnType<typeof screenOf> }[] = []
+  const start = async (): Promise<void> => {
+    await boot()
+    const own: typeof tabs = []
+    tabs = own
+    for (const choice of ['merge', 'fail'] as const) void tab(choice).then(db => own.push({ db, screen: screenOf(db) }))
+  }
+  await cluster.run(async () => {
+    await serve()
+    backUp()
+    const guest = screenOf((await world.guest()).db)
+    await start()
+    for (let step = 0; step < 50; step++) {
+      await host.db.put(['k', step], new Uint8Array(random.below(8) === 0 ? 100_000 : 1))
+      const fault = random.below(16)
+      if (fault < 2) backUp()
+      else if (fault < 5) await restart(fault === 2 ? 'own' : 'older')
+      else if (fault === 5) world.cut()
+      else if (fault < 8) {
+        kill()
+        await start()
+      }
+      await pause(random.below(random.below(3) === 0 ? 1500 : 200))
+      for (const { db } of tabs) for (const key of await keysIn(db, local)) had.add(key)
+    }
+    await pause(30_000)
+    const keys = await keysIn(host.db)
+    expect([...had].filter(key => !keys.includes(key))).toEqual([])
+    expect([guest(), ...tabs.map(({ screen }) => screen())]).toEqual([keys, keys, keys])
+    expect(had.size).toBeGreaterThan(10)
+  }, 600_000)
+})
