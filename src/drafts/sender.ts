@@ -275,6 +275,8 @@ export class Sender {
       const outcome = await (elsewhere?.execute(draft, attempt) ?? this.execute(draft, mutator!, attempt))
       mayCommit = true
       await leaving
+      // If it was executed, its effect has to replace its preview. A member's copy may be behind.
+      if ('cause' in outcome && isHarmonyError(outcome.cause, 'COMMIT_UNKNOWN')) await this.mark.catchUp()
       outbox.assertTurn?.()
       if ('version' in outcome) {
         await outbox.remove(draft, outcome.version, outcome.result)

@@ -276,6 +276,19 @@ export function onHeartbeatReply(state: State, message: HeartbeatReply): void {
   }
 }
 
+/**
+ * A learner with a new link may have been restored from a backup. No commit rests on what it has
+ * confirmed, so it may catch up from there, and keep its data meanwhile.
+ */
+export function probeLearner(state: State, id: PeerId): void {
+  if (changePending(state) || !state.configurations.current.learners.includes(id)) return
+  const peer = state.peers.get(id)
+  if (peer === undefined || peer.match === 0) return
+  wake(state)
+  peer.probeAgain()
+  state.sendsDue = true
+}
+
 /** Undefined for a peer outside the configuration, whose answers count for nothing. */
 function followerOf(state: State, id: PeerId): Progress | undefined {
   const peer = state.peers.get(id)

@@ -134,6 +134,17 @@ export class Progress {
     return true
   }
 
+  /** Forgets what the peer has confirmed, and asks it again, as a new leader does. */
+  probeAgain(): void {
+    this.next = index(this.state === 'replicate' ? this.match + 1 : this.next)
+    this.match = index(0)
+    this.state = 'probe'
+    this.paused = false
+    this.nudged = true
+    this.awaitsFetch = false
+    this.inflight.clear()
+  }
+
   /** An append could tell it the commit index at once, and none has yet. */
   mayHear(commit: Index): boolean {
     return this.state === 'replicate' && this.commitSent < commit

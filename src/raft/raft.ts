@@ -40,6 +40,7 @@ import {
   onAppendReply,
   onHeartbeatReply,
   ownAppendDurable,
+  probeLearner,
   propose,
   proposeConfiguration,
   tickLeader,
@@ -283,6 +284,7 @@ export class Raft implements RaftCore {
     state.linked = links
     hasten(state)
     if (linked === undefined) return onLostLink(state)
+    if (state.role === 'leader') probeLearner(state, linked)
     onNewLink(state, linked)
     if (linked === state.leader) repeatForwardedReads(state, state.now)
   }

@@ -158,3 +158,19 @@ test('D16 a peer notes no attempt for a serial that the room has got, so a crash
   await cluster.run(refusing)
   expect([...listed((await reload()).db), await text()]).toEqual([['x', 'COMMIT_UNKNOWN'], 'ab'])
 })
+
+test('a restored learner keeps its store, so it has data to show while it catches up', async () => {
+  const { cluster, phone, reload, backUp, restore, type } = await household('peer')
+  const { db } = await reload()
+  const { id } = coreOf(phone).peer
+  await cluster.run(db.space('s').put('k', 1))
+  backUp()
+  await type(db, 'a')
+  await cluster.run(db.space('s').put('k', 2))
+  await cluster.advance(10_000)
+  restore()
+  const { db: restored } = await reload()
+  const local = { consistency: 'local' } as const
+  const found = await cluster.run(Promise.all([restored.get(['text'], local), restored.space('s').get('k', local)]))
+  expect([coreOf(phone).peer.id, ...found]).toEqual([id, 'a', 2])
+})
