@@ -96,7 +96,7 @@ export class DraftedCore implements Data {
   readonly isDrafted = (value: object): boolean => this.authorOf(value) !== undefined
 
   async snapshot(options: CoreReadOptions): Promise<CoreSnapshot> {
-    const state = await this.core.snapshot(options)
+    const state = await this.stateForPreview(options)
     try {
       this.previews.set(state.name, await this.previewOf(state))
       // Without a feed, everything that is shown next is read from this snapshot.
@@ -240,13 +240,18 @@ export class DraftedCore implements Data {
   }
 
   private async takePreview(): Promise<void> {
-    const state = await this.core.snapshot(local)
+    const state = await this.stateForPreview(local)
     await this.previewOf(state).finally(() => this.core.release(state.name))
   }
 
-  private async previewOf(state: CoreSnapshot): Promise<Preview> {
+  /** A draft that is committed while the snapshot is on its way needs yet another preview. */
+  private stateForPreview(options: CoreReadOptions): CoreSnapshot | Promise<CoreSnapshot> {
     this.isStale = false
     this.isUrgent = false
+    return this.core.snapshot(options)
+  }
+
+  private async previewOf(state: CoreSnapshot): Promise<Preview> {
     const startMs = this.clock.now()
     const preview = await Preview.of(this.core, state, this.host, this.latest)
     this.latest = preview

@@ -114,7 +114,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       mark: this.sender.mark,
       mutators,
       elsewhere,
-      undecided: () => this.undecided(),
+      undecided: asOf => this.undecided(asOf),
       outbox: outbox.id,
       argumentOf: call => (this.bases.isOld(call) ? this.bases.withBase(call) : decodeArgument(call.bytes)),
       saveDefaults: call => this.saveDefaults(call),
@@ -356,7 +356,11 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     const untilMs = core.clock.now() + shownMs
     let shown = untilShown(core, version, untilMs)
     if (shown !== undefined && sent === 'by another tab')
-      shown = this.sender.mark.catchUp(shownMs).then(() => untilShown(core, version, untilMs))
+      shown = this.sender.mark.catchUp(shownMs).then(() => {
+        // A guest's feed lacks the mark, so nothing else need end the preview of this draft.
+        this.drafted?.renew(true)
+        return untilShown(core, version, untilMs)
+      })
     if (shown !== undefined) await shown
     call.announce()
     this.calls.delete(call.id)
@@ -378,8 +382,9 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     return saving
   }
 
-  private undecided(): Call[] {
-    return [...this.calls.values()].filter(({ isDecided }) => !isDecided).sort(bySerial)
+  private undecided(asOf?: string): Call[] {
+    const isUndecided = (call: Call): boolean => !call.isDecided || (asOf !== undefined && call.isCommittedAfter(asOf))
+    return [...this.calls.values()].filter(isUndecided).sort(bySerial)
   }
 
   /** @throws INVALID_VALUE, TOO_LARGE, CLOSED, UNAUTHORIZED. */

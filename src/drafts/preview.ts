@@ -36,8 +36,8 @@ export interface PreviewHost {
   saveDefaults(call: Call): Promise<void>
   /** `Draft.wouldBeRefused` of some drafts has changed. */
   onForeseen(): void
-  /** The undecided drafts, in order. */
-  undecided(): readonly Call[]
+  /** The drafts that are undecided, in order. @param asOf The version of a state. Default: now. */
+  undecided(asOf?: string): readonly Call[]
   /** A database like the real one, over another core. */
   over(core: TransactionCore): Pick<Database, 'transaction'>
 }
@@ -86,7 +86,7 @@ export class Preview {
    */
   static async of(core: Data, snapshot: CoreSnapshot, host: PreviewHost, former?: Preview): Promise<Preview> {
     const preview = new Preview(core, snapshot)
-    const calls = host.undecided()
+    const calls = host.undecided(snapshot.version)
     if (calls.length === 0) return preview
     const isSameBase = former?.base === preview.base
     // The state may have drafts already whose sender does not know that yet.

@@ -1,7 +1,12 @@
 /** What a device has shown or acknowledged stays without a quorum, and its live results go on. */
 import { describe, expect, test } from 'vitest'
+import { createMemoryDirectory } from '../../platform/memory/directory.ts'
 import { coreOf } from '../../platform/simulation/cluster.ts'
 import { type SimulatedCluster, simulate } from '../../platform/simulation/entry.ts'
+import { seededRandom } from '../../src/base/random.ts'
+import { encodeArgument } from '../../src/drafts/arguments.ts'
+import { openFileOutbox } from '../../src/drafts/file-outbox.ts'
+import { openDrafts } from '../../src/drafts/open-drafts.ts'
 import { createDatabase, createLivePage, type Database, joinOnOpen, type Transaction } from '../../src/index.ts'
 import { browserWith, room, storeOf } from './shared-tabs-setup.ts'
 
@@ -156,6 +161,30 @@ test.each(['a put', 'a deletion of nothing', 'a commit across spaces'])(
     expect([first, second]).toEqual([[1, 2], [2]])
   },
 )
+
+test('a draft that another tab has sent stays on the screen until this peer has its commit', async () => {
+  const cluster = simulate('another tab')
+  const [sender, tab] = await cluster.peers(2)
+  // Both outboxes get the same id and the same draft. Only the sender has the lock.
+  const openWith = async (peer: typeof tab, hasLock: boolean) => {
+    const random = seededRandom('outbox')
+    const outbox = await openFileOutbox(createMemoryDirectory(), random)
+    if (!hasLock) outbox.exclusively = () => new Promise(() => {})
+    await outbox.add({ id: 'draft', mutator: 'set', args: encodeArgument(1) })
+    await openDrafts(peer!.db, { core: coreOf(peer!), outbox, mutators: { set }, random })
+    return outbox
+  }
+  const outbox = await cluster.run(openWith(tab, false))
+  const screen = screenOf(tab!.db)
+  await cluster.advance(100)
+  cluster.shape(tab!.name, { roundTripMs: 600 })
+  await cluster.run(openWith(sender, true))
+  const { version } = await cluster.run(sender!.db.drafts.current![0]!.committed)
+  outbox.onChange({ type: 'removed', id: 'draft', version })
+  await cluster.advance(2000)
+  await cluster.run(tab!.db.put('k', 2))
+  expect([screen, tab!.db.drafts.current]).toEqual([[1, 2], []])
+})
 
 async function besideLearner() {
   const cluster = simulate('first start')
