@@ -42,7 +42,7 @@ export function layerOf<C extends CollectionDefinitions>(
   return {
     declared,
     draftedArgument: (collection, ...call) =>
-      draftedArgument(declared.find(({ name }) => name === collection)!, ...call),
+      draftedArgument(declared.find(({ name }) => name === collection)!, ...call, recent),
     draftTargets() {
       recent.start()
       return (collection, ...draft) => {

@@ -81,7 +81,7 @@ const probesMax = 80
 const namesMax = 64
 /** How many stored objects are tried as a whole. */
 const objectsMax = 16
-const madeUpName = 'harmonydbProbe'
+export const madeUpName = 'harmonydbProbe'
 
 /** Returns `made` with the unknown fields of `stored`. */
 export function* withUnknownFields(definition: Definition, whole: Sides<Fields>): Steps<Fields> {

@@ -6,7 +6,8 @@
  *
  * The argument is a value: `{ version, document }` for insert and put, `{ version, id, change }`
  * for update, and `{ version, id }` for delete. `version` is that of the caller's schema. Put and
- * update also have `names` (D17), which release 0.3 neither writes nor reads.
+ * update also have `names` (D17), which release 0.3 neither writes nor reads. Among them,
+ * `isBlind` says that the page had not seen the document.
  */
 import { equalBytes } from '../../base/bytes.ts'
 import type { DraftedArgument, DraftedWrite } from '../../database/collection-layer.ts'
@@ -15,6 +16,8 @@ import type { Definition } from '../definitions.ts'
 import { insertOf } from '../edits.ts'
 import { assertNoRow } from '../include.ts'
 import { encodeId, type Fields } from '../layout.ts'
+import type { RecentDocuments } from '../recent-documents.ts'
+import { storedFields } from '../stored-document.ts'
 import { invalidDocument, issueOf } from '../validation.ts'
 import { copyOf, withoutUndefined } from '../values.ts'
 import { type DeclaredNames, declaredNames, namesIn } from './declared-names.ts'
@@ -24,15 +27,22 @@ export function draftedArgument(
   definition: Definition,
   write: DraftedWrite,
   [first, second]: readonly unknown[],
+  recent: RecentDocuments,
 ): DraftedArgument {
   const { name, key, version } = definition
+  const namesOf = (kind: 'put' | 'update', id: unknown, fields: Fields): DeclaredNames => {
+    const bytes = recent.recall(name, id)
+    const seen = bytes && { bytes, valueFrom: 0, valueTo: bytes.length }
+    if (seen === undefined) return { ...namesOfDraft(definition, kind, fields, () => undefined), isBlind: true }
+    return namesOfDraft(definition, kind, fields, () => storedFields(seen, name))
+  }
   if (write === 'insert' || write === 'put') {
     const edit = insertOf(definition, first)
     if (!(edit instanceof Promise)) {
       const document = edit.decide(undefined) as Fields
       return write === 'insert'
         ? { version, document }
-        : { version, document, names: namesOfDraft(definition, write, document) }
+        : { version, document, names: namesOf(write, document[key], document) }
     }
     edit.catch(() => {})
     throw invalid(`db.draft.${name}.${write} returns at once, but this schema is asynchronous; write a mutator`)
@@ -46,7 +56,7 @@ export function draftedArgument(
   assertNoRow(definition, second)
   const change: Fields = { ...second }
   assertChange(definition, first, change)
-  return { version, id: first, change, names: namesOfDraft(definition, write, change) }
+  return { version, id: first, change, names: namesOf(write, first, change) }
 }
 
 /** Refuses what is wrong whatever the rest of the document is. The run validates the whole. */
@@ -69,12 +79,24 @@ function assertChange({ name, key, schema }: Definition, id: unknown, change: Fi
   if (issues.length > 0) throw invalidDocument(name, issues)
 }
 
-/** Equal schemas give equal results for one draft. */
-export function namesOfDraft(definition: Definition, write: 'put' | 'update', fields: Fields): DeclaredNames {
+/** @param stored Returns the document that the draft changes. Few schemas need it. */
+export function namesOfDraft(
+  definition: Definition,
+  write: 'put' | 'update',
+  fields: Fields,
+  stored: () => Fields | undefined,
+): DeclaredNames {
+  const { key } = definition
+  const documents = (): Fields[] => {
+    const before = stored()
+    return [before ?? [], write === 'put' ? fields : withoutUndefined({ ...before, ...fields })].flat()
+  }
   // The wrong id keeps the schema from running checks and transforms of the whole document.
-  const input = { ...fields, [definition.key]: Symbol() }
-  const names = declaredNames(definition, input)
+  const input = { ...fields, [key]: Symbol() }
+  let names = declaredNames(definition, input, documents)
   if (write === 'put') return names
+  // A union looks no further without its tag.
+  if (!namesIn(names)([])?.has(key)) names = declaredNames(definition, { ...stored(), ...input }, documents)
   // An update leaves the other fields alone in any case.
   const declared = namesIn(names)([])
   return { ...names, '[]': Object.keys(input).filter(name => declared?.has(name)) }

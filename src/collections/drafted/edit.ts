@@ -9,9 +9,9 @@ import type { Fields } from '../layout.ts'
 import { migrated, type StoredBytes, schemaVersionOf, storedFields } from '../stored-document.ts'
 import { missingIn } from '../unknown-fields.ts'
 import { awaited, carriedOut, invalidDocument, type Soon, type Steps } from '../validation.ts'
-import { fieldOf, isRecord, isSame } from '../values.ts'
+import { fieldOf, isRecord } from '../values.ts'
 import { namesOfDraft } from './argument.ts'
-import { declaredNames, type NamesAt, namesIn, withFieldsOf } from './declared-names.ts'
+import { type DeclaredNames, declaredNames, namesIn, withFieldsOf } from './declared-names.ts'
 import { migratedWrite, type OldWrite } from './migrated-write.ts'
 
 /**
@@ -49,10 +49,7 @@ export function draftedEdit(
     decide: (current, stored) => (current === undefined ? plain.decide(current) : decide(current, stored)),
   })
   if (from === version) {
-    const ownNames = namesOfDraft(definition, write, fields)
-    if (isSame(ownNames, names) && author([])?.has(definition.key)) return edit
-    const draft = { write, fields, author, own: namesIn(ownNames), editOf }
-    return over(edit, current => carriedOut(underOtherSchema(definition, draft, current)))
+    return over(edit, current => carriedOut(withNames(definition, { write, fields, names, editOf }, current)))
   }
   const old: OldWrite = {
     write,
@@ -75,20 +72,30 @@ export function draftedEdit(
 export const needsBase = ({ version }: Definition, argument: unknown): boolean =>
   fieldOf(argument, 'version') !== version
 
-interface ForeignDraft {
+interface NamedDraft {
   readonly write: 'put' | 'update'
   readonly fields: Fields
-  readonly author: NamesAt
-  readonly own: NamesAt
+  readonly names: DeclaredNames | undefined
   editOf(given: Fields): Edit
 }
 
 /** D17. The result may have fields that this schema lacks, which a host then refuses (K15). */
-function* underOtherSchema(definition: Definition, draft: ForeignDraft, current: Fields): Steps<Fields> {
-  const { write, fields, author, own, editOf } = draft
-  const given = { ...fields, ...withFieldsOf(fields, current, own, author) }
+function* withNames(definition: Definition, draft: NamedDraft, current: Fields): Steps<Fields> {
+  const { write, fields, names, editOf } = draft
+  const author = namesIn(names)
+  const isKnown = author([])?.has(definition.key) === true
+  /** The names follow from the draft alone, and not from a document that may have changed. */
+  let isExact = isKnown
+  const stored = (): Fields => {
+    isExact = false
+    return current
+  }
+  const own = namesIn(namesOfDraft(definition, write, fields, stored))
+  // A blind author could not learn all its names, so this schema is asked in the same way.
+  const newer = names?.isBlind && !isExact ? namesIn(namesOfDraft(definition, write, fields, () => undefined)) : own
+  const given = withFieldsOf(fields, current, { wider: newer, narrower: author, onlyAbsent: !isExact })
   const made = (yield* awaited(editOf(given).decide(current)))!
-  if (author([])?.has(definition.key)) return withFieldsOf(made, fields, author, own)
+  if (isKnown) return withFieldsOf(made, fields, { wider: author, narrower: own })
   if (write === 'put') return made
   // The author's names are not known, so a field that this schema ignores may have been meant.
   const declared = namesIn(declaredNames(definition, { ...current, ...fields }))

@@ -176,7 +176,7 @@ async function merge(merging: Merging, routes: readonly Route[]): Promise<Fields
   const sides: Sides = { before: before?.steady, after: after.steady, result, current }
   let document = before === undefined ? current : merged(sides)
   if (isGuarded(merging)) await assertUncontested(merging, before!, routes)
-  const own = namesIn(declaredNames(probes.definition, result))
+  const own = namesIn(declaredNames(probes.definition, result, () => [result, current]))
   for (const { name, copies, derived } of routes) {
     for (const place of isGuarded(merging) ? [] : derived) {
       document = withPlace(document, place, merged(sidesAt(sides, place), true))
@@ -191,7 +191,11 @@ async function merge(merging: Merging, routes: readonly Route[]): Promise<Fields
     }
     for (const place of copies) {
       const author: NamesAt = inner => old.author([name, ...inner.slice(place.length)])
-      document = withPlace(document, place, withFieldsOf(change[name], valueAt(current, place), own, author, place))
+      document = withPlace(
+        document,
+        place,
+        withFieldsOf(change[name], valueAt(current, place), { wider: own, narrower: author }, place),
+      )
     }
   }
   return document as Fields

@@ -234,12 +234,66 @@ test('D17 a field that no schema declares is ignored, unless the draft is of rel
 })
 
 test('D17 a newer field is not lost behind a preprocessing step that copies the document', async () => {
-  const copying = (schema: z.ZodType) => rowsWith(z.preprocess(row => ({ ...(row as Row) }), schema))
-  const { rows, upgrade } = await deviceWith([copying(declaring().extend({ due: z.number() })), copying(declaring())], {
-    due: 1,
-  })
+  const { rows, upgrade } = await deviceWith(
+    [rowsWith(copying(declaring().extend({ due: z.number() }))), rowsWith(copying(declaring()))],
+    {
+      due: 1,
+    },
+  )
   rows.update('a', { due: 2, isOpen: true })
   expect((await upgrade()).row).toEqual({ id: 'a', due: 2 })
+})
+
+const copying = (schema: z.ZodType) => z.preprocess(row => ({ ...(row as Row) }), schema)
+const hiding: Record<string, (place: z.ZodType) => object> = {
+  'copies its input': place => copying(declaring('state').extend({ place: copying(place) })),
+  'is a union': place => z.discriminatedUnion('state', [declaring().extend({ state: z.literal('open'), place })]),
+}
+
+describe.each(Object.entries(hiding))('D17 with a schema that %s', (_, around) => {
+  const [older, newer] = [rowsWith(around(declaring('known'))), rowsWith(around(declaring('known', 'added')))]
+  const stored = { state: 'open', place: { id: 'p', known: 1 } }
+
+  test('an older update removes its own nested field, and keeps a newer one', async () => {
+    const { rows, upgrade } = await deviceWith([older, newer], stored)
+    rows.update('a', { place: { id: 'q' } })
+    expect((await upgrade({ place: { ...stored.place, added: 2 } })).row!.place).toEqual({ id: 'q', added: 2 })
+  })
+
+  test('older code stores the nested field of a newer update', async () => {
+    const { rows, upgrade } = await deviceWith([newer, older], stored)
+    rows.update('a', { place: { id: 'q', added: 2, isOpen: true } })
+    expect((await upgrade()).row!.place).toEqual({ id: 'q', added: 2 })
+  })
+
+  test('a put removes what a waiting one has set', async () => {
+    const { rows, upgrade } = await deviceWith([newer, newer], stored)
+    for (const place of [{ id: 'p', added: 2 }, { id: 'p' }]) rows.put({ ...stored, id: 'a', place })
+    expect((await upgrade()).row!.place).toEqual({ id: 'p' })
+  })
+})
+
+test.each([{ state: 'open' }, undefined])(
+  'D17 an update follows the tag that a draft has set over %o',
+  async stored => {
+    const members = [
+      declaring().extend({ state: z.literal('open') }),
+      declaring('due').extend({ state: z.literal('planned') }),
+    ] as const
+    const union = rowsWith(z.discriminatedUnion('state', members))
+    const { rows, upgrade } = await deviceWith([union, union], stored)
+    rows.put({ id: 'a', state: 'planned' })
+    rows.update('a', { due: 1 })
+    expect((await upgrade()).row).toEqual({ id: 'a', state: 'planned', due: 1 })
+  },
+)
+
+test('D17 an older update that passes on what it has read does not undo a newer edit', async () => {
+  const release = (...names: string[]) => rowsWith(declaring(...names).extend({ place: declaring(...names) }))
+  const { rows, upgrade } = await deviceWith([release(), release('due')], { place: { id: 'p' } })
+  rows.update('a', { due: 1, place: { id: 'q', due: 1 } })
+  const { row } = await upgrade({ due: 2, place: { id: 'p', due: 2 } })
+  expect(row).toEqual({ id: 'a', due: 2, place: { id: 'q', due: 2 } })
 })
 
 const migrateAll = (old: Old & Row): Row => ({
