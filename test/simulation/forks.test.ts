@@ -1,5 +1,6 @@
 /** A voter's files are put back, and it writes another history than its follower has. */
 import { beforeAll, describe, expect, it } from 'vitest'
+import { joinOnOpen } from '../../src/database/joins.ts'
 import { type Build, type Device, MixedRoom, releasedBuild, thisBuild } from './mixed-builds.ts'
 
 const local = { consistency: 'local' } as const
@@ -207,6 +208,26 @@ describe('a forked peer', () => {
     expect(await cluster.run(laptop.db.get('only here'))).toBe(onConflict === 'merge' ? 1 : undefined)
     await home.restart(phone)
     await home.expectWell(phone, 'bob')
+  })
+
+  it('follows the option of an opening by link that finds the fork', async () => {
+    const home = new Household(3)
+    const { laptop, phone, cluster } = home
+    await home.write(await laptop.open(thisBuild), 'free')
+    const link = await cluster.run(laptop.db.cluster.share({ via: 'wss://app.example/signal' }))
+    await cluster.run((await phone.open(thisBuild)).db.cluster.join(link))
+    const putBack = home.backUp(laptop)
+    await cluster.run(phone.db.put('only here', 1))
+    await home.kill(phone)
+    putBack()
+    for (const device of [laptop, phone]) {
+      const { core } = await device.open(thisBuild)
+      core.rejoin()
+      await cluster.run(joinOnOpen(core, { link, onConflict: 'discard-local' }, true))
+    }
+    await cluster.advance(15_000)
+    expect(await cluster.run(phone.db.get('only here'))).toBeUndefined()
+    expect(phone.events.filter(({ type }) => type === 'replaced')).toHaveLength(1)
   })
 
   it('discards nothing for a join that was complete before, and can be recovered', async () => {

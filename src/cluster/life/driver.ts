@@ -48,6 +48,8 @@ export interface LifeOptions extends PeerOptions {
   readonly putAside?: (done: Done) => void
   /** A new peer and a new store have replaced the old ones. */
   readonly onReplaced?: () => void
+  /** A forked peer has given up its history for that of the room. */
+  readonly onForkDropped?: () => void
   /** The peer has stopped, and another one is about to start. */
   readonly onPaused?: (why: HarmonyError) => void
   /** The peer has stopped, and no other one follows. */
@@ -324,6 +326,7 @@ export class Life {
       if (this.state.phase !== job) return engine.close()
       // A paused peer cannot elect itself, which would commit the end of its log.
       const log = fullDiskIn(job) === undefined ? restored : committedIfSole(restored, identity.id)
+      if (job.type === 'replacing' && this.peer.isForked) this.options.onForkDropped?.()
       this.running = this.startPeer({ ...opened.value, restored: log }, acknowledged)
       for (const message of repairs) this.options.onRepaired?.(message)
       this.options.onReplaced?.()

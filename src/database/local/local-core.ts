@@ -144,6 +144,8 @@ export class LocalCore extends LocalSpace implements Core {
         onEvent: event => this.eventFeed.emitPeerEvent(event),
         putAside: done => this.aside.putAside(error => done(error === undefined ? undefined : fatalError(error))),
         onReplaced: () => this.onReplaced(),
+        onForkDropped: () =>
+          this.eventFeed.emit({ type: 'replaced', message: "this peer follows its room's history now" }),
         onPaused: ({ code, message }) =>
           this.eventFeed.emit({ type: 'paused', code: code === 'QUOTA' ? code : 'CORRUPT', message }),
         onRepaired: message => this.eventFeed.emit({ type: 'repaired', message }),

@@ -110,6 +110,8 @@ export class Room {
   private async joinForked(join: CoreJoin): Promise<void> {
     // The life machine refuses it.
     if (join.onConflict === 'fail' && join.background !== true) return this.host.join(join)
+    // A tab that only opens must not cancel the decision of another one.
+    if (join.onConflict === 'fail' && this.stay !== undefined) return
     await this.enter(join).joined
     if (this.stay?.join !== join) return
     const before = this.file.remembered
@@ -117,8 +119,22 @@ export class Room {
     else if (before !== undefined && !isSameRoom(decodeLink(before.link), join)) await this.file.save(undefined)
   }
 
+  /** FORK5. The join of a remembered link has begun without the options of `open`. */
+  private decideFork(stay: Stay, join: CoreJoin): void {
+    const { life } = this.host
+    const look = (): void => {
+      const isOver = this.stay !== stay || life.current.phase.type === 'member'
+      if (!isOver && !life.peer.isForked) return
+      this.waiting.delete(look)
+      if (!isOver) this.joinForked({ ...join, background: true }).catch(this.report)
+    }
+    this.waiting.add(look)
+    look()
+  }
+
   /** INVITE4 */
   private async joinAgain(stay: Stay, join: CoreJoin): Promise<void> {
+    if (join.onConflict !== 'fail') this.decideFork(stay, join)
     const isAwaited = join.background !== true
     const standing = this.standingIn(join.room)
     const isLooking = stay.join.background === true && standing !== 'member' && standing !== 'asked'
