@@ -30,7 +30,8 @@ export const areas = {
   rooms: 'room merge\\b share\\b sharing link\\b join',
   simulator: 'unit/simulation plans trace own-tests simulation/platform simulation/faults simulate workloads',
   spaces: 'spaces space-clients database-space groups commit\\b',
-  storage: 'storage store\\b opfs crash damage disk log- recover deleting databases checkpoints history past',
+  storage:
+    'failing-calls storage store\\b opfs crash damage disk log- recover deleting databases checkpoints history past',
   tabs: 'tab\\b tabs slots adopt reloads',
   threads: 'threads readers writers shared-reader shared-writer parallel-batch',
   timers: 'timers',

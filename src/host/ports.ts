@@ -11,7 +11,7 @@ import type { CellStats, RoomLimits } from './types.ts'
 
 /** The stores of a host. A name is `register`, `local`, or the id of a room. */
 export interface HostDisk {
-  /** Whether the directory is there. It creates nothing. */
+  /** Whether the directory is there. It creates nothing. @throws STORAGE_LOST */
   has(name: string): boolean
   /** Whether there is a directory of any room. */
   hasRooms(): boolean

@@ -65,7 +65,7 @@ export async function writeFile(file: string, write: Write): Promise<void> {
   let handle: FileHandle | undefined
   let part: string | undefined
   try {
-    const found = await stat(file).catch(() => undefined)
+    const found = await stat(file).catch(error => (error.code === 'ENOENT' ? undefined : Promise.reject(error)))
     if (found?.isDirectory()) throw usage(`${file} is a directory`)
     const target = found === undefined ? file : await realpath(file)
     // A device or a pipe cannot be replaced.

@@ -2,6 +2,8 @@
  * The directory of a user who may be a guest or a member. A guest leaves it alone, unless it keeps
  * drafts there. A member has an ordinary store in it, and the folder of a guest (`guest-store.ts`).
  */
+
+import { type HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import type { Copy, CopyHost } from '../../../src/guests/copy/copy.ts'
 import type { Device } from '../../../src/guests/copy/member-core.ts'
 import type { Core, DatabaseEvent } from '../../../src/index.ts'
@@ -26,10 +28,18 @@ export class NodeDevice implements Device {
   store: GuestStore | undefined
   seed = newSeed()
   private readonly options: NodeDeviceOptions
+  /** At the opening. An error: the directory is unusable, which concerns only a member. */
+  private readonly found: 'copy' | 'nothing' | HarmonyError
 
   private constructor(options: NodeDeviceOptions) {
     this.options = options
     this.onConflict = options.onConflict
+    try {
+      this.found = options.dir !== undefined && hasCopyNote(options.dir) ? 'copy' : 'nothing'
+    } catch (error) {
+      if (!isHarmonyError(error, 'VALIDATION')) throw error
+      this.found = error
+    }
   }
 
   /** @throws As `openGuestStore`. */
@@ -37,8 +47,8 @@ export class NodeDevice implements Device {
     const { dir, use, encrypt } = options
     const device = new NodeDevice(options)
     const keepsDrafts = use.dir !== undefined
-    if (dir !== undefined && hasCopyNote(dir)) await use.begin(dir)
-    if (dir !== undefined && (keepsDrafts || hasCopyNote(dir))) {
+    if (dir !== undefined && device.found === 'copy') await use.begin(dir)
+    if (dir !== undefined && (keepsDrafts || device.found === 'copy')) {
       device.store = await openGuestStore(dir, encrypt, device.seed)
       device.seed = device.store.seed
     }
@@ -46,11 +56,13 @@ export class NodeDevice implements Device {
   }
 
   async hasCopy(): Promise<boolean> {
-    return this.options.dir !== undefined && hasCopyNote(this.options.dir)
+    return this.found === 'copy'
   }
 
   async open(host: CopyHost): Promise<Copy> {
     const { dir, use, openCore, onEvent } = this.options
+    // A new visitor would take the copy from the stored one.
+    if (isHarmonyError(this.found)) throw this.found
     if (dir !== undefined) await use.begin(dir)
     const { Copy, isForApp } = await import('../../../src/guests/copy/copy.ts')
     return Copy.open(await openCore(event => void (isForApp(event) && onEvent?.(event))), host)

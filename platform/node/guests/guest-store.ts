@@ -11,7 +11,6 @@
  */
 
 import { createHash } from 'node:crypto'
-import { existsSync } from 'node:fs'
 import { open, readFile, rename } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { randomBytes } from '../../../src/base/random.ts'
@@ -23,7 +22,7 @@ import { HarmonyError } from '../../../src/index.ts'
 import type { Directory } from '../../../src/platform.ts'
 import { nextTurn, nodeClock, nodeRandom } from '../host.ts'
 import { openDirectory } from '../storage/directory.ts'
-import { systemCode, systemFiles } from '../storage/files.ts'
+import { exists, systemCode, systemFiles } from '../storage/files.ts'
 import { guestFolder } from '../storage/stored-database.ts'
 import { unusable } from '../storage/unusable.ts'
 
@@ -43,7 +42,15 @@ export interface GuestStore {
 export const newSeed = (): Uint8Array => randomBytes(nodeRandom, seedBytes)
 
 const copyNoteIn = (dir: string): string => resolve(dir, guestFolder, 'copy')
-export const hasCopyNote = (dir: string): boolean => existsSync(copyNoteIn(dir))
+
+/** @throws HarmonyError STORAGE_LOST; VALIDATION if this process cannot use the directory. */
+export function hasCopyNote(dir: string): boolean {
+  try {
+    return exists(copyNoteIn(dir))
+  } catch (cause) {
+    throw unusable(dir, cause)
+  }
+}
 
 /**
  * @param unused The seed of a folder that has none yet.

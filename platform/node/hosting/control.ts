@@ -18,6 +18,7 @@ import { attachControl, type ControlledPeer, controlPath } from '../control/serv
 import { collectionsOf } from '../guests/server.ts'
 import { listen, pathOf } from '../listener.ts'
 import { refuseUpgrade } from '../signaling/server.ts'
+import { storageError } from '../storage/files.ts'
 
 const operationsOf = (host: HostCore, stats: () => HostStats) => ({
   ...host.rooms,
@@ -53,7 +54,7 @@ export async function openControl(host: HostCore, dir: string, stats: () => Host
     return () => withdraw().then(close)
   } catch (error) {
     close()
-    throw error
+    throw storageError(error, `writing ${hostFile} in ${dir}`)
   }
 }
 

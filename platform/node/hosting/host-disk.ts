@@ -11,7 +11,7 @@ import { isHarmonyError } from '../../../src/base/errors.ts'
 import { isId128 } from '../../../src/base/ids.ts'
 import type { HostDisk } from '../../../src/host/ports.ts'
 import { openDirectory } from '../storage/directory.ts'
-import { storageError, systemFiles } from '../storage/files.ts'
+import { exists, storageError, systemFiles } from '../storage/files.ts'
 import { takeLock } from '../storage/lock.ts'
 import { namesIn } from '../storage/stored-database.ts'
 
@@ -23,7 +23,13 @@ export function hostDiskIn(dir: string): HostDisk {
   const pathOf = (name: string): string => (isId128(name) ? join(rooms, name.slice(0, 2), name) : join(dir, name))
   return {
     pathOf,
-    has: name => fs.existsSync(pathOf(name)),
+    has(name) {
+      try {
+        return exists(pathOf(name))
+      } catch (cause) {
+        throw storageError(cause, `looking for ${pathOf(name)}`)
+      }
+    },
     hasRooms: () => namesIn(rooms).some(folder => namesIn(join(rooms, folder)).some(isId128)),
     open: name =>
       new Promise((resolve, reject) =>

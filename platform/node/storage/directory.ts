@@ -22,7 +22,7 @@ import { dirname, join, resolve } from 'node:path'
 import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import { alreadyOpen, assertFileName, openWhenRemoved, wrongKind } from '../../../src/base/storage-errors.ts'
 import type { Completion, Directory, Done, LogFile, PageFile } from '../../../src/platform.ts'
-import { type Files, storageError, systemCode, systemFiles } from './files.ts'
+import { exists, type Files, storageError, systemCode, systemFiles } from './files.ts'
 import { type Lock, lockName, takeLock } from './lock.ts'
 import { openLogFile } from './log-file.ts'
 import { openPageFile } from './page-file.ts'
@@ -214,10 +214,6 @@ function checkMark(path: string): void {
   if (Number(version[1]) > format) {
     throw new HarmonyError('VERSION_MISMATCH', `${path} was written by a newer version of HarmonyDB: upgrade this one`)
   }
-}
-
-function exists(path: string): boolean {
-  return fs.existsSync(path)
 }
 
 class NodeDirectory implements Directory {

@@ -141,6 +141,16 @@ const denied: ReadonlySet<unknown> = new Set(['EACCES', 'EPERM', 'EROFS'])
 export const systemCode = (cause: unknown): unknown =>
   typeof cause === 'object' && cause !== null && 'code' in cause ? cause.code : undefined
 
+/** Unlike `fs.existsSync`, it takes no failure for absence. @throws The system's errors. */
+export function exists(path: string): boolean {
+  try {
+    return fs.statSync(path, { throwIfNoEntry: false }) !== undefined
+  } catch (cause) {
+    if (systemCode(cause) === 'ENOTDIR') return false
+    throw cause
+  }
+}
+
 /**
  * QUOTA if the device is full, otherwise STORAGE_LOST. `doing` completes the phrase "while …".
  * @throws AssertionError if that is the cause: a bug is not a failure of the file system.

@@ -23,7 +23,9 @@ export function deleteStored(dir: string, files: Files = systemFiles, retries = 
   }
 }
 
-/** Undefined: `dir` has no database, or this process may not read it. */
+const notReadable: ReadonlySet<unknown> = new Set(['EACCES', 'EPERM', 'ENOTDIR', 'ELOOP'])
+
+/** Undefined: `dir` has no database, or this process may not read it. @throws STORAGE_LOST */
 export function storedBytes(dir: string): number | undefined {
   try {
     // A guest's directory counts as part of the database around it.
@@ -34,8 +36,10 @@ export function storedBytes(dir: string): number | undefined {
       // An open database removes files at any time.
       .map(file => fs.statSync(file, { throwIfNoEntry: false })?.size ?? 0)
     return sizes.length === 0 ? undefined : sizes.reduce((sum, bytes) => sum + bytes)
-  } catch {
-    return undefined
+  } catch (error) {
+    const cause = isHarmonyError(error) ? error.cause : error
+    if (notReadable.has(systemCode(cause))) return undefined
+    throw storageError(cause, `measuring ${dir}`)
   }
 }
 
