@@ -30,7 +30,7 @@
  *       newcomers there, as it is itself.
  * ADOPT11 An empty peer founds no room while another slot is listed for it. It waits for the holder
  *       of that slot without a limit, and runs the replica once the slot is free. A store without
- *       an entry counts as listed until it was read.
+ *       an entry counts as listed until it was read. A failure of the storage ends no wait.
  * ADOPT12 The holder of shared tabs removes the other slots of its cluster from the room, one at a
  *       time. It deletes a store only under its lock, after a linearizable read in every group has
  *       shown that the removal is committed. It leaves the slots of other clusters untouched.
@@ -210,9 +210,8 @@ export class OtherSlots {
     this.cancelLook = this.clock.after(delayMs, () => {
       this.host.slots.list(this.host.summary().room?.normalize(), states => {
         if (this.list === 'closed' || look !== this.looks) return
-        // A host that cannot list its slots must not keep this peer from its room.
-        this.list = 'read'
         if (states.ok) this.merge(states.value)
+        else if (this.list === 'stale') this.reportWait(states.error)
         const nextMs = this.review()
         if (look === this.looks && (nextMs !== undefined || !states.ok)) this.lookAfter(nextMs ?? lookMs)
       })
@@ -220,6 +219,7 @@ export class OtherSlots {
   }
 
   private merge(states: readonly SlotState[]): void {
+    this.list = 'read'
     for (const slot of this.slots.values()) {
       if (slot.phase.is === 'held') slot.phase.leaveQueue()
       if (!isTaken(slot) && !states.some(state => state.slot === slot.index)) this.slots.delete(slot.index)
@@ -338,17 +338,24 @@ export class OtherSlots {
     const { index, entry, phase } = slot
     const isAwaited = own?.isEmpty === true && this.hasRoom(slot, own.join.room)
     if (isAwaited && phase.is === 'held') {
-      const { join, joinedMs } = own
-      if (join.bootstrap === true || this.clock.now() - joinedMs < warnAfterMs || this.reported.has(join)) return
-      this.reported.add(join)
-      const message = `the room "${join.room}" cannot be joined yet: another tab of this browser has its data, and does not answer; show that tab, or close it`
-      return this.host.onError(new HarmonyError('TIMEOUT', message))
+      const message = 'another tab of this browser has its data, and does not answer; show that tab, or close it'
+      return this.reportWait({ code: 'TIMEOUT', message })
     }
     const isOther = entry?.hasData === true && entry.cluster !== this.host.entry().cluster && !isAwaited
     if (this.host.mode !== 'sole' || !isOther || this.reported.has(index)) return
     this.reported.add(index)
     const message = `storage slot ${index} has other data, which a tab of its own has written. They are not part of this database, and stay as they are; open them with tabs: 'separate'`
     this.host.onEvent({ type: 'otherData', slot: index, message })
+  }
+
+  /** ADOPT11 */
+  private reportWait({ code, message }: Pick<HarmonyError, 'code' | 'message'>): void {
+    const own = this.host.own()
+    if (own?.isEmpty !== true) return
+    const { join, joinedMs } = own
+    if (join.bootstrap === true || this.clock.now() - joinedMs < warnAfterMs || this.reported.has(join)) return
+    this.reported.add(join)
+    this.host.onError(new HarmonyError(code, `the room "${join.room}" cannot be joined yet: ${message}`))
   }
 
   // Steps of one slot
@@ -369,10 +376,11 @@ export class OtherSlots {
       this.host.onEvent({ type: 'returned', id: replica.id, message: 'another process took the lock of its storage' })
     }
     this.host.slots.take(slot.index, { onWanted, onLost }, taken => {
-      if (!taken.ok || taken.value === undefined) return this.released(slot, taken.ok ? {} : this.failed())
+      if (!taken.ok || taken.value === undefined)
+        return this.released(slot, taken.ok ? {} : this.notOpened(slot, taken.error))
       const directory = taken.value
       this.host.open(slot.index, directory, store => {
-        if (!store.ok) directory.close(() => this.released(slot, this.failed()))
+        if (!store.ok) directory.close(() => this.released(slot, this.notOpened(slot, store.error)))
         else if (store.value === undefined) this.removeOrRelease(slot, opening, directory, this.failed())
         else this.opened(slot, opening, directory, store.value)
       })
@@ -428,6 +436,15 @@ export class OtherSlots {
       // A dismissed replica has had its grace period.
       this.released(slot, { voters, ...(departure === 'remove' && { sinceMs }), ...learned })
     })
+  }
+
+  /** ADOPT11: a store that the peer waits for is tried again after the grace period. */
+  private notOpened(slot: Slot, error: HarmonyError): Partial<Free> {
+    const own = this.host.own()
+    if (error.code !== 'STORAGE_LOST' || own?.isEmpty !== true || !this.hasRoom(slot, own.join.room))
+      return this.failed()
+    this.reportWait(error)
+    return {}
   }
 
   private failed(): Partial<Free> {

@@ -3,27 +3,32 @@
  *
  * COPY5  A store that has a copy joins no room and founds none. Its peers would get all its rows.
  */
-import { HarmonyError } from '../../base/errors.ts'
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { copyRow } from '../backup/rows.ts'
 import type { Data } from '../core.ts'
 import type { PackedEntries } from '../entries.ts'
 import { onlyOf, readDefaults } from '../reader.ts'
 
+/** Undefined: the store cannot be read. An error: the storage has failed, and may have a copy. */
+type Found = PackedEntries | HarmonyError | undefined
+
 export class CopyGuard {
   private readonly core: Pick<Data, 'peek' | 'getMany'>
   private readonly mayHaveCopy: () => boolean
   /** Present while the row is read from the disk. */
-  private reading: Promise<PackedEntries | undefined> | undefined
+  private reading: Promise<Found> | undefined
 
   constructor(core: Pick<Data, 'peek' | 'getMany'>, mayHaveCopy: () => boolean) {
     this.core = core
     this.mayHaveCopy = mayHaveCopy
   }
 
-  /** For a join. A store that cannot be read is let through, because a room may repair it. */
+  /** For a join. A damaged store is let through, because a room may repair it. */
   unlessCopy<T>(enter: () => Promise<T>): Promise<T> {
-    const decide = (row: PackedEntries | undefined): Promise<T> =>
-      row === undefined || onlyOf(row) === undefined ? enter() : Promise.reject(hasCopy())
+    const decide = (row: Found): Promise<T> => {
+      if (isHarmonyError(row)) return Promise.reject(row)
+      return row === undefined || onlyOf(row) === undefined ? enter() : Promise.reject(hasCopy())
+    }
     if (this.reading !== undefined) return this.reading.then(decide)
     if (!this.mayHaveCopy()) return enter()
     let row: PackedEntries | undefined
@@ -45,11 +50,11 @@ export class CopyGuard {
     return this.reading === undefined ? call() : this.reading.then(call)
   }
 
-  private async read(): Promise<PackedEntries | undefined> {
+  private async read(): Promise<Found> {
     try {
       return await this.core.getMany([copyRow], { ...readDefaults, consistency: 'local' })
-    } catch {
-      return undefined
+    } catch (error) {
+      return isHarmonyError(error, 'STORAGE_LOST') ? error : undefined
     }
   }
 }

@@ -279,6 +279,17 @@ describe('ADOPT11: an empty peer', () => {
     }
   })
 
+  it.each(['list', 'take'] as const)('waits while the browser fails to %s slots, and says so once', call => {
+    const { profile, tab } = two()
+    profile.failing = call
+    tab.sees(empty)
+    profile.pass(20_000)
+    expect([tab.others.isHeldNearby('r'), tab.did]).toEqual([true, ['STORAGE_LOST']])
+    profile.failing = undefined
+    profile.pass(4000)
+    expect(tab.others.adopted).toEqual(ids('2'))
+  })
+
   it('reports a silent holder once', () => {
     const { profile, tab } = two()
     profile.hold(2)

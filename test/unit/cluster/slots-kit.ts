@@ -37,6 +37,8 @@ export const stored = (name: string, voters = name, cluster = home): Stored => (
 export class Profile {
   nowMs = 0
   lists = 0
+  /** The call of the port that reports STORAGE_LOST. */
+  failing: 'list' | 'take' | undefined
   /** 'unusable': a store that cannot be opened. */
   readonly stores = new Map<number, Stored | 'unusable'>()
   readonly entries = new Map<number, SlotEntry>()
@@ -94,10 +96,12 @@ export class Profile {
   }
 
   slotsOf(own: number, name: string, later: (run: () => void) => void): Slots {
+    const lost = { ok: false, error: new HarmonyError('STORAGE_LOST', 'no answer') } as const
     return {
       own,
       list: (_room, done) => {
         this.lists++
+        if (this.failing === 'list') return done(lost)
         const others = [...this.stores.keys()].filter(slot => slot !== own)
         const value = others.map(slot => ({ slot, isFree: !this.holders.has(slot), entry: this.entries.get(slot) }))
         done({ ok: true, value })
@@ -108,6 +112,7 @@ export class Profile {
         return () => void this.queue.delete(waiter)
       },
       take: (slot, events, done) => {
+        if (this.failing === 'take') return done(lost)
         if (this.holders.has(slot)) return done({ ok: true, value: undefined })
         this.hold(slot, name, events)
         const close: Directory['close'] = closed => {
