@@ -5,7 +5,7 @@
  */
 export { type ErrorCode, errorCodes, HarmonyError, type Issue, isHarmonyError } from './base/errors.ts'
 export { generateSecret as secretFrom } from './base/secret.ts'
-export { readSlotEntry } from './cluster/adopted-replica.ts'
+export { readSlotEntry, readStoredPeer } from './cluster/adopted-replica.ts'
 export { anyOf } from './collections/any-of.ts'
 export { collection } from './collections/define.ts'
 export type * from './database/api/types.ts'

@@ -67,32 +67,33 @@ export function openLeftStore(directory: Directory, host: ReplicaHost, done: Com
 }
 
 function openIfStored(directory: Directory, options: HostOptions, done: Completion<Store | undefined>): void {
-  hasStore(directory, found => {
+  readStoredPeer(directory, found => {
     if (!found.ok) done(found)
-    else if (found.value) openStore(optionsFor(directory, options), done)
+    else if (found.value !== undefined) openStore(optionsFor(directory, options), done)
     else done({ ok: true, value: undefined })
   })
 }
 
-/** For a store without an entry. Undefined: it is empty, or does not open. */
+/** For a store without an entry. Undefined: it is empty. */
 export function readSlotEntry(
   directory: Directory,
   options: HostOptions,
-  done: (entry: SlotEntry | undefined) => void,
+  done: Completion<SlotEntry | undefined>,
 ): void {
   openIfStored(directory, options, store => {
-    if (!store.ok || store.value === undefined) return done(undefined)
+    if (!store.ok) return done(store)
+    if (store.value === undefined) return done({ ok: true, value: undefined })
     const entry = entryOfStore(store.value, 0)
-    closeFiles(store.value, () => done(entry))
+    closeFiles(store.value, () => done({ ok: true, value: entry }))
   })
 }
 
-/** Reads the superblock alone, because opening a store would create it. */
-function hasStore(directory: Directory, done: Completion<boolean>): void {
+/** Undefined: there is no store. Reads the superblock alone, because opening would create one. */
+export function readStoredPeer(directory: Directory, done: Completion<PeerId | undefined>): void {
   directory.list(names => {
     if (!names.ok) return done(names)
     const [{ pages: name }, older] = pairsIn(names.value)
-    if (!names.value.includes(name)) return done({ ok: true, value: false })
+    if (!names.value.includes(name)) return done({ ok: true, value: undefined })
     directory.openPages(name, pages => {
       if (!pages.ok) return done(pages)
       openSuperblock(pages.value, directory.encryption, opened => {
@@ -100,7 +101,7 @@ function hasStore(directory: Directory, done: Completion<boolean>): void {
           if (!opened.ok) return done(opened)
           const { current } = opened.value
           const hasLog = current !== undefined && (current.durableLsn !== 0 || current.root !== undefined)
-          done({ ok: true, value: hasLog || (current !== undefined && older !== undefined) })
+          done({ ok: true, value: hasLog || older !== undefined ? current?.peerId : undefined })
         })
       })
     })

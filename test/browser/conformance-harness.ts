@@ -1,8 +1,7 @@
 /** Runs the conformance suites on a browser's storage and clock, in a worker or on a page. */
 import { browserClock, browserRandom } from '../../platform/browser/worker/host.ts'
+import { browserSite } from '../../platform/browser/worker/storage/browser-site.ts'
 import { openDirectory } from '../../platform/browser/worker/storage/indexeddb/directory.ts'
-import { opfsDirectory } from '../../platform/browser/worker/storage/opfs/directory.ts'
-import { createdDirectory } from '../../platform/browser/worker/storage/store-place.ts'
 import type { Directory, Result } from '../../src/platform.ts'
 import { type ClockHarness, clockRules } from '../conformance/clock-suite.ts'
 import { directoryRules } from '../conformance/directory-suite.ts'
@@ -17,8 +16,8 @@ export type StorageKind = 'indexeddb' | 'opfs'
 
 export async function openStorage(name: string, kind: StorageKind = 'indexeddb'): Promise<Result<Directory>> {
   if (kind === 'indexeddb') return answer(waiting, 'open directory', done => openDirectory(name, done))
-  const path = name.split('/')
-  return { ok: true, value: opfsDirectory(await createdDirectory(path), path) }
+  const folder = await (await browserSite.opfs())!.create(name.split('/'))
+  return { ok: true, value: folder.open() }
 }
 
 const closing = (directory: Directory): Promise<void> => new Promise(done => directory.close(() => done()))

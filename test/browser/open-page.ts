@@ -128,7 +128,7 @@ export const kind = (at?: number) => database(at).status().storage.kind
 /** 1 means that the log was never truncated. */
 export const logBegins = (at?: number) => database(at).status().log.firstIndex
 export const checkpoints = (at?: number) => database(at).status().storage.checkpoints
-export const databaseNames = async () => (await indexedDB.databases()).map(({ name }) => name)
+export const databaseNames = async () => (await indexedDB.databases()).map(({ name }) => name).sort()
 
 /** Files in the origin private file system; empty if there is no such directory. */
 export async function filesAt(...path: string[]): Promise<string[]> {

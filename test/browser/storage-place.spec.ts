@@ -27,7 +27,7 @@ test('the default is OPFS, and a reloaded tab finds its data there', async ({ co
     expect(await call(page, 'filled')).toBe(300)
     await call(page, 'close')
   }
-  expect(await call(page, 'databaseNames')).toEqual(['harmonydb/shop/list'])
+  expect(await call(page, 'databaseNames')).toEqual(['harmonydb/shop/list', 'harmonydb/shop/opfs-0'])
 })
 
 test('a database moves between OPFS and IndexedDB complete, as the same peer', async ({ context }) => {
@@ -56,7 +56,7 @@ test('a database moves between OPFS and IndexedDB complete, as the same peer', a
   expect(await moves(page)).toEqual(['indexeddb to opfs', 'opfs to indexeddb', 'indexeddb to opfs'])
   // The next opening empties the previous place.
   await call(page, 'start', auto)
-  expect(await call(page, 'databaseNames')).toEqual(['harmonydb/shop/list'])
+  expect(await call(page, 'databaseNames')).toEqual(['harmonydb/shop/list', 'harmonydb/shop/opfs-0'])
 })
 
 for (const [from, to] of [
@@ -153,4 +153,48 @@ test('without synchronous access new data goes to IndexedDB, and a database in O
   await call(page, 'close', -1)
   expect(await call(page, 'startFailing', auto, 'page')).toMatch(/^VALIDATION: this database is stored in/)
   expect(await call(page, 'locksHeld')).toEqual([])
+})
+
+const refusing = (error: string): { patch: string } => ({
+  patch: `StorageManager.prototype.getDirectory = async () => { throw new DOMException('refused', '${error}') }`,
+})
+
+const deleteIndexedDb = (page: Page, name: string) =>
+  page.evaluate(
+    name => new Promise<void>(done => indexedDB.deleteDatabase(name).addEventListener('success', () => done())),
+    name,
+  )
+
+test('a private window of Firefox or Safari keeps its data in IndexedDB', async ({ context }) => {
+  const page = await tab(context)
+  const self = await call(page, 'start', auto, refusing('SecurityError'))
+  await call(page, 'close')
+  expect(await call(page, 'start', auto, refusing('UnknownError'))).toBe(self)
+  expect([await call(page, 'kind', -1), await call(page, 'errorCodes')]).toEqual(['indexeddb', []])
+})
+
+test('a browser that cannot list IndexedDB finds its store there', async ({ context }) => {
+  const page = await tab(context)
+  const unlisted = { patch: 'delete IDBFactory.prototype.databases' }
+  const self = await call(page, 'start', indexedDb, unlisted)
+  await call(page, 'close')
+  expect(await call(page, 'start', auto, unlisted)).toBe(self)
+})
+
+test('the stores of earlier releases survive an outage of OPFS, and so do writes during it', async ({ context }) => {
+  const page = await tab(context)
+  await call(page, 'start', auto)
+  await call(page, 'put', 'note', 'before')
+  await call(page, 'close')
+  // 0.3 has made no pointer, and 0.2 no list.
+  await deleteIndexedDb(page, 'harmonydb/shop/opfs-0')
+  expect(await call(page, 'startFailing', auto, refusing('UnknownError'))).toMatch(/^STORAGE_LOST/)
+  await deleteIndexedDb(page, 'harmonydb/shop/list')
+  await call(page, 'start', auto, refusing('UnknownError'))
+  await call(page, 'put', 'note', 'during', -1)
+  await call(page, 'close', -1)
+  for (const note of ['before', 'during']) {
+    await call(page, 'start', auto)
+    expect(await call(page, 'get', 'note', -1)).toBe(note)
+  }
 })

@@ -14,6 +14,8 @@ import { loadOnPage, startInWorker } from './start-core.ts'
 import { forOthers } from './waits.ts'
 
 export interface CopyStoreOptions extends SharedTabOptions {
+  /** The page must store nothing (DEL3). */
+  readonly storageFailure: HarmonyError | undefined
   /** Called when the store is on disk. */
   readonly onStored: () => void
 }
@@ -30,6 +32,7 @@ export async function openCopyStore(options: CopyStoreOptions, host: CopyHost): 
 }
 
 async function shared(options: CopyStoreOptions): Promise<Core> {
+  if (options.storageFailure !== undefined) throw options.storageFailure
   options.opening.step(forOthers)
   await shown()
   const tab = new SharedTab(options)

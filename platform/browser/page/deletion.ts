@@ -6,16 +6,28 @@
  *       to listen while it shares it. So each handle either hears of a deletion or opens after it.
  * DEL2  Before anything is removed, an empty IndexedDB database marks the deletion. An opening that
  *       finds this mark finishes the deletion first, so it never sees a part of the data.
+ * DEL3  A page that has failed to look for the mark stores nothing: it might be deleted later.
  */
+import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import { loadPart } from '../../../src/database/load-part.ts'
 import { deletionNames } from '../tabs/names.ts'
 import { removeNotes } from './device-note.ts'
+import { typed } from './host-checks.ts'
 import { forScripts, type Opening } from './opening.ts'
 import { pageLocks } from './page-locks.ts'
 import { forDeletion, ofCore } from './waits.ts'
 
-/** Resolves when the database may open. From then until the opening ends, a deletion calls back. */
-export async function hearOfDeletion(name: string, opening: Opening, onDeletion: () => void): Promise<void> {
+/**
+ * Resolves when the database may open. From then until the opening ends, a deletion calls back.
+ * @returns The error for a caller that needs storage (DEL3). A guest may need none.
+ */
+export async function hearOfDeletion(
+  name: string,
+  opening: Opening,
+  onDeletion: () => void,
+): Promise<HarmonyError | undefined> {
+  // Such a page has deleted nothing. If it needs these, a later step says so.
+  if (globalThis.navigator?.locks === undefined || !('indexedDB' in globalThis)) return undefined
   const names = deletionNames(name)
   const listen = (): void => {
     const channel = new BroadcastChannel(names.channel)
@@ -29,19 +41,24 @@ export async function hearOfDeletion(name: string, opening: Opening, onDeletion:
   const look = async (lock: Lock | null): Promise<'deleting' | 'unfinished' | 'clear'> => {
     if (lock === null) return 'deleting'
     opening.step(ofCore.indexeddb)
-    if ((await indexedDB.databases()).some(one => one.name === names.mark)) return 'unfinished'
+    if ((await indexedDB.databases?.())?.some(one => one.name === names.mark)) return 'unfinished'
     listen()
     return 'clear'
   }
   for (;;) {
     opening.step(ofCore.locks)
-    const found = await (async () => pageLocks().request(names.lock, { mode: 'shared', ifAvailable: true }, look))()
-      // This page has no locks or no IndexedDB. If it needs them, a later step says so.
-      .catch(() => 'clear')
-    if (found === 'clear') return
+    const request = async () => pageLocks().request(names.lock, { mode: 'shared', ifAvailable: true }, look)
+    const found = await request().catch(request).catch(lookupError)
+    if (found === 'clear') return undefined
+    if (isHarmonyError(found)) return found
     opening.step(forScripts)
     const { finishDeletion } = await loadPart(() => import('./stored-databases.ts'), 'finishDeletion')
     opening.step(forDeletion)
     await finishDeletion(name)
   }
+}
+
+export function lookupError(cause: Error): HarmonyError {
+  if (isHarmonyError(cause) || cause.name === 'SecurityError') return typed(cause)
+  return new HarmonyError('STORAGE_LOST', `looking for the stored database failed (${cause}); open it again`, { cause })
 }

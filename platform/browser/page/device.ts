@@ -7,6 +7,7 @@ import { loadPart } from '../../../src/database/load-part.ts'
 import type { Device } from '../../../src/guests/copy/member-core.ts'
 import { copyNoteName } from '../tabs/names.ts'
 import type { CopyStoreOptions } from './copy-store.ts'
+import { lookupError } from './deletion.ts'
 import { forHost } from './waits.ts'
 
 export function pageDevice(options: CopyStoreOptions, onConflict: GuestOptions['onConflict']): Device {
@@ -15,8 +16,12 @@ export function pageDevice(options: CopyStoreOptions, onConflict: GuestOptions['
   return {
     onConflict,
     async hasCopy() {
-      // A page without IndexedDB has stored nothing.
-      const stored = storage === 'memory' ? [] : await (async () => indexedDB.databases())().catch(() => [])
+      // A guest needs no storage. A member gets the failure when the host has admitted it.
+      if (storage === 'memory' || options.storageFailure !== undefined || navigator.locks === undefined) return false
+      const list = async () => (await globalThis.indexedDB?.databases?.()) ?? []
+      const stored = await list()
+        .catch(list)
+        .catch(cause => Promise.reject(lookupError(cause)))
       return stored.some(one => one.name === copyNoteName(name))
     },
     open: async host => (await load()).openCopyStore(options, host),

@@ -101,7 +101,8 @@ export async function openInPage<C extends CollectionDefinitions, M>(
       opening.step(forOthers)
       await shown()
       const profile = await profileId(opening)
-      if (storage !== 'memory') await hearOfDeletion(name, opening, () => endDeleted(call))
+      const failure = storage === 'memory' ? undefined : await hearOfDeletion(name, opening, () => endDeleted(call))
+      if (failure !== undefined) throw failure
       onDeletable()
       const mode = storage === 'memory' ? 'separate' : tabs
       const request = { ...requestOf(options, storage, mode), profile }
@@ -122,10 +123,11 @@ async function openGuest(
   const { options, opening, tell } = call
   const { name, mutators, offline, encryptionKey } = options
   opening.step(forScripts)
-  const [{ openPageGuest }] = await Promise.all([
+  const [{ openPageGuest }, storageFailure] = await Promise.all([
     loadPart(() => import('./guest.ts'), 'openPageGuest'),
-    hearOfDeletion(name, opening, () => endDeleted(call)).then(onDeletable),
+    hearOfDeletion(name, opening, () => endDeleted(call)).finally(onDeletable),
   ])
+  if (storageFailure !== undefined && mutators !== undefined) throw storageFailure
   opening.step(forHost)
   const storage = assertStorage(options.storage)
   const core = await openPageGuest(cluster, {
@@ -136,6 +138,7 @@ async function openGuest(
     tell,
     isClosing: () => call.opened?.db.ended() !== undefined,
     onDeleted: () => endDeleted(call),
+    storageFailure,
     onStored: () => askToPersist(options),
   })
   if (tell !== undefined) core.events(tell)

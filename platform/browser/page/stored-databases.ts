@@ -3,15 +3,23 @@
  * begins with `harmonydb/<name>/`: in IndexedDB, in local and session storage, and as a path in the
  * origin private file system. `deletion.ts` has the rules of deleting.
  */
-import { openDB } from 'idb'
 import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import type { DatabaseInfo, DeleteOptions, ListOptions } from '../../../src/database/api/types.ts'
 import { deleteOptions, listOptions } from '../../../src/database/options/open-options.ts'
 import { readMain } from '../tabs/list.ts'
 import { deletionNames, draftsLockName, holderLockName } from '../tabs/names.ts'
+import { browserSite } from '../worker/storage/browser-site.ts'
 import type { FileRecord } from '../worker/storage/indexeddb/connection.ts'
+import { databaseNames } from '../worker/storage/indexeddb/database-names.ts'
+import {
+  eraseDatabase,
+  expectedInOpfs,
+  reachableInventory,
+  storeNameOf,
+  unreachable,
+} from '../worker/storage/inventory.ts'
 import { directoryAt } from '../worker/storage/opfs/handles.ts'
-import { databaseNames, namesAt, opfsPathOf, removeDirectory } from '../worker/storage/store-place.ts'
+import type { Opfs } from '../worker/storage/site.ts'
 import { removeNotes } from './device-note.ts'
 import { assertNoServer, assertStorage } from './host-checks.ts'
 import { pageLocks } from './page-locks.ts'
@@ -51,21 +59,17 @@ async function asDeleter(name: string, work: () => Promise<void>): Promise<void>
 }
 
 async function erase(name: string): Promise<void> {
-  const { channel: channelName, mark } = deletionNames(name)
-  const channel = new BroadcastChannel(channelName)
+  // No tab leaves its room for a deletion that cannot begin.
+  await reachableInventory(browserSite, name)
+  const channel = new BroadcastChannel(deletionNames(name).channel)
   channel.postMessage('deleting')
   channel.close()
-  const prefix = `harmonydb/${name}/`
+  const site = { ...browserSite, deleteDatabase: (database: string) => removeIndexedDb(name, database) }
+  const removeAllNotes = (): void => {
+    for (const storage of ['localStorage', 'sessionStorage'] as const) removeNotes(name, storage)
+  }
   await withLocks(name, [holderLockName(name), draftsLockName(name)], async () =>
-    withLocks(name, await slotLocksOf(name), async () => {
-      ;(await openDB(mark)).close()
-      // The list first: without it, a tab that was frozen meanwhile opens nothing.
-      const others = (await databaseNames()).filter(one => one.startsWith(prefix) && one !== mark)
-      for (const one of new Set([`${prefix}list`, ...others])) await removeIndexedDb(name, one)
-      await removeDirectory(opfsPathOf(name))
-      for (const storage of ['localStorage', 'sessionStorage'] as const) removeNotes(name, storage)
-      await removeIndexedDb(name, mark)
-    }),
+    withLocks(name, await slotLocksOf(name), () => eraseDatabase(site, name, removeAllNotes)),
   )
 }
 
@@ -73,8 +77,8 @@ async function erase(name: string): Promise<void> {
 async function slotLocksOf(name: string): Promise<string[]> {
   const prefix = `harmonydb/${name}/`
   const { held = [] } = await pageLocks().query()
-  const inOpfs = (await namesAt(opfsPathOf(name))).map(slot => prefix + slot)
-  const names = new Set([...held.map(lock => lock.name ?? ''), ...(await databaseNames()), ...inOpfs])
+  const stores = (await reachableInventory(browserSite, name)).slots.map(slot => storeNameOf(name, slot))
+  const names = new Set([...held.map(lock => lock.name ?? ''), ...stores])
   return [...names].filter(one => one.startsWith(prefix) && /^\d+$/.test(one.slice(prefix.length)))
 }
 
@@ -131,8 +135,13 @@ export async function listStored(options?: ListOptions): Promise<DatabaseInfo[]>
   try {
     const stored = await databaseNames()
     const isKept = (name = ''): boolean => !stored.includes(deletionNames(name).mark)
-    const inIndexedDb = stored.filter(database => isKept(database.split('/')[1])).map(partInIndexedDb)
-    const parts = (await Promise.all([partsInOpfs(), ...inIndexedDb])).flat()
+    const live = stored.filter(database => database.startsWith('harmonydb/') && isKept(database.split('/')[1]))
+    const opfs = await browserSite.opfs()
+    if (opfs === undefined) {
+      for (const name of new Set(live.map(database => database.split('/')[1]!)))
+        if ((await expectedInOpfs(browserSite, name, live)).length > 0) throw unreachable(name)
+    }
+    const parts = (await Promise.all([opfs ? partsInOpfs(opfs) : [], ...live.map(partInIndexedDb)])).flat()
     const names = new Set(parts.map(({ name }) => name).filter(isKept))
     const described = [...names].sort().map(name => describe(name, parts))
     return (await Promise.all(described)).flat()
@@ -154,7 +163,8 @@ async function describe(name: string, all: readonly Part[]): Promise<DatabaseInf
     .map(([slot, bytes]) => (slot === undefined ? { name, bytes } : { name, bytes, slot }))
 }
 
-async function partsInOpfs(): Promise<Part[]> {
+async function partsInOpfs(opfs: Opfs): Promise<Part[]> {
+  const namesAt = async (path: readonly string[]) => (await opfs.find(path))?.names ?? []
   const parts: Part[] = []
   for (const folder of await namesAt(['harmonydb'])) {
     for (const slot of await namesAt(['harmonydb', folder])) {

@@ -12,8 +12,9 @@ import { HarmonyError } from '../../../src/base/errors.ts'
 import { isId128 } from '../../../src/base/ids.ts'
 import type { SlotEntry } from '../../../src/platform.ts'
 import { connecting } from '../worker/storage/indexeddb/connecting.ts'
+import { databaseNames } from '../worker/storage/indexeddb/database-names.ts'
+import { listNameOf } from '../worker/storage/inventory.ts'
 import { opfsError } from '../worker/storage/opfs/handles.ts'
-import { databaseNames } from '../worker/storage/store-place.ts'
 
 /** The slot that the shared tabs of a database use. */
 export interface Main {
@@ -23,8 +24,6 @@ export interface Main {
   /** How often the shared tabs have left a room. */
   readonly leaves: number
 }
-
-const listNameOf = (name: string): string => `harmonydb/${name}/list`
 
 /** By slot. @throws HarmonyError STORAGE_LOST, QUOTA */
 export async function readEntries(name: string): Promise<Map<number, SlotEntry>> {
@@ -39,7 +38,7 @@ export async function writeEntry(name: string, slot: number, entry: SlotEntry | 
 
 /** Creates nothing. @throws HarmonyError STORAGE_LOST, VERSION_MISMATCH */
 export async function readMain(name: string): Promise<Main | undefined> {
-  if ('databases' in indexedDB && !(await databaseNames()).includes(listNameOf(name))) return undefined
+  if (!(await databaseNames([listNameOf(name)])).includes(listNameOf(name))) return undefined
   const { result } = await inList(name, 'about', 'readonly', store => store.get('main'))
   const { slot, generation, leaves } = result ?? {}
   return isCount(slot) && typeof generation === 'string' && isCount(leaves) ? { slot, generation, leaves } : undefined
@@ -59,7 +58,7 @@ export async function saveLeaves(name: string, leaves: number): Promise<void> {
 /** The slot's outbox (`page/shared-outbox.ts`) has drafts. Only a tab of that slot sends them. */
 export async function hasDrafts(storeName: string): Promise<boolean> {
   const outbox = `${storeName}/outbox`
-  if (!(await databaseNames()).includes(outbox)) return false
+  if (!(await databaseNames([outbox])).includes(outbox)) return false
   const count = () => transact(indexedDB.open(outbox), 'drafts', 'readonly', store => store.count())
   return (await connecting(count)).result > 0
 }

@@ -1,8 +1,9 @@
 /** The `Slots` of a tab, made of the locks (`slots.ts`) and the list (`list.ts`). */
 import { HarmonyError } from '../../../src/base/errors.ts'
 import type { Completion, Directory, Result, SlotEntry, SlotEvents, SlotState, Slots } from '../../../src/platform.ts'
+import { browserSite } from '../worker/storage/browser-site.ts'
 import { opfsError } from '../worker/storage/opfs/handles.ts'
-import { opfsPathOf, removePlace } from '../worker/storage/store-place.ts'
+import { removePlace } from '../worker/storage/store-place.ts'
 import { hasDrafts, readEntries, writeEntry } from './list.ts'
 import { adoptSlot, type Slot, slotLocks, slotsWithStore } from './slots.ts'
 
@@ -122,8 +123,9 @@ export class TabSlots implements Slots {
       if (!files.ok || files.value.some(name => name.startsWith('merge-')))
         throw new HarmonyError('LOCKED', `slot ${index} may have data of its own from a merge`)
       if (await hasDrafts(slot.storeName)) throw new HarmonyError('LOCKED', `slot ${index} has drafts of its own`)
-      await removePlace(slot.storeName, [...opfsPathOf(this.name), String(index)])
+      // The entry first: without its store, it would stand for one in OPFS (PLACE2).
       await writeEntry(this.name, index, undefined)
+      await removePlace({ site: browserSite, name: this.name, slot: index })
     } finally {
       await this.release(slot)
     }

@@ -30,11 +30,12 @@
  * Caveats: a frozen tab keeps its lock. Without `indexedDB.databases` (old Firefox), TAB3 takes the
  * lowest free number.
  */
-import { HarmonyError } from '../../../src/base/errors.ts'
+import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import type { SlotEntry } from '../../../src/platform.ts'
 import { onPageCached } from '../../network/page-cached.ts'
 import { waitingFor } from '../worker/progress.ts'
-import { databaseNames, namesAt, opfsPathOf } from '../worker/storage/store-place.ts'
+import { browserSite } from '../worker/storage/browser-site.ts'
+import { inventoryOf, slotsMax, storeNameOf } from '../worker/storage/inventory.ts'
 import { type Main, readEntries, readMain, writeEntry, writeMain } from './list.ts'
 import { type HeldLock, holdLock, randomName } from './presence.ts'
 
@@ -45,7 +46,6 @@ const adopterWaitMs = 3000
 export const handBackMsMax = 10_000
 const askAgainMs = 200
 const blockedAfterMs = 1000
-const slotsMax = 256
 
 export interface Slot {
   readonly index: number
@@ -65,7 +65,6 @@ export type ReadStore = (slot: Slot) => Promise<SlotEntry | undefined>
 type SlotMessage = { readonly wanted: number } | { readonly closing: number } | { readonly taken: number }
 
 const channelNameOf = (name: string): string => `harmonydb:slots:${name}`
-export const storeNameOf = (name: string, index: number): string => `harmonydb/${name}/${index}`
 /** Held beside the slot's lock by a tab that has adopted it. */
 const adoptedNameOf = (name: string, index: number): string => `${storeNameOf(name, index)}/adopted`
 const markNameOf = (room: string): string => `harmonydb:has:${room}`
@@ -92,10 +91,7 @@ export async function slotLocks(name: string) {
 
 /** Lowest first. */
 export async function slotsWithStore(name: string): Promise<number[]> {
-  const prefix = storeNameOf(name, 0).slice(0, -1)
-  const stores = (await databaseNames()).flatMap(one => (one.startsWith(prefix) ? [one.slice(prefix.length)] : []))
-  const known = new Set([...stores, ...(await namesAt(opfsPathOf(name)))].map(Number))
-  return allSlots.filter(index => known.has(index))
+  return (await inventoryOf(browserSite, name)).slots.filter(index => index < slotsMax)
 }
 
 const allSlots = Array.from({ length: slotsMax }, (_, index) => index)
@@ -193,7 +189,12 @@ async function entriesOf(name: string, slots: readonly number[], read: ReadStore
   for (const index of slots) {
     const slot = read === undefined || entries.has(index) ? undefined : await adoptSlot(name, index, () => {})
     if (slot === undefined) continue
-    const entry = await read?.(slot).catch(() => undefined)
+    const entry = await read?.(slot).catch(error => {
+      if (!isHarmonyError(error, 'STORAGE_LOST')) return undefined
+      // This store may be the newest, and may open at the next attempt.
+      slot.release()
+      throw error
+    })
     if (entry !== undefined) {
       entries.set(index, entry)
       await waitingFor('indexeddb', writeEntry(name, index, entry)).catch(() => {})

@@ -14,6 +14,7 @@ import {
   openLocalCore,
   type RpcPort,
   readSlotEntry,
+  readStoredPeer,
   rendezvousOf,
   type SharedPool,
   storeFileKind,
@@ -38,7 +39,9 @@ import { checkServer } from './signaling/check.ts'
 import { createFoundingLock } from './signaling/founding-lock.ts'
 import { nostrBehind } from './signaling/nostr.ts'
 import { createWebSocketRendezvous } from './signaling/web-socket.ts'
-import { openPlace, opfsPathOf } from './storage/store-place.ts'
+import { browserSite } from './storage/browser-site.ts'
+import { asked, closing } from './storage/store-copy.ts'
+import { openPlace, type PlaceChoice } from './storage/store-place.ts'
 
 export interface BrowserRequest {
   readonly name: string
@@ -222,16 +225,20 @@ interface Opened {
 /** Opens the stores in the slots of a database. Closing a directory does not release its slot. */
 function slotStorage({ name, encryptionKey, cacheBytes = cacheBytesOf() }: BrowserRequest) {
   let master: ReturnType<typeof masterOf> | undefined
-  const open = async (slot: Slot, wish: Parameters<typeof openPlace>[2] = 'unmoved') => {
+  const open = async (slot: Slot, wish: PlaceChoice = 'unmoved') => {
     master ??= encryptionKey && masterOf(encryptionKey, crypto.subtle)
     const encryption = master && encryptionFrom(await master, browserRandom)
-    const place = await openPlace(slot.storeName, [...opfsPathOf(name), String(slot.index)], wish, storeFileKind)
-    return encryption ? { ...place, directory: encryptedDirectory(place.directory, encryption) } : place
+    const withKey = (directory: Directory) => (encryption ? encryptedDirectory(directory, encryption) : directory)
+    const place = await openPlace({ site: browserSite, name, slot: slot.index }, wish, {
+      kindOf: storeFileKind,
+      peerOf: directory => asked(done => readStoredPeer(withKey(directory), done)),
+    })
+    return { ...place, directory: withKey(place.directory) }
   }
   const read = async (slot: Slot): Promise<SlotEntry | undefined> => {
     const { directory } = await open(slot)
     const options = { platform: { clock: browserClock, random: browserRandom }, cacheBytes }
-    return new Promise(resolve => readSlotEntry(directory, options, entry => directory.close(() => resolve(entry))))
+    return closing(directory, () => asked(done => readSlotEntry(directory, options, done)))
   }
   return { open, read }
 }
@@ -245,13 +252,10 @@ async function openStorage(
   if (slot === undefined || wish === 'memory') {
     return { kind: 'memory', directory: releasing(createMemoryDirectory(), release), events: [] }
   }
-  const { kind, directory, movedFrom, notMoved } = await open(slot, wish).catch(error => {
+  const { kind, directory, events } = await open(slot, wish).catch(error => {
     release()
     throw error
   })
-  const events: DatabaseEvent[] = []
-  if (movedFrom !== undefined) events.push({ type: 'moved', from: movedFrom, to: kind })
-  if (notMoved !== undefined) events.push({ type: 'error', error: notMoved })
   const slots = new TabSlots(name, slot, async other => (await open(other)).directory)
   return { kind, directory: slots.releasing(slot, directory), events, slots }
 }

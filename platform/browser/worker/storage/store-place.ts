@@ -1,303 +1,313 @@
 /**
  * Decides where a slot's store is, and moves it: in the origin private file system (OPFS), which is
- * faster but needs a dedicated worker, or in IndexedDB.
+ * faster but needs a dedicated worker, or in IndexedDB. `inventory.ts` has PLACE1 and PLACE2.
  *
- * The rule: an OPFS directory with the file `complete` is the store. Without that file IndexedDB
- * is, if it has anything, and the directory is an unfinished copy.
+ * PLACE3  An OPFS directory is a store only with the file `complete`. Without it, the directory is
+ *       an unfinished or outdated copy. A store without files yields to one in IndexedDB.
  *
- *   to OPFS        copy, flush, write `complete`. IndexedDB's copy is deleted at the next opening.
- *   to IndexedDB   copy, wait for its transactions, remove `complete`. The directory is deleted at
- *                  the next opening.
+ *   to OPFS        copy, flush, write the source's fingerprint to `source`, write `complete`.
+ *   to IndexedDB   copy, wait for its transactions, remove `complete`.
  *
- * So a realm that dies at any point leaves one store and at most some garbage. `complete` without
- * the store's files means nothing: if IndexedDB has a store then, that one counts.
+ * The source is deleted at the next opening. A realm that dies at any point leaves a whole store.
+ *
+ * PLACE4  If both places have a store, that in IndexedDB is deleted only if a store in OPFS has
+ *       its fingerprint as `source`, or continues its logs. Otherwise one of the two moves to an
+ *       unused slot. Releases up to 0.3 made such a second store when OPFS failed.
+ * PLACE5  No peer is in two slots that tabs run, because it could vote twice. Of two stores of one
+ *       peer, that with the shorter log moves to a slot from `slotsMax` on.
  */
-import { assert } from '../../../../src/base/assert.ts'
-import { HarmonyError } from '../../../../src/base/errors.ts'
-import type { Completion, Directory, Done, LogFile, PageFile } from '../../../../src/platform.ts'
-import { waitingFor } from '../progress.ts'
-import { connecting } from './indexeddb/connecting.ts'
-import { openDirectory } from './indexeddb/directory.ts'
-import { type FoundDirectory, opfsDirectory } from './opfs/directory.ts'
+import { HarmonyError, isHarmonyError } from '../../../../src/base/errors.ts'
+import type { Directory } from '../../../../src/platform.ts'
 import {
-  directoryAt,
-  hasSyncAccess,
-  namesIn,
-  openHandle,
-  opfsError,
-  opfsWorks,
-  whenFree,
-  writeFully,
-} from './opfs/handles.ts'
+  expectedInOpfs,
+  listNameOf,
+  opfsPathOf,
+  pointerNameOf,
+  reachableInventory,
+  slotsMax,
+  storeNameOf,
+  unreachable,
+} from './inventory.ts'
+import type { Folder, Opfs, Path, Site, StoreFiles } from './site.ts'
+import { closing, copyStore, type FileKinds, isPrefix, type Summary, summaryOf } from './store-copy.ts'
 
 export type PlaceKind = 'opfs' | 'indexeddb'
 
-/** Maps a file's name to its kind; undefined if the store does not need it. */
-export type FileKinds = (name: string) => 'pages' | 'log' | undefined
+/** `unmoved`: a store stays where it is. */
+export type PlaceChoice = 'auto' | 'unmoved' | PlaceKind
+
+export interface SlotAddress {
+  readonly site: Site
+  /** Of the database. */
+  readonly name: string
+  /** The caller holds its lock. */
+  readonly slot: number
+}
+
+/** What only the core knows of a store's files. */
+export interface StoreFormat {
+  readonly kindOf: FileKinds
+  /** Undefined: the store has no identity yet. */
+  peerOf(directory: Directory): Promise<string | undefined>
+}
+
+export type PlaceEvent =
+  | { readonly type: 'moved'; readonly from: PlaceKind; readonly to: PlaceKind }
+  | { readonly type: 'repaired'; readonly message: string }
+  | { readonly type: 'error'; readonly error: HarmonyError }
 
 export interface StorePlace {
   readonly kind: PlaceKind
   readonly directory: Directory
-  /** The previous place, if the store was moved. */
-  readonly movedFrom: PlaceKind | undefined
-  /** Why the store could not be moved to the preferred place. */
-  readonly notMoved: HarmonyError | undefined
+  /** For the application. */
+  readonly events: readonly PlaceEvent[]
 }
 
+const sourceName = 'source'
 const completeName = 'complete'
-const copyBytes = 256 * 1024
-const syncEveryBytes = 8 * 1024 * 1024
+const completeText = 'HarmonyDB storage 1\n'
 
-/** The directory of a database's slots; each slot appends its number. */
-export const opfsPathOf = (name: string): readonly string[] => ['harmonydb', encodeURIComponent(name)]
+const pathOf = ({ name, slot }: SlotAddress): Path => [...opfsPathOf(name), String(slot)]
+const isMarked = (folder: Folder | undefined): boolean => folder?.names.includes(completeName) === true
+const isStore = (folder: Folder | undefined): boolean =>
+  isMarked(folder) && folder!.names.some(name => name !== completeName && name !== sourceName)
+
+interface Found {
+  /** Undefined: it is refused, and the slot is not known to be there. */
+  readonly opfs: Opfs | undefined
+  readonly folder: Folder | undefined
+  readonly stored: PlaceKind | 'both' | 'nowhere'
+  readonly hasPointer: boolean
+}
+
+async function find(address: SlotAddress): Promise<Found> {
+  const { site, name, slot } = address
+  const [store, pointer] = [storeNameOf(name, slot), pointerNameOf(name, slot)]
+  const [[opfs, folder], databases] = await Promise.all([
+    site.opfs().then(async opfs => [opfs, await opfs?.find(pathOf(address))] as const),
+    site.databaseNames([store, pointer, listNameOf(name)]),
+  ])
+  if (opfs === undefined && (await expectedInOpfs(site, name, databases)).includes(slot)) throw unreachable(name)
+  const found = { opfs, folder, hasPointer: databases.includes(pointer) }
+  if (databases.includes(store)) return { ...found, stored: isStore(folder) ? 'both' : 'indexeddb' }
+  return { ...found, stored: isMarked(folder) ? 'opfs' : 'nowhere' }
+}
 
 /**
- * @param storeName Name of the IndexedDB database.
- * @param path Path of the OPFS directory.
- * @param given The place that is wished for. `unmoved`: a store stays where it is.
  * @throws HarmonyError VALIDATION if this realm cannot use the requested place, or the one that has
  *   the data; CORRUPT, QUOTA, STORAGE_LOST…
  */
-export async function openPlace(
-  storeName: string,
-  path: readonly string[],
-  given: 'auto' | 'unmoved' | PlaceKind,
-  kindOf: FileKinds,
-): Promise<StorePlace> {
-  const [found, databases] = await Promise.all([findDirectory(path), databaseNames()])
-  const inIndexedDb = databases.includes(storeName)
-  const owner = ownerOf(found?.names ?? [], inIndexedDb)
-  const wish = given === 'unmoved' ? (owner ?? 'auto') : given
-  // A store that is there has passed the test with a real file.
-  const works = owner === 'opfs' ? hasSyncAccess() : wish !== 'indexeddb' && (await waitingFor('opfs', opfsWorks()))
-  if (wish === 'opfs' && !works) throw unusable('storage: "opfs" is not available here')
-  if (owner === 'opfs' && !works) throw unusable('this database is stored in the origin private file system')
-  const target: PlaceKind = wish === 'auto' ? (works ? 'opfs' : 'indexeddb') : wish
-  if (owner === undefined || owner === target) {
-    if (target === 'indexeddb') return fresh(await openInIndexedDb(storeName, path), target)
-    const directory = owner === undefined ? await completeDirectory(path) : found!
-    // An old copy, from before a move.
-    if (inIndexedDb) await deleteDatabase(storeName)
-    return fresh(opfsDirectory(directory, path), target)
+export async function openPlace(address: SlotAddress, choice: PlaceChoice, format: StoreFormat): Promise<StorePlace> {
+  const found = await find(address)
+  if (found.opfs !== undefined) return new Places(address, found.opfs, format).open(found, choice)
+  if (choice === 'opfs') throw unavailable()
+  const directory = await address.site.openDatabase(storeNameOf(address.name, address.slot))
+  return { kind: 'indexeddb', directory, events: [] }
+}
+
+/** Deletes a closed store. @throws HarmonyError STORAGE_LOST; LOCKED if the slot has a second. */
+export async function removePlace(address: SlotAddress): Promise<void> {
+  const { site, name, slot } = address
+  const { opfs, stored } = await find(address)
+  if (stored === 'both') throw new HarmonyError('LOCKED', `slot ${slot} has a second store`)
+  await site.deleteDatabase(storeNameOf(name, slot))
+  // The mark first, because the removal may be interrupted.
+  await opfs?.remove([...pathOf(address), completeName])
+  await opfs?.remove(pathOf(address))
+  await site.deleteDatabase(pointerNameOf(name, slot))
+}
+
+/** The two places of a slot during one opening. */
+class Places {
+  private readonly address: SlotAddress
+  private readonly site: Site
+  private readonly opfs: Opfs
+  private readonly format: StoreFormat
+  private readonly path: Path
+  private readonly storeName: string
+  private readonly pointerName: string
+  private readonly events: PlaceEvent[] = []
+
+  constructor(address: SlotAddress, opfs: Opfs, format: StoreFormat) {
+    this.address = address
+    this.site = address.site
+    this.opfs = opfs
+    this.format = format
+    this.path = pathOf(address)
+    this.storeName = storeNameOf(address.name, address.slot)
+    this.pointerName = pointerNameOf(address.name, address.slot)
   }
-  try {
-    await move(storeName, path, target, kindOf)
-  } catch (error) {
-    // The copy takes the space that the database needs. If it is marked as complete already, it
-    // would also pass for the store at the next opening.
-    if (target === 'opfs')
-      await removeDirectory(path).catch(async cause => {
-        if ((await namesAt(path)).includes(completeName)) throw cause
+
+  async open({ folder, stored, hasPointer }: Found, choice: PlaceChoice): Promise<StorePlace> {
+    const { site, opfs } = this
+    if (stored === 'opfs' || stored === 'both') {
+      // A store that is there has passed the test with a real file.
+      if (!opfs.hasSyncAccess)
+        throw choice === 'opfs' ? unavailable() : unusable('this database is stored in the origin private file system')
+      // An earlier release has made the store. It must open also if the quota is used up.
+      if (!hasPointer) await site.createEmptyDatabase(this.pointerName).catch(() => {})
+      if (stored === 'both') return this.openOneOfTwo(choice)
+      return choice === 'indexeddb' ? this.moveToIndexedDb() : this.opened('opfs', folder)
+    }
+    const wantsOpfs = choice !== 'indexeddb' && (choice !== 'unmoved' || stored === 'nowhere')
+    if (wantsOpfs && (await opfs.works())) return stored === 'nowhere' ? this.createInOpfs() : this.moveToOpfs(choice)
+    if (choice === 'opfs') throw unavailable()
+    if (folder !== undefined || hasPointer) await this.leaveOpfs()
+    return this.opened('indexeddb')
+  }
+
+  private async opened(kind: PlaceKind, folder?: Folder): Promise<StorePlace> {
+    return { kind, directory: folder?.open() ?? (await this.filesIn(kind)), events: this.events }
+  }
+
+  private async filesIn(kind: PlaceKind): Promise<StoreFiles> {
+    return kind === 'opfs' ? (await this.opfs.create(this.path)).open() : this.site.openDatabase(this.storeName)
+  }
+
+  private async using<T>(kind: PlaceKind, use: (files: StoreFiles) => Promise<T>): Promise<T> {
+    return closing(await this.filesIn(kind), use)
+  }
+
+  private summary(kind: PlaceKind): Promise<Summary> {
+    return this.using(kind, files => summaryOf(files, this.format.kindOf))
+  }
+
+  /** For a step without which the store can open. */
+  private report(error: unknown): void {
+    if (!isHarmonyError(error)) throw error
+    this.events.push({ type: 'error', error })
+  }
+
+  private async createInOpfs(): Promise<StorePlace> {
+    const folder = await this.enterOpfs()
+    // An empty store would hide one that the first list has missed.
+    if ((await this.site.databaseNames([this.storeName])).includes(this.storeName)) throw overlooked()
+    await folder.writeText(completeName, completeText)
+    return this.opened('opfs', folder)
+  }
+
+  private async moveToOpfs(choice: PlaceChoice): Promise<StorePlace> {
+    try {
+      await this.copyFrom(this, 'indexeddb')
+    } catch (error) {
+      // A copy that is marked would hide the next writes to IndexedDB.
+      if (choice !== 'auto' || isStore(await this.opfs.find(this.path))) throw error
+      this.report(error)
+      return this.opened('indexeddb')
+    }
+    this.events.push({ type: 'moved', from: 'indexeddb', to: 'opfs' })
+    return this.opened('opfs')
+  }
+
+  private async moveToIndexedDb(): Promise<StorePlace> {
+    // Without the pointer, an unfinished copy would pass for the store while OPFS is refused.
+    await this.site.createEmptyDatabase(this.pointerName)
+    if ((await this.site.databaseNames([this.storeName])).includes(this.storeName)) throw overlooked()
+    await this.using('opfs', from => this.using('indexeddb', to => copyStore(from, to, this.format.kindOf)))
+    await this.unmark()
+    await this.site.deleteDatabase(this.pointerName)
+    this.events.push({ type: 'moved', from: 'opfs', to: 'indexeddb' })
+    return this.opened('indexeddb')
+  }
+
+  /** Gives this slot a store in OPFS. */
+  private async copyFrom(source: Places, kind: PlaceKind): Promise<void> {
+    const { fingerprint } = await source.summary(kind)
+    const folder = await this.enterOpfs()
+    try {
+      await source.using(kind, from => closing(folder.open(), to => copyStore(from, to, this.format.kindOf)))
+      await folder.writeText(sourceName, fingerprint)
+      await folder.writeText(completeName, completeText)
+    } catch (error) {
+      // The copy takes the space that the database needs.
+      await this.unmark()
+        .then(() => this.leaveOpfs())
+        .catch(() => {})
+      throw error
+    }
+  }
+
+  private unmark(): Promise<void> {
+    return this.opfs.remove([...this.path, completeName])
+  }
+
+  /** PLACE1. Returns an empty directory. */
+  private async enterOpfs(): Promise<Folder> {
+    await this.removeCopy()
+    await this.site.createEmptyDatabase(this.pointerName)
+    const folder = await this.opfs.create(this.path)
+    if (folder.names.length > 0) throw overlooked()
+    return folder
+  }
+
+  private async leaveOpfs(): Promise<void> {
+    await this.removeCopy()
+    await this.site.deleteDatabase(this.pointerName)
+  }
+
+  /** PLACE3. It removes only what it has seen itself. */
+  private async removeCopy(): Promise<void> {
+    const folder = await this.opfs.find(this.path)
+    if (isStore(folder)) throw overlooked()
+    if (folder !== undefined) await this.opfs.remove(this.path)
+  }
+
+  /** PLACE4 */
+  private async openOneOfTwo(choice: PlaceChoice): Promise<StorePlace> {
+    let stays: PlaceKind = 'opfs'
+    try {
+      const second = await this.summary('indexeddb')
+      if (!(await this.isRedundant(second))) {
+        const { peerOf } = this.format
+        const isSamePeer = (await this.using('opfs', peerOf)) === (await this.using('indexeddb', peerOf))
+        if (isSamePeer && second.loggedBytes > (await this.summary('opfs')).loggedBytes) stays = 'indexeddb'
+        await this.copyToUnusedSlot(stays === 'opfs' ? 'indexeddb' : 'opfs', isSamePeer ? slotsMax : 0)
+      }
+    } catch (error) {
+      if (isHarmonyError(error, 'STORAGE_LOST')) throw error
+      // A full quota or a damaged second store would keep the database closed for good.
+      this.report(error)
+      return this.opened(stays)
+    }
+    await (stays === 'opfs' ? this.site.deleteDatabase(this.storeName) : this.unmark())
+    return this.open({ opfs: this.opfs, folder: undefined, stored: stays, hasPointer: true }, choice)
+  }
+
+  /** OPFS has every write of the store in IndexedDB. */
+  private async isRedundant({ fingerprint }: Summary): Promise<boolean> {
+    for (const slot of (await reachableInventory(this.site, this.address.name)).inOpfs) {
+      const folder = await this.opfs.find(pathOf({ ...this.address, slot }))
+      if (!isStore(folder) || !folder?.names.includes(sourceName)) continue
+      if ((await folder.readText(sourceName)) === fingerprint) return true
+    }
+    return this.using('indexeddb', part => this.using('opfs', whole => isPrefix(part, whole, this.format.kindOf)))
+  }
+
+  private async copyToUnusedSlot(kind: PlaceKind, lowest: number): Promise<void> {
+    const { site, name, slot: own } = this.address
+    // A lower slot would be the first choice of the next tab.
+    for (let slot = Math.max(lowest, own + 1); ; slot++) {
+      const address = { site, name, slot }
+      const isCopied = await site.ifFree(storeNameOf(name, slot), async () => {
+        if ((await find(address)).stored !== 'nowhere') return false
+        await new Places(address, this.opfs, this.format).copyFrom(this, kind)
+        return true
       })
-    if (wish !== 'auto') throw error
-    return { ...fresh(await open(storeName, path, owner), owner), notMoved: opfsError(error, 'moving the database') }
+      if (!isCopied) continue
+      const access = slot < slotsMax ? `which tabs: 'separate' opens beside this database` : 'which no tab opens'
+      const message = `"${name}" had a store in OPFS and another in IndexedDB. One may have data that this database lacks, and is kept in storage slot ${slot}, ${access}`
+      return void this.events.push({ type: 'repaired', message })
+    }
   }
-  return { ...fresh(await open(storeName, path, target), target), movedFrom: owner }
 }
 
-/** Deletes a closed store. IndexedDB comes first: an old copy there would become the store. */
-export async function removePlace(storeName: string, path: readonly string[]): Promise<void> {
-  await deleteDatabase(storeName)
-  await removeDirectory(path)
-}
+const overlooked = (): HarmonyError =>
+  new HarmonyError('STORAGE_LOST', 'the browser failed to find the stored database; open it again')
 
-const fresh = (directory: Directory, kind: PlaceKind): StorePlace => ({
-  kind,
-  directory,
-  movedFrom: undefined,
-  notMoved: undefined,
-})
+const unavailable = (): HarmonyError => unusable('storage: "opfs" is not available here')
 
 function unusable(what: string): HarmonyError {
   const remedy =
     'the origin private file system needs a dedicated worker, a secure context and a browser with synchronous file access; leave `worker` at "auto"'
   return new HarmonyError('VALIDATION', `${what}; ${remedy}`)
-}
-
-/** @param names Those in the store's OPFS directory. */
-function ownerOf(names: readonly string[], inIndexedDb: boolean): PlaceKind | undefined {
-  if (names.includes(completeName) && (names.length > 1 || !inIndexedDb)) return 'opfs'
-  return inIndexedDb ? 'indexeddb' : undefined
-}
-
-export async function databaseNames(): Promise<string[]> {
-  const databases = await waitingFor('indexeddb', indexedDB.databases?.() ?? Promise.resolve([]))
-  return databases.map(({ name = '' }) => name)
-}
-
-/** Names in a directory; empty if it does not exist or the browser has no OPFS. */
-export const namesAt = async (path: readonly string[]): Promise<readonly string[]> =>
-  (await findDirectory(path))?.names ?? []
-
-async function findDirectory(path: readonly string[]): Promise<FoundDirectory | undefined> {
-  let root: FileSystemDirectoryHandle
-  try {
-    root = await waitingFor('opfs', navigator.storage.getDirectory())
-  } catch {
-    return undefined // This realm has no OPFS.
-  }
-  try {
-    const handle = await directoryAt(path, false, root)
-    return handle && { handle, names: await namesIn(handle) }
-  } catch (cause) {
-    // No answer would mean that there is no store, and a new one would replace it.
-    throw opfsError(cause, 'looking for the stored database')
-  }
-}
-
-export async function createdDirectory(path: readonly string[]): Promise<FoundDirectory> {
-  try {
-    const handle = await directoryAt(path, true)
-    assert(handle !== undefined, 'the directory was created')
-    return { handle, names: await namesIn(handle) }
-  } catch (cause) {
-    throw opfsError(cause, `opening the directory ${path.join('/')}`)
-  }
-}
-
-/** The directory of a new store. One that the first look has missed is kept. */
-async function completeDirectory(path: readonly string[]): Promise<FoundDirectory> {
-  let directory = await createdDirectory(path)
-  if (directory.names.includes(completeName)) return directory
-  if (directory.names.length > 0) {
-    await removeDirectory(path)
-    directory = await createdDirectory(path)
-  }
-  await markComplete(directory.handle)
-  return directory
-}
-
-async function openInIndexedDb(storeName: string, path: readonly string[]): Promise<Directory> {
-  await removeUnfinished(path)
-  return open(storeName, path, 'indexeddb')
-}
-
-async function move(storeName: string, path: readonly string[], to: PlaceKind, kindOf: FileKinds): Promise<void> {
-  const from: PlaceKind = to === 'opfs' ? 'indexeddb' : 'opfs'
-  if (to === 'opfs') await removeDirectory(path)
-  else await deleteDatabase(storeName)
-  const source = await open(storeName, path, from)
-  try {
-    const target = await open(storeName, path, to)
-    try {
-      await copyStore(source, target, kindOf)
-    } finally {
-      await settled(done => target.close(done))
-    }
-  } finally {
-    await settled(done => source.close(done))
-  }
-  if (to === 'opfs') await markComplete((await createdDirectory(path)).handle)
-  else await (await directoryAt(path, false))?.removeEntry(completeName)
-}
-
-/** A directory whose new logs can start at any offset, because a copied log keeps its offsets. */
-interface Home extends Directory {
-  openLog(name: string, done: Completion<LogFile>, beginAt?: number): void
-}
-
-async function copyStore(from: Home, to: Home, kindOf: FileKinds): Promise<void> {
-  const names = await asked<readonly string[]>(done => from.list(done))
-  for (const name of names) {
-    const kind = kindOf(name)
-    if (kind === 'pages') await copyPages(name, from, to)
-    // A partly received snapshot is useless after reopening.
-    if (kind === 'log') await copyLog(name, from, to)
-  }
-}
-
-async function finish(source: LogFile | PageFile, target: LogFile | PageFile): Promise<void> {
-  await settled(done => target.sync(done))
-  await settled(done => target.close(done))
-  await settled(done => source.close(done))
-}
-
-async function copyPages(name: string, from: Home, to: Home): Promise<void> {
-  const source = await asked<PageFile>(done => from.openPages(name, done))
-  const target = await asked<PageFile>(done => to.openPages(name, done))
-  assert(source.sectorBytes === target.sectorBytes, 'both places have the same sector size')
-  for (let at = 0; at < source.bytes; at += copyBytes) {
-    const length = Math.min(copyBytes, source.bytes - at)
-    target.write(at, await asked<Uint8Array>(done => source.read(at, length, done)))
-    if ((at + length) % syncEveryBytes === 0) await settled(done => target.sync(done))
-  }
-  await finish(source, target)
-}
-
-async function copyLog(name: string, from: Home, to: Home): Promise<void> {
-  const source = await asked<LogFile>(done => from.openLog(name, done))
-  const target = await asked<LogFile>(done => to.openLog(name, done, source.start))
-  assert(target.start === source.start && target.end === source.start, 'a log is copied into an empty one')
-  for (let at = source.start, unsynced = 0; at < source.end; at += copyBytes) {
-    const length = Math.min(copyBytes, source.end - at)
-    target.append(await asked<Uint8Array>(done => source.read(at, length, done)))
-    unsynced += length
-    if (unsynced < syncEveryBytes) continue
-    await settled(done => target.sync(done))
-    unsynced = 0
-  }
-  await finish(source, target)
-}
-
-async function open(storeName: string, path: readonly string[], kind: PlaceKind): Promise<Home> {
-  if (kind === 'opfs') return opfsDirectory(await createdDirectory(path), path)
-  return asked(done => openDirectory(storeName, done))
-}
-
-async function markComplete(directory: FileSystemDirectoryHandle): Promise<void> {
-  try {
-    const handle = await openHandle(directory, completeName)
-    try {
-      writeFully(handle, new TextEncoder().encode('HarmonyDB storage 1\n'), 0)
-      handle.flush()
-    } finally {
-      handle.close()
-    }
-  } catch (cause) {
-    throw opfsError(cause, 'marking the storage as complete')
-  }
-}
-
-/** @throws HarmonyError STORAGE_LOST for a complete store, which an earlier look did not find. */
-async function removeUnfinished(path: readonly string[]): Promise<void> {
-  const names = await namesAt(path)
-  if (names.includes(completeName) && names.length > 1) {
-    throw new HarmonyError('STORAGE_LOST', 'the browser failed to find the stored database; open it again')
-  }
-  await removeDirectory(path)
-}
-
-export async function removeDirectory(path: readonly string[]): Promise<void> {
-  const name = path.at(-1)
-  if (name === undefined || (await namesAt(path.slice(0, -1))).includes(name) === false) return
-  try {
-    const [parent, directory] = [await directoryAt(path.slice(0, -1), false), await directoryAt(path, false)]
-    // The mark first, because the removal may be interrupted.
-    if ((await namesAt(path)).includes(completeName)) await whenFree(() => directory!.removeEntry(completeName))
-    if (parent !== undefined) await whenFree(() => parent.removeEntry(name, { recursive: true }))
-  } catch (cause) {
-    throw opfsError(cause, `removing the directory ${path.join('/')}`)
-  }
-}
-
-function deleteDatabase(storeName: string): Promise<void> {
-  const remove = () =>
-    new Promise<void>((resolve, reject) => {
-      const request = indexedDB.deleteDatabase(storeName)
-      request.onsuccess = () => resolve()
-      request.onerror = () => reject(opfsError(request.error, 'deleting the previous copy'))
-    })
-  return waitingFor('indexeddb', connecting(remove))
-}
-
-function asked<T>(ask: (done: Completion<T>) => void): Promise<T> {
-  return new Promise((resolve, reject) => {
-    ask(result => (result.ok ? resolve(result.value) : reject(result.error)))
-  })
-}
-
-function settled(ask: (done: Done) => void): Promise<void> {
-  return new Promise((resolve, reject) => {
-    ask(error => (error === undefined ? resolve() : reject(error)))
-  })
 }

@@ -4,6 +4,7 @@
  *   <name>.pages          a page file (`page-file.ts`)
  *   <log>.<number>.log    part of a log (`log-file.ts`)
  *   complete              marks the store; without it this is a copy (`store-place.ts`)
+ *   source                the fingerprint of the store from which it was copied
  *
  * The caller already holds the slot's Web Lock.
  */
@@ -49,7 +50,13 @@ function filesIn({ handle, names: atFirst }: FoundDirectory, path: string): Host
     },
     async openPages(name, onClosed) {
       if ((await filesOf(name)).some(parseLogName)) throw wrongKind(name, 'log')
-      return new OpfsPageFile(await openHandle(handle, pageFileName(name)), name, watch, onClosed)
+      const file = await openHandle(handle, pageFileName(name))
+      try {
+        return new OpfsPageFile(file, name, watch, onClosed)
+      } catch (error) {
+        file.close()
+        throw error
+      }
     },
     list: async () => new Set((known ?? (await namesIn(handle))).flatMap(one => ownerOf(one) ?? [])),
     async remove(name) {

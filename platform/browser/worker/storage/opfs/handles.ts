@@ -86,6 +86,12 @@ export function writeFully(handle: FileSystemSyncAccessHandle, bytes: Uint8Array
   throw new HarmonyError('QUOTA', 'the storage quota of this site is used up; free some space')
 }
 
+/** @throws The cause, unless it says that there is no such entry. */
+export function unlessMissing(cause: unknown): undefined {
+  if (cause instanceof DOMException && cause.name === 'NotFoundError') return undefined
+  throw cause
+}
+
 /** Returns undefined if the directory does not exist and `create` is false. @throws DOMException */
 export async function directoryAt(
   path: readonly string[],
@@ -97,8 +103,8 @@ export async function directoryAt(
     try {
       at = await waitingFor('opfs', at.getDirectoryHandle(name, { create }))
     } catch (cause) {
-      if (!create && cause instanceof DOMException && cause.name === 'NotFoundError') return undefined
-      throw cause
+      if (create) throw cause
+      return unlessMissing(cause)
     }
   }
   return at
@@ -122,18 +128,13 @@ export const hasSyncAccess = (): boolean =>
  * Tests access with a real file: some browsers define the functions but refuse them, or have an
  * older form that returns promises. A used-up quota does not mean that access is missing.
  */
-export async function opfsWorks(): Promise<boolean> {
-  try {
-    if (!hasSyncAccess()) return false
-    const root = await navigator.storage.getDirectory()
-    const name = `${probePrefix}${crypto.getRandomValues(new Uint32Array(2)).join('-')}`
-    const works = await canAccess(root, name).catch(isQuota)
-    // That a file cannot be removed says nothing about access.
-    await (works ? whenFree(() => root.removeEntry(name)) : removeProbes(root)).catch(() => {})
-    return works
-  } catch (cause) {
-    return isQuota(cause)
-  }
+export async function opfsWorks(root: FileSystemDirectoryHandle): Promise<boolean> {
+  if (!hasSyncAccess()) return false
+  const name = `${probePrefix}${crypto.getRandomValues(new Uint32Array(2)).join('-')}`
+  const works = await canAccess(root, name).catch(isQuota)
+  // That a file cannot be removed says nothing about access.
+  await (works ? whenFree(() => root.removeEntry(name)) : removeProbes(root)).catch(() => {})
+  return works
 }
 
 const probePrefix = 'harmonydb-probe-'

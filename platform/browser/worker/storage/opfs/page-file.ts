@@ -89,8 +89,9 @@ export class OpfsPageFile implements PageFile {
   rewrite(offset: number, length: number): void {
     assertExtent(this, offset, length)
     if (this.refusal() !== undefined) return
-    const end = Math.min(offset + length, this.handle.getSize())
-    this.changes.make('rewriting', () => rewriteBytes(this.handle, this.name, offset, end))
+    this.changes.make('rewriting', () => {
+      rewriteBytes(this.handle, this.name, offset, Math.min(offset + length, this.handle.getSize()))
+    })
   }
 
   close(done: Done): void {
