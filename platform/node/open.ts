@@ -64,6 +64,7 @@ import {
   spaceMethods,
   type TypeOfRules,
   whileMerging,
+  whileRestoring,
 } from '../../src/index.ts'
 import type { Connection, ConnectionEvents, Directory, Platform, Rendezvous, Transport } from '../../src/platform.ts'
 import type { RunnerOptions } from '../../src/timers/runner.ts'
@@ -134,6 +135,7 @@ async function openIn<C extends CollectionDefinitions, M>(
   try {
     // Before there are drafts: a peer that is alone would commit them, and could never join.
     if (cluster !== undefined) await joinOnOpen(core, cluster, mutators !== undefined)
+    await whileRestoring(db)
     if (mutators !== undefined) {
       const { openDrafts } = await import('../../src/drafts/open-drafts.ts')
       const { openFileOutbox } = await import('../../src/drafts/file-outbox.ts')

@@ -40,6 +40,7 @@ import {
   type OpenOptions,
   openLocalCore,
   openOptions,
+  whileRestoring,
 } from '../../src/index.ts'
 import type { Directory, Slots } from '../../src/platform.ts'
 import type { Aborter } from '../../src/timers/action.ts'
@@ -187,6 +188,7 @@ export class SimulatedPeer<C extends CollectionDefinitions = NoNames, M = NoName
     core.rejoin()
     const above = { collections: this.layer, live: createLivePage, merges: { onEvent }, random: platform.random }
     const db = createDatabase<C, M>(core, undefined, above)
+    if (core.mirror().cluster.merge !== undefined) await whileRestoring(db)
     if (mutators !== undefined) {
       const file = await openFileOutbox(directory, platform.random)
       const { encryption } = directory

@@ -24,6 +24,7 @@ import {
 import type { OwnKey, Platform } from '../platform.ts'
 import { Hub } from '../presence/hub.ts'
 import { BulkBacklog } from './bulk-backlog.ts'
+import { LeaderProbe } from './leader-probe.ts'
 import type { PeerEvent, PeerJoin, StartMesh } from './peer-types.ts'
 import { Troubles } from './troubles.ts'
 import { decodePeerMessage, encodePeerMessage, type PeerMessage, presenceType, type Wish } from './wire.ts'
@@ -59,6 +60,7 @@ export class Links {
   pace: Pace = 'busy'
   /** Of the latest room. */
   troubles = new Troubles()
+  readonly leaders: LeaderProbe
   private readonly host: LinksHost
   private readonly known = new Map<PeerId, Advert>()
   /** The last advert of each peer, also of those that are not linked any more. */
@@ -74,6 +76,7 @@ export class Links {
 
   constructor(host: LinksHost) {
     this.host = host
+    this.leaders = new LeaderProbe(host.platform.clock, this.known)
   }
 
   get open(): boolean {
@@ -110,6 +113,7 @@ export class Links {
   start(join: Pick<PeerJoin, 'room' | 'secret' | 'rendezvous' | 'isDirectOnly' | 'mesh'>, advert: Advert): void {
     const { platform, identity, onEvent } = this.host
     const { room, secret, rendezvous, isDirectOnly } = join
+    for (const [peer, { cluster }] of this.latest) if (cluster !== advert.cluster) this.latest.delete(peer)
     this.latest.set(identity.id, advert)
     const troubles = new Troubles()
     this.troubles = troubles
@@ -178,6 +182,19 @@ export class Links {
     const bytes = encodePeerMessage(this.host.cluster(), message)
     if (bytes.length > consensusBytesMax || isBulk(message)) return this.bulk.send(to, bytes)
     return this.mesh.send(to, 'consensus', bytes) !== 'unlinked'
+  }
+
+  probeLeaders(): void {
+    this.leaders.ask(this.host.cluster(), (to, bytes) => this.mesh?.send(to, 'consensus', bytes))
+  }
+
+  /**
+   * Another cluster with data is in the room, or was when its last link ended. A member that gives
+   * way says first that it is a newcomer.
+   */
+  get hasRival(): boolean {
+    const own = this.host.cluster()
+    return [...this.latest.values()].some(said => said.standing === 'member' && said.hasData && said.cluster !== own)
   }
 
   /** What a peer last said about itself; undefined if this one has never been linked to it. */
@@ -318,5 +335,6 @@ export class Links {
     const decoded = decodePeerMessage(bytes)
     if (!decoded.ok) return this.host.onEvent({ type: 'error', error: decoded.error })
     if (decoded.value.cluster === this.host.cluster()) this.host.onMessage(from, decoded.value.message)
+    else if (decoded.value.message.type === 'departed') this.leaders.answered(from, decoded.value.cluster)
   }
 }

@@ -12,6 +12,8 @@ export interface PeerHost {
   /** What clients were told by the peer that this one replaces. */
   readonly acknowledged: AcknowledgedCommits | undefined
   state(): State
+  /** See `View`. */
+  hasStagedData(): boolean
   /** Time has passed, or something in `view` has changed. */
   onView(): void
   /** A handshake with a peer of the room has failed. */

@@ -12,7 +12,7 @@ import type { Steward } from './voters/steward.ts'
 interface Seen
   extends Pick<
     View,
-    'cluster' | 'failure' | 'health' | 'isRestored' | 'isForked' | 'dissolvedInto' | 'hasFoundingLock'
+    'cluster' | 'failure' | 'health' | 'isRestored' | 'isForked' | 'hasStagedData' | 'dissolvedInto' | 'hasFoundingLock'
   > {
   readonly store: Store
   /** The Raft group of space 0. */
@@ -28,7 +28,7 @@ export function peerVitals(host: PeerHost, group: Group, own: Pick<Vitals, 'isRe
   return {
     ...own,
     seat,
-    hasData: () => group.hasData,
+    hasData: () => group.hasData || (host.hasStagedData() && seat().isSoleVoter),
     hasLeader: () => group.leader !== undefined,
     hasLeftHome: () => decodeHome(superblock.home).standing === 'left',
     isElecting: () => group.isElecting,
@@ -54,6 +54,7 @@ export function peerView(seen: Seen): View {
     isRestored: seen.isRestored,
     isForked: seen.isForked,
     hasData: group.hasData,
+    hasStagedData: seen.hasStagedData,
     // Files that have replaced damaged ones wait for data which this peer once had.
     isBlank: isEmpty && !store.isReplacement,
     isDissolved: replica?.isDissolved === true,
@@ -62,6 +63,10 @@ export function peerView(seen: Seen): View {
     linked: links.adverts,
     isReachable: links.reachable(),
     hasFoundingLock: seen.hasFoundingLock,
+    isLed: cluster => links.leaders.isLed(cluster),
+    get hasRival() {
+      return links.hasRival
+    },
     get isSeated() {
       return steward.isSettled(status)
     },

@@ -215,7 +215,7 @@ export class Peer {
     const { cluster, store, group, links, isRestored, isForked, dissolvedInto, end: failure } = this
     const { steward } = this.administration
     const hasFoundingLock = this.platform.foundingLock !== undefined
-    const parts = { store, group, links, steward, isHeldNearby }
+    const parts = { store, group, links, steward, isHeldNearby, hasStagedData: this.host.hasStagedData() }
     const facts = { cluster, failure, isRestored, isForked, dissolvedInto, hasFoundingLock }
     return peerView({ health: this.health(), ...facts, ...parts })
   }

@@ -43,8 +43,8 @@
  * version 1 know only that group.
  *
  * Senders repeat admit, depart, order, raise and lock until they take effect or are answered. A
- * message of another cluster than the receiver's is dropped. Decoding is total: it accepts any
- * bytes.
+ * message of another cluster than the receiver's is dropped, except for the answer to a probe
+ * (`leader-probe.ts`). Decoding is total: it accepts any bytes.
  */
 import { ByteReader, ByteWriter } from '../base/byte-codec.ts'
 import { HarmonyError } from '../base/errors.ts'

@@ -81,6 +81,9 @@ export function addRunner(db: object, runner: DatabaseRunner): void {
 /** For `open` of a member with a login: see `Merges.whileAdding`. */
 export const whileMerging = async (db: object): Promise<void> => (db as CoreDatabase).merges?.whileAdding()
 
+/** For `open` of a peer: see `Merges.whileRestoring`. */
+export const whileRestoring = async (db: object): Promise<void> => (db as CoreDatabase).merges?.whileRestoring()
+
 /** `CoreDatabase.closeDeleted`, for a database that runs its peer. */
 export const closeDeleted = (db: object, message: string): Promise<void> =>
   (db as CoreDatabase).closeDeleted(deletionError(message), { leave: true })

@@ -25,6 +25,7 @@ import { parseVersion } from '../shard/versioned.ts'
 import { AwaitedWrites } from './awaited-writes.ts'
 import { Feed } from './feed.ts'
 import { FunctionQuery } from './function-query.ts'
+import { MergeHold } from './merge-hold.ts'
 import { Retries } from './retries.ts'
 
 /** How long a result is kept without a listener. */
@@ -57,6 +58,7 @@ class Page implements LivePage {
   /** Writes that wait until they are shown. */
   private readonly writes: AwaitedWrites
   private readonly retries: Retries
+  private readonly hold: MergeHold
   private isWorking = false
   private isReading = false
   /** Results have gone, so the feed may watch more than needed. */
@@ -70,6 +72,7 @@ class Page implements LivePage {
   constructor(host: LiveHost) {
     this.host = host
     this.feed = new Feed(host.core)
+    this.hold = new MergeHold(host.core)
     this.writes = new AwaitedWrites(host.core.clock)
     this.retries = new Retries(host.core.clock, queries => this.readSoon(queries))
   }
@@ -103,7 +106,7 @@ class Page implements LivePage {
     untilMs: number,
   ): Promise<void> | undefined {
     const at = parseVersion(version) ?? 0
-    if (this.queries.size === 0 || at <= this.shown) return undefined
+    if (this.queries.size === 0 || at <= this.shown || this.hold.isActive) return undefined
     // While results are being read, it is not known yet what they depend on.
     const isKnown = written !== undefined && !this.isReading && this.due.size === 0
     if (isKnown && !written.ops.some(({ key }) => this.feed.ranges.has(key))) return undefined
@@ -184,6 +187,8 @@ class Page implements LivePage {
       if (!isHarmonyError(error, 'CLOSED')) throw error
       return this.end(error)
     }
+    if (this.hold.isActive) return this.outlastMerge(state)
+    this.hold.release()
     this.isReading = true
     try {
       const reading = new Set<LiveQuery>()
@@ -201,6 +206,16 @@ class Page implements LivePage {
       this.isReading = false
       core.release(state.name)
     }
+  }
+
+  private async outlastMerge(unused: CoreSnapshot): Promise<void> {
+    this.host.core.release(unused.name)
+    this.feed.close()
+    this.shown = 0
+    // The writes of the merge must not wait for results that wait for the merge.
+    this.writes.shown(Number.POSITIVE_INFINITY)
+    await this.hold.wait(() => this.host.ended() !== undefined)
+    this.renew()
   }
 
   private async read(state: CoreSnapshot, reading: Set<LiveQuery>): Promise<boolean> {

@@ -55,6 +55,12 @@ export class SharedRoom {
     if (!isSame(wish.join.room, join.room)) throw refusal(`is in the room ${JSON.stringify(wish.join.room)} already`)
     if (!isSame(wish.join.secret, join.secret)) throw refusal('is in this room with another secret')
     await wish.joined
+    // It may end a conflict in the room. Without one, the core refuses a second join.
+    if (wish.join !== join && join.onConflict !== 'fail') {
+      await this.core.join(join).catch(error => {
+        if (!isHarmonyError(error, 'VALIDATION') && !isHarmonyError(error, 'QUOTA')) throw error
+      })
+    }
     if (this.wish === wish && this.known === undefined) this.tell({ join: repeated(wish.join), leaves: this.leaves })
   }
 
@@ -116,7 +122,7 @@ export class SharedRoom {
 const repeated = (join: CoreJoin): CoreJoin => ({
   ...join,
   voters: undefined,
-  onConflict: 'fail',
+  onConflict: join.onConflict === 'merge' ? 'merge' : 'fail',
   bootstrap: join.bootstrap === false ? false : 'auto',
   background: true,
 })

@@ -26,7 +26,7 @@ import type {
 } from '../../../src/database/api/types.ts'
 import { outsideCore } from '../../../src/database/callbacks.ts'
 import type { Core, DatabaseCore } from '../../../src/database/core.ts'
-import { CoreDatabase, whileMerging } from '../../../src/database/core-database.ts'
+import { CoreDatabase, whileMerging, whileRestoring } from '../../../src/database/core-database.ts'
 import { shareDecodedBlobs } from '../../../src/database/encoding/blobs.ts'
 import { joinOnOpen, roomOfDrafts } from '../../../src/database/joins.ts'
 import type { LayersAbove } from '../../../src/database/layers-above.ts'
@@ -172,6 +172,7 @@ async function openShared(call: OpenCall, request: CoreRequest, cluster?: GivenJ
     // The join has time limits of its own, also for a holder that is silent.
     opening.step(forOthers)
     await join(call, tab.core, cluster)
+    await whileRestoring(db)
     await addDrafts(call, db, tab.core, cluster, slot, true)
     // Tabs that are not the holder know no order among themselves.
     const rank = 1 + 5 * Math.random()
@@ -217,6 +218,7 @@ async function openSeparate(call: OpenCall, given: CoreRequest, cluster?: GivenJ
     // A join may wait for another database of this page.
     if (cluster !== undefined) turn?.end()
     await join(call, core, cluster)
+    await whileRestoring(db)
     reports.stop()
     await addDrafts(call, db, core, cluster, slot, false)
     await addTimers(call, db, core, undefined)

@@ -24,6 +24,7 @@ import type { DepartureKind } from '../voters/departures.ts'
 import { encodeHome } from './home.ts'
 import {
   type CallId,
+  type Decision,
   type Effect,
   type Event,
   fullDiskIn,
@@ -46,6 +47,8 @@ export interface LifeOptions extends PeerOptions {
    * For `onConflict: 'merge'`: copies the data, and holds back writes until `done` has returned.
    */
   readonly putAside?: (done: Done) => void
+  /** See `View`. */
+  readonly hasStagedData?: () => boolean
   /** A new peer and a new store have replaced the old ones. */
   readonly onReplaced?: () => void
   /** A forked peer has given up its history for that of the room. */
@@ -101,6 +104,19 @@ export class Life {
    */
   join(options: PeerJoin, done: Done): void {
     this.send({ type: 'join', id: this.callOf(done), options })
+  }
+
+  /**
+   * ROOM15. Completes once this member has given up its data, or at once if it knows of no
+   * conflict. Errors: ROOM_CONFLICT, NO_QUORUM, ABORTED, CLOSED, and those of the storage.
+   */
+  resolve(onConflict: Decision, done: Done): void {
+    this.send({ type: 'resolve', id: this.callOf(done), onConflict })
+  }
+
+  /** Call it when the answer of `hasStagedData` is first known. */
+  refresh(): void {
+    this.send(tick)
   }
 
   /** Has this peer removed from its cluster. It waits a few seconds at most for the others. */
@@ -186,8 +202,9 @@ export class Life {
       case 'report':
         if (effect.as === 'paused') return options.onPaused?.(effect.error)
         options.onEvent({ type: 'error', error: effect.error })
-        if (effect.as === 'stopped') options.onStopped?.(effect.error)
-        return
+        if (effect.as !== 'stopped') return
+        this.tellWaiting(false)
+        return options.onStopped?.(effect.error)
       case 'openLinks':
         return peer.openLinks(effect.options, standingIn(this.state.phase)!)
       case 'closeLinks':
@@ -198,6 +215,8 @@ export class Life {
         return this.unlockFounding()
       case 'askAdmission':
         return peer.links.askAdmission(effect.wish)
+      case 'probeLeaders':
+        return peer.links.probeLeaders()
       case 'proposeDissolution':
         return peer.proposeDissolution(effect.into)
       case 'barrier':
@@ -341,6 +360,8 @@ export class Life {
       acknowledged,
       clientClock: this.clientClock,
       state: () => this.state,
+      // After damage, a part may be in the room already, and only the room knows which.
+      hasStagedData: () => !store.isReplacement && this.options.hasStagedData?.() === true,
       // Within the peer's constructor, the machine cannot look at it yet.
       onView: () =>
         this.running?.store === store ? this.send(tick) : this.options.platform.clock.soon(() => this.send(tick)),

@@ -51,6 +51,12 @@
  * FORK5  A forked peer (`cluster/ancestry.ts`) stays outside with its data, also after a restart,
  *       until `recover` or a join with `merge` or `discard-local`. Such a join replaces the wish.
  *       The option of a join that was complete before the fork decides nothing.
+ * ROOM13 A peer gives up user data only for a cluster whose leader has just answered it.
+ * ROOM14 If a merge loses the room before the peer is admitted, the peer becomes a cluster of its
+ *       own again. It gets its data back there (ASIDE6), and looks on.
+ * ROOM15 A member gives way to another cluster only if the application asks for it (`resolve`), and
+ *       no linked member works with it. It first declares itself a newcomer, to which no peer gives
+ *       way. So two clusters never give up their data for each other.
  * REACH1 A peer founds no room while it hears a member there, even one that it cannot link to. It
  *       also lets a newcomer with a lower id go first, so that two which cannot link do not both
  *       found the room. This holds neither for `bootstrap: true` nor for a peer with this room's
@@ -68,7 +74,17 @@ import { type Choice, choose, type Origin } from './choose.ts'
 import { isAtHome, isElsewhere, type KnownHome, type RoomHash, roomHash } from './home.ts'
 import * as messages from './messages.ts'
 import * as timing from './timing.ts'
-import { areMembers, type Failure, founderOf, isDeserted, kinOf, otherCluster, outranks, type View } from './view.ts'
+import {
+  areMembers,
+  type Failure,
+  founderOf,
+  isDeserted,
+  kinOf,
+  ledCluster,
+  otherCluster,
+  outranks,
+  type View,
+} from './view.ts'
 
 // State
 
@@ -101,7 +117,16 @@ interface RoomWish {
   readonly options: PeerJoin
 }
 
+export type Decision = Exclude<PeerJoin['onConflict'], 'fail'>
+
+interface Resolve {
+  readonly type: 'resolve'
+  readonly id: CallId
+  readonly onConflict: Decision
+}
+
 type Caller =
+  | Resolve
   | { readonly type: 'join' | 'close' | 'recover'; readonly id: CallId }
   | { readonly type: 'leave'; readonly id: CallId; readonly room: RoomHash | undefined }
 
@@ -181,7 +206,17 @@ interface Member extends Inside {
   readonly type: 'member'
 }
 
-type InRoom = Looking | Asking | CatchingUp | Member
+/** A member waits for a leader of the cluster to which it gives way (ROOM15). */
+interface Yielding {
+  readonly type: 'yielding'
+  /** Its wish takes effect when the data are dropped. */
+  readonly visit: Visit
+  readonly sinceMs: number
+  /** Where the peer goes on if it keeps its data. */
+  readonly otherwise: CatchingUp | Member
+}
+
+type InRoom = Looking | Asking | CatchingUp | Member | Yielding
 
 /** The peer answers local reads only. */
 interface Paused {
@@ -234,6 +269,7 @@ export type Phase =
 // Events and effects
 
 export type Call =
+  | Resolve
   | { readonly type: 'join'; readonly id: CallId; readonly options: PeerJoin }
   | { readonly type: 'leave' | 'recover'; readonly id: CallId }
   | { readonly type: 'close'; readonly id: CallId; readonly departure?: DepartureKind | undefined }
@@ -271,7 +307,16 @@ export type Effect =
    * `failRequests` fails the reads and writes of a peer that has left. `resume` ends a pause.
    * `abandon` closes the files without a write.
    */
-  | { readonly type: 'closeLinks' | 'unlockFounding' | 'barrier' | 'failRequests' | 'resume' | 'abandon' }
+  | {
+      readonly type:
+        | 'closeLinks'
+        | 'unlockFounding'
+        | 'probeLeaders'
+        | 'barrier'
+        | 'failRequests'
+        | 'resume'
+        | 'abandon'
+    }
 
 // The step
 
@@ -307,6 +352,7 @@ function handle(machine: Machine, event: Event): void {
     case 'leave':
     case 'close':
     case 'recover':
+    case 'resolve':
       return call(machine, event)
     case 'tick':
       return advance(machine)
@@ -351,6 +397,7 @@ function call(machine: Machine, event: Call): void {
   const refuse = (error: HarmonyError): void => void machine.effects.push({ type: 'answer', id, error })
   if (event.type === 'close') {
     answer(machine, 'join', messages.closedWhileJoining())
+    answer(machine, 'resolve', messages.closedWhileJoining())
     if (wish.type !== 'closed') machine.wish = { type: 'closed', departure: event.departure }
   } else if (wish.type === 'closed') {
     return refuse(messages.closed())
@@ -363,7 +410,12 @@ function call(machine: Machine, event: Call): void {
     if (wish.type === 'room' && (!isForked || isWaiting(machine, 'join')))
       return refuse(messages.inRoomAlready(wish.options.room))
     machine.wish = { type: 'room', id, room: roomHash(event.options.room), options: event.options }
+  } else if (event.type === 'resolve') {
+    if (wish.type !== 'room') return refuse(messages.leftWhileJoining())
+    machine.callers = [...machine.callers, event]
+    return
   } else if (event.type === 'leave') {
+    answer(machine, 'resolve', messages.leftWhileJoining())
     answer(machine, 'join', messages.leftWhileJoining())
     machine.wish = { type: 'left', room: wish.type === 'none' ? undefined : wish.room }
     machine.callers = [...machine.callers, { type: 'leave', id, room: machine.wish.room }]
@@ -384,6 +436,7 @@ function advance(machine: Machine): void {
     // No peer runs that could record a leave.
     const why = phase.type === 'stopped' ? phase.why : phase.full.why
     answer(machine, 'leave', why)
+    answer(machine, 'resolve', why)
     if (phase.type === 'stopped' && phase.isLost) answer(machine, 'recover', why)
     if (wish.type === 'closed') close(machine)
     else if (isWaiting(machine, 'recover')) recover(machine)
@@ -399,7 +452,10 @@ function advance(machine: Machine): void {
   // The join was refused.
   if (wish.type !== 'room' || wish.id !== phase.visit.wish.id) return goOutside(machine)
   if (mayAnswerEarly(machine, phase.visit)) answer(machine, 'join', undefined)
-  if (phase.type === 'looking') advanceLooking(machine, phase)
+  if (phase.type === 'yielding') return advanceYielding(machine, phase)
+  const resolving = machine.callers.find(caller => caller.type === 'resolve')
+  if (resolving !== undefined) resolve(machine, phase, resolving.onConflict)
+  else if (phase.type === 'looking') advanceLooking(machine, phase)
   else if (phase.type === 'asking') advanceAsking(machine, phase)
   else advanceInRoom(machine, phase)
 }
@@ -428,8 +484,9 @@ function finish(machine: Machine, job: Job, error: HarmonyError | undefined): vo
       const isWanted = view.failure === undefined && wish.type === 'room' && wish.id === visit.wish.id
       // A peer that was admitted meanwhile shares the data, and may have written more.
       if (!isWanted || (visit.origin === 'alone' && view.seat.hasOtherMembers)) return go(machine, job.from)
+      if (error !== undefined && job.from.type === 'yielding') return keepData(machine, job.from, error)
       if (error !== undefined) return reportObstacle(machine, job.from, 'not saved', error, true)
-      return dropData(machine, visit, job.into)
+      return dropData(machine, job.from, job.into)
     }
     case 'replacing':
       if (job.what === 'history') return go(machine, job.next)
@@ -466,6 +523,8 @@ function finish(machine: Machine, job: Job, error: HarmonyError | undefined): vo
 /** No links are open, and the disk takes writes. */
 function advanceOutside(machine: Machine): void {
   const { wish, view } = machine
+  // A blank peer is about to ask for admission, or else is stranded.
+  if (isHalfway(view) && !view.isBlank && wish.type !== 'closed') return takeDataBack(machine)
   const leaving = machine.callers.find(caller => caller.type === 'leave') ?? (wish.type === 'left' ? wish : undefined)
   if (leaving !== undefined) {
     if (recordLeave(machine, leaving.room, outside)) return
@@ -477,6 +536,24 @@ function advanceOutside(machine: Machine): void {
   if (wish.type === 'closed') close(machine)
   else if (wish.type === 'room' && view.isRestored) enter(machine, wish)
 }
+
+/** The peer has dropped its data for a merge, and does not have those of the room yet. */
+const isHalfway = ({ hasStagedData, seat, home }: View): boolean =>
+  hasStagedData && !seat.inConfiguration && home.standing === 'asked'
+
+/** ROOM14. A peer whose log lacks its own admission was never promoted, so no vote is lost. */
+function takeDataBack(machine: Machine): void {
+  const { wish } = machine
+  // The room is known to exist.
+  if (wish.type === 'room') machine.wish = withOptions(wish, { bootstrap: false })
+  if (isStranded(machine)) goOutside(machine)
+  else giveUpData(machine, undefined)
+}
+
+const withOptions = (wish: RoomWish, options: Partial<PeerJoin>): RoomWish => ({
+  ...wish,
+  options: { ...wish.options, ...options },
+})
 
 /** Starts to record that the peer has left `room`. False if it is no member there. */
 function recordLeave(machine: Machine, wished: RoomHash | undefined, next: Outside | Paused): boolean {
@@ -501,6 +578,7 @@ function goOutside(machine: Machine): void {
 
 function advancePaused(machine: Machine, phase: Paused): void {
   answer(machine, 'recover', phase.full.why)
+  answer(machine, 'resolve', phase.full.why)
   for (const caller of machine.callers) {
     if (caller.type !== 'leave') continue
     if (recordLeave(machine, caller.room, phase)) return
@@ -524,6 +602,7 @@ function recover(machine: Machine): void {
     return answer(machine, 'recover', messages.nothingToRecover())
   const why = messages.recovering()
   refuseJoin(machine, why)
+  answer(machine, 'resolve', why)
   machine.effects.push({ type: 'stop', why })
   go(machine, { type: 'recovering', caller: caller.id })
 }
@@ -568,10 +647,14 @@ const failedAgain = ({ why, failures }: FullDisk): FullDisk => ({ why, failures:
 
 // Into a room
 
-function enter(machine: Machine, wish: RoomWish): void {
+function enter(machine: Machine, given: RoomWish): void {
   const { view, now } = machine
+  // The peer gets its data back while it looks, and they must not keep it out then.
+  const resumesMerge = view.hasStagedData && !view.hasData && given.options.onConflict === 'fail'
+  const wish = resumesMerge ? withOptions(given, { onConflict: 'merge' }) : given
   const { options, room } = wish
   const origin = originOf(view, room)
+  if (origin === 'forked') answer(machine, 'resolve', messages.forked())
   if (origin === 'forked' && options.onConflict === 'fail')
     return options.background === true ? answer(machine, 'join', undefined) : refuseJoin(machine, messages.forked())
   // ROOM12
@@ -593,7 +676,11 @@ function enter(machine: Machine, wish: RoomWish): void {
   if (origin === 'member') return go(machine, catchingUp(machine, visit))
   const lock =
     origin === 'alone' && mayFound(visit) === 'auto' && view.hasFoundingLock ? lockFounding(machine, visit) : undefined
-  go(machine, { type: 'looking', visit, sinceMs: now, reachableSinceMs: undefined, lock, founder: undefined })
+  go(machine, looking(machine, visit, lock))
+}
+
+function looking({ now }: Machine, visit: Visit, lock: Looking['lock']): Looking {
+  return { type: 'looking', visit, sinceMs: now, reachableSinceMs: undefined, lock, founder: undefined }
 }
 
 function originOf(
@@ -670,10 +757,25 @@ function advanceLooking(machine: Machine, earlier: Looking): void {
   if (!hasWaited(machine, phase, verdict === 'found' ? 'limit' : wait)) return
   if (verdict === 'enter') return takeSeat(machine, visit)
   if (other === undefined) return reportNobody(machine, phase, origin, members)
-  if (verdict === 'ask') return yieldTo(machine, { ...phase, lock: undefined }, other.cluster)
+  if (verdict === 'ask') return awaitLeader(machine, phase, other.cluster)
   // A peer whose cluster may still come to this room waits for it, unless a caller waits.
   const isFinal = isWaiting(machine, 'join') || origin === 'alone' || origin === 'leftAnother'
   reportObstacle(machine, phase, other.cluster, messages.conflict(origin, options.room, other.cluster), isFinal)
+}
+
+/** ROOM13 */
+function awaitLeader(machine: Machine, phase: Looking, best: ClusterId): void {
+  const { view, now } = machine
+  // ROOM6: it has admitted a peer since it entered.
+  if (phase.visit.origin === 'alone' && view.seat.hasOtherMembers) return takeSeat(machine, phase.visit)
+  const waitedMs = now - phase.sinceMs
+  const isReady = !(view.hasData || view.hasStagedData) || view.isLed(best)
+  // ROOM11
+  const into = isReady ? best : waitedMs > timing.leaderMsMax ? ledCluster(view)?.cluster : undefined
+  if (into !== undefined) return yieldTo(machine, { ...phase, lock: undefined }, into)
+  machine.effects.push({ type: 'probeLeaders' })
+  if (isWaiting(machine, 'join') && waitedMs > timing.admissionMsMax)
+    reportObstacle(machine, phase, 'not admitted', messages.notAdmitted(), true)
 }
 
 function hasWaited(machine: Machine, phase: Looking, wait: Choice['wait']): boolean {
@@ -750,13 +852,15 @@ function takeSeat(machine: Machine, visit: Visit): void {
 /** The peer gives up its data for those of another cluster. For a merge, it saves them first. */
 function yieldTo(machine: Machine, from: InRoom, into: ClusterId): void {
   const merges = from.visit.wish.options.onConflict === 'merge' && machine.view.hasData && machine.role === 'own'
-  if (merges) go(machine, { type: 'saving', from, into })
-  else dropData(machine, from.visit, into)
+  if (merges || machine.view.hasStagedData) go(machine, { type: 'saving', from, into })
+  else dropData(machine, from, into)
 }
 
 /** LIFE6 */
-const dropData = (machine: Machine, visit: Visit, into: ClusterId): void =>
-  visit.origin === 'alone' ? switchCluster(machine, visit, into) : giveUpData(machine, into)
+function dropData(machine: Machine, { type, visit }: InRoom, into: ClusterId): void {
+  if (type === 'yielding') machine.wish = visit.wish
+  return visit.origin === 'alone' ? switchCluster(machine, visit, into) : giveUpData(machine, into)
+}
 
 /**
  * Drops a history that has no user data, or that no other peer shares, and turns to another
@@ -814,6 +918,8 @@ function awaitData(machine: Machine, phase: Asking | CatchingUp): void {
   const transfer =
     view.received === phase.transfer.received ? phase.transfer : { received: view.received, sinceMs: now }
   machine.phase = { ...phase, transfer }
+  const patienceMs = view.isBlank ? timing.leaderMsMax : timing.waitMs.patience
+  if (isHalfway(view) && !view.seat.hasLeader && now - transfer.sinceMs > patienceMs) return takeDataBack(machine)
   if (isWaiting(machine, 'join') && now - transfer.sinceMs > timing.admissionMsMax)
     reportObstacle(machine, phase, 'not admitted', messages.notAdmitted(), true)
 }
@@ -851,7 +957,8 @@ function advanceInRoom(machine: Machine, earlier: CatchingUp | Member): void {
     const stays = isOwner || view.seat.hasOtherMembers || visit.origin === 'member'
     const isFinal = !stays && phase.type === 'catchingUp'
     // The other cluster was still empty, or out of sight, when this peer entered.
-    if (isFinal && visit.origin === 'alone' && onConflict !== 'fail') return yieldTo(machine, phase, other.cluster)
+    if (isFinal && visit.origin === 'alone' && onConflict !== 'fail')
+      return go(machine, looking(machine, visit, undefined))
     return reportObstacle(machine, phase, other.cluster, messages.twoDatabases(room, other.cluster, stays), isFinal)
   }
   // LIFE5
@@ -890,6 +997,37 @@ function onRead(machine: Machine, phase: CatchingUp, isDone: boolean): void {
   machine.effects.push({ type: 'setVoting', voting })
   // After a restart, the peer joins the room with the rule that it has by then.
   machine.wish = { ...wish, options: { ...wish.options, voting: undefined } }
+}
+
+// Giving way as a member (ROOM15)
+
+function resolve(machine: Machine, phase: Exclude<InRoom, Yielding>, onConflict: Decision): void {
+  const { view, now } = machine
+  if (phase.type === 'looking' || phase.type === 'asking' || !view.hasData || !view.hasRival)
+    return answer(machine, 'resolve', undefined)
+  if (areMembers(kinOf(view)) && view.seat.hasLeader) return answer(machine, 'resolve', messages.kinNeedsPeer())
+  const wish = withOptions(phase.visit.wish, { onConflict, bootstrap: false, voting: undefined })
+  const visit: Visit = { ...phase.visit, wish, origin: 'member', isSeeking: false }
+  const otherwise = phase.type === 'member' ? phase : catchingUp(machine, phase.visit)
+  go(machine, { type: 'yielding', visit, sinceMs: now, otherwise })
+}
+
+function advanceYielding(machine: Machine, phase: Yielding): void {
+  const { view, now } = machine
+  const other = ledCluster(view)
+  if (other !== undefined) return yieldTo(machine, phase, other.cluster)
+  // Of two clusters that would give way, the one with the lower id stays.
+  const isComing = ({ standing, cluster, hasData }: Advert): boolean =>
+    standing === 'newcomer' &&
+    (cluster === view.cluster ? !hasData : cluster > view.cluster && phase.visit.reported.includes(cluster))
+  if ([...view.linked.values()].some(isComing)) return keepData(machine, phase, messages.rivalGivesWay())
+  if (now - phase.sinceMs > timing.leaderMsMax) return keepData(machine, phase, messages.noRivalLeader())
+  machine.effects.push({ type: 'probeLeaders' })
+}
+
+function keepData(machine: Machine, { otherwise }: Yielding, why: HarmonyError): void {
+  answer(machine, 'resolve', why)
+  go(machine, otherwise)
 }
 
 // Moves
@@ -933,6 +1071,7 @@ function refuseJoin(machine: Machine, error: HarmonyError): void {
 function giveUpRoom(machine: Machine, error: HarmonyError): void {
   const { home } = machine.view
   answer(machine, 'join', error)
+  answer(machine, 'resolve', error)
   // A leave before this join stands, whether or not it is on disk yet (LIFE8).
   const left = machine.callers.find(caller => caller.type === 'leave') ?? (home.standing === 'left' ? home : undefined)
   machine.wish = left === undefined ? { type: 'none' } : { type: 'left', room: left.room }
@@ -971,7 +1110,7 @@ const visitIn = (phase: Phase): Visit | undefined => roomPhaseIn(phase)?.visit
 /** What the peer tells linked peers about itself. Undefined while the links are closed. */
 export function standingIn(phase: Phase): Advert['standing'] | undefined {
   const type = roomPhaseIn(phase)?.type
-  return type && (type === 'looking' || type === 'asking' ? 'newcomer' : 'member')
+  return type && (type === 'catchingUp' || type === 'member' ? 'member' : 'newcomer')
 }
 
 /** No application decides for an adopted replica, or for a room in a cell. */

@@ -38,6 +38,21 @@ export const notAdmitted = (): HarmonyError =>
 
 export const forked = (): HarmonyError => forkError('ROOM_CONFLICT')
 
+export const noRivalLeader = (): HarmonyError =>
+  new HarmonyError(
+    'NO_QUORUM',
+    'the other database in this room has no leader in reach, so this peer has kept its data; join again when the voters of that database are online',
+  )
+
+export const rivalGivesWay = (): HarmonyError =>
+  new HarmonyError('ROOM_CONFLICT', 'another peer is about to take the data of this one, so this peer has kept them')
+
+export const kinNeedsPeer = (): HarmonyError =>
+  new HarmonyError(
+    'ROOM_CONFLICT',
+    "the room holds two databases, and other members are using this peer's: let all of them leave, and then join with onConflict: 'merge' or 'discard-local'",
+  )
+
 export const ownerMustDecide = (): HarmonyError =>
   new HarmonyError('ROOM_CONFLICT', 'this replica would have to give up its data, which only its owner may do')
 

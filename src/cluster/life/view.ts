@@ -28,6 +28,8 @@ export interface View {
   /** The log that was found on disk is applied. Only then is `hasData` known. */
   readonly isRestored: boolean
   readonly hasData: boolean
+  /** The peer has given up data for a merge, and their copy has yet to be added to a cluster. */
+  readonly hasStagedData: boolean
   /**
    * The peer waits for admission to a cluster of which it has never received or stored anything.
    */
@@ -41,6 +43,10 @@ export interface View {
   readonly isSeated: boolean
   /** Linked peers and their latest adverts. */
   readonly linked: ReadonlyMap<PeerId, Advert>
+  /** Whether a leader of this other cluster has answered the effect `probeLeaders`. */
+  isLed(cluster: ClusterId): boolean
+  /** Another cluster with data was met in this room, and is not known to have given way. */
+  readonly hasRival: boolean
   /** Peers that have announced themselves, with or without a link. */
   readonly heard: readonly HeardPeer[]
   /** Whether links to announced peers are being made, and whether one of these has answered. */
@@ -73,6 +79,14 @@ export function otherCluster(view: Pick<View, 'cluster' | 'linked'>): Other | un
   }
   const rank = ({ hasData, hasServer }: Other): number => (hasData ? 2 : 0) + (hasServer ? 1 : 0)
   return [...clusters.values()].sort((x, y) => rank(y) - rank(x) || (x.cluster < y.cluster ? -1 : 1))[0]
+}
+
+/** As `otherCluster`, among those with data and a leader. */
+export function ledCluster({ cluster, linked, isLed }: View): Other | undefined {
+  return otherCluster({
+    cluster,
+    linked: new Map([...linked].filter(([, said]) => said.hasData && isLed(said.cluster))),
+  })
 }
 
 /** The linked peers of this peer's own cluster. `server`: members, of which one is a server. */

@@ -143,6 +143,8 @@ export class LocalCore extends LocalSpace implements Core {
         onChange: () => this.onChange(),
         onEvent: event => this.eventFeed.emitPeerEvent(event),
         putAside: done => this.aside.putAside(error => done(error === undefined ? undefined : fatalError(error))),
+        // A tool that inspects a store leaves it as it is.
+        hasStagedData: () => options.refuseDamaged !== true && this.aside?.hasItems === true,
         onReplaced: () => this.onReplaced(),
         onForkDropped: () =>
           this.eventFeed.emit({ type: 'replaced', message: "this peer follows its room's history now" }),
@@ -195,6 +197,10 @@ export class LocalCore extends LocalSpace implements Core {
     try {
       if (files.includes(linkFile)) await this.room.file.load()
       await this.aside.load(files)
+      this.life.refresh()
+      // ROOM14: no call must meet the peer that is being replaced.
+      if (this.life.current.phase.type === 'replacing')
+        await new Promise(resolve => this.life.whenReplaced(this.peer, resolve))
     } catch (error) {
       await this.close().catch(() => {})
       throw error

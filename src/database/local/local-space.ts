@@ -358,8 +358,8 @@ export abstract class LocalSpace implements SpaceCore {
   }
 
   /**
-   * A full disk stops the peer, and another one replaces it as soon as the files are open again.
-   * Local reads that fail in between are repeated there.
+   * A full disk, a recovery and a join that gives up shared data stop the peer, and another one
+   * replaces it. Local reads that fail in between are repeated there.
    */
   private reading<O extends CoreReadOptions, T>(options: O, read: (options: O) => T | Promise<T>): T | Promise<T> {
     const { consistency } = options
@@ -369,7 +369,8 @@ export abstract class LocalSpace implements SpaceCore {
   private readingHere<O extends CoreReadOptions, T>(options: O, read: (options: O) => T | Promise<T>): T | Promise<T> {
     const { peer } = this.life
     const again = async (error: unknown): Promise<T> => {
-      if (!isHarmonyError(error, 'QUOTA') || !(await this.isReplaced(peer, options.timeoutMs))) throw error
+      const isStopped = isHarmonyError(error, 'QUOTA') || isHarmonyError(error, 'CLOSED')
+      if (!isStopped || !(await this.isReplaced(peer, options.timeoutMs))) throw error
       return this.readingHere(options, read)
     }
     try {

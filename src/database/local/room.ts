@@ -8,13 +8,17 @@
  * INVITE3  A link is remembered from the start of its join until that fails, or the peer leaves.
  *       So after a crash, the join goes on. Only `discard-local` is never repeated.
  * INVITE4  A peer that is in the room of a link may join by that link again, any number of times.
+ * INVITE5  With `merge` or `discard-local`, such a join ends a conflict in the room, or is rejected
+ *       (ROOM15). `open` does so only for a peer without other members: all devices of an app
+ *       pass the same options.
  */
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { generateSecret } from '../../base/secret.ts'
 import type { Life } from '../../cluster/life/driver.ts'
 import { decodeHome, type KnownHome, roomHash } from '../../cluster/life/home.ts'
+import type { Decision } from '../../cluster/life/machine.ts'
 import { notAdmitted } from '../../cluster/life/messages.ts'
-import { admissionMsMax } from '../../cluster/life/timing.ts'
+import { admissionMsMax, linkingMsMax } from '../../cluster/life/timing.ts'
 import { seatOf } from '../../cluster/peer-types.ts'
 import type { Directory, Platform } from '../../platform.ts'
 import { randomId } from '../../store/store.ts'
@@ -48,6 +52,8 @@ export class Room {
   readonly file: LinkFile
   private readonly host: RoomHost
   private last: Stay | undefined
+  /** A lone member is in its room before it has met any peer, so its decision has to wait. */
+  private decided: { readonly join: CoreJoin; readonly onConflict: Decision; readonly untilMs: number } | undefined
   /** Each looks whether a join in the background has ended. */
   private readonly waiting = new Set<() => void>()
 
@@ -81,7 +87,8 @@ export class Room {
     if (this.host.life.peer.isForked) return this.joinForked(join)
     const { stay } = this
     if (stay !== undefined) {
-      const isAgain = (join.link ?? this.file.remembered) !== undefined && isSameRoom(stay.join, join)
+      const decides = join.onConflict !== 'fail' && this.hasConflict
+      const isAgain = ((join.link ?? this.file.remembered) !== undefined || decides) && isSameRoom(stay.join, join)
       // The life machine refuses any other.
       return isAgain ? this.joinAgain(stay, join) : this.host.join(join)
     }
@@ -137,7 +144,8 @@ export class Room {
     if (join.onConflict !== 'fail') this.decideFork(stay, join)
     const isAwaited = join.background !== true
     const standing = this.standingIn(join.room)
-    const isLooking = stay.join.background === true && standing !== 'member' && standing !== 'asked'
+    const hasAsked = standing === 'asked' && this.host.life.current.phase.type !== 'looking'
+    const isLooking = stay.join.background === true && standing !== 'member' && !hasAsked
     if (isLooking && (isAwaited || join.onConflict !== stay.join.onConflict)) {
       // Nothing has happened yet, so the caller's join takes its place, with its options and
       // limits.
@@ -147,6 +155,42 @@ export class Room {
     if (isAwaited) await stay.joined
     if (isAwaited && standing === 'asked') await this.untilMember()
     if (join.link !== undefined && this.stay === stay) await this.file.save(rememberedOf(join, join.link))
+    const { onConflict } = join
+    if (onConflict === 'fail' || standing !== 'member' || this.stay !== stay) return
+    if (isAwaited && this.hasConflict) return this.giveWay(onConflict)
+    // What is written long after the call must not be discarded.
+    const validMs = onConflict === 'merge' ? Number.POSITIVE_INFINITY : linkingMsMax.answered
+    this.decided = { join, onConflict, untilMs: this.host.platform.clock.now() + validMs }
+    this.applyDecision()
+  }
+
+  private get hasConflict(): boolean {
+    return this.host.life.peer.links.hasRival
+  }
+
+  private get hasOtherMembers(): boolean {
+    const { peer } = this.host.life
+    return seatOf(peer.id, peer.summary().raft).hasOtherMembers
+  }
+
+  /** INVITE5 */
+  private async giveWay(onConflict: Decision): Promise<void> {
+    const { life } = this.host
+    const { cluster } = life.peer
+    await new Promise<void>((resolve, reject) => life.resolve(onConflict, error => (error ? reject(error) : resolve())))
+    if (life.peer.cluster !== cluster) await this.untilMember()
+  }
+
+  private applyDecision(): void {
+    const { decided } = this
+    if (decided === undefined) return
+    const isOver = this.hasOtherMembers || this.host.platform.clock.now() > decided.untilMs
+    if (!isOver && !this.hasConflict) return
+    this.decided = undefined
+    if (isOver) return
+    // The conflict has ended the stay if it came before the peer had taken its seat.
+    const joining = this.stay ? this.giveWay(decided.onConflict) : this.join({ ...decided.join, background: true })
+    joining.catch(this.report)
   }
 
   private untilMember(): Promise<void> {
@@ -177,8 +221,8 @@ export class Room {
       const link = this.file.remembered?.link ?? stay.join.link
       return link ?? encodeLink({ ...stay.join, signaling: signaling ?? stay.join.signaling ?? [] })
     }
-    const { life, platform } = this.host
-    if (seatOf(life.peer.id, life.peer.summary().raft).hasOtherMembers) {
+    const { platform } = this.host
+    if (this.hasOtherMembers) {
       throw invalid(
         'these data belong to a room with other members, so they cannot start another one. Join that room and share it, or call cluster.recover() to go on without it',
       )
@@ -208,6 +252,7 @@ export class Room {
   /** The link goes last. If a crash keeps it, the next start sees that the peer has left. */
   leave(): Promise<void> {
     const { file } = this
+    this.decided = undefined
     const leaving = this.host.leave()
     if (!file.mayExist) return leaving
     file.remembered = undefined
@@ -218,6 +263,7 @@ export class Room {
   /** Called after each change of the peer. */
   onChange(): void {
     if (this.waiting.size > 0) for (const look of [...this.waiting]) look()
+    this.applyDecision()
     if (this.file.remembered === undefined) return
     const { wish, phase } = this.host.life.current
     // Another member has removed this peer.

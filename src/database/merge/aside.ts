@@ -10,11 +10,13 @@
  * ASIDE4  What the room refuses is durable in the file before that transaction commits.
  * ASIDE5  One file counts at a time. A new one takes over what is left in the one before: items
  *       behind the mark, and conflicts.
- * ASIDE6  The file is added to the cluster that the peer ends up in. If its join fails after the
- *       data were dropped, that is a new one of its own, and the peer has its data again.
+ * ASIDE6  The file is added to the cluster that the peer ends up in. If its join fails or stalls
+ *       after the data were dropped, that is a new one of its own, and the peer has its data again.
  */
 import { HarmonyError } from '../../base/errors.ts'
 import type { Life } from '../../cluster/life/driver.ts'
+import { roomPhaseIn } from '../../cluster/life/machine.ts'
+import { seatOf } from '../../cluster/peer-types.ts'
 import type { Directory, Random } from '../../platform.ts'
 import { mergeNumberOf } from '../../store/files.ts'
 import { randomId } from '../../store/store.ts'
@@ -45,6 +47,8 @@ export class Aside {
   /** The oldest first. There are two from a copy until the new file is known to count for good. */
   private files: AsideFile[] = []
   private lastNumber = 0
+  /** The cluster to which the last file was added. */
+  private addedTo: string | undefined
 
   constructor(host: AsideHost) {
     this.host = host
@@ -55,11 +59,30 @@ export class Aside {
     return this.files.filter(({ origin }) => origin !== this.host.life.peer.cluster).at(-1)
   }
 
-  /** Items are added only outside a room, or as a member: a newcomer may drop its data again. */
+  /** Whether items have yet to be added. */
+  get hasItems(): boolean {
+    return this.files.length > 0 && Boolean(this.current?.origin)
+  }
+
+  /** The peer has its data back, and still looks for the room to merge them (ROOM14). */
+  private get isSetBack(): boolean {
+    const { peer, current } = this.host.life
+    if (this.addedTo !== peer.cluster) return false
+    return current.phase.type === 'looking' && current.phase.visit.wish.options.onConflict === 'merge'
+  }
+
+  private get isDiscarding(): boolean {
+    return roomPhaseIn(this.host.life.current.phase)?.visit.wish.options.onConflict === 'discard-local'
+  }
+
+  /** A newcomer adds items only to a cluster of its own: it may drop any other without a copy. */
   get state(): ClusterStatus['merge'] {
     if (this.host.gate.isShut) return 'waiting'
-    if (!this.current?.origin) return undefined
-    const { wish, phase } = this.host.life.current
+    if (!this.hasItems) return this.isSetBack ? 'waiting' : undefined
+    const { peer, current } = this.host.life
+    const { wish, phase } = current
+    const { isSoleVoter, hasOtherMembers } = seatOf(peer.id, peer.progress().raft)
+    if (isSoleVoter && !hasOtherMembers && !this.isDiscarding) return 'adding'
     return phase.type === 'member' || (phase.type === 'outside' && wish.type !== 'room') ? 'adding' : 'waiting'
   }
 
@@ -89,7 +112,8 @@ export class Aside {
   }
 
   /**
-   * ASIDE1. Writes wait from now until `done` has returned.
+   * ASIDE1. Writes wait from now until `done` has returned. For `discard-local`, it removes the
+   * copy of an earlier merge instead.
    * @param done Drops the data, unless it gets an error, or the join has ended meanwhile.
    */
   putAside(done: (error: unknown) => void): void {
@@ -102,6 +126,7 @@ export class Aside {
       onChange()
     }
     void this.queue.run(async () => {
+      if (this.isDiscarding) return this.keepOnly(undefined).then(end, end)
       const origin = life.peer.cluster
       const file = await drained.then(() => this.copy(origin)).catch(error => void end(error))
       if (file === undefined) return
@@ -137,6 +162,7 @@ export class Aside {
       if (current?.id !== id || current.origin === '') return undefined
       const piece = await current.open(from)
       if (piece !== undefined) return piece
+      this.addedTo = this.host.life.peer.cluster
       // An older file would count again without this one.
       await this.keepOnly(current)
       const hasConflicts = (await current.conflicts(0)) !== undefined

@@ -8,7 +8,9 @@ import type { Cancel } from '../../platform.ts'
 import type { Database, MergeConflict, Merged } from '../api/types.ts'
 import type { Core, CoreMirror } from '../core.ts'
 import type { LayersAbove } from '../layers-above.ts'
+import { untilShown } from '../lives.ts'
 import { partOf } from '../load-part.ts'
+import { readOptions } from '../options/options.ts'
 import { type HostedMerging, isHosted } from './hosted.ts'
 
 export const loadMerge = partOf(() => import('../../collections/merge.ts'), 'addPiece')
@@ -72,6 +74,7 @@ export class Merges {
       }
       await new Promise<void>(resolve => void core.clock.after(pauseMs.min, resolve))
     }
+    if (!isHosted(core)) await untilOnScreen(core)
     const conflicts: MergeConflict[] = []
     let bytes = 0
     for await (const [conflict, size] of this.sized()) {
@@ -99,6 +102,19 @@ export class Merges {
         await new Promise<void>(resolve => void core.clock.after(pauseMs.min, resolve))
       }
     }
+  }
+
+  /** For a peer that gets its data back (ASIDE6). That needs no network, so `open` waits for it. */
+  async whileRestoring(): Promise<void> {
+    const mirror = this.core.mirror()
+    if (mirror.cluster.merge !== 'adding' || mirror.members.length > 1) return
+    await new Promise<void>(resolve => {
+      const cancel = this.core.clock.after(openPatienceMs, resolve)
+      // `goOn` reports what fails.
+      this.run()
+        .finally(cancel)
+        .then(resolve, () => resolve())
+    })
   }
 
   async *conflicts(): AsyncGenerator<MergeConflict, undefined, undefined> {
@@ -155,6 +171,14 @@ export class Merges {
     })
     return this.running
   }
+}
+
+/** Live results have kept their values during the merge (`live/merge-hold.ts`). */
+async function untilOnScreen(core: Core): Promise<void> {
+  const local = readOptions({ consistency: 'local' })
+  const { name, version } = await core.snapshot(local)
+  core.release(name)
+  await untilShown(core, version, core.clock.now() + local.timeoutMs)
 }
 
 /** The mark tells what became of a commit, so any attempt may be repeated. */

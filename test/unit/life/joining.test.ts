@@ -253,7 +253,7 @@ it('a newcomer that may discard its data does so if the room gets data before it
 
 it.each([
   { isShared: false, next: ['follow 9', 'ask'] },
-  { isShared: true, next: ['ROOM_CONFLICT, stays'] },
+  { isShared: true, next: ['enter', 'ROOM_CONFLICT, stays'] },
 ])(
   'a newcomer that merges saves its data first, and keeps them if it has admitted a peer: %o',
   ({ isShared, next }) => {

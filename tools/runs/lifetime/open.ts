@@ -17,6 +17,7 @@ import {
   openLocalCore,
   outsideCore,
   whileMerging,
+  whileRestoring,
 } from '../../../src/index.ts'
 import type { Random } from '../../../src/platform.ts'
 import { openTimers } from '../../../src/timers/open-timers.ts'
@@ -66,6 +67,7 @@ export async function openPeer(opening: Opening, link: string | undefined): Prom
   const collections = collectionLayer(collectionsOf(release), onEvent)
   const db = createDatabase(core, undefined, { collections, live: createLivePage, merges: { onEvent }, random })
   if (link !== undefined) await joinOnOpen(core, { link, onConflict }, true)
+  await whileRestoring(db)
   const outbox = await profile.openOutbox('outbox', opening)
   await openDrafts(db, { core, outbox, mutators, offline: true, random, onEvent })
   openTimers(db, { core, jobs, actions: undefined, newAborter, onFailure: onEvent })
