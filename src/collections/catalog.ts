@@ -78,6 +78,7 @@ export interface Catalog {
 
 /** Numbers below are reserved. */
 const firstNumber = 16
+const firstProvisional = 0xf000
 const numberMax = 0xffff
 
 export const emptyCatalog: Catalog = { format: 1, next: firstNumber, collections: [] }
@@ -211,6 +212,13 @@ export function withCollection(catalog: Catalog, { name, key, version, indexes, 
     added,
   )
 }
+
+/**
+ * For a member's write into a collection that its copy lacks. Only the host creates collections, so
+ * the numbers serve a preview. They avoid the rows that an import stores before its catalog.
+ */
+export const withProvisional = (catalog: Catalog, declared: Declared): Catalog =>
+  withCollection({ ...catalog, next: Math.max(catalog.next, firstProvisional) }, declared)
 
 /**
  * Replaces the total with this number. Without a number, it adds one, by default as `building`.

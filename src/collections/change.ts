@@ -23,6 +23,7 @@ import {
   type StoredIndex,
   withCollection,
   withNewerSchema,
+  withProvisional,
 } from './catalog.ts'
 import type { Definition } from './definitions.ts'
 import { pathRefusal } from './dotted-names.ts'
@@ -95,7 +96,7 @@ export function planChange(
   const isNewer = present !== undefined && present.version < definition.version
   const catalog =
     present === undefined
-      ? withCollection(known.catalog, definition)
+      ? (definition.isOfGuest ? withProvisional : withCollection)(known.catalog, definition)
       : isNewer
         ? withNewerSchema(known.catalog, definition)
         : known.catalog
@@ -108,7 +109,7 @@ export function planChange(
   ]
   const unseen: Uint8Array[] = []
   if (catalog !== known.catalog) ops.push({ type: 'put', key: catalogKey, value: encodeCatalog(catalog) })
-  if (present === undefined) {
+  if (present === undefined && !definition.isOfGuest) {
     // An import brings its own catalog in the end, with the same numbers for other collections.
     const importing = entries.get(importRow)
     if (importing === undefined && looksFirst) unseen.push(importRow)

@@ -1,4 +1,9 @@
-/** The newest catalog that a handle has read, decoded once. */
+/**
+ * The newest catalog that a handle has read, decoded once.
+ *
+ * K16  A collection that the catalog lacks concerns only its own calls. It is empty, also for a
+ *      member, whose copy may be older than its app. Only a guest is refused it.
+ */
 import { compareParts, copyBytes } from '../base/bytes.ts'
 import { HarmonyError } from '../base/errors.ts'
 import { type Timestamp, timestamp } from '../base/ids.ts'
@@ -16,16 +21,16 @@ export interface KnownCatalog {
 const none: KnownCatalog = { catalog: emptyCatalog, at: timestamp(0) }
 
 export class CatalogMemory {
-  /** Names that the catalog has, or a guest may not use them. */
-  readonly expected: readonly string[]
+  /** For clients of a host: whether they see only the collections of its rules at the moment. */
+  private readonly isFiltered: (() => boolean) | undefined
   /** As `Data.lineage`. */
   readonly lineage: () => string
   private known: KnownCatalog | undefined
   private knownIn = ''
   private last: { readonly bytes: Uint8Array; readonly catalog: Catalog } | undefined
 
-  constructor(newest?: KnownCatalog, expected: readonly string[] = [], lineage = () => '') {
-    this.expected = expected
+  constructor(newest?: KnownCatalog, lineage = () => '', isFiltered?: () => boolean) {
+    this.isFiltered = isFiltered
     this.lineage = lineage
     this.newest = newest
   }
@@ -39,20 +44,36 @@ export class CatalogMemory {
     this.knownIn = this.lineage()
   }
 
-  /**
-   * The catalog in the state of an answer whose reader is at the entry of `catalogKey`.
-   * @throws FORBIDDEN for guests, whose host creates all collections of its rules.
-   */
+  /** The catalog in the state of an answer whose reader is at the entry of `catalogKey`. */
   take(entry: EntryReader): KnownCatalog {
     const at = entry.timestamp()
     const { newest } = this
-    if (at > 0 && at === newest?.at) return newest
+    // Under other rules, a host shows other parts of the same version.
+    if (at > 0 && at === newest?.at && (this.isFiltered === undefined || this.decoded(entry) === newest.catalog))
+      return newest
     const known = entry.present ? { catalog: this.decoded(entry), at } : none
-    const missing = this.expected.find(name => collectionIn(known.catalog, name) === undefined)
-    if (missing !== undefined)
-      throw new HarmonyError('FORBIDDEN', `the rules of this room have no collection "${missing}" for guests`)
     this.newest = known
     return known
+  }
+
+  /** For one state, which may have another catalog than the newest. */
+  copy(): CatalogMemory {
+    const copy = new CatalogMemory(this.newest, this.lineage, this.isFiltered)
+    copy.last = this.last
+    return copy
+  }
+
+  /**
+   * Undefined: the collection is empty (K16).
+   * @throws As `assertReadable`. For a guest FORBIDDEN, or TIMEOUT during an import.
+   */
+  collectionFor(catalog: Catalog, declared: Declared): StoredCollection | undefined {
+    const collection = collectionIn(catalog, declared.name)
+    if (collection !== undefined) assertReadable(collection, declared)
+    if (collection !== undefined || this.isFiltered?.() !== true) return collection
+    if (catalog === emptyCatalog)
+      throw new HarmonyError('TIMEOUT', 'an import into this room is under way; retry later')
+    throw new HarmonyError('FORBIDDEN', `the rules of this room have no collection "${declared.name}" for guests`)
   }
 
   /** A catalog that the transaction has written has no version by which to recognize it. */
@@ -114,8 +135,7 @@ export async function readWithCatalog(
     const reader = new EntryReader(await read([catalogKey, ...keys]))
     reader.next()
     const known = catalogs.take(reader)
-    const collection = collectionIn(known.catalog, declared.name)
-    if (collection !== undefined) assertReadable(collection, declared)
+    const collection = catalogs.collectionFor(known.catalog, declared)
     if (collection?.number === expected) return { known, collection, reader }
   }
 }

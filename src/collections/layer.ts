@@ -7,7 +7,6 @@ import { DocumentCollection } from './collection.ts'
 import { type Definition, definitionsOf } from './definitions.ts'
 import { draftedArgument } from './drafted/argument.ts'
 import { targetOf } from './drafted/target.ts'
-import { CatalogMemory } from './known-catalog.ts'
 import { MigrationMemories } from './migration-memory.ts'
 import { RecentDocuments } from './recent-documents.ts'
 import { CollectionSpace } from './space.ts'
@@ -65,17 +64,12 @@ export function layerOf<C extends CollectionDefinitions>(
         set: (collection, lineage) => announced.set(nameOf(collection), lineage),
       })
       const made = definitions.map(definition => [definition.name, new DocumentCollection(space, definition)] as const)
-      // A state may have another catalog than the newest.
-      const catalogsHere = () => {
-        const { newest, expected, lineage } = space.catalogs
-        return new CatalogMemory(newest, expected, lineage)
-      }
       return {
         collections: Object.freeze(Object.fromEntries(made)) as unknown as Collections<C>,
         reading: (state, noConsistency) =>
-          readersIn<C>(state, noConsistency, definitions, catalogsHere(), space.failed),
+          readersIn<C>(state, noConsistency, definitions, space.catalogs.copy(), space.failed),
         within(transaction) {
-          const catalogs = catalogsHere()
+          const catalogs = space.catalogs.copy()
           const { collections, finish } = documentsIn<C>(
             transaction,
             definitions,

@@ -13,10 +13,10 @@ import { getManyKeysMax } from '../database/limits.ts'
 import { inState, invalid, isArray, shown } from '../database/options/options.ts'
 import { tooMany } from '../database/reader.ts'
 import { pageEntries } from '../database/scan.ts'
-import { type Catalog, collectionIn } from './catalog.ts'
+import type { Catalog } from './catalog.ts'
 import type { Definition } from './definitions.ts'
 import { type Include, Included, type Named } from './include.ts'
-import { assertReadable, type CatalogMemory, readWithCatalog } from './known-catalog.ts'
+import { type CatalogMemory, readWithCatalog } from './known-catalog.ts'
 import { catalogKey, encodeId, type Fields, keyIn, prefixBytes, prefixOf, rowsOf } from './layout.ts'
 import { type GivenQuery, planWithoutCatalog, QueryPlan } from './query.ts'
 import type { QueryRange } from './query-ranges.ts'
@@ -139,13 +139,12 @@ export async function planIn(
   const { catalog } = catalogs.take(entry)
   const loading = loadTextRules(definition)
   if (loading !== undefined) await loading
-  const collection = collectionIn(catalog, definition.name)
+  const collection = catalogs.collectionFor(catalog, definition)
   if (collection === undefined) {
     // Mistakes are reported even if there is nothing to find.
     planWithoutCatalog(definition, query)
     return { plan: undefined, catalog }
   }
-  assertReadable(collection, definition)
   return { plan: new QueryPlan(definition, collection, query), catalog }
 }
 

@@ -79,7 +79,8 @@ export class CollectionSpace {
     this.onEvent = isPreview ? () => {} : onEvent
     const lineage = (): string => core.lineage?.() ?? ''
     this.changes = new ChangedDocuments(lineage)
-    this.catalogs = new CatalogMemory(undefined, builds ? [] : definitions.map(({ name }) => name), lineage)
+    const isFiltered = builds ? undefined : () => core.mirror().cluster.access === 'guest'
+    this.catalogs = new CatalogMemory(undefined, lineage, isFiltered)
     const isMember = builds && !isPreview
     this.claims = isMember ? new UniqueClaims(core) : undefined
     this.survey = new Survey(core, isMember ? definitions : [], error => onEvent({ type: 'error', error }))

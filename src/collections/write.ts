@@ -8,12 +8,13 @@
  */
 import { concatBytes, equalBytes } from '../base/bytes.ts'
 import { KeyMap, keyText } from '../base/key-map.ts'
+import { importRow, underImport } from '../database/backup/rows.ts'
 import type { CoreOp } from '../database/core.ts'
 import { EntryReader, type PackedEntries } from '../database/entries.ts'
 import { onlyOf } from '../database/reader.ts'
 import type { RangeCheck } from '../shard/state-machine/command.ts'
 import { versionOf } from '../shard/versioned.ts'
-import { collectionIn } from './catalog.ts'
+import { collectionIn, emptyCatalog } from './catalog.ts'
 import { assertIndexable, type Planned, planChange, type Seen, type SeenEntry, type StoredDocument } from './change.ts'
 import type { Definition } from './definitions.ts'
 import { type Edit, rewriteOf } from './edits.ts'
@@ -98,8 +99,9 @@ export async function applyEdits(target: WriteTarget, definition: Definition, ba
   const { id, kind, mayDiffer } = batch.edits[0]!
   const isNew = kind === 'insert'
   // A guest may not be allowed to look whether there is such a document.
-  if (isNew && target.peek !== undefined && target.catalogs.newest === undefined)
-    await lookAtCatalog(target, definition)
+  const { newest } = target.catalogs
+  const isUnknown = newest === undefined || (target.isGuest === true && !collectionIn(newest.catalog, definition.name))
+  if (isNew && target.peek !== undefined && isUnknown) await lookAtCatalog(target, definition)
   let seen = assumed(target, definition, id, isNew)
   /** The document may be outdated, so what is wrong with it has to be found again. */
   let isAssumed = seen !== undefined
@@ -107,6 +109,12 @@ export async function applyEdits(target: WriteTarget, definition: Definition, ba
   for (;;) {
     const { outcomes, plans, ranges } = await decided(target, definition, batch, seen)
     if (plans.length === 0) {
+      if (!isAssumed && seen.known.catalog === emptyCatalog && !definition.isOfGuest) {
+        // An import stores its catalog last, so the document may only seem to be absent.
+        seen = await look(target, definition, id, [importRow])
+        if (seen.entries.get(importRow)?.owner) throw underImport()
+        if (seen.known.catalog !== emptyCatalog) continue
+      }
       if (!isAssumed) return { version: '', outcomes }
       isAssumed = false
       seen = await look(target, definition, id, [])

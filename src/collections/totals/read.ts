@@ -13,7 +13,6 @@ import { pageEntries } from '../../database/scan.ts'
 import { decodeInteger, type Integer } from '../../shard/additions/addition.ts'
 import { collectionIn, isComplete, type StoredCollection, totalIn } from '../catalog.ts'
 import type { Definition } from '../definitions.ts'
-import { assertReadable } from '../known-catalog.ts'
 import { catalogKey, rowsOf } from '../layout.ts'
 import type { State } from '../read.ts'
 import { documentOf, type StoredBytes } from '../stored-document.ts'
@@ -57,8 +56,7 @@ export async function locate({ source, options, lock, catalogs }: State, asked: 
   for (;;) {
     const row = new EntryReader(await source.entriesOf(expected ? [catalogKey, expected] : [catalogKey], options, lock))
     row.next()
-    const collection = collectionIn(catalogs.take(row).catalog, definition.name)
-    if (collection !== undefined) assertReadable(collection, definition)
+    const collection = catalogs.collectionFor(catalogs.take(row).catalog, definition)
     const key = keyIn(collection)
     if (key === undefined) return { collection }
     if (expected !== undefined && equalBytes(key, expected))

@@ -62,7 +62,7 @@ export class HostDocuments {
   constructor(core: Data, collections: CollectionDefinitions) {
     provideTextRules(textRules)
     this.core = core
-    this.memory = new CatalogMemory(undefined, [], () => core.lineage?.() ?? '')
+    this.memory = new CatalogMemory(undefined, () => core.lineage?.() ?? '')
     this.definitions = definitionsOf(collections)
   }
 
