@@ -210,6 +210,24 @@ describe('a forked peer', () => {
     await home.expectWell(phone, 'bob')
   })
 
+  it('merges only what was written after the fork', async () => {
+    const home = await household()
+    const { laptop, phone, cluster } = home
+    const inBoth = <T>(call: (space: Pick<Device['db'], 'get' | 'put' | 'delete'>) => Promise<T>) =>
+      cluster.run(Promise.all([laptop.db, laptop.db.space('hall')].map(call)))
+    await inBoth(space => Promise.all([space.put('deleted', 1), space.put('changed', 1)]))
+    const putBack = home.backUp(laptop)
+    await inBoth(space => space.put('lost', 1))
+    await home.kill(phone)
+    putBack()
+    await home.restart(laptop)
+    await inBoth(space => Promise.all([space.delete('deleted'), space.put('changed', 2)]))
+    await phone.start(thisBuild, { onConflict: 'merge' })
+    const found = await inBoth(space => Promise.all(['deleted', 'changed', 'lost'].map(key => space.get(key))))
+    for (const values of found) expect(values).toEqual([undefined, 2, 1])
+    expect(await cluster.run(phone.core.conflicts(undefined))).toBeUndefined()
+  })
+
   it('follows the option of an opening by link that finds the fork', async () => {
     const home = new Household(3)
     const { laptop, phone, cluster } = home

@@ -6,6 +6,7 @@
  *   2 piece       `piece.ts`
  *   3 seal        all pieces of the copy are before it
  *   4 dismissal   text name of a conflict
+ *   5 provenance  for each item of the next piece: varint timestamp | text epoch. 0.3 skips it
  *
  * Behind the seal, the file is a queue: items that were refused or deferred are appended as new
  * pieces. So memory holds one piece, and the names of dismissed conflicts.
@@ -15,9 +16,17 @@ import { HarmonyError } from '../../base/errors.ts'
 import type { Directory } from '../../platform.ts'
 import { mergeFile } from '../../store/files.ts'
 import { RecordFile, removeFile, type StoredRecord } from '../local/record-file.ts'
-import { type Item, type Piece, type PlacedPiece, readPiece, type Setback, writePiece } from './piece.ts'
+import {
+  type Item,
+  type Piece,
+  type PlacedPiece,
+  type Provenance,
+  readPiece,
+  type Setback,
+  writePiece,
+} from './piece.ts'
 
-const types = { head: 1, piece: 2, seal: 3, dismissal: 4 } as const
+const types = { head: 1, piece: 2, seal: 3, dismissal: 4, provenance: 5 } as const
 /** Bounds what the host buffers. */
 const syncEveryBytes = 4 * 1024 * 1024
 
@@ -54,6 +63,7 @@ export class AsideFile {
       file.append(new ByteWriter().u8(types.head).id128(id).text(origin).finish())
       let synced = 0
       for await (const piece of pieces) {
+        if (piece.items.some(({ written }) => written !== undefined)) file.append(provenanceRecordOf(piece))
         file.append(recordOf(piece))
         if (file.end - synced < syncEveryBytes) continue
         await file.sync()
@@ -120,11 +130,15 @@ export class AsideFile {
     isWanted: (item: Item, position: number, at: number) => boolean,
   ): Promise<PlacedPiece | undefined> {
     return this.using(async file => {
+      let provenance: readonly Provenance[] | undefined
       for (let at = Math.max(from, file.first); at < file.end; ) {
         const record = await this.recordAt(file, at)
         const piece = pieceIn(record)
-        const items = piece?.items.flatMap((item, index) => (isWanted(item, index, at) ? { ...item, index } : []))
+        const items = piece?.items.flatMap((item, index) =>
+          isWanted(item, index, at) ? { ...item, index, ...(provenance && { written: provenance[index] }) } : [],
+        )
         if (piece !== undefined && items?.length) return { ...piece, items, at, next: record.next }
+        provenance = provenanceOf(record)
         at = record.next
       }
       return undefined
@@ -173,6 +187,21 @@ export class AsideFile {
 }
 
 const recordOf = (piece: Piece): Uint8Array => writePiece(new ByteWriter().u8(types.piece), piece).finish()
+
+function provenanceRecordOf({ items }: Piece): Uint8Array {
+  const writer = new ByteWriter().u8(types.provenance)
+  for (const { written } of items) writer.varint(written?.at ?? 0).text(written?.epoch ?? '')
+  return writer.finish()
+}
+
+/** Total. */
+function provenanceOf({ content }: StoredRecord): readonly Provenance[] | undefined {
+  if (content[0] !== types.provenance) return undefined
+  const reader = new ByteReader(content, 1)
+  const all: Provenance[] = []
+  while (reader.remaining > 0 && !reader.failed) all.push({ at: reader.varint(), epoch: reader.text() })
+  return reader.failed ? undefined : all
+}
 
 const pieceIn = ({ content }: StoredRecord): Piece | undefined =>
   content[0] === types.piece ? readPiece(new ByteReader(content, 1)) : undefined

@@ -21,15 +21,16 @@ import type { Directory, Random } from '../../platform.ts'
 import { mergeNumberOf } from '../../store/files.ts'
 import { randomId } from '../../store/store.ts'
 import type { ClusterStatus } from '../api/types.ts'
-import { releaseStates, type SavedState, takeStates } from '../backup/states.ts'
-import type { Core, CoreMerge, CoreReadOptions } from '../core.ts'
+import { releaseStates, takeStates } from '../backup/states.ts'
+import type { Core, CoreMerge, CoreReadOptions, SpaceCore } from '../core.ts'
 import { TaskQueue } from '../local/record-file.ts'
 import type { WriteGate } from '../local/write-gate.ts'
 import { readDefaults } from '../reader.ts'
 import { AsideFile } from './aside-file.ts'
 import { markIn, markRow } from './mark.ts'
-import { ownPieces } from './own-pieces.ts'
+import { type OwnState, ownPieces } from './own-pieces.ts'
 import type { Piece, PlacedPiece, Setback } from './piece.ts'
+import { provenanceIn, unknownTo } from './provenance.ts'
 
 export interface AsideHost {
   readonly core: Core
@@ -149,7 +150,9 @@ export class Aside {
     const snapshot = await core.snapshot({ ...read, isWhole: true })
     const states = await takeStates({ name: new Uint8Array(), core, snapshot }, core, read)
     try {
-      return await this.write(origin, withRestOf(before, states, read))
+      const { peer } = life
+      const own = peer.isForked ? states.map(one => ({ ...one, provenance: provenanceIn(peer, one.name) })) : states
+      return await this.write(origin, withRestOf(before, own, read))
     } finally {
       releaseStates(states)
     }
@@ -160,7 +163,7 @@ export class Aside {
     return this.queue.run(async () => {
       const { current } = this
       if (current?.id !== id || current.origin === '') return undefined
-      const piece = await current.open(from)
+      const piece = await this.nextUnknown(current, from)
       if (piece !== undefined) return piece
       this.addedTo = this.host.life.peer.cluster
       // An older file would count again without this one.
@@ -177,6 +180,22 @@ export class Aside {
       this.host.onChange()
       return undefined
     })
+  }
+
+  /** FORK6 */
+  private async nextUnknown(file: AsideFile, from: number): Promise<PlacedPiece | undefined> {
+    const { core, life } = this.host
+    const caughtUp = new Set<SpaceCore>()
+    for (let piece = await file.open(from); piece !== undefined; piece = await file.open(piece.next)) {
+      if (piece.items[0]?.written === undefined) return piece
+      const space = piece.space.length === 0 ? core : core.space(piece.space)
+      // A replica that is behind lacks the epochs.
+      if (!caughtUp.has(space)) space.release((await space.snapshot(readDefaults)).name)
+      caughtUp.add(space)
+      const items = unknownTo(life.peer, piece.space, piece.items)
+      if (items.length > 0) return { ...piece, items }
+    }
+    return undefined
   }
 
   /** ASIDE4 */
@@ -230,7 +249,7 @@ export class Aside {
 /** ASIDE5 */
 async function* withRestOf(
   before: AsideFile | undefined,
-  states: readonly SavedState[],
+  states: readonly OwnState[],
   read: CoreReadOptions,
 ): AsyncGenerator<Piece> {
   const { core, snapshot } = states.find(({ name }) => name.length === 0)!

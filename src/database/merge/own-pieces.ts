@@ -10,7 +10,7 @@ import { encodeValue } from '../encoding/value-encode.ts'
 import { EntryReader, lastKey } from '../entries.ts'
 import { nextRow } from '../reader.ts'
 import { scheduledRows } from '../timers/rows.ts'
-import type { Item, Piece } from './piece.ts'
+import type { Item, Piece, Provenance } from './piece.ts'
 
 /** A piece has to fit a transaction with all its index entries, and that must end in time. */
 const pieceItemsMax = 100
@@ -45,7 +45,7 @@ export const prefixOfRows = (collection: Piece['collection']): Uint8Array =>
   collection.length === 0 ? none : rowsOf((unwrap(decodeValue(collection)) as Listed).number).from!
 
 /** With `prefix`, the keys of its rows begin with these bytes. */
-export type OwnState = SavedState & { readonly prefix?: Uint8Array }
+export type OwnState = SavedState & { readonly prefix?: Uint8Array; readonly provenance?: (at: number) => Provenance }
 
 export async function* ownPieces(states: readonly OwnState[], read: CoreReadOptions): AsyncGenerator<Piece> {
   for (const state of states) {
@@ -74,7 +74,7 @@ async function* piecesOf(state: OwnState, read: CoreReadOptions): AsyncGenerator
 
 /** @param skipped How many bytes of each key are left out. */
 async function* itemsIn(
-  { core, snapshot: { name: snapshot }, prefix = none }: OwnState,
+  { core, snapshot: { name: snapshot }, prefix = none, provenance }: OwnState,
   { from, to }: ByteRange,
   skipped: number,
   read: CoreReadOptions,
@@ -96,7 +96,7 @@ async function* itemsIn(
         items = []
         bytes = 0
       }
-      items.push({ index: items.length, key, value })
+      items.push({ index: items.length, key, value, ...(provenance && { written: provenance(entry.timestamp()) }) })
       bytes += key.length + value.length
     }
   }

@@ -14,12 +14,20 @@ export interface Refusal {
   readonly message: string
 }
 
+/** The commit that wrote a row (`provenance.ts`). */
+export interface Provenance {
+  readonly at: number
+  readonly epoch: string
+}
+
 export interface Item {
   /** Its position in the piece from which it was copied, or else in its own. */
   readonly index: number
   /** Of a document: its encoded id. */
   readonly key: Uint8Array
   readonly value: Uint8Array
+  /** Only for the rows of a forked peer. */
+  readonly written?: Provenance | undefined
   /** Undefined: it is still to be added. `name` tells it from all other conflicts. */
   readonly refusal?: (Refusal & { readonly name: string }) | undefined
 }
