@@ -3,8 +3,9 @@
  * as a peer by link. Each build also opens what the other has stored, as after a rollback.
  */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { open } from '../../platform/node/entry.ts'
+import { type DatabaseEvent, open } from '../../platform/node/entry.ts'
 import { createHost } from '../../platform/node/hosting/entry.ts'
+import { room } from '../released/app.ts'
 import { type Board, nextCollections, nextRules } from '../released/board.ts'
 import {
   boardDifferences,
@@ -120,6 +121,33 @@ describe.each(pairs)('first %s, then %s', (firstName, secondName) => {
     await before.close()
     const after = await site.user(second, 'ada', listener, { collections: nextCollections })
     expect(await sentDifferences(after, 'ada')).toEqual([])
+  })
+
+  test.each(['host', 'voter'])('a %s that changes its build back and forth keeps one history', async role => {
+    const listener = await site.listen()
+    const signaling = role === 'voter' ? site.signal(listener) : []
+    const alarms: DatabaseEvent[] = []
+    const onEvent = (event: DatabaseEvent) => void (/error|replaced/.test(event.type) && alarms.push(event))
+    const peer = (build: typeof current, name: string, how: object) =>
+      site.peer(build, name, { cluster: { ...room, signaling, ...how }, onEvent })
+    const device = (name: string) =>
+      role === 'host' ? site.user(current, name, listener, { onEvent }) : peer(current, name, { role: 'learner' })
+    const lines: string[] = []
+    for (const [round, build] of [first, second, first].entries()) {
+      const server = await (role === 'host'
+        ? site.host(build, 'host', {}, listener)
+        : peer(build, 'voter', { bootstrap: round === 0 }))
+      if ('rooms' in server && round === 0) await server.rooms.create('home')
+      // One device misses the build in between.
+      for (const text of round === 1 ? ['ada'] : ['ada', 'bob']) {
+        await using db = await device(text)
+        await db.mutate.log({ list: 'rounds', text }).committed
+        lines.push(text)
+        expect(await db.get(['log', 'rounds'])).toEqual(lines)
+      }
+      await server.close()
+    }
+    expect(alarms).toEqual([])
   })
 
   test('a cell changes its build one host at a time', async () => {
