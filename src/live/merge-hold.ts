@@ -1,6 +1,6 @@
 /**
  * A merge takes a peer's data away, and adds them again piece by piece. Live results keep their
- * values meanwhile, unless that takes long or the peer loses its quorum.
+ * values meanwhile, and new ones wait, unless that takes long or the peer loses its quorum.
  */
 import type { Data } from '../database/core.ts'
 import { pause } from '../database/pause.ts'
@@ -18,7 +18,7 @@ export class MergeHold {
   }
 
   get isActive(): boolean {
-    if (this.lineage === undefined || this.lineage === this.core.lineage?.()) return false
+    if (this.lineage === this.core.lineage?.()) return false
     const { merge, health, role, access } = this.core.mirror().cluster
     if (merge === undefined || access !== undefined || health === 'no-quorum' || health === 'left') return false
     // A leader that waits has its data back, and looks for the room.

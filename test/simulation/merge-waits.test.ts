@@ -198,3 +198,12 @@ test('a live result goes from the data of the device to the merged ones in one s
   await cluster.run(tablet.db.cluster.join(link, merging).then(() => screens.push('joined')))
   expect(screens).toEqual(['tablet', 'laptop,tablet', 'joined'])
 })
+
+test('after a reload in the middle of a merge, the first result has the data of the device', async () => {
+  const { cluster, tablet, link } = await household('reload')
+  tablet.db.cluster.join(link, merging).catch(ignore)
+  await until(cluster, () => tablet.db.cluster.status().merge === 'adding')
+  tablet.crash('kept')
+  const live = (await tablet.open()).live(['notes'], read => read.get(['note', 'tablet']))
+  expect(await cluster.run(live.ready)).toBe('tablet')
+})
