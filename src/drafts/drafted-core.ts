@@ -54,9 +54,16 @@ export class DraftedCore implements Data {
   private isProgressRequested = false
   /**
    * The only watch that is open. `name` is what its user knows, `inner` changes with the drafts.
+   * `held` has commits that wait for their preview.
    */
   private feed:
-    | { readonly name: string; inner: string; readonly ranges: CoreWatch['ranges']; version: number }
+    | {
+        readonly name: string
+        inner: string
+        readonly ranges: CoreWatch['ranges']
+        version: number
+        readonly held: CoreBatch[]
+      }
     | undefined
 
   constructor(core: Data, host: PreviewHost) {
@@ -132,6 +139,7 @@ export class DraftedCore implements Data {
       inner: watching.watch,
       ranges,
       version: parseVersion(watching.version) ?? 0,
+      held: [],
     }
     return watching
   }
@@ -154,7 +162,7 @@ export class DraftedCore implements Data {
     const { feed } = this
     if (feed?.name !== watch) throw new HarmonyError('CLOSED', 'this feed has been closed')
     this.isProgressRequested = false
-    const found: CoreBatch[] = []
+    const found = feed.held.splice(0)
     // Under an older preview, commits would show as a state that the room never had.
     const awaitsPreview = (): boolean => found.length > 0 && this.isStale && this.previews.size === 0
     for (;;) {
@@ -175,6 +183,9 @@ export class DraftedCore implements Data {
       if (coming === undefined) {
         // Commits and what the drafts make of them are shown together.
         if (this.isDue() || awaitsPreview()) continue
+        // No preview can be made while a snapshot is read, and these commits are newer than that.
+        if (commits.some(commit => this.concerns(commit)) && !commits.some(({ resync }) => resync))
+          feed.held.push(...found.splice(0))
         return packBatches(found)
       }
       if (commits.length > 0 && before.length === commits.length) continue

@@ -1,13 +1,22 @@
 /** What a device has shown or acknowledged stays without a quorum, and its live results go on. */
 import { describe, expect, test } from 'vitest'
+import { z } from 'zod'
 import { createMemoryDirectory } from '../../platform/memory/directory.ts'
 import { coreOf } from '../../platform/simulation/cluster.ts'
 import { type SimulatedCluster, simulate } from '../../platform/simulation/entry.ts'
 import { seededRandom } from '../../src/base/random.ts'
+import { collectionLayer } from '../../src/collections/layer.ts'
 import { encodeArgument } from '../../src/drafts/arguments.ts'
 import { openFileOutbox } from '../../src/drafts/file-outbox.ts'
 import { openDrafts } from '../../src/drafts/open-drafts.ts'
-import { createDatabase, createLivePage, type Database, joinOnOpen, type Transaction } from '../../src/index.ts'
+import {
+  collection,
+  createDatabase,
+  createLivePage,
+  type Database,
+  joinOnOpen,
+  type Transaction,
+} from '../../src/index.ts'
 import { browserWith, room, storeOf } from './shared-tabs-setup.ts'
 
 type Space = Pick<Database, 'live' | 'put'>
@@ -184,6 +193,33 @@ test('a draft that another tab has sent stays on the screen until this peer has 
   await cluster.advance(2000)
   await cluster.run(tab!.db.put('k', 2))
   expect([screen, tab!.db.drafts.current]).toEqual([[1, 2], []])
+})
+
+test('a commit that arrives while results are read is shown with its own preview', async () => {
+  const { cluster, tabs, run } = await browserWith(2)
+  const { core } = tabs[1].client
+  const rows = collection({ schema: z.object({ id: z.string(), n: z.number() }), key: 'id' })
+  const layers = () => ({ live: createLivePage, collections: collectionLayer({ rows }) })
+  const writer = createDatabase(tabs[0].client.core, undefined, layers())
+  const db = createDatabase<{ rows: typeof rows }, { copy: undefined }>(core, undefined, layers())
+  const copy = async ({ collections: { rows } }: Pick<typeof db, 'collections'>) =>
+    void (await rows.put({ id: 'copy', n: (await rows.get('original'))!.n }))
+  const random = seededRandom('outbox')
+  const outbox = await run(openFileOutbox(createMemoryDirectory(), random))
+  outbox.exclusively = () => new Promise(() => {})
+  await run(openDrafts(db, { core, outbox, mutators: { copy }, random }))
+  await run(writer.collections.rows.put({ id: 'original', n: 0 }))
+  await run(db.mutate.copy(undefined).kept)
+  const screens: number[][] = []
+  db.collections.rows.live().subscribe(all => void (all && screens.push(all.map(({ n }) => n))))
+  for (let n = 1; n <= 30; n++) {
+    await cluster.advance(500)
+    void writer.collections.rows.put({ id: 'original', n })
+    await cluster.advance(n / 2)
+    screenOf(db, `${n}`)
+  }
+  await cluster.advance(10_000)
+  expect([screens.at(-1), screens.filter(([a, b]) => a !== b)]).toEqual([[30, 30], []])
 })
 
 async function besideLearner() {
