@@ -68,6 +68,8 @@ async function isToFound(host: RegisterHost, core: LocalCore): Promise<boolean> 
     const haveRooms = host.haveRooms()
     if (others.length < 2 || haveRooms.length < 3) continue
     if (haveRooms.includes(true)) {
+      // The other hosts can come to this verdict only while this one's peer is open.
+      await host.peers.pause(10 * lookMs)
       const message =
         'there are directories of rooms, but no host of the cell has the register. Put it back on two hosts, or start all in empty directories'
       throw new HarmonyError('CORRUPT', message)
