@@ -14,7 +14,7 @@ export const areas = {
     forks lone-peer lost-disks damaged-member quiescence reach unreachable suspended servers`,
   collections: 'collections document queries totals words migration',
   demo: 'demo',
-  drafts: 'draft offline simulation/rules apps/notes engines/shared-tabs node/members',
+  drafts: 'lifetime draft offline simulation/rules apps/notes engines/shared-tabs node/members',
   encryption: 'encrypt',
   examples: 'apps/ examples guide manual booking',
   guests: 'guest rules call-',

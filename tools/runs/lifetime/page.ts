@@ -10,6 +10,7 @@ import { type Release, versionOf } from './releases.ts'
 export interface Surroundings {
   /** It is not in the room yet, or its user has signed out. */
   readonly isApart: boolean
+  readonly onConflict: string | undefined
   /** Nothing that it does now can take effect. */
   readonly isCutOff: boolean
   /** As `Screen.undisturbedMs`. */
@@ -65,10 +66,12 @@ export class Page {
       return context.tell(`${name} cannot ${text}: ${said(error)}`)
     }
     context.tell(`${name} makes edit ${number}: ${text}`)
+    // A newcomer commits to its own data until it has found its room.
+    const isLooking = this.device.onConflict === 'merge' && this.db?.cluster.status().health === 'solo'
     const edit: Edit = {
       ...{ number, text, device, writes, release },
       queue: 'kept' in made ? queue : `write ${number}`,
-      isApart: this.device.isApart,
+      isApart: this.device.isApart || isLooking,
       madeMs: context.nowMs,
       exposedMs: this.device.isCutOff ? Number.POSITIVE_INFINITY : context.nowMs,
       excuses: new Set(excuse === undefined ? [] : [excuse]),

@@ -184,7 +184,7 @@ class Judge {
 const isMeant = ({ keptMs, outcome }: Edit): boolean =>
   keptMs !== undefined && (outcome === undefined || outcome.type === 'committed')
 
-function isAtRisk({ device, madeMs, exposedMs, outcome, isApart }: Edit, loss: Loss): boolean {
+export function isAtRisk({ device, madeMs, exposedMs, outcome, isApart }: Edit, loss: Loss): boolean {
   if (loss.device !== undefined && loss.device !== device) return false
   // No user hears when a merge has added it.
   if (isApart) return madeMs <= loss.untilMs

@@ -1,0 +1,81 @@
+/** Breaks each promise in the product. A seed of `lifetime.test.ts` has to notice. */
+import { setImmediate } from 'node:timers/promises'
+import { afterAll, expect, it } from 'vitest'
+import { drawLifetimePlan, type EventKind, type Setup } from '../../tools/runs/lifetime/plan.ts'
+import type * as Run from '../../tools/runs/lifetime/run.ts'
+import { bundle, type Mutation, removeBundles } from '../mutated-bundle.ts'
+import { lifetimeSeeds } from './lifetime-seeds.ts'
+
+interface Breach extends Mutation {
+  readonly promise: string
+  readonly fault: string
+  /** Other seeds cannot notice it, and are skipped. */
+  readonly needs: readonly (Setup | EventKind)[]
+}
+
+const breaches: readonly Breach[] = [
+  {
+    promise: 'Intent',
+    fault: 'a draft counts as committed without its effect',
+    needs: ['alone'],
+    file: 'src/drafts/sender.ts',
+    edits: [['running = Promise.resolve(', "running = Promise.resolve(name.endsWith('update') || "]],
+  },
+  {
+    promise: 'Screen',
+    fault: 'a peer shows commits before it has stored their index',
+    needs: ['link', 'reload'],
+    file: 'src/shard/group-log.ts',
+    edits: [['if (commit <= this.stored.commit) return done(undefined)', 'return done(undefined)']],
+  },
+  {
+    promise: 'Offline',
+    fault: 'a member waits for its host',
+    needs: ['host', 'offline', 'reload'],
+    file: 'src/guests/copy/member-core.ts',
+    edits: [['if (!(await this.resume(graceEndMs)))', 'if (true)']],
+  },
+  {
+    promise: 'Agreement',
+    fault: 'a member takes every history for its own',
+    needs: ['directory-put-back'],
+    file: 'src/guests/wire/ancestry.ts',
+    edits: [["version <= shared ? { type } : { type: 'forked', shared }", '{ type }']],
+  },
+  {
+    promise: 'Progress',
+    fault: 'the return of the network does not wake the sender',
+    needs: ['host', 'offline'],
+    file: 'src/drafts/sender.ts',
+    edits: [['      this.waitMs = pauseMs.min\n      this.wake()', '']],
+  },
+  {
+    promise: 'No deletion on doubt',
+    fault: 'a failed read of the outbox counts as an empty file',
+    needs: ['storage-error'],
+    file: 'src/drafts/file-outbox.ts',
+    edits: [['resolve(found.value) : reject(found.error)', 'resolve(found.value) : resolve(new Uint8Array(0))']],
+  },
+  {
+    promise: 'Restore',
+    fault: 'a restore skips the later commits',
+    needs: ['host'],
+    file: 'src/host/backup/replay.ts',
+    edits: [['      await sink.write(ops)\n      version = at', 'if (i < 4) await sink.write(ops); version = at']],
+  },
+]
+
+afterAll(removeBundles)
+
+it.each(breaches)('$promise: it is noticed if $fault', async breach => {
+  const { runLifetime } = (await import(await bundle('tools/runs/lifetime/run.ts', breach))) as typeof Run
+  const broken: string[] = []
+  for (const seed of lifetimeSeeds) {
+    const plan = drawLifetimePlan(seed)
+    if (!breach.needs.every(need => plan.setup === need || plan.schedule.some(({ kind }) => kind === need))) continue
+    await setImmediate()
+    broken.push(...(await runLifetime(plan)).violations.map(violation => violation.split(':')[0]!))
+    if (broken.includes(breach.promise)) break
+  }
+  expect(broken).toContain(breach.promise)
+})

@@ -1,0 +1,21 @@
+/** The seven promises of `docs/promises.md`, under all events that are not switched off. */
+import { setImmediate } from 'node:timers/promises'
+import { expect, it } from 'vitest'
+import { drawLifetimePlan, isLifetimePlan } from '../../tools/runs/lifetime/plan.ts'
+import { runLifetime } from '../../tools/runs/lifetime/run.ts'
+import { lifetimeSeeds } from './lifetime-seeds.ts'
+
+it.each(lifetimeSeeds)('an app keeps its promises over the lifetime of seed %i', async seed => {
+  // A run never returns to the event loop, which has to report the last one.
+  await setImmediate()
+  const { violations, judged } = await runLifetime(drawLifetimePlan(seed))
+  expect(violations, `harmonydb simulate --workload lifetime --seed ${seed} --shrink`).toEqual([])
+  expect(judged.screens).toBeGreaterThan(0)
+})
+
+it('a saved plan repeats its run', async () => {
+  const plan = drawLifetimePlan(5, { durationMs: 5000 })
+  const saved = JSON.parse(JSON.stringify(plan))
+  expect([saved, null, { ...saved, schedule: [null] }].map(isLifetimePlan)).toEqual([true, false, false])
+  expect(await runLifetime(saved)).toEqual(await runLifetime(plan))
+})
