@@ -68,7 +68,8 @@ describe('a document of a guest', () => {
       },
     )
     await expect(orders.insert({ id: 1, state: 5 })).rejects.toMatchObject({ code: 'VALIDATION' })
-    await orders.insert({ id: 2, unknown: true })
+    await expect(orders.insert({ id: 2, unknown: true })).rejects.toMatchObject({ code: 'VALIDATION' })
+    await orders.insert({ id: 2 })
     expect(seen).toEqual([{ id: 2, state: 'new' }])
     expect(host.reports).toEqual([])
   })

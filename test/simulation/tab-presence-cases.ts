@@ -353,7 +353,8 @@ export const cases: Readonly<Record<string, () => Promise<void>>> = {
     await cluster.advance(500)
     expect(bobAt(ada.db)).toBeUndefined()
     expect(cell.machines[1].reports).toMatchObject([{ error: { message: 'the rule "presence" has failed' } }])
-    expect(Buffer.concat(ada.line.received.slice(2)).includes('closed')).toBe(false)
+    // Hello, ancestry and welcome come first. The welcome has her own claims.
+    expect(Buffer.concat(ada.line.received.slice(3)).includes('closed')).toBe(false)
   },
 
   async 'PRESENCE9 a guest has limits of its own for presence, and cannot take the id of another tab'() {

@@ -9,7 +9,7 @@ import { HandClock } from '../database/hand-clock.ts'
 
 const key = Uint8Array.of(40)
 
-function clientsOver(replica: object) {
+function clientsOver<R extends { readonly applied: Index }>(replica: R) {
   const time = new HandClock()
   const clock = Object.assign(time, { wall: () => 0, soon: (run: () => void) => run() })
   const idle = { prepared: { size: 0, joined: 0 }, settlements: { open: new Map() }, status: () => ({}) }
@@ -18,7 +18,7 @@ function clientsOver(replica: object) {
     hostClock: clock,
     random: { fill: (bytes: Uint8Array) => bytes.fill(7) },
     engine: new MemoryEngine(),
-    replica: () => ({ ...idle, ...replica }),
+    replica: () => ({ ...idle, ...replica, hasApplied: (at: Index) => replica.applied >= at }),
     localFrom: () => index(5),
     unusable: () => undefined,
     refusal: () => undefined,
