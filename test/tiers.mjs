@@ -14,15 +14,18 @@ export const split = {
       commit-kills crash-points damaged-* endurance full-disk groups host-kills host-timers hostile-relay
       imports levels lives lost-* merge moving-adopters old-* prepared-spaces quiescence reach reloads
       room-changes rules servers shared-tabs-writes slow-* snapshot-* spaces successors survivors
-      suspended tab-* tabs timers totals trace unreachable upgrades watches`,
+      suspended tab-* tabs timers totals trace unreachable upgrades watches
+      discarded-data dropped-spaces faults members merge-waits pitfalls prepared rooms transactions`,
   },
   node: {
     extended: `
       bench cell cli-bench cli-host* cli-input cli-output cli-past cli-rooms cli-simulate cli-workloads
       damage deploy event-loop full-disk guest-attack guest-memory held-states host-backup* hosted-heap
       log-* *memory open-cost pool-writers released-mixed released-peers released-upgrade routers/* rtc
-      rtc-adoption rtc-own-stack runtimes serve-app-errors signaling-attack threads vite writers`,
+      rtc-adoption rtc-own-stack runtimes serve-app-errors signaling-attack threads vite writers
+      cli-serve member-histories readers`,
   },
+  conformance: { extended: 'database-local database-space ways/mutations' },
   package: { extended: 'bundlers examples git-url linked' },
   browser: { basic: 'built-worker drafts hosted live open' },
   demo: { basic: 'demo-bank' },
