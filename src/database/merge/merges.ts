@@ -98,7 +98,8 @@ export class Merges {
       try {
         await Promise.race([this.run(), interrupted]).finally(stop)
       } catch (error) {
-        if (!mayPass(error)) return
+        // A host with an older schema answers NO_QUORUM, too, until its next release.
+        if (!mayPass(error) || isHarmonyError(error, 'NO_QUORUM')) return
         await new Promise<void>(resolve => void core.clock.after(pauseMs.min, resolve))
       }
     }
