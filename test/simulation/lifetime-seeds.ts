@@ -1,7 +1,12 @@
 /** The seeds of the lifetime simulation that the tests run. */
 import { seedsOf } from '../seeds.ts'
 
-/** In few seeds does a read of the outbox fail while drafts wait. */
-const rare = process.env.SEED === undefined ? [1154] : []
+/** Seeds with a meeting that few others have. */
+const rare = [
+  753, // A page opens during a merge, and its host has an older schema.
+  1154, // A read of the outbox fails while drafts wait.
+  1277, // A host dies after it has answered a draft, and before the copy has the commit.
+  1750, // A page closes at that moment.
+]
 
-export const lifetimeSeeds: readonly number[] = [...rare, ...seedsOf(40, 2000)]
+export const lifetimeSeeds: readonly number[] = [...(process.env.SEED === undefined ? rare : []), ...seedsOf(40, 2000)]

@@ -225,7 +225,7 @@ export class GuestCore implements CallingCore {
       history: this.link.history,
       user,
     })
-    await this.wrote(version, callMs)
+    await this.untilReadable(version)
     return { version: versionOf(version as never), result }
   }
 
@@ -314,12 +314,13 @@ export class GuestCore implements CallingCore {
     const writing = this.lastWrite.then(() => this.writeNow(request, readIn?.(), endMs, id))
     this.lastWrite = writing.catch(() => {})
     const { version, result } = await writing
-    await this.wrote(version, endMs - this.clock.now())
+    // The write stands, whatever becomes of the copy.
+    await this.untilReadable(version, endMs - this.clock.now()).catch(() => {})
     return { version: versionOf(version as never), result }
   }
 
-  /** Resolves when all reads see this write of its own. Never rejects. */
-  protected async wrote(version: number, _timeoutMs: number): Promise<void> {
+  /** Resolves when all reads see this write of its own. @throws TIMEOUT, CLOSED */
+  async untilReadable(version: number, _timeoutMs = callMs): Promise<void> {
     this.see(version)
   }
 
@@ -547,7 +548,7 @@ export class GuestCore implements CallingCore {
 const closed = (): HarmonyError => new HarmonyError('CLOSED', 'this database was closed; open it again')
 
 const againMs = 500
-const callMs = 15_000
+export const callMs = 15_000
 export const openMs = 10_000
 
 /**

@@ -63,7 +63,7 @@ export function draftsOf(core: GuestCore, note: Note = noteHere()): DraftsElsewh
       if (owner === visitorName(visitor)) return 0
     }
     if (done.serial >= serial !== isRepeated) return untraceable()
-    if (isRepeated) return { version: versionOf(done.version as never) }
+    if (isRepeated) return core.untilReadable(done.version).then(() => ({ version: versionOf(done.version as never) }))
     await note.write(`${sender} ${done.version} ${core.hostHistory}`)
     return done.version
   }

@@ -24,7 +24,7 @@ import type { HostedMerging, MergeWork } from '../../database/merge/hosted.ts'
 import { pause } from '../../database/pause.ts'
 import { limitOf } from '../../drafts/refusal.ts'
 import { parseVersion } from '../../shard/versioned.ts'
-import { GuestCore, type GuestCoreOptions, openMs } from '../client/guest-core.ts'
+import { callMs, GuestCore, type GuestCoreOptions, openMs } from '../client/guest-core.ts'
 import type { Host } from '../client/host-link.ts'
 import type { Copy, CopyHost } from './copy.ts'
 import type { Admission } from './copy-layout.ts'
@@ -332,10 +332,10 @@ export class MemberCore extends GuestCore implements HostedMerging {
     return this.until(isDone, timeoutMs, version)
   }
 
-  /** The write stands, whatever becomes of the copy. */
-  protected override async wrote(version: number, timeoutMs: number): Promise<void> {
-    await super.wrote(version, timeoutMs)
-    await this.reach(version, timeoutMs).catch(ignore)
+  /** A copy that cannot be stored, which the app has been told, must not stop all drafts. */
+  override async untilReadable(version: number, timeoutMs = callMs): Promise<void> {
+    await super.untilReadable(version)
+    await this.reach(version, timeoutMs).catch(error => this.copy?.follower?.fault ?? Promise.reject(error))
   }
 
   private async catchUp(timeoutMs: number): Promise<void> {
