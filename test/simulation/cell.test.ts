@@ -62,6 +62,20 @@ describe('the start of a cell', () => {
     )
   })
 
+  it('CELL1: founds no register while a host cannot list its rooms', async () => {
+    const cell = await cellWith(1)
+    const [a, b, c] = cell.machines
+    for (const machine of cell.machines) machine.crash()
+    for (const machine of [a, b]) machine.wipe()
+    c.lose('register')
+    await c.boot()
+    c.host.platform.disk.hasRooms = () => {
+      throw new Error('input/output error')
+    }
+    for (const machine of [a, b]) await machine.boot()
+    await expect(cell.cluster.run(a.host.started)).rejects.toThrow(/no host of the cell has the register/)
+  })
+
   it('CELL4: one host grows into three, and may then be lost', async () => {
     const cell = new CellWorld(1, { sleepAfterMs: 200 })
     const [a, b, c] = cell.machines

@@ -111,7 +111,7 @@ export class CellOfThree implements Cell {
     return openRegister({
       ...{ peers, channels, report: error => host.report(error) },
       isFirst: () => this.self === this.hosts[0],
-      haveRooms: () => [host.platform.disk.hasRooms(), ...[...this.others.values()].flatMap(one => one.hasRooms ?? [])],
+      haveRooms: () => [this.mayHaveRooms(), ...[...this.others.values()].flatMap(one => one.hasRooms ?? [])],
     })
   }
 
@@ -190,12 +190,22 @@ export class CellOfThree implements Cell {
 
   private onLinked(trunk: Trunk): void {
     this.others.set(trunk, { hasRooms: undefined, stage: 'listing', versions: new Map() })
-    trunk.send({ type: 'disk', hasRooms: this.host.platform.disk.hasRooms() })
+    trunk.send({ type: 'disk', hasRooms: this.mayHaveRooms() })
     this.channels.onLinked(trunk)
     this.rooms.onLinked(trunk)
     this.catchUp.tryAgain()
     // A failure to load them ends the start.
     this.versions.loaded.then(() => this.versions.sendAll(trunk)).catch(() => {})
+  }
+
+  /** A disk that cannot be listed must not let the others found a new register (CELL1). */
+  private mayHaveRooms(): boolean {
+    try {
+      return this.host.platform.disk.hasRooms()
+    } catch (error) {
+      this.host.report(error)
+      return true
+    }
   }
 
   private onEnd(trunk: Trunk, reason: string): void {
