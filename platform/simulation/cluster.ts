@@ -329,7 +329,7 @@ export class SimulatedPeer<C extends CollectionDefinitions = NoNames, M = NoName
 
 const isClosed = (db: object): boolean => (db as { ended(): HarmonyError | undefined }).ended() !== undefined
 
-const newAborter = (): Aborter =>
+export const newAborter = (): Aborter =>
   new (globalThis as unknown as { AbortController: new () => Aborter }).AbortController()
 
 const unchanged = (directory: Directory): Directory => directory

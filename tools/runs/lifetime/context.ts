@@ -4,7 +4,6 @@
 import type { SimulatedCluster } from '../../../platform/simulation/cluster.ts'
 import type { SimulatedProcess } from '../../../platform/simulation/process.ts'
 import { isHarmonyError, messageOf } from '../../../src/base/errors.ts'
-import type { Aborter } from '../../../src/timers/action.ts'
 import { type Edit, History, type Loss } from './oracle/history.ts'
 import type { LifetimePlan } from './plan.ts'
 import type { Release } from './releases.ts'
@@ -97,6 +96,3 @@ export class Context {
 
 export const said = (error: unknown): string =>
   isHarmonyError(error) ? `${error.code} (${error.message})` : messageOf(error)
-
-export const newAborter = (): Aborter =>
-  new (globalThis as unknown as { AbortController: new () => Aborter }).AbortController()

@@ -1,4 +1,6 @@
 /** `openDatabase` for a simulated page: assembles the layers as `platform/node/open.ts` does. */
+
+import { newAborter } from '../../../platform/simulation/cluster.ts'
 import type { SimulatedProcess } from '../../../platform/simulation/process.ts'
 import { hexDecode, hexEncode } from '../../../src/base/hex.ts'
 import { randomBytes } from '../../../src/base/random.ts'
@@ -22,7 +24,6 @@ import {
 import type { Random } from '../../../src/platform.ts'
 import { openTimers } from '../../../src/timers/open-timers.ts'
 import { type AppDatabase, jobs, mutators } from './app.ts'
-import { newAborter } from './context.ts'
 import type { OutboxUser, Profile } from './profile.ts'
 import { collectionsOf, type Release } from './releases.ts'
 

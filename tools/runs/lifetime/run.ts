@@ -177,7 +177,10 @@ class Life {
       context.notify(device.name)
       device.hasConflict = false
       device.onConflict = onConflict
-      device.kill()
+      const { db, place } = device
+      // A peer may also decide on the open database. If that fails, its user reloads.
+      if (db === undefined || place.type !== 'link' || context.plan.seed % 2 === 0) return device.kill()
+      await context.within(20_000, db.cluster.join({ link: place.link, onConflict })).catch(() => device.kill())
     })
   }
 

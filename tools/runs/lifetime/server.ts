@@ -1,6 +1,8 @@
 /**
  * The app's server: one host or a cell of three, their bucket, and what an operator does with them.
  */
+
+import { newAborter } from '../../../platform/simulation/cluster.ts'
 import type { SeededRandom } from '../../../src/base/random.ts'
 import type { Rules } from '../../../src/guests/rules/rules.ts'
 import type { BackupSettings } from '../../../src/host/backup/backup-host.ts'
@@ -11,7 +13,7 @@ import { SimulatedBucket } from '../hosts/bucket.ts'
 import { CellMachine } from '../hosts/cell.ts'
 import { HostMachine, hostKey, type MachineOptions } from '../hosts/machine.ts'
 import { type AppDatabase, jobs, mutators, readRoom } from './app.ts'
-import { type Context, newAborter, said } from './context.ts'
+import { type Context, said } from './context.ts'
 import type { Listener } from './line.ts'
 import { authenticate } from './login.ts'
 import { roomName } from './open.ts'
