@@ -174,7 +174,8 @@ export class DraftedCore implements Data {
         this.core.requestProgress(feed.inner)
       const commits = unpackBatches(await next)
       // A guest may have other rights now, with the same data.
-      if (commits.some(({ resync }) => resync)) this.latest = undefined
+      const isResync = commits.some(({ resync }) => resync)
+      if (isResync) this.latest = undefined
       const { coming } = this
       const before = coming === undefined ? commits : commits.filter(({ version }) => version <= coming.version)
       if (coming === undefined) this.isStale ||= commits.some(commit => this.concerns(commit))
@@ -184,13 +185,13 @@ export class DraftedCore implements Data {
         // Commits and what the drafts make of them are shown together.
         if (this.isDue() || awaitsPreview()) continue
         // No preview can be made while a snapshot is read, and these commits are newer than that.
-        if (commits.some(commit => this.concerns(commit)) && !commits.some(({ resync }) => resync))
-          feed.held.push(...found.splice(0))
+        if (commits.some(commit => this.concerns(commit)) && !isResync) feed.held.push(...found.splice(0))
         return packBatches(found)
       }
       if (commits.length > 0 && before.length === commits.length) continue
       this.take(coming)
-      found.push({ version: Math.max(coming.version, feed.version), resync: false, ops: coming.ops })
+      // The next watch repeats the later commits, but not a `resync` among them.
+      found.push({ version: Math.max(coming.version, feed.version), resync: isResync, ops: coming.ops })
       // Continues after the preview, with what its drafts have read.
       const since = versionOf(Math.max(coming.version, feed.version) as Parameters<typeof versionOf>[0])
       const request = { ranges: feed.ranges, since, timeoutMs: readDefaults.timeoutMs }

@@ -3,6 +3,7 @@ import { seedsOf } from '../seeds.ts'
 
 /** Seeds with a meeting that few others have. */
 const rare = [
+  249, // The copy is replaced, and gets a commit, while drafts are previewed.
   753, // A page opens during a merge, and its host has an older schema.
   1154, // A read of the outbox fails while drafts wait.
   1277, // A host dies after it has answered a draft, and before the copy has the commit.
