@@ -128,6 +128,10 @@ export class LocalList {
     return this.unchecked.has(id)
   }
 
+  get uncheckedIds(): Iterable<string> {
+    return this.unchecked
+  }
+
   /** For a room that stops. `rest` must follow. The backup wakes such a room, and not this list. */
   noteUnsent(id: string, isUnsent: boolean): void {
     if (isUnsent) this.unsent.add(id)

@@ -71,6 +71,69 @@ describe('a bucket that was emptied', () => {
   })
 })
 
+describe('the count of unsent rooms', () => {
+  it('has a commit that arrives while a request hangs', async () => {
+    const w = await world({}, 20_000)
+    await w.cluster.run(w.host.enter('hall'))
+    const unsent = () => w.host.backups!.stats().unsentRooms
+    // After five objects a base is due, and the uploader lists the bucket first.
+    while (w.bucket.namesOf(w.id).length < 5) {
+      await w.write(1, 200)
+      while (unsent() > 0) await w.cluster.advance(10)
+    }
+    w.bucket.state = 'hanging'
+    await w.cluster.advance(3000)
+    expect([w.bucket.requests.at(-1)!.verb, unsent()]).toEqual(['list', 0])
+    await w.write(1)
+    expect(unsent()).toBe(1)
+    expect(w.host.backups!.stats().lagSeconds).toBeGreaterThan(0)
+  })
+
+  it('has a commit as soon as that is acknowledged', async () => {
+    const w = await world()
+    await w.write(1, 1500)
+    const stats = await w.use(db => db.put('a', 1).then(() => w.host.backups!.stats()))
+    expect(stats.unsentRooms).toBe(1)
+  })
+
+  it('has the rooms that a start has yet to wake', async () => {
+    const w = await world()
+    w.bucket.state = 'down'
+    for (let n = 0; n < 20; n++) await w.cluster.run(w.host.rooms.create(`room-${n}`))
+    w.machine.crash()
+    await w.start()
+    for (let ms = 0; ms < 200; ms++) {
+      expect(w.host.backups!.stats().unsentRooms).toBeGreaterThanOrEqual(20)
+      await w.cluster.advance(1)
+    }
+    w.bucket.state = 'up'
+    await w.cluster.advance(30_000)
+    expect(w.host.backups!.stats().unsentRooms).toBe(0)
+  })
+})
+
+it('a directory that was put back does not continue the base of another history', async () => {
+  const w = await world()
+  await w.write(1, 5000)
+  await w.close()
+  const copies = [w.machine.copyDirectories(), w.machine.copyDirectories()]
+  async function run(name: string, commits: number): Promise<void> {
+    w.bucket.state = 'down'
+    await w.start()
+    for (let n = 0; n < commits; n++) await w.use(db => db.put(['runs', n], name))
+    w.bucket.state = 'up'
+    await w.cluster.advance(20_000)
+    await w.close()
+    copies.pop()?.()
+  }
+  await run('first', 5)
+  await run('second', 2)
+  await run('third', 3)
+  w.loseDisks()
+  await w.start(toLatest)
+  expect(await w.use(db => db.getMany([0, 1, 2].map(n => ['runs', n])))).toEqual(Array(3).fill('third'))
+})
+
 describe('a rollback', () => {
   const visitor = { who: { id: 'ada', claims: {} }, create: true }
 

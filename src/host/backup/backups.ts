@@ -140,9 +140,12 @@ export class Backups {
 
   stats(): BackupStats {
     const uploaders = [...this.uploaders.values(), ...(this.ofRegister === undefined ? [] : [this.ofRegister])]
-    const times = uploaders.flatMap(({ unsentSinceMs }) => unsentSinceMs ?? [])
+    const times = uploaders.flatMap(({ waitsSinceMs }) => waitsSinceMs ?? [])
     for (const { sinceMs } of this.due()) times.push(sinceMs)
     const nowMs = this.clock.wall()
+    // These wait for their first wake, so the age of their commits is unknown.
+    for (const id of this.host.list.uncheckedIds)
+      if (!this.uploaders.has(id) && !this.waiting.has(id)) times.push(nowMs)
     const lagSeconds = Math.round(nowMs - times.reduce((a, b) => Math.min(a, b), nowMs)) / 1000
     return { lagSeconds, unsentRooms: times.length, ...this.vault.counts, failures: this.line.failures }
   }
@@ -277,7 +280,7 @@ export class Backups {
       return true
     } catch (error) {
       // A room whose directory is lost has nothing more to send, and an earlier moment is there.
-      if (atMs >= (this.uploaders.get(room.id)?.unsentSinceMs ?? Number.NaN)) throw error
+      if (atMs >= (this.uploaders.get(room.id)?.waitsSinceMs ?? Number.NaN)) throw error
       return false
     }
   }

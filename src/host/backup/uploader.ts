@@ -120,6 +120,12 @@ export class Uploader {
     return this.hasSaved(this.log.committed)
   }
 
+  /** As `unsentSinceMs`, with the commits that the core has not announced yet. */
+  get waitsSinceMs(): number | undefined {
+    if (this.stopped !== undefined || !this.leads) return this.unsentSinceMs
+    return this.isSaved ? undefined : (this.unsentSinceMs ?? this.host.core.clock.wall())
+  }
+
   /** After `stop`: whether it led then. */
   get leads(): boolean {
     return this.stopped?.led ?? (this.host.isAlone || this.log.leads)
@@ -150,6 +156,7 @@ export class Uploader {
 
   /** No request begins after this. */
   stop(): void {
+    this.unsentSinceMs = this.waitsSinceMs
     this.stopped = { led: this.leads }
     this.planned?.()
     this.unsubscribe()
@@ -169,8 +176,10 @@ export class Uploader {
   }
 
   private look(): void {
-    if (this.stopped !== undefined || this.planned !== undefined) return
+    if (this.stopped !== undefined) return
     const { clock } = this.host.core
+    this.unsentSinceMs = this.waitsSinceMs
+    if (this.planned !== undefined) return
     if (!this.leads) {
       // Another leader continues the chain.
       if (typeof this.known === 'object' && this.base === undefined && this.log.applied > this.place)
@@ -178,7 +187,6 @@ export class Uploader {
       this.unsentSinceMs = undefined
       return
     }
-    this.unsentSinceMs = this.isSaved ? undefined : (this.unsentSinceMs ?? clock.wall())
     if (!this.mustAsk && this.log.applied <= this.place && !this.needsBase) return
     this.planned = clock.after(Math.max(0, this.notBeforeMs - clock.now()), () => void this.takePlannedStep())
   }
@@ -274,13 +282,15 @@ export class Uploader {
     const { log } = this
     if (last > log.version) await this.host.core.getMany([filledRow], readDefaults)
     if (last > log.version) return false
-    let place = kind === 'changes' ? await log.find(timestamp(last - 1)) : undefined
+    let place = last > 0 ? await log.find(timestamp(last - 1)) : undefined
     while (place !== undefined) {
       const part = await log.read(place)
       if (part === 'gone') break
       const commit = part.commits.find(({ at }) => at >= last)
+      // A base is younger than its commits, and its version may be that of a write without effect.
+      if (commit !== undefined && kind !== 'changes') return commit.at > last || commit.wallMs <= timeMs
       if (commit !== undefined) return commit.at === last && commit.wallMs === timeMs
-      if (part.through >= log.applied) return false
+      if (part.through >= log.applied) return kind !== 'changes'
       place = part.through
     }
     return true
