@@ -1,12 +1,14 @@
 /**
  * Tells a room that was deleted or restored from one that the host has lost, because its directory
- * was put back. A member keeps the position in the register at which its room had its row.
+ * was put back or emptied. A member keeps the position in the register at which its room had its
+ * row.
  *
  *   registration   8 digits of the register's cluster id, the epoch and the version, with spaces
  */
 import { latestVersion } from '../guests/copy/copy-feed.ts'
 import type { Registration } from '../guests/host/way-in.ts'
 import { parseVersion } from '../shard/versioned.ts'
+import { restoredKey } from './backup/register-rows.ts'
 import type { RoomRow } from './ports.ts'
 import type { Register } from './register.ts'
 
@@ -22,8 +24,8 @@ export function registrationOf(register: Register, room: Pick<RoomRow, 'id' | 'n
     },
     async isLost(text) {
       const [of, epoch, version] = text.split(' ')
-      // A whole restore makes a new register.
-      if (of !== cluster()) return false
+      // A new register comes from a whole restore, or from a start on an empty directory.
+      if (of !== cluster()) return (await register.db.get(restoredKey)) === undefined
       if (Number(version) > (await latestVersion(core))) return true
       const own = epochAt(Number(version))
       return own !== '' && epoch !== '' && own !== epoch

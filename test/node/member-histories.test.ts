@@ -139,7 +139,7 @@ describe('a directory that was put back', () => {
     expect([await db.get('seat'), events]).toEqual(['ada', ['ROOM_CONFLICT']])
   })
 
-  it.each(['creation', 'rollback'])('keeps the copy also if it is older than the %s of the room', async what => {
+  it.each(['host', 'room', 'rollback'])('keeps the copy also if it is older than the %s', async what => {
     await using hosted = await startHosted(rules, what === 'rollback' ? { backup: folder() } : {})
     if (what === 'rollback') await hosted.host.rooms.create('a')
     const putBack = await saved(hosted)
@@ -148,7 +148,7 @@ describe('a directory that was put back', () => {
     const db = await enter({ create: true })
     await db.put('seat', 'ada')
     await db.close()
-    await putBack()
+    await (what === 'host' ? hosted.restart(async () => rmSync(hosted.dir, { recursive: true })) : putBack())
     const look = async (): Promise<void> =>
       expect([await (await enter({ create: true })).get('seat', local), events[0]]).toEqual(['ada', 'ROOM_CONFLICT'])
     await look()
