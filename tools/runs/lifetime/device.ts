@@ -4,6 +4,7 @@
  */
 import type { SimulatedDisk } from '../../../platform/simulation/disk/disk.ts'
 import type { SimulatedProcess } from '../../../platform/simulation/process.ts'
+import { isHarmonyError } from '../../../src/base/errors.ts'
 import type { DatabaseEvent } from '../../../src/index.ts'
 import { SimulatedBrowser, type SimulatedTab } from '../workloads/tabs/browser.ts'
 import type { AppDatabase } from './app.ts'
@@ -118,6 +119,12 @@ export class Device {
           })
         : openPeer(opening, place.type === 'link' ? place.link : undefined)
     const page: Page = new Page(context, this, { ...this.nextViewer(), device: name, release }, db)
+    // The forked copy of another user refuses the opening.
+    db.catch(error => {
+      if (page.state.type === 'failed' && place.type === 'host' && isHarmonyError(error, 'ROOM_CONFLICT'))
+        this.hasConflict = true
+    })
+    if (onConflict === 'merge') context.history.merging.add(name)
     this.running.set(page, { tab, process, end })
     this.setClock(this.aheadMs)
     context.tell(`  ${page.viewer.name} opens with release ${release.length}`)

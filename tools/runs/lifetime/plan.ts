@@ -84,7 +84,7 @@ export const switchedOff: Readonly<Partial<Record<EventKind, string>>> = {
   'version-rolled-back': 'older rules under a greater version cannot read the room',
   'host-disk-full': 'a cell does not go on without the full host',
   'key-change': 'a restore needs the retired key',
-  'second-host': 'the second host takes over the backup',
+  'second-host': 'nothing fences the bucket: a second host takes it over, an old directory trusts it',
   'host-clock-jump': 'restores stop at the commit with the fast clock',
   'bucket-unsorted': 'a restore gives an old state',
   'bucket-moved': 'the new endpoint gets no new backup',

@@ -17,6 +17,7 @@ import { type Context, said } from './context.ts'
 import type { Listener } from './line.ts'
 import { authenticate } from './login.ts'
 import { roomName } from './open.ts'
+import { switchedOff } from './plan.ts'
 import { collectionsOf, type Release } from './releases.ts'
 
 export const sleepAfterMs = 3000
@@ -28,6 +29,8 @@ export class Server {
   bucket: SimulatedBucket
   keys = [hostKey]
   release: Release = []
+  /** When the directory of the host was last put back. */
+  putBackMs: number | undefined
   private rulesVersion = 1
   private readonly context: Context
   private readonly random: SeededRandom
@@ -118,10 +121,17 @@ export class Server {
   async rehearseRestore(): Promise<void> {
     const { history } = this.context
     const read = async (db: AppDatabase) => (await readRoom(db, this.release)).values
+    if ('second-host' in switchedOff && this.trustsOldDirectory) await this.use(db => db.put('rehearsal', 0))
     const room = await this.use(read)
     if (await this.context.until(() => this.isSaved, 180_000))
       history.restores.push({ room, restored: await this.withSpare(this.bucket.copy(), read).catch(said) })
     else history.stuck.push('the backup has unsent commits')
+  }
+
+  /** A room that slept in the copy does not look at the bucket before its next commit. */
+  private get trustsOldDirectory(): boolean {
+    const last = this.bucket.requests.findLast(({ name }) => name.startsWith('rooms/'))
+    return this.putBackMs !== undefined && (last?.atMs ?? 0) <= this.putBackMs
   }
 
   private async untilReady(): Promise<void> {

@@ -40,6 +40,7 @@ export const hostEvents = {
     context.tell('the directory of the host is put back')
     await server.restart(machine, 'close', () => {
       putBack()
+      server.putBackMs = context.nowMs
       context.lose(fromMs)
     })
   }),

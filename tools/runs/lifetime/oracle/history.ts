@@ -81,6 +81,8 @@ export class History {
   readonly losses: Loss[] = []
   /** A device has heard that its history was replaced, or its app has asked for that. */
   readonly notices: { readonly device: string; readonly atMs: number }[] = []
+  /** The devices whose app has opened the database with `onConflict: 'merge'`. */
+  readonly merging = new Set<string>()
   /** A call of the storage of this device has failed. */
   readonly storageErrors: { readonly device: string; readonly atMs: number }[] = []
   /** Of peers in a room. They sync that an entry is committed up to a second after they show it. */
