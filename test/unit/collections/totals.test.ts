@@ -1,6 +1,7 @@
 /** Totals: their declaration and types, changes of the app, migrations, files and merges. */
 import { describe, expect, expectTypeOf, it, vi } from 'vitest'
 import { z } from 'zod'
+import { open as openInNode } from '../../../platform/node/entry.ts'
 import { coreOf, simulate } from '../../../platform/simulation/cluster.ts'
 import { decodeCatalog } from '../../../src/collections/catalog.ts'
 import { collection } from '../../../src/collections/define.ts'
@@ -318,4 +319,11 @@ it('a live total counts drafts without a quorum, and one that has lost its place
   expect(await cluster.run(Promise.all(drafts))).toEqual(['ok', 'REFUSED'])
   await cluster.advance(1000)
   expect(live.current).toBe(6)
+})
+
+it('counts a sum as one key of a transaction, however many documents change it', async () => {
+  await using db = await openInNode({ name: 'totals', storage: 'memory', collections: { lines: upTo(10_000) } })
+  const lines = Array.from({ length: 4990 }, (_, id) => line(id, 1))
+  await db.transaction(tx => Promise.all(lines.map(one => tx.collections.lines.insert(one))))
+  expect(await db.collections.lines.count()).toBe(4990)
 })
