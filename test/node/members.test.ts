@@ -9,6 +9,7 @@ import { collection } from '../../src/collections/define.ts'
 import type { Access, Database, DatabaseEvent, OpenOptions, Transaction } from '../../src/database/api/types.ts'
 import type { Rules } from '../../src/guests/rules/rules.ts'
 import { secret } from '../room-secret.ts'
+import { runHere } from './cli-kit.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 
 const mutators = {
@@ -191,6 +192,12 @@ describe('COPY5 the store of a copy', () => {
     await expect(db.cluster.join(room)).rejects.toMatchObject(refusal)
     await expect(db.cluster.share({ via: signaling.url })).rejects.toMatchObject(refusal)
     expect(db.cluster.status().health).toBe('solo')
+  })
+
+  it('warns that a backup lacks the copy', async () => {
+    await (await enter('ada')).close()
+    const { err } = await runHere(['backup', join(root, 'board.jsonl'), '--dir', join(root, 'board')])
+    expect(err).toContain('has the copy of a hosted room')
   })
 
   it('is not one that returns to the room of a link', async () => {

@@ -12,6 +12,9 @@ import { onlyOf, readDefaults } from '../reader.ts'
 /** Undefined: the store cannot be read. An error: the storage has failed, and may have a copy. */
 type Found = PackedEntries | HarmonyError | undefined
 
+export const hasCopy = async (core: Pick<Data, 'getMany'>): Promise<boolean> =>
+  onlyOf(await core.getMany([copyRow], { ...readDefaults, consistency: 'local' })) !== undefined
+
 export class CopyGuard {
   private readonly core: Pick<Data, 'peek' | 'getMany'>
   private readonly mayHaveCopy: () => boolean
@@ -27,7 +30,7 @@ export class CopyGuard {
   unlessCopy<T>(enter: () => Promise<T>): Promise<T> {
     const decide = (row: Found): Promise<T> => {
       if (isHarmonyError(row)) return Promise.reject(row)
-      return row === undefined || onlyOf(row) === undefined ? enter() : Promise.reject(hasCopy())
+      return row === undefined || onlyOf(row) === undefined ? enter() : Promise.reject(noPeer())
     }
     if (this.reading !== undefined) return this.reading.then(decide)
     if (!this.mayHaveCopy()) return enter()
@@ -59,7 +62,7 @@ export class CopyGuard {
   }
 }
 
-const hasCopy = (): HarmonyError =>
+const noPeer = (): HarmonyError =>
   new HarmonyError(
     'ROOM_CONFLICT',
     'the database of this name has the copy of a hosted room, which other peers must not get; use another name, or call deleteDatabase first',
