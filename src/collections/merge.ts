@@ -23,7 +23,7 @@ import { type TimerRow, timerIdOf } from '../database/timers/rows.ts'
 import type { TransactionPart } from '../database/transaction/space-part.ts'
 import { indexKeyOf, type StoredCollection, uniqueIn } from './catalog.ts'
 import type { Definition } from './definitions.ts'
-import { CatalogMemory } from './known-catalog.ts'
+import { CatalogMemory, outdatedIn } from './known-catalog.ts'
 import type { Fields } from './layout.ts'
 import { documentOf, schemaVersionOf, storedFields } from './stored-document.ts'
 import type { TotalsWriter } from './totals/plan.ts'
@@ -111,12 +111,20 @@ async function onRefusedCommit(
   await core.mergeSetBack(id, piece.at, setbacks)
 }
 
-/** An item for which the room lacks the level is no conflict: the merge waits, as a draft does. */
+/** The room has a newer schema version. The release that has it can migrate the documents. */
+class OutdatedApp extends HarmonyError {
+  constructor({ code, message }: HarmonyError) {
+    super(code, `${message}. Nothing is lost: the merge then goes on by itself`)
+  }
+}
+
+/** An item that needs a higher level or a newer app is no conflict: it waits, as a draft does. */
 export const isRefusal = (error: unknown): error is HarmonyError =>
   isHarmonyError(error) &&
   !error.retryable &&
   !error.maybeCommitted &&
   refusing.includes(error.code) &&
+  !(error instanceof OutdatedApp) &&
   !isLevelRefusal(error)
 
 /** Writes those items that the room lacks. Returns an outcome for each, in their order. */
@@ -176,6 +184,7 @@ async function addDocuments(part: Part, piece: Piece, declared: readonly Definit
       outcomes.push({ index, isAdded: await add(value) })
     } catch (error) {
       if (!isRefusal(error)) throw error
+      if (own !== undefined && outdatedIn(error) !== undefined) throw new OutdatedApp(error)
       outcomes.push({ index, isAdded: false, error })
     }
   }

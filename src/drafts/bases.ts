@@ -10,13 +10,18 @@
 import type { DraftTarget, DraftTargets, Fields } from '../database/collection-layer.ts'
 import type { DatabaseCore } from '../database/core.ts'
 import { readOptions } from '../database/options/options.ts'
+import { pause } from '../database/pause.ts'
 import { decodeArgument } from './arguments.ts'
 import { hasBase, parseBuiltIn } from './built-in.ts'
 import type { Call } from './draft.ts'
+import type { Outbox } from './outbox.ts'
 import { Preview, type PreviewHost } from './preview.ts'
 
 /** A member whose copy is not whole reads from its host, which may be away. */
 const local = readOptions({ consistency: 'local', timeoutMs: 1000 })
+
+/** A tab has stored the base of its draft after this time, unless it was closed first. */
+const storedMs = local.timeoutMs + 200
 
 /** A draft is kept all the same if its base cannot be read. */
 const unknown = (): undefined => undefined
@@ -28,6 +33,8 @@ export class Bases {
   private readonly targets = new WeakMap<Call, DraftTarget | undefined>()
   /** The drafts for the next pass. */
   private readonly queued = new Set<Call>()
+  /** The drafts of other tabs whose bases are not read yet, with the time when they are stored. */
+  private readonly expected = new WeakMap<Call, number>()
   private preview: Preview | undefined
   /** Resolves when the bases of the drafts so far are stored. Never rejects. */
   settled: Promise<void> = Promise.resolve()
@@ -50,6 +57,27 @@ export class Bases {
   keepMissing(): void {
     for (const run of this.runs(this.host.undecided()))
       for (const [i, base] of this.basesOf(run).entries()) if (base === undefined) void this.keep(run[i]!)
+  }
+
+  /** Call it for a new draft of another tab, which stores the base later and without notice. */
+  expect(call: Call): void {
+    if (hasBase(call.mutator)) this.expected.set(call, this.core.clock.now() + storedMs)
+  }
+
+  /** Waits until `withBase` has all that the author of the draft stores. @throws As the outbox. */
+  async complete(call: Call, outbox: Pick<Outbox, 'drafts'>): Promise<void> {
+    const { clock } = this.core
+    const dueMs = this.expected.get(call)
+    if (dueMs !== undefined) {
+      if (dueMs > clock.now()) await pause(clock, dueMs - clock.now())
+      const readMs = Math.max(dueMs, clock.now())
+      const stored = new Map((await outbox.drafts()).map(({ id, defaults }) => [id, defaults]))
+      for (const one of this.host.undecided()) {
+        one.defaults.read(stored.get(one.id))
+        if ((this.expected.get(one) ?? 0) <= readMs) this.expected.delete(one)
+      }
+    }
+    await this.settled
   }
 
   /** Whether this code has to migrate the draft. */

@@ -102,7 +102,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       (...given) => collections!.draftedArgument(...given),
       (mutator, argument) => this.call(mutator, argument),
     )
-    for (const draft of stored) this.add(draft)
+    for (const draft of stored) this.calls.set(draft.id, this.callOf(draft))
     if (options.former !== undefined) options.former.onChange = () => this.tell()
     this.ready = Promise.resolve(this.current)
     this.sender = new Sender({ db, core, outbox, mutators, events: this, elsewhere, room })
@@ -283,7 +283,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   async argumentOf({ id, args }: StoredDraft, receiver: 'here' | 'newer'): Promise<unknown> {
     const call = this.calls.get(id)
     if (call === undefined || (receiver === 'here' && !this.bases.isOld(call))) return decodeArgument(args)
-    await this.bases.settled
+    await this.bases.complete(call, this.options.outbox)
     return this.bases.withBase(call)
   }
 
@@ -474,18 +474,23 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
 
   private add(stored: StoredDraft): void {
     if (this.isOver) return
-    const { id, reason } = stored
-    const known = this.calls.get(id)
+    const known = this.calls.get(stored.id)
     if (known !== undefined) {
       // The sender may find a draft before `add` of the outbox has returned it.
       known.stored ??= stored
       return known.defaults.read(stored.defaults)
     }
+    const call = this.callOf(stored)
+    this.calls.set(stored.id, call)
+    this.bases.expect(call)
+  }
+
+  private callOf(stored: StoredDraft): Call {
     const call = new Call(this, stored, undefined)
     call.stored = stored
     call.defaults.read(stored.defaults)
-    if (reason !== undefined) call.refuse(reason, stored.code)
-    this.calls.set(id, call)
+    if (stored.reason !== undefined) call.refuse(stored.reason, stored.code)
+    return call
   }
 
   /** A draft was added (`isNew`) or decided. */

@@ -5,7 +5,10 @@ import { seedsOf } from '../seeds.ts'
 const rare = [
   249, // The copy is replaced, and gets a commit, while drafts are previewed.
   753, // A page opens during a merge, and its host has an older schema.
+  1022, // A newer tab sends the draft of an older one, which has just stored its base.
+  1066, // An outdated page merges its notes.
   1154, // A read of the outbox fails while drafts wait.
+  1181, // A draft reaches the host of a cell that is updated last.
   1277, // A host dies after it has answered a draft, and before the copy has the commit.
   1750, // A page closes at that moment.
 ]

@@ -6,7 +6,7 @@ import { concatBytes } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { timestamp } from '../../base/ids.ts'
 import { draftedEdit, needsBase } from '../../collections/drafted/edit.ts'
-import { documentOf, encodeDocument } from '../../collections/stored-document.ts'
+import { documentOf, encodeDocument, schemaVersionOf } from '../../collections/stored-document.ts'
 import { fieldOf } from '../../collections/values.ts'
 import type { DraftedWrite } from '../../database/collection-layer.ts'
 import type { CoreOp } from '../../database/core.ts'
@@ -55,6 +55,8 @@ export async function writeOfDraft(
   const entry = onlyOf(await tx.entriesOf([key], readDefaults, undefined))
   // U12: a document that is closed to the guest counts as absent.
   const stored = entry !== undefined && rights.documents?.mayRead(key, entry) === true ? entry : undefined
+  // Another host of the room was updated first. This schema would misjudge what it has migrated.
+  if (stored !== undefined && schemaVersionOf(stored) > definition.version) throw olderThan('the room')
   const current = stored && write !== 'delete' ? await documentOf(stored, definition) : undefined
   const document = await edit.decide(current, stored)
   const op: CoreOp | undefined =
@@ -70,10 +72,11 @@ export async function writeOfDraft(
 /** The page is newer than this host, so its draft waits. */
 function untilUpdated(error: unknown): never {
   if (!isHarmonyError(error, 'VERSION_MISMATCH')) throw error
-  throw new ForGuest(
-    new HarmonyError('NO_QUORUM', 'this host has an older schema than the page; retry when it is up to date'),
-  )
+  throw olderThan('the page')
 }
+
+const olderThan = (what: string): ForGuest =>
+  new ForGuest(new HarmonyError('NO_QUORUM', `this host has an older schema than ${what}; retry when it is up to date`))
 
 /** An outbox would send a draft again after the errors of a write, such as UNIQUE. */
 export function asRefusal(error: unknown): never {

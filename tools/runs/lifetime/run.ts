@@ -18,6 +18,7 @@ import { type Events, occupy } from './events/scene.ts'
 import { disagreements, isAtRisk, judge } from './oracle/judge.ts'
 import type { Page } from './page.ts'
 import { deviceNames, type LifeEvent, type LifetimePlan, type Setup } from './plan.ts'
+import { columnsOf, type Fields, type Release, valuesOf } from './releases.ts'
 import { Server } from './server.ts'
 
 export interface LifetimeRun {
@@ -196,6 +197,7 @@ class Life {
         await occupy({ context, device }, 'gets the newest release', () => device.kill())
     }
     if (!(await this.settle())) return
+    for (const device of devices) await this.recordConflicts(device)
     // The drafts of a user wait until that user has signed in again.
     for (const device of devices.filter(({ name }) => history.edits.some(e => e.queue.startsWith(`${name}/dee`)))) {
       await occupy({ context, device }, 'is signed in as dee', () => {
@@ -214,6 +216,22 @@ class Life {
     }
     history.stuck.push(...stuck)
     if (stuck.length === 0) await server?.rehearseRestore()
+  }
+
+  /** A note that a merge lists as invalid counts as refused, and so needs a cause. */
+  private async recordConflicts({ name, db }: Device): Promise<void> {
+    const { context } = this
+    const merged = context.history.edits.filter(({ device, isApart }) => device === name && isApart)
+    if (db === undefined || merged.length === 0) return
+    for await (const { id, value, code, message: reason } of db.cluster.conflicts()) {
+      const edit = merged.find(({ text }) => text === `insert ${id}`)
+      if (edit === undefined || code !== 'VALIDATION') continue
+      const listed = valuesOf(columnsOf(edit.release as Release), `${id}`, value as Fields)
+      const migrated = valuesOf(columnsOf(context.newest), `${id}`, value as Fields)
+      const hasArguments = Object.entries(edit.writes).every(([at, one]) => (listed[at] ?? migrated[at]) === one)
+      context.tell(`  edit ${edit.number} is a conflict of a merge: ${reason}`)
+      edit.outcome = { type: 'refused', code, reason, hasArguments, atMs: context.nowMs }
+    }
   }
 
   /** Returns what is still to be done. */

@@ -155,6 +155,8 @@ class Judge {
     const { outcome, excuses } = edit
     if (outcome?.type !== 'refused') return
     if (!outcome.hasArguments) yield `Intent: ${described(edit)} is listed without its arguments`
+    // Its page ended before the draft was kept, so the base for a migration may be missing.
+    if (edit.keptMs === undefined && outcome.code === 'VALIDATION') return
     const isExcused = excuses.has('*') || excuses.has(outcome.code) || this.risks.get(edit)!.length > 0
     if (!isExcused) yield `Intent: nothing explains ${described(edit)}: ${outcome.code}, ${outcome.reason}`
   }
