@@ -14,6 +14,7 @@ import { partnersOf } from '../list-pairs.ts'
 import { madeUpName } from '../unknown-fields.ts'
 import { issueOf } from '../validation.ts'
 import { copyOf, fieldOf, isRecord, withValueAt } from '../values.ts'
+import { zodNames } from './zod-names.ts'
 
 /** The path of an object, without positions: the elements of a list share their schema. */
 export type Place = readonly string[]
@@ -47,14 +48,21 @@ export function declaredNames(
   const found = new Map<string, Set<string>>()
   /** Maps, and objects that a preprocessing step copies: all their fields are read. */
   const listed = new Map<string, Place>()
+  /** The objects of the input, with the names that were read other than by a copy. */
+  const objects = new Map<string, { readonly place: Place; readonly asked: Set<string> }>()
   const watched = (value: unknown, place: Place, within: readonly unknown[]): unknown => {
     if (typeof value !== 'object' || within.includes(value)) return value
     const inside = [...within, value]
     if (isArray(value)) return value.map(element => watched(element, place, inside))
     if (!isRecord(value)) return copyOf(value)
     const text = JSON.stringify(place)
+    const asked = objects.get(text)?.asked ?? new Set()
+    objects.set(text, { place, asked })
+    let uncopied: Set<string> | undefined
     const noted = (name: string | symbol): string | symbol => {
-      if (typeof name === 'string') found.set(text, (found.get(text) ?? new Set<string>()).add(name))
+      if (typeof name !== 'string') return name
+      found.set(text, (found.get(text) ?? new Set<string>()).add(name))
+      if (!uncopied?.delete(name)) asked.add(name)
       return name
     }
     const fields = Object.entries(value).map(([name, field]) => [name, watched(field, [...place, name], inside)])
@@ -63,11 +71,18 @@ export function declaredNames(
       has: (target, name) => noted(name) in target,
       ownKeys(target) {
         if ([...(found.get(text) ?? [])].every(name => name in {})) listed.set(text, place)
+        uncopied = new Set(Object.keys(target))
         return Reflect.ownKeys(target)
       },
     })
   }
   resultOf(definition, watched(input, [], []))
+  for (const [text, { place, asked }] of objects) {
+    const { names, isHidden } = zodNames(definition.schema, place)
+    if (names === undefined || !isHidden) continue
+    found.set(text, new Set([...names, ...asked]))
+    listed.delete(text)
+  }
   for (const [text, place] of [...listed].slice(0, listedMax)) {
     const names = keptNames(definition, documents(), place)
     if (place.length === 0) {

@@ -3,6 +3,7 @@ import { type } from 'arktype'
 import * as v from 'valibot'
 import { describe, expect, test } from 'vitest'
 import { z } from 'zod'
+import { z as z3 } from 'zod/v3'
 import { seededRandom } from '../../../src/base/random.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
 import { createDatabase } from '../../../src/database/database.ts'
@@ -172,6 +173,19 @@ const validators: Record<string, (numbers: string[], part?: never) => object> = 
       ...fieldsOf(numbers, z.number().optional()),
       ...(part ? { place: part, list: z.array(part), map: z.record(z.string(), z.number()) } : {}),
     }),
+  'zod behind a step that reads and copies': (numbers, part) =>
+    z.preprocess(tidied, validators.zod!(numbers, part) as z.ZodType),
+  'zod behind a deep copy': (numbers, part) =>
+    z.preprocess(row => structuredClone(row), validators.zod!(numbers, part) as z.ZodType),
+  'zod 3 behind a step': (numbers, part) =>
+    z3.preprocess(
+      tidied,
+      z3.object({
+        id: z3.string(),
+        ...fieldsOf(numbers, z3.number().optional()),
+        ...(part ? { place: part, list: z3.array(part), map: z3.record(z3.number()) } : {}),
+      }),
+    ),
   valibot: (numbers, part) =>
     v.object({
       id: v.string(),
@@ -184,6 +198,10 @@ const validators: Record<string, (numbers: string[], part?: never) => object> = 
       ...fieldsOf(numbers, 'number?'),
       ...(part ? { place: part, list: [part, '[]'], map: 'Record<string, number>' } : {}),
     }),
+}
+function tidied(row: unknown): Row {
+  const { legacy: _, ...rest } = row as Row
+  return rest
 }
 const fieldsOf = <T>(names: string[], value: T) => Object.fromEntries(names.map(name => [name, value]))
 
@@ -242,6 +260,28 @@ test('D17 a newer field is not lost behind a preprocessing step that copies the 
   )
   rows.update('a', { due: 2, isOpen: true })
   expect((await upgrade()).row).toEqual({ id: 'a', due: 2 })
+})
+
+test('D17 a put of an unseen document keeps a newer field behind a preprocessing step', async () => {
+  const newer = rowsWith(copying(declaring('text', 'due')))
+  const start = await offlineDevice(newer, {})
+  const first = await start()
+  await first.db.collections.rows.put({ id: 'a', text: 'a', due: 1 })
+  await first.db.close()
+  const older = await start(undefined, rowsWith(copying(declaring('text'))))
+  await older.db.draft.rows.put({ id: 'a' }).kept
+  await older.db.close()
+  const { db, connect } = await start()
+  connect()
+  await db.drafts.current![0]!.committed
+  expect(await db.collections.rows.get('a')).toEqual({ id: 'a', due: 1 })
+})
+
+test('D17 a preprocessing step may take a former name', async () => {
+  const renaming = z.preprocess((row: Row) => ({ ...row, text: row.name ?? row.text }), declaring('text'))
+  const { rows, upgrade } = await deviceWith([rowsWith(declaring('name', 'text')), rowsWith(renaming)], { text: 'a' })
+  rows.update('a', { name: 'b' })
+  expect((await upgrade()).row).toEqual({ id: 'a', text: 'b' })
 })
 
 const copying = (schema: z.ZodType) => z.preprocess(row => ({ ...(row as Row) }), schema)
