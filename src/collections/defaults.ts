@@ -93,7 +93,7 @@ function partsOf(given: unknown): number[] {
 }
 
 /** 0 for no value, and for one that cannot be encoded. */
-function digestOf(value: unknown): number {
+export function digestOf(value: unknown): number {
   const bytes = value === undefined ? undefined : encoded(value)
   return bytes === undefined ? 0 : crc32c(bytes)
 }

@@ -10,7 +10,7 @@ import type { Definition } from './definitions.ts'
 import { assertNoPaths } from './dotted-names.ts'
 import { assertNoRow } from './include.ts'
 import { encodeId, type Fields } from './layout.ts'
-import { revised } from './revision.ts'
+import { type Revision, revised } from './revision.ts'
 import type { StoredBytes } from './stored-document.ts'
 import { awaited, carriedOut, invalidDocument, type Soon, type Steps, validated } from './validation.ts'
 import { copyOf, fieldOf, isRecord, isSame, withoutUndefined } from './values.ts'
@@ -43,11 +43,11 @@ export const insertOf = (definition: Definition, input: unknown, defaults?: Defa
 
 function* inserting(definition: Definition, input: unknown, defaults: DefaultsIn | undefined): Steps<Edit> {
   assertNoRow(definition, input)
+  const given = defaults === undefined ? input : copyOf(input)
   const document = withoutUndefined(
-    yield* defaults === undefined
-      ? validated(definition, input)
-      : validatedWithDefaults(definition, copyOf(input), defaults),
+    yield* defaults === undefined ? validated(definition, given) : validatedWithDefaults(definition, given, defaults),
   )
+  defaults?.defaults.check?.(definition.name, given, document)
   return insertedOf(definition, document, defaults?.mayRepeat === true && defaults.defaults.made().length > 0)
 }
 
@@ -74,16 +74,28 @@ function* putting(definition: Definition, input: unknown, defaults: DefaultsIn |
   const made = yield* defaults === undefined
     ? validated(definition, copy)
     : validatedWithDefaults(definition, copy, defaults)
-  return replacedOf(definition, made, given)
+  return replacedOf(definition, made, given, defaults)
 }
 
 /** Like `putOf`, for what the schema has made of `given`. */
-export function replacedOf(definition: Definition, made: Fields, given = made): Edit {
+export function replacedOf(definition: Definition, made: Fields, given = made, defaults?: DefaultsIn): Edit {
   // The id is that of the stored document in any case, whether it is an input or not.
   const isPassed = (name: string): boolean => name !== definition.key
   const decide = (stored: Fields | undefined): Soon<Fields> =>
-    stored === undefined ? withoutUndefined(made) : carriedOut(revised(definition, { stored, given, made, isPassed }))
+    carriedOut(checked(definition, { stored, given, made, isPassed }, defaults))
   return { id: idOf(definition, made), kind: 'put', decide, likely: made }
+}
+
+/** The document to store, unless the transaction objects to it. */
+function* checked(
+  definition: Definition,
+  { stored, given, made, isPassed }: Omit<Revision, 'stored'> & { readonly stored: Fields | undefined },
+  defaults: DefaultsIn | undefined,
+): Steps<Fields> {
+  const document =
+    stored === undefined ? withoutUndefined(made) : yield* revised(definition, { stored, given, made, isPassed })
+  defaults?.defaults.check?.(definition.name, given, document)
+  return document
 }
 
 /** Stores a document that has been validated. */
@@ -131,7 +143,7 @@ function* computed(definition: Definition, stored: Fields, change: Compute, defa
   const given = (yield* awaited(change(copyOf(stored)))) as Fields
   assertNoRow(definition, given)
   const made = yield* validatedChange(definition, given, defaults)
-  return yield* revised(definition, { stored, given, made, isPassed: () => false })
+  return yield* checked(definition, { stored, given, made, isPassed: () => false }, defaults)
 }
 
 /** `undefined` removes a field. A field with a default cannot be absent, so it stays as it is. */
@@ -153,7 +165,7 @@ function* patched(definition: Definition, stored: Fields, patch: Fields, default
   }
   assertNoPaths(definition, stored, patch, made)
   const isPassed = (name: string): boolean => name !== definition.key && fieldOf(patch, name) !== undefined
-  return yield* revised(definition, { stored, given, made, isPassed })
+  return yield* checked(definition, { stored, given, made, isPassed }, defaults)
 }
 
 /** @throws INVALID_KEY */

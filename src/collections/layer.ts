@@ -4,6 +4,7 @@ import type { CollectionDefinitions, Collections } from '../database/api/collect
 import type { DatabaseEvent } from '../database/api/types.ts'
 import type { CollectionLayer } from '../database/collection-layer.ts'
 import { DocumentCollection } from './collection.ts'
+import { encodeFields } from './declared-fields.ts'
 import { type Definition, definitionsOf } from './definitions.ts'
 import { draftedArgument } from './drafted/argument.ts'
 import { targetOf } from './drafted/target.ts'
@@ -42,6 +43,7 @@ export function layerOf<C extends CollectionDefinitions>(
     declared,
     draftedArgument: (collection, ...call) =>
       draftedArgument(declared.find(({ name }) => name === collection)!, ...call, recent),
+    fields: () => encodeFields(declared),
     draftTargets() {
       recent.start()
       return (collection, ...draft) => {

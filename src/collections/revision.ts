@@ -6,7 +6,7 @@
  * K8  A transform takes effect once for each input. Its second result never replaces a stored
  *     value. Where an input cannot be told from an earlier output, the write is refused.
  */
-import { HarmonyError } from '../base/errors.ts'
+import { HarmonyError, type Issue } from '../base/errors.ts'
 import { shapeOf } from './declared-shape.ts'
 import type { Definition } from './definitions.ts'
 import type { Fields } from './layout.ts'
@@ -55,12 +55,13 @@ export function* acceptedOutput(definition: Definition, sent: Fields, before: Fi
   const changed = missingIn(made, sent).filter(path => !isSame(valueAt(sent, path), valueAt(document, path)))
   const removed = missingIn(made, document).filter(path => valueAt(sent, path) === undefined)
   if (changed.length + removed.length === 0) return document
-  const message = 'is not in the schema of the host; update the host, or reload the page'
-  throw invalidDocument(
-    definition.name,
-    [...changed, ...removed].map(path => ({ message, path })),
-  )
+  throw invalidDocument(definition.name, [...changed, ...removed].map(unknownToHost))
 }
+
+export const unknownToHost = (path: Path): Issue => ({
+  message: 'is not in the schema of the host; update the host, or reload the page',
+  path,
+})
 
 /** Where a value of the schema's input comes from. */
 type Source = 'store' | 'caller' | 'migration' | 'guest'

@@ -67,6 +67,8 @@ export interface CollectionLayer<C> {
   readonly declared: readonly DeclaredCollection[]
   /** @throws VALIDATION, INVALID_KEY */
   draftedArgument(collection: string, write: DraftedWrite, given: readonly unknown[]): DraftedArgument
+  /** Encodes which fields the schemas declare, for a host. */
+  readonly fields: () => Uint8Array
   /** From this call on, the layer remembers the documents that the page has seen last. */
   draftTargets(): DraftTargets
   /** Loads what the declared indexes need, if anything. Live queries cannot wait for it. */

@@ -114,6 +114,7 @@ export class CoreDatabase extends CoreKeySpace<DatabaseCore> implements Database
     rememberSpaceRef(this, { name: '', core, database: core, documents: () => this.documents, scheduler })
     this.timers = new TimersFacade(core, () => this.assertOpen())
     this.onClosed = onClosed
+    if ('hostCalls' in core) (core as CallingCore).declaration.source = layers.collections?.fields
     this.merges = isMember(core) || isHosted(core) ? new Merges(this, core, layers) : undefined
     this.facade = new ClusterFacade(core, () => this.assertOpen(), this.merges, layers.addressOf)
   }

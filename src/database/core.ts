@@ -512,6 +512,8 @@ export interface DatabaseCore extends Data, Presences {
 export interface CallingCore extends DatabaseCore {
   /** `Database.call` */
   readonly hostCalls: UntypedCalls
+  /** Takes `CollectionLayer.fields`, for the host. */
+  readonly declaration: { source: (() => Uint8Array) | undefined }
 }
 
 /** The core of a member. Its `SpaceCore` is that of the database itself. */

@@ -1,4 +1,6 @@
 /** Guests and members whose host has another schema (D11, D17, D18, K15). */
+import { type } from 'arktype'
+import * as v from 'valibot'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { open } from '../../platform/node/entry.ts'
@@ -14,6 +16,14 @@ describe.each(['member', 'guest'] as const)('a %s', access => {
       version,
       collections,
       authenticate,
+      guests: { limits: { writesBurst: 100, requestsBurst: 500 } },
+      calls: {
+        insert: (tx, row: { id: string }) => tx.collections.rows.insert(row),
+        put: (tx, row: { id: string }) => tx.collections.rows.put(row),
+        update: (tx, change: Row) => tx.collections.rows.update('a', change),
+        compute: (tx, change: Row) => tx.collections.rows.update('a', row => ({ ...row, ...change })),
+        checked: { args: collections.rows.schema, run: (tx, row: { id: string }) => tx.collections.rows.put(row) },
+      },
       access: () => access,
       read: () => [{ rows: true }],
       write: { rows: { collection: 'rows', allow: () => true } },
@@ -101,6 +111,44 @@ describe.each(['member', 'guest'] as const)('a %s', access => {
     }
     expect(await use(rows => rows.find())).toEqual([documentWith({ text: 'a', due: 1 })])
   })
+
+  const each = <T>(names: string[], value: T) => Object.fromEntries(names.map(name => [name, value]))
+  const schemas: Record<string, (...names: string[]) => object> = {
+    zod: (...names) => z.preprocess((row: Row) => ({ ...row }), shape(...names).rows.schema as z.ZodType),
+    valibot(...names) {
+      const fields = { id: v.string(), ...each(names, v.optional(v.number())) }
+      return v.object({ ...fields, list: v.array(v.object(fields)) })
+    },
+    arktype(...names) {
+      const fields = { '+': 'delete', id: 'string', ...each(names, 'number?') }
+      return type.raw({ ...fields, list: [fields, '[]'] })
+    },
+  }
+  type Functions<T> = Record<string, (row: Row) => T>
+
+  test.each(Object.entries(schemas))(
+    'K15 loses no field of its %s schema in a function of an older host',
+    async (_, schema) => {
+      const page = rowsWith(schema('due'))
+      await using app = await site(page, page)
+      const { db, hosted, use } = app
+      const { call, mutate } = db as unknown as { call: Functions<unknown>; mutate: Functions<{ committed: unknown }> }
+      await call.put!(documentWith({ due: 1 }))
+      await hosted.restart(undefined, rulesWith(rowsWith(schema()), 2))
+      const refusal = { cause: { code: 'VALIDATION', message: expect.stringContaining('due') } }
+      for (const name of ['insert', 'put', 'update', 'compute', 'checked']) {
+        const id = name === 'insert' ? 'b' : 'a'
+        await expect(mutate[name]!({ id, list: [{ id: 'e', due: 2 }] }).committed, name).rejects.toMatchObject(refusal)
+        await expect(call[name]!({ id, list: [], due: 2 }), name).rejects.toThrow('due')
+      }
+      // A field that stays as it is stored, and one that the page does not declare either.
+      await mutate.put!(documentWith({ due: 1, isOpen: true })).committed
+      expect(await use(rows => rows.find())).toEqual([documentWith({ due: 1 })])
+      await hosted.restart(undefined, rulesWith(rowsWith(schema(), { version: 2 }), 3))
+      await mutate.put!(documentWith({ due: 2 })).committed
+      expect(await use(rows => rows.find())).toEqual([documentWith({})])
+    },
+  )
 
   test.runIf(access === 'member')('is told what the schema of its host has added', async () => {
     await using app = await site(rowsWith(declaring().extend({ due: z.number().default(1) })), rowsWith(declaring()))

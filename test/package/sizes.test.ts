@@ -28,7 +28,7 @@ const parts: Readonly<Record<string, { readonly budgetKiB: number; readonly part
     budgetKiB: 8,
     part: sizeOf(filesOf('platform/browser/page/encryption.ts'), all),
   },
-  guests: { budgetKiB: 32, part: sizeOf(filesOf('platform/browser/page/guest.ts'), all) },
+  guests: { budgetKiB: 33, part: sizeOf(filesOf('platform/browser/page/guest.ts'), all) },
 }
 
 for (const [name, { budgetKiB, part }] of Object.entries(parts)) {

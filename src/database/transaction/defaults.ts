@@ -24,6 +24,8 @@ export class TransactionDefaults {
   earlier: readonly FilledDefaults[] = []
   /** Replaces an id that the schema has drawn at random. */
   newId: ((collection: string, drawn: unknown) => unknown) | undefined
+  /** Sees each input with the document that it becomes. It may throw to refuse the write. */
+  check: ((collection: string, given: unknown, document: unknown) => void) | undefined
   private readonly claimed = new Set<FilledDefaults>()
   private byInput: Map<string, FilledDefaults[]> | undefined
   private byId: Map<string, FilledDefaults[]> | undefined

@@ -36,6 +36,7 @@ import { type CallRequest, type GuestRequest, visitorName, watchRangesMax } from
 import { hostedAddress, parseGuestAddress } from '../wire/guest-address.ts'
 import { historyIn } from '../wire/history-mark.ts'
 import { isRow } from '../wire/rows.ts'
+import { Declaration } from './declaration.ts'
 import { directCalls } from './direct-calls.ts'
 import { markEntry } from './draft-mark.ts'
 import { assertTakesBlobs } from './former-host.ts'
@@ -94,7 +95,9 @@ export class GuestCore implements CallingCore {
   /** The URL of the room. */
   readonly address: string
   private readonly guestKey: Uint8Array | undefined
+  readonly declaration = new Declaration()
   readonly hostCalls = directCalls(this, async (call, timeoutMs) => {
+    this.declaration.start(this.link)
     const { result } = await this.inTurn(timeoutMs, undefined, head => ({ ...head, ...call, type: 'invoke' }))
     return result ?? new Uint8Array(0)
   })
@@ -131,6 +134,7 @@ export class GuestCore implements CallingCore {
     this.guestKey = options.address.key
     this.link = new HostLink({
       ...options,
+      onUp: () => this.declaration.send(this.link),
       onChange: () => this.changed(),
       check: host => this.check?.(host),
       onAttempt: () => this.attempted(),
@@ -217,8 +221,9 @@ export class GuestCore implements CallingCore {
   }
 
   /** Executes a draft of this user. */
-  async call(call: Omit<CallRequest, 'type' | 'number'>, user: string): Promise<Written> {
+  async call(call: Omit<CallRequest, 'type' | 'number'> & { isBuiltIn?: boolean }, user: string): Promise<Written> {
     assertTakesBlobs(this.link, [{ value: call.args }])
+    if (!call.isBuiltIn) this.declaration.start(this.link)
     // It takes effect once, so it can be repeated like a read.
     const { version, result } = await this.link.ask('written', number => ({ ...call, type: 'call', number }), {
       timeoutMs: callMs,

@@ -16,7 +16,7 @@ import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
 import type { DatabaseEvent } from '../../database/api/types.ts'
 import { decodeArgument, encodeArgument } from '../../drafts/arguments.ts'
-import { baseOnRequest } from '../../drafts/built-in.ts'
+import { baseOnRequest, parseBuiltIn } from '../../drafts/built-in.ts'
 import { FormerDrafts } from '../../drafts/former-drafts.ts'
 import type { Outbox } from '../../drafts/outbox.ts'
 import { limitOf } from '../../drafts/refusal.ts'
@@ -89,8 +89,10 @@ export function draftsOf(core: GuestCore, note: Note = noteHere()): DraftsElsewh
       if (core.isMerging) throw duringMerge()
       await noteAttempt()
       const { connection } = core
+      const isBuiltIn = parseBuiltIn(name) !== undefined
       try {
-        const call = (bytes: Uint8Array) => core.call({ run, serial, startVersion, name, args: bytes }, owner)
+        const call = (bytes: Uint8Array) =>
+          core.call({ run, serial, startVersion, name, args: bytes, isBuiltIn }, owner)
         return await (withBase === undefined ? call(args) : offeringBase(call, args, withBase))
       } catch (cause) {
         // The host has refused the connection, perhaps that of another user, and not this draft.

@@ -66,6 +66,8 @@ export interface HostLinkOptions {
   readonly isOffline?: (url: string) => boolean
   /** The connection is up, has gone, has fallen silent, or is heard again. */
   readonly onChange: () => void
+  /** Called before a new connection gets the waiting requests. */
+  readonly onUp?: () => void
   /** The host does not admit this guest any more. Called once, until it does. */
   readonly onRefused: (error: HarmonyError) => void
   /** A connection has ended before the host admitted this guest. */
@@ -487,6 +489,7 @@ export class HostLink {
     this.problem = undefined
     this.refusal = undefined
     this.pingLater()
+    this.options.onUp?.()
     for (const pending of [...this.pending.values()]) {
       const refusal = refusalOf(pending, this)
       if (refusal !== undefined) {

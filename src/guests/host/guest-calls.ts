@@ -18,6 +18,7 @@ import { inTime } from '../rules/in-time.ts'
 import type { RulesHost } from '../rules/rules.ts'
 import type { CallRequest } from '../wire/door.ts'
 import { ForGuest } from '../wire/errors.ts'
+import type { PageFields } from './page-fields.ts'
 import { tellsOfSystem } from './system-errors.ts'
 
 type Run = (tx: Transaction, args: unknown) => unknown
@@ -50,15 +51,19 @@ export class GuestCalls {
    * Returns the encoded result, which is empty if there is none.
    * @throws FORBIDDEN, VALIDATION, TOO_LARGE, TIMEOUT, REFUSED, and what the function throws.
    */
-  async run(request: CallRequest, who: Who, tx: CoreTransaction): Promise<Uint8Array> {
+  async run(request: CallRequest, who: Who, tx: CoreTransaction, page?: PageFields): Promise<Uint8Array> {
     const { name, direct } = request
     const call = this.calls.get(name)
     if (call === undefined)
       throw new ForGuest(new HarmonyError('FORBIDDEN', `the rules of this room have no function "${name}" for guests`))
+    if (page !== undefined) tx.defaults.check = page.assertStored
     const result = await this.timed(request, tx, async () => {
       const given = decodeArgument(request.args)
       if (typeof call === 'function') return call(calledBy(tx, who), given)
-      return call.run(calledBy(tx, who), call.args === undefined ? given : await validated(call.args, given, request))
+      return call.run(
+        calledBy(tx, who),
+        call.args === undefined ? given : await validated(call.args, given, request, page),
+      )
     })
     try {
       return await this.encoded(result, name)
@@ -122,10 +127,16 @@ export class GuestCalls {
 }
 
 /** @throws ForGuest, and what the schema throws. */
-async function validated(schema: StandardSchemaV1, given: unknown, { name, direct }: CallRequest): Promise<unknown> {
+async function validated(
+  schema: StandardSchemaV1,
+  given: unknown,
+  { name, direct }: CallRequest,
+  page?: PageFields,
+): Promise<unknown> {
   const result = await schema['~standard'].validate(given)
-  if (result.issues === undefined) return result.value
-  const issues = Array.from(result.issues, issueOf)
+  const issues =
+    result.issues === undefined ? (page?.strippedFrom(given, result.value) ?? []) : Array.from(result.issues, issueOf)
+  if (result.issues === undefined && issues.length === 0) return result.value
   const message = `the argument does not fit the schema of "${name}": ${listed(issues)}`
   throw new ForGuest(
     direct === undefined

@@ -263,7 +263,12 @@ export class GuestSession implements Inside {
       messageBytes: Math.floor(limits.messageBytes),
       about:
         this.entrant.version >= 2
-          ? { ...about, roomId, ...(access === 'member' && { access, history: rights.dataHistory, registration }) }
+          ? {
+              ...about,
+              roomId,
+              fields: true,
+              ...(access === 'member' && { access, history: rights.dataHistory, registration }),
+            }
           : undefined,
     })
     if (signed === undefined) return
@@ -311,6 +316,8 @@ export class GuestSession implements Inside {
         return this.watches.requestProgress(request.watch)
       case 'unwatch':
         return this.watches.end(request.watch)
+      case 'declare':
+        return this.writes!.declare(request.fields)
       case 'hurry':
         return this.feed?.hurry()
       case 'ping':

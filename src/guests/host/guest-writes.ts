@@ -52,6 +52,7 @@ import {
   type VisitorRecord,
   visitorRow,
 } from './guest-rows.ts'
+import { PageFields } from './page-fields.ts'
 import type { RightsWatch } from './rights-watch.ts'
 import { WorkTime, type WorkTimeHost } from './work-time.ts'
 
@@ -105,6 +106,7 @@ export class GuestWrites {
   private readonly order: WriteOrder
   private readonly additions = new GuestAdditions()
   private pending = 0
+  private page: PageFields | undefined
 
   constructor(host: WritesHost, writer: Writer) {
     this.host = host
@@ -254,6 +256,11 @@ export class GuestWrites {
     return { result }
   }
 
+  /** @param fields Those of the page's schemas, for all later calls. */
+  declare(fields: Uint8Array): void {
+    this.page = new PageFields(this.host.documents?.definitions ?? [], new Uint8Array(fields))
+  }
+
   /** Returns the result of a call. */
   private async apply(tx: CoreTransaction, request: WriteRequest | CallRequest): Promise<Uint8Array | undefined> {
     const { rules, readRule } = this.host
@@ -273,7 +280,7 @@ export class GuestWrites {
     const settle = isDraft(request)
       ? deriveIds(tx, request, { user: who.id, rights: rights.current.documents, core: this.host.core })
       : () => tx.documentsWritten()
-    const result = await this.host.calls.run(request, who, tx)
+    const result = await this.host.calls.run(request, who, tx, this.page)
     await settle()
     return result
   }

@@ -120,6 +120,8 @@ export interface About {
   readonly registration?: string | undefined
   /** The rules may let guests take part in presence. */
   readonly presence?: boolean | undefined
+  /** The host takes the request `declare`, which 0.3 lacks. */
+  readonly fields?: boolean | undefined
 }
 
 const typeOfAbout: { readonly [Name in keyof Required<About>]: 'boolean' | 'string' | 'number' } = {
@@ -130,6 +132,7 @@ const typeOfAbout: { readonly [Name in keyof Required<About>]: 'boolean' | 'stri
   history: 'string',
   registration: 'string',
   presence: 'boolean',
+  fields: 'boolean',
 }
 
 export interface Welcome {

@@ -39,6 +39,7 @@
  *   latest         number
  *   compare        number | an ancestry (`ancestry.ts`)
  *   wasLost        number | text registration
+ *   declare        bytes fields (`collections/declared-fields.ts`)
  *   presence       number | id128 key (`presence-id.ts`) | a request (`presence/wire.ts`)
  *   ping           number
  *   bye            nothing
@@ -93,6 +94,7 @@ export const requests = {
   latest: { type: 35, needs: 'none', cost: 1, since: 2 },
   compare: { type: 36, needs: 'none', cost: 1, since: 2 },
   wasLost: { type: 37, needs: 'none', cost: 1, since: 2 },
+  declare: { type: 38, needs: 'none', cost: 0, since: 2 },
   presence: { type: 70, needs: 'presence', cost: 0, since: 2 },
   ping: { type: 24, needs: 'none', cost: 0 },
   bye: { type: 25, needs: 'none', cost: 0 },
@@ -108,6 +110,7 @@ export const wishingProofType = 3
 /** The limit for the message with a guest's proof, whatever `messageBytes` is. */
 export const proofBytesMax = 1 + signatureBytes + signedBytesMax
 
+export const fieldsBytesMax = 16 * 1024
 export const keysMax = 10_000
 export const pageEntriesMax = 10_000
 export const watchRangesMax = 1_000
@@ -202,6 +205,7 @@ export type GuestRequest =
   | { readonly type: 'wasLost'; readonly number: number; readonly registration: string }
   | { readonly type: 'presence'; readonly number: number; readonly key: string; readonly request: Uint8Array }
   | { readonly type: 'ping'; readonly number: number }
+  | { readonly type: 'declare'; readonly fields: Uint8Array }
   | { readonly type: 'bye' }
 
 export type RequestType = GuestRequest['type']
@@ -324,6 +328,9 @@ export function encodeRequest(request: GuestRequest): Uint8Array {
     case 'presence':
       writer.id128(request.key).raw(request.request)
       break
+    case 'declare':
+      writer.bytes(request.fields)
+      break
     case 'hurry':
     case 'latest':
     case 'ping':
@@ -429,6 +436,8 @@ function readRequest(reader: ByteReader, type: RequestType): GuestRequest {
     case 'latest':
     case 'ping':
       return { type, number: reader.varint() }
+    case 'declare':
+      return { type, fields: reader.bytes(fieldsBytesMax) }
     case 'hurry':
     case 'bye':
       return { type }
