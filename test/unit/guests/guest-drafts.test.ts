@@ -37,7 +37,12 @@ it('a draft is not sent again if this device has lost its note, and not taken fo
     [false, 1],
     [true, 1],
   ] as const) {
-    const guest = { who: () => ({ id: 'shop:ada', claims: {} }), done: async () => ({ serial, version: 1 }), call }
+    const guest = {
+      who: () => ({ id: 'shop:ada', claims: {} }),
+      done: async () => ({ serial, version: 1 }),
+      call,
+      untilReadable: async () => {},
+    }
     const elsewhere = draftsOf(guest as unknown as GuestCore, { read: () => null, write() {} })
     outcomes.push(await elsewhere.execute(draft, attempt(isRepeated)))
   }
