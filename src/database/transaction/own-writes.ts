@@ -2,7 +2,7 @@
 
 import { compareBytes } from '../../base/bytes.ts'
 import { KeyMap } from '../../base/key-map.ts'
-import { type Addition, append, byKey, type KeyAdditions, numberAfter } from '../../shard/additions/addition.ts'
+import { type Addition, append, type KeyAdditions, numberAfter } from '../../shard/additions/addition.ts'
 import { AdditionError, opAfter } from '../additions.ts'
 import type { CoreOp } from '../core.ts'
 import { hasBlob } from '../encoding/blobs.ts'
@@ -146,7 +146,7 @@ export class OwnWrites {
   setAll(changes: readonly OwnChange[], additions: readonly Addition[] = []): void {
     let { bytes } = this
     let keys = this.size
-    for (const { key, total } of additions.length > 1 ? byKey(additions).flat() : additions) {
+    for (const { key, total } of additions) {
       if (this.byKey.get(key) !== undefined || (total !== undefined && this.added?.get(key) !== undefined)) continue
       bytes += key.length
       keys++

@@ -323,7 +323,7 @@ it('a live total counts drafts without a quorum, and one that has lost its place
 
 it('counts a sum as one key of a transaction, however many documents change it', async () => {
   await using db = await openInNode({ name: 'totals', storage: 'memory', collections: { lines: upTo(10_000) } })
-  const lines = Array.from({ length: 4990 }, (_, id) => line(id, 1))
+  const lines = Array.from({ length: 4999 }, (_, id) => line(id, 1))
   await db.transaction(tx => Promise.all(lines.map(one => tx.collections.lines.insert(one))))
-  expect(await db.collections.lines.count()).toBe(4990)
+  expect(await db.collections.lines.count()).toBe(4999)
 })
