@@ -5,7 +5,8 @@
  * Documents are written like any other, so `unique` and references hold. No schema runs, unless a
  * document needs a migration: it was validated when it was stored (K8).
  */
-import { equalBytes } from '../base/bytes.ts'
+
+import { equalBytes, isInRange } from '../base/bytes.ts'
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { isLevelRefusal } from '../base/levels.ts'
 import type { Database, MergeConflict, Transaction } from '../database/api/types.ts'
@@ -17,9 +18,10 @@ import { decodeValue } from '../database/encoding/value-decode.ts'
 import { EntryReader } from '../database/entries.ts'
 import { encodeMark, markIn, markRow } from '../database/merge/mark.ts'
 import type { Item, Piece, PlacedPiece, Setback } from '../database/merge/piece.ts'
+import { addTimerRow } from '../database/merge/timers.ts'
 import { shown } from '../database/options/options.ts'
 import { readDefaults, shownKey } from '../database/reader.ts'
-import { type TimerRow, timerIdOf } from '../database/timers/rows.ts'
+import { type TimerRow, timerIdOf, timerRows } from '../database/timers/rows.ts'
 import type { TransactionPart } from '../database/transaction/space-part.ts'
 import { indexKeyOf, type StoredCollection, uniqueIn } from './catalog.ts'
 import type { Definition } from './definitions.ts'
@@ -132,13 +134,15 @@ export const addItems = (part: Part, piece: Piece, declared: Adding['declared'])
   piece.collection.length === 0 ? addEntries(part, piece) : addDocuments(part, piece, declared as readonly Definition[])
 
 async function addEntries(part: Part, { items }: Piece): Promise<readonly Outcome[]> {
+  // The items of a piece are from one range.
+  if (items.some(({ key }) => isInRange(key, timerRows)))
+    return Promise.all(items.map(async item => ({ index: item.index, isAdded: await addTimerRow(part, item) })))
   const keys = items.map(({ key }) => key)
   const entry = new EntryReader(await part.entriesOf(keys, readDefaults, undefined))
   return items.map(({ index, key, value }): Outcome => {
     entry.next()
     const theirs = entry.present ? entry.bytes.subarray(entry.valueFrom, entry.valueTo) : undefined
-    // The rows of drafts and guests have numbers that only grow. A timer is none, so the room's
-    // stays.
+    // The rows of drafts and guests have numbers that only grow.
     if (theirs === undefined || (!isUsers(key) && Number(decoded(value)) > Number(decoded(theirs)))) {
       part.change({ type: 'put', key, value })
       return { index, isAdded: true }

@@ -13,9 +13,11 @@
  * changed something, and when the cluster can write again. Only if a draft fails although the
  * cluster is well does it try again after a pause.
  */
+
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../base/errors.ts'
 import type { Database, Transaction, Who } from '../database/api/types.ts'
 import type { DatabaseCore } from '../database/core.ts'
+import { timerKeys } from '../database/timers/receipts.ts'
 import type { TransactionDefaults } from '../database/transaction/defaults.ts'
 import type { CoreTransaction } from '../database/transaction/transaction.ts'
 import type { Cancel } from '../platform.ts'
@@ -316,6 +318,7 @@ export class Sender {
         if (last >= serial) return
         const own = tx as CoreTransaction
         executed = own
+        own.defaults.timerKey = timerKeys(draft.id)
         const isFirst = defaults.lend(own.defaults)
         // Decoded for each attempt, because a mutator may change what it gets.
         running = Promise.resolve(mutator(tx, await events.argumentOf(draft, 'here')))

@@ -1,15 +1,17 @@
 /**
  * One try of an action: claim its row, run it, record the result.
  *
- * TIME4  An action runs outside of a transaction, so it can run twice. It gets the random key of
+ * TIME4  An action runs outside of a transaction, so it can run twice. It gets the key of
  *       its row as `id`. When it has finished, the row is deleted only if it still has that key.
  *
  * The claim keeps other peers from running the action, too. Its owner renews it. Others time it by
  * their own monotonic clocks, so wall clocks need not agree.
  */
+
 import { HarmonyError } from '../base/errors.ts'
 import type { ActionContext, ActionSignal, Database } from '../database/api/types.ts'
-import type { Data } from '../database/core.ts'
+import type { CoreOp, Data } from '../database/core.ts'
+import { receiptOf } from '../database/timers/receipts.ts'
 import { changeTimer, type Stop, type TimerRow } from '../database/timers/rows.ts'
 import type { Cancel } from '../platform.ts'
 import { isListed, type Listed } from './agenda.ts'
@@ -87,7 +89,7 @@ export class ActionTry {
     // The action may still run, so its claim stays.
     if (result === undefined) return 'postponed'
     if (result.isDone) {
-      await this.record(row => (row.key === timer.key ? null : undefined))
+      await this.record(row => (row.key === timer.key ? null : undefined), [receiptOf(timer, core.clock.wall())])
       return 'done'
     }
     if (this.isStopped) {
@@ -138,11 +140,11 @@ export class ActionTry {
   }
 
   /** Repeats until it works. Otherwise each outage would make a finished action run again. */
-  private async record(change: Parameters<typeof changeTimer>[2]): Promise<boolean> {
+  private async record(change: Parameters<typeof changeTimer>[2], also?: readonly CoreOp[]): Promise<boolean> {
     const { core } = this.host
     for (let waitMs: number = pauseMs.min; ; waitMs = Math.min(pauseMs.max, 2 * waitMs)) {
       try {
-        return await changeTimer(core, this.timer.id, change)
+        return await changeTimer(core, this.timer.id, change, [], also)
       } catch (error) {
         if (this.isStopped) throw error
         await new Promise<void>((resolve, reject) => {

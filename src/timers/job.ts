@@ -6,12 +6,14 @@
  * TIME3  A job never starts early by the clock of the peer that runs it: its `tx.nowMs` is not
  *       before the time of its row.
  */
+
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../base/errors.ts'
 import type { Database, Transaction, Who } from '../database/api/types.ts'
 import type { Data } from '../database/core.ts'
 import { EntryReader } from '../database/entries.ts'
 import { timeoutMsDefault } from '../database/options/options.ts'
 import { readDefaults } from '../database/reader.ts'
+import { receiptOf, timerKeys } from '../database/timers/receipts.ts'
 import { changeTimer, nextStops, rowsOf, type Stop, timerAt, timerRow } from '../database/timers/rows.ts'
 import { calledBy } from '../database/transaction/callers.ts'
 import type { CoreTransaction } from '../database/transaction/transaction.ts'
@@ -54,6 +56,8 @@ export async function tryJob(host: JobHost, timer: Listed, job: AnyJob): Promise
       if (tx.nowMs < row.atMs) return 'postponed'
       // First, so that the job can schedule the same id again.
       bytes.change({ type: 'delete', key })
+      bytes.change(receiptOf(timer, tx.nowMs))
+      bytes.defaults.timerKey = timerKeys(row.key)
       own.stage = 'running'
       try {
         await job(calledBy(tx, who), row.args)

@@ -10,6 +10,7 @@ const rare = [
   1154, // A read of the outbox fails while drafts wait.
   1181, // A draft reaches the host of a cell that is updated last.
   1277, // A host dies after it has answered a draft, and before the copy has the commit.
+  1298, // A member merges the effect of another member's draft, whose answer was lost with its commit.
   1750, // A page closes at that moment.
 ]
 

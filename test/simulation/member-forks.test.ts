@@ -1,10 +1,15 @@
 /** A member with two tabs and a guest, whose host restarts often, and gets older files back. */
+
 import { expect, it } from 'vitest'
 import { coreOf, simulate } from '../../platform/simulation/cluster.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import type { Database } from '../../src/database/api/types.ts'
+import { EntryReader } from '../../src/database/entries.ts'
+import { returnCall, sealedTimers } from '../../src/guests/copy/copied-rows.ts'
 import { Copy, loadOwnMerge } from '../../src/guests/copy/copy.ts'
+import { sideOf, versionBytes } from '../../src/guests/copy/copy-layout.ts'
 import type { Device } from '../../src/guests/copy/member-core.ts'
+import { keysIn as scanOf } from '../../src/guests/copy/stored-copy.ts'
 import { visitorName } from '../../src/guests/wire/door.ts'
 import { makeIdentity } from '../../src/mesh/identity.ts'
 import { seedsOf } from '../seeds.ts'
@@ -41,7 +46,7 @@ function household(seed: number | string) {
     })
   }
   return {
-    ...{ cluster, world, host, serve },
+    ...{ cluster, world, host, phone, serve },
     pause: (ms: number) => new Promise<void>(resolve => void cluster.world.after(ms, 'pause', resolve)),
     backUp: () => shelf.copyFrom(disk),
     restart(files: 'own' | 'older'): Promise<void> {
@@ -95,6 +100,35 @@ it('COPY6 one tab decides for all, and what another has read before is no condit
     await expect(tx.commit()).rejects.toMatchObject({ code: 'CONFLICT' })
     await first.transaction(async next => next.put('stock', (await next.get<number>('stock'))! + 1))
     expect(await host.db.get('stock')).toBe(101)
+  })
+})
+
+it('COPY7 a merge returns the lost timers once, and a member can neither read nor repeat one', async () => {
+  const { cluster, host, phone, serve, pause, backUp, restart, boot, tab } = household('timers')
+  const schedule = (id: string) => host.db.transaction(tx => tx.schedule('remind', 'a secret', { id }))
+  await cluster.run(async () => {
+    await Promise.all([serve(), boot()])
+    await schedule('shared')
+    backUp()
+    const db = await tab('merge')
+    for (const id of ['lost', 'cancelled']) await schedule(id)
+    await host.db.timers.delete('cancelled')
+    await pause(500)
+    const sealed: Uint8Array[] = []
+    for (const side of [0, 1].map(sideOf)) {
+      const { entries } = await coreOf(phone).scan({ ...scanOf(side.range(sealedTimers), 9), keysOnly: false })
+      for (const row = new EntryReader(entries); row.next(); )
+        sealed.push(row.bytes.slice(row.valueFrom + versionBytes, row.valueTo))
+    }
+    await restart('older')
+    await host.db.timers.delete('shared')
+    await pause(5000)
+    expect(await host.db.timers.list()).toMatchObject([{ id: 'lost', args: 'a secret', state: 'waiting' }])
+    expect(sealed.map(one => Buffer.from(one).includes('secret'))).toEqual([false, false])
+    await host.db.timers.delete('lost')
+    await db.call[returnCall]!([...sealed, sealed[0]!.slice(1), new Uint8Array()])
+    expect(await host.db.timers.list()).toEqual([])
+    await expect(db.call[returnCall]!(['text'])).rejects.toMatchObject({ code: 'VALIDATION' })
   })
 })
 

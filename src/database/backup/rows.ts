@@ -8,7 +8,7 @@
 import { type ByteRange, equalBytes, isInRange } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { collectionsTag as tag } from '../encoding/range.ts'
-import { scheduledRows } from '../timers/rows.ts'
+import { receiptRows, scheduledRows } from '../timers/rows.ts'
 
 const keysAndCatalog: ByteRange = { from: Uint8Array.of(0x10), to: Uint8Array.of(tag, 0, 1) }
 const blocks: ByteRange = { from: Uint8Array.of(tag, 0, 4), to: Uint8Array.of(tag, 0, 5) }
@@ -18,7 +18,7 @@ export const documents: ByteRange = { from: Uint8Array.of(tag, 0, 0x10), to: Uin
 export const dataRanges: readonly ByteRange[] = [keysAndCatalog, documents]
 
 /** What an import replaces. Timers are about the data that they were scheduled with. */
-export const replacedRanges: readonly ByteRange[] = [scheduledRows, ...dataRanges]
+export const replacedRanges: readonly ByteRange[] = [scheduledRows, receiptRows, ...dataRanges]
 
 export const savedRanges: readonly ByteRange[] = [keysAndCatalog, blocks, scheduledRows, documents]
 

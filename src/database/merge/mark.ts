@@ -1,7 +1,8 @@
 /**
  * The progress of a merge: the row 60 000a | id of its file, in the database itself. It changes in
  * the transaction that adds a piece, so each piece is added once. The row stays afterwards, because
- * a slow tab may still try the first piece.
+ * a slow tab may still try the first piece. A timer that was merged after a fork leaves `true` in
+ * such a row, under the digest of its key.
  */
 import { hexDecode } from '../../base/hex.ts'
 import { encodeValue } from '../encoding/value-encode.ts'

@@ -9,7 +9,7 @@ import { decodeValue } from '../encoding/value-decode.ts'
 import { encodeValue } from '../encoding/value-encode.ts'
 import { EntryReader, lastKey } from '../entries.ts'
 import { nextRow } from '../reader.ts'
-import { scheduledRows } from '../timers/rows.ts'
+import { receiptRows, scheduledRows } from '../timers/rows.ts'
 import type { Item, Piece, Provenance } from './piece.ts'
 
 /** A piece has to fit a transaction with all its index entries, and that must end in time. */
@@ -25,12 +25,12 @@ const rowsOf = (number: number): ByteRange => ({
 
 /**
  * The marks of drafts (60 0001), so that no draft runs again whose effect comes along; the blocked
- * guests (60 0004); the timers; and the keys of the application.
+ * guests (60 0004); the receipts of timers; and the keys of the application.
  */
 const entryRanges: readonly ByteRange[] = [
   { from: Uint8Array.of(tag, 0, 1), to: Uint8Array.of(tag, 0, 2) },
   { from: Uint8Array.of(tag, 0, 4), to: Uint8Array.of(tag, 0, 5) },
-  scheduledRows,
+  receiptRows,
   { from: Uint8Array.of(0x10), to: Uint8Array.of(tag) },
 ]
 
@@ -48,8 +48,10 @@ export const prefixOfRows = (collection: Piece['collection']): Uint8Array =>
 export type OwnState = SavedState & { readonly prefix?: Uint8Array; readonly provenance?: (at: number) => Provenance }
 
 export async function* ownPieces(states: readonly OwnState[], read: CoreReadOptions): AsyncGenerator<Piece> {
-  for (const state of states) {
-    for await (const piece of piecesOf(state, read)) {
+  // Timers come last: the room runs them at once, and their jobs need the data.
+  const timers = states.map(state => entriesIn(state, scheduledRows, read))
+  for (const pieces of [...states.map(state => piecesOf(state, read)), ...timers]) {
+    for await (const piece of pieces) {
       yield piece
       // An unused snapshot expires.
       for (const { core, snapshot } of states) await core.getMany([], { ...read, snapshot: snapshot.name })
@@ -59,8 +61,7 @@ export async function* ownPieces(states: readonly OwnState[], read: CoreReadOpti
 
 async function* piecesOf(state: OwnState, read: CoreReadOptions): AsyncGenerator<Piece> {
   const { name: space, core, snapshot, prefix = none } = state
-  for (const range of entryRanges)
-    for await (const items of itemsIn(state, range, 0, read)) yield { space, collection: none, source: 0, items }
+  for (const range of entryRanges) yield* entriesIn(state, range, read)
   const found = await core.getMany([concatBytes(prefix, catalogRow)], { ...read, snapshot: snapshot.name })
   const { collections = [] } = (nextRow(new EntryReader(found)).value ?? {}) as { collections?: readonly Listed[] }
   const references = ({ indexes }: Listed): number => indexes.filter(({ to }) => to !== undefined).length
@@ -70,6 +71,11 @@ async function* piecesOf(state: OwnState, read: CoreReadOptions): AsyncGenerator
     for await (const items of itemsIn(state, rowsOf(listed.number), prefixBytes, read))
       yield { space, collection, source: 0, items }
   }
+}
+
+async function* entriesIn(state: OwnState, range: ByteRange, read: CoreReadOptions): AsyncGenerator<Piece> {
+  for await (const items of itemsIn(state, range, 0, read))
+    yield { space: state.name, collection: none, source: 0, items }
 }
 
 /** @param skipped How many bytes of each key are left out. */

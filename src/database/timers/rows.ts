@@ -3,6 +3,7 @@
  *
  *   60 000b 00        `true` while the timers are paused
  *   60 000b 01 | id   a `TimerRow`, as an encoded value
+ *   60 000b 02 | …    see `receipts.ts`
  */
 import { type ByteRange, concatBytes, startsWith } from '../../base/bytes.ts'
 import { isHarmonyError } from '../../base/errors.ts'
@@ -18,7 +19,7 @@ export interface TimerRow {
   readonly name: string
   readonly args: unknown
   readonly atMs: number
-  /** Random, and new with each `schedule` (TIME4). */
+  /** New with each `schedule` (TIME4, TIME7). */
   readonly key: string
   readonly tries: number
   readonly error?: string
@@ -33,6 +34,7 @@ const prefix = Uint8Array.of(0x60, 0, 0x0b, 1)
 const behind = Uint8Array.of(0x60, 0, 0x0b, 2)
 /** Without the row that pauses them. */
 export const scheduledRows: ByteRange = { from: prefix, to: behind }
+export const receiptRows: ByteRange = { from: behind, to: Uint8Array.of(0x60, 0, 0x0b, 3) }
 const attemptsMax = 20
 
 export const timerRow = (id: string): Uint8Array => concatBytes(prefix, encodeText(id))
@@ -97,12 +99,14 @@ export async function scanTimers(
  * Changes a timer atomically, and returns whether it did.
  * @param change Returns the new row, `null` to delete it, or undefined to leave it.
  * @param unless None of them may apply.
+ * @param also Is written with the change.
  */
 export async function changeTimer(
   core: Data,
   id: string,
   change: (row: TimerRow) => TimerRow | null | undefined,
   unless: readonly Stop[] = [],
+  also: readonly CoreOp[] = [],
 ): Promise<boolean> {
   const key = timerRow(id)
   for (let attempt = 1; ; attempt++) {
@@ -119,7 +123,7 @@ export async function changeTimer(
     if (changed === undefined) return false
     const op: CoreOp = changed === null ? { type: 'delete', key } : { type: 'put', key, value: encodeValue(changed) }
     try {
-      await core.write({ ops: [op], checks, lineage, idempotencyKey: undefined, timeoutMs: timeoutMsDefault })
+      await core.write({ ops: [op, ...also], checks, lineage, idempotencyKey: undefined, timeoutMs: timeoutMsDefault })
       return true
     } catch (error) {
       if (!isHarmonyError(error, 'CONFLICT') || attempt === attemptsMax) throw error

@@ -4,6 +4,7 @@
  * TIME1  A timer is a row of the database, written in the caller's transaction. The same id
  *       replaces it.
  */
+
 import { HarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
 import type { Random } from '../../platform.ts'
@@ -13,6 +14,7 @@ import { encodeWithGaps } from '../encoding/value-encode.ts'
 import { asMember } from '../members-only.ts'
 import { optionsOf } from '../options/option-names.ts'
 import { invalid, shown } from '../options/options.ts'
+import type { TransactionDefaults } from '../transaction/defaults.ts'
 import { type TimerRow, timerRow } from './rows.ts'
 
 const textLengthMax = 256
@@ -21,6 +23,11 @@ const argsBytesMax = 256 * 1024
 /** The range of a `Date`. */
 const timeMsMax = 8.64e15
 const scheduleNames: { readonly [Name in keyof Required<ScheduleOptions>]: 1 } = { afterMs: 1, atMs: 1, id: 1 }
+
+interface Scheduling {
+  readonly nowMs: number
+  readonly defaults: TransactionDefaults
+}
 
 /** What the transactions of a database need to schedule. Its spaces have none. */
 export class Scheduler {
@@ -37,10 +44,16 @@ export class Scheduler {
   }
 
   /** @throws VALIDATION, INVALID_VALUE, TOO_LARGE, FORBIDDEN */
-  schedule(write: (op: CoreOp) => void, nowMs: number, name: string, args: unknown, given?: ScheduleOptions): string {
+  schedule(
+    write: (op: CoreOp) => void,
+    { nowMs, defaults }: Scheduling,
+    name: string,
+    args: unknown,
+    given?: ScheduleOptions,
+  ): string {
     asMember(this.core, 'schedule timers')
     const options = optionsOf(given, scheduleNames)
-    const key = this.newKey()
+    const key = defaults.timerKey?.(encodeWithGaps({ name: checkedText(name, 'name'), args }, 'timer')) ?? this.newKey()
     const { id = key } = options
     const row: TimerRow = { name: checkedText(name, 'name'), args, atMs: dueMsOf(options, nowMs), key, tries: 0 }
     const op = { type: 'put', key: timerRow(checkedText(id, 'id')), value: encodeWithGaps(row, 'timer') } as const

@@ -26,6 +26,8 @@ export class TransactionDefaults {
   newId: ((collection: string, drawn: unknown) => unknown) | undefined
   /** Sees each input with the document that it becomes. It may throw to refuse the write. */
   check: ((collection: string, given: unknown, document: unknown) => void) | undefined
+  /** Derives the key of a timer from its encoded content (TIME7). Default: a random key. */
+  timerKey: ((timer: Uint8Array) => string) | undefined
   private readonly claimed = new Set<FilledDefaults>()
   private byInput: Map<string, FilledDefaults[]> | undefined
   private byId: Map<string, FilledDefaults[]> | undefined

@@ -134,7 +134,7 @@ export abstract class TransactionPart extends ReadableSource {
 
   /** @throws VALIDATION, FORBIDDEN (for guests), and as `put`. */
   schedule(name: string, args?: unknown, options?: ScheduleOptions): string {
-    return this.scheduler().schedule(op => this.change(op), this.whole.nowMs, name, args, options)
+    return this.scheduler().schedule(op => this.change(op), this.whole, name, args, options)
   }
 
   /** @throws As `schedule`. */

@@ -14,3 +14,16 @@ export const executedRow = Uint8Array.of(collectionsTag, 0, 2)
 
 /** For each outbox of the device: its id, and the serial of its last draft that took effect. */
 export type Executed = readonly (readonly [outbox: string, serial: number])[]
+
+const sealedRows = (kind: number) => ({
+  from: Uint8Array.of(collectionsTag, 0, 0x0e, kind),
+  to: Uint8Array.of(collectionsTag, 0, 0x0e, kind + 1),
+})
+
+/** Only the host can read these rows (`host/sealed-rows.ts`). */
+export const sealedTimers = sealedRows(1)
+export const sealedReceipts = sealedRows(2)
+
+/** The call with which a merge returns the values of sealed rows. */
+export const returnCall = '(sealed rows)'
+export const returnedRowsMax = 50

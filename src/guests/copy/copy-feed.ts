@@ -5,7 +5,8 @@
  * USER3  A page or a commit is sent only if the rule `access` has said `member` at its version.
  *        Commits never skip a version at which it has not: the member is told of a gap instead.
  */
-import { type ByteRange, compareBytes, equalBytes, keySuccessor } from '../../base/bytes.ts'
+
+import { type ByteRange, compareBytes, equalBytes, isInRange, keySuccessor } from '../../base/bytes.ts'
 import { HarmonyError, unwrap } from '../../base/errors.ts'
 import type { CoreOp, CoreReadOptions, Data } from '../../database/core.ts'
 import { decodeValue } from '../../database/encoding/value-decode.ts'
@@ -13,10 +14,12 @@ import { encodeValue } from '../../database/encoding/value-encode.ts'
 import { EntryPacker, EntryReader } from '../../database/entries.ts'
 import { inState } from '../../database/options/options.ts'
 import { CoreStateReader } from '../../database/snapshot.ts'
+import { receiptRows, scheduledRows, timerRows } from '../../database/timers/rows.ts'
 import { type CoreBatch, packBatches, unpackBatches } from '../../database/watch/watch-batches.ts'
 import { parseVersion, versionOf } from '../../shard/versioned.ts'
 import { type VisitorRecord, visitorRow } from '../host/guest-rows.ts'
 import type { RightsWatch } from '../host/rights-watch.ts'
+import type { SealedRows } from '../host/sealed-rows.ts'
 import type { Answer } from '../wire/answers.ts'
 import type { CopyRequest } from '../wire/door.ts'
 import { ForGuest } from '../wire/errors.ts'
@@ -41,6 +44,7 @@ export class CopyFeed {
   private readonly core: Data
   private readonly rights: Rights
   private readonly deviceRow: Uint8Array
+  private readonly sealed: SealedRows | undefined
   /** In the order of the keys. */
   private readonly ranges: readonly ByteRange[]
   /** It has delivered the commits up to `at`. */
@@ -54,12 +58,16 @@ export class CopyFeed {
     this.onDrained = resolve
   })
 
-  constructor(core: Data, rights: Rights, visitor: string) {
+  /** @param sealed Undefined for a page of 0.3, which merges nothing after a fork. */
+  constructor(core: Data, rights: Rights, visitor: string, sealed?: SealedRows) {
+    this.sealed = sealed
     this.core = core
     this.rights = rights
     this.deviceRow = visitorRow(visitor)
     const device = { from: this.deviceRow, to: keySuccessor(this.deviceRow) }
-    this.ranges = [...copiedRanges, device].sort((a, b) => compareBytes(a.from!, b.from!))
+    this.ranges = [...copiedRanges, device, ...(sealed ? [scheduledRows, receiptRows] : [])].sort((a, b) =>
+      compareBytes(a.from!, b.from!),
+    )
   }
 
   /** @throws ForGuest, and the errors of reads. */
@@ -122,7 +130,8 @@ export class CopyFeed {
         if (!done) this.rowsAtOnce = Math.min(rowsAtOnce.max, fitting)
         for (const reader = new EntryReader(entries); reader.next(); ) {
           const key = reader.key()
-          const row = this.forCopy({ type: 'put', key, value: reader.bytes.subarray(reader.valueFrom, reader.valueTo) })
+          const value = reader.bytes.subarray(reader.valueFrom, reader.valueTo)
+          const row = this.forCopy({ type: 'put', key, value }, reader.timestamp())
           packer.add(row.key, row.key.length, reader.timestamp(), row.value, 0, row.value.length)
           if (packer.bytes >= answerBytes || packer.count >= rowsAtOnce.max) return key
           from = keySuccessor(key)
@@ -145,7 +154,11 @@ export class CopyFeed {
     if (closed === 0 && rights.current.access === 'member') return gap
     if (closed === 0) throw this.noMember()
     const sent = closed < 0 ? commits : commits.slice(0, closed)
-    const batches = sent.map(({ version, ops }) => ({ version, resync: false, ops: ops.map(op => this.forCopy(op)) }))
+    const batches = sent.map(({ version, ops }) => ({
+      version,
+      resync: false,
+      ops: ops.map(op => this.forCopy(op, version)),
+    }))
     return { type: 'changes', version: closed < 0 ? through : sent.at(-1)!.version, batches: packBatches(batches) }
   }
 
@@ -189,7 +202,8 @@ export class CopyFeed {
   }
 
   /** Of the row of its device, a member gets only which drafts took effect. */
-  private forCopy<Op extends CoreOp>(op: Op): Op {
+  private forCopy<Op extends CoreOp>(op: Op, at: number): Op {
+    if (isInRange(op.key, timerRows)) return this.sealed!.seal(op, at)
     if (!equalBytes(op.key, this.deviceRow)) return op
     if (op.type === 'delete') return { ...op, key: executedRow }
     const { tabs } = unwrap(decodeValue(op.value)) as VisitorRecord

@@ -8,6 +8,7 @@
  * OWN2  The idempotency key of a write is stored before the write is sent. After a crash, the host
  *       tells whether it took effect. So what a member deletes in between stays deleted.
  */
+
 import { ByteWriter } from '../../base/byte-codec.ts'
 import { concatBytes } from '../../base/bytes.ts'
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
@@ -29,13 +30,16 @@ import { nextRow, readDefaults } from '../../database/reader.ts'
 import { timerIdOf } from '../../database/timers/rows.ts'
 import { limitOf } from '../../drafts/refusal.ts'
 import { parseVersion } from '../../shard/versioned.ts'
+import { returnCall, returnedRowsMax, sealedReceipts, sealedTimers } from './copied-rows.ts'
 import { dropStaged } from './forks.ts'
 import { discardOwnData } from './own-data.ts'
 import { conflictRow, isMergingIn, type Sending, sendingRow, stagedPrefix } from './own-rows.ts'
-import type { StoredCopy } from './stored-copy.ts'
+import { keysIn, type StoredCopy } from './stored-copy.ts'
 
 /** A piece of large values takes long on a narrow line. */
 const timeoutMs = 120_000
+/** A call takes no further row beyond this size. */
+const returnedBytes = 16 * 1024
 const limitedMs = 100
 /** A rule may ask for a document that comes later, as a reference does. */
 const mayPassLater: readonly ErrorCode[] = [...deferring, 'FORBIDDEN']
@@ -64,6 +68,8 @@ export async function mergeOwnData(host: OwnMergeHost): Promise<void> {
   for (;;) {
     const staged = (await stored.refresh()).head?.staged?.[0]
     if (staged === undefined && !(await isMergingIn(local))) return
+    // Receipts keep the room from repeating the effects that follow.
+    if (staged !== undefined) await returnSealed(host, staged, sealedReceipts)
     const snapshot = await local.snapshot({ ...readDefaults, isWhole: true })
     const main = { name: new Uint8Array(), core: local, snapshot }
     const states =
@@ -72,8 +78,34 @@ export async function mergeOwnData(host: OwnMergeHost): Promise<void> {
     await pass.run().finally(() => releaseStates(states))
     // What was deferred has had its chance once a pass adds nothing.
     final = pass.hasAdded ? new Map() : pass.deferred
+    if (pass.hasSeenItems) continue
+    if (staged !== undefined) await returnSealed(host, staged, sealedTimers)
     // Only the catalog, index entries and empty spaces are left.
-    if (!pass.hasSeenItems) await (staged === undefined ? discardOwnData(local) : dropStaged(stored, staged))
+    await (staged === undefined ? discardOwnData(local) : dropStaged(stored, staged))
+  }
+}
+
+/** COPY7. The host ignores a row that it has taken before. */
+async function returnSealed(host: OwnMergeHost, generation: number, { from, to }: typeof sealedTimers): Promise<void> {
+  const { local, db, core, onProgress } = host
+  const call = (db.call as Readonly<Record<string, (args: unknown) => Promise<unknown>>>)[returnCall]!
+  const prefix = stagedPrefix(generation)
+  const range = { from: concatBytes(prefix, from), to: concatBytes(prefix, to) }
+  for (;;) {
+    const row = new EntryReader((await local.scan({ ...keysIn(range, returnedRowsMax), keysOnly: false })).entries)
+    const values: Uint8Array[] = []
+    const ops: CoreOp[] = []
+    for (let bytes = 0; bytes < returnedBytes && row.next(); bytes += row.valueTo - row.valueFrom) {
+      values.push(row.bytes.slice(row.valueFrom, row.valueTo))
+      ops.push({ type: 'delete', key: row.key() })
+    }
+    if (ops.length === 0) return
+    await call(values).catch(error => {
+      // A host that went back to 0.3 lacks this call, and the data must not wait for it.
+      if (!isHarmonyError(error, 'FORBIDDEN') || core.mirror().cluster.access !== 'member') throw error
+    })
+    await local.write({ ...unconditional, ops })
+    onProgress()
   }
 }
 

@@ -33,6 +33,7 @@ import { GuestSession, type SessionHost } from './guest-session.ts'
 import { keysOfInvitations, type TokenKeys } from './logins.ts'
 import { OldRows } from './old-rows.ts'
 import { RulesGuard } from './rules-guard.ts'
+import { SealedRows } from './sealed-rows.ts'
 import { SharedWatches } from './shared-watches.ts'
 import type { Destination, Entrant, GuestConnection, GuestLink, Inside, OpenRoom, Registration } from './way-in.ts'
 
@@ -130,6 +131,7 @@ export class GuestHost implements OpenRoom {
       queue: door.queue.lane(),
       turns,
       room: { seed },
+      sealed: new SealedRows(core, seed),
       registration: options.registration,
       about: () => ({ room, roomId, peer: self(), ...(rules.presence && { presence: true }) }),
       allowances: new Allowances(core.clock, limits),

@@ -65,6 +65,8 @@ export interface VisitorTab {
   readonly serial: number
   /** The version of that write; 0 if it is that of the row. */
   readonly at: number
+  /** The host has lost that write, and a member has merged what the rules allow of it. */
+  readonly isMerged?: true
 }
 
 export interface VisitorRecord {

@@ -377,7 +377,12 @@ export class GuestSession implements Inside {
       case 'rows':
       case 'changes':
         if (this.access !== 'member') throw new ForGuest(new HarmonyError('FORBIDDEN', 'only members have a copy'))
-        this.feed ??= new CopyFeed(this.host.core, rights, this.entrant.visitor)
+        this.feed ??= new CopyFeed(
+          this.host.core,
+          rights,
+          this.entrant.visitor,
+          this.entrant.wishes.ancestry ? this.host.sealed : undefined,
+        )
         return this.feed.answer(request)
       case 'latest':
         return { type: 'latest', version: await latestVersion(this.host.core) }

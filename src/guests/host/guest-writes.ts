@@ -21,6 +21,7 @@ import { parseBuiltIn } from '../../drafts/built-in.ts'
 import type { Clock } from '../../platform.ts'
 import { roughOps } from '../../shard/additions/addition.ts'
 import { parseVersion } from '../../shard/versioned.ts'
+import { returnCall } from '../copy/copied-rows.ts'
 import { GuestAdditions, refusedAddition, sumOfWrite } from '../rules/additions.ts'
 import { checkConditions } from '../rules/conditions.ts'
 import { restoring } from '../rules/document-rights.ts'
@@ -54,6 +55,7 @@ import {
 } from './guest-rows.ts'
 import { PageFields } from './page-fields.ts'
 import type { RightsWatch } from './rights-watch.ts'
+import type { SealedRows } from './sealed-rows.ts'
 import { WorkTime, type WorkTimeHost } from './work-time.ts'
 
 export interface WritesHost extends DocumentWritesHost, WorkTimeHost {
@@ -64,6 +66,7 @@ export interface WritesHost extends DocumentWritesHost, WorkTimeHost {
   readonly rules: Pick<Rules, 'access'>
   readonly writeRules: WriteRules
   readonly calls: GuestCalls
+  readonly sealed: SealedRows
   readonly queue: Pick<GuestQueue, 'together'>
   readonly readRule: ReadRule
   /** The rules that are in force on this host. */
@@ -219,6 +222,7 @@ export class GuestWrites {
     // First what has happened: new rules do not undo it. An outbox sends a draft only when all
     // earlier ones are decided, and a refused one leaves no mark.
     const isDone = tab !== undefined && (isDraft(request) ? tab.serial >= serial : tab.serial === serial)
+    if (isDone && tab.isMerged) throw merged()
     const doneAt = isDone ? tab.at || own!.at : undefined
     const stored = request.type === 'call' ? new CallResult(request, who.id, visitor) : undefined
     const earlier = stored && (await stored.earlier(tx, doneAt))
@@ -267,6 +271,7 @@ export class GuestWrites {
     const isMember = rules.access !== undefined && (await readRule.admits(this.writer.who, tx)) === 'member'
     const { who, rights } = this.writer
     if (request.type === 'write') return void (await this.applyChecked(tx, request, isMember))
+    if (isMember && request.name === returnCall) return void (await this.host.sealed.takeBack(tx, request))
     const builtIn = isDraft(request) && !this.host.calls.has(request.name) ? parseBuiltIn(request.name) : undefined
     if (builtIn !== undefined) {
       const { documents, limits } = this.host
@@ -276,6 +281,7 @@ export class GuestWrites {
       if (hasLongValue(write, limits)) throw tooLong(limits)
       return void (await this.applyChecked(tx, write, isMember).catch(asRefusal))
     }
+    if (isDraft(request) && rules.access !== undefined) this.host.sealed.recordDraft(tx, this.writer.visitor, request)
     // Only a draft has been on a screen with ids of its own.
     const settle = isDraft(request)
       ? deriveIds(tx, request, { user: who.id, rights: rights.current.documents, core: this.host.core })
@@ -341,6 +347,11 @@ const concernsRows = ({ ops, checks, ranges }: WriteRequest): boolean =>
 
 const undecided = (): ForGuest =>
   new ForGuest(new HarmonyError('TIMEOUT', 'the host does not know yet whether this call took effect; repeat it'))
+
+function merged(): ForGuest {
+  const message = 'the host did this and then lost it, and a member has merged its result; repeat it if it is missing'
+  return new ForGuest(new HarmonyError('COMMIT_UNKNOWN', message))
+}
 
 function usedUp({ bytesPerDay }: GuestLimits): ForGuest {
   const message = `too much for today: a guest writes at most ${bytesPerDay} bytes a day (limit bytesPerDay); retry after midnight UTC`

@@ -35,7 +35,6 @@ const kinds = {
   'wrong-clock': setups,
   'new-device': shared,
   recover: ['link'],
-  'merged-jobs-counted': shared,
 
   offline: shared,
   'slow-line': shared,
@@ -75,7 +74,6 @@ export const eventKinds = Object.keys(kinds) as readonly EventKind[]
 
 /** Events under which the product still breaks a promise. Only `--events` switches them on. */
 export const switchedOff: Readonly<Partial<Record<EventKind, string>>> = {
-  'merged-jobs-counted': 'a merge after a fork doubles the timers of a peer, and lacks those of a member',
   'narrow-line': 'a photo that takes longer than a call may is sent again for ever',
   'token-slow': 'an opening without a network waits for the token',
   'token-hangs': 'an opening without a network waits for the token',

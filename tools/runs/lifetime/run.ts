@@ -15,7 +15,7 @@ import { connectionEvents } from './events/connection.ts'
 import { deviceEvents } from './events/device.ts'
 import { hostEvents } from './events/host.ts'
 import { type Events, occupy } from './events/scene.ts'
-import { disagreements, isAtRisk, judge } from './oracle/judge.ts'
+import { disagreements, judge } from './oracle/judge.ts'
 import type { Page } from './page.ts'
 import { deviceNames, type LifeEvent, type LifetimePlan, type Setup } from './plan.ts'
 import { columnsOf, type Fields, type Release, valuesOf } from './releases.ts'
@@ -242,13 +242,7 @@ class Life {
     context.history.end = { room: values, screens: this.pages.map(({ screen }) => screen!) }
     // A job that was scheduled by a fast clock is not due yet.
     if ('wrong-clock' in faults || 'host-clock-jump' in faults) return []
-    const { edits, losses } = context.history
-    const isMerged = (order: string): boolean =>
-      devices.some(({ onConflict }) => onConflict === 'merge') &&
-      edits.some(edit => order in edit.writes && losses.some(loss => !loss.device && isAtRisk(edit, loss)))
-    return unshipped
-      .filter(order => 'merged-jobs-counted' in faults || !isMerged(order))
-      .map(order => `the job of ${order} has not run exactly once`)
+    return unshipped.map(order => `the job of ${order} has not run exactly once`)
   }
 
   /** Waits until nothing is left to do. Returns false, and records why, if that does not happen. */

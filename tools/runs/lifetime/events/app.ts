@@ -81,7 +81,6 @@ export const appEvents = {
     onDeployed?.()
   },
   // `run.ts` does that in the end, if the plan has this event.
-  'merged-jobs-counted': ({ context }) => context.tell('the jobs of merged orders will be counted, too'),
   'release-rolled-back': scene => rollBack(scene, false),
   'version-rolled-back': scene => rollBack(scene, true),
 } satisfies Events

@@ -1,0 +1,60 @@
+/**
+ * Adds the timers and receipts of another history to a room.
+ *
+ * TIME8  A merge adds no timer that has run in the room, and removes one that has run in the other
+ *       history. After a fork, a timer whose receipt may have been evicted is added as failed.
+ */
+import { isInRange } from '../../base/bytes.ts'
+import { unwrap } from '../../base/errors.ts'
+import { hexEncode } from '../../base/hex.ts'
+import { decodeValue } from '../encoding/value-decode.ts'
+import { encodeValue } from '../encoding/value-encode.ts'
+import { EntryReader } from '../entries.ts'
+import { nextRow, readDefaults } from '../reader.ts'
+import { digestOf, type Receipt, receiptRow } from '../timers/receipts.ts'
+import { decodeTimer, receiptRows, type TimerRow, timerRow } from '../timers/rows.ts'
+import type { TransactionPart } from '../transaction/space-part.ts'
+import { markRow } from './mark.ts'
+import type { Item } from './piece.ts'
+
+type Part = Pick<TransactionPart, 'entriesOf' | 'change'>
+type Row = Pick<Item, 'key' | 'value' | 'written'>
+
+const doubt = 'this timer was merged from a lost history, and may have run already; retry it or delete it'
+
+/** Returns whether the room has changed. */
+export const addTimerRow = (part: Part, row: Row): Promise<boolean> =>
+  isInRange(row.key, receiptRows) ? addReceipt(part, row) : addTimer(part, row)
+
+async function addTimer(part: Part, { key, value, written }: Row): Promise<boolean> {
+  const timer = decodeTimer(value)
+  if (timer === undefined) return false
+  // Each forked device brings this timer, also after the room has cancelled it.
+  const mark = markRow(hexEncode(digestOf(timer.key)))
+  const keys = [key, receiptRow(timer.key), mark]
+  const [present, receipt, isMerged] = await valuesOf<[TimerRow, Receipt, true]>(part, keys)
+  if (isMerged || receipt?.key === timer.key) return false
+  if (written !== undefined) part.change({ type: 'put', key: mark, value: encodeValue(true) })
+  if (present !== undefined) return false
+  const mayHaveRun = written !== undefined && receipt !== undefined && receipt.atMs >= timer.atMs
+  const { claim: _, ...unclaimed } = timer
+  const added = mayHaveRun ? encodeValue({ ...unclaimed, isFailed: true, error: doubt }) : value
+  part.change({ type: 'put', key, value: added })
+  return true
+}
+
+async function addReceipt(part: Part, { key, value }: Row): Promise<boolean> {
+  const receipt = unwrap(decodeValue(value)) as Receipt
+  const row = timerRow(receipt.id ?? receipt.key)
+  const [present, timer] = await valuesOf<[Receipt, TimerRow]>(part, [key, row])
+  const isWaiting = timer?.key === receipt.key
+  const isNewer = present === undefined || present.atMs < receipt.atMs
+  if (isWaiting) part.change({ type: 'delete', key: row })
+  if (isNewer) part.change({ type: 'put', key, value })
+  return isWaiting || isNewer
+}
+
+async function valuesOf<T extends unknown[]>(part: Part, keys: readonly Uint8Array[]): Promise<Partial<T>> {
+  const rows = new EntryReader(await part.entriesOf(keys, readDefaults, undefined))
+  return keys.map(() => nextRow(rows).value) as Partial<T>
+}
