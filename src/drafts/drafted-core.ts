@@ -9,6 +9,7 @@
 import { equalBytes } from '../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { KeyMap } from '../base/key-map.ts'
+import { collectionsTag } from '../database/encoding/range.ts'
 import type { CoreOp, CoreReadOptions, CoreScan, CoreSnapshot, CoreWatch, CoreWrite, Data } from '../database/core.ts'
 import { encodeValue } from '../database/encoding/value-encode.ts'
 import { EntryReader } from '../database/entries.ts'
@@ -23,6 +24,8 @@ import type { Call } from './draft.ts'
 import { Preview, type PreviewHost } from './preview.ts'
 
 const local = readOptions({ consistency: 'local' })
+/** As in `collections/layout.ts`, which drafts do not load. */
+const catalogKey = Uint8Array.of(collectionsTag, 0, 0)
 /** Many drafts that take longer than this to run are not run after each commit. */
 const quickMs = 20
 /** The pause between two runs of those, in relation to the time that one takes. */
@@ -192,6 +195,10 @@ export class DraftedCore implements Data {
       this.take(coming)
       // The next watch repeats the later commits, but not a `resync` among them.
       found.push({ version: Math.max(coming.version, feed.version), resync: isResync, ops: coming.ops })
+      // The room may use the number of a drafted collection for other rows. So results must hear of
+      // the new catalog before they decode any of these changes.
+      const catalog = coming.ops.find(({ key }) => equalBytes(key, catalogKey))
+      if (catalog !== undefined) found.unshift({ version: found[0]!.version, resync: false, ops: [catalog] })
       // Continues after the preview, with what its drafts have read.
       const since = versionOf(Math.max(coming.version, feed.version) as Parameters<typeof versionOf>[0])
       const request = { ranges: feed.ranges, since, timeoutMs: readDefaults.timeoutMs }
