@@ -12,6 +12,7 @@ import { keyText } from '../base/key-map.ts'
 import type { Database, DraftRefusal } from '../database/api/types.ts'
 import type { CoreOp, CoreSnapshot, Data } from '../database/core.ts'
 import { headOf } from '../database/encoding/document-head.ts'
+import { endsWithin } from '../database/pause.ts'
 import { RangeSet } from '../database/range-set.ts'
 import { calledBy } from '../database/transaction/callers.ts'
 import type { CoreTransaction } from '../database/transaction/transaction.ts'
@@ -44,6 +45,8 @@ export interface PreviewHost {
 
 /** The page waits for the drafts, so one that takes longer is not shown. */
 const runMs = 2000
+/** A mutator that awaits only its transaction ends this soon after it. */
+const endMs = 500
 /** Calls whose mutator has not returned yet. They are not run again before it does. */
 const hanging = new WeakSet<Call>()
 
@@ -148,7 +151,7 @@ export class Preview {
     for (const op of step.ops) this.state.writes.set(op)
   }
 
-  private async run(call: Call, host: PreviewHost): Promise<Step> {
+  private async run(call: Call, host: PreviewHost, retries = 1): Promise<Step> {
     const { mutators, elsewhere } = host
     const mutator = mutators.get(call.mutator)
     const trace = new Trace()
@@ -182,6 +185,9 @@ export class Preview {
       )
     } catch (error) {
       if (isHarmonyError(error, 'TIMEOUT')) {
+        // The time also runs out if this page, or the holder of its store, is frozen.
+        if (retries > 0 && (await endsWithin(this.state.clock, endMs, Promise.resolve(running))))
+          return await this.run(call, host, retries - 1)
         trace.reach = 'none'
         hanging.add(call)
         const end = () => void hanging.delete(call)
