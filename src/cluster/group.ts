@@ -150,7 +150,7 @@ export class Group {
       group: id,
       send: (to, message) => void links.send(to, message),
       replica: () => this.replica,
-      localFrom: () => this.localFrom ?? (this.servesAsNewcomer ? index(0) : undefined),
+      localFrom: () => this.localFrom ?? (this.servesAsNewcomer ? index(0) : this.admittedFrom),
       unusable: () => host.unusable(),
       refusal: () => host.refusal(),
       seeks: () => host.seeks(),
@@ -246,6 +246,16 @@ export class Group {
   private get servesAsNewcomer(): boolean {
     if (this.id !== 0 || this.hadOtherData) return false
     return this.host.seeks() || (this.leader === undefined && !this.isElecting)
+  }
+
+  /**
+   * SHOWN4  A peer that loses its leader before its first catch-up is confirmed serves local reads
+   *       if its log has its admission. That came with a commit index from after the join began.
+   */
+  private get admittedFrom(): Index | undefined {
+    if (this.id !== 0 || this.leader !== undefined) return undefined
+    const status = this.replica?.status()
+    return seatOf(this.host.self, status).inConfiguration ? status?.commit : undefined
   }
 
   /** Continues from what the store has of this group. */
