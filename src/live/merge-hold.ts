@@ -19,10 +19,11 @@ export class MergeHold {
 
   get isActive(): boolean {
     if (this.lineage === this.core.lineage?.()) return false
-    const { merge, health, role, access } = this.core.mirror().cluster
+    const { cluster, members } = this.core.mirror()
+    const { merge, health, role, access } = cluster
     if (merge === undefined || access !== undefined || health === 'no-quorum' || health === 'left') return false
-    // A leader that waits has its data back, and looks for the room.
-    return merge === 'adding' || role !== 'leader'
+    // A leader that waits alone has its data back, and looks for the room.
+    return merge === 'adding' || role !== 'leader' || members.length > 1
   }
 
   /** Lets results show the present history. */

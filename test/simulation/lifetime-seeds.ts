@@ -4,7 +4,11 @@ import { seedsOf } from '../seeds.ts'
 /** Seeds with a meeting that few others have. */
 const rare = [
   249, // The copy is replaced, and gets a commit, while drafts are previewed.
+  329, // The room gives an index the number of a collection that only drafts have created.
+  382, // A page is frozen during the preview of a draft.
   753, // A page opens during a merge, and its host has an older schema.
+  861, // A merging device restarts, and is elected before it has added its data.
+  960, // A restored voter is admitted anew, and then loses its leader.
   1022, // A newer tab sends the draft of an older one, which has just stored its base.
   1066, // An outdated page merges its notes.
   1154, // A read of the outbox fails while drafts wait.
