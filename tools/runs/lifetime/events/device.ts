@@ -68,8 +68,17 @@ export const deviceEvents = {
     const isSpare = devices.length === 2 && device.db?.cluster.status().role === 'learner'
     if (context.plan.setup === 'link' && !(isSpare && devices.some(one => one.db?.cluster.status().role === 'leader')))
       return
-    return stop(scene, 'is evicted', () => {
+    const id = device.db?.cluster.status().self
+    const hasLetGo = ({ db }: Device): boolean =>
+      db?.cluster.status().role === 'leader' &&
+      db.cluster.members().every(one => one.id !== id || (one.role === 'learner' && one.state !== 'connected'))
+    return stop(scene, 'is evicted', async () => {
       device.kill()
+      if (context.plan.setup === 'link') {
+        // Until the link ends, a leader that closes hands its vote to this device.
+        const staysSpare = await context.until(() => devices.some(hasLetGo), 10_000)
+        if (!staysSpare || context.history.losses.length > 0) return context.tell('  its storage stays')
+      }
       device.wipe()
       context.lose(context.nowMs, device.name)
     })
