@@ -174,3 +174,29 @@ test('a restored learner keeps its store, so it has data to show while it catche
   const found = await cluster.run(Promise.all([restored.get(['text'], local), restored.space('s').get('k', local)]))
   expect([coreOf(phone).peer.id, ...found]).toEqual([id, 'a', 2])
 })
+
+// One lost draft puts the mark on the first new serial, two between the new ones, and four beyond.
+describe.each(['peer', 'member'] as const)('D16 a restored %s whose clock has moved back', kind => {
+  test.each([
+    ['b', 'x', 'abyz'],
+    ['bc', 'xy', 'abcz'],
+    ['bcde', 'xyz', 'abcde'],
+  ])('commits or lists each offline draft, after it has forgotten "%s"', async (forgotten, refused, expected) => {
+    const { cluster, phone, reload, online, offline, backUp, restore, type, text } = await household(kind)
+    const { db } = await reload()
+    await type(db, 'a')
+    backUp()
+    await type(db, forgotten)
+    offline()
+    restore()
+    phone.time.jumpWall(-yearMs)
+    const { db: away } = await reload()
+    await cluster.run(Promise.all([...'xyz'].map(one => away.mutate.add(one).kept)))
+    const { db: back } = await reload()
+    await online()
+    await cluster.run(Promise.allSettled(back.drafts.current!.map(({ committed }) => committed)))
+    await type(back, '.')
+    expect(await text()).toBe(`${expected}.`)
+    expect(listed((await reload()).db)).toEqual([...refused].map(one => [one, 'COMMIT_UNKNOWN']))
+  })
+})
