@@ -106,6 +106,8 @@ async function onRefusedCommit(
 ): Promise<void> {
   const added = outcomes.filter(({ isAdded }) => isAdded)
   if (!isRefusal(error) || added.length === 0) throw error
+  // The first space waits for members of unknown version, such as a former id of this device.
+  if (error.code === 'VERSION_MISMATCH' && piece.space.length > 0) throw error
   // A later document may bring the stock that this one takes.
   const mayPass = error.code === 'BOUND' && addedAt >= piece.source
   const refusal = added.length === 1 && !mayPass ? { code: error.code, message: error.message } : undefined

@@ -38,6 +38,8 @@ export interface CoreReadOptions {
    * spaces that are not decided.
    */
   readonly isWhole?: boolean
+  /** A local read that must not see the state from before a merge (ASIDE7). */
+  readonly isOfStore?: boolean
   /** For `ReadFallback.read`. Cores ignore it. */
   readonly mayFallBack?: boolean | undefined
 }

@@ -6,6 +6,7 @@
  *     Newer commits wait for their turn.
  * L6  Reads are `local`: they continue without a quorum.
  */
+
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import type { CoreSnapshot, CoreWrite } from '../database/core.ts'
 import {
@@ -18,6 +19,7 @@ import {
   tracing,
 } from '../database/live-result.ts'
 import type { LiveHost, LivePage } from '../database/lives.ts'
+import { formerAt } from '../database/merge/mark.ts'
 import { readOptions } from '../database/options/options.ts'
 import { RangeSet } from '../database/range-set.ts'
 import type { CoreBatch } from '../database/watch/watch-batches.ts'
@@ -25,7 +27,6 @@ import { parseVersion } from '../shard/versioned.ts'
 import { AwaitedWrites } from './awaited-writes.ts'
 import { Feed } from './feed.ts'
 import { FunctionQuery } from './function-query.ts'
-import { MergeHold } from './merge-hold.ts'
 import { Retries } from './retries.ts'
 
 /** How long a result is kept without a listener. */
@@ -58,7 +59,6 @@ class Page implements LivePage {
   /** Writes that wait until they are shown. */
   private readonly writes: AwaitedWrites
   private readonly retries: Retries
-  private readonly hold: MergeHold
   private isWorking = false
   private isReading = false
   /** Results have gone, so the feed may watch more than needed. */
@@ -72,7 +72,6 @@ class Page implements LivePage {
   constructor(host: LiveHost) {
     this.host = host
     this.feed = new Feed(host.core)
-    this.hold = new MergeHold(host.core)
     this.writes = new AwaitedWrites(host.core.clock)
     this.retries = new Retries(host.core.clock, queries => this.readSoon(queries))
   }
@@ -106,7 +105,7 @@ class Page implements LivePage {
     untilMs: number,
   ): Promise<void> | undefined {
     const at = parseVersion(version) ?? 0
-    if (this.queries.size === 0 || at <= this.shown || this.hold.isActive) return undefined
+    if (this.queries.size === 0 || at <= this.shown || this.awaitsMerge) return undefined
     // While results are being read, it is not known yet what they depend on.
     const isKnown = written !== undefined && !this.isReading && this.due.size === 0
     if (isKnown && !written.ops.some(({ key }) => this.feed.ranges.has(key))) return undefined
@@ -187,8 +186,11 @@ class Page implements LivePage {
       if (!isHarmonyError(error, 'CLOSED')) throw error
       return this.end(error)
     }
-    if (this.hold.isActive) return this.outlastMerge(state)
-    this.hold.release()
+    // No commits lead to the state from before a merge.
+    if (numberOf(state) === formerAt && this.version !== formerAt) {
+      this.feed.close()
+      this.renew()
+    }
     this.isReading = true
     try {
       const reading = new Set<LiveQuery>()
@@ -208,14 +210,9 @@ class Page implements LivePage {
     }
   }
 
-  private async outlastMerge(unused: CoreSnapshot): Promise<void> {
-    this.host.core.release(unused.name)
-    this.feed.close()
-    this.shown = 0
-    // The writes of the merge must not wait for results that wait for the merge.
-    this.writes.shown(Number.POSITIVE_INFINITY)
-    await this.hold.wait(() => this.host.ended() !== undefined)
-    this.renew()
+  /** ASIDE7. The writes of a merge must not wait for results that wait for its end. */
+  private get awaitsMerge(): boolean {
+    return this.version === formerAt && this.host.core.mirror().cluster.merge !== undefined
   }
 
   private async read(state: CoreSnapshot, reading: Set<LiveQuery>): Promise<boolean> {
@@ -288,7 +285,7 @@ class Page implements LivePage {
     this.changed.clear()
     this.shown = this.version
     this.tell(shown.map(({ result }) => result))
-    this.writes.shown(this.version)
+    this.writes.shown(this.awaitsMerge ? Number.POSITIVE_INFINITY : this.version)
   }
 
   private tell(results: readonly LiveResult[]): void {

@@ -70,7 +70,17 @@ function writeOptional(key: Uint8Array | undefined): void {
 
 const readOptional = (reader: ByteReader): Uint8Array | undefined => (reader.bool() ? reader.bytes() : undefined)
 
-const scanFlags = ['reverse', 'keysOnly', 'isWhole', 'resumes', 'last', 'stepwise', 'once', 'apart'] as const
+const scanFlags = [
+  'reverse',
+  'keysOnly',
+  'isWhole',
+  'resumes',
+  'last',
+  'stepwise',
+  'once',
+  'apart',
+  'isOfStore',
+] as const
 
 export function packScan(request: CoreScan): Uint8Array {
   const { from, to, follow, continuation, with: keys } = request
@@ -105,6 +115,7 @@ export function unpackScan(packed: Uint8Array): Required<Omit<CoreScan, 'mayFall
       stepwise: has('stepwise'),
       once: has('once'),
       apart: has('apart'),
+      isOfStore: has('isOfStore'),
       count: (reader.name() || undefined) as CoreScan['count'],
       snapshot: reader.text() || undefined,
       from: readOptional(reader),

@@ -202,7 +202,11 @@ export class TabSpace {
   }
 
   private async versionAt(connection: Connection, options: Omit<CoreReadOptions, 'maxStalenessMs'>): Promise<string> {
-    const { name, version } = await connection.ask(this.name, 'snapshot', { ...options, maxStalenessMs: 0 })
+    const { name, version } = await connection.ask(this.name, 'snapshot', {
+      ...options,
+      maxStalenessMs: 0,
+      isOfStore: true,
+    })
     connection.send(this.name, 'release', [name])
     return version
   }

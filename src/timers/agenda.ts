@@ -27,7 +27,7 @@ import type { Cancel } from '../platform.ts'
 /** Nothing begins while one of these rows exists. An import brings timers before all their data. */
 export const ownStops: readonly Stop[] = [{ key: pausedRow }, { key: importRow }]
 
-export const locally: CoreReadOptions = { ...readDefaults, consistency: 'local' }
+export const locally: CoreReadOptions = { ...readDefaults, consistency: 'local', isOfStore: true }
 
 const pauseMs = { min: 100, max: 10_000 } as const
 

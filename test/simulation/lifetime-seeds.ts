@@ -4,6 +4,7 @@ import { seedsOf } from '../seeds.ts'
 /** Seeds with a meeting that few others have. */
 const rare = [
   249, // The copy is replaced, and gets a commit, while drafts are previewed.
+  302, // A device makes drafts while it waits for the data of the room into which it merges.
   329, // The room gives an index the number of a collection that only drafts have created.
   382, // A page is frozen during the preview of a draft.
   753, // A page opens during a merge, and its host has an older schema.

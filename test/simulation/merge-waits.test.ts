@@ -191,9 +191,11 @@ test('ROOM15 a kill at any moment of giving way loses nothing', async () => {
 
 test('a live result goes from the data of the device to the merged ones in one step', async () => {
   const { cluster, tablet, link } = await household('screen')
-  const live = tablet.db.live(['notes'], read => read.scan({ prefix: 'note' }).toArray())
+  const live = tablet.db.live(['notes'], async read =>
+    (await read.scan({ prefix: 'note' }).toArray()).map(one => one.value),
+  )
   const screens: unknown[] = []
-  live.subscribe(() => live.current && screens.push(live.current.map(({ value }) => value).join()))
+  live.subscribe(() => live.current && screens.push(live.current.join()))
   await cluster.run(live.ready)
   await cluster.run(tablet.db.cluster.join(link, merging).then(() => screens.push('joined')))
   expect(screens).toEqual(['tablet', 'laptop,tablet', 'joined'])

@@ -1,9 +1,12 @@
 /** `onConflict: 'merge'`: the ASIDE rules of `database/merge/aside.ts`. */
+
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { coreOf } from '../../platform/simulation/cluster.ts'
 import { type SimulatedCluster, simulate } from '../../platform/simulation/entry.ts'
 import type { Life } from '../../src/cluster/life/driver.ts'
+import { encodeKey } from '../../src/database/encoding/key.ts'
+import { readDefaults } from '../../src/database/reader.ts'
 import { collection, type Database, type MergeConflict, type Transaction } from '../../src/index.ts'
 import { isDeep, seedsOf } from '../seeds.ts'
 
@@ -38,8 +41,9 @@ async function conflictsOf(db: Pick<Database, 'cluster'>): Promise<MergeConflict
   return all
 }
 
+/** A merge may wait a minute for the room to remove a former id of its device. */
 async function until(cluster: SimulatedCluster, holds: () => boolean): Promise<void> {
-  for (const byMs = cluster.nowMs + 60_000; !holds(); await cluster.advance(1))
+  for (const byMs = cluster.nowMs + 120_000; !holds(); await cluster.advance(1))
     if (cluster.nowMs > byMs) throw new Error(`${holds} does not come to hold`)
 }
 
@@ -201,14 +205,16 @@ test('ASIDE5 ASIDE6 a join that ends after the data were dropped brings them bac
   await until(cluster, () => coreOf(phone).lineage() !== clusterId)
   cluster.isolate('phone')
   await cluster.run(db.cluster.leave())
-  await until(cluster, () => db.peek(['k', 0])?.value === 0)
+  const stored = (n: number) =>
+    coreOf(phone).find(encodeKey(['k', n]), { ...readDefaults, consistency: 'local', isOfStore: true })
+  await until(cluster, () => Boolean(stored(0)))
   await cluster.run(db.delete(['k', 0]))
   expect(db.cluster.status()).toMatchObject({ health: 'solo', merge: 'adding' })
   cluster.heal()
   phone.slowSyncMs = 1000
   const joining = db.cluster.join(link, merging)
   await until(cluster, () => phaseTypeOf(phone) === 'saving')
-  expect(db.peek(['k', 599])).toBeNull()
+  expect(stored(599)).toBeNull()
   phone.slowSyncMs = 0
   expect((await cluster.run(joining)).conflicts).toEqual([])
   const found = await cluster.run(laptop.db.scan({ prefix: 'k' }).toArray())

@@ -106,7 +106,7 @@ export class LocalCore extends LocalSpace implements Core {
   protected readonly life: Life
   private readonly adoption: Adoption
   private readonly room: Room
-  private readonly aside: Aside
+  protected readonly aside: Aside
   private readonly options: LocalCoreOptions
   private readonly spacesByName = new Map<string, NamedSpace>()
   private readonly eventFeed = new EventFeed()
@@ -243,10 +243,19 @@ export class LocalCore extends LocalSpace implements Core {
       // It may come over a socket or a port, and is decoded for `status`.
       const parts = decodeKey(name)
       if (!parts.ok) throw parts.error
-      const { life, turns, gate } = this
+      const { life, aside, turns, gate } = this
       const { platform, heldBytesMin } = this.options
       const mirror = (): CoreMirror => this.mirror()
-      space = new NamedSpace({ name, life, turns, gate, platform, mirror, ...(heldBytesMin && { heldBytesMin }) })
+      space = new NamedSpace({
+        name,
+        life,
+        aside,
+        turns,
+        gate,
+        platform,
+        mirror,
+        ...(heldBytesMin && { heldBytesMin }),
+      })
       if (this.spacesByName.size >= namedMax) this.forgetIdle()
       this.spacesByName.set(text, space)
     }
@@ -469,6 +478,7 @@ export class LocalCore extends LocalSpace implements Core {
       this.statusFeed.cancel()
       this.adoption.close(error => {
         this.statusFeed.cancel()
+        this.aside.stopTiming()
         done(error)
       })
     })
@@ -510,6 +520,7 @@ export class LocalCore extends LocalSpace implements Core {
   private onChange(): void {
     this.showState()
     this.room.onChange()
+    this.aside.refresh()
     this.statusFeed.onChange()
   }
 

@@ -3,6 +3,7 @@
  * promises, and reads scans in pages from one snapshot. `held-snapshots.ts` bounds how long and how
  * many snapshots are retained.
  */
+
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import type { TakenSnapshot } from '../../cluster/clients/clients.ts'
 import type { Covers } from '../../cluster/clients/guarded-reads.ts'
@@ -38,6 +39,9 @@ import type {
   SpaceCore,
 } from '../core.ts'
 import { EntryPacker, type PackedEntries } from '../entries.ts'
+import type { Aside } from '../merge/aside.ts'
+import type { FormerState } from '../merge/former-state.ts'
+import { formerAt } from '../merge/mark.ts'
 import { readDefaults } from '../reader.ts'
 import { HeldSnapshots, type HeldState } from './held-snapshots.ts'
 import { decideAcrossIn, type HeldSpacesHost, prepareAcrossIn } from './held-spaces.ts'
@@ -60,6 +64,7 @@ const writeWeight = 16
 
 export abstract class LocalSpace implements SpaceCore {
   protected abstract readonly life: Life
+  protected abstract readonly aside: Aside
   /** The clients of the present peer, which is replaced after a recovery or a full disk. */
   protected abstract get clients(): DataClients
   protected readonly turns: Turns
@@ -72,6 +77,8 @@ export abstract class LocalSpace implements SpaceCore {
   private readonly packer = new EntryPacker()
   /** Number of snapshots that were named so that nothing shares them. */
   private unshared = 0
+  /** The last one of which a snapshot was taken. A watch may continue it, also after its end. */
+  private former: FormerState | undefined
   private sought: Uint8Array = noKey
   /** Made once, because a function for each `find` would cost as much as encoding its key. */
   private readonly findSought = (view: View): Row | null => {
@@ -132,6 +139,8 @@ export abstract class LocalSpace implements SpaceCore {
       if (isPast(options.snapshot)) return this.past.getMany(options.snapshot, keys, options.timeoutMs)
       return readFrom(this.snapshots.use(options.snapshot).snapshot, entriesOf(this.packer, keys))
     }
+    const former = this.formerFor(options, 'read')
+    if (former !== undefined) return readFrom(former, entriesOf(this.packer, keys))
     if (readThreads !== undefined && keys.length >= threadKeysMin && this.threadsUse.worthwhile()) {
       return this.getManyOnThread(readThreads, keys, options)
     }
@@ -171,6 +180,7 @@ export abstract class LocalSpace implements SpaceCore {
 
   /** Undefined if the read has to wait, also for the disk. */
   private inMemory<T>(operation: (view: View) => T): T | undefined {
+    if (this.aside.former(this.spaceName, 'snapshot') !== undefined) return undefined
     return this.life.store.engine.inMemory(() => this.peekAt({ consistency: 'local' }, operation))?.value
   }
 
@@ -325,7 +335,7 @@ export abstract class LocalSpace implements SpaceCore {
   }
 
   watch(request: CoreWatch): Promise<CoreWatching> {
-    return this.watches.start(request)
+    return this.watches.start(request, this.former)
   }
 
   watched(watch: string): Promise<Uint8Array> {
@@ -333,11 +343,18 @@ export abstract class LocalSpace implements SpaceCore {
   }
 
   requestProgress(watch: string): void {
-    this.watches.requestProgress(watch)
+    // A store that waits for the room's data makes no progress. The caller reads anew (ASIDE7).
+    if (this.aside.former(this.spaceName, 'read') && this.watches.followsStore(watch)) this.watches.end(watch)
+    else this.watches.requestProgress(watch)
   }
 
   unwatch(watch: string): void {
     this.watches.end(watch)
+  }
+
+  /** ASIDE7 */
+  private formerFor(read: ReadLevel & Pick<CoreReadOptions, 'isOfStore'>, by: 'snapshot' | 'read') {
+    return read.consistency === 'local' && !read.isOfStore ? this.aside.former(this.spaceName, by) : undefined
   }
 
   private read<T>(options: CoreReadOptions, operation: (view: View) => T): T | Promise<T> {
@@ -349,6 +366,7 @@ export abstract class LocalSpace implements SpaceCore {
 
   /** Undefined if the read has to wait, also for the peer that replaces a stopped one. */
   private peekAt<T>(level: ReadLevel, operation: (view: View) => T): { readonly value: T } | undefined {
+    if (this.formerFor(level, 'read') !== undefined) return undefined
     try {
       return this.clients.peek(level, operation)
     } catch (error) {
@@ -428,6 +446,11 @@ export abstract class LocalSpace implements SpaceCore {
     by: 'scans' | 'users',
     covers?: Covers,
   ): HeldState | Promise<HeldState> {
+    const former = this.formerFor(options, by === 'users' ? 'snapshot' : 'read')
+    if (former !== undefined) {
+      this.former = former
+      return this.snapshots.take(`former.${randomId(this.platform.random)}`, former, versionOf(formerAt), by)
+    }
     // Concurrent readers share one snapshot. While a transaction across spaces is undecided, it may
     // have taken effect since that was taken.
     const isCalm = this.clients.calm !== undefined

@@ -4,6 +4,7 @@ import type { Life } from '../../cluster/life/driver.ts'
 import type { Peer } from '../../cluster/peer.ts'
 import type { DataClients } from '../../cluster/spaces/space-clients.ts'
 import type { CoreMirror } from '../core.ts'
+import type { Aside } from '../merge/aside.ts'
 import { LocalSpace } from './local-space.ts'
 import type { LocalCoreOptions } from './options.ts'
 import type { Turns } from './turns.ts'
@@ -13,6 +14,7 @@ export interface NamedSpaceOptions extends Pick<LocalCoreOptions, 'platform' | '
   /** Encoded. */
   readonly name: Uint8Array
   readonly life: Life
+  readonly aside: Aside
   readonly turns: Turns
   readonly gate: WriteGate
   readonly mirror: () => CoreMirror
@@ -20,6 +22,7 @@ export interface NamedSpaceOptions extends Pick<LocalCoreOptions, 'platform' | '
 
 export class NamedSpace extends LocalSpace {
   protected readonly life: Life
+  protected readonly aside: Aside
   private readonly options: NamedSpaceOptions
   private current: { readonly peer: Peer; readonly clients: DataClients } | undefined
 
@@ -27,6 +30,7 @@ export class NamedSpace extends LocalSpace {
     super(options.platform, options.turns, options.gate, options.heldBytesMin)
     this.options = options
     this.life = options.life
+    this.aside = options.aside
   }
 
   protected get spaceName(): Uint8Array {

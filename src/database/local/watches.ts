@@ -1,4 +1,5 @@
 /** The watches of a core. Each has a name that can cross a worker boundary. */
+
 import { HarmonyError } from '../../base/errors.ts'
 import type { Watching } from '../../cluster/clients/clients.ts'
 import { type MergedSource, MergedWatch } from '../../cluster/spaces/merged-watch.ts'
@@ -6,6 +7,9 @@ import type { DataClients } from '../../cluster/spaces/space-clients.ts'
 import type { Clock } from '../../platform.ts'
 import { parseVersion, versionOf } from '../../shard/versioned.ts'
 import type { CoreWatch, CoreWatching, WatchedSpace } from '../core.ts'
+import type { FormerState } from '../merge/former-state.ts'
+import { FormerWatch } from '../merge/former-watch.ts'
+import { formerAt } from '../merge/mark.ts'
 import { invalid, shown } from '../options/options.ts'
 import { packBatches } from '../watch/watch-batches.ts'
 
@@ -25,11 +29,16 @@ export class Watches {
 
   /** Another peer has replaced the old one, and its watches have ended. */
   clear(): void {
+    for (const watching of this.open.values()) if (watching instanceof FormerWatch) watching.close()
     this.open.clear()
   }
 
   /** Errors: VALIDATION (`since` is not a version), TIMEOUT, NO_QUORUM, CLOSED, TOO_LARGE. */
-  async start({ ranges, since, timeoutMs }: CoreWatch): Promise<CoreWatching> {
+  async start({ ranges, since, timeoutMs }: CoreWatch, former?: FormerState): Promise<CoreWatching> {
+    if (former !== undefined && since === versionOf(formerAt)) {
+      const watching = new FormerWatch(former, done => this.clients().watch(ranges, undefined, timeoutMs, done))
+      return { watch: this.named(watching), version: since }
+    }
     const { watching, version } = await startIn(this.clients(), { ranges, since }, timeoutMs)
     return { watch: this.named(watching), version }
   }
@@ -81,6 +90,10 @@ export class Watches {
     const watching = this.open.get(watch)
     // Only live results request progress, and they are of one space.
     if (watching !== undefined && 'requestProgress' in watching) watching.requestProgress()
+  }
+
+  followsStore(watch: string): boolean {
+    return !(this.open.get(watch) instanceof FormerWatch)
   }
 
   end(watch: string): void {

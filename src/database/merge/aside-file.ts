@@ -7,15 +7,20 @@
  *   3 seal        all pieces of the copy are before it
  *   4 dismissal   text name of a conflict
  *   5 provenance  for each item of the next piece: varint timestamp | text epoch. 0.3 skips it
+ *   6 page        rows of the former state (ASIDE7), in the format of a piece. 0.3 skips it
+ *   7 expiry      the former state is no longer shown. 0.3 skips it
  *
  * Behind the seal, the file is a queue: items that were refused or deferred are appended as new
  * pieces. So memory holds one piece, and the names of dismissed conflicts.
  */
+
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { HarmonyError } from '../../base/errors.ts'
+import { keyText } from '../../base/key-map.ts'
 import type { Directory } from '../../platform.ts'
 import { mergeFile } from '../../store/files.ts'
 import { RecordFile, removeFile, type StoredRecord } from '../local/record-file.ts'
+import type { FormerPage } from './former-state.ts'
 import {
   type Item,
   type Piece,
@@ -26,7 +31,7 @@ import {
   writePiece,
 } from './piece.ts'
 
-const types = { head: 1, piece: 2, seal: 3, dismissal: 4, provenance: 5 } as const
+const types = { head: 1, piece: 2, seal: 3, dismissal: 4, provenance: 5, page: 6, expiry: 7 } as const
 /** Bounds what the host buffers. */
 const syncEveryBytes = 4 * 1024 * 1024
 
@@ -37,6 +42,8 @@ export class AsideFile {
   /** Empty: all is added, and only conflicts are left. */
   origin = ''
   isSealed = false
+  /** By the text of their space's name. */
+  readonly pages = new Map<string, FormerPage[]>()
   private readonly directory: Directory
   /** Undefined after a failure, until the next call reads the file anew. */
   private file: RecordFile | undefined
@@ -58,16 +65,23 @@ export class AsideFile {
   }
 
   /** Fills a new file. */
-  write(id: string, origin: string, pieces: AsyncIterable<Piece>): Promise<void> {
+  write(id: string, origin: string, pieces: AsyncIterable<Piece>, pages?: AsyncIterable<Piece>): Promise<void> {
     return this.using(async file => {
       file.append(new ByteWriter().u8(types.head).id128(id).text(origin).finish())
       let synced = 0
-      for await (const piece of pieces) {
-        if (piece.items.some(({ written }) => written !== undefined)) file.append(provenanceRecordOf(piece))
-        file.append(recordOf(piece))
-        if (file.end - synced < syncEveryBytes) continue
+      const append = async (record: Uint8Array): Promise<void> => {
+        file.append(record)
+        if (file.end - synced < syncEveryBytes) return
         await file.sync()
         synced = file.end
+      }
+      for await (const piece of pieces) {
+        if (piece.items.some(({ written }) => written !== undefined)) file.append(provenanceRecordOf(piece))
+        await append(recordOf(piece))
+      }
+      for await (const page of pages ?? []) {
+        this.notePage(file.end, page)
+        await append(recordOf(page, types.page))
       }
       // A crash may keep any part of what is not synced, so the seal comes by itself.
       await file.sync()
@@ -116,6 +130,31 @@ export class AsideFile {
       await file.sync()
       this.dismissed.add(name)
     })
+  }
+
+  page(at: number): Promise<Piece> {
+    return this.using(async file => pieceIn(await this.recordAt(file, at), types.page)!)
+  }
+
+  async *allPages(): AsyncGenerator<Piece> {
+    for (const { at } of [...this.pages.values()].flat()) yield await this.page(at)
+  }
+
+  expirePages(): Promise<void> {
+    return this.using(async file => {
+      file.append(Uint8Array.of(types.expiry))
+      await file.sync()
+      this.pages.clear()
+    })
+  }
+
+  private notePage(at: number, page: Piece | undefined): void {
+    if (page?.items[0] === undefined) return
+    const pages = this.pages.get(keyText(page.space)) ?? []
+    this.pages.set(keyText(page.space), pages)
+    // After a failure, the file is read again.
+    if (at > (pages.at(-1)?.at ?? 0))
+      pages.push({ at, first: page.items[0].key.slice(), last: page.items.at(-1)!.key.slice() })
   }
 
   async remove(): Promise<void> {
@@ -179,6 +218,8 @@ export class AsideFile {
     if (type === types.head) Object.assign(this, { id: reader.id128(), origin: reader.text() })
     else if (type === types.seal) this.isSealed = true
     else if (type === types.dismissal) this.dismissed.add(reader.text())
+    else if (type === types.page) this.notePage(record.at, pieceIn(record, type))
+    else if (type === types.expiry) this.pages.clear()
     else if (this.isSealed) {
       const piece = pieceIn(record)
       if (piece !== undefined) this.noteSetbacks(piece)
@@ -186,7 +227,8 @@ export class AsideFile {
   }
 }
 
-const recordOf = (piece: Piece): Uint8Array => writePiece(new ByteWriter().u8(types.piece), piece).finish()
+const recordOf = (piece: Piece, type: number = types.piece): Uint8Array =>
+  writePiece(new ByteWriter().u8(type), piece).finish()
 
 function provenanceRecordOf({ items }: Piece): Uint8Array {
   const writer = new ByteWriter().u8(types.provenance)
@@ -203,5 +245,5 @@ function provenanceOf({ content }: StoredRecord): readonly Provenance[] | undefi
   return reader.failed ? undefined : all
 }
 
-const pieceIn = ({ content }: StoredRecord): Piece | undefined =>
-  content[0] === types.piece ? readPiece(new ByteReader(content, 1)) : undefined
+const pieceIn = ({ content }: StoredRecord, type: number = types.piece): Piece | undefined =>
+  content[0] === type ? readPiece(new ByteReader(content, 1)) : undefined

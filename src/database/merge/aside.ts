@@ -12,12 +12,16 @@
  *       behind the mark, and conflicts.
  * ASIDE6  The file is added to the cluster that the peer ends up in. If its join fails or stalls
  *       after the data were dropped, that is a new one of its own, and the peer has its data again.
+ * ASIDE7  Until the merge ends, local snapshots show the state from before it. So do other local
+ *       reads while no piece can be added. That ends early if the merge stalls despite a quorum.
  */
+
 import { HarmonyError } from '../../base/errors.ts'
+import { keyText } from '../../base/key-map.ts'
 import type { Life } from '../../cluster/life/driver.ts'
 import { roomPhaseIn } from '../../cluster/life/machine.ts'
 import { seatOf } from '../../cluster/peer-types.ts'
-import type { Directory, Random } from '../../platform.ts'
+import type { Cancel, Directory, Random } from '../../platform.ts'
 import { mergeNumberOf } from '../../store/files.ts'
 import { randomId } from '../../store/store.ts'
 import type { ClusterStatus } from '../api/types.ts'
@@ -27,8 +31,9 @@ import { TaskQueue } from '../local/record-file.ts'
 import type { WriteGate } from '../local/write-gate.ts'
 import { readDefaults } from '../reader.ts'
 import { AsideFile } from './aside-file.ts'
+import { FormerState } from './former-state.ts'
 import { markIn, markRow } from './mark.ts'
-import { type OwnState, ownPieces } from './own-pieces.ts'
+import { formerPages, type OwnState, ownPieces } from './own-pieces.ts'
 import type { Piece, PlacedPiece, Setback } from './piece.ts'
 import { provenanceIn, unknownTo } from './provenance.ts'
 
@@ -42,6 +47,9 @@ export interface AsideHost {
   report(error: HarmonyError): void
 }
 
+/** A merge may wait for weeks, for a level or a newer page. The screen must not stop that long. */
+const stalledMs = 30_000
+
 export class Aside {
   private readonly host: AsideHost
   private readonly queue = new TaskQueue()
@@ -50,6 +58,10 @@ export class Aside {
   private lastNumber = 0
   /** The cluster to which the last file was added. */
   private addedTo: string | undefined
+  /** What reads have used of a file, by the text of the space's name. */
+  private shown: { readonly file: AsideFile; readonly spaces: Map<string, FormerState> } | undefined
+  /** Since the mark has reached `from`, pieces could be added, and none was. */
+  private stall: { readonly from: number; readonly cancel: Cancel } | undefined
 
   constructor(host: AsideHost) {
     this.host = host
@@ -90,6 +102,56 @@ export class Aside {
   get merge(): CoreMerge | undefined {
     const { state } = this
     return state && { id: state === 'adding' ? this.current?.id : undefined }
+  }
+
+  private get fileToShow(): AsideFile | undefined {
+    const file = this.files.length === 0 ? undefined : this.current
+    return file?.isSealed && file.pages.size > 0 ? file : undefined
+  }
+
+  private get canAdd(): boolean {
+    return this.state === 'adding' && ['ok', 'solo'].includes(this.host.life.peer.summary().health)
+  }
+
+  /** ASIDE7. Undefined: the store answers. */
+  former(space: Uint8Array | undefined, by: 'snapshot' | 'read'): FormerState | undefined {
+    const file = this.fileToShow
+    if (file === undefined || (by === 'read' && this.canAdd)) return undefined
+    const name = keyText(space ?? new Uint8Array())
+    const pages = file.pages.get(name)
+    if (pages === undefined) return undefined
+    this.refresh()
+    this.shown ??= { file, spaces: new Map() }
+    const load = async (at: number) => {
+      if (this.files.includes(file)) return (await file.page(at)).items
+      throw new HarmonyError('SNAPSHOT_TOO_OLD', 'this state was from before a merge, which has ended; read again')
+    }
+    const state = this.shown.spaces.get(name) ?? new FormerState(pages, at => this.queue.run(() => load(at)))
+    this.shown.spaces.set(name, state)
+    return state
+  }
+
+  /** Call it when the peer or the files have changed. @param from Where the mark is. */
+  refresh(from = this.stall?.from ?? 0): void {
+    const { fileToShow: file, shown } = this
+    if (shown !== undefined && shown.file !== file) {
+      this.shown = undefined
+      for (const state of shown.spaces.values()) state.end()
+    }
+    if (file === undefined || !this.canAdd) return this.stopTiming()
+    if (this.stall !== undefined && from <= this.stall.from) return
+    const expire = async (): Promise<void> => {
+      if (file === this.fileToShow && this.canAdd) await file.expirePages().catch(this.host.report)
+      this.stopTiming()
+      this.refresh()
+    }
+    this.stopTiming()
+    this.stall = { from, cancel: this.host.core.clock.after(stalledMs, () => void this.queue.run(expire)) }
+  }
+
+  stopTiming(): void {
+    this.stall?.cancel()
+    this.stall = undefined
   }
 
   /** Reads the files among these names, and removes those that do not count. */
@@ -145,14 +207,16 @@ export class Aside {
     // A peer that has left the others has no leader, and takes no writes.
     const { health } = life.peer.summary()
     const hasLeader = health === 'ok' || health === 'solo'
-    const read: CoreReadOptions = hasLeader ? readDefaults : { ...readDefaults, consistency: 'local' }
+    const read: CoreReadOptions = hasLeader ? readDefaults : { ...readDefaults, consistency: 'local', isOfStore: true }
     if (hasLeader) await assertAllDecided(core)
     const snapshot = await core.snapshot({ ...read, isWhole: true })
     const states = await takeStates({ name: new Uint8Array(), core, snapshot }, core, read)
     try {
       const { peer } = life
       const own = peer.isForked ? states.map(one => ({ ...one, provenance: provenanceIn(peer, one.name) })) : states
-      return await this.write(origin, withRestOf(before, own, read))
+      // The store has only a part of the data if an earlier merge is unfinished.
+      const pages = this.fileToShow?.allPages() ?? formerPages(states, read)
+      return await this.write(origin, withRestOf(before, own, read), pages)
     } finally {
       releaseStates(states)
     }
@@ -163,6 +227,7 @@ export class Aside {
     return this.queue.run(async () => {
       const { current } = this
       if (current?.id !== id || current.origin === '') return undefined
+      this.refresh(from)
       const piece = await this.nextUnknown(current, from)
       if (piece !== undefined) return piece
       this.addedTo = this.host.life.peer.cluster
@@ -225,10 +290,10 @@ export class Aside {
     })
   }
 
-  private async write(origin: string, pieces: AsyncIterable<Piece>): Promise<AsideFile> {
+  private async write(origin: string, pieces: AsyncIterable<Piece>, pages?: AsyncIterable<Piece>): Promise<AsideFile> {
     const file = new AsideFile(this.host.directory, ++this.lastNumber)
     try {
-      await file.write(randomId(this.host.random), origin, pieces)
+      await file.write(randomId(this.host.random), origin, pieces, pages)
     } catch (error) {
       await file.remove().catch(() => {})
       throw error
@@ -243,6 +308,7 @@ export class Aside {
       await file.remove()
       this.files = this.files.filter(other => other !== file)
     }
+    this.refresh()
   }
 }
 

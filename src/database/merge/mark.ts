@@ -4,7 +4,9 @@
  * a slow tab may still try the first piece. A timer that was merged after a fork leaves `true` in
  * such a row, under the digest of its key.
  */
+
 import { hexDecode } from '../../base/hex.ts'
+import { timestamp } from '../../base/ids.ts'
 import { encodeValue } from '../encoding/value-encode.ts'
 import { EntryReader, type PackedEntries } from '../entries.ts'
 import { nextRow } from '../reader.ts'
@@ -15,6 +17,12 @@ export interface Mark {
   /** The offset of the last piece of which something was added. */
   readonly addedAt: number
 }
+
+/**
+ * The version of a former state (ASIDE7) and of its rows. No room writes a row that early, so no
+ * condition and no cache takes a former row for one of the room.
+ */
+export const formerAt = timestamp(1)
 
 export const markRow = (id: string): Uint8Array => Uint8Array.of(0x60, 0, 0x0a, ...hexDecode(id)!)
 

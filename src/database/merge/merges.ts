@@ -174,7 +174,7 @@ export class Merges {
   }
 }
 
-/** Live results have kept their values during the merge (`live/merge-hold.ts`). */
+/** Live results have shown the former state during the merge (ASIDE7). */
 async function untilOnScreen(core: Core): Promise<void> {
   const local = readOptions({ consistency: 'local' })
   const { name, version } = await core.snapshot(local)

@@ -1,6 +1,8 @@
-/** Reads a peer's own data as pieces, page by page. Index entries are left out. */
+/** Reads a peer's own data as pieces, page by page, for the file or the writes of a merge. */
+
 import { type ByteRange, concatBytes } from '../../base/bytes.ts'
 import { unwrap } from '../../base/errors.ts'
+import { spaceRows } from '../../shard/space-rows.ts'
 import { catalogRow } from '../backup/rows.ts'
 import type { SavedState } from '../backup/states.ts'
 import type { CoreReadOptions } from '../core.ts'
@@ -47,10 +49,26 @@ export const prefixOfRows = (collection: Piece['collection']): Uint8Array =>
 /** With `prefix`, the keys of its rows begin with these bytes. */
 export type OwnState = SavedState & { readonly prefix?: Uint8Array; readonly provenance?: (at: number) => Provenance }
 
-export async function* ownPieces(states: readonly OwnState[], read: CoreReadOptions): AsyncGenerator<Piece> {
+/** Index entries are left out. */
+export function ownPieces(states: readonly OwnState[], read: CoreReadOptions): AsyncGenerator<Piece> {
   // Timers come last: the room runs them at once, and their jobs need the data.
   const timers = states.map(state => entriesIn(state, scheduledRows, read))
-  for (const pieces of [...states.map(state => piecesOf(state, read)), ...timers]) {
+  return inTurn([...states.map(state => piecesOf(state, read)), ...timers], states, read)
+}
+
+/** ASIDE7: all rows that a read can see, sorted within each space. */
+export function formerPages(states: readonly SavedState[], read: CoreReadOptions): AsyncGenerator<Piece> {
+  const ranges = [spaceRows, { from: Uint8Array.of(0x10), to: Uint8Array.of(tag + 1) }]
+  const sources = states.flatMap(state => ranges.map(range => entriesIn(state, range, read)))
+  return inTurn(sources, states, read)
+}
+
+async function* inTurn(
+  sources: readonly AsyncIterable<Piece>[],
+  states: readonly SavedState[],
+  read: CoreReadOptions,
+): AsyncGenerator<Piece> {
+  for (const pieces of sources) {
     for await (const piece of pieces) {
       yield piece
       // An unused snapshot expires.

@@ -416,7 +416,12 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
   /** After the commit: waits until this peer has applied what was written in other spaces. */
   async partsApplied(): Promise<void> {
     for (const { ref } of this.others?.values() ?? []) {
-      const { name } = await ref.core.snapshot({ ...readDefaults, consistency: 'local', isWhole: true })
+      const { name } = await ref.core.snapshot({
+        ...readDefaults,
+        consistency: 'local',
+        isWhole: true,
+        isOfStore: true,
+      })
       ref.core.release(name)
     }
   }

@@ -269,6 +269,7 @@ describe('messages', () => {
       stepwise: flag,
       once: flag,
       apart: flag,
+      isOfStore: flag,
       count: fc.constantFrom(undefined, 'entries', 'values'),
       snapshot: maybe(name),
       from: maybe(key),
