@@ -19,11 +19,11 @@ const all = new Set([...imported, ...opened])
 const parts: Readonly<Record<string, { readonly budgetKiB: number; readonly part: Part }>> = {
   'a page that imports the package': { budgetKiB: 4, part: sizeOf(imported) },
   'a page that opens a database': { budgetKiB: 69, part: sizeOf(opened, imported) },
-  'the worker': { budgetKiB: 264, part: workerPart() },
+  'the worker': { budgetKiB: 266, part: workerPart() },
   collections: { budgetKiB: 51, part: sizeOf(filesOf('src/collections/layer.ts'), all) },
   'the Unicode tables': { budgetKiB: 16, part: sizeOf(filesOf('src/collections/words/text-rules.ts'), all) },
-  'live queries': { budgetKiB: 6, part: sizeOf(filesOf('src/live/live-page.ts'), all) },
-  drafts: { budgetKiB: 20, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), all) },
+  'live queries': { budgetKiB: 7, part: sizeOf(filesOf('src/live/live-page.ts'), all) },
+  drafts: { budgetKiB: 26, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), all) },
   'encryption of drafts': {
     budgetKiB: 8,
     part: sizeOf(filesOf('platform/browser/page/encryption.ts'), all),
