@@ -23,6 +23,7 @@ import { absence, buildIn, healthOf, holdsRequests, isArriving, isAtRest, type V
 import { fullDiskIn, isUnattended, roomOf } from './life/machine.ts'
 import type { Failure, View } from './life/view.ts'
 import { Links } from './links.ts'
+import { VoteCheck } from './lost-vote.ts'
 import type { PeerHost } from './peer-host.ts'
 import { counts } from './peer-status.ts'
 import {
@@ -57,6 +58,7 @@ export class Peer {
   readonly clients: Clients
   readonly spaces: Spaces
   readonly links: Links
+  readonly voteCheck: VoteCheck
   /** The cluster whose history the peer has; a join may change it, and so does a fork. */
   cluster: ClusterId
   private readonly options: PeerOptions
@@ -108,6 +110,7 @@ export class Peer {
       onRefused: (error, isStranger) => this.onRefused(error, isStranger),
       onEvent: options.onEvent,
     })
+    this.voteCheck = new VoteCheck(this, options.onEvent)
     this.checkpoints = new Checkpoints({
       ...{ ...options, ...store, clock },
       mayWrite: () => this.paused === undefined,
@@ -181,7 +184,9 @@ export class Peer {
   // Status
 
   health(): PeerHealth {
-    return healthOf(this.host.state(), this.vitals)
+    const health = healthOf(this.host.state(), this.vitals)
+    // FORK7. No election will come, and `recover` must work as soon as it is advised.
+    return health === 'electing' && this.voteCheck.verdict !== undefined ? 'no-quorum' : health
   }
 
   progress(): PeerProgress {
@@ -239,7 +244,7 @@ export class Peer {
 
   private noQuorum({ replica }: Group, maybeCommitted: boolean): HarmonyError {
     const configuration = (this.holdsRequests ? undefined : replica?.status().configuration) ?? noMembers
-    return noQuorumError({ id: this.id, links: this.links, configuration, maybeCommitted })
+    return noQuorumError({ id: this.id, links: this.links, configuration, maybeCommitted }, this.voteCheck.verdict)
   }
 
   private get holdsRequests(): boolean {
@@ -497,6 +502,7 @@ export class Peer {
 
   private onLinks(linked: PeerId | undefined): void {
     this.ticker.rouse()
+    this.voteCheck.linksChanged(linked)
     if (linked !== undefined) this.administration.steward.onLinked(linked)
     this.host.onView()
     this.group.linksChanged(linked)
@@ -517,6 +523,7 @@ export class Peer {
     if (this.replica === undefined) return
     this.ticker.rouse()
     administration.heard(from)
+    if (message.type === 'committed' || message.type === 'forgotten') return this.voteCheck.received(from, message)
     if (!('group' in message)) return administration.received(from, message)
     // This peer may not know the group yet.
     const receiver = message.group === group.id ? group : this.spaces.get(message.group)
@@ -533,6 +540,7 @@ export class Peer {
     this.administration.tick()
     if (this.end !== undefined) return
     if (this.links.open) this.group.compare()
+    this.voteCheck.tick()
     this.clients.tick()
     this.spaces.tick()
     if (isWritable) this.clusterNote.tick()

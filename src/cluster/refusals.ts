@@ -16,7 +16,8 @@ interface Seen {
 }
 
 /** Says which voters are missing, and what brings them back. */
-export function noQuorumError({ id: self, links, configuration, maybeCommitted }: Seen): HarmonyError {
+export function noQuorumError({ id: self, links, configuration, maybeCommitted }: Seen, lost?: LostVote): HarmonyError {
+  if (lost !== undefined) return lostVoteError('NO_QUORUM', lost, maybeCommitted)
   const { troubles } = links
   const voters = votersOf(configuration)
   const missing = voters.filter(id => id !== self && (!links.adverts.has(id) || links.lineTo?.(id)?.isOverdue))
@@ -54,6 +55,28 @@ export function forkError(code: 'ROOM_CONFLICT' | 'NO_QUORUM', maybeCommitted = 
   const remedy =
     "This peer keeps its data, and reads with consistency 'local' answer. Join with onConflict: 'merge' to add them to the room, or with 'discard-local' to give them up, or call recover to go on with them"
   return new HarmonyError(code, `${fork} ${remedy}`, { maybeCommitted })
+}
+
+export interface LostVote {
+  readonly voter: PeerId
+  /** A peer that has entries which the voter has lost. */
+  readonly survivor: PeerId
+}
+
+/** FORK7 */
+export const explainLostVote = ({ voter, survivor }: LostVote) => ({
+  cause: `the only voter, ${voter}, runs on an old copy of its files from before it got the vote, so it cannot lead`,
+  remedy: `Unless an absent member has taken the vote since, call cluster.recover on ${survivor}, or on a member with newer data. Then let the others join with onConflict: 'merge' or 'discard-local'`,
+})
+
+/** The codes are those of `forkError`. */
+export function lostVoteError(
+  code: 'ROOM_CONFLICT' | 'NO_QUORUM',
+  lost: LostVote,
+  maybeCommitted = false,
+): HarmonyError {
+  const { cause, remedy } = explainLostVote(lost)
+  return new HarmonyError(code, `${cause}. ${remedy}`, { maybeCommitted })
 }
 
 /** For a forked replica that no application decides about. */

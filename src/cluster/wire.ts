@@ -33,8 +33,10 @@
  *    19 position       varint group | the leader's position (`shard/position.ts`)
  *    20 positionAsk    varint group. To the leader, for its position with all epochs.
  *    21 refuted        varint group. To a leader whose history has to give way (FORK4).
+ *    22 committed      varint commit index of group 0. To its sole voter (FORK7).
+ *    23 forgotten      no fields. The answer of a voter whose log ends before that index.
  *
- * Only links with the feature `ancestry` carry types 19 to 21.
+ * Only links with the feature `ancestry` carry types 19 to 23.
  *
  * Type 18 has no cluster: a frame of `presence/wire.ts` follows it. Only links with the feature
  * `presence` carry it, and `links.ts` takes it out.
@@ -48,7 +50,16 @@
  */
 import { ByteReader, ByteWriter } from '../base/byte-codec.ts'
 import { HarmonyError } from '../base/errors.ts'
-import { type ClusterId, clusterId, type GroupId, groupId, index, type PeerId, peerId } from '../base/ids.ts'
+import {
+  type ClusterId,
+  clusterId,
+  type GroupId,
+  groupId,
+  type Index,
+  index,
+  type PeerId,
+  peerId,
+} from '../base/ids.ts'
 import {
   decodeLock,
   decodeLocked,
@@ -116,7 +127,9 @@ export type MembershipMessage =
   | { readonly type: 'raise'; readonly level: number }
   | { readonly type: 'notRaised'; readonly level: number; readonly voters: readonly LevelObstacle[] }
 
-export type PeerMessage = GroupMessage | MembershipMessage
+export type VoteCheckMessage = { readonly type: 'committed'; readonly commit: Index } | { readonly type: 'forgotten' }
+
+export type PeerMessage = GroupMessage | MembershipMessage | VoteCheckMessage
 
 const typeNumbers = {
   raft: 1,
@@ -139,6 +152,8 @@ const typeNumbers = {
   position: 19,
   positionAsk: 20,
   refuted: 21,
+  committed: 22,
+  forgotten: 23,
 } as const
 
 export const presenceType = 18
@@ -173,6 +188,10 @@ export function encodePeerMessage(cluster: ClusterId, message: PeerMessage): Uin
     case 'depart':
       writer.bool(message.remove)
       break
+    case 'committed':
+      writer.varint(message.commit)
+      break
+    case 'forgotten':
     case 'departed':
     case 'dismissed':
       break
@@ -278,6 +297,10 @@ function readFields(type: number, reader: ByteReader): PeerMessage | undefined {
     }
     case typeNumbers.depart:
       return { type: 'depart', remove: reader.bool() }
+    case typeNumbers.committed:
+      return { type: 'committed', commit: index(reader.varint()) }
+    case typeNumbers.forgotten:
+      return { type: 'forgotten' }
     case typeNumbers.departed:
       return { type: 'departed' }
     case typeNumbers.dismissed:

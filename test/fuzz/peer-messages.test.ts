@@ -48,6 +48,8 @@ const message: fc.Arbitrary<PeerMessage> = fc.oneof(
   fc.record({ type: fc.constant('depart' as const), remove: fc.boolean() }),
   fc.record({ type: fc.constant('position' as const), group, position }),
   fc.record({ type: fc.constantFrom('positionAsk' as const, 'refuted' as const), group }),
+  fc.record({ type: fc.constant('committed' as const), commit: fc.nat().map(index) }),
+  fc.constant({ type: 'forgotten' as const }),
   fc.constant({ type: 'departed' as const }),
   fc.constant({ type: 'dismissed' as const }),
   fc.record({

@@ -308,3 +308,46 @@ describe('there is no fork', () => {
     await home.expectWell(phone, 'bob')
   })
 })
+
+describe('the only voter is a copy from before it got the vote', () => {
+  async function passVote(isPutBack: boolean): Promise<Household> {
+    const home = await household()
+    const { laptop, phone, cluster } = home
+    const putBack = home.backUp(phone)
+    await home.write(laptop, 'ada')
+    await cluster.run(laptop.db.close())
+    await home.kill(phone)
+    laptop.crash()
+    if (isPutBack) putBack()
+    for (const device of [laptop, phone]) {
+      await device.open(thisBuild)
+      device.enter().catch(() => {})
+    }
+    // Shorter than the wait for an election, which must not delay the way out.
+    await cluster.advance(1000)
+    return home
+  }
+
+  it('both peers say so, until the one with the data has recovered', async () => {
+    const home = await passVote(true)
+    const { laptop, phone, cluster } = home
+    const explained = { message: expect.stringMatching(/old copy.*recover/) }
+    for (const device of [laptop, phone]) {
+      expect(errorsOf(device)).toEqual(['ROOM_CONFLICT'])
+      await expect(home.write(device, 'eve')).rejects.toMatchObject({ code: 'NO_QUORUM', ...explained })
+      const { checks } = await cluster.run(device.db.cluster.diagnose())
+      expect(checks).toContainEqual(expect.objectContaining({ result: 'failed', subject: phone.core.peer.id }))
+      for (const onConflict of ['merge', 'discard-local'] as const)
+        await expect(cluster.run(device.enter({ onConflict }))).rejects.toMatchObject(explained)
+    }
+    await cluster.run(laptop.db.cluster.recover({ confirmDataLoss: true }))
+    await cluster.advance(8000)
+    expect(await home.read(laptop)).toBe('ada')
+    expect(phone.core.peer.voteCheck.verdict).toBeUndefined()
+  })
+
+  it('is not said of a voter that has only restarted', async () => {
+    const home = await passVote(false)
+    for (const device of [home.laptop, home.phone]) await home.expectWell(device, 'ada')
+  })
+})

@@ -139,9 +139,9 @@ export class Device {
   }
 
   /** Does not advance time. */
-  enter(): Promise<void> {
+  enter(decision: { onConflict?: 'merge' | 'discard-local' } = {}): Promise<void> {
     const { openLevelMax, checkpointBytes, encryption, ...options } = this.options
-    return this.db.cluster.join({ ...room, ...options })
+    return this.db.cluster.join({ ...room, ...options, ...decision })
   }
 
   async start(build: Build, options?: DeviceOptions): Promise<this> {

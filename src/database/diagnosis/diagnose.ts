@@ -8,6 +8,8 @@ import { clusterId } from '../../base/ids.ts'
 import { anyLevel, buildLevel, firstReleaseLevel } from '../../base/levels.ts'
 import { randomBytes } from '../../base/random.ts'
 import { Links } from '../../cluster/links.ts'
+import type { Peer } from '../../cluster/peer.ts'
+import { explainLostVote } from '../../cluster/refusals.ts'
 import { makeIdentity } from '../../mesh/identity.ts'
 import type { Platform, Rendezvous } from '../../platform.ts'
 import type { CoreJoin } from '../core.ts'
@@ -36,7 +38,7 @@ const lookEveryMs = 100
  */
 export async function diagnose(
   host: DiagnosisHost,
-  links: Links,
+  { links, voteCheck }: Pick<Peer, 'links' | 'voteCheck'>,
   join: Ways | undefined,
   isWorking: () => boolean,
 ): Promise<Diagnosis> {
@@ -49,7 +51,13 @@ export async function diagnose(
     checkCandidates(host.platform, join.rtc),
     whileConnecting(host.platform, links, () => false),
   ])
-  return diagnosisOf([...servers, ...checkRoom(links, servers, isWorking()), ...candidates])
+  return diagnosisOf([...servers, ...checkRoom(links, servers, isWorking()), ...checkVote(voteCheck), ...candidates])
+}
+
+function checkVote({ verdict }: Peer['voteCheck']): DiagnosisCheck[] {
+  if (verdict === undefined) return []
+  const { cause, remedy } = explainLostVote(verdict)
+  return [checksOf(verdict.voter).failed('members', cause, remedy)]
 }
 
 /**

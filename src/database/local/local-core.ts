@@ -451,7 +451,7 @@ export class LocalCore extends LocalSpace implements Core {
 
   diagnose(): Promise<Diagnosis> {
     const isWorking = (): boolean => this.mirror().cluster.health === 'ok'
-    return diagnose(this.options, this.peer.links, this.lastJoin, isWorking)
+    return diagnose(this.options, this.peer, this.lastJoin, isWorking)
   }
 
   async compact(): Promise<Compacted> {

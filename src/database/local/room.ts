@@ -20,6 +20,7 @@ import type { Decision } from '../../cluster/life/machine.ts'
 import { notAdmitted } from '../../cluster/life/messages.ts'
 import { admissionMsMax, linkingMsMax } from '../../cluster/life/timing.ts'
 import { seatOf } from '../../cluster/peer-types.ts'
+import { lostVoteError } from '../../cluster/refusals.ts'
 import type { Directory, Platform } from '../../platform.ts'
 import { randomId } from '../../store/store.ts'
 import type { CoreJoin, CoreShare } from '../core.ts'
@@ -87,6 +88,10 @@ export class Room {
     if (this.host.life.peer.isForked) return this.joinForked(join)
     const { stay } = this
     if (stay !== undefined) {
+      // FORK7. No join can help before a member has recovered.
+      const { verdict } = this.host.life.peer.voteCheck
+      if (verdict !== undefined && join.background !== true && !this.hasConflict)
+        return Promise.reject(lostVoteError('ROOM_CONFLICT', verdict))
       const decides = join.onConflict !== 'fail' && this.hasConflict
       const isAgain = ((join.link ?? this.file.remembered) !== undefined || decides) && isSameRoom(stay.join, join)
       // The life machine refuses any other.
