@@ -177,12 +177,28 @@ class Life {
       if (this.server === undefined) for (const loss of forks) loss.untilMs = Number.POSITIVE_INFINITY
       context.notify(device.name)
       device.hasConflict = false
+      if (await this.meetsLostVote(device)) return
       device.onConflict = onConflict
       const { db, place } = device
       // A peer may also decide on the open database. If that fails, its user reloads.
       if (db === undefined || place.type !== 'link' || context.plan.seed % 2 === 0) return device.kill()
       await context.within(20_000, db.cluster.join({ link: place.link, onConflict })).catch(() => device.kill())
     })
+  }
+
+  /** No join helps if the only voter has forgotten its vote: another peer has to recover first. */
+  private async meetsLostVote({ db, place, name }: Device): Promise<boolean> {
+    if (db === undefined || place.type !== 'link') return false
+    const { self, health, room } = db.cluster.status()
+    if (health !== 'no-quorum' || room === undefined) return false
+    const { checks } = await db.cluster.diagnose()
+    const voter = checks.find(({ step, result }) => step === 'members' && result === 'failed')?.subject
+    if (voter === undefined) return false
+    if (voter === self) return true
+    const { context } = this
+    context.tell(`${name} recovers, because the voter is an old copy`)
+    await db.cluster.recover({ confirmDataLoss: true }).catch(error => context.tell(`  it fails with ${said(error)}`))
+    return true
   }
 
   private async finish(): Promise<void> {
