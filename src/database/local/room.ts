@@ -124,6 +124,8 @@ export class Room {
     if (join.onConflict === 'fail' && join.background !== true) return this.host.join(join)
     // A tab that only opens must not cancel the decision of another one.
     if (join.onConflict === 'fail' && this.stay !== undefined) return
+    // The life machine takes one join at a time, and that of a remembered link waits for the log.
+    if (this.stay?.join.background === true && this.stay.join.onConflict === 'fail') await this.stay.joined
     await this.enter(join).joined
     if (this.stay?.join !== join) return
     const before = this.file.remembered
