@@ -59,6 +59,8 @@ class Life {
   private readonly devices: Device[] = []
   private readonly faults: Record<string, number> = {}
   private link: string | undefined
+  /** Has recovered from a lost vote. It keeps its data, and the others call `join`. */
+  private survivor: Device | undefined
 
   constructor(plan: LifetimePlan) {
     const cell = plan.setup === 'cell' ? new CellWorld(plan.seed) : undefined
@@ -177,24 +179,27 @@ class Life {
       if (this.server === undefined) for (const loss of forks) loss.untilMs = Number.POSITIVE_INFINITY
       context.notify(device.name)
       device.hasConflict = false
-      if (await this.meetsLostVote(device)) return
+      if (device === this.survivor || (await this.meetsLostVote(device))) return
       device.onConflict = onConflict
       const { db, place } = device
       // A peer may also decide on the open database. If that fails, its user reloads.
-      if (db === undefined || place.type !== 'link' || context.plan.seed % 2 === 0) return device.kill()
+      const reloads = context.plan.seed % 2 === 0 && this.survivor === undefined
+      if (db === undefined || place.type !== 'link' || reloads) return device.kill()
       await context.within(20_000, db.cluster.join({ link: place.link, onConflict })).catch(() => device.kill())
     })
   }
 
   /** No join helps if the only voter has forgotten its vote: another peer has to recover first. */
-  private async meetsLostVote({ db, place, name }: Device): Promise<boolean> {
+  private async meetsLostVote(device: Device): Promise<boolean> {
+    const { db, place, name } = device
     if (db === undefined || place.type !== 'link') return false
     const { self, health, room } = db.cluster.status()
     if (health !== 'no-quorum' || room === undefined) return false
     const { checks } = await db.cluster.diagnose()
     const voter = checks.find(({ step, result }) => step === 'members' && result === 'failed')?.subject
     if (voter === undefined) return false
-    if (voter === self) return true
+    if (voter === self || this.survivor !== undefined) return true
+    this.survivor = device
     const { context } = this
     context.tell(`${name} recovers, because the voter is an old copy`)
     await db.cluster.recover({ confirmDataLoss: true }).catch(error => context.tell(`  it fails with ${said(error)}`))
