@@ -4,6 +4,7 @@ import { mkdir, open, readdir, readFile, rename, rm, rmdir, stat } from 'node:fs
 import { dirname, join } from 'node:path'
 import { HarmonyError, messageOf } from '../../../../src/base/errors.ts'
 import type { Bucket, Listed, ListPage } from '../../../../src/host/backup/bucket.ts'
+import { isMountPoint, mountPointOf } from './mount-point.ts'
 
 /** A mounted file system may hang. */
 const callMsMax = 60_000
@@ -16,6 +17,8 @@ const unlessMissing = (error: unknown): undefined => {
 
 export class FolderBucket implements Bucket {
   readonly place: string
+  /** As the first call has found it. */
+  private mountPoint: string | undefined
 
   /** @param path Absolute. The first `put` creates it. */
   constructor(path: string) {
@@ -80,13 +83,25 @@ export class FolderBucket implements Bucket {
     })
   }
 
+  private async whileMounted<T>(work: () => Promise<T>): Promise<T> {
+    await this.assertMounted()
+    const result = await work()
+    await this.assertMounted()
+    return result
+  }
+
+  private async assertMounted(): Promise<void> {
+    this.mountPoint ??= await mountPointOf(this.place)
+    if (!(await isMountPoint(this.mountPoint))) throw new Error(`${this.mountPoint} was unmounted`)
+  }
+
   private async call<T>(verb: string, work: () => Promise<T>): Promise<T> {
     let timer: NodeJS.Timeout | undefined
     const late = new Promise<never>((_, reject) => {
       timer = setTimeout(() => reject(new Error(`no answer within ${callMsMax / 1000} s`)), callMsMax).unref()
     })
     try {
-      return await Promise.race([work(), late])
+      return await Promise.race([this.whileMounted(work), late])
     } catch (cause) {
       const message = `cannot ${verb} the backup folder ${this.place}: ${messageOf(cause)}; check that it is mounted, writable and not full`
       throw new HarmonyError('TIMEOUT', message, { cause })
