@@ -9,6 +9,7 @@
  */
 import type { DraftTarget, DraftTargets, Fields } from '../database/collection-layer.ts'
 import type { DatabaseCore } from '../database/core.ts'
+import { gapsIn } from '../database/encoding/blobs.ts'
 import { readOptions } from '../database/options/options.ts'
 import { pause } from '../database/pause.ts'
 import { decodeArgument } from './arguments.ts'
@@ -25,6 +26,9 @@ const storedMs = local.timeoutMs + 200
 
 /** A draft is kept all the same if its base cannot be read. */
 const unknown = (): undefined => undefined
+
+/** No base with such a Blob can be stored, and its reading may fail. */
+const hasUnreadBlob = (call: Call): boolean => gapsIn(call.bytes) !== undefined
 
 export class Bases {
   private readonly core: DatabaseCore
@@ -148,6 +152,8 @@ export class Bases {
       const stored = this.hasData ? await this.target(run[0]!)!.read(entriesOf).catch(unknown) : undefined
       let document = stored ?? run[0]!.defaults.base.document ?? (await shown!().catch(unknown))
       for (const call of run) {
+        if (hasUnreadBlob(call)) await call.added.catch(unknown)
+        if (hasUnreadBlob(call)) continue
         const target = this.target(call)!
         let { made } = call.defaults.base
         document = previewed?.get(call) ?? document
@@ -232,6 +238,6 @@ export class Bases {
   }
 
   private after(call: Call, base: Fields | undefined): Fields | undefined {
-    return this.target(call)!.after(base, call.defaults.base.made)
+    return hasUnreadBlob(call) ? base : this.target(call)!.after(base, call.defaults.base.made)
   }
 }

@@ -109,6 +109,35 @@ test('D18 a run of drafts stores one base, and another after a write between the
   expect((await upgrade({ name: '19 D' })).row).toEqual({ id: 'a', name: 'C D' })
 })
 
+describe('D18 a Blob that is read slowly', () => {
+  function slowBlob(text: string, isReadable = true): Blob {
+    const arrayBuffer = async () => {
+      await new Promise(resolve => setTimeout(resolve, 50))
+      if (!isReadable) throw new Error('its file is gone')
+      return new Blob([text]).arrayBuffer()
+    }
+    return Object.assign(new Blob([text]), { arrayBuffer })
+  }
+  const photo = z.object({ file: z.instanceof(Blob), width: z.number().default(1) })
+  const schema = z.object({ id: z.string(), photo: photo.optional(), title: z.string() })
+  const migrate = async ({ id, title, photo }: z.infer<typeof schema>) => ({
+    id,
+    name: `${title} ${await photo?.file.text()} ${photo?.width}`,
+  })
+  const releases = [rowsWith(schema), rowsWith(declaring('name'), { version: 2, migrate })] as const
+
+  test.each([
+    [true, 'B new 1'],
+    [false, 'B old 2'],
+  ])('is in the next base if it is readable: %s', async (isReadable, name) => {
+    const { rows, upgrade } = await deviceWith(releases, { title: 'A', photo: { file: new Blob(['old']), width: 2 } })
+    rows.update('a', { photo: { file: slowBlob('new', isReadable) } } as Row)
+    await rows.update('a', { title: 'B' } as Row).kept
+    const { row, refused } = await upgrade()
+    expect([row, refused]).toEqual([{ id: 'a', name }, []])
+  })
+})
+
 test('D11 the elements of a list keep the ids and times that their migration has drawn', async () => {
   let count = 0
   const migrate = (old: Old) => ({ ...old, list: old.list.map(text => ({ text, id: ++count, at: Date.now() })) })
