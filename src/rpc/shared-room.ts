@@ -58,7 +58,9 @@ export class SharedRoom {
     // It may end a conflict in the room. Without one, the core refuses a second join.
     if (wish.join !== join && join.onConflict !== 'fail') {
       await this.core.join(join).catch(error => {
-        if (!isHarmonyError(error, 'VALIDATION') && !isHarmonyError(error, 'QUOTA')) throw error
+        // A tab has to open on a full disk, and `open` does not promise that a conflict has ended.
+        if (join.background === true && isHarmonyError(error, 'QUOTA')) return
+        if (!isHarmonyError(error, 'VALIDATION')) throw error
       })
     }
     if (this.wish === wish && this.known === undefined) this.tell({ join: repeated(wish.join), leaves: this.leaves })

@@ -364,6 +364,24 @@ describe('the room', () => {
     expect(await run(holder.get('k'))).toBe('of the room')
   })
 
+  test('RPC6 a full disk refuses a join that would end a conflict, but a tab still opens', async () => {
+    const { cluster, browser, dbs, others, run, failure } = await browserWith(2, 1)
+    const [holder, db] = dbs
+    await run(others[0]!.put('k', 'of the room'))
+    await run(db.put('own', 'of this browser'))
+    await run(joinOnOpen(spaceRefOf(holder).core as Core, { ...room, bootstrap: false }, false))
+    await cluster.advance(5000)
+    browser.store.diskFull = true
+    expect(await failure(db.put('large', 'x'.repeat(500_000)))).toBeInstanceOf(HarmonyError)
+    for (const onConflict of ['merge', 'discard-local'] as const)
+      expect(await failure(db.cluster.join({ ...room, onConflict }))).toMatchObject({ code: 'QUOTA' })
+    await run(joinOnOpen(await run(browser.open().opened), { ...room, onConflict: 'merge' }, false))
+    browser.store.diskFull = false
+    await cluster.advance(60_000)
+    await run(db.cluster.join({ ...room, onConflict: 'discard-local' }))
+    expect(await run(holder.get('k'))).toBe('of the room')
+  })
+
   test('is entered again as the same member, also by a tab that never joined it', async () => {
     const { browser, tabs, dbs, others, run } = await browserWith(2, 2)
     const [holder, db] = dbs
