@@ -7,6 +7,7 @@
  */
 import { latestVersion } from '../guests/copy/copy-feed.ts'
 import type { Registration } from '../guests/host/way-in.ts'
+import { epochAt } from '../shard/state-machine/epochs.ts'
 import { parseVersion } from '../shard/versioned.ts'
 import { restoredKey } from './backup/register-rows.ts'
 import type { RoomRow } from './ports.ts'
@@ -15,19 +16,19 @@ import type { Register } from './register.ts'
 export function registrationOf(register: Register, room: Pick<RoomRow, 'id' | 'name'>): Registration {
   const { core } = register
   const cluster = (): string => core.lineage().slice(0, 8)
-  const epochAt = (version: number): string => core.epochs().findLast(({ first }) => first <= version)?.id ?? ''
+  const epochIdAt = (version: number): string => epochAt(core.epochs(), version)?.id ?? ''
   return {
     async text() {
       const row = await register.find(room, { consistency: 'local' })
       const version = row && parseVersion(row.version)
-      return version === undefined ? undefined : `${cluster()} ${epochAt(version)} ${version}`
+      return version === undefined ? undefined : `${cluster()} ${epochIdAt(version)} ${version}`
     },
     async isLost(text) {
       const [of, epoch, version] = text.split(' ')
       // A new register comes from a whole restore, or from a start on an empty directory.
       if (of !== cluster()) return (await register.db.get(restoredKey)) === undefined
       if (Number(version) > (await latestVersion(core))) return true
-      const own = epochAt(Number(version))
+      const own = epochIdAt(Number(version))
       return own !== '' && epoch !== '' && own !== epoch
     },
   }

@@ -11,7 +11,7 @@
  */
 import type { ByteReader, ByteWriter } from '../base/byte-codec.ts'
 import { type Index, index, type Term, type Timestamp, term, timestamp } from '../base/ids.ts'
-import { type Epoch, readEpochs, writeEpochs } from './state-machine/epochs.ts'
+import { type Epoch, epochAt, readEpochs, writeEpochs } from './state-machine/epochs.ts'
 
 /** The last applied entry, with the timestamp and the epochs of the state after it. */
 export interface Position {
@@ -54,7 +54,7 @@ function fits(one: Position, other: Position): boolean {
 
 /** Whether the leader provably has all commands of this replica, whatever other entries differ. */
 export function hasAllCommands(leader: Position, own: Position): boolean {
-  const epoch = leader.epochs.filter(({ first }) => first <= own.at).at(-1)
+  const epoch = epochAt(leader.epochs, own.at)
   return own.at <= leader.at && epoch !== undefined && epoch.id === own.epochs.at(-1)?.id
 }
 

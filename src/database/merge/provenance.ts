@@ -6,9 +6,9 @@
  *       end up in another cluster (ASIDE6).
  */
 import { keyText } from '../../base/key-map.ts'
-import { partitionPoint } from '../../base/search.ts'
 import type { Peer } from '../../cluster/peer.ts'
 import type { Replica } from '../../shard/replica.ts'
+import { epochAt } from '../../shard/state-machine/epochs.ts'
 import type { Item, Provenance } from './piece.ts'
 
 function replicaOf({ replica, spaces }: Peer, space: Uint8Array): Replica | undefined {
@@ -18,14 +18,14 @@ function replicaOf({ replica, spaces }: Peer, space: Uint8Array): Replica | unde
 }
 
 /** With the cluster, because a recovery skips versions within an epoch. Empty if it is unknown. */
-function epochAt(replica: Replica | undefined, at: number): string {
-  const epoch = replica?.epochs[partitionPoint(replica.epochs, ({ first }) => first <= at) - 1]
+function epochIdAt(replica: Replica | undefined, at: number): string {
+  const epoch = replica && epochAt(replica.epochs, at)
   return replica === undefined || epoch === undefined ? '' : replica.cluster + epoch.id
 }
 
 export function provenanceIn(peer: Peer, space: Uint8Array): (at: number) => Provenance {
   const replica = replicaOf(peer, space)
-  return at => ({ at, epoch: epochAt(replica, at) })
+  return at => ({ at, epoch: epochIdAt(replica, at) })
 }
 
 /** FORK6. The present epoch proves nothing, because the row may lie beyond its last commit. */
@@ -33,6 +33,6 @@ export function unknownTo(peer: Peer, space: Uint8Array, items: readonly Item[])
   const replica = replicaOf(peer, space)
   const endedBefore = replica?.epochs.at(-1)?.first ?? 0
   const isKnown = ({ at, epoch }: Provenance): boolean =>
-    epoch !== '' && at < endedBefore && epoch === epochAt(replica, at)
+    epoch !== '' && at < endedBefore && epoch === epochIdAt(replica, at)
   return items.filter(({ written }) => written === undefined || !isKnown(written))
 }

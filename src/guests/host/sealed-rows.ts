@@ -17,7 +17,6 @@ import { concatBytes } from '../../base/bytes.ts'
 import { nonceBytes } from '../../base/encryption.ts'
 import { HarmonyError, unwrap } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
-import { partitionPoint } from '../../base/search.ts'
 import { encodeText } from '../../base/text.ts'
 import type { CoreOp, Data } from '../../database/core.ts'
 import { decodeValue } from '../../database/encoding/value-decode.ts'
@@ -29,6 +28,7 @@ import { type Receipt, receiptRow, timerKeys } from '../../database/timers/recei
 import { timerIdOf } from '../../database/timers/rows.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { decodeArgument } from '../../drafts/arguments.ts'
+import { epochAt } from '../../shard/state-machine/epochs.ts'
 import { returnedRowsMax, sealedReceipts, sealedTimers } from '../copy/copied-rows.ts'
 import type { CallRequest } from '../wire/door.ts'
 import { ForGuest } from '../wire/errors.ts'
@@ -53,7 +53,7 @@ export class SealedRows {
     const { from } = timerIdOf(op.key) === undefined ? sealedReceipts : sealedTimers
     const key = concatBytes(from, this.mac('row', op.key).subarray(0, 16))
     if (op.type === 'delete') return { ...op, key }
-    const plain = new ByteWriter().varint(at).text(this.epochAt(at)).bytes(op.key).bytes(op.value).finish()
+    const plain = new ByteWriter().varint(at).text(this.epochIdAt(at)).bytes(op.key).bytes(op.value).finish()
     const nonce = this.mac('nonce', plain).subarray(0, nonceBytes)
     return { ...op, key, value: concatBytes(nonce, this.cipher(nonce).encrypt(plain)) }
   }
@@ -67,7 +67,7 @@ export class SealedRows {
       const row = this.open(sealed)
       if (row === undefined) continue
       const { at, epoch } = row.written
-      const present = this.epochAt(at)
+      const present = this.epochIdAt(at)
       if (epoch === '' || present === '' || epoch === present) continue
       await addTimerRow(tx, row)
       const { draft } = unwrap(decodeValue(row.value)) as Partial<DraftReceipt>
@@ -99,9 +99,8 @@ export class SealedRows {
   }
 
   /** Empty if it is unknown. */
-  private epochAt(at: number): string {
-    const epochs = this.core.epochs?.() ?? []
-    return epochs[partitionPoint(epochs, ({ first }) => first <= at) - 1]?.id ?? ''
+  private epochIdAt(at: number): string {
+    return epochAt(this.core.epochs?.() ?? [], at)?.id ?? ''
   }
 
   private cipher(nonce: Uint8Array) {

@@ -14,6 +14,7 @@
 import type { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { crc32c } from '../../base/checksum.ts'
 import { type Index, index, type Term, type Timestamp, term, timestamp } from '../../base/ids.ts'
+import { partitionPoint } from '../../base/search.ts'
 import type { Entry } from '../../raft/types.ts'
 
 /** The term, index and timestamp are those of its first entry. */
@@ -39,6 +40,10 @@ const hex = (number: number): string => (number >>> 0).toString(16).padStart(8, 
 const idOf = (of: Term, checksum: number): string => hex(of) + hex(checksum)
 
 export const epochIdOf = (entry: Entry): string => idOf(entry.term, crc32c(entry.data))
+
+/** The epoch of a version. Undefined if that is older than the known ones. */
+export const epochAt = <E extends { readonly first: number }>(known: readonly E[], at: number): E | undefined =>
+  known[partitionPoint(known, ({ first }) => first <= at) - 1]
 
 /** EPOCH1 */
 export function withEpoch({ known }: EpochTable, entry: Entry, first: Timestamp): EpochTable {
