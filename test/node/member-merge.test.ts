@@ -216,3 +216,30 @@ test("the next user of a device does not see the conflicts of the former one's m
   await using db = await enter('guest')
   await expect(conflictsOf(db)).rejects.toMatchObject({ code: 'FORBIDDEN' })
 })
+
+test('OWN3: a user who signs out during a merge has the rest, with its indexes and totals', async () => {
+  const schema = z.object({ id: z.number(), rank: z.number() })
+  const indexes = { rank: { on: ['rank'], unique: true } } as const
+  const ranked = { lines: collection({ schema, key: 'id', indexes, totals: { all: { by: [] } } }) }
+  const alone = () => open({ name: 'app', storage: { dir: folder.in('app') }, collections: ranked })
+  host = await startHost({ ...rules, collections: ranked })
+  const { lines } = (host.db as unknown as Database<typeof ranked>).collections
+  const begin = host.db.begin.bind(host.db)
+  host.db.begin = async options => {
+    if ((await lines.get(0)) === undefined) return begin(options)
+    host.stop()
+    throw new Error('the line is cut')
+  }
+  {
+    await using db = await alone()
+    await db.transaction(async tx => {
+      for (let id = 0; id < 103; id++) await tx.collections.lines.insert({ id, rank: -id - 1 })
+    })
+  }
+  const cluster = { guest: host.address, token: () => 'ada', onConflict: 'merge' }
+  await (await onDevice({ collections: ranked, cluster })).close()
+  await using db = await alone()
+  expect(await db.collections.lines.total('all', [])).toBe(3)
+  await db.collections.lines.insert({ id: 200, rank: -1 })
+  expect((await db.collections.lines.find({ index: 'rank' })).map(({ id }) => id)).toEqual([102, 101, 100, 200])
+})

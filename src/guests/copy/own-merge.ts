@@ -17,7 +17,7 @@ import { keyText } from '../../base/key-map.ts'
 import { addItems, deferring, isRefusal, type Part } from '../../collections/merge.ts'
 import { isUsers } from '../../database/backup/rows.ts'
 import { releaseStates, type SavedState, takeStates } from '../../database/backup/states.ts'
-import type { Core, CoreOp, CorePart, DatabaseCore } from '../../database/core.ts'
+import type { Core, CoreOp, DatabaseCore } from '../../database/core.ts'
 import { encodeKey } from '../../database/encoding/key.ts'
 import { encodeValue } from '../../database/encoding/value-encode.ts'
 import { EntryReader } from '../../database/entries.ts'
@@ -33,6 +33,7 @@ import { parseVersion } from '../../shard/versioned.ts'
 import { returnCall, returnedRowsMax, sealedReceipts, sealedTimers } from './copied-rows.ts'
 import { dropStaged } from './forks.ts'
 import { discardOwnData } from './own-data.ts'
+import { deletionOf, unchangedIn } from './own-deletion.ts'
 import { conflictRow, isMergingIn, type Sending, sendingRow, stagedPrefix } from './own-rows.ts'
 import { keysIn, type StoredCopy } from './stored-copy.ts'
 
@@ -80,7 +81,7 @@ export async function mergeOwnData(host: OwnMergeHost): Promise<void> {
     final = pass.hasAdded ? new Map() : pass.deferred
     if (pass.hasSeenItems) continue
     if (staged !== undefined) await returnSealed(host, staged, sealedTimers)
-    // Only the catalog, index entries and empty spaces are left.
+    // Only the catalog and empty spaces are left.
     await (staged === undefined ? discardOwnData(local) : dropStaged(stored, staged))
   }
 }
@@ -124,25 +125,9 @@ async function settleSending({ local, core }: OwnMergeHost): Promise<void> {
     if (isHarmonyError(error, 'CONFLICT')) return
     throw error
   }
-  const { ops, checks: unchanged } = await deletionOf(local, keys, version)
+  const deletion = await deletionOf(local, await unchangedIn(local, keys, version))
   const done: CoreOp = { type: 'delete', key: sendingRow }
-  await local.write({ ops: [...ops, done], checks: unchanged, idempotencyKey: undefined, timeoutMs })
-}
-
-/**
- * Deletes those of the rows that are still as in this version. Others may be another tab's work.
- */
-async function deletionOf(
-  core: SavedState['core'],
-  keys: readonly Uint8Array[],
-  version: number,
-): Promise<Pick<CorePart, 'ops' | 'checks' | 'ranges'>> {
-  const rows = new EntryReader(await core.getMany(keys, readDefaults))
-  const checks = keys.flatMap(key => {
-    rows.next()
-    return rows.present && rows.timestamp() <= version ? { key, at: rows.timestamp() } : []
-  })
-  return { ops: checks.map(({ key }) => ({ type: 'delete', key })), checks, ranges: [] }
+  await local.write({ ...unconditional, ...deletion, ops: [...deletion.ops, done] })
 }
 
 /** Goes once through one state of the device's data. */
@@ -224,7 +209,7 @@ class Pass {
       const outcomes = await addItems(tx as unknown as Part, piece, declared)
       const keys = piece.items.filter((_, at) => outcomes[at]!.isAdded).map(item => this.keyOf(piece, item))
       if (keys.length > 0) {
-        const { checks } = await deletionOf(local, keys, version)
+        const checks = await unchangedIn(local, keys, version)
         if (checks.length < keys.length) throw overtaken()
         const value = encodeValue({ idempotencyKey, keys, version } satisfies Sending)
         await local.write({ ...unconditional, ops: [{ type: 'put', key: sendingRow, value }], checks })
@@ -242,8 +227,9 @@ class Pass {
     const { local } = this.host
     const state = this.states.find(({ name }) => name === piece.space)!
     const keys = verdicts.map(([item]) => this.keyOf(piece, item))
-    const deletion = await deletionOf(state.core, keys, this.versionOf(state))
-    const deleted = new Set(deletion.ops.map(({ key }) => keyText(key)))
+    const unchanged = await unchangedIn(state.core, keys, this.versionOf(state))
+    const deletion = await deletionOf(state.core, unchanged)
+    const deleted = new Set(unchanged.map(({ key }) => keyText(key)))
     const conflicts = verdicts.flatMap(([item, refusal], at): CoreOp | [] =>
       refusal === undefined || !deleted.has(keyText(keys[at]!)) ? [] : this.conflictOf(piece, item, refusal),
     )
@@ -251,7 +237,12 @@ class Pass {
     const free = conflicts.map(({ key }) => ({ key, at: timestamp(0) }))
     const ops: CoreOp[] = [...conflicts, { type: 'delete', key: sendingRow }]
     if (piece.space.length === 0)
-      await local.write({ ...unconditional, ops: [...ops, ...deletion.ops], checks: [...free, ...deletion.checks] })
+      await local.write({
+        ...unconditional,
+        ...deletion,
+        ops: [...ops, ...deletion.ops],
+        checks: [...free, ...deletion.checks],
+      })
     else {
       const home = { space: undefined, ops, checks: free, ranges: [] }
       await local.commitAcross({
