@@ -47,10 +47,14 @@ export async function discardOwnData(local: Core): Promise<void> {
   await writeRow(local, { type: 'delete', key: mergeRow })
 }
 
-/** The other peers of its room would get each change of this store. @throws ROOM_CONFLICT */
+/** The other peers of its room would get each change of this store. @throws ROOM_CONFLICT, QUOTA */
 function assertAlone(local: Core): void {
   const { cluster, members } = local.mirror()
-  if (cluster.health === 'solo' && cluster.room === undefined && members.length <= 1) return
+  const hasNoOthers = cluster.room === undefined && members.length <= 1
+  if (hasNoOthers && cluster.health === 'solo') return
+  // Only a full disk takes the quorum from a peer that is alone.
+  if (hasNoOthers && cluster.health === 'no-quorum' && members.length === 1)
+    throw new HarmonyError('QUOTA', 'this device has no space for the copy of the room; free some, and open it again')
   throw new HarmonyError(
     'ROOM_CONFLICT',
     'the database of this name is a peer of another room; use another name, or call deleteDatabase first',
