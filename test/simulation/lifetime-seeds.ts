@@ -17,6 +17,8 @@ const rare = [
   1277, // A host dies after it has answered a draft, and before the copy has the commit.
   1298, // A member merges the effect of another member's draft, whose answer was lost with its commit.
   1750, // A page closes at that moment.
+  1564, // A member merges a timer into a room that was rolled back since the fork.
+  1719, // The disk is full while a member claims its copy.
 ]
 
 export const lifetimeSeeds: readonly number[] = [...(process.env.SEED === undefined ? rare : []), ...seedsOf(40, 2000)]

@@ -1,5 +1,5 @@
 /** A merge of a member with a login. Its core keeps the data, and sends them to its host. */
-import type { Database } from '../api/types.ts'
+import type { Database, DatabaseEvent } from '../api/types.ts'
 import type { DeclaredCollection } from '../collection-layer.ts'
 import type { DatabaseCore, Merging } from '../core.ts'
 
@@ -7,6 +7,7 @@ export interface MergeWork {
   readonly db: Database
   readonly declared: readonly DeclaredCollection[]
   readonly onProgress: () => void
+  readonly onEvent: ((event: DatabaseEvent) => void) | undefined
 }
 
 export interface HostedMerging extends DatabaseCore, Pick<Merging, 'merge' | 'conflicts' | 'dismissConflict'> {

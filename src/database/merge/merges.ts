@@ -162,7 +162,7 @@ export class Merges {
     }
     const adding = async (): Promise<void> => {
       for (let id = (await core.merge())?.id; id !== undefined; id = (await core.merge())?.id) {
-        if (isHosted(core)) await core.addOwn({ db, declared, onProgress })
+        if (isHosted(core)) await core.addOwn({ db, declared, onProgress, onEvent: layers.merges?.onEvent })
         else await (await loadMerge()).addPiece({ db, core, id, declared })
         onProgress()
       }

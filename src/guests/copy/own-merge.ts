@@ -101,10 +101,15 @@ async function returnSealed(host: OwnMergeHost, generation: number, { from, to }
       ops.push({ type: 'delete', key: row.key() })
     }
     if (ops.length === 0) return
-    await call(values).catch(error => {
+    const foreign = await call(values).catch(error => {
       // A host that went back to 0.3 lacks this call, and the data must not wait for it.
       if (!isHarmonyError(error, 'FORBIDDEN') || core.mirror().cluster.access !== 'member') throw error
+      return values.length
     })
+    if (from === sealedTimers.from && foreign !== 0) {
+      const message = `a merge cannot return ${foreign} of its timers, because the room was restored or created anew, or its host is outdated; schedule them again`
+      host.onEvent?.({ type: 'error', error: new HarmonyError('REFUSED', message) })
+    }
     await local.write({ ...unconditional, ops })
     onProgress()
   }

@@ -271,7 +271,7 @@ export class GuestWrites {
     const isMember = rules.access !== undefined && (await readRule.admits(this.writer.who, tx)) === 'member'
     const { who, rights } = this.writer
     if (request.type === 'write') return void (await this.applyChecked(tx, request, isMember))
-    if (isMember && request.name === returnCall) return void (await this.host.sealed.takeBack(tx, request))
+    if (isMember && request.name === returnCall) return this.host.sealed.takeBack(tx, request)
     const builtIn = isDraft(request) && !this.host.calls.has(request.name) ? parseBuiltIn(request.name) : undefined
     if (builtIn !== undefined) {
       const { documents, limits } = this.host

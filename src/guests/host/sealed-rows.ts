@@ -58,14 +58,13 @@ export class SealedRows {
     return { ...op, key, value: concatBytes(nonce, this.cipher(nonce).encrypt(plain)) }
   }
 
-  /** COPY7. Other rows are skipped: they may be from a former room. @throws ForGuest */
-  async takeBack(tx: CoreTransaction, { args }: CallRequest): Promise<void> {
+  /** COPY7. Returns how many rows are of another database, encoded. @throws ForGuest */
+  async takeBack(tx: CoreTransaction, { args }: CallRequest): Promise<Uint8Array> {
     const all = decodeArgument(args)
     if (!Array.isArray(all) || all.length > returnedRowsMax || !all.every(one => one instanceof Uint8Array))
       throw new ForGuest(new HarmonyError('VALIDATION', `a merge returns a list of up to ${returnedRowsMax} rows`))
-    for (const sealed of all) {
-      const row = this.open(sealed)
-      if (row === undefined) continue
+    const rows = all.flatMap(sealed => this.open(sealed) ?? [])
+    for (const row of rows) {
       const { at, epoch } = row.written
       const present = this.epochIdAt(at)
       if (epoch === '' || present === '' || epoch === present) continue
@@ -73,6 +72,7 @@ export class SealedRows {
       const { draft } = unwrap(decodeValue(row.value)) as Partial<DraftReceipt>
       if (draft !== undefined) await markAsMerged(tx, draft)
     }
+    return encodeValue(all.length - rows.length)
   }
 
   /**

@@ -130,7 +130,11 @@ export async function readRoom(db: AppDatabase, release: Release) {
   const found = release.includes('adds a collection') ? await labels.find({}, newest) : []
   const values = registersOf(columnsOf(release), await notes.find({}, newest), found, await rowsOf('register'))
   const shipped = registersOf([], [], [], await rowsOf('shipped'))
-  return { values, unshipped: Object.keys(values).filter(name => name.endsWith('.order') && shipped[name] !== 1) }
+  return {
+    values,
+    shipped,
+    unshipped: Object.keys(values).filter(name => name.endsWith('.order') && shipped[name] !== 1),
+  }
 }
 
 /** The live results of a page. */

@@ -237,6 +237,7 @@ export class Device {
     if (event.type === 'replaced') this.context.notify(this.name)
     if (event.type !== 'error' || page.state.type === 'ended') return
     this.context.tell(`  ${page.viewer.name} hears of ${said(event.error)}`)
+    if (event.error.code === 'REFUSED') this.context.history.lostTimers.add(this.name)
     if (event.error.code === 'ROOM_CONFLICT' || event.error.code === 'CORRUPT') this.hasConflict = true
   }
 }

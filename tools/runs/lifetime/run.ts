@@ -15,7 +15,7 @@ import { connectionEvents } from './events/connection.ts'
 import { deviceEvents } from './events/device.ts'
 import { hostEvents } from './events/host.ts'
 import { type Events, occupy } from './events/scene.ts'
-import { disagreements, judge } from './oracle/judge.ts'
+import { disagreements, isAtRisk, judge } from './oracle/judge.ts'
 import type { Page } from './page.ts'
 import { deviceNames, type LifeEvent, type LifetimePlan, type Setup } from './plan.ts'
 import { columnsOf, type Fields, type Release, valuesOf } from './releases.ts'
@@ -259,11 +259,15 @@ class Life {
   private async recordEnd(): Promise<string[]> {
     const { context, server, devices, faults } = this
     const read = (db: AppDatabase) => readRoom(db, context.newest)
-    const { values, unshipped } = await (server?.use(read) ?? context.within(60_000, read(devices[0]!.db!)))
+    const { values, shipped, unshipped } = await (server?.use(read) ?? context.within(60_000, read(devices[0]!.db!)))
     context.history.end = { room: values, screens: this.pages.map(({ screen }) => screen!) }
     // A job that was scheduled by a fast clock is not due yet.
     if ('wrong-clock' in faults || 'host-clock-jump' in faults) return []
-    return unshipped.map(order => `the job of ${order} has not run exactly once`)
+    const { edits, losses, lostTimers } = context.history
+    const wasMerged = (order: string) =>
+      edits.some(one => order in one.writes && losses.some(loss => isAtRisk(one, loss)))
+    const isReported = (order: string) => lostTimers.size > 0 && !(order in shipped) && wasMerged(order)
+    return unshipped.filter(order => !isReported(order)).map(order => `the job of ${order} has not run exactly once`)
   }
 
   /** Waits until nothing is left to do. Returns false, and records why, if that does not happen. */

@@ -81,6 +81,8 @@ export class History {
   readonly losses: Loss[] = []
   /** A device has heard that its history was replaced, or its app has asked for that. */
   readonly notices: { readonly device: string; readonly atMs: number }[] = []
+  /** The devices that were told of timers which their merge could not return. */
+  readonly lostTimers = new Set<string>()
   /** The devices whose app has opened the database with `onConflict: 'merge'`. */
   readonly merging = new Set<string>()
   /** A call of the storage of this device has failed. */
