@@ -74,6 +74,7 @@ const samples: { readonly [Type in RequestType]: GuestRequest & { readonly type:
   presence: { type: 'presence', number: 1, key: '1'.repeat(32), request: Uint8Array.of(2, 1, 0) },
   compare: { type: 'compare', number: 1, ancestry: [{ id: '1'.repeat(16), first: 1, last: 2 }] },
   declare: { type: 'declare', fields: Uint8Array.of(1, 1, 255) },
+  renew: { type: 'renew', number: 1, token: Uint8Array.of(97) },
   wasLost: { type: 'wasLost', number: 1, registration: 'a b 1' },
   rows: { type: 'rows', number: 1, after: key },
   changes: { type: 'changes', number: 1, since: 1, isUrgent: true },

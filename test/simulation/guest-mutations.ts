@@ -39,7 +39,7 @@ export const guestMutations: readonly GuestMutation[] = [
   },
   {
     name: "the guest skips the host's proof",
-    file: 'src/guests/client/host-link.ts',
+    file: 'src/guests/client/connection.ts',
     edits: [['!isHostProof(proof, transcript, address.key)) {', 'proof === undefined) {']],
     run: 'forgeries',
   },

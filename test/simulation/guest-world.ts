@@ -8,12 +8,12 @@ import { collectionLayer } from '../../src/collections/layer.ts'
 import type { CollectionDefinitions, Database, NoNames } from '../../src/database/api/types.ts'
 import { createDatabase } from '../../src/database/database.ts'
 import {
+  type Device,
   type GuestCoreOptions,
   type GuestSocket,
   openGuestCore,
   type SocketEvents,
 } from '../../src/guests/client/guest-core.ts'
-import { type Device, MemberCore } from '../../src/guests/copy/member-core.ts'
 import { GuestHost } from '../../src/guests/host/guest-host.ts'
 import type { Rules } from '../../src/guests/rules/rules.ts'
 import { createLivePage } from '../../src/live/live-page.ts'
@@ -122,7 +122,7 @@ export class GuestWorld {
     }
     const options = { clock, random: this.random.fork(), openSocket }
     const address = `ws://localhost/guest#${this.key}`
-    const core = await openGuestCore(address, new Uint8Array(32), options, all => new MemberCore(all, device))
+    const core = await openGuestCore(address, new Uint8Array(32), { ...options, device })
     return createDatabase(core, undefined, { live: createLivePage, merges: { onEvent: undefined } })
   }
 

@@ -32,8 +32,8 @@ const breaches: readonly Breach[] = [
     promise: 'Offline',
     fault: 'a member waits for its host',
     needs: ['host', 'offline', 'reload'],
-    file: 'src/guests/copy/member-core.ts',
-    edits: [['if (!(await this.resume(graceEndMs)))', 'if (true)']],
+    file: 'src/guests/client/machine.ts',
+    edits: [["if (next.connection.type !== 'closed') openCached(next)", '']],
   },
   {
     promise: 'Agreement',

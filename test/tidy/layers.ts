@@ -199,7 +199,6 @@ const layerEntries = [
   'src/guests/client/guest-core.ts',
   'src/guests/client/guest-drafts.ts',
   'src/guests/copy/copy.ts',
-  'src/guests/copy/member-core.ts',
   'src/guests/host/guest-host.ts',
 ]
 

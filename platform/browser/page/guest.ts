@@ -11,7 +11,6 @@ import {
   openGuestCore,
   type SocketEvents,
 } from '../../../src/guests/client/guest-core.ts'
-import { MemberCore } from '../../../src/guests/copy/member-core.ts'
 import { isLoopback } from '../../network/loopback.ts'
 import type { CopyStoreOptions } from './copy-store.ts'
 import { pageDevice } from './device.ts'
@@ -23,14 +22,11 @@ export function openPageGuest(cluster: GuestOptions | HostedOptions, store: Copy
   const address = 'guest' in cluster ? cluster.guest : { ...cluster, host: absolute(cluster.host) }
   const options = { clock, random, openSocket, isOffline, token: cluster.token }
   const device = pageDevice(store, cluster.onConflict)
-  return openGuestCore(address, visitorSeed(random), options, all => {
-    const core = new MemberCore(all, device)
-    // After a long time without a network, attempts are many seconds apart.
-    const connect = (): void => core.connectNow()
-    globalThis.addEventListener?.('online', connect)
-    store.opening.onEnd(() => globalThis.removeEventListener?.('online', connect))
-    return core
-  })
+  const onNetwork = (connectNow: () => void): void => {
+    globalThis.addEventListener?.('online', connectNow)
+    store.opening.onEnd(() => globalThis.removeEventListener?.('online', connectNow))
+  }
+  return openGuestCore(address, visitorSeed(random), { ...options, device, onNetwork })
 }
 
 const absolute = (host: string): string => (host.startsWith('/') ? new URL(host, location.href).href : host)

@@ -4,8 +4,8 @@
  */
 
 import { type HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
+import type { Device } from '../../../src/guests/client/guest-core.ts'
 import type { Copy, CopyHost } from '../../../src/guests/copy/copy.ts'
-import type { Device } from '../../../src/guests/copy/member-core.ts'
 import type { Core, DatabaseEvent } from '../../../src/index.ts'
 import type { Directory } from '../../../src/platform.ts'
 import type { DirectoryUse } from '../directory-use.ts'

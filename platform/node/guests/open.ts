@@ -4,7 +4,6 @@ import { openFileOutbox } from '../../../src/drafts/file-outbox.ts'
 import { type DraftsHost, openDrafts } from '../../../src/drafts/open-drafts.ts'
 import { type GuestCore, type GuestCoreOptions, openGuestCore } from '../../../src/guests/client/guest-core.ts'
 import { draftsOf, formerDraftsOf } from '../../../src/guests/client/guest-drafts.ts'
-import { MemberCore } from '../../../src/guests/copy/member-core.ts'
 import type { GuestOptions, HostedOptions } from '../../../src/index.ts'
 import { createMemoryDirectory } from '../../memory/directory.ts'
 import { isLoopback } from '../../network/loopback.ts'
@@ -22,13 +21,9 @@ export function openNodeGuest(cluster: GuestOptions | HostedOptions, device?: No
     openSocket: openNodeSocket,
     isOffline: url => nodeNetwork.isOffline() && !isLoopback(url),
     token: cluster.token,
+    device,
   }
-  return openGuestCore(
-    'guest' in cluster ? cluster.guest : cluster,
-    device?.seed ?? newSeed(),
-    options,
-    device && (all => new MemberCore(all, device)),
-  )
+  return openGuestCore('guest' in cluster ? cluster.guest : cluster, device?.seed ?? newSeed(), options)
 }
 
 /** @param store Undefined: they are in memory, and the next `open` is another visitor. */

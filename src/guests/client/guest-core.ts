@@ -1,87 +1,49 @@
 /**
- * A core that stores nothing: a host answers (`guest-session.ts`). So transactions, scans and live
- * results are those of every database. Calls that guests do not have fail with FORBIDDEN, and
- * nothing is sent.
+ * The core of a guest or a member. It joins the parts of the client; `machine.ts` has its states.
+ * Calls that only peers have fail with FORBIDDEN, and nothing is sent.
  */
-
-import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import { hexEncode } from '../../base/hex.ts'
-import { keyText } from '../../base/key-map.ts'
-import type { Access, DatabaseEvent, HostedOptions, Who } from '../../database/api/types.ts'
-import { historyOf } from '../../database/conflicts.ts'
+import type { HarmonyError } from '../../base/errors.ts'
+import type { DatabaseEvent, HostedOptions, Who } from '../../database/api/types.ts'
 import type {
   CallingCore,
+  CoreConflicts,
+  CoreMerge,
   CoreMirror,
-  CorePage,
-  CoreReadOptions,
-  CoreScan,
-  CoreSnapshot,
-  CoreWatch,
-  CoreWatching,
   CoreWrite,
   CoreWritten,
   DatabaseCore,
 } from '../../database/core.ts'
-import { EntryReader, isPacked, type PackedEntries } from '../../database/entries.ts'
 import { forbiddenToGuests } from '../../database/members-only.ts'
-import { readDefaults } from '../../database/reader.ts'
-import { packBatches, unpackBatches } from '../../database/watch/watch-batches.ts'
-import { outboxOf } from '../../drafts/executed-mark.ts'
+import type { HostedMerging, MergeWork } from '../../database/merge/hosted.ts'
 import { makeIdentity } from '../../mesh/identity.ts'
-import { decodeInteger } from '../../shard/additions/addition.ts'
-import { hasFound, parseVersion, versionOf } from '../../shard/versioned.ts'
-import { noAccess } from '../wire/access.ts'
-import { wrongAnswer } from '../wire/answers.ts'
-import { type CallRequest, type GuestRequest, visitorName, watchRangesMax } from '../wire/door.ts'
+import { visitorName, watchRangesMax } from '../wire/door.ts'
 import { hostedAddress, parseGuestAddress } from '../wire/guest-address.ts'
 import { historyIn } from '../wire/history-mark.ts'
 import { isRow } from '../wire/rows.ts'
 import { Declaration } from './declaration.ts'
 import { directCalls } from './direct-calls.ts'
-import { markEntry } from './draft-mark.ts'
-import { assertTakesBlobs } from './former-host.ts'
 import { guestMirror } from './guest-mirror.ts'
 import { GuestPresence } from './guest-presence.ts'
-import { type Host, HostLink, type HostLinkOptions } from './host-link.ts'
-import { nameOf, StateReads, staleMsMax, stateOf, wishOf } from './host-states.ts'
+import { HostLink, type HostLinkOptions } from './host-link.ts'
+import { HostSource } from './host-source.ts'
+import { callMs, HostWrites } from './host-writes.ts'
+import { accessOf, exclusionOf } from './machine.ts'
+import { type Device, Replica } from './replica.ts'
+import { RoutedSource } from './routed-source.ts'
+import { Subscribers } from './subscribers.ts'
 
-/**
- * What a watch outlasts: a lost connection, other rights, and a host that is busy, has no leader,
- * or is stopping.
- */
-const interruptions: ReadonlySet<ErrorCode> = new Set(['SNAPSHOT_TOO_OLD', 'TIMEOUT', 'NO_QUORUM', 'CLOSED'])
+export type { GuestSocket, SocketEvents } from './connection.ts'
+export type { Device } from './replica.ts'
 
-interface Watched {
-  readonly ranges: CoreWatch['ranges']
-  /** The last commit that was delivered. */
-  since: string
-  /** The lineage of `since`. */
-  history: string
-  /** On the host, in this connection. */
-  at: { readonly watch: number; readonly epoch: number; readonly rights: number } | undefined
-  /** The mark of the rights with which its user has read. Undefined: of earlier ones. */
-  rights: number | undefined
-  isAsked: boolean
-  isProgressRequested: boolean
-  isOver: boolean
-}
-
-/** `result` is what a call has returned, encoded. */
-type Written = { readonly version: string; readonly result: Uint8Array | undefined }
-type Numbered = (head: {
-  readonly number: number
-  readonly serial: number
-  readonly startVersion: number
-}) => GuestRequest
-
-export type { GuestSocket, SocketEvents } from './host-link.ts'
-
-export interface GuestCoreOptions
-  extends Omit<HostLinkOptions, 'onChange' | 'onRefused' | 'onAttempt' | 'check' | 'clock'> {
+export interface GuestCoreOptions extends HostLinkOptions {
   readonly clock: DatabaseCore['clock']
+  /** Without one, a member reads from the host, as a guest does. */
+  readonly device?: Device | undefined
+  /** Registers what to call when the device gets a network. Attempts may be many seconds apart. */
+  readonly onNetwork?: (connectNow: () => void) => void
 }
 
-export class GuestCore implements CallingCore {
+export class GuestCore implements CallingCore, HostedMerging {
   readonly clock: DatabaseCore['clock']
   /**
    * Joined ranges may contain keys that are closed to this guest, so the host would refuse them. A
@@ -94,69 +56,71 @@ export class GuestCore implements CallingCore {
   readonly visitor: string
   /** The URL of the room. */
   readonly address: string
-  private readonly guestKey: Uint8Array | undefined
   readonly declaration = new Declaration()
-  readonly hostCalls = directCalls(this, async (call, timeoutMs) => {
-    this.declaration.start(this.link)
-    const { result } = await this.inTurn(timeoutMs, undefined, head => ({ ...head, ...call, type: 'invoke' }))
-    return result ?? new Uint8Array(0)
-  })
-  protected readonly link: HostLink
-  private readonly watches = new Map<string, Watched>()
-  private readonly mirrorListeners = new Set<(mirror: CoreMirror) => void>()
-  private readonly eventListeners = new Set<(event: DatabaseEvent) => void>()
-  private readonly random: GuestCoreOptions['random']
-  private readonly reads: StateReads
+  readonly hostCalls = directCalls(this, (call, timeoutMs) => this.writes.invoke(call, timeoutMs))
+  private readonly options: GuestCoreOptions
+  private readonly link: HostLink
+  private readonly host: HostSource
+  private readonly replica: Replica
+  private readonly source: RoutedSource
+  private readonly writes: HostWrites
+  private readonly subscribers = new Subscribers(this)
   private seat: GuestPresence | undefined
-  private nextWatch = 1
-  private writes = 0
-  private lastWrite: Promise<unknown> = Promise.resolve()
-  /** The newest version that any answer has shown. */
-  protected seen = 0
-  /** The lineage of `seen`. */
-  private seenIn = ''
-  /** The lineage that the app has been shown, and that its listeners know. */
-  protected shownIn: string | undefined
-  /** The mark of what the rules let this guest read (`rights-watch.ts`). */
-  private rights: number | undefined
-  /** `seen` when that was last found to be new. */
-  private rightsAt = -1
-  /** As the listeners know it. */
-  private told: CoreMirror['cluster'] | undefined
-  protected isClosed = false
 
   constructor(options: GuestCoreOptions) {
-    this.clock = options.clock
-    this.random = options.random
-    this.reads = new StateReads(options.clock)
+    const { clock, device } = options
+    const { subscribers, onError } = this
+    this.options = options
+    this.clock = clock
     this.visitor = options.visitor.id
     this.address = options.address.url
-    this.guestKey = options.address.key
-    this.link = new HostLink({
-      ...options,
-      onUp: () => this.declaration.send(this.link),
-      onChange: () => this.changed(),
-      check: host => this.check?.(host),
-      onAttempt: () => this.attempted(),
-      onRefused: error => this.tell({ type: 'error', error }),
+    const link: HostLink = new HostLink(options, {
+      onChange: () => this.replica.refresh(),
+      onOnline: ({ rights }) => {
+        this.host.seeRights(rights)
+        this.declaration.send(link)
+      },
+      onError,
+      onReplica: effect => this.replica.perform(effect),
+      check: host => this.replica.check(host),
     })
+    this.link = link
+    this.host = new HostSource(link, clock, () => subscribers.shown(this.lineage()))
+    this.replica = new Replica({
+      device,
+      link,
+      clock,
+      address: this.address,
+      visitor: this.visitor,
+      shownVersion: () => this.host.seen,
+      onChange: () => this.onChange(),
+      onError,
+      onReplaced: () => subscribers.shown('former'),
+    })
+    this.source = new RoutedSource(link, clock, this.host, this.replica)
+    this.writes = new HostWrites(link, this)
   }
 
-  /** As `HostLinkOptions.check`. */
-  protected check?(host: Host): Promise<void>
+  /** Resolves when this core can be used. @throws As `openGuestCore`. */
+  open(): Promise<void> {
+    const connectNow = (): void => this.link.dispatch({ type: 'connectNow' })
+    this.options.onNetwork?.(connectNow)
+    connectNow()
+    return this.replica.open()
+  }
 
-  /** A room that had this address before, if a copy tells of one. */
+  /** A room that had this address before, if a replica tells of one. */
   get formerRoom(): string | undefined {
-    return undefined
+    return this.replica.copy?.stored.state.head?.formerRoom
   }
 
-  /** By outbox, the last draft whose effect was merged from a forked copy. */
-  get mergedDrafts(): ReadonlyMap<string, number> | undefined {
-    return undefined
+  /** By outbox, the last draft whose effect was merged from a forked replica. */
+  get mergedDrafts(): ReadonlyMap<string, number> {
+    return new Map(this.replica.copy?.stored.state.head?.mergedDrafts)
   }
 
   get isMerging(): boolean {
-    return this.mirror().cluster.merge !== undefined
+    return this.replica.own?.isMerging === true
   }
 
   /** The host's name for its history. A restore changes it. */
@@ -166,36 +130,12 @@ export class GuestCore implements CallingCore {
 
   /** Another text for each room, also for two that had the same name. */
   get room(): string {
-    return this.roomOf(this.link.roomId)
-  }
-
-  protected roomOf(roomId = ''): string {
-    return this.guestKey === undefined ? roomId : hexEncode(this.guestKey)
-  }
-
-  /** What the rule `access` has said of this user last. */
-  get access(): Access {
-    if (this.isRefused(this.who().id)) return false
-    return this.link.last?.about?.access === 'member' ? 'member' : 'guest'
+    return this.link.roomOf(this.link.roomId)
   }
 
   /** Why no draft of this user can be committed. Undefined: it may be. */
   get exclusion(): HarmonyError | undefined {
-    return this.link.isRoomGone ? this.link.problem : this.access === false ? this.link.refusal : undefined
-  }
-
-  protected isRefused(user: string): boolean {
-    return this.link.refusal?.message === noAccess(user).message
-  }
-
-  /** Resolves when this core can be used. @throws As `openGuestCore`. */
-  open(): Promise<void> {
-    return this.ready(openMs)
-  }
-
-  /** Resolves when the host has admitted this guest. */
-  ready(timeoutMs: number): Promise<void> {
-    return this.link.ready(timeoutMs)
+    return exclusionOf(this.link.state)
   }
 
   /** This guest, as its host knows it. */
@@ -205,7 +145,7 @@ export class GuestCore implements CallingCore {
   }
 
   asGuest() {
-    this.seat ??= new GuestPresence(this.link, this.random, error => this.tell({ type: 'error', error }))
+    this.seat ??= new GuestPresence(this.link, this.options.random, this.onError)
     const { id, refusal } = this.seat
     return { id, user: this.who().id, refusal, messageBytes: this.link.last?.messageBytes }
   }
@@ -220,341 +160,96 @@ export class GuestCore implements CallingCore {
     return this.link.host === undefined ? undefined : this.link.epoch
   }
 
-  /** Executes a draft of this user. */
-  async call(call: Omit<CallRequest, 'type' | 'number'> & { isBuiltIn?: boolean }, user: string): Promise<Written> {
-    assertTakesBlobs(this.link, [{ value: call.args }])
-    if (!call.isBuiltIn) this.declaration.start(this.link)
-    // It takes effect once, so it can be repeated like a read.
-    const { version, result } = await this.link.ask('written', number => ({ ...call, type: 'call', number }), {
-      timeoutMs: callMs,
-      history: this.link.history,
-      user,
-    })
-    await this.untilReadable(version)
-    return { version: versionOf(version as never), result }
+  readonly getMany: RoutedSource['getMany'] = (...given) => this.source.getMany(...given)
+  readonly scan: RoutedSource['scan'] = (...given) => this.source.scan(...given)
+  readonly peek: RoutedSource['peek'] = (...given) => this.source.peek(...given)
+  readonly snapshot: RoutedSource['snapshot'] = (...given) => this.source.snapshot(...given)
+  readonly release: RoutedSource['release'] = (...given) => this.source.release(...given)
+  readonly watch: RoutedSource['watch'] = (...given) => this.source.watch(...given)
+  readonly watched: RoutedSource['watched'] = (...given) => this.source.watched(...given)
+  readonly requestProgress: RoutedSource['requestProgress'] = (...given) => this.source.requestProgress(...given)
+  readonly unwatch: RoutedSource['unwatch'] = (...given) => this.source.unwatch(...given)
+  readonly done: HostSource['done'] = (...given) => this.host.done(...given)
+  readonly call: HostWrites['call'] = (...given) => this.writes.call(...given)
+
+  /** Its conditions are versions of the replica, which may be of another history than the host. */
+  write(request: CoreWrite): Promise<CoreWritten> {
+    const isBound = request.state !== undefined || this.replica.view === undefined
+    return this.writes.write(isBound ? request : { ...request, state: `${request.lineage ?? this.lineage()}.` })
   }
 
-  /** The last draft of this outbox that took effect, and the version of the state that says so. */
-  async done(run: string, options = readDefaults): Promise<{ readonly serial: number; readonly version: number }> {
-    const { at, epoch } = wishOf(options, this.seen)
-    const { timeoutMs } = options
-    const answer = await this.link.ask('done', number => ({ type: 'done', number, at, run }), { epoch, timeoutMs })
-    this.see(answer.version)
-    return answer
-  }
-
-  async getMany(keys: readonly Uint8Array[], options: CoreReadOptions): Promise<PackedEntries> {
-    const outbox = keys.length === 1 ? outboxOf(keys[0]!) : undefined
-    if (outbox !== undefined) return markEntry(keys[0]!, (await this.done(outbox, options)).serial)
-    const { at, epoch } = wishOf(options, this.seen)
-    const { timeoutMs } = options
-    const answer = await this.reads.read(epoch, () =>
-      this.link.ask('entries', number => ({ type: 'get', number, at, keys }), { epoch, timeoutMs }),
-    )
-    this.see(answer.version)
-    if (answer.entries.count !== keys.length) throw wrongAnswer()
-    return answer.entries
-  }
-
-  async scan(request: CoreScan): Promise<CorePage> {
-    const { from, to, reverse, limit, continuation, timeoutMs, count } = request
-    const [catalog, follow] = [request.with !== undefined, request.follow !== undefined]
-    const keysOnly = count === undefined ? request.keysOnly : count === 'entries'
-    const snapshot = request.snapshot ?? continuation?.snapshot
-    const { at, epoch } = wishOf(snapshot === undefined ? request : { ...request, snapshot }, this.seen)
-    const answer = await this.reads.read(epoch, () =>
-      this.link.ask(
-        'page',
-        number => ({
-          type: 'page',
-          number,
-          at,
-          range: { from, to },
-          reverse,
-          keysOnly,
-          limit,
-          keep: request.stepwise === true,
-          after: continuation?.after,
-          catalog,
-          follow,
-        }),
-        { epoch, timeoutMs },
-      ),
-    )
-    this.see(answer.version)
-    const { entries, done, last } = answer
-    const mayBeAbsent = catalog || follow
-    if ((!done && entries.count === 0) || !isPacked(entries, mayBeAbsent)) throw wrongAnswer()
-    const page = { entries, done, last, snapshot: nameOf(answer.state, this.link) }
-    if (count === undefined) return page
-    const beside = catalog ? 1 : 0
-    return { ...page, count: count === 'entries' ? entries.count - beside : differentValues(entries, beside) }
-  }
-
-  async write(request: CoreWrite): Promise<CoreWritten> {
-    const { ops, checks, ranges = [], state, idempotencyKey, timeoutMs } = request
-    assertTakesBlobs(this.link, ops)
-    const readIn = () => (state === undefined ? this.link.history : historyOf(state))
-    // The host keeps the totals of collections itself.
-    const own = request.additions?.filter(({ total }) => total === undefined)
-    const additions = own?.length === 0 ? undefined : own
-    const numbered: Numbered = head => ({ ...head, type: 'write', idempotencyKey, ops, additions, checks, ranges })
-    const { version, result } = await this.inTurn(
-      timeoutMs,
-      hasFound({ checks, ranges }) ? readIn : undefined,
-      numbered,
-    )
-    const value = result && decodeInteger(result)
-    return value === undefined ? { version } : { value, version }
-  }
-
-  /**
-   * The host must know the outcome of a write before it gets the next one: so it can tell whether a
-   * repeated one has taken effect.
-   * @param readIn The history in which the conditions were read, if there are any.
-   */
-  private async inTurn(timeoutMs: number, readIn: (() => string) | undefined, request: Numbered): Promise<Written> {
-    const endMs = this.clock.now() + timeoutMs
-    const { id } = this.who()
-    const writing = this.lastWrite.then(() => this.writeNow(request, readIn?.(), endMs, id))
-    this.lastWrite = writing.catch(() => {})
-    const { version, result } = await writing
-    // The write stands, whatever becomes of the copy.
-    await this.untilReadable(version, endMs - this.clock.now()).catch(() => {})
-    return { version: versionOf(version as never), result }
-  }
-
-  /** Resolves when all reads see this write of its own. @throws TIMEOUT, CLOSED */
-  async untilReadable(version: number, _timeoutMs = callMs): Promise<void> {
-    this.see(version)
-  }
-
-  private async writeNow(request: Numbered, history: string | undefined, endMs: number, user: string) {
-    const serial = ++this.writes
-    const timeoutMs = endMs - this.clock.now()
-    if (timeoutMs <= 0) throw new HarmonyError('TIMEOUT', 'earlier writes took all the time; this one was not sent')
-    // A new run has to be admitted first.
-    if (this.link.startVersion === undefined) await this.link.ready(timeoutMs)
-    const startVersion = this.link.startVersion ?? 0
-    const asking = { timeoutMs, isWrite: true, history, user }
-    const { version, result } = await this.link.ask(
-      'written',
-      number => request({ number, serial, startVersion }),
-      asking,
-    )
-    return { version, result }
-  }
-
-  peek(_key: Uint8Array): PackedEntries | undefined {
-    if (this.isClosed) throw closed()
-    return undefined
-  }
-
-  async snapshot(options: CoreReadOptions): Promise<CoreSnapshot> {
-    const { at } = wishOf(options, this.seen)
-    const { timeoutMs } = options
-    const { state, version } = await this.link.ask('state', number => ({ type: 'hold', number, at }), { timeoutMs })
-    this.see(version)
-    return { name: nameOf(state, this.link), version: versionOf(version as never) }
-  }
-
-  release(snapshot: string): void {
-    const { state, epoch } = stateOf(snapshot)
-    this.link.tell({ type: 'release', state }, epoch)
-  }
-
-  async watch({ ranges: asked, since, spaces, timeoutMs }: CoreWatch): Promise<CoreWatching> {
-    if (spaces !== undefined) throw forbiddenToGuests('use spaces')
-    // The marks of drafts are closed. A page hears from its outbox what becomes of them.
-    const ranges = asked.filter(({ from }) => from === undefined || outboxOf(from) === undefined)
-    const after = since === undefined ? undefined : parseVersion(since)
-    if (since !== undefined && after === undefined)
-      throw new HarmonyError('VALIDATION', `since must be a version of this database, not "${since.slice(0, 40)}"`)
-    const { history } = this.link
-    const { version, ...at } = await this.startWatch(ranges, after, timeoutMs)
-    const name = `${this.nextWatch++}`
-    const from = versionOf(version as never)
-    const rights = after !== undefined && after <= this.rightsAt ? undefined : at.rights
-    this.watches.set(name, {
-      ranges,
-      since: from,
-      history,
-      at,
-      rights,
-      isAsked: false,
-      isProgressRequested: false,
-      isOver: false,
-    })
-    return { watch: name, version: from }
-  }
-
-  async watched(watch: string): Promise<Uint8Array> {
-    const watched = this.watches.get(watch)
-    if (watched === undefined) throw new HarmonyError('CLOSED', 'this watch has ended')
-    watched.isAsked = true
-    try {
-      for (;;) {
-        try {
-          return await this.commitsOf(watched)
-        } catch (error) {
-          if (watched.isOver) throw new HarmonyError('CLOSED', 'this watch has ended')
-          if (this.isClosed || !isHarmonyError(error) || !interruptions.has(error.code)) throw error
-          // The watch starts again after the last commit.
-          watched.at = undefined
-          // The host refuses for a moment: asking again at once would only take longer.
-          if (error.code !== 'SNAPSHOT_TOO_OLD')
-            await new Promise<void>(resolve => void this.clock.after(againMs, resolve))
-        }
-      }
-    } finally {
-      watched.isAsked = false
-      watched.isProgressRequested = false
-    }
-  }
-
-  private async commitsOf(watched: Watched): Promise<Uint8Array> {
-    if (watched.at === undefined) {
-      await this.link.ready(staleMsMax)
-      const { history } = this.link
-      const since = history === watched.history ? parseVersion(watched.since) : undefined
-      const at = await this.startWatch(watched.ranges, since, staleMsMax)
-      watched.at = at
-      if (since === undefined)
-        Object.assign(watched, { history, since: versionOf(at.version as never), rights: undefined })
-    }
-    const { watch, epoch, rights } = watched.at
-    if (watched.isOver || watched.history !== this.link.history) {
-      // It was ended, or the history was replaced, while the host started it.
-      this.link.tell({ type: 'unwatch', watch }, epoch)
-      throw closed()
-    }
-    if (watched.rights !== rights) {
-      watched.rights = rights
-      return packBatches([{ version: parseVersion(watched.since) ?? 0, resync: true, ops: [] }])
-    }
-    const next = this.link.ask('commits', number => ({ type: 'next', number, watch }), { epoch })
-    if (watched.isProgressRequested) this.link.tell({ type: 'requestProgress', watch }, epoch)
-    const { batches } = await next
-    const version = unpackBatches(batches).at(-1)?.version
-    if (version !== undefined) {
-      watched.since = versionOf(version as never)
-      this.see(version)
-    }
-    return batches
-  }
-
-  private async startWatch(ranges: CoreWatch['ranges'], since: number | undefined, timeoutMs: number) {
-    const { watch, version, rights } = await this.link.ask(
-      'watching',
-      number => ({ type: 'watch', number, since, ranges }),
-      { timeoutMs },
-    )
-    this.seeRights(rights)
-    return { watch, version, rights, epoch: this.link.epoch }
-  }
-
-  requestProgress(watch: string): void {
-    const watched = this.watches.get(watch)
-    if (watched === undefined || !watched.isAsked) return
-    watched.isProgressRequested = true
-    if (watched.at !== undefined) this.link.tell({ type: 'requestProgress', watch: watched.at.watch }, watched.at.epoch)
-  }
-
-  unwatch(watch: string): void {
-    const watched = this.watches.get(watch)
-    if (watched === undefined) return
-    this.watches.delete(watch)
-    watched.isOver = true
-    if (watched.at !== undefined) this.link.tell({ type: 'unwatch', watch: watched.at.watch }, watched.at.epoch)
+  /** A replica that cannot be stored, which the app has been told, must not stop all drafts. */
+  async untilReadable(version: number, timeoutMs = callMs): Promise<void> {
+    const { replica } = this
+    this.host.see(version)
+    await replica.reach(version, timeoutMs).catch(error => replica.copy?.follower?.fault ?? Promise.reject(error))
   }
 
   lineage(): string {
-    return this.rights === undefined ? '' : this.link.history
+    return this.replica.view?.lineage ?? this.host.lineage
   }
 
   mirror(): CoreMirror {
-    return guestMirror(this.link, this.visitor, this.seen, this.access)
+    const mirror = guestMirror(this.link.state, this.visitor, this.host.seen)
+    const { own, view } = this.replica
+    if (own === undefined) return mirror
+    const merge = view !== undefined && this.replica.has(0) ? 'adding' : 'waiting'
+    const cluster: CoreMirror['cluster'] = own.isMerging ? { ...mirror.cluster, merge } : mirror.cluster
+    if (view === undefined) return { ...mirror, cluster }
+    // An export names the history of its versions.
+    return { ...mirror, cluster: { ...cluster, clusterId: view.history }, status: own.local.mirror().status }
   }
 
   subscribe(listener: (mirror: CoreMirror) => void): () => void {
-    this.mirrorListeners.add(listener)
-    listener(this.mirror())
-    return () => this.mirrorListeners.delete(listener)
+    return this.subscribers.subscribe(listener)
   }
 
   events(listener: (event: DatabaseEvent) => void): () => void {
-    this.eventListeners.add(listener)
-    // A removed user opens the copy before anything can listen.
-    if (this.access === false) listener({ type: 'access', access: false })
-    if (this.link.problem?.code === 'ROOM_CONFLICT') listener({ type: 'error', error: this.link.problem })
-    this.tellOfLineage()
-    return () => this.eventListeners.delete(listener)
+    const { state, problem } = this.link
+    const missed: DatabaseEvent[] = []
+    if (accessOf(state) === false) missed.push({ type: 'access', access: false })
+    else if (problem?.retryable === false) missed.push({ type: 'error', error: problem })
+    return this.subscribers.events(listener, missed)
   }
 
-  async close(): Promise<void> {
-    this.isClosed = true
+  async merge(): Promise<CoreMerge | undefined> {
+    const { merge } = this.mirror().cluster
+    return merge && { id: merge === 'adding' ? this.room : undefined }
+  }
+
+  addOwn(work: MergeWork): Promise<void> {
+    const onProgress = (): void => {
+      work.onProgress()
+      this.options.device?.onProgress?.()
+    }
+    return this.replica.copy!.merge(this, { ...work, onProgress })
+  }
+
+  async conflicts(after: Pick<CoreConflicts, 'id'> | undefined): Promise<CoreConflicts | undefined> {
+    if (this.replica.own === undefined) throw forbiddenToGuests('merge data')
+    return this.replica.own.conflictAfter(after?.id)
+  }
+
+  dismissConflict(name: string): Promise<void> {
+    return this.replica.copy!.dismissConflict(name)
+  }
+
+  close(): Promise<void> {
     this.link.close()
+    return this.replica.close()
   }
 
-  protected see(version: number): void {
-    if (version > this.seen) this.seen = version
-    this.link.seen.see(version)
-    this.shownIn ??= this.lineage()
+  private onChange(): void {
+    if (this.link.isClosed) return
+    const { view } = this.replica
+    this.host.advance(view !== undefined && this.replica.has(0) ? view.version : 0)
+    this.source.reroute()
+    if (view !== undefined) this.subscribers.shown(view.lineage)
+    this.subscribers.publish()
   }
 
-  /** In another history, the same versions name other data. */
-  protected followHistory(): void {
-    if (this.link.history === this.seenIn) return
-    if (this.seen > 0) this.rightsAt = this.seen
-    this.seen = 0
-    this.seenIn = this.link.history
-  }
-
-  protected tellOfLineage(): void {
-    if (this.shownIn === undefined || this.shownIn === this.lineage() || this.eventListeners.size === 0) return
-    this.shownIn = this.lineage()
-    this.tell({ type: 'replaced', message: 'the history of the room was replaced; data that were shown may be gone' })
-  }
-
-  /** What was read until now may not be what the guest may read. */
-  private seeRights(mark: number): void {
-    if (this.rights !== undefined && this.rights !== mark) this.rightsAt = this.seen
-    this.rights = mark
-  }
-
-  protected attempted(): void {
-    const { told, access } = this
-    if (told !== undefined && (told.access !== access || told.health !== this.mirror().cluster.health)) this.changed()
-  }
-
-  protected changed(): void {
-    const { link, access, told } = this
-    if (link.host !== undefined) this.seeRights(link.host.rights)
-    this.followHistory()
-    const { cluster } = this.mirror()
-    this.told = cluster
-    this.push()
-    if (cluster.health !== told?.health) this.tell({ type: 'health', health: cluster.health })
-    if (access !== (told?.access ?? access)) this.tell({ type: 'access', access })
-    this.tellOfLineage()
-  }
-
-  protected push(): void {
-    if (this.mirrorListeners.size === 0) return
-    const mirror = this.mirror()
-    for (const listener of [...this.mirrorListeners]) listener(mirror)
-  }
-
-  protected tell(event: DatabaseEvent): void {
-    for (const listener of [...this.eventListeners]) listener(event)
-  }
+  private readonly onError = (error: HarmonyError): void => this.subscribers.emit({ type: 'error', error })
 }
-
-const closed = (): HarmonyError => new HarmonyError('CLOSED', 'this database was closed; open it again')
-
-const againMs = 500
-export const callMs = 15_000
-export const openMs = 10_000
 
 /**
  * Opens a guest, and waits until a host has admitted it.
@@ -565,11 +260,10 @@ export async function openGuestCore(
   where: string | HostedOptions,
   seed: Uint8Array,
   options: Omit<GuestCoreOptions, 'address' | 'visitor'>,
-  create = (all: GuestCoreOptions) => new GuestCore(all),
 ): Promise<GuestCore> {
   const address =
     typeof where === 'object' && where?.host !== undefined ? hostedAddress(where) : parseGuestAddress(where)
-  const core = create({ ...options, address, visitor: makeIdentity(seed) })
+  const core = new GuestCore({ ...options, address, visitor: makeIdentity(seed) })
   try {
     await core.open()
     return core
@@ -577,13 +271,4 @@ export async function openGuestCore(
     await core.close()
     throw error
   }
-}
-
-/** @param from How many entries come before those that count. */
-export function differentValues(entries: PackedEntries, from: number): number {
-  const values = new Set<string>()
-  const reader = new EntryReader(entries)
-  for (let at = 0; reader.next(); at++)
-    if (at >= from) values.add(keyText(reader.bytes.subarray(reader.valueFrom, reader.valueTo)))
-  return values.size
 }

@@ -1,15 +1,13 @@
-/** What a guest knows of its cluster and of itself: nearly nothing. */
-import type { Access } from '../../database/api/types.ts'
 import type { CoreMirror } from '../../database/core.ts'
 import { noStatus } from '../../database/no-status.ts'
-import type { HostLink } from './host-link.ts'
+import { accessOf, healthOf, type State } from './machine.ts'
 
 /** @param version The newest one that the guest has seen. */
-export function guestMirror(link: HostLink, self: string, version: number, access: Access): CoreMirror {
-  const { host, last, isRoomGone, isSilent } = link
+export function guestMirror(state: State, self: string, version: number): CoreMirror {
+  const last = state.identity.last?.host
   return {
     cluster: {
-      health: access === false || isRoomGone ? 'left' : host === undefined || isSilent ? 'no-quorum' : 'ok',
+      health: healthOf(state),
       self,
       clusterId: '',
       room: undefined,
@@ -21,7 +19,7 @@ export function guestMirror(link: HostLink, self: string, version: number, acces
       appliedIndex: version,
       lastIndex: version,
       lag: 0,
-      access,
+      access: accessOf(state),
       ...(last === undefined ? {} : { guest: { id: last.id, host: last.peer, rules: last.rules } }),
     },
     members: [],

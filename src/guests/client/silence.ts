@@ -1,9 +1,10 @@
 /**
- * Notices that a connection has fallen silent while an answer is due. A host answers a ping at
- * once, also during a slow call, so only an unanswered ping counts. The connection is not ended
- * here: it may be carrying a large message, of which a WebSocket shows nothing until it is whole.
+ * Notices that a connection has fallen silent. A host answers a ping at once, also during a slow
+ * call, so only an unanswered ping counts. The connection is ended much later than that: it may be
+ * carrying a large message, of which a WebSocket shows nothing until it is whole.
  *
- *   calm      no answer is due
+ *   off       no connection is online
+ *   idle      no answer is due
  *   waiting   one is due, and nothing has arrived since
  *   pinged    that has lasted `quietMs`
  *   silent    the ping has got no answer in its time
@@ -12,59 +13,76 @@ import type { Cancel, Clock } from '../../platform.ts'
 
 const quietMs = 3_000
 const pongMs = 5_000
-/** A ping waits behind earlier requests. They get the time that a slow line needs for them. */
+const keepAliveMs = 20_000
+const deadMs = 45_000
+/** A ping waits behind earlier requests. They get the time that a slow network needs for them. */
 const slowBytesPerMs = 20
 
 export interface SilentLink {
   /** The size of the requests whose answers are due. */
   unansweredBytes(): number
   ping(): void
-  /** `isSilent` has changed, except by `reset`. */
-  onChange(): void
+  onSilence(isSilent: boolean): void
+  onDead(): void
 }
 
 export class Silence {
-  private readonly clock: Pick<Clock, 'after'>
+  private readonly clock: Pick<Clock, 'after' | 'now'>
   private readonly link: SilentLink
-  private state: 'calm' | 'waiting' | 'pinged' | 'silent' = 'calm'
+  private state: 'off' | 'idle' | 'waiting' | 'pinged' | 'silent' = 'off'
+  private heardMs = 0
   private cancel: Cancel = () => {}
+  private cancelKeepAlive: Cancel = () => {}
 
-  constructor(clock: Pick<Clock, 'after'>, link: SilentLink) {
+  constructor(clock: Pick<Clock, 'after' | 'now'>, link: SilentLink) {
     this.clock = clock
     this.link = link
   }
 
-  get isSilent(): boolean {
-    return this.state === 'silent'
+  start(): void {
+    this.state = 'idle'
+    this.keepAlive()
   }
 
   /** A request was sent whose answer is due. */
   expect(): void {
-    if (this.state !== 'calm') return
+    if (this.state !== 'idle') return
     this.state = 'waiting'
     this.cancel = this.clock.after(quietMs, () => this.ping())
   }
 
   /** A message has arrived. @param isAnswerDue Other requests still wait. */
   heard(isAnswerDue: boolean): void {
-    const { isSilent } = this
-    this.reset()
+    const { state } = this
+    this.heardMs = this.clock.now()
+    if (state === 'off') return
+    this.cancel()
+    this.state = 'idle'
     if (isAnswerDue) this.expect()
-    if (isSilent) this.link.onChange()
+    if (state === 'silent') this.link.onSilence(false)
   }
 
-  /** The connection has ended. */
-  reset(): void {
+  stop(): void {
     this.cancel()
-    this.state = 'calm'
+    this.cancelKeepAlive()
+    this.state = 'off'
   }
 
   private ping(): void {
     this.state = 'pinged'
     this.cancel = this.clock.after(pongMs + this.link.unansweredBytes() / slowBytesPerMs, () => {
       this.state = 'silent'
-      this.link.onChange()
+      this.link.onSilence(true)
     })
     this.link.ping()
+  }
+
+  /** Hosts and proxies close a connection that sends nothing. */
+  private keepAlive(): void {
+    this.cancelKeepAlive = this.clock.after(keepAliveMs, () => {
+      if (this.clock.now() - this.heardMs > deadMs) return this.link.onDead()
+      this.keepAlive()
+      this.link.ping()
+    })
   }
 }

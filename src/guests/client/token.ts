@@ -1,14 +1,32 @@
 /** Gets the token for a connection from the app, and checks what the app has returned. */
 import { HarmonyError } from '../../base/errors.ts'
-import { encodeText } from '../../base/text.ts'
+import { decodeText, encodeText } from '../../base/text.ts'
 import type { HostedOptions } from '../../database/api/types.ts'
 import { tokenBytesMax, tokenTooLarge } from '../../mesh/guest-handshake.ts'
 import { isOutage } from '../wire/outage.ts'
+import type { Input } from './machine.ts'
+import { hintOf } from './token-hint.ts'
+
+/** Returns a function that asks for a token. An answer is dropped if a later question has one. */
+export function tokenSource(token: HostedOptions['token'], dispatch: (input: Input) => void): () => void {
+  let [asked, answered] = [0, 0]
+  return async () => {
+    const number = ++asked
+    const input = await tokenOf(token ?? '').then(
+      (bytes): Input => ({ type: 'token', token: { bytes, hint: hintOf(decodeText(bytes)) } }),
+      (error): Input => ({ type: 'tokenFailed', error }),
+    )
+    // A late failure says nothing of the question that is still open.
+    if (number < (input.type === 'token' ? answered : asked)) return
+    answered = number
+    dispatch(input)
+  }
+}
 
 /**
  * Empty for a visitor. @throws UNAUTHORIZED, or a retryable TIMEOUT during an outage of the login.
  */
-export async function tokenOf(token: NonNullable<HostedOptions['token']>): Promise<Uint8Array> {
+async function tokenOf(token: NonNullable<HostedOptions['token']>): Promise<Uint8Array> {
   let text: unknown
   try {
     text = (typeof token === 'string' ? token : await token()) ?? ''

@@ -19,7 +19,7 @@ import { copyRow } from '../../database/backup/rows.ts'
 import type { CoreOp } from '../../database/core.ts'
 import { decodeValue } from '../../database/encoding/value-decode.ts'
 import { encodeValue } from '../../database/encoding/value-encode.ts'
-import type { Host } from '../client/host-link.ts'
+import type { Host } from '../client/machine.ts'
 import { type Ancestry, type Position, readAncestry, writeAncestry } from '../wire/ancestry.ts'
 import type { Executed } from './copied-rows.ts'
 

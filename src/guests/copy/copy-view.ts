@@ -10,7 +10,7 @@ import { EntryPacker, EntryReader, lastKey, type PackedEntries } from '../../dat
 import { outboxOf } from '../../drafts/executed-mark.ts'
 import { versionOf } from '../../shard/versioned.ts'
 import { markEntry } from '../client/draft-mark.ts'
-import { differentValues } from '../client/guest-core.ts'
+import { differentValues } from '../client/host-source.ts'
 import { type Executed, executedRow } from './copied-rows.ts'
 import { type Head, headRow, rowPrefixBytes, type Side, sideOf, versionAt, versionBytes } from './copy-layout.ts'
 import { CopyWatches } from './copy-watches.ts'

@@ -16,6 +16,7 @@ import type { CoreOp } from '../../database/core.ts'
 import { EntryReader, type PackedEntries } from '../../database/entries.ts'
 import { type CoreBatch, unpackBatches } from '../../database/watch/watch-batches.ts'
 import type { HostLink } from '../client/host-link.ts'
+import { isFollowing } from '../client/machine.ts'
 import type { Position } from '../wire/ancestry.ts'
 import { type Filling, forkOf, isSameOwner, type Owner } from './copy-layout.ts'
 import { stage } from './forks.ts'
@@ -95,8 +96,8 @@ export class Follower {
   }
 
   private get line(): Line | undefined {
-    const { host, epoch } = this.host.link
-    const history = host?.about?.access === 'member' && host.id === this.owner.user ? host.about.history : undefined
+    const { host, epoch, state } = this.host.link
+    const history = isFollowing(state) ? host?.about?.history : undefined
     const isOwn = !this.isOver && isSameOwner(this.owner, this.stored.state.head?.owner)
     return isOwn && history !== undefined ? { epoch, history, version: host!.version } : undefined
   }

@@ -320,6 +320,9 @@ export class GuestSession implements Inside {
         return this.writes!.declare(request.fields)
       case 'hurry':
         return this.feed?.hurry()
+      // This host has not offered it.
+      case 'renew':
+        return this.end()
       case 'ping':
         return this.answer(request.number, { type: 'pong' })
       case 'next': {

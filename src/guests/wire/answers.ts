@@ -8,6 +8,7 @@
  *                | from version 2 on: bytes `About`, encoded as a value
  *    3 refused   text code | text message. The host closes the connection.
  *    4 ancestry  that of the versions in the next messages (`ancestry.ts`), if the guest has asked
+ *    5 expiring  nothing. The guest should `renew` its token.
  *   16 entries   number | varint version | varint count | packed entries (`database/entries.ts`)
  *   17 page      number | varint version | varint state | bool done | bool has last | [bytes last]
  *                | varint count | packed entries
@@ -23,6 +24,7 @@
  *   34 latest    number | varint version
  *   35 compared  number | varint version | an ancestry
  *   36 lost      number | bool
+ *   40 renewed   number | bytes who.claims, encoded as a value
  *   70 presence  number | the answer of the hub (`presence/wire.ts`)
  *   22 error     number | text code | bool retryable | text message
  *                | bytes issues (`Issue`), encoded as a value; empty if there are none
@@ -46,6 +48,7 @@ const types = {
   welcome: 2,
   refused: 3,
   ancestry: 4,
+  expiring: 5,
   entries: 16,
   page: 17,
   state: 18,
@@ -58,6 +61,7 @@ const types = {
   latest: 34,
   compared: 35,
   lost: 36,
+  renewed: 40,
   presence: 70,
   pong: 21,
   error: 22,
@@ -93,6 +97,7 @@ export type Answer =
   | { readonly type: 'compared'; readonly version: number; readonly ancestry: Ancestry }
   | { readonly type: 'lost'; readonly isLost: boolean }
   | { readonly type: 'presence'; readonly bytes: Uint8Array }
+  | { readonly type: 'renewed'; readonly claims: Welcome['claims'] }
   | { readonly type: 'pong' }
   | {
       readonly type: 'error'
@@ -118,6 +123,8 @@ export interface About {
   readonly history?: string | undefined
   /** For a member of a hosted room (`host/registration.ts`). Only hosts read it. */
   readonly registration?: string | undefined
+  /** The host takes the request `renew`. */
+  readonly renewal?: boolean | undefined
   /** The rules may let guests take part in presence. */
   readonly presence?: boolean | undefined
   /** The host takes the request `declare`, which 0.3 lacks. */
@@ -131,6 +138,7 @@ const typeOfAbout: { readonly [Name in keyof Required<About>]: 'boolean' | 'stri
   access: 'string',
   history: 'string',
   registration: 'string',
+  renewal: 'boolean',
   presence: 'boolean',
   fields: 'boolean',
 }
@@ -154,6 +162,7 @@ export type HostMessage =
   | ({ readonly type: 'welcome' } & Welcome)
   | { readonly type: 'refused'; readonly code: ErrorCode; readonly message: string }
   | { readonly type: 'ancestry'; readonly ancestry: Ancestry }
+  | { readonly type: 'expiring' }
   | { readonly type: 'answer'; readonly number: number; readonly answer: Answer }
 
 export const wrongAnswer = (): HarmonyError =>
@@ -177,6 +186,8 @@ export function encodeHostMessage(message: HostMessage): Uint8Array {
       return writer.finish()
     case 'ancestry':
       return writeAncestry(writer, message.ancestry).finish()
+    case 'expiring':
+      return writer.finish()
     case 'refused':
       return writer.text(message.code).text(message.message).finish()
   }
@@ -240,6 +251,9 @@ function encodeAnswer(number: number, answer: Answer): Uint8Array {
     case 'presence':
       writer.raw(answer.bytes)
       break
+    case 'renewed':
+      writer.bytes(encodeClaims(answer.claims))
+      break
     case 'pong':
   }
   return writer.finish()
@@ -272,6 +286,8 @@ function readMessage(reader: ByteReader, type: keyof typeof types): HostMessage 
       }
     case 'ancestry':
       return { type, ancestry: readAncestry(reader) }
+    case 'expiring':
+      return { type }
     case 'refused':
       return { type, code: readCode(reader), message: reader.text() }
     default:
@@ -333,6 +349,8 @@ function readAnswer(reader: ByteReader, type: Answer['type']): Answer {
       return { type, version: reader.varint(), serial: reader.varint() }
     case 'presence':
       return { type, bytes: reader.rest() }
+    case 'renewed':
+      return { type, claims: readClaims(reader) }
     case 'pong':
       return { type }
   }

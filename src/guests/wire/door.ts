@@ -41,6 +41,7 @@
  *   wasLost        number | text registration
  *   declare        bytes fields (`collections/declared-fields.ts`)
  *   presence       number | id128 key (`presence-id.ts`) | a request (`presence/wire.ts`)
+ *   renew          number | token
  *   ping           number
  *   bye            nothing
  */
@@ -95,6 +96,7 @@ export const requests = {
   compare: { type: 36, needs: 'none', cost: 1, since: 2 },
   wasLost: { type: 37, needs: 'none', cost: 1, since: 2 },
   declare: { type: 38, needs: 'none', cost: 0, since: 2 },
+  renew: { type: 40, needs: 'none', cost: 1, since: 2 },
   presence: { type: 70, needs: 'presence', cost: 0, since: 2 },
   ping: { type: 24, needs: 'none', cost: 0 },
   bye: { type: 25, needs: 'none', cost: 0 },
@@ -204,6 +206,8 @@ export type GuestRequest =
   /** Asks whether the host has lost the room of an earlier `About.registration`. */
   | { readonly type: 'wasLost'; readonly number: number; readonly registration: string }
   | { readonly type: 'presence'; readonly number: number; readonly key: string; readonly request: Uint8Array }
+  /** A new token of the same user. Only for a host with `About.renewal`. */
+  | { readonly type: 'renew'; readonly number: number; readonly token: Uint8Array }
   | { readonly type: 'ping'; readonly number: number }
   | { readonly type: 'declare'; readonly fields: Uint8Array }
   | { readonly type: 'bye' }
@@ -325,6 +329,9 @@ export function encodeRequest(request: GuestRequest): Uint8Array {
     case 'wasLost':
       writer.text(request.registration)
       break
+    case 'renew':
+      writer.raw(request.token)
+      break
     case 'presence':
       writer.id128(request.key).raw(request.request)
       break
@@ -431,6 +438,8 @@ function readRequest(reader: ByteReader, type: RequestType): GuestRequest {
       return { type, number: reader.varint(), ancestry: readAncestry(reader) }
     case 'wasLost':
       return { type, number: reader.varint(), registration: reader.text(registrationBytesMax) }
+    case 'renew':
+      return { type, number: reader.varint(), token: reader.rest() }
     case 'presence':
       return { type, number: reader.varint(), key: reader.id128(), request: reader.rest() }
     case 'latest':

@@ -18,12 +18,15 @@ export interface Wishes {
   readonly roomId?: string | undefined
   /** Send the message `ancestry` before the welcome, and when an epoch has begun. */
   readonly ancestry?: boolean | undefined
+  /** Send the message `expiring` before the token expires. */
+  readonly renewal?: boolean | undefined
 }
 
 const typeOfWish: { readonly [Name in keyof Required<Wishes>]: 'boolean' | 'string' | 'number' } = {
   create: 'boolean',
   roomId: 'string',
   ancestry: 'boolean',
+  renewal: 'boolean',
 }
 
 export const withWishes = (wishes: Wishes, token: Uint8Array): Uint8Array =>

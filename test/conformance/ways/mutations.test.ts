@@ -26,7 +26,7 @@ const faults: readonly Fault[] = [
     title: 'a guest gets the mark of its outbox in the place of a document',
     mutations: [
       {
-        file: 'src/guests/client/guest-core.ts',
+        file: 'src/guests/client/host-source.ts',
         edits: [['keys.length === 1 ? outboxOf', 'keys.length > 0 ? outboxOf']],
       },
       {

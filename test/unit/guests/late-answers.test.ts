@@ -9,8 +9,8 @@ import { encodeKey } from '../../../src/database/encoding/key.ts'
 import { encodeRange } from '../../../src/database/encoding/range.ts'
 import type { CoreTransaction } from '../../../src/database/transaction/transaction.ts'
 import { type CoreBatch, packBatches } from '../../../src/database/watch/watch-batches.ts'
-import { openGuestCore } from '../../../src/guests/client/guest-core.ts'
-import { HostLink, type SocketEvents } from '../../../src/guests/client/host-link.ts'
+import { openGuestCore, type SocketEvents } from '../../../src/guests/client/guest-core.ts'
+import { HostLink } from '../../../src/guests/client/host-link.ts'
 import { GuestCalls } from '../../../src/guests/host/guest-calls.ts'
 import { GuestQueue } from '../../../src/guests/host/guest-queue.ts'
 import { GuestReads } from '../../../src/guests/host/guest-reads.ts'
@@ -56,15 +56,17 @@ const hostThat =
 
 /** A guest's link to such a host. */
 async function linkTo(onRequest: Parameters<typeof hostThat>[0]): Promise<HostLink> {
-  const link = new HostLink({
-    address: { url: 'ws://localhost/guest', key: room.publicKey },
-    visitor: makeIdentity(new Uint8Array(32).fill(2)),
-    clock: nodeClock,
-    random: nodeRandom,
-    openSocket: hostThat(onRequest),
-    onChange() {},
-    onRefused() {},
-  })
+  const link = new HostLink(
+    {
+      address: { url: 'ws://localhost/guest', key: room.publicKey },
+      visitor: makeIdentity(new Uint8Array(32).fill(2)),
+      clock: nodeClock,
+      random: nodeRandom,
+      openSocket: hostThat(onRequest),
+    },
+    { onChange() {}, onOnline() {}, onError() {}, onReplica() {}, check: async () => undefined },
+  )
+  link.dispatch({ type: 'connectNow' })
   await link.ready(10_000)
   return link
 }

@@ -6,10 +6,9 @@ import { hexDecode, hexEncode } from '../../../src/base/hex.ts'
 import { randomBytes } from '../../../src/base/random.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
 import { openDrafts } from '../../../src/drafts/open-drafts.ts'
-import { type GuestCoreOptions, openGuestCore } from '../../../src/guests/client/guest-core.ts'
+import { type Device, type GuestCoreOptions, openGuestCore } from '../../../src/guests/client/guest-core.ts'
 import { draftsOf, formerDraftsOf } from '../../../src/guests/client/guest-drafts.ts'
 import { Copy, isForApp, loadOwnMerge } from '../../../src/guests/copy/copy.ts'
-import { type Device, MemberCore } from '../../../src/guests/copy/member-core.ts'
 import {
   type Core,
   createDatabase,
@@ -95,7 +94,7 @@ export async function openMember(
   if (!texts.has('visitor')) texts.set('visitor', hexEncode(randomBytes(random, 32)))
   const where = { host: 'http://localhost/db', room: roomName }
   const seed = hexDecode(texts.get('visitor')!)!
-  const core = await openGuestCore(where, seed, { clock, random, ...network }, all => new MemberCore(all, device))
+  const core = await openGuestCore(where, seed, { clock, random, device, ...network })
   core.events(onEvent)
   const collections = collectionLayer(collectionsOf(release), onEvent, false)
   const db = createDatabase(core, undefined, { collections, live: createLivePage, merges: { onEvent } })
