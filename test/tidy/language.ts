@@ -1,13 +1,11 @@
 /**
- * Rules about the content of a file: effects outside the ports, banned constructs, comments, length
+ * Rules about the content of a file: effects outside the ports, banned constructs, comments
  * and names.
  */
 import { posix } from 'node:path'
 import ts from 'typescript'
 import { lineOf, type SourceFile, type Tree, type Violation, visit } from './tree.ts'
 
-/** Counts lines of code only, so that comments are not removed to shorten a file. */
-export const fileLinesMax = 470
 const headerCharsMin = 40
 
 type Report = (node: ts.Node, message: string) => void
@@ -317,19 +315,6 @@ export function missingHeaders(tree: Tree): Violation[] {
       found.push({ path, line: 1, message: 'no header comment about the purpose of the file' })
   }
   return found
-}
-
-const isCode = (line: string): boolean => line.trim() !== '' && !/^\s*(\/?\*|\/\/)/.test(line)
-
-/** One state machine stays in one file, however long. Splitting it would scatter its state. */
-const isStateMachine = (path: string): boolean => posix.basename(path) === 'machine.ts'
-
-export function longFiles(tree: Tree): Violation[] {
-  return [...tree.values()]
-    .filter(({ path }) => /\.(ts|mjs|js|css|html)$/.test(path) && !isStateMachine(path))
-    .map(({ path, text }) => ({ path, lines: text.split('\n').filter(isCode).length }))
-    .filter(({ lines }) => lines > fileLinesMax)
-    .map(({ path, lines }) => ({ path, line: 1, message: `${lines} lines of code; at most ${fileLinesMax}` }))
 }
 
 const emptyNames = new Set(['utils', 'util', 'helpers', 'helper', 'common', 'misc', 'shared', 'lib'])

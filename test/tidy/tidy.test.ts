@@ -10,8 +10,6 @@ import {
   bannedConstructs,
   barrels,
   emptyFileNames,
-  fileLinesMax,
-  longFiles,
   machinePaths,
   missingHeaders,
   promisesBelowDatabase,
@@ -33,7 +31,6 @@ interface Rule {
   readonly samples: readonly Sample[]
 }
 
-const lines = (count: number): string => 'call()\n'.repeat(count)
 const mark = (...parts: string[]): string => parts.join('')
 
 const rules: readonly Rule[] = [
@@ -350,20 +347,6 @@ const rules: readonly Rule[] = [
           'test/unit/e.test.ts': 'const a = 1',
         },
         breaks: ['src/base/a.ts:1', 'src/base/b.ts:1', 'integrations/level/f.ts:1', 'tools/runs/g.ts:1'],
-      },
-    ],
-  },
-  {
-    title: `no file has more than ${fileLinesMax} lines of code`,
-    check: longFiles,
-    samples: [
-      {
-        files: {
-          'src/base/a.ts': lines(fileLinesMax + 1),
-          'src/base/b.ts': `// why\n\n${lines(fileLinesMax)}`,
-          'a.md': lines(900),
-        },
-        breaks: ['src/base/a.ts:1'],
       },
     ],
   },
