@@ -2,7 +2,7 @@
 import { open } from 'harmonydb'
 import { el, onPress, setAvailable, setData, setText } from '../../integrations/devtools/dom.ts'
 import { formatCount } from '../../integrations/devtools/format.ts'
-import type { Database } from '../../src/database/api/types.ts'
+import type { Database } from '../../src/api/types.ts'
 import { pause, throttled } from '../page/pace.ts'
 import { button, part } from '../page/parts.ts'
 import { invitationBy, PagePeer, startAll } from '../page/peer.ts'

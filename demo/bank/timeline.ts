@@ -4,7 +4,7 @@
  */
 
 import { onPress, setAvailable, setText } from '../../integrations/devtools/dom.ts'
-import type { Database, Entry, Key } from '../../src/database/api/types.ts'
+import type { Database, Entry, Key } from '../../src/api/types.ts'
 import { button, input, part } from '../page/parts.ts'
 import { type Account, type Balances, bookAt } from './transfers.ts'
 

@@ -4,8 +4,9 @@
  * that was paused, killed or overtaken by another tab continues from the actual data, without
  * duplicates or gaps, and after an unknown outcome it reads the record.
  */
+
+import type { Consistency, Database, Key, Op } from '../../src/api/types.ts'
 import { isHarmonyError } from '../../src/base/errors.ts'
-import type { Consistency, Database, Key, Op } from '../../src/database/api/types.ts'
 import { pause, RateMeter } from '../page/pace.ts'
 import type { Session } from '../page/session.ts'
 import { type CityFile, searchable } from './city-records.ts'

@@ -2,7 +2,7 @@
 
 import { el, setText } from '../../integrations/devtools/dom.ts'
 import { formatCount, formatMs, rangeBeginningWith } from '../../integrations/devtools/format.ts'
-import type { Entry } from '../../src/database/api/types.ts'
+import type { Entry } from '../../src/api/types.ts'
 import { input, part } from '../page/parts.ts'
 import { errorText } from '../page/session.ts'
 import { cityTable, type StoredCity } from './city-loader.ts'

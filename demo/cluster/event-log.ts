@@ -4,7 +4,7 @@
  */
 
 import { formatCount, formatMs, shortId } from '../../integrations/devtools/format.ts'
-import type { ClusterStatus, DatabaseEvent } from '../../src/database/api/types.ts'
+import type { ClusterStatus, DatabaseEvent } from '../../src/api/types.ts'
 import type { LogStrip } from './log-strip.ts'
 
 export interface EventLog {

@@ -2,7 +2,7 @@
 
 import { el, onPress, setAvailable, setData, setText } from '../../integrations/devtools/dom.ts'
 import { formatCount, shortId } from '../../integrations/devtools/format.ts'
-import type { Isolation } from '../../src/database/api/types.ts'
+import type { Isolation } from '../../src/api/types.ts'
 import { button, part } from '../page/parts.ts'
 import { DeadPeer, errorText } from '../page/session.ts'
 import { type DeadlockPolicy, lockBoth, readCall, type Side, type StepKind, withdrawTwice } from './experiments.ts'

@@ -4,7 +4,7 @@
  * public interface, as an application would.
  */
 import { isHarmonyError } from 'harmonydb'
-import type { Database, Isolation, Key, TransactionOptions } from '../../src/database/api/types.ts'
+import type { Database, Isolation, Key, TransactionOptions } from '../../src/api/types.ts'
 import { pause } from '../page/pace.ts'
 
 const checking: Key = ['bank', 'joint', 'checking']

@@ -2,7 +2,7 @@
 
 import { setData, setText } from '../../integrations/devtools/dom.ts'
 import { formatBytes, formatCount, shortId } from '../../integrations/devtools/format.ts'
-import type { ClusterStatus, Status } from '../../src/database/api/types.ts'
+import type { ClusterStatus, Status } from '../../src/api/types.ts'
 import { part } from '../page/parts.ts'
 import type { Situation, Works } from './situation.ts'
 

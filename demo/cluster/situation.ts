@@ -2,7 +2,7 @@
  * Describes this tab's situation in words, and what works in it. A pure function of what the page
  * knows, so that the banner, the pill and the list of what works always agree.
  */
-import type { ClusterStatus } from '../../src/database/api/types.ts'
+import type { ClusterStatus } from '../../src/api/types.ts'
 
 /** The page's own state, in addition to what the database reports. */
 export type Phase = 'opening' | 'joining' | 'member' | 'leaving' | 'conflict' | 'failed' | 'dead'

@@ -2,7 +2,7 @@
  * One till of the box office: what its customer asked for, and what came of it. While it is
  * unplugged, requests are drafts: they wait in the database, also when the page is closed.
  */
-import type { Draft } from '../../src/database/api/types.ts'
+import type { Draft } from '../../src/api/types.ts'
 import type { PagePeer } from '../page/peer.ts'
 import { type Hall, salesIn } from './hall.ts'
 

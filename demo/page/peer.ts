@@ -3,7 +3,7 @@
  * several tabs or devices would be: only the window is shared.
  */
 import { isHarmonyError } from 'harmonydb'
-import type { ClusterStatus, Database, OpenOptions } from '../../src/database/api/types.ts'
+import type { ClusterStatus, Database, OpenOptions } from '../../src/api/types.ts'
 import { pause } from './pace.ts'
 import { invitationTo, type Room } from './room.ts'
 

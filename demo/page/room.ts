@@ -3,7 +3,7 @@
  * invites it to another. The link stands behind the `#`, which browsers do not send to any server.
  */
 import { generateSecret } from 'harmonydb'
-import type { Database, JoinOptions } from '../../src/database/api/types.ts'
+import type { Database, JoinOptions } from '../../src/api/types.ts'
 import { signalUrlOf } from './settings.ts'
 
 export interface Room {

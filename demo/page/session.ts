@@ -4,7 +4,7 @@
  * waiting forever.
  */
 import { isHarmonyError, open } from 'harmonydb'
-import type { Database, DatabaseEvent, JoinOptions } from '../../src/database/api/types.ts'
+import type { Database, DatabaseEvent, JoinOptions } from '../../src/api/types.ts'
 import type { Settings } from './settings.ts'
 
 export interface Timed<T> {

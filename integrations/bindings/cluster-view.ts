@@ -1,5 +1,5 @@
 /** The state of the cluster as a value with listeners, which components can subscribe to. */
-import type { Cluster, ClusterStatus, Member } from '../../src/database/api/types.ts'
+import type { Cluster, ClusterStatus, Member } from '../../src/api/types.ts'
 
 export interface ClusterView extends ClusterStatus {
   readonly members: readonly Member[]

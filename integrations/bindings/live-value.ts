@@ -1,5 +1,5 @@
 /** One key as a live result, for the components of all libraries. */
-import type { Key, KeySpace, Live } from '../../src/database/api/types.ts'
+import type { Key, KeySpace, Live } from '../../src/api/types.ts'
 
 /** The database, or one of its spaces. */
 export type LiveSource = Pick<KeySpace, 'live'>

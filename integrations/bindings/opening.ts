@@ -1,5 +1,5 @@
 /** A database that is open as long as a component shows it, as a value with listeners. */
-import type { DatabaseEvent } from '../../src/database/api/types.ts'
+import type { DatabaseEvent } from '../../src/api/types.ts'
 
 type HarmonyError = Extract<DatabaseEvent, { type: 'error' }>['error']
 

@@ -1,5 +1,5 @@
 /** Presence, for the components of all libraries. */
-import type { Presence } from '../../src/database/api/types.ts'
+import type { Presence } from '../../src/api/types.ts'
 
 export interface PresenceSource {
   readonly presence: Presence

@@ -10,7 +10,7 @@ import {
   watch,
   watchEffect,
 } from 'vue'
-import type { Key, Live, PresenceEntry, PresenceState } from '../../src/database/api/types.ts'
+import type { Key, Live, PresenceEntry, PresenceState } from '../../src/api/types.ts'
 import { type ClusterView, clusterStoreOf, type ViewedCluster } from './cluster-view.ts'
 import { failureOf, type LiveSource, liveValueIfAny, type Skipped, whenSettled } from './live-value.ts'
 import { type Closable, type Opener, type Opening, openingOf } from './opening.ts'

@@ -1,6 +1,7 @@
 /** `harmonydb/devtools`: mounts the panels on the page of an app. */
+
+import type { Database } from '../../src/api/types.ts'
 import { HarmonyError } from '../../src/base/errors.ts'
-import type { Database } from '../../src/database/api/types.ts'
 import { optionsOf } from '../../src/database/options/option-names.ts'
 import { action, el, svg } from './dom.ts'
 import { createFrame, createHost, type Frame, panels } from './frame.ts'

@@ -3,7 +3,7 @@
  * string) or as a JSON array, with the tags of the command line for bigints and bytes. Everything
  * that the database can hold has a readable form of limited length.
  */
-import type { Key, KeyPart, Range } from '../../src/database/api/types.ts'
+import type { Key, KeyPart, Range } from '../../src/api/types.ts'
 import { parseKey as parseTuple, valueToText } from '../../src/database/text/tagged-json.ts'
 
 export type Parsed<T> = { ok: true; value: T } | { ok: false; message: string }

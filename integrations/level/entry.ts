@@ -12,18 +12,8 @@ import {
   AbstractLevel,
   AbstractSnapshot,
 } from 'abstract-level'
+import type { Consistency, Entry, Key, KeyPart, KeySpace, Range, Reader, Scan, Snapshot } from '../../src/api/types.ts'
 import { compareBytes } from '../../src/base/bytes.ts'
-import type {
-  Consistency,
-  Entry,
-  Key,
-  KeyPart,
-  KeySpace,
-  Range,
-  Reader,
-  Scan,
-  Snapshot,
-} from '../../src/database/api/types.ts'
 
 /** What a `Database` and a `Space` have. */
 export type LevelSource = Pick<KeySpace, 'put' | 'delete' | 'batch' | 'getMany' | 'scan' | 'snapshot'>

@@ -6,7 +6,7 @@ import { optionsOf, secretFrom, type HarmonyError as ThrownError } from '../../s
 import { nodeRandom } from './host.ts'
 import type { SignalingServer, SignalingServerOptions } from './signaling/server.ts'
 
-export type * from '../../src/database/api/types.ts'
+export type * from '../../src/api/types.ts'
 export {
   anyOf,
   batchBytesMax,

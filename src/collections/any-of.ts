@@ -1,6 +1,7 @@
 /** `anyOf`: several values for a column of `eq`, or for a field of `where`. */
+
+import type { AnyOf } from '../api/query-types.ts'
 import { HarmonyError } from '../base/errors.ts'
-import type { AnyOf } from '../database/api/query-types.ts'
 
 /**
  * Matches each of these values: `eq: [anyOf(['todo', 'doing'])]`. Returns plain data.

@@ -1,8 +1,8 @@
 /** Reads and writes of the work that no caller waits for: builds, repairs and migrations. */
 import { type ByteRange, keySuccessor } from '../base/bytes.ts'
 import { isHarmonyError } from '../base/errors.ts'
-import type { CoreOp, Data } from '../database/core.ts'
-import { EntryReader, keysOf, lastKey, type PackedEntries } from '../database/entries.ts'
+import { EntryReader, keysOf, lastKey, type PackedEntries } from '../core/entries.ts'
+import type { CoreOp, Data } from '../core/ports.ts'
 import { readDefaults } from '../database/reader.ts'
 import type { RequireLevel } from '../database/require-level.ts'
 import type { Addition } from '../shard/additions/addition.ts'

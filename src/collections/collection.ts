@@ -1,12 +1,13 @@
 /** `db.collections.NAME`: the documents of one collection, outside transactions. */
+
+import type { Collection, DocumentWriteOptions, WrittenDocument } from '../api/collection-types.ts'
+import type { Live, ReadOptions } from '../api/types.ts'
 import { isHarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
+import { idempotencyKeyOf, invalid, signalOf, timeoutOf } from '../core/options.ts'
+import type { CoreReadOptions } from '../core/ports.ts'
 import { unlessAborted } from '../database/abort.ts'
-import type { Collection, DocumentWriteOptions, WrittenDocument } from '../database/api/collection-types.ts'
-import type { Live, ReadOptions } from '../database/api/types.ts'
-import type { CoreReadOptions } from '../database/core.ts'
 import { documentWriteNames, optionsOf } from '../database/options/option-names.ts'
-import { idempotencyKeyOf, invalid, signalOf, timeoutOf } from '../database/options/options.ts'
 import { EntriesReader, readFrom } from '../database/reader.ts'
 import { CoreStateReader } from '../database/snapshot.ts'
 import type { Definition } from './definitions.ts'

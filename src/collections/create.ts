@@ -1,9 +1,9 @@
 /** Creates collections that have no documents yet. Hosts do so before they admit guests. */
 import { isHarmonyError } from '../base/errors.ts'
 import { timestamp } from '../base/ids.ts'
+import { EntryReader } from '../core/entries.ts'
+import type { Data } from '../core/ports.ts'
 import { importRow, underImport } from '../database/backup/rows.ts'
-import type { Data } from '../database/core.ts'
-import { EntryReader } from '../database/entries.ts'
 import { readDefaults } from '../database/reader.ts'
 import { requireLevelIn } from '../database/require-level.ts'
 import { collectionIn, encodeCatalog, levelOf, withCollection } from './catalog.ts'

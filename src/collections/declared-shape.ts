@@ -3,7 +3,7 @@
  * its results do not show which ones it knows. Its JSON Schema does.
  */
 import type { StandardSchemaV1 } from '@standard-schema/spec'
-import { isArray } from '../database/options/options.ts'
+import { isArray } from '../core/options.ts'
 import type { Fields } from './layout.ts'
 import { fieldOf, isRecord, valueAt } from './values.ts'
 

@@ -5,7 +5,7 @@
  * K9  A write that is repeated gets the values that the schema filled in the first time.
  */
 import { crc32c } from '../base/checksum.ts'
-import { isArray } from '../database/options/options.ts'
+import { isArray } from '../core/options.ts'
 import type { FilledDefaults, TransactionDefaults } from '../database/transaction/defaults.ts'
 import type { Definition } from './definitions.ts'
 import type { Fields } from './layout.ts'

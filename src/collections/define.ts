@@ -1,5 +1,5 @@
 /** `collection`: declares the documents and indexes of a collection. */
-import type { DefineCollection } from '../database/api/collection-types.ts'
+import type { DefineCollection } from '../api/collection-types.ts'
 
 /**
  * Declares a collection for `open({ collections })`. Returns its argument: only the compiler learns

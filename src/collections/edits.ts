@@ -4,7 +4,7 @@
  */
 import { equalBytes } from '../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
-import { invalid, isArray, shown } from '../database/options/options.ts'
+import { invalid, isArray, shown } from '../core/options.ts'
 import { type DefaultsIn, validatedWithDefaults } from './defaults.ts'
 import type { Definition } from './definitions.ts'
 import { assertNoPaths } from './dotted-names.ts'

@@ -4,8 +4,8 @@
  */
 import { concatBytes } from '../base/bytes.ts'
 import { keyText } from '../base/key-map.ts'
+import { invalid, isArray, record, shown } from '../core/options.ts'
 import { noteOrigin, originOf } from '../database/equal-results.ts'
-import { invalid, isArray, record, shown } from '../database/options/options.ts'
 import { type Catalog, collectionIn } from './catalog.ts'
 import type { Definition } from './definitions.ts'
 import { assertReadable } from './known-catalog.ts'

@@ -1,7 +1,7 @@
 /** The collections of an app, for `open`, which loads this file only if there are any. */
 
-import type { CollectionDefinitions, Collections } from '../database/api/collection-types.ts'
-import type { DatabaseEvent } from '../database/api/types.ts'
+import type { CollectionDefinitions, Collections } from '../api/collection-types.ts'
+import type { DatabaseEvent } from '../api/types.ts'
 import type { CollectionLayer } from '../database/collection-layer.ts'
 import { DocumentCollection } from './collection.ts'
 import { encodeFields } from './declared-fields.ts'

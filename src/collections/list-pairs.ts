@@ -2,7 +2,7 @@
  * Which element of one list stands for which of another. Elements have no identity, and callers
  * move, insert, remove and rebuild them, so this goes by their contents.
  */
-import { isArray } from '../database/options/options.ts'
+import { isArray } from '../core/options.ts'
 import { fieldOf, isRecord, isSame } from './values.ts'
 
 /** For each element of a list: its position in the other list, or -1. */

@@ -1,6 +1,6 @@
 /** Documents as commits have changed them: decoded once for all live results that show them. */
 import { keyText } from '../base/key-map.ts'
-import type { CoreOp } from '../database/core.ts'
+import type { CoreOp } from '../core/ports.ts'
 import { originalDocuments } from '../database/equal-results.ts'
 import type { Definition } from './definitions.ts'
 import { type Fields, prefixBytes } from './layout.ts'

@@ -1,25 +1,25 @@
 /**
  * Adds data that a peer has put aside to its room, one piece in each transaction. The ASIDE rules
- * are in `database/merge/aside.ts`. This file is loaded with the first merge.
+ * are in `local/merge/staging.ts`. This file is loaded with the first merge.
  *
  * Documents are written like any other, so `unique` and references hold. No schema runs, unless a
  * document needs a migration: it was validated when it was stored (K8).
  */
 
+import type { Database, MergeConflict, Transaction } from '../api/types.ts'
 import { equalBytes, isInRange } from '../base/bytes.ts'
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { isLevelRefusal } from '../base/levels.ts'
-import type { Database, MergeConflict, Transaction } from '../database/api/types.ts'
+import { partsOf } from '../core/encoding/key.ts'
+import { decodeValue } from '../core/encoding/value-decode.ts'
+import { EntryReader } from '../core/entries.ts'
+import type { Item, Piece, PlacedPiece, Setback } from '../core/merge-batch.ts'
+import { shown } from '../core/options.ts'
+import type { Core } from '../core/ports.ts'
 import { isUsers } from '../database/backup/rows.ts'
 import type { DeclaredCollection } from '../database/collection-layer.ts'
-import type { Core } from '../database/core.ts'
-import { partsOf } from '../database/encoding/key.ts'
-import { decodeValue } from '../database/encoding/value-decode.ts'
-import { EntryReader } from '../database/entries.ts'
 import { encodeMark, markIn, markRow } from '../database/merge/mark.ts'
-import type { Item, Piece, PlacedPiece, Setback } from '../database/merge/piece.ts'
 import { addTimerRow } from '../database/merge/timers.ts'
-import { shown } from '../database/options/options.ts'
 import { readDefaults, shownKey } from '../database/reader.ts'
 import { type TimerRow, timerIdOf, timerRows } from '../database/timers/rows.ts'
 import type { TransactionPart } from '../database/transaction/space-part.ts'

@@ -5,8 +5,8 @@
  */
 import { equalBytes } from '../base/bytes.ts'
 import { isHarmonyError } from '../base/errors.ts'
-import type { CoreOp } from '../database/core.ts'
-import { EntryReader } from '../database/entries.ts'
+import { EntryReader } from '../core/entries.ts'
+import type { CoreOp } from '../core/ports.ts'
 import type { WriteCheck } from '../shard/state-machine/command.ts'
 import { type Background, pagesOf } from './background.ts'
 import { collectionIn, encodeCatalog, type StoredCollection, type StoredIndex, withState } from './catalog.ts'

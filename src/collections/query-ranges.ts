@@ -2,7 +2,7 @@
 import { compareBytes, concatBytes, keySuccessor } from '../base/bytes.ts'
 import { HarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
-import { invalid, isArray, shown } from '../database/options/options.ts'
+import { invalid, isArray, shown } from '../core/options.ts'
 import type { DeclaredIndex } from './definitions.ts'
 import { behindAll, behindMissing, encodeColumn, prefixOf } from './layout.ts'
 import { isRecord } from './values.ts'

@@ -5,8 +5,8 @@
  */
 import type { Timestamp } from '../base/ids.ts'
 import { keyText } from '../base/key-map.ts'
-import type { CorePage, CoreReadOptions, CoreScan, Data, PeekedRange } from '../database/core.ts'
-import { EntryReader } from '../database/entries.ts'
+import { EntryReader } from '../core/entries.ts'
+import type { CorePage, CoreReadOptions, CoreScan, Data, PeekedRange } from '../core/ports.ts'
 import { collectionIn } from './catalog.ts'
 import type { Definition } from './definitions.ts'
 import type { CatalogMemory } from './known-catalog.ts'

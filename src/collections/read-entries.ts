@@ -1,8 +1,8 @@
 /** The entries in the ranges of a query, in its order. Each range is read only as far as needed. */
 import { equalBytes } from '../base/bytes.ts'
 import { partitionPoint } from '../base/search.ts'
-import type { CorePage, CoreReadOptions, CoreScan } from '../database/core.ts'
-import { EntryReader, lastKey } from '../database/entries.ts'
+import { EntryReader, lastKey } from '../core/entries.ts'
+import type { CorePage, CoreReadOptions, CoreScan } from '../core/ports.ts'
 import type { ReadSource } from '../database/reader.ts'
 import { pageEntries } from '../database/scan.ts'
 import type { LockMode } from '../locks/lock-kinds.ts'

@@ -9,8 +9,8 @@
  * still writes. Queries then check each entry against its document, and each `open` repairs again.
  */
 import { equalBytes } from '../base/bytes.ts'
-import type { CoreOp } from '../database/core.ts'
-import { EntryReader } from '../database/entries.ts'
+import { EntryReader } from '../core/entries.ts'
+import type { CoreOp } from '../core/ports.ts'
 import type { WriteCheck } from '../shard/state-machine/command.ts'
 import { type Background, pagesOf } from './background.ts'
 import {

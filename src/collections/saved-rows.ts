@@ -1,10 +1,10 @@
 /** Checks the rows of collections in a backup, before an import depends on them. */
 import { equalBytes } from '../base/bytes.ts'
 import { HarmonyError } from '../base/errors.ts'
+import { collectionsTag } from '../core/encoding/range.ts'
+import { isArray } from '../core/options.ts'
+import type { CoreOp } from '../core/ports.ts'
 import type { DeclaredCollection } from '../database/collection-layer.ts'
-import type { CoreOp } from '../database/core.ts'
-import { collectionsTag } from '../database/encoding/range.ts'
-import { isArray } from '../database/options/options.ts'
 import {
   decodeCatalog,
   emptyCatalog,

@@ -1,11 +1,12 @@
 /** What the collections in the data of one space share: the catalog, and the way of a write. */
+
+import type { DatabaseEvent } from '../api/types.ts'
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { isLevelRefusal } from '../base/levels.ts'
-import type { DatabaseEvent } from '../database/api/types.ts'
+import { keysOf, newestIn } from '../core/entries.ts'
+import { readOptions, timeoutMsDefault, transferMs } from '../core/options.ts'
 import type { SpaceAccess } from '../database/collection-layer.ts'
-import { keysOf, newestIn } from '../database/entries.ts'
 import { writeVisibly } from '../database/lives.ts'
-import { readOptions, timeoutMsDefault, transferMs } from '../database/options/options.ts'
 import { TransactionDefaults } from '../database/transaction/defaults.ts'
 import type { RangeCheck } from '../shard/state-machine/command.ts'
 import { hasFound } from '../shard/versioned.ts'

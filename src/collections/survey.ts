@@ -3,9 +3,9 @@
  * run the schema, so each handle looks once at a sample of each collection.
  */
 import { HarmonyError } from '../base/errors.ts'
-import type { Data } from '../database/core.ts'
-import { EntryReader } from '../database/entries.ts'
-import { readOptions, shown } from '../database/options/options.ts'
+import { EntryReader } from '../core/entries.ts'
+import { readOptions, shown } from '../core/options.ts'
+import type { Data } from '../core/ports.ts'
 import { collectionIn, type StoredCollection } from './catalog.ts'
 import { filledIn } from './defaults.ts'
 import type { Definition } from './definitions.ts'

@@ -6,19 +6,15 @@
  * commit at every isolation level, and never locked.
  */
 
+import type { CollectionReaders, TransactionCollection, TransactionCollections } from '../api/collection-types.ts'
+import type { LockOption } from '../api/lock-option.ts'
+import type { ReadOptions } from '../api/types.ts'
 import { concatBytes, equalBytes } from '../base/bytes.ts'
 import { HarmonyError } from '../base/errors.ts'
 import { timestamp } from '../base/ids.ts'
 import { KeyMap } from '../base/key-map.ts'
-import type {
-  CollectionReaders,
-  TransactionCollection,
-  TransactionCollections,
-} from '../database/api/collection-types.ts'
-import type { ReadOptions } from '../database/api/types.ts'
+import { keysOf } from '../core/entries.ts'
 import type { DraftedWrite, TransactionAccess, TransactionDocuments } from '../database/collection-layer.ts'
-import { keysOf } from '../database/entries.ts'
-import type { LockOption } from '../database/options/lock-option.ts'
 import { EntriesReader, type ReadSource, readDefaults } from '../database/reader.ts'
 import { versionOf } from '../shard/versioned.ts'
 import type { Planned } from './change.ts'

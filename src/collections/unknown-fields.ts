@@ -5,7 +5,7 @@
  *     schema strips it from the stored document, refuses its name, or (ArkType) does not declare
  *     it.
  */
-import { isArray } from '../database/options/options.ts'
+import { isArray } from '../core/options.ts'
 import { type Shape, shapeOf } from './declared-shape.ts'
 import type { Definition } from './definitions.ts'
 import type { Fields } from './layout.ts'

@@ -6,7 +6,7 @@
  */
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { HarmonyError, type Issue } from '../base/errors.ts'
-import { shown } from '../database/options/options.ts'
+import { shown } from '../core/options.ts'
 import type { Definition } from './definitions.ts'
 import type { Fields } from './layout.ts'
 import { copyOf, isRecord } from './values.ts'

@@ -1,12 +1,12 @@
 /** Copies and comparisons of the values in documents. */
 
 import { equalBytes } from '../base/bytes.ts'
-import { gapsIn, isBlob } from '../database/encoding/blobs.ts'
-import { isDirectInstance, isPlainObject, typedArrayName } from '../database/encoding/intrinsics.ts'
-import { decodeValue } from '../database/encoding/value-decode.ts'
-import { encodeValue, encodeWithGaps } from '../database/encoding/value-encode.ts'
-import { isIndex, valueDepthMax } from '../database/encoding/value-format.ts'
-import { isArray } from '../database/options/options.ts'
+import { gapsIn, isBlob } from '../core/encoding/blobs.ts'
+import { isDirectInstance, isPlainObject, typedArrayName } from '../core/encoding/intrinsics.ts'
+import { decodeValue } from '../core/encoding/value-decode.ts'
+import { encodeValue, encodeWithGaps } from '../core/encoding/value-encode.ts'
+import { isIndex, valueDepthMax } from '../core/encoding/value-format.ts'
+import { isArray } from '../core/options.ts'
 import type { Fields } from './layout.ts'
 
 /** Names of fields and positions in lists, from the document down. */

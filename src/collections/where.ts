@@ -7,8 +7,8 @@
 import { compareBytes } from '../base/bytes.ts'
 import { HarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
-import { typedArrayName } from '../database/encoding/intrinsics.ts'
-import { invalid, isArray, shown } from '../database/options/options.ts'
+import { typedArrayName } from '../core/encoding/intrinsics.ts'
+import { invalid, isArray, shown } from '../core/options.ts'
 import { type Fields, timeOf } from './layout.ts'
 import { fieldOf, isRecord } from './values.ts'
 

@@ -7,12 +7,13 @@
  * A call first waits until it and all earlier calls of its collection know their ids, because an
  * asynchronous schema may make up or change the id. Then it waits in the lane of its document.
  */
+
+import type { WrittenDocument } from '../api/collection-types.ts'
+import type { AbortSignalLike } from '../api/types.ts'
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
-import type { WrittenDocument } from '../database/api/collection-types.ts'
-import type { AbortSignalLike } from '../database/api/types.ts'
-import type { Data } from '../database/core.ts'
-import { aborted } from '../database/options/options.ts'
+import { aborted } from '../core/options.ts'
+import type { Data } from '../core/ports.ts'
 import type { Definition } from './definitions.ts'
 import type { Edit } from './edits.ts'
 import type { Fields } from './layout.ts'

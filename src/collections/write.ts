@@ -8,9 +8,9 @@
  */
 import { concatBytes, equalBytes } from '../base/bytes.ts'
 import { KeyMap, keyText } from '../base/key-map.ts'
+import { EntryReader, type PackedEntries } from '../core/entries.ts'
+import type { CoreOp } from '../core/ports.ts'
 import { importRow, underImport } from '../database/backup/rows.ts'
-import type { CoreOp } from '../database/core.ts'
-import { EntryReader, type PackedEntries } from '../database/entries.ts'
 import { onlyOf } from '../database/reader.ts'
 import type { RangeCheck } from '../shard/state-machine/command.ts'
 import { versionOf } from '../shard/versioned.ts'

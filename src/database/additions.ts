@@ -1,6 +1,12 @@
 /** Additions as users give them, and as they are refused. `shard/additions/` has their rules. */
+
+import type { Bounds } from '../api/addition-types.ts'
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { KeyMap, keyText } from '../base/key-map.ts'
+import { decodeKey } from '../core/encoding/key.ts'
+import { EntryReader, type PackedEntries } from '../core/entries.ts'
+import { invalid, shown } from '../core/options.ts'
+import type { CoreOp, CoreWrite, CoreWritten, Data, SpaceCore } from '../core/ports.ts'
 import {
   type Addition,
   bigintBitsMax,
@@ -14,11 +20,6 @@ import {
   type RefusedAddition,
   sumOf,
 } from '../shard/additions/addition.ts'
-import type { Bounds } from './api/addition-types.ts'
-import type { CoreOp, CoreWrite, CoreWritten, Data, SpaceCore } from './core.ts'
-import { decodeKey } from './encoding/key.ts'
-import { EntryReader, type PackedEntries } from './entries.ts'
-import { invalid, shown } from './options/options.ts'
 import { onlyOf, readDefaults, shownKey } from './reader.ts'
 
 /**

@@ -8,9 +8,9 @@
  */
 import { HarmonyError } from '../base/errors.ts'
 import { formatLevels } from '../base/levels.ts'
-import type { CoreWrite, Data } from './core.ts'
-import { filled, hasBlob } from './encoding/blobs.ts'
-import { endsWithin } from './pause.ts'
+import { filled, hasBlob } from '../core/encoding/blobs.ts'
+import { endsWithin } from '../core/pause.ts'
+import type { CoreWrite, Data } from '../core/ports.ts'
 import { requireLevelIn } from './require-level.ts'
 
 type Ops = readonly { readonly key?: Uint8Array; readonly value?: Uint8Array }[]

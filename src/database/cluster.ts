@@ -1,6 +1,5 @@
 /** `db.cluster`: validates arguments, and answers from the state that the core pushes. */
 
-import { isId128 } from '../base/ids.ts'
 import type {
   Cluster,
   ClusterStatus,
@@ -15,11 +14,13 @@ import type {
   Merged,
   Recovered,
   ShareOptions,
-} from './api/types.ts'
+} from '../api/types.ts'
+import { isId128 } from '../base/ids.ts'
+import { partsOf } from '../core/encoding/key.ts'
+import { invalid, oneOf, shown } from '../core/options.ts'
+import type { Admin, CoreMirror, CoreOrder, DatabaseCore } from '../core/ports.ts'
 import { outsideCore } from './callbacks.ts'
 import { guestsOf } from './connected-guests.ts'
-import type { Admin, CoreMirror, CoreOrder, DatabaseCore } from './core.ts'
-import { partsOf } from './encoding/key.ts'
 import { inviteGuest, revokeGuest } from './guest-access.ts'
 import { Joins } from './joins.ts'
 import type { LayersAbove } from './layers-above.ts'
@@ -27,7 +28,6 @@ import { asMember, forbiddenToGuests } from './members-only.ts'
 import type { Merges } from './merge/merges.ts'
 import { coreShare, type GivenJoin } from './options/join-options.ts'
 import { linkNames, optionsOf } from './options/option-names.ts'
-import { invalid, oneOf, shown } from './options/options.ts'
 
 export class ClusterFacade implements Cluster {
   private readonly core: DatabaseCore

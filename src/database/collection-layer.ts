@@ -2,10 +2,11 @@
  * How collections join a database. `src/collections/` implements it above this layer, and `open`
  * loads it only for databases that have collections.
  */
+
+import type { CollectionReaders, Collections, TransactionCollections } from '../api/collection-types.ts'
+import type { PackedEntries } from '../core/entries.ts'
+import type { Data } from '../core/ports.ts'
 import type { Addition } from '../shard/additions/addition.ts'
-import type { CollectionReaders, Collections, TransactionCollections } from './api/collection-types.ts'
-import type { Data } from './core.ts'
-import type { PackedEntries } from './entries.ts'
 import type { LiveCall, LiveResult, OpenLive } from './live-result.ts'
 import type { ReadSource } from './reader.ts'
 import type { RequireLevel } from './require-level.ts'

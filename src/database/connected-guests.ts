@@ -1,7 +1,7 @@
 /** The guests that this peer serves, for `db.cluster.guests()`. */
 
-import type { ConnectedGuest, Who } from './api/types.ts'
-import type { Data, DatabaseCore } from './core.ts'
+import type { ConnectedGuest, Who } from '../api/types.ts'
+import type { Data, DatabaseCore } from '../core/ports.ts'
 
 const hosts = new WeakMap<DatabaseCore | Data, () => readonly Who[]>()
 

@@ -3,10 +3,6 @@
  * the whole peer.
  */
 
-import { deletionError } from '../base/deleted.ts'
-import { HarmonyError } from '../base/errors.ts'
-import { keyText } from '../base/key-map.ts'
-import { unlessAborted } from './abort.ts'
 import type {
   CallOptions,
   Cluster,
@@ -20,10 +16,15 @@ import type {
   Status,
   Timers,
   WatchAllOptions,
-} from './api/types.ts'
+} from '../api/types.ts'
+import { deletionError } from '../base/deleted.ts'
+import { HarmonyError } from '../base/errors.ts'
+import { keyText } from '../base/key-map.ts'
+import { invalid, signalOf, timeoutOf } from '../core/options.ts'
+import type { CallingCore, DatabaseCore } from '../core/ports.ts'
+import { unlessAborted } from './abort.ts'
 import { untilDelayedWritesEnd } from './blob-writes.ts'
 import { ClusterFacade } from './cluster.ts'
-import type { CallingCore, DatabaseCore } from './core.ts'
 import { type Inside, insideKey } from './inside.ts'
 import { CoreKeySpace } from './key-space.ts'
 import type { LayersAbove } from './layers-above.ts'
@@ -32,7 +33,6 @@ import { asMember, isMember } from './members-only.ts'
 import { isHosted } from './merge/hosted.ts'
 import { Merges } from './merge/merges.ts'
 import { callNames, optionsOf } from './options/option-names.ts'
-import { invalid, signalOf, timeoutOf } from './options/options.ts'
 import { PresenceFacade } from './presence/facade.ts'
 import { CoreSpace, encodeSpaceName } from './space.ts'
 import { rememberSpaceRef } from './space-ref.ts'

@@ -14,6 +14,7 @@
  * others beside its own.
  */
 import { xchacha20, xchacha20poly1305 } from '@noble/ciphers/chacha.js'
+import type { EncryptionKey } from '../api/types.ts'
 import {
   type Cipher,
   checkBytes,
@@ -27,7 +28,6 @@ import { HarmonyError } from '../base/errors.ts'
 import { encodeText } from '../base/text.ts'
 import type { Directory, Random } from '../platform.ts'
 import { notEncrypted, openBlock, sealBlock } from '../storage/page-file/encrypted-superblock.ts'
-import type { EncryptionKey } from './api/types.ts'
 
 /** The part of WebCrypto's `SubtleCrypto` that is needed. */
 export interface DerivesBits {

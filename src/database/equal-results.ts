@@ -10,8 +10,8 @@
  */
 
 import { equalBytes } from '../base/bytes.ts'
-import { areEqualBlobs, isBlob } from './encoding/blobs.ts'
-import { isPlainObject } from './encoding/intrinsics.ts'
+import { areEqualBlobs, isBlob } from '../core/encoding/blobs.ts'
+import { isPlainObject } from '../core/encoding/intrinsics.ts'
 
 type Fields = Readonly<Record<string, unknown>>
 type Binary = ArrayBuffer | ArrayBufferView

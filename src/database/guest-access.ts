@@ -1,19 +1,20 @@
 /** What members do for guests and against them: invitations, and blocking. */
+
+import type { GuestInvitation, JoinOptions } from '../api/types.ts'
 import { concatBytes } from '../base/bytes.ts'
 import { isHarmonyError } from '../base/errors.ts'
 import { isGeneratedSecret } from '../base/secret.ts'
 import { encodeText } from '../base/text.ts'
-import type { GuestInvitation, JoinOptions } from './api/types.ts'
-import type { Data, DatabaseCore } from './core.ts'
-import { decodeValue } from './encoding/value-decode.ts'
-import { encodeValue } from './encoding/value-encode.ts'
-import { EntryReader } from './entries.ts'
-import { decodeLink } from './link.ts'
+import { decodeValue } from '../core/encoding/value-decode.ts'
+import { encodeValue } from '../core/encoding/value-encode.ts'
+import { EntryReader } from '../core/entries.ts'
+import { decodeLink } from '../core/link.ts'
+import { invalid, record, shown, timeoutMsDefault } from '../core/options.ts'
+import type { Data, DatabaseCore } from '../core/ports.ts'
 import { loadPart } from './load-part.ts'
 import { asMember } from './members-only.ts'
 import { coreShare } from './options/join-options.ts'
 import { optionsOf } from './options/option-names.ts'
-import { invalid, record, shown, timeoutMsDefault } from './options/options.ts'
 import { readDefaults } from './reader.ts'
 
 const idLengthMax = 512

@@ -2,14 +2,14 @@
  * Joins of a room: in every Unicode form of its name and secret, with a time limit and a signal.
  */
 
+import type { AbortSignalLike, LinkOptions } from '../api/types.ts'
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { pairForms } from '../base/text-forms.ts'
-import type { AbortSignalLike, LinkOptions } from './api/types.ts'
-import type { Admin, CoreJoin, DatabaseCore } from './core.ts'
+import { aborted, signalOf, timeoutOf } from '../core/options.ts'
+import type { Admin, CoreJoin, DatabaseCore } from '../core/ports.ts'
 import { rememberRoom } from './guest-access.ts'
 import { asMember } from './members-only.ts'
 import { coreJoin, type GivenJoin, isByLink } from './options/join-options.ts'
-import { aborted, signalOf, timeoutOf } from './options/options.ts'
 
 const leaveAgainMs = 50
 

@@ -4,15 +4,7 @@
  * Every failure is a HarmonyError, and methods that return promises reject with it.
  */
 
-import { isDeletion } from '../base/deleted.ts'
-import type { HarmonyError } from '../base/errors.ts'
-import { giveBackCopy } from '../base/spare-memory.ts'
-import type { Addition, Integer } from '../shard/additions/addition.ts'
-import { headBytes } from '../shard/versioned.ts'
-import { unlessAborted } from './abort.ts'
-import { AdditionOrder } from './addition-order.ts'
-import { additionOf, separated, withFirstSum } from './additions.ts'
-import type { Collections, NoNames } from './api/collection-types.ts'
+import type { Collections, NoNames } from '../api/collection-types.ts'
 import type {
   Added,
   AddOp,
@@ -40,28 +32,15 @@ import type {
   WatchBatch,
   WatchOptions,
   WriteOptions,
-} from './api/types.ts'
-import { exportFrom, importInto } from './backup/calls.ts'
-import type { SpaceDocuments } from './collection-layer.ts'
-import { checkOf } from './conflicts.ts'
-import type {
-  CoreOp,
-  CoreReadOptions,
-  CoreScan,
-  CoreSnapshot,
-  CoreWrite,
-  CoreWritten,
-  Data,
-  DatabaseCore,
-} from './core.ts'
-import { encodeKey, encodeKeyBriefly } from './encoding/key.ts'
-import { decodeValue } from './encoding/value-decode.ts'
-import { encodeWithGaps, lentBytesMin } from './encoding/value-encode.ts'
-import type { LayersAbove } from './layers-above.ts'
-import { batchBytesMax, batchOpsMax } from './limits.ts'
-import { Lives, writeVisibly } from './lives.ts'
-import { asMember } from './members-only.ts'
-import { addNames, batchNames, optionsOf, writeNames } from './options/option-names.ts'
+} from '../api/types.ts'
+import { isDeletion } from '../base/deleted.ts'
+import type { HarmonyError } from '../base/errors.ts'
+import { giveBackCopy } from '../base/spare-memory.ts'
+import { checkOf } from '../core/conflicts.ts'
+import { encodeKey, encodeKeyBriefly } from '../core/encoding/key.ts'
+import { decodeValue } from '../core/encoding/value-decode.ts'
+import { encodeWithGaps, lentBytesMin } from '../core/encoding/value-encode.ts'
+import { batchBytesMax, batchOpsMax } from '../core/limits.ts'
 import {
   idempotencyKeyOf,
   invalid,
@@ -73,7 +52,28 @@ import {
   timeoutMsDefault,
   timeoutOf,
   transferMs,
-} from './options/options.ts'
+} from '../core/options.ts'
+import type {
+  CoreOp,
+  CoreReadOptions,
+  CoreScan,
+  CoreSnapshot,
+  CoreWrite,
+  CoreWritten,
+  Data,
+  DatabaseCore,
+} from '../core/ports.ts'
+import type { Addition, Integer } from '../shard/additions/addition.ts'
+import { headBytes } from '../shard/versioned.ts'
+import { unlessAborted } from './abort.ts'
+import { AdditionOrder } from './addition-order.ts'
+import { additionOf, separated, withFirstSum } from './additions.ts'
+import { exportFrom, importInto } from './backup/calls.ts'
+import type { SpaceDocuments } from './collection-layer.ts'
+import type { LayersAbove } from './layers-above.ts'
+import { Lives, writeVisibly } from './lives.ts'
+import { asMember } from './members-only.ts'
+import { addNames, batchNames, optionsOf, writeNames } from './options/option-names.ts'
 import { changesOf } from './past.ts'
 import { PreparedFacade } from './prepared.ts'
 import { decodeEntry, onlyOf, ReadableSource, type ReadFallback, readDefaults, readFrom, tooMany } from './reader.ts'

@@ -1,6 +1,7 @@
 /** What `open` puts on top of this layer, or lends it, for the database and all its spaces. */
+
+import type { DatabaseEvent } from '../api/types.ts'
 import type { Random } from '../platform.ts'
-import type { DatabaseEvent } from './api/types.ts'
 import type { OpenSpool } from './backup/spool.ts'
 import type { CollectionLayer, DeclaredCollection } from './collection-layer.ts'
 import type { StartLive } from './lives.ts'

@@ -1,12 +1,12 @@
 /** One live result: the object that callers hold, and how it is kept up to date. */
 
+import type { Live } from '../api/live-types.ts'
+import type { LiveState } from '../api/types.ts'
 import { isDeletion } from '../base/deleted.ts'
 import { isHarmonyError } from '../base/errors.ts'
-import type { Live } from './api/live-types.ts'
-import type { LiveState } from './api/types.ts'
-import type { CoreOp, CoreSnapshot, Data } from './core.ts'
-import { invalid, shown } from './options/options.ts'
-import type { RangeSet } from './range-set.ts'
+import { invalid, shown } from '../core/options.ts'
+import type { CoreOp, CoreSnapshot, Data } from '../core/ports.ts'
+import type { RangeSet } from '../core/range-set.ts'
 
 export type LiveRead = (state: LiveState) => unknown
 

@@ -5,13 +5,13 @@
 
 import { isDeletion } from '../base/deleted.ts'
 import { keyText } from '../base/key-map.ts'
+import { encodeValue } from '../core/encoding/value-encode.ts'
+import { invalid, isArray, shown } from '../core/options.ts'
+import type { CoreWrite, Data } from '../core/ports.ts'
 import { roughOps } from '../shard/additions/addition.ts'
 import { writeInOrder } from './blob-writes.ts'
 import type { SpaceDocuments } from './collection-layer.ts'
-import type { CoreWrite, Data } from './core.ts'
-import { encodeValue } from './encoding/value-encode.ts'
 import { type LiveRead, LiveResult, type LiveSource, tellListeners } from './live-result.ts'
-import { invalid, isArray, shown } from './options/options.ts'
 import type { ReadSource } from './reader.ts'
 
 /** What keeps the results of one space up to date. */

@@ -1,6 +1,6 @@
 /** Gives the database the calls that only a member's core has, and refuses them to a guest. */
 import { HarmonyError } from '../base/errors.ts'
-import type { Core, Data, DatabaseCore, SpaceCore } from './core.ts'
+import type { Core, Data, DatabaseCore, SpaceCore } from '../core/ports.ts'
 
 type MemberCore<C extends Data> = C extends DatabaseCore ? Core : SpaceCore
 

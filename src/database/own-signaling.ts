@@ -10,10 +10,11 @@
  * SIG4  The application's code runs outside the core's turn, and what it delivers arrives outside
  *   of its own calls. So it can call the database, and can deliver messages synchronously.
  */
+
+import type { Signaling } from '../api/types.ts'
 import { messageOf } from '../base/errors.ts'
 import type { PeerId } from '../base/ids.ts'
 import type { Cancel, Clock, Rendezvous, RendezvousEvents, RendezvousSession } from '../platform.ts'
-import type { Signaling } from './api/types.ts'
 import { outsideCore } from './callbacks.ts'
 
 const retryMsFirst = 500

@@ -1,12 +1,12 @@
 /** `Database.history()`: the changes of one key, fetched in parts. */
 
+import type { Key, PastVersion, ReadOptions } from '../api/types.ts'
+import { encodeKey } from '../core/encoding/key.ts'
+import { EntryReader } from '../core/entries.ts'
+import { aborted } from '../core/options.ts'
+import type { CoreVersions, Data } from '../core/ports.ts'
 import { unlessAborted } from './abort.ts'
-import type { Key, PastVersion, ReadOptions } from './api/types.ts'
-import type { CoreVersions, Data } from './core.ts'
-import { encodeKey } from './encoding/key.ts'
-import { EntryReader } from './entries.ts'
 import { asMember } from './members-only.ts'
-import { aborted } from './options/options.ts'
 import { decodeEntry, type EntriesReader } from './reader.ts'
 
 export async function* changesOf<V>(

@@ -1,17 +1,17 @@
 /** `Database.prepared` and the options of `prepare`: validation before anything is sent. */
 
-import { unlessAborted } from './abort.ts'
 import type {
   Committed,
   DecideOptions,
   PreparedTransaction,
   PreparedTransactions,
   PrepareOptions,
-} from './api/types.ts'
-import type { CorePrepare, Data } from './core.ts'
+} from '../api/types.ts'
+import { invalid, shown, signalOf, timeoutOf } from '../core/options.ts'
+import type { CorePrepare, Data } from '../core/ports.ts'
+import { unlessAborted } from './abort.ts'
 import { asMember } from './members-only.ts'
 import { decideNames, optionsOf, prepareNames } from './options/option-names.ts'
-import { invalid, shown, signalOf, timeoutOf } from './options/options.ts'
 
 const holdMsDefault = 60_000
 const holdMsMax = 24 * 60 * 60_000

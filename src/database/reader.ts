@@ -3,10 +3,8 @@
  * transactions (`transaction/transaction.ts`). Each of them has a reader, and is the source that it
  * reads from. All arguments are checked here before the source is called.
  */
-import { HarmonyError, unwrap } from '../base/errors.ts'
-import { type Timestamp, timestamp } from '../base/ids.ts'
-import type { LockMode } from '../locks/lock-kinds.ts'
-import { unlessAborted } from './abort.ts'
+
+import type { LockOption } from '../api/lock-option.ts'
 import type {
   AbortSignalLike,
   Entry,
@@ -17,16 +15,19 @@ import type {
   ReadOptions,
   Scan,
   ScanOptions,
-} from './api/types.ts'
-import type { CorePage, CoreReadOptions, CoreScan } from './core.ts'
-import { decodeKey, encodeKey } from './encoding/key.ts'
-import { encodeRange } from './encoding/range.ts'
-import { decodeValue } from './encoding/value-decode.ts'
-import { EntryReader, mayShare, ownEntries, type PackedEntries } from './entries.ts'
-import { getManyKeysMax } from './limits.ts'
-import type { LockOption } from './options/lock-option.ts'
+} from '../api/types.ts'
+import { HarmonyError, unwrap } from '../base/errors.ts'
+import { type Timestamp, timestamp } from '../base/ids.ts'
+import { decodeKey, encodeKey } from '../core/encoding/key.ts'
+import { encodeRange } from '../core/encoding/range.ts'
+import { decodeValue } from '../core/encoding/value-decode.ts'
+import { EntryReader, mayShare, ownEntries, type PackedEntries } from '../core/entries.ts'
+import { getManyKeysMax } from '../core/limits.ts'
+import { flag, invalid, isArray, limitOf, readOptions, shown, signalOf } from '../core/options.ts'
+import type { CorePage, CoreReadOptions, CoreScan } from '../core/ports.ts'
+import type { LockMode } from '../locks/lock-kinds.ts'
+import { unlessAborted } from './abort.ts'
 import { optionsOf, readNames, scanNames } from './options/option-names.ts'
-import { flag, invalid, isArray, limitOf, readOptions, shown, signalOf } from './options/options.ts'
 import { PagedScan, type ScanRequest } from './scan.ts'
 
 /** Used if the caller gives no options. */

@@ -2,6 +2,8 @@
 
 import { HarmonyError } from '../base/errors.ts'
 import type { WriteOutcome } from '../cluster/clients/writes.ts'
+import { conflict } from '../core/conflicts.ts'
+import { decodeKey } from '../core/encoding/key.ts'
 import type { WriteCheck } from '../shard/state-machine/command.ts'
 import {
   decidedMax,
@@ -13,8 +15,6 @@ import {
 import type { Outcome } from '../shard/state-machine/sessions.ts'
 import { versionOf } from '../shard/versioned.ts'
 import { AdditionError } from './additions.ts'
-import { conflict } from './conflicts.ts'
-import { decodeKey } from './encoding/key.ts'
 import { shownKey } from './reader.ts'
 
 type Checks = readonly Pick<WriteCheck, 'key'>[]

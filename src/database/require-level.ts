@@ -1,5 +1,5 @@
 /** Raises the level of a room before a write in a newer format (`base/levels.ts`). */
-import type { Admin, Data } from './core.ts'
+import type { Admin, Data } from '../core/ports.ts'
 
 /** As `Admin.requireLevel`. */
 export type RequireLevel = Admin['requireLevel']

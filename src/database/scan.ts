@@ -8,17 +8,18 @@
  * (bool, bytes), so damaged cursors and cursors of other ranges or directions are refused. FNV
  * needs no tables, which keeps the page's bundle small.
  */
+
+import type { AbortSignalLike, Entry, Scan } from '../api/types.ts'
 import { assert } from '../base/assert.ts'
 import { base64UrlDecode, base64UrlEncode } from '../base/base64.ts'
 import { ByteReader, ByteWriter } from '../base/byte-codec.ts'
 import type { ByteRange } from '../base/bytes.ts'
 import type { HarmonyError } from '../base/errors.ts'
 import { fnv1a } from '../base/fnv1a.ts'
-import type { AbortSignalLike, Entry, Scan } from './api/types.ts'
-import type { CorePage, CoreScan } from './core.ts'
-import { isEmptyRange } from './encoding/range.ts'
-import { EntryReader, mayShare, ownEntries } from './entries.ts'
-import { aborted, invalid } from './options/options.ts'
+import { isEmptyRange } from '../core/encoding/range.ts'
+import { EntryReader, mayShare, ownEntries } from '../core/entries.ts'
+import { aborted, invalid } from '../core/options.ts'
+import type { CorePage, CoreScan } from '../core/ports.ts'
 
 /**
  * Iterating over pages costs a tenth of an async generator over single entries. Decoding a page of

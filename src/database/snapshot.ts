@@ -1,11 +1,11 @@
 /** `Database.snapshot()`: reads one state until it is closed. */
 
+import type { CollectionReaders, NoNames } from '../api/collection-types.ts'
+import type { Snapshot } from '../api/types.ts'
 import { HarmonyError } from '../base/errors.ts'
-import type { CollectionReaders, NoNames } from './api/collection-types.ts'
-import type { Snapshot } from './api/types.ts'
+import { inState, invalid } from '../core/options.ts'
+import type { CoreReadOptions, CoreScan, CoreSnapshot, Data } from '../core/ports.ts'
 import type { SpaceDocuments } from './collection-layer.ts'
-import type { CoreReadOptions, CoreScan, CoreSnapshot, Data } from './core.ts'
-import { inState, invalid } from './options/options.ts'
 import { ReadableSource } from './reader.ts'
 
 const noConsistency = 'reads of a snapshot take no consistency: they see its state'

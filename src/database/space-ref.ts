@@ -1,7 +1,8 @@
 /** Finds the core of a space that a user passes to `Transaction.in`. */
+
+import { invalid, shown } from '../core/options.ts'
+import type { Data, DatabaseCore } from '../core/ports.ts'
 import type { SpaceDocuments } from './collection-layer.ts'
-import type { Data, DatabaseCore } from './core.ts'
-import { invalid, shown } from './options/options.ts'
 import type { Scheduler } from './timers/schedule.ts'
 
 export interface SpaceRef {

@@ -1,18 +1,18 @@
 /** `Database.space()`: a part of the database with a log of its own. */
 
+import type { CallOptions, Key, KeyPart, Space } from '../api/types.ts'
 import { HarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
+import { encodeKey, partsOf } from '../core/encoding/key.ts'
+import { spaceNameBytesMax } from '../core/limits.ts'
+import { signalOf, timeoutOf } from '../core/options.ts'
+import type { Core, SpaceCore } from '../core/ports.ts'
 import { unlessAborted } from './abort.ts'
-import type { CallOptions, Key, KeyPart, Space } from './api/types.ts'
 import { inOrder, rememberDatabaseOf } from './blob-writes.ts'
-import type { Core, SpaceCore } from './core.ts'
-import { encodeKey, partsOf } from './encoding/key.ts'
 import { CoreKeySpace } from './key-space.ts'
 import type { LayersAbove } from './layers-above.ts'
-import { spaceNameBytesMax } from './limits.ts'
 import type { Lives } from './lives.ts'
 import { callNames, optionsOf } from './options/option-names.ts'
-import { signalOf, timeoutOf } from './options/options.ts'
 import { rememberSpaceRef } from './space-ref.ts'
 import type { TransactionNumbers } from './transaction/transactions.ts'
 

@@ -7,11 +7,12 @@
  *
  * The draft itself is stored first, because a page that is being left cannot wait for a read.
  */
+
+import { gapsIn } from '../core/encoding/blobs.ts'
+import { readOptions } from '../core/options.ts'
+import { pause } from '../core/pause.ts'
+import type { DatabaseCore } from '../core/ports.ts'
 import type { DraftTarget, DraftTargets, Fields } from '../database/collection-layer.ts'
-import type { DatabaseCore } from '../database/core.ts'
-import { gapsIn } from '../database/encoding/blobs.ts'
-import { readOptions } from '../database/options/options.ts'
-import { pause } from '../database/pause.ts'
 import { decodeArgument } from './arguments.ts'
 import { hasBase, parseBuiltIn } from './built-in.ts'
 import type { Call } from './draft.ts'

@@ -3,7 +3,7 @@
  * does not know these names, so it leaves such drafts to another tab (D7). A guest's tab sends them
  * like any other, because the host runs them.
  */
-import type { Transaction } from '../database/api/types.ts'
+import type { Transaction } from '../api/types.ts'
 import type { DraftedArgument, DraftedWrite, DraftedWriter } from '../database/collection-layer.ts'
 
 export const draftedWrites: readonly DraftedWrite[] = ['insert', 'put', 'update', 'delete']

@@ -3,9 +3,10 @@
  * changes. Lists have a copy for each state instead (`shown`), so that a view that compares objects
  * notices the change.
  */
+
+import type { Draft, DraftRefusal } from '../api/types.ts'
 import { type ErrorCode, errorCodes, HarmonyError } from '../base/errors.ts'
-import type { Draft, DraftRefusal } from '../database/api/types.ts'
-import { invalid } from '../database/options/options.ts'
+import { invalid } from '../core/options.ts'
 import { decodeArgument } from './arguments.ts'
 import { hasBase } from './built-in.ts'
 import { KeptDefaults } from './kept-defaults.ts'

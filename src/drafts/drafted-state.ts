@@ -7,7 +7,8 @@ import { assert } from '../base/assert.ts'
 import { equalBytes, keySuccessor } from '../base/bytes.ts'
 import { isHarmonyError } from '../base/errors.ts'
 import { KeyMap, keyText } from '../base/key-map.ts'
-import { opsOfAdditions } from '../database/additions.ts'
+import { EntryPacker, EntryReader, lastKey, type PackedEntries } from '../core/entries.ts'
+import { inState, readOptions } from '../core/options.ts'
 import type {
   CoreOp,
   CorePage,
@@ -17,9 +18,8 @@ import type {
   CoreWrite,
   Data,
   SpaceCore,
-} from '../database/core.ts'
-import { EntryPacker, EntryReader, lastKey, type PackedEntries } from '../database/entries.ts'
-import { inState, readOptions } from '../database/options/options.ts'
+} from '../core/ports.ts'
+import { opsOfAdditions } from '../database/additions.ts'
 import { coveredBy, mergedEntries, mergedPage } from '../database/transaction/merged-page.ts'
 import { OwnWrites } from '../database/transaction/own-writes.ts'
 import { byKey } from '../shard/additions/addition.ts'

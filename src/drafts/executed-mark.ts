@@ -3,14 +3,15 @@
  * that was committed. It is data of the database, under the key 60 0001 and the id of the outbox,
  * so that a draft and its mark are committed together.
  */
+
+import type { Transaction } from '../api/types.ts'
 import { type ByteRange, keySuccessor } from '../base/bytes.ts'
 import { HarmonyError } from '../base/errors.ts'
 import { hexEncode } from '../base/hex.ts'
-import type { Transaction } from '../database/api/types.ts'
-import type { CoreReadOptions, CoreSnapshot, DatabaseCore } from '../database/core.ts'
-import { encodeValue } from '../database/encoding/value-encode.ts'
-import { EntryReader, type PackedEntries } from '../database/entries.ts'
-import { inState } from '../database/options/options.ts'
+import { encodeValue } from '../core/encoding/value-encode.ts'
+import { EntryReader, type PackedEntries } from '../core/entries.ts'
+import { inState } from '../core/options.ts'
+import type { CoreReadOptions, CoreSnapshot, DatabaseCore } from '../core/ports.ts'
 import { nextRow, onlyOf, readDefaults } from '../database/reader.ts'
 import type { CoreTransaction } from '../database/transaction/transaction.ts'
 import { versionOf } from '../shard/versioned.ts'

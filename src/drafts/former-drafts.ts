@@ -3,8 +3,9 @@
  *
  * They are never sent to the present room (HOST5), and listed as refused until they are dismissed.
  */
+
+import type { Draft } from '../api/types.ts'
 import { HarmonyError } from '../base/errors.ts'
-import type { Draft } from '../database/api/types.ts'
 import { Call } from './draft.ts'
 import { hiddenName, type Outbox } from './outbox.ts'
 

@@ -8,9 +8,9 @@
  * so a tab of release 0.3 keeps it as it is.
  */
 import { equalBytes } from '../base/bytes.ts'
+import { decodeValue } from '../core/encoding/value-decode.ts'
+import { encodeValue } from '../core/encoding/value-encode.ts'
 import type { Fields } from '../database/collection-layer.ts'
-import { decodeValue } from '../database/encoding/value-decode.ts'
-import { encodeValue } from '../database/encoding/value-encode.ts'
 import type { FilledDefaults, TransactionDefaults } from '../database/transaction/defaults.ts'
 import type { StoredDefaults } from './outbox.ts'
 

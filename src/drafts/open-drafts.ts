@@ -1,6 +1,6 @@
 /** Adds drafts to a database that was opened with mutators or `offline`. Only then is it loaded. */
 
-import type { Database } from '../database/api/types.ts'
+import type { Database } from '../api/types.ts'
 import { addDrafts, collectionLayerOf } from '../database/core-database.ts'
 import { Drafts, type DraftsOptions } from './drafts.ts'
 import type { AnyMutator } from './sender.ts'

@@ -7,13 +7,14 @@
  * D14 A draft that fails here says why (`Draft.wouldBeRefused`), unless its run lacked something
  *     that the sender has.
  */
+
+import type { Database, DraftRefusal } from '../api/types.ts'
 import { isHarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
-import type { Database, DraftRefusal } from '../database/api/types.ts'
-import type { CoreOp, CoreSnapshot, Data } from '../database/core.ts'
-import { headOf } from '../database/encoding/document-head.ts'
-import { endsWithin } from '../database/pause.ts'
-import { RangeSet } from '../database/range-set.ts'
+import { headOf } from '../core/encoding/document-head.ts'
+import { endsWithin } from '../core/pause.ts'
+import type { CoreOp, CoreSnapshot, Data } from '../core/ports.ts'
+import { RangeSet } from '../core/range-set.ts'
 import { calledBy } from '../database/transaction/callers.ts'
 import type { CoreTransaction } from '../database/transaction/transaction.ts'
 import type { Call } from './draft.ts'

@@ -3,7 +3,7 @@
  * would meet again. After all others the draft is kept, and sent again later.
  */
 import { type ErrorCode, HarmonyError, type Issue, isHarmonyError } from '../base/errors.ts'
-import { shown } from '../database/options/options.ts'
+import { shown } from '../core/options.ts'
 
 const refusing: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'VALIDATION',

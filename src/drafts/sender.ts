@@ -14,9 +14,9 @@
  * cluster is well does it try again after a pause.
  */
 
+import type { Database, Transaction, Who } from '../api/types.ts'
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../base/errors.ts'
-import type { Database, Transaction, Who } from '../database/api/types.ts'
-import type { DatabaseCore } from '../database/core.ts'
+import type { DatabaseCore } from '../core/ports.ts'
 import { timerKeys } from '../database/timers/receipts.ts'
 import type { TransactionDefaults } from '../database/transaction/defaults.ts'
 import type { CoreTransaction } from '../database/transaction/transaction.ts'

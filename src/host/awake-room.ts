@@ -1,14 +1,15 @@
 /** One room from its wake to its sleep: its database, its limits, and its services. */
+
+import type { Database, DatabaseEvent } from '../api/types.ts'
 import { HarmonyError } from '../base/errors.ts'
 import { collectionLayer } from '../collections/layer.ts'
 import { provideTextRules } from '../collections/words/loaded.ts'
 import { textRules } from '../collections/words/text-rules.ts'
-import type { Database, DatabaseEvent } from '../database/api/types.ts'
-import type { Core } from '../database/core.ts'
-import type { LocalCore } from '../database/local/local-core.ts'
+import type { Core } from '../core/ports.ts'
 import type { Rules } from '../guests/rules/rules.ts'
 import { LimitError } from '../guests/wire/errors.ts'
 import { createLivePage } from '../live/live-page.ts'
+import type { LocalCore } from '../local/local-core.ts'
 import type { HostKeys } from './host-keys.ts'
 import type { LocalList } from './local-list.ts'
 import type { Naps } from './naps.ts'

@@ -2,11 +2,12 @@
  * A host: keeps many rooms, and opens each while it is used. It joins the register, the local list,
  * the naps of the rooms and the cell. `docs/internals/host.md` describes the whole.
  */
+
+import type { Database, Who } from '../api/types.ts'
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
-import type { Database, Who } from '../database/api/types.ts'
+import { invalid, shown } from '../core/options.ts'
+import { pause } from '../core/pause.ts'
 import { rememberRoom } from '../database/guest-access.ts'
-import { invalid, shown } from '../database/options/options.ts'
-import { pause } from '../database/pause.ts'
 import { inTime } from '../guests/rules/in-time.ts'
 import { limitsOf } from '../guests/rules/limits.ts'
 import type { Rules } from '../guests/rules/rules.ts'

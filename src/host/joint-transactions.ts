@@ -3,7 +3,7 @@
  * by side, each commit would abort all the others. In a cell, where a commit takes round trips,
  * most of them would then run out of time.
  */
-import type { Database, Transaction } from '../database/api/types.ts'
+import type { Database, Transaction } from '../api/types.ts'
 
 interface Waiting {
   readonly change: (tx: Transaction) => Promise<unknown>

@@ -12,10 +12,11 @@
  *       of the next timer, unless a backup is unsent. After a crash it wakes the marked rooms, a
  *       few at a time.
  */
+
+import type { Database, Op } from '../api/types.ts'
 import { isHarmonyError } from '../base/errors.ts'
-import type { Database, Op } from '../database/api/types.ts'
 import { createDatabase } from '../database/database.ts'
-import type { LocalCore } from '../database/local/local-core.ts'
+import type { LocalCore } from '../local/local-core.ts'
 import type { Cancel, Clock, Directory } from '../platform.ts'
 import type { HostPlatform, RoomPlace } from './ports.ts'
 

@@ -6,7 +6,7 @@
  */
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { seatOf } from '../cluster/peer-types.ts'
-import type { LocalCore } from '../database/local/local-core.ts'
+import type { LocalCore } from '../local/local-core.ts'
 import type { Directory } from '../platform.ts'
 import { storeFileKind } from '../store/files.ts'
 import { lostRoom } from './marker.ts'

@@ -6,10 +6,10 @@
  *       from another host, or refuses the room and says so.
  */
 import { HarmonyError } from '../base/errors.ts'
-import type { CoreOp, Data } from '../database/core.ts'
-import { collectionsTag } from '../database/encoding/range.ts'
-import { encodeValue } from '../database/encoding/value-encode.ts'
-import { EntryReader } from '../database/entries.ts'
+import { collectionsTag } from '../core/encoding/range.ts'
+import { encodeValue } from '../core/encoding/value-encode.ts'
+import { EntryReader } from '../core/entries.ts'
+import type { CoreOp, Data } from '../core/ports.ts'
 import { nextRow, readDefaults } from '../database/reader.ts'
 import type { HostDisk, RoomPlace } from './ports.ts'
 

@@ -1,11 +1,11 @@
 /**
  * What a host asks of its platform and of its cell, and what it offers to the services of a room.
  */
-import type { Database } from '../database/api/types.ts'
+import type { Database } from '../api/types.ts'
+import type { Core } from '../core/ports.ts'
 import type { OpenSpool } from '../database/backup/spool.ts'
-import type { Core } from '../database/core.ts'
-import type { LocalCore } from '../database/local/local-core.ts'
-import type { LocalCoreOptions } from '../database/local/options.ts'
+import type { LocalCore } from '../local/local-core.ts'
+import type { LocalCoreOptions } from '../local/options.ts'
 import type { Clock, Directory, Random } from '../platform.ts'
 import type { CellStats, RoomLimits } from './types.ts'
 

@@ -12,12 +12,13 @@
  * HOST1  A room comes into being by one conditional write to the register. A connection to an
  *       unknown name creates nothing, on disk or in memory.
  */
+
+import type { Database, Entry, ReadOptions, Transaction } from '../api/types.ts'
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
-import type { Database, Entry, ReadOptions, Transaction } from '../database/api/types.ts'
+import { pause } from '../core/pause.ts'
 import { createDatabase } from '../database/database.ts'
-import type { LocalCore } from '../database/local/local-core.ts'
-import { pause } from '../database/pause.ts'
 import { isPassing, LimitError } from '../guests/wire/errors.ts'
+import type { LocalCore } from '../local/local-core.ts'
 import { fingerprintOf, type HostKeys } from './host-keys.ts'
 import { JointTransactions } from './joint-transactions.ts'
 import { idForDevices, type RoomRow } from './ports.ts'

@@ -14,10 +14,11 @@
  * SAVE10  For devices, a restored room continues the one that it replaces, or else the deleted one
  *       whose name and backup it has. So they follow it, and send their drafts there.
  */
+
+import type { Who } from '../api/types.ts'
 import { HarmonyError } from '../base/errors.ts'
 import { generateSecret } from '../base/secret.ts'
-import type { Who } from '../database/api/types.ts'
-import { timeoutMsDefault } from '../database/options/options.ts'
+import { timeoutMsDefault } from '../core/options.ts'
 import { calledBy } from '../database/transaction/callers.ts'
 import type { CoreTransaction } from '../database/transaction/transaction.ts'
 import { isPassing } from '../guests/wire/errors.ts'

@@ -4,10 +4,10 @@
  */
 
 import type { HarmonyError } from '../base/errors.ts'
-import type { Core, CoreWrite } from '../database/core.ts'
+import { invalid } from '../core/options.ts'
+import type { Core, CoreWrite } from '../core/ports.ts'
 import { CoreDatabase } from '../database/core-database.ts'
-import type { LocalCore } from '../database/local/local-core.ts'
-import { invalid } from '../database/options/options.ts'
+import type { LocalCore } from '../local/local-core.ts'
 import { roughOps } from '../shard/additions/addition.ts'
 import type { WriteLimits } from './write-limits.ts'
 

@@ -2,11 +2,12 @@
  * Timers as a service of a hosted room: runs them while the room is awake, and says when the host
  * has to wake it (NAP4). In a cell, each host does both, so any survivor goes on.
  */
+
+import type { TimerFailure } from '../api/types.ts'
 import { HarmonyError } from '../base/errors.ts'
-import type { TimerFailure } from '../database/api/types.ts'
-import { EntryReader } from '../database/entries.ts'
+import { EntryReader } from '../core/entries.ts'
+import { shown } from '../core/options.ts'
 import { hasTimerCode } from '../database/options/open-options.ts'
-import { shown } from '../database/options/options.ts'
 import { nextStops, rowsOf, scanTimers } from '../database/timers/rows.ts'
 import { newerRules } from '../guests/host/guest-rows.ts'
 import type { Rules } from '../guests/rules/rules.ts'

@@ -3,11 +3,11 @@
  * counts them only when the bound is old or reaches the limit.
  */
 import { KeyMap } from '../base/key-map.ts'
-import type { CoreOp } from '../database/core.ts'
-import { EntryReader, lastKey } from '../database/entries.ts'
-import type { LocalCore } from '../database/local/local-core.ts'
-import { inState } from '../database/options/options.ts'
+import { EntryReader, lastKey } from '../core/entries.ts'
+import { inState } from '../core/options.ts'
+import type { CoreOp } from '../core/ports.ts'
 import { decodeTimer, scheduledRows, timerIdOf } from '../database/timers/rows.ts'
+import type { LocalCore } from '../local/local-core.ts'
 import { locally } from '../timers/agenda.ts'
 
 /** Other hosts of a cell schedule, too. */

@@ -3,10 +3,11 @@
  *
  * L1  A commit crosses from the worker once, however many results show it.
  */
-import type { Data } from '../database/core.ts'
-import { timeoutMsDefault } from '../database/options/options.ts'
-import { RangeSet } from '../database/range-set.ts'
-import { type CoreBatch, unpackBatches } from '../database/watch/watch-batches.ts'
+
+import { timeoutMsDefault } from '../core/options.ts'
+import type { Data } from '../core/ports.ts'
+import { RangeSet } from '../core/range-set.ts'
+import { type CoreBatch, unpackBatches } from '../core/watch-batches.ts'
 import { versionOf } from '../shard/versioned.ts'
 
 const nothing = new RangeSet([])

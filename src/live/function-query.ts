@@ -4,12 +4,12 @@
  * L3  The ranges that a function reads are recorded. A commit in one of them runs it again.
  */
 import { HarmonyError } from '../base/errors.ts'
-import type { CoreSnapshot } from '../database/core.ts'
+import { timeoutMsDefault } from '../core/options.ts'
+import type { CoreSnapshot } from '../core/ports.ts'
+import { RangeSet } from '../core/range-set.ts'
 import { type Originals, originalsOf, sharedWith } from '../database/equal-results.ts'
 import type { LiveEffect, LiveQuery, LiveRead, LiveResult, RangesGroup } from '../database/live-result.ts'
 import type { LiveHost } from '../database/lives.ts'
-import { timeoutMsDefault } from '../database/options/options.ts'
-import { RangeSet } from '../database/range-set.ts'
 import { RecordedState } from './recorded-state.ts'
 
 type Outcome = { readonly value: unknown } | { readonly error: unknown }

@@ -8,7 +8,10 @@
  */
 
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
-import type { CoreSnapshot, CoreWrite } from '../database/core.ts'
+import { readOptions } from '../core/options.ts'
+import type { CoreSnapshot, CoreWrite } from '../core/ports.ts'
+import { RangeSet } from '../core/range-set.ts'
+import type { CoreBatch } from '../core/watch-batches.ts'
 import {
   isDenial,
   type LiveGroup,
@@ -20,9 +23,6 @@ import {
 } from '../database/live-result.ts'
 import type { LiveHost, LivePage } from '../database/lives.ts'
 import { formerAt } from '../database/merge/mark.ts'
-import { readOptions } from '../database/options/options.ts'
-import { RangeSet } from '../database/range-set.ts'
-import type { CoreBatch } from '../database/watch/watch-batches.ts'
 import { parseVersion } from '../shard/versioned.ts'
 import { AwaitedWrites } from './awaited-writes.ts'
 import { Feed } from './feed.ts'

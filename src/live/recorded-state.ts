@@ -1,12 +1,13 @@
 /** One state of the database, as a function reads it. Records the ranges that are read. */
+
+import type { CollectionReaders, NoNames } from '../api/collection-types.ts'
+import type { LiveState } from '../api/types.ts'
 import { type ByteRange, keySuccessor } from '../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
-import type { CollectionReaders, NoNames } from '../database/api/collection-types.ts'
-import type { LiveState } from '../database/api/types.ts'
-import type { CorePage, CoreReadOptions, CoreScan, Data } from '../database/core.ts'
-import type { PackedEntries } from '../database/entries.ts'
+import type { PackedEntries } from '../core/entries.ts'
+import { inState } from '../core/options.ts'
+import type { CorePage, CoreReadOptions, CoreScan, Data } from '../core/ports.ts'
 import type { LiveHost } from '../database/lives.ts'
-import { inState } from '../database/options/options.ts'
 import { ReadableSource } from '../database/reader.ts'
 import { coveredBy } from '../database/transaction/merged-page.ts'
 

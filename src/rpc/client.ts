@@ -8,15 +8,24 @@
  * RPC3  Module-level state holds connections until they end. A port that only a pending call can
  *       reach could be garbage-collected, and the call would hang.
  */
+
+import type { DatabaseEvent } from '../api/types.ts'
 import { assert } from '../base/assert.ts'
 import { type ErrorCode, errorFromRecord, HarmonyError } from '../base/errors.ts'
-import type { DatabaseEvent } from '../database/api/types.ts'
-import type { Core, CoreMirror, CorePage, PeekedRange, SpaceCore } from '../database/core.ts'
-import type { PackedEntries } from '../database/entries.ts'
+import type { PackedEntries } from '../core/entries.ts'
+import {
+  type Args,
+  implemented,
+  type MethodName,
+  methods,
+  peerMethods,
+  type Result,
+  spaceMethods,
+} from '../core/methods.ts'
+import { buffersOf } from '../core/pack.ts'
+import type { Core, CoreMirror, CorePage, PeekedRange, SpaceCore } from '../core/ports.ts'
 import { loadPart } from '../database/load-part.ts'
 import { Gathered } from './gathered.ts'
-import { type Args, implemented, type MethodName, methods, peerMethods, type Result, spaceMethods } from './methods.ts'
-import { buffersOf } from './pack.ts'
 import {
   acknowledgement,
   answersIn,

@@ -2,8 +2,8 @@
  * Passes a client's calls to the core, and records its snapshots, watches, locks and tabs (RPC4).
  */
 import { keyText } from '../base/key-map.ts'
-import type { Core, CoreLock, SpaceCore } from '../database/core.ts'
-import { invoke, type MethodName, type Result } from './methods.ts'
+import { invoke, type MethodName, type Result } from '../core/methods.ts'
+import type { Core, CoreLock, SpaceCore } from '../core/ports.ts'
 
 /** The call that gives back a snapshot or a watch. */
 export type Ending = readonly [space: Uint8Array | undefined, method: 'release' | 'unwatch', name: string]

@@ -6,13 +6,14 @@
  *   because structured clone loses the class and fields of errors.
  * - State is pushed in plain messages on the same port. At most one push is unacknowledged, and
  *   later changes are merged into the next one. So a busy page finds one message, not thousands.
- * - Entries (`database/entries.ts`) and writes (`pack.ts`) are packed: one transferred buffer
+ * - Entries (`core/entries.ts`) and writes (`pack.ts`) are packed: one transferred buffer
  *   instead of hundreds of small cloned ones.
  */
+
+import type { DatabaseEvent } from '../api/types.ts'
 import { type ErrorRecord, errorFromRecord, errorToRecord, isHarmonyError } from '../base/errors.ts'
-import type { DatabaseEvent } from '../database/api/types.ts'
-import type { CoreJoin, CoreMirror } from '../database/core.ts'
-import { type MethodName, methods } from './methods.ts'
+import { type MethodName, methods } from '../core/methods.ts'
+import type { CoreJoin, CoreMirror } from '../core/ports.ts'
 
 /**
  * Both ends must come from one build. If a bundler or a cache has mixed two, opening fails instead

@@ -6,13 +6,14 @@
  * Calls go to the thread with the fewest pending calls. They are declined if all threads are busy.
  * A dead thread declines its pending calls and gets no more.
  */
-import type { PeekedRange } from '../database/core.ts'
-import { EntryPacker, ownEntries, type PackedEntries } from '../database/entries.ts'
-import { entriesOf, type Page, pageOf } from '../database/local/page-read.ts'
-import type { ReadThreads } from '../database/local/read-threads.ts'
+
+import { EntryPacker, ownEntries, type PackedEntries } from '../core/entries.ts'
+import { packKeys, unpackKeys } from '../core/pack.ts'
+import type { PeekedRange } from '../core/ports.ts'
+import { entriesOf, type Page, pageOf } from '../local/page-read.ts'
+import type { ReadThreads } from '../local/read-threads.ts'
 import type { SharedPool } from '../storage/buffer-pool/pool-memory.ts'
 import { SharedTreeReader } from '../storage/threads/shared-reader.ts'
-import { packKeys, unpackKeys } from './pack.ts'
 
 export type ReadOrder =
   | { readonly id: number; readonly kind: 'getMany'; readonly keys: Uint8Array; readonly applied: number }

@@ -15,18 +15,19 @@
  * RPC13  An error says `maybeCommitted` if any holder may have committed the call.
  * RPC14  A drop names the space that it has found, so that its repetition spares a later one.
  */
+
+import type { DatabaseEvent } from '../api/types.ts'
 import { assert } from '../base/assert.ts'
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
 import { SerialWindow } from '../base/serial-window.ts'
 import { AwakeClock } from '../cluster/awake-clock.ts'
-import type { DatabaseEvent } from '../database/api/types.ts'
-import type { Core, CoreMirror, CoreScan, CoreWatch, CoreWatching } from '../database/core.ts'
-import { timeoutMsDefault } from '../database/options/options.ts'
+import { type Args, type MethodName, methods } from '../core/methods.ts'
+import { timeoutMsDefault } from '../core/options.ts'
+import type { Core, CoreMirror, CoreScan, CoreWatch, CoreWatching } from '../core/ports.ts'
 import type { Cancel } from '../platform.ts'
 import { Connection, coreOver, Feed, type OpeningOptions, type Peek, type SpaceName } from './client.ts'
 import { endingsOf } from './holdings.ts'
-import { type Args, type MethodName, methods } from './methods.ts'
 import type { KnownRoom, RpcPort } from './protocol.ts'
 import { insertInOrder, TabCall, unanswered } from './tab-call.ts'
 import { changedBy, findCommit, hasKey } from './tab-commits.ts'

@@ -7,13 +7,14 @@
  * RPC5  Before the core closes, its other clients are ended. So they never get an error that stems
  *       from the closing, and a shared tab repeats their calls at the next holder.
  */
+
+import type { DatabaseEvent } from '../api/types.ts'
 import { errorToRecord, HarmonyError } from '../base/errors.ts'
-import type { DatabaseEvent } from '../database/api/types.ts'
-import type { Core, CoreJoin, CoreMirror } from '../database/core.ts'
+import { type MethodName, methods } from '../core/methods.ts'
+import { buffersOf } from '../core/pack.ts'
+import type { Core, CoreJoin, CoreMirror } from '../core/ports.ts'
 import { Gathered } from './gathered.ts'
 import { Holdings } from './holdings.ts'
-import { type MethodName, methods } from './methods.ts'
-import { buffersOf } from './pack.ts'
 import {
   type Answer,
   acknowledgement,

@@ -2,7 +2,7 @@
  * An application's own Signaling, which cannot be cloned: it stays on the page, and the worker
  * calls it over the port. Messages that cannot be delivered are lost, which a rendezvous allows.
  */
-import type { Signaling } from '../database/api/types.ts'
+import type { Signaling } from '../api/types.ts'
 import type { RpcPort } from './protocol.ts'
 
 type Session = Awaited<ReturnType<Signaling['connect']>>

@@ -1,7 +1,7 @@
 /** A call of a shared tab. It lasts until it has an answer, through any number of holders. */
 import { HarmonyError } from '../base/errors.ts'
+import { type MethodName, methods } from '../core/methods.ts'
 import type { Connection, SpaceName } from './client.ts'
-import { type MethodName, methods } from './methods.ts'
 
 export class TabCall {
   readonly space: SpaceName

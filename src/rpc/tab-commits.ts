@@ -2,9 +2,9 @@
 
 import { HarmonyError } from '../base/errors.ts'
 import { timestamp } from '../base/ids.ts'
+import type { Args } from '../core/methods.ts'
 import { hasChanges, roughOps } from '../shard/additions/addition.ts'
 import type { Connection, SpaceName } from './client.ts'
-import type { Args } from './methods.ts'
 import type { TabCall } from './tab-call.ts'
 
 /** Whether an idempotency key or an id keeps the call from taking effect twice. */

@@ -11,8 +11,8 @@
  */
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { SerialWindow } from '../base/serial-window.ts'
-import type { CorePrepare, CoreReadOptions, CoreWrite, NamedAnswer } from '../database/core.ts'
-import { timeoutMsDefault } from '../database/options/options.ts'
+import { timeoutMsDefault } from '../core/options.ts'
+import type { CorePrepare, CoreReadOptions, CoreWrite, NamedAnswer } from '../core/ports.ts'
 import { hasFound } from '../shard/versioned.ts'
 import type { Connection, SpaceName } from './client.ts'
 import { insertInOrder, type TabCall, unanswered } from './tab-call.ts'

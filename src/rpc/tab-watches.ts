@@ -6,8 +6,8 @@
  */
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { timestamp } from '../base/ids.ts'
-import type { CoreWatch, CoreWatching } from '../database/core.ts'
-import { packBatches, unpackBatches } from '../database/watch/watch-batches.ts'
+import type { CoreWatch, CoreWatching } from '../core/ports.ts'
+import { packBatches, unpackBatches } from '../core/watch-batches.ts'
 import { parseVersion, versionOf } from '../shard/versioned.ts'
 import type { Connection, SpaceName } from './client.ts'
 

@@ -1,6 +1,6 @@
 /**
  * The rows of space 0 that list the other spaces. Their keys are below those of users, whose first
- * byte is 0x10 or more (`database/encoding/key.ts`). Their values are stored like any other.
+ * byte is 0x10 or more (`core/encoding/key.ts`). Their values are stored like any other.
  *
  *   03               u8 format (1) | varint number of the next group | varint `floor`
  *   03 | name        u8 format (1) | varint group | varint `floor` | first configuration

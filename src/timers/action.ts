@@ -8,9 +8,9 @@
  * their own monotonic clocks, so wall clocks need not agree.
  */
 
+import type { ActionContext, ActionSignal, Database } from '../api/types.ts'
 import { HarmonyError } from '../base/errors.ts'
-import type { ActionContext, ActionSignal, Database } from '../database/api/types.ts'
-import type { CoreOp, Data } from '../database/core.ts'
+import type { CoreOp, Data } from '../core/ports.ts'
 import { receiptOf } from '../database/timers/receipts.ts'
 import { changeTimer, type Stop, type TimerRow } from '../database/timers/rows.ts'
 import type { Cancel } from '../platform.ts'

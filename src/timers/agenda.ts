@@ -4,10 +4,11 @@
  */
 import { compareBytes, equalBytes, keySuccessor } from '../base/bytes.ts'
 import { partitionPoint } from '../base/search.ts'
+import { EntryReader } from '../core/entries.ts'
+import { timeoutMsDefault } from '../core/options.ts'
+import type { CoreOp, CoreReadOptions, Data } from '../core/ports.ts'
+import { unpackBatches } from '../core/watch-batches.ts'
 import { importRow } from '../database/backup/rows.ts'
-import type { CoreOp, CoreReadOptions, Data } from '../database/core.ts'
-import { EntryReader } from '../database/entries.ts'
-import { timeoutMsDefault } from '../database/options/options.ts'
 import { readDefaults } from '../database/reader.ts'
 import {
   decodeTimer,
@@ -21,7 +22,6 @@ import {
   type TimerRow,
   timerIdOf,
 } from '../database/timers/rows.ts'
-import { unpackBatches } from '../database/watch/watch-batches.ts'
 import type { Cancel } from '../platform.ts'
 
 /** Nothing begins while one of these rows exists. An import brings timers before all their data. */

@@ -7,11 +7,11 @@
  *       before the time of its row.
  */
 
+import type { Database, Transaction, Who } from '../api/types.ts'
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../base/errors.ts'
-import type { Database, Transaction, Who } from '../database/api/types.ts'
-import type { Data } from '../database/core.ts'
-import { EntryReader } from '../database/entries.ts'
-import { timeoutMsDefault } from '../database/options/options.ts'
+import { EntryReader } from '../core/entries.ts'
+import { timeoutMsDefault } from '../core/options.ts'
+import type { Data } from '../core/ports.ts'
 import { readDefaults } from '../database/reader.ts'
 import { receiptOf, timerKeys } from '../database/timers/receipts.ts'
 import { changeTimer, nextStops, rowsOf, type Stop, timerAt, timerRow } from '../database/timers/rows.ts'

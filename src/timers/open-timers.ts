@@ -1,5 +1,5 @@
 /** Adds a runner to a database that was opened with jobs or actions. Only then is this loaded. */
-import type { Database } from '../database/api/types.ts'
+import type { Database } from '../api/types.ts'
 import { addRunner } from '../database/core-database.ts'
 import { type RunnerOptions, TimerRunner } from './runner.ts'
 

@@ -6,8 +6,8 @@
  * TIME6  None of this needs a host. A runner is a client of its database, and state machines run no
  *       code of the application.
  */
-import type { Database, TimerFailure, Who } from '../database/api/types.ts'
-import type { DatabaseCore } from '../database/core.ts'
+import type { Database, TimerFailure, Who } from '../api/types.ts'
+import type { DatabaseCore } from '../core/ports.ts'
 import type { Stop } from '../database/timers/rows.ts'
 import type { Cancel } from '../platform.ts'
 import { type Aborter, type ActionHost, ActionTry, type AnyAction, claimMs } from './action.ts'

@@ -3,8 +3,8 @@
  *
  * TIME5  What throws is tried again with growing pauses. After ten tries it is kept as failed.
  */
-import type { TimerFailure } from '../database/api/timer-types.ts'
-import { shown } from '../database/options/options.ts'
+import type { TimerFailure } from '../api/timer-types.ts'
+import { shown } from '../core/options.ts'
 import type { TimerRow } from '../database/timers/rows.ts'
 
 export const triesMax = 10

@@ -4,8 +4,8 @@
  * survives the process. The times come from a clock that all processes of the machine share.
  */
 import { appendFileSync } from 'node:fs'
+import type { Database, KeySpace, Transaction } from '../../src/api/types.ts'
 import { isHarmonyError } from '../../src/base/errors.ts'
-import type { Database, KeySpace, Transaction } from '../../src/database/api/types.ts'
 
 export interface ListLoad {
   /** Unique to this life of the process. */

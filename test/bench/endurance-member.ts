@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Database } from '../../src/database/api/types.ts'
+import type { Database } from '../../src/api/types.ts'
 import { ListCallers, touchLists } from './endurance-lists.ts'
 import { Puts } from './endurance-puts.ts'
 import type { Condition, EnduranceRequests, EnduringMember, PutLoad } from './endurance-requests.ts'

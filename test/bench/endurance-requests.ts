@@ -2,7 +2,7 @@
  * Requests that only the suite `endurance` sends to its members, and their answers. Times are
  * wall-clock milliseconds, because they are compared across processes.
  */
-import type { Database } from '../../src/database/api/types.ts'
+import type { Database } from '../../src/api/types.ts'
 import type { OwnedLinks } from './clusters/owned-links.ts'
 import type { ListLoad } from './endurance-lists.ts'
 

@@ -3,9 +3,9 @@
  * them, and `test/unit/collections/query-costs.test.ts` counts their reads.
  */
 import { z } from 'zod'
+import type { Database, Document } from '../../src/api/types.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import { collection } from '../../src/collections/define.ts'
-import type { Database, Document } from '../../src/database/api/types.ts'
 
 const notes = collection({
   schema: z.object({ id: z.number(), state: z.string(), due: z.number(), text: z.string() }),

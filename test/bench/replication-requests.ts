@@ -1,5 +1,5 @@
 /** The requests that the suites with three nodes send to their processes, and the answers. */
-import type { JoinOptions } from '../../src/database/api/types.ts'
+import type { JoinOptions } from '../../src/api/types.ts'
 import type { EnduranceRequests, EnduringMember } from './endurance-requests.ts'
 import type { Measured } from './measure.ts'
 import type { LoadName, ReplicatedStore } from './replication-cases.ts'

@@ -4,7 +4,7 @@
  * ADOPT1 to ADOPT8, and `test/simulation/adoption.test.ts` tests them in virtual time.
  */
 import { type BrowserContext, expect, type Page, test } from '@playwright/test'
-import type { ClusterStatus, DatabaseEvent, Member } from '../../src/database/api/types.ts'
+import type { ClusterStatus, DatabaseEvent, Member } from '../../src/api/types.ts'
 import { call, pageUrl, serveTabs, tab } from './open-tabs.ts'
 import { callsTo } from './page-calls.ts'
 

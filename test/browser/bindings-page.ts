@@ -6,7 +6,7 @@ import { createApp, effectScope, h as element, ref } from 'vue'
 import * as react from '../../integrations/bindings/react.ts'
 import { useCluster as clusterRef, useLive as liveRef, useValue as valueRef } from '../../integrations/bindings/vue.ts'
 import { open } from '../../platform/browser/page/entry.ts'
-import type { Live } from '../../src/database/api/types.ts'
+import type { Live } from '../../src/api/types.ts'
 
 export const db = await open({ name: 'bindings', storage: 'memory', worker: false })
 

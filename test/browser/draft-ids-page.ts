@@ -1,7 +1,7 @@
 /** Runs in the page: an app whose schema draws the ids. `drafts.spec.ts` calls these functions. */
 import { z } from 'zod'
 import { collection, open } from '../../platform/browser/page/entry.ts'
-import type { Transaction } from '../../src/database/api/types.ts'
+import type { Transaction } from '../../src/api/types.ts'
 import { secret } from '../room-secret.ts'
 
 const schema = z.object({ id: z.string().default(() => crypto.randomUUID()), done: z.boolean().default(false) })

@@ -1,6 +1,6 @@
 /** Runs in the page: encrypted databases, and a search through all that the site has stored. */
 import { isHarmonyError, open } from '../../platform/browser/page/entry.ts'
-import type { OpenOptions } from '../../src/database/api/types.ts'
+import type { OpenOptions } from '../../src/api/types.ts'
 import { filesIn, valuesInDatabases } from './stored-data.ts'
 
 const keyFrom = (fill: number): Promise<CryptoKey> =>

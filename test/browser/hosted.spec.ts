@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, type Page, test } from '@playwright/test'
 import type { Host, HostOptions } from '../../platform/node/hosting/entry.ts'
-import type { Transaction } from '../../src/database/api/types.ts'
+import type { Transaction } from '../../src/api/types.ts'
 import { secret } from '../room-secret.ts'
 
 const root = new URL('../../', import.meta.url)

@@ -1,8 +1,8 @@
 /** Runs in the page: 100 live queries over 10,000 documents. */
 import { z } from 'zod'
 import { open } from '../../platform/browser/page/entry.ts'
+import type { Live } from '../../src/api/types.ts'
 import { collection } from '../../src/collections/define.ts'
-import type { Live } from '../../src/database/api/types.ts'
 
 const items = collection({
   schema: z.object({ id: z.number(), done: z.boolean(), at: z.number(), list: z.number(), text: z.string() }),

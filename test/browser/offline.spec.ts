@@ -3,7 +3,7 @@
  * candidates, as on a machine that has only loopback.
  */
 import { type BrowserContext, expect, type Page, test } from '@playwright/test'
-import type { ClusterStatus, Member } from '../../src/database/api/types.ts'
+import type { ClusterStatus, Member } from '../../src/api/types.ts'
 import { call, serveTabs, tab } from './open-tabs.ts'
 
 serveTabs()

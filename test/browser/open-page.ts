@@ -2,7 +2,7 @@
 
 import { isHarmonyError, open } from '../../platform/browser/page/entry.ts'
 import { openSharedOutbox } from '../../platform/browser/page/shared-outbox.ts'
-import type { Database, DatabaseEvent, OpenOptions, Signaling } from '../../src/database/api/types.ts'
+import type { Database, DatabaseEvent, OpenOptions, Signaling } from '../../src/api/types.ts'
 import { secret } from '../room-secret.ts'
 import { patchedWorker } from './patched-worker.ts'
 

@@ -5,7 +5,7 @@ import { createApp, h, reactive } from 'vue'
 import * as react from '../../integrations/bindings/react.ts'
 import * as vue from '../../integrations/bindings/vue.ts'
 import { openDatabase } from '../../platform/browser/page/entry.ts'
-import type { Database, HostedOptions, PresenceEntry } from '../../src/database/api/types.ts'
+import type { Database, HostedOptions, PresenceEntry } from '../../src/api/types.ts'
 
 const textOf = (tabs: readonly PresenceEntry<{ readonly name: string }>[]): string =>
   tabs

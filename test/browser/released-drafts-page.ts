@@ -1,7 +1,7 @@
 /** Runs in the page: tabs of this build and of 0.2, which share an outbox. */
 import { z } from 'zod'
 import * as current from '../../platform/browser/page/entry.ts'
-import type { Transaction } from '../../src/database/api/types.ts'
+import type { Transaction } from '../../src/api/types.ts'
 import { secret } from '../room-secret.ts'
 
 const cluster = { room: 'notes', secret }

@@ -2,7 +2,7 @@
 import * as current from '../../platform/browser/page/entry.ts'
 import { readEntries } from '../../platform/browser/tabs/list.ts'
 import { slotsWithStore } from '../../platform/browser/tabs/slots.ts'
-import type { Database, DatabaseEvent } from '../../src/database/api/types.ts'
+import type { Database, DatabaseEvent } from '../../src/api/types.ts'
 import { secret } from '../room-secret.ts'
 
 export type Build = 'released' | 'separate' | 'shared'

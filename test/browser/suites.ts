@@ -1,6 +1,6 @@
 /** Runs the conformance suites of the database in a page, through the public entry. */
 import { open } from '../../platform/browser/page/entry.ts'
-import type { Database } from '../../src/database/api/types.ts'
+import type { Database } from '../../src/api/types.ts'
 import { databaseSuite } from '../conformance/database-suite.ts'
 import type { Opening } from '../conformance/fresh-databases.ts'
 import { lockingSuite } from '../conformance/locking-suite.ts'

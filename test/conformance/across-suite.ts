@@ -11,7 +11,7 @@
  *  AC7  Locks hold in each space, and no deadlock lasts, in whatever order spaces are locked.
  */
 import { afterEach, describe, expect, test } from 'vitest'
-import type { Database, KeySpace, Transaction } from '../../src/database/api/types.ts'
+import type { Database, KeySpace, Transaction } from '../../src/api/types.ts'
 import { deadlockPolicies } from '../../src/locks/lock-kinds.ts'
 import { freshDatabases } from './fresh-databases.ts'
 import { codeOf } from './transaction-anomalies.ts'

@@ -2,8 +2,8 @@
  * What every Database refuses (rule DB8 of `database-suite.ts`): a name, the code, and the call.
  */
 import { expect } from 'vitest'
+import type { Database, Key, Op, Range } from '../../src/api/types.ts'
 import { type ErrorCode, isHarmonyError } from '../../src/base/errors.ts'
-import type { Database, Key, Op, Range } from '../../src/database/api/types.ts'
 
 /** What a program without types passes. */
 export const as = <T>(value: unknown): T => value as T

@@ -21,8 +21,8 @@
  *       change, until it stops.
  */
 import { afterEach, describe, expect, test } from 'vitest'
+import type { ClusterStatus, Key, Op, Scan } from '../../src/api/types.ts'
 import { isHarmonyError } from '../../src/base/errors.ts'
-import type { ClusterStatus, Key, Op, Scan } from '../../src/database/api/types.ts'
 import { as, failure, refusals } from './database-refusals.ts'
 import { freshDatabases, type Opening } from './fresh-databases.ts'
 import { scannedBytes } from './scanned-bytes.ts'

@@ -1,5 +1,5 @@
 /** The databases that the tests of a suite open, to be closed after each of them. */
-import type { Database } from '../../src/database/api/types.ts'
+import type { Database } from '../../src/api/types.ts'
 
 export interface Opening {
   /** Opens an empty database. `unused`: one whose counters begin at zero. */

@@ -17,7 +17,7 @@
  * LTX8  Invalid arguments are refused.
  */
 import { afterEach, describe, expect, test } from 'vitest'
-import type { Database, OpenTransaction, Transaction, TransactionOptions } from '../../src/database/api/types.ts'
+import type { Database, OpenTransaction, Transaction, TransactionOptions } from '../../src/api/types.ts'
 import { deadlockPolicies as policies } from '../../src/locks/lock-kinds.ts'
 import { freshDatabases, type Opening } from './fresh-databases.ts'
 import { codeOf, levels, numberOf } from './transaction-anomalies.ts'

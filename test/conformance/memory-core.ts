@@ -3,10 +3,13 @@
  * write, so that every state is also a snapshot. It lets the API layer and the worker boundary be
  * tested apart from storage, Raft and the mesh.
  */
+
+import type { DatabaseEvent } from '../../src/api/types.ts'
 import { compareBytes } from '../../src/base/bytes.ts'
 import { HarmonyError } from '../../src/base/errors.ts'
 import { peerId, term } from '../../src/base/ids.ts'
-import type { DatabaseEvent } from '../../src/database/api/types.ts'
+import type { PackedEntries } from '../../src/core/entries.ts'
+import { noStatus } from '../../src/core/no-status.ts'
 import type {
   Core,
   CoreAcross,
@@ -27,9 +30,7 @@ import type {
   CoreWatching,
   CoreWrite,
   SpaceState,
-} from '../../src/database/core.ts'
-import type { PackedEntries } from '../../src/database/entries.ts'
-import { noStatus } from '../../src/database/no-status.ts'
+} from '../../src/core/ports.ts'
 import { Locks } from '../../src/locks/locks.ts'
 import { type CoreEntry, numberOf, packed, versionText } from './memory-entries.ts'
 import { MemoryPrepared } from './memory-prepared.ts'

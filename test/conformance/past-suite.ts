@@ -8,7 +8,7 @@
  * PAST4  What is no version of this database, or not yet, is refused with VALIDATION.
  */
 import { afterEach, describe, expect, test } from 'vitest'
-import type { PastVersion } from '../../src/database/api/types.ts'
+import type { PastVersion } from '../../src/api/types.ts'
 import { freshDatabases, type Opening } from './fresh-databases.ts'
 import { codeOf } from './transaction-anomalies.ts'
 

@@ -3,7 +3,7 @@
  * the data at the home, which decides, and with the data in another space.
  */
 import { nodeClock } from '../../platform/node/host.ts'
-import type { Database, OpenTransaction, TransactionOptions } from '../../src/database/api/types.ts'
+import type { Database, OpenTransaction, TransactionOptions } from '../../src/api/types.ts'
 import { createDatabase } from '../../src/database/database.ts'
 import { connectCore } from '../../src/rpc/client.ts'
 import type { RpcPort } from '../../src/rpc/protocol.ts'

@@ -18,7 +18,7 @@
  * PTX9  A watch reports the commit once, and nothing before it.
  */
 import { afterEach, describe, expect, test } from 'vitest'
-import type { Database, Isolation, OpenTransaction, Prepared, WatchBatch } from '../../src/database/api/types.ts'
+import type { Database, Isolation, OpenTransaction, Prepared, WatchBatch } from '../../src/api/types.ts'
 import { freshDatabases, type Opening } from './fresh-databases.ts'
 import { codeOf, keysIn, numberOf } from './transaction-anomalies.ts'
 

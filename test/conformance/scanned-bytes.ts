@@ -4,8 +4,8 @@
  * and to keep one keeps no more than a page.
  */
 import { expect } from 'vitest'
+import type { Database, Op } from '../../src/api/types.ts'
 import { equalBytes } from '../../src/base/bytes.ts'
-import type { Database, Op } from '../../src/database/api/types.ts'
 
 export async function scannedBytes(db: Database): Promise<void> {
   const bytes = (i: number, length = 20) => new Uint8Array(length).fill(i)

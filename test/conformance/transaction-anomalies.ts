@@ -4,8 +4,8 @@
  * of ANSI SQL isolation levels" (1995), and Adya, "Weak consistency" (1999).
  */
 import { describe, expect, test } from 'vitest'
+import type { Database, Isolation, OpenTransaction, Reader, Transaction } from '../../src/api/types.ts'
 import { type ErrorCode, isHarmonyError } from '../../src/base/errors.ts'
-import type { Database, Isolation, OpenTransaction, Reader, Transaction } from '../../src/database/api/types.ts'
 
 export const levels: readonly Isolation[] = ['serializable', 'snapshot', 'read-committed']
 

@@ -18,8 +18,8 @@
  */
 import fc from 'fast-check'
 import { afterEach, describe, expect, test } from 'vitest'
+import type { OpenTransaction, Transaction } from '../../src/api/types.ts'
 import type { ErrorCode } from '../../src/base/errors.ts'
-import type { OpenTransaction, Transaction } from '../../src/database/api/types.ts'
 import { freshDatabases, type Opening } from './fresh-databases.ts'
 import { anomalies, codeOf, keysIn, levels, numberOf } from './transaction-anomalies.ts'
 

@@ -8,7 +8,7 @@
  *  WALL4  What is invalid is refused in the iteration.
  */
 import { afterEach, describe, expect, test } from 'vitest'
-import type { Database, SpaceBatch, SpaceRange, WatchAllOptions } from '../../src/database/api/types.ts'
+import type { Database, SpaceBatch, SpaceRange, WatchAllOptions } from '../../src/api/types.ts'
 import { freshDatabases, type Opening } from './fresh-databases.ts'
 import { codeOf } from './transaction-anomalies.ts'
 

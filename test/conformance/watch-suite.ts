@@ -10,7 +10,7 @@
  *  FEED5  Invalid input, signals and closing end the iteration with a typed error.
  */
 import { afterEach, describe, expect, test } from 'vitest'
-import type { WatchBatch } from '../../src/database/api/types.ts'
+import type { WatchBatch } from '../../src/api/types.ts'
 import { freshDatabases, type Opening } from './fresh-databases.ts'
 import { codeOf } from './transaction-anomalies.ts'
 

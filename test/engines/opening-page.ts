@@ -1,6 +1,6 @@
 /** Runs in the page: opens databases while the browser fails, stalls or leaves the page. */
 import { isHarmonyError, open } from '../../platform/browser/page/entry.ts'
-import type { Mutator, OpenOptions } from '../../src/database/api/types.ts'
+import type { Mutator, OpenOptions } from '../../src/api/types.ts'
 import { patchedWorker } from '../browser/patched-worker.ts'
 
 export interface Setup extends Pick<OpenOptions, 'storage' | 'cluster'> {

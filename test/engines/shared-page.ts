@@ -1,6 +1,6 @@
 /** Runs in the page: an application whose tabs share a database. */
 import { deleteDatabase, isHarmonyError, listDatabases, openDatabase } from '../../platform/browser/page/entry.ts'
-import type { DatabaseEvent, Mutator, OpenOptions } from '../../src/database/api/types.ts'
+import type { DatabaseEvent, Mutator, OpenOptions } from '../../src/api/types.ts'
 import { protocolVersion } from '../../src/rpc/protocol.ts'
 import { patchedWorker } from '../browser/patched-worker.ts'
 

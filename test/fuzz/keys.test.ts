@@ -1,11 +1,11 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
+import type { KeyPart } from '../../src/api/types.ts'
 import { compareBytes, isInRange } from '../../src/base/bytes.ts'
 import { isHarmonyError } from '../../src/base/errors.ts'
-import type { KeyPart } from '../../src/database/api/types.ts'
-import { decodeKey, encodeKey } from '../../src/database/encoding/key.ts'
-import { encodeRange } from '../../src/database/encoding/range.ts'
-import { keyBytesMax } from '../../src/database/limits.ts'
+import { decodeKey, encodeKey } from '../../src/core/encoding/key.ts'
+import { encodeRange } from '../../src/core/encoding/range.ts'
+import { keyBytesMax } from '../../src/core/limits.ts'
 
 /** Strings of arbitrary UTF-16 units: zeros, lone surrogates, pairs. */
 const anyString = fc.oneof(

@@ -3,7 +3,7 @@ import { afterEach, describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import { collection, defineRules } from '../../platform/node/entry.ts'
 import { open } from '../../platform/node/open.ts'
-import type { Database, Transaction } from '../../src/database/api/types.ts'
+import type { Database, Transaction } from '../../src/api/types.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 
 let host: TestHost

@@ -14,8 +14,8 @@ import type {
   Mutators,
   NoNames,
   OpenOptions,
-} from '../../src/database/api/types.ts'
-import type { Core } from '../../src/database/core.ts'
+} from '../../src/api/types.ts'
+import type { Core } from '../../src/core/ports.ts'
 import { createDatabase } from '../../src/database/database.ts'
 import { rememberRoom } from '../../src/database/guest-access.ts'
 import type { Rules } from '../../src/guests/rules/rules.ts'

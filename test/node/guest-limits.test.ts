@@ -1,7 +1,7 @@
 /** Limits count for each user, whatever its connections, and a refusal names its limit. */
 import { afterEach, describe, expect, it } from 'vitest'
 import { open } from '../../platform/node/entry.ts'
-import type { Database } from '../../src/database/api/types.ts'
+import type { Database } from '../../src/api/types.ts'
 import type { GuestLimits } from '../../src/guests/rules/limits.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 import { RawGuest } from './raw-guest.ts'

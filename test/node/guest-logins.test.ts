@@ -1,7 +1,7 @@
 /** Which tokens a host accepts, how users sign out, and that a block holds when clocks differ. */
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { open } from '../../platform/node/entry.ts'
-import type { Database, GuestOptions } from '../../src/database/api/types.ts'
+import type { Database, GuestOptions } from '../../src/api/types.ts'
 import { revokeGuest } from '../../src/database/guest-access.ts'
 import type { Login, Rules } from '../../src/guests/rules/rules.ts'
 import { startHost, type TestHost } from './guest-kit.ts'

@@ -2,9 +2,9 @@
 
 import { expect, it } from 'vitest'
 import { nextTurn, nodeClock, nodeRandom } from '../../platform/node/host.ts'
+import { encodeRange } from '../../src/core/encoding/range.ts'
+import { unpackBatches } from '../../src/core/watch-batches.ts'
 import { createDatabase } from '../../src/database/database.ts'
-import { encodeRange } from '../../src/database/encoding/range.ts'
-import { unpackBatches } from '../../src/database/watch/watch-batches.ts'
 import { openGuestCore, type SocketEvents } from '../../src/guests/client/guest-core.ts'
 import { GuestHost } from '../../src/guests/host/guest-host.ts'
 import { createLivePage } from '../../src/live/live-page.ts'

@@ -2,7 +2,7 @@
 import { afterEach, expect, it } from 'vitest'
 import { z } from 'zod'
 import { collection } from '../../platform/node/entry.ts'
-import type { Database, Live } from '../../src/database/api/types.ts'
+import type { Database, Live } from '../../src/api/types.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 import { until } from './network-kit.ts'
 

@@ -1,9 +1,9 @@
 /** Rights that a guest loses while its requests wait. */
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { timestamp } from '../../src/base/ids.ts'
-import type { Core } from '../../src/database/core.ts'
-import { encodeKey } from '../../src/database/encoding/key.ts'
-import { encodeValue } from '../../src/database/encoding/value-encode.ts'
+import { encodeKey } from '../../src/core/encoding/key.ts'
+import { encodeValue } from '../../src/core/encoding/value-encode.ts'
+import type { Core } from '../../src/core/ports.ts'
 import type { Rules } from '../../src/guests/rules/rules.ts'
 import type { Answer } from '../../src/guests/wire/answers.ts'
 import { encodeRequest, type GuestRequest } from '../../src/guests/wire/door.ts'

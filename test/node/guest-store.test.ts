@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { defineRules, open } from '../../platform/node/entry.ts'
-import type { EncryptionKey, Transaction } from '../../src/database/api/types.ts'
+import type { EncryptionKey, Transaction } from '../../src/api/types.ts'
 import { type TemporaryFolder, temporaryFolder } from './cli-kit.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 

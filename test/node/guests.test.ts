@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { open } from '../../platform/node/entry.ts'
-import type { Live } from '../../src/database/api/types.ts'
+import type { Live } from '../../src/api/types.ts'
 import { parseGuestAddress } from '../../src/guests/wire/guest-address.ts'
 import { encodeGuestKey } from '../../src/mesh/guest-key.ts'
 import { secret } from '../room-secret.ts'

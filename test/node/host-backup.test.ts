@@ -7,7 +7,7 @@ import { FolderBucket } from '../../platform/node/hosting/buckets/folder-bucket.
 import { openBucket, s3SettingsOf } from '../../platform/node/hosting/buckets/open-bucket.ts'
 import { S3Bucket } from '../../platform/node/hosting/buckets/s3-bucket.ts'
 import { createHost, type HostOptions } from '../../platform/node/hosting/entry.ts'
-import type { Transaction } from '../../src/database/api/types.ts'
+import type { Transaction } from '../../src/api/types.ts'
 import type { Rules } from '../../src/guests/rules/rules.ts'
 import { expectBucketRules } from './bucket-suite.ts'
 import { authenticate, post, startHosted } from './hosted-kit.ts'

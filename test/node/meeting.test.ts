@@ -2,8 +2,8 @@
 import { afterEach, expect, it } from 'vitest'
 import { generateSecret, open } from '../../platform/node/entry.ts'
 import { createNodeRendezvous } from '../../platform/node/signaling/client.ts'
+import type { Database, DatabaseEvent, JoinOptions, Signaling } from '../../src/api/types.ts'
 import type { PeerId } from '../../src/base/ids.ts'
-import type { Database, DatabaseEvent, JoinOptions, Signaling } from '../../src/database/api/types.ts'
 import { clock, random } from './network-kit.ts'
 import { closeAll, member, open as opened, server, toClose } from './signaling-kit.ts'
 

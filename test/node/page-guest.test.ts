@@ -2,7 +2,7 @@
 import { afterEach, expect, it, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { open } from '../../platform/browser/page/entry.ts'
-import type { Transaction } from '../../src/database/api/types.ts'
+import type { Transaction } from '../../src/api/types.ts'
 import { startHost } from './guest-kit.ts'
 
 afterEach(() => {

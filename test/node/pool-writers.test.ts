@@ -5,8 +5,8 @@ import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { afterEach, describe, expect, test } from 'vitest'
 import { isHarmonyError, open } from '../../platform/node/entry.ts'
+import type { Database, OpenOptions } from '../../src/api/types.ts'
 import { seededRandom } from '../../src/base/random.ts'
-import type { Database, OpenOptions } from '../../src/database/api/types.ts'
 import { checkStore } from './local-kit.ts'
 
 let databases: Database[] = []

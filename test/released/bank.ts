@@ -2,9 +2,10 @@
  * A bank whose history can be checked for strict serializability: each account has a balance, and
  * the list of the transfers that have changed it. It runs on any build, as a member or a guest.
  */
+
+import type { Database, Reader } from '../../src/api/types.ts'
 import { isHarmonyError } from '../../src/base/errors.ts'
 import { type SeededRandom, seededRandom } from '../../src/base/random.ts'
-import type { Database, Reader } from '../../src/database/api/types.ts'
 import { checkCalls } from '../../tools/checkers/check.ts'
 import { Recorder } from '../../tools/checkers/recorder.ts'
 

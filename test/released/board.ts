@@ -3,8 +3,8 @@
  * drafts of documents, and the rules of a host. Every build runs it, in Node and in browsers.
  */
 import { z } from 'zod'
+import type { Database, Transaction } from '../../src/api/types.ts'
 import { collection } from '../../src/collections/define.ts'
-import type { Database, Transaction } from '../../src/database/api/types.ts'
 import type { Rules } from '../../src/guests/rules/rules.ts'
 
 const fields = {

@@ -2,7 +2,7 @@
  * The content of the stores in this folder: `make.mjs` writes it with a released build, and the
  * tests compare it with what the current build reads. It runs in Node and in browsers.
  */
-import type { Database, Key, OpenOptions, Signaling } from '../../src/database/api/types.ts'
+import type { Database, Key, OpenOptions, Signaling } from '../../src/api/types.ts'
 import { Findings, textOf } from './findings.ts'
 
 /** Values of every kind, and some that are easily changed on the way. */

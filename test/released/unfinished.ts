@@ -3,8 +3,8 @@
  * index that is half built, and a unique index that two documents contradict.
  */
 import { z } from 'zod'
+import type { Database, DatabaseEvent } from '../../src/api/types.ts'
 import { collection } from '../../src/collections/define.ts'
-import type { Database, DatabaseEvent } from '../../src/database/api/types.ts'
 import type { Build } from './app.ts'
 import { Findings } from './findings.ts'
 

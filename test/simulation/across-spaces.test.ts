@@ -2,8 +2,8 @@
 import { expect, test } from 'vitest'
 import { insideOf } from '../../platform/simulation/cluster.ts'
 import { type SimulatedPeer, simulate } from '../../platform/simulation/entry.ts'
+import type { Database, Transaction } from '../../src/api/types.ts'
 import { isHarmonyError } from '../../src/base/errors.ts'
-import type { Database, Transaction } from '../../src/database/api/types.ts'
 
 async function three(seed: string) {
   const cluster = simulate(seed)

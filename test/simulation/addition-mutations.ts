@@ -42,7 +42,7 @@ export const additionMutations: readonly (NamedMutation & { readonly scene: stri
   },
   {
     name: 'a bound in another space refuses the repetition of a commit',
-    file: 'src/database/local/across-spaces.ts',
+    file: 'src/local/across-spaces.ts',
     edits: [['if (earlier !== undefined) return earlier', '']],
     scene: 'ADD10',
   },

@@ -1,5 +1,5 @@
 /** Rooms whose state at any moment is known. */
-import type { Database } from '../../src/database/api/types.ts'
+import type { Database } from '../../src/api/types.ts'
 
 export const latest = Number.POSITIVE_INFINITY
 

@@ -7,9 +7,9 @@
  */
 import { expect, test } from 'vitest'
 import { type SimulatedPeer, simulate } from '../../platform/simulation/entry.ts'
+import type { Isolation, Reader } from '../../src/api/types.ts'
 import { isHarmonyError } from '../../src/base/errors.ts'
 import { type SeededRandom, seededRandom } from '../../src/base/random.ts'
-import type { Isolation, Reader } from '../../src/database/api/types.ts'
 import { fewerSeeds } from './seeds.ts'
 
 const accounts = 6

@@ -3,8 +3,9 @@
  * asleep and evict each other, and hosts are killed, wiped, cut off and restarted. A run returns
  * what it has found wrong.
  */
+
+import type { Database, Transaction } from '../../src/api/types.ts'
 import { isHarmonyError } from '../../src/base/errors.ts'
-import type { Database, Transaction } from '../../src/database/api/types.ts'
 import type { HostCore } from '../../src/host/host.ts'
 import type { AwakeRoom, RoomService } from '../../src/host/ports.ts'
 import { roomTimers } from '../../src/host/room-timers.ts'

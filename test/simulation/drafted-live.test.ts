@@ -1,8 +1,8 @@
 /** D5: live results include what the drafts of this device would write. */
 import { describe, expect, it } from 'vitest'
 import { type SimulatedPeer, simulate } from '../../platform/simulation/cluster.ts'
+import type { Mutator } from '../../src/api/types.ts'
 import { seededRandom } from '../../src/base/random.ts'
-import type { Mutator } from '../../src/database/api/types.ts'
 
 const add: Mutator<number> = async (tx, by) => tx.put('sum', ((await tx.get<number>('sum')) ?? 0) + by)
 const book: Mutator<{ seat: number; by: string }> = async (tx, { seat, by }) => {

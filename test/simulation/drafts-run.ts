@@ -3,8 +3,8 @@
  * again while it sends its drafts. Each free seat must be booked once, and each refusal reported.
  */
 import { type SimulatedPeer, simulate } from '../../platform/simulation/cluster.ts'
+import type { Mutator } from '../../src/api/types.ts'
 import { seededRandom } from '../../src/base/random.ts'
-import type { Mutator } from '../../src/database/api/types.ts'
 
 const seats = 20
 /** Every fifth seat is taken before the drafts are sent. */

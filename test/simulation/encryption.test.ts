@@ -1,7 +1,7 @@
 /** Encrypted peers on simulated disks, alone and in a cluster with others. */
 import { expect, it } from 'vitest'
 import { type PeerOptions, type SimulatedPeer, simulate } from '../../platform/simulation/entry.ts'
-import type { EncryptionKey } from '../../src/database/api/types.ts'
+import type { EncryptionKey } from '../../src/api/types.ts'
 
 const word = 'Zwetschgenkuchen'
 

@@ -1,8 +1,8 @@
 /** Calls of guests whose answer is late, or never comes: what their outbox is told. */
 import { expect, test } from 'vitest'
 import { type SimulatedPeer, simulate } from '../../platform/simulation/cluster.ts'
+import type { Transaction } from '../../src/api/types.ts'
 import { isHarmonyError } from '../../src/base/errors.ts'
-import type { Transaction } from '../../src/database/api/types.ts'
 import { encodeArgument } from '../../src/drafts/arguments.ts'
 import type { GuestCore } from '../../src/guests/client/guest-core.ts'
 import { defineRules } from '../../src/guests/rules/rules.ts'

@@ -4,9 +4,9 @@
  */
 
 import { type SimulatedPeer, simulate } from '../../platform/simulation/cluster.ts'
+import type { Database } from '../../src/api/types.ts'
 import { isHarmonyError } from '../../src/base/errors.ts'
 import { seededRandom } from '../../src/base/random.ts'
-import type { Database } from '../../src/database/api/types.ts'
 import type { Rules } from '../../src/guests/rules/rules.ts'
 import { checkCalls } from '../../tools/checkers/check.ts'
 import { Recorder } from '../../tools/checkers/recorder.ts'

@@ -4,9 +4,9 @@
  * (U13), however it reads, and although its rule is slow and its connections break.
  */
 import { type SimulatedPeer, simulate } from '../../platform/simulation/cluster.ts'
+import type { Op } from '../../src/api/types.ts'
 import { isHarmonyError } from '../../src/base/errors.ts'
 import { seededRandom } from '../../src/base/random.ts'
-import type { Op } from '../../src/database/api/types.ts'
 import { defineRules } from '../../src/guests/rules/rules.ts'
 import { GuestWorld } from './guest-world.ts'
 

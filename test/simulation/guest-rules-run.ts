@@ -4,14 +4,14 @@
  * blocked guest may write, and each write takes effect once (U8, U9).
  */
 import { coreOf, type SimulatedPeer, simulate } from '../../platform/simulation/cluster.ts'
+import type { Key, KeyPart } from '../../src/api/types.ts'
 import { isHarmonyError } from '../../src/base/errors.ts'
 import { keyText } from '../../src/base/key-map.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import { decodeText } from '../../src/base/text.ts'
-import type { Key, KeyPart } from '../../src/database/api/types.ts'
-import { decodeKey } from '../../src/database/encoding/key.ts'
-import { decodeValue } from '../../src/database/encoding/value-decode.ts'
-import { type CoreBatch, unpackBatches } from '../../src/database/watch/watch-batches.ts'
+import { decodeKey } from '../../src/core/encoding/key.ts'
+import { decodeValue } from '../../src/core/encoding/value-decode.ts'
+import { type CoreBatch, unpackBatches } from '../../src/core/watch-batches.ts'
 import type { Rules } from '../../src/guests/rules/rules.ts'
 import { GuestWorld, type SimulatedGuest } from './guest-world.ts'
 

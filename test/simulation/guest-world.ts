@@ -3,9 +3,9 @@
  * behind a load balancer. Connections are streams whose messages take a moment each.
  */
 import { coreOf, type SimulatedCluster, type SimulatedPeer } from '../../platform/simulation/cluster.ts'
+import type { CollectionDefinitions, Database, NoNames } from '../../src/api/types.ts'
 import { type SeededRandom, seededRandom } from '../../src/base/random.ts'
 import { collectionLayer } from '../../src/collections/layer.ts'
-import type { CollectionDefinitions, Database, NoNames } from '../../src/database/api/types.ts'
 import { createDatabase } from '../../src/database/database.ts'
 import {
   type Device,

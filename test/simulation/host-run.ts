@@ -3,8 +3,8 @@
  * fall asleep and evict each other. A run returns what it has found wrong.
  */
 import { simulate } from '../../platform/simulation/cluster.ts'
+import type { Database, Transaction } from '../../src/api/types.ts'
 import { isHarmonyError } from '../../src/base/errors.ts'
-import type { Database, Transaction } from '../../src/database/api/types.ts'
 import type { HostCore } from '../../src/host/host.ts'
 import type { AwakeRoom, RoomRow, RoomService } from '../../src/host/ports.ts'
 import { HostMachine } from '../../tools/runs/hosts/machine.ts'

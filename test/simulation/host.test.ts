@@ -1,9 +1,9 @@
 /** One host in virtual time: rooms, their sleep, their limits, its keys, and lost directories. */
 import { describe, expect, it } from 'vitest'
 import { simulate } from '../../platform/simulation/cluster.ts'
+import type { Database, Who } from '../../src/api/types.ts'
 import { isHarmonyError } from '../../src/base/errors.ts'
 import { encodeText } from '../../src/base/text.ts'
-import type { Database, Who } from '../../src/database/api/types.ts'
 import type { RoomService, SleepNote } from '../../src/host/ports.ts'
 import { HostMachine, hostKey, type MachineOptions } from '../../tools/runs/hosts/machine.ts'
 import { bellsWith } from './host-run.ts'

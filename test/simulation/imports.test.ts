@@ -4,9 +4,9 @@
  */
 import { expect, it } from 'vitest'
 import { coreOf, type SimulatedPeer, simulate } from '../../platform/simulation/cluster.ts'
+import type { Database } from '../../src/api/types.ts'
 import { type ErrorCode, type HarmonyError, isHarmonyError } from '../../src/base/errors.ts'
 import { seededRandom } from '../../src/base/random.ts'
-import type { Database } from '../../src/database/api/types.ts'
 import { Joins } from '../../src/database/joins.ts'
 import { seedsOf } from '../seeds.ts'
 

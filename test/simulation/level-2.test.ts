@@ -1,9 +1,9 @@
 /** What an app with words, totals or Blobs meets while its room cannot have level 2, and after. */
 import { beforeAll, describe, expect, it } from 'vitest'
 import { z } from 'zod'
+import type { CollectionDefinitions, Database, DatabaseEvent } from '../../src/api/types.ts'
 import { collection } from '../../src/collections/define.ts'
 import { collectionLayer } from '../../src/collections/layer.ts'
-import type { CollectionDefinitions, Database, DatabaseEvent } from '../../src/database/api/types.ts'
 import { createDatabase } from '../../src/database/database.ts'
 import { createLivePage } from '../../src/live/live-page.ts'
 import { CellWorld } from '../../tools/runs/hosts/cell.ts'

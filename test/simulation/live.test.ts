@@ -4,8 +4,8 @@
  */
 import { describe, expect, it } from 'vitest'
 import { simulate } from '../../platform/simulation/cluster.ts'
+import type { Database, Live, LiveState } from '../../src/api/types.ts'
 import { seededRandom } from '../../src/base/random.ts'
-import type { Database, Live, LiveState } from '../../src/database/api/types.ts'
 import { seedsOf } from '../seeds.ts'
 
 const rows = 10

@@ -2,9 +2,9 @@
 
 import { expect, it } from 'vitest'
 import { coreOf, simulate } from '../../platform/simulation/cluster.ts'
+import type { Database } from '../../src/api/types.ts'
 import { seededRandom } from '../../src/base/random.ts'
-import type { Database } from '../../src/database/api/types.ts'
-import { EntryReader } from '../../src/database/entries.ts'
+import { EntryReader } from '../../src/core/entries.ts'
 import type { Device } from '../../src/guests/client/guest-core.ts'
 import { returnCall, sealedTimers } from '../../src/guests/copy/copied-rows.ts'
 import { Copy, loadOwnMerge } from '../../src/guests/copy/copy.ts'

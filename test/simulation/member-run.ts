@@ -7,10 +7,10 @@
  * in which the user was no member (USER3).
  */
 import { coreOf, simulate } from '../../platform/simulation/cluster.ts'
+import type { Database, Op } from '../../src/api/types.ts'
 import { seededRandom } from '../../src/base/random.ts'
-import type { Database, Op } from '../../src/database/api/types.ts'
-import type { Core } from '../../src/database/core.ts'
-import { unpackBatches } from '../../src/database/watch/watch-batches.ts'
+import type { Core } from '../../src/core/ports.ts'
+import { unpackBatches } from '../../src/core/watch-batches.ts'
 import type { Device } from '../../src/guests/client/guest-core.ts'
 import { Copy } from '../../src/guests/copy/copy.ts'
 import type { Rules } from '../../src/guests/rules/rules.ts'

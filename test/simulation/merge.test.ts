@@ -1,11 +1,11 @@
-/** `onConflict: 'merge'`: the ASIDE rules of `database/merge/aside.ts`. */
+/** `onConflict: 'merge'`: the ASIDE rules of `local/merge/staging.ts`. */
 
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { coreOf } from '../../platform/simulation/cluster.ts'
 import { type SimulatedCluster, simulate } from '../../platform/simulation/entry.ts'
 import type { Life } from '../../src/cluster/life/driver.ts'
-import { encodeKey } from '../../src/database/encoding/key.ts'
+import { encodeKey } from '../../src/core/encoding/key.ts'
 import { readDefaults } from '../../src/database/reader.ts'
 import { collection, type Database, type MergeConflict, type Transaction } from '../../src/index.ts'
 import { isDeep, seedsOf } from '../seeds.ts'

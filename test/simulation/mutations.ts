@@ -301,7 +301,7 @@ export const ofSpaces: readonly (NamedMutation & { readonly run: keyof typeof ru
   },
   {
     name: 'reader threads answer while a transaction across spaces is undecided',
-    file: 'src/database/local/local-space.ts',
+    file: 'src/local/local-space.ts',
     edits: [
       ['calm === undefined ? undefined : await threads.getMany', 'await threads.getMany'],
       ['entries !== undefined && calm === this.clients.calm', 'entries !== undefined'],

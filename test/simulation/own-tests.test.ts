@@ -4,8 +4,8 @@
  */
 import { expect, test } from 'vitest'
 import { type PeerOptions, type SimulatedPeer, simulate } from '../../platform/simulation/entry.ts'
+import type { Database, DatabaseEvent } from '../../src/api/types.ts'
 import { isHarmonyError } from '../../src/base/errors.ts'
-import type { Database, DatabaseEvent } from '../../src/database/api/types.ts'
 
 const buy = (db: Database, name: string) =>
   db.transaction(async tx => {

@@ -5,9 +5,9 @@
 import { expect, test } from 'vitest'
 import { insideOf } from '../../platform/simulation/cluster.ts'
 import { type SimulatedPeer, simulate } from '../../platform/simulation/entry.ts'
+import type { Database } from '../../src/api/types.ts'
 import { isHarmonyError } from '../../src/base/errors.ts'
 import { seededRandom } from '../../src/base/random.ts'
-import type { Database } from '../../src/database/api/types.ts'
 import { fewerSeeds } from './seeds.ts'
 
 const codeOf = (work: Promise<unknown>): Promise<string> =>

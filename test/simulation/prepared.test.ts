@@ -6,9 +6,9 @@
  */
 import { expect, test } from 'vitest'
 import { type SimulatedCluster, type SimulatedPeer, simulate } from '../../platform/simulation/entry.ts'
+import type { Database, DatabaseEvent, PrepareOptions, WatchBatch } from '../../src/api/types.ts'
 import { isHarmonyError } from '../../src/base/errors.ts'
 import { type SeededRandom, seededRandom } from '../../src/base/random.ts'
-import type { Database, DatabaseEvent, PrepareOptions, WatchBatch } from '../../src/database/api/types.ts'
 import { fewerSeeds } from './seeds.ts'
 
 type Three = [SimulatedPeer, SimulatedPeer, SimulatedPeer]

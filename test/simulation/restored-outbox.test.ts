@@ -1,7 +1,7 @@
 /** D15, D16: drafts on a device whose storage was restored from an older copy. */
 import { describe, expect, test } from 'vitest'
 import { coreOf, type SimulatedPeer, simulate } from '../../platform/simulation/cluster.ts'
-import type { Database, NoNames, Transaction } from '../../src/database/api/types.ts'
+import type { Database, NoNames, Transaction } from '../../src/api/types.ts'
 import { openFileOutbox } from '../../src/drafts/file-outbox.ts'
 import { openDrafts } from '../../src/drafts/open-drafts.ts'
 import type { Device, GuestCore } from '../../src/guests/client/guest-core.ts'

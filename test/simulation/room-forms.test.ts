@@ -1,7 +1,7 @@
 /** A room name and a pass phrase with accents, typed on two systems. */
 import { expect, test } from 'vitest'
 import { simulate } from '../../platform/simulation/entry.ts'
-import type { JoinOptions } from '../../src/database/api/types.ts'
+import type { JoinOptions } from '../../src/api/types.ts'
 
 const composed = { room: 'caf\u00e9', secret: 'cr\u00e8me br\u00fbl\u00e9e' }
 const decomposed = { room: composed.room.normalize('NFD'), secret: composed.secret.normalize('NFD') }

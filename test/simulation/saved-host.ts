@@ -1,8 +1,8 @@
 /** One host with a backup, in virtual time. */
 import { expect } from 'vitest'
 import { SimulatedCluster } from '../../platform/simulation/cluster.ts'
+import type { Database } from '../../src/api/types.ts'
 import { messageOf } from '../../src/base/errors.ts'
-import type { Database } from '../../src/database/api/types.ts'
 import type { BackupSettings } from '../../src/host/backup/backup-host.ts'
 import { HostCore } from '../../src/host/host.ts'
 import type { HostPlatform } from '../../src/host/ports.ts'

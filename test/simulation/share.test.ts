@@ -1,7 +1,7 @@
-/** Rooms by link: the INVITE rules of `database/local/room.ts`. */
+/** Rooms by link: the INVITE rules of `local/room.ts`. */
 import { expect, test } from 'vitest'
 import { type PeerOptions, type SimulatedPeer, simulate } from '../../platform/simulation/entry.ts'
-import { decodeLink } from '../../src/database/link.ts'
+import { decodeLink } from '../../src/core/link.ts'
 
 const via = 'wss://app.example/signal'
 

@@ -1,10 +1,10 @@
 /** Presence in simulated rooms, browsers, hosts and cells. A case for each rule and each way. */
 import { expect, vi } from 'vitest'
 import { coreOf, type SimulatedCluster, type SimulatedPeer, simulate } from '../../platform/simulation/cluster.ts'
+import type { Database } from '../../src/api/types.ts'
 import { seededRandom } from '../../src/base/random.ts'
-import type { Database } from '../../src/database/api/types.ts'
+import { encodeValue } from '../../src/core/encoding/value-encode.ts'
 import { createDatabase } from '../../src/database/database.ts'
-import { encodeValue } from '../../src/database/encoding/value-encode.ts'
 import {
   type GuestCore,
   type GuestSocket,

@@ -5,6 +5,7 @@
  */
 import { z } from 'zod'
 import { coreOf, simulate } from '../../platform/simulation/cluster.ts'
+import type { Database, Document } from '../../src/api/types.ts'
 import { equalBytes } from '../../src/base/bytes.ts'
 import { isHarmonyError } from '../../src/base/errors.ts'
 import { hexEncode } from '../../src/base/hex.ts'
@@ -12,11 +13,10 @@ import { type SeededRandom, seededRandom } from '../../src/base/random.ts'
 import { decodeCatalog, type StoredTotal } from '../../src/collections/catalog.ts'
 import { collection } from '../../src/collections/define.ts'
 import { catalogKey, rowsOf } from '../../src/collections/layout.ts'
-import type { Database, Document } from '../../src/database/api/types.ts'
-import type { CoreOp, SpaceCore } from '../../src/database/core.ts'
-import { decodeKey } from '../../src/database/encoding/key.ts'
-import { decodeValue } from '../../src/database/encoding/value-decode.ts'
-import { unpackBatches } from '../../src/database/watch/watch-batches.ts'
+import { decodeKey } from '../../src/core/encoding/key.ts'
+import { decodeValue } from '../../src/core/encoding/value-decode.ts'
+import type { CoreOp, SpaceCore } from '../../src/core/ports.ts'
+import { unpackBatches } from '../../src/core/watch-batches.ts'
 
 const schema = z.object({ id: z.number(), event: z.string(), price: z.number() })
 const events = ['a', 'b', 'c']

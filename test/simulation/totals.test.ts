@@ -4,9 +4,9 @@
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { z } from 'zod'
+import type { CollectionDefinitions } from '../../src/api/types.ts'
 import { collection } from '../../src/collections/define.ts'
 import { collectionLayer } from '../../src/collections/layer.ts'
-import type { CollectionDefinitions } from '../../src/database/api/types.ts'
 import { createDatabase } from '../../src/database/database.ts'
 import { bundle, type Mutation, removeBundles } from '../mutated-bundle.ts'
 import { isDeep, seedsOf } from '../seeds.ts'

@@ -1,7 +1,7 @@
 /** `Database.watchAll` on whole clusters: several spaces in one watch. */
 import { expect, test } from 'vitest'
 import { type SimulatedCluster, type SimulatedPeer, simulate } from '../../platform/simulation/entry.ts'
-import type { Database, SpaceBatch } from '../../src/database/api/types.ts'
+import type { Database, SpaceBatch } from '../../src/api/types.ts'
 import { seedsOf } from '../seeds.ts'
 
 const spaces = ['a', 'b', 'c'] as const

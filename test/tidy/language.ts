@@ -147,7 +147,7 @@ export function promisesBelowDatabase(tree: Tree): Violation[] {
  * `export type *` is allowed only where an entry re-exports the public types. Otherwise three
  * entries would have to list the same names.
  */
-const publicTypes = 'src/database/api/types.ts'
+const publicTypes = 'src/api/types.ts'
 const passesPublicTypesOn = /^(src\/index|platform\/node\/entry|platform\/browser\/page\/entry)\.ts$/
 
 function isPublicTypes(node: ts.ExportDeclaration, path: string): boolean {
@@ -166,9 +166,7 @@ const mayExportDefault =
  * page could use no result, and a typed database would be no `Database`.
  */
 const isUncheckedResult = ({ parent }: ts.Node, path: string): boolean =>
-  path === 'src/database/api/rule-call-types.ts' &&
-  ts.isTypeAliasDeclaration(parent) &&
-  parent.name.text === 'Unchecked'
+  path === 'src/api/rule-call-types.ts' && ts.isTypeAliasDeclaration(parent) && parent.name.text === 'Unchecked'
 
 export function bannedConstructs(tree: Tree): Violation[] {
   return inCode(

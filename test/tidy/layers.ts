@@ -7,7 +7,7 @@ import { posix } from 'node:path'
 import { isRelative, type Tree, type Violation } from './tree.ts'
 
 type Area =
-  | `src/${'base' | 'platform.ts' | 'raft' | 'commit' | 'storage' | 'mesh' | 'locks' | 'presence' | 'shard' | 'store' | 'cluster' | 'database' | 'collections' | 'live' | 'rpc' | 'drafts' | 'timers' | 'guests' | 'host' | 'index.ts'}`
+  | `src/${'base' | 'platform.ts' | 'raft' | 'commit' | 'storage' | 'mesh' | 'locks' | 'presence' | 'shard' | 'store' | 'cluster' | 'api' | 'core' | 'local' | 'database' | 'collections' | 'live' | 'rpc' | 'drafts' | 'timers' | 'guests' | 'host' | 'index.ts'}`
   | 'platform/network'
   | 'tools/checkers'
   | 'platform/memory'
@@ -37,11 +37,13 @@ const ports = ['src/base', 'src/platform.ts'] as const
 const core = [...ports, 'src/raft', 'src/storage', 'src/locks'] as const
 const peer = [...core, 'src/commit', 'src/mesh', 'src/presence', 'src/shard', 'src/store'] as const
 
+const database = ['src/api', 'src/core', 'src/local', 'src/database'] as const
+
 /** Everything below the public interface. */
 const layers = [
   ...peer,
   'src/cluster',
-  'src/database',
+  ...database,
   'src/collections',
   'src/live',
   'src/rpc',
@@ -62,19 +64,22 @@ const allowed: Readonly<Record<Area, readonly Area[]>> = {
   'src/shard': core,
   'src/store': [...core, 'src/mesh', 'src/shard'],
   'src/cluster': peer,
-  'src/database': [...peer, 'src/cluster'],
-  'src/collections': [...peer, 'src/cluster', 'src/database'],
-  'src/live': [...peer, 'src/cluster', 'src/database'],
-  'src/rpc': [...peer, 'src/cluster', 'src/database'],
-  'src/drafts': [...ports, 'src/shard', 'src/database', 'src/live'],
-  'src/timers': [...ports, 'src/database'],
+  'src/api': ['src/base', 'src/locks'],
+  'src/core': [...peer, 'src/cluster', 'src/api'],
+  'src/local': [...peer, 'src/cluster', ...database],
+  'src/database': [...peer, 'src/cluster', 'src/api', 'src/core'],
+  'src/collections': [...peer, 'src/cluster', ...database],
+  'src/live': [...peer, 'src/cluster', ...database],
+  'src/rpc': [...peer, 'src/cluster', ...database],
+  'src/drafts': [...ports, 'src/shard', ...database, 'src/live'],
+  'src/timers': [...ports, ...database],
   // Guests are clients of the database: nothing that they send reaches consensus or members.
   'src/guests': [
     ...ports,
     'src/mesh',
     'src/presence',
     'src/shard',
-    'src/database',
+    ...database,
     'src/collections',
     'src/live',
     'src/drafts',
@@ -111,10 +116,10 @@ const allowed: Readonly<Record<Area, readonly Area[]>> = {
   'platform/browser/worker': [...ports, 'platform/network', 'platform/memory', 'platform/browser/tabs'],
   'integrations/bindings': [],
   // They decode keys, and the catalog, to say what has woken a live result.
-  'integrations/devtools': [...ports, 'src/database', 'src/collections'],
+  'integrations/devtools': [...ports, ...database, 'src/collections'],
   'tools/runs': [...peer, 'src/cluster', 'platform/simulation', 'tools/checkers'],
   'tools/runs/workloads': [...ports, 'platform/simulation', 'tools/runs', 'tools/checkers'],
-  'tools/runs/hosts': [...ports, 'src/database', 'src/host', 'platform/simulation'],
+  'tools/runs/hosts': [...ports, ...database, 'src/host', 'platform/simulation'],
   // It assembles pages and hosts, as a platform does.
   'tools/runs/lifetime': [
     ...layers,
@@ -129,7 +134,7 @@ const allowed: Readonly<Record<Area, readonly Area[]>> = {
   'tools/runs/lifetime/oracle': [],
   'platform/simulation': [...ports, 'tools/checkers'],
   'integrations/level': ports,
-  'integrations/vite': ['src/database', 'src/index.ts', 'platform/node', 'platform/node/hosting'],
+  'integrations/vite': [...database, 'src/index.ts', 'platform/node', 'platform/node/hosting'],
   // They import the package by its name, as an app does.
   examples: [],
   scripts: [],
@@ -206,7 +211,7 @@ const layerEntries = [
  * The page's entries import from these folders directly, because `index.ts` would load the whole
  * core with the page.
  */
-const pageMayImport = /^src\/(database|collections|live|rpc|drafts|timers|guests)\//
+const pageMayImport = /^src\/(api|core|database|collections|live|rpc|drafts|timers|guests)\//
 const pageEntries = /^platform\/browser\/(page\/[\w-]+|tabs\/(client-link|holder|notices))\.ts$/
 
 interface Exception {
@@ -218,7 +223,7 @@ interface Exception {
 const exceptions: readonly Exception[] = [
   {
     from: 'tools/cli/stored-collections.ts',
-    to: /^src\/(collections|database)\//,
+    to: /^src\/(api|collections|core|database)\//,
     why: 'commands take the collections from the catalog; the file is loaded only for documents',
   },
   {
@@ -252,7 +257,7 @@ const exceptions: readonly Exception[] = [
  * The demo's modules are tested in Node, where `harmonydb` would be another platform's build. Types
  * and the error class therefore come from `src/`.
  */
-const demoMayImport = /^src\/(database\/api\/types|base\/errors)\.ts$/
+const demoMayImport = /^src\/(api\/types|base\/errors)\.ts$/
 
 /** The only layers that may import both consensus and the storage engine at run time. */
 const joinsRaftAndStorage = /^src\/(shard|store)\//
@@ -276,8 +281,7 @@ export function importDirection(tree: Tree, granted: readonly Exception[] = exce
       const to = areaOf(target)
       if (from === undefined || to === undefined || from === to) continue
       if (allowed[from].includes(to)) continue
-      if ((to === 'src/index.ts' || target === 'src/database/api/types.ts') && entries.some(entry => entry.test(path)))
-        continue
+      if ((to === 'src/index.ts' || target === 'src/api/types.ts') && entries.some(entry => entry.test(path))) continue
       if (layerEntries.includes(target) && opensLayers.test(path)) continue
       if (from === 'demo' && demoMayImport.test(target)) continue
       if (pageEntries.test(path) && pageMayImport.test(target)) continue

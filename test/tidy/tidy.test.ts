@@ -237,10 +237,10 @@ const rules: readonly Rule[] = [
       },
       {
         files: {
-          'src/database/api/rule-call-types.ts': 'type Unchecked = any\ntype Other = any',
+          'src/api/rule-call-types.ts': 'type Unchecked = any\ntype Other = any',
           'src/base/a.ts': 'type Unchecked = any',
         },
-        breaks: ['src/database/api/rule-call-types.ts:2', 'src/base/a.ts:1'],
+        breaks: ['src/api/rule-call-types.ts:2', 'src/base/a.ts:1'],
       },
       // An entry may re-export the public types, as types.
       {
@@ -251,11 +251,11 @@ const rules: readonly Rule[] = [
             `export type * as types from './database/api/types.ts'`,
             `export type * from './database/core.ts'`,
           ].join('\n'),
-          'platform/node/entry.ts': `export type * from '../../src/database/api/types.ts'`,
+          'platform/node/entry.ts': `export type * from '../../src/api/types.ts'`,
           'platform/browser/page/entry.ts': `export type * from '../../../src/database/api/types.ts'`,
-          'src/database/core.ts': `export type * from './api/types.ts'`,
+          'src/core/ports.ts': `export type * from './api/types.ts'`,
         },
-        breaks: ['src/index.ts:2', 'src/index.ts:3', 'src/index.ts:4', 'src/database/core.ts:1'],
+        breaks: ['src/index.ts:2', 'src/index.ts:3', 'src/index.ts:4', 'src/core/ports.ts:1'],
       },
     ],
   },

@@ -18,8 +18,8 @@ import { type Definition, definitionsOf } from '../../src/collections/definition
 import { CatalogMemory } from '../../src/collections/known-catalog.ts'
 import { layerOf } from '../../src/collections/layer.ts'
 import { catalogKey } from '../../src/collections/layout.ts'
-import { EntryReader } from '../../src/database/entries.ts'
-import { readOptions } from '../../src/database/options/options.ts'
+import { EntryReader } from '../../src/core/entries.ts'
+import { readOptions } from '../../src/core/options.ts'
 import { spaceRefOf } from '../../src/database/space-ref.ts'
 import {
   type CollectionDefinition,

@@ -1,5 +1,5 @@
 /** The members as a list (`mesh-drawing.ts` draws them). Rows are updated in place. */
-import type { ClusterStatus, Member } from '../../../src/database/api/types.ts'
+import type { ClusterStatus, Member } from '../../../src/api/types.ts'
 import { el, moveFocus, setData, setText, svg } from '../dom.ts'
 import { formatCount, formatMs, shortId } from '../format.ts'
 import { drawMesh, nameOf } from './mesh-drawing.ts'

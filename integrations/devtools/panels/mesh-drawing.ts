@@ -3,7 +3,7 @@
  * the same picture. Lines from this peer show its measured round-trip times; hairlines between the
  * others stand for links that only those peers know.
  */
-import type { Member } from '../../../src/database/api/types.ts'
+import type { Member } from '../../../src/api/types.ts'
 import { svg } from '../dom.ts'
 import { formatMs, shortId } from '../format.ts'
 

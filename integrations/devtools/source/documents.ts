@@ -1,10 +1,10 @@
 /** Reads and writes documents for the panel. Ids, queries and documents come and go as text. */
 
+import type { Collection } from '../../../src/api/collection-types.ts'
+import type { Database } from '../../../src/api/types.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import type { Definition } from '../../../src/collections/definitions.ts'
 import type { Fields } from '../../../src/collections/layout.ts'
-import type { Collection } from '../../../src/database/api/collection-types.ts'
-import type { Database } from '../../../src/database/api/types.ts'
 import { valueToText } from '../../../src/database/text/tagged-json.ts'
 import { editableOf, isPlainText, parseEdited } from '../editable.ts'
 import { formatValue } from '../format.ts'

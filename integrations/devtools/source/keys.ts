@@ -1,6 +1,7 @@
 /** Reads and writes keys for the panel. Keys and values come and go as text. */
+
+import type { Consistency, Database, KeyPart, Range } from '../../../src/api/types.ts'
 import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
-import type { Consistency, Database, KeyPart, Range } from '../../../src/database/api/types.ts'
 import { keyToText } from '../../../src/database/text/tagged-json.ts'
 import { editableOf, isPlainText, parseEdited } from '../editable.ts'
 import { editableKey, formatKey, formatValue, type Parsed, parseFilter, parseKey } from '../format.ts'

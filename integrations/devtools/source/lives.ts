@@ -1,12 +1,13 @@
 /** Counts what the live results of a page do, from the moment when the devtools are mounted. */
+
+import type { Database } from '../../../src/api/types.ts'
 import { decodeCatalog, emptyCatalog } from '../../../src/collections/catalog.ts'
 import { catalogKey, prefixBytes } from '../../../src/collections/layout.ts'
-import type { Database } from '../../../src/database/api/types.ts'
-import type { CoreOp, Data } from '../../../src/database/core.ts'
-import { decodeKey } from '../../../src/database/encoding/key.ts'
-import { EntryReader } from '../../../src/database/entries.ts'
+import { decodeKey } from '../../../src/core/encoding/key.ts'
+import { EntryReader } from '../../../src/core/entries.ts'
+import { readOptions } from '../../../src/core/options.ts'
+import type { CoreOp, Data } from '../../../src/core/ports.ts'
 import type { LiveResult, LiveTracer } from '../../../src/database/live-result.ts'
-import { readOptions } from '../../../src/database/options/options.ts'
 import { formatKey, formatValue } from '../format.ts'
 import { problemOf } from '../problem.ts'
 import { insideOf, local } from './place.ts'

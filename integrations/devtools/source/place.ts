@@ -1,6 +1,7 @@
 /** What the parts of a source share: the database, its spaces, and pages of rows. */
+
+import type { Database, KeySpace } from '../../../src/api/types.ts'
 import { HarmonyError, unwrap } from '../../../src/base/errors.ts'
-import type { Database, KeySpace } from '../../../src/database/api/types.ts'
 import { type Inside, insideKey } from '../../../src/database/inside.ts'
 import { parseKey } from '../../../src/database/text/tagged-json.ts'
 

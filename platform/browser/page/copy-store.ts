@@ -1,8 +1,8 @@
 /** Opens the store of a member's copy. `device.ts` loads this module only for members. */
 import { openDB } from 'idb'
+import type { DatabaseEvent } from '../../../src/api/types.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
-import type { DatabaseEvent } from '../../../src/database/api/types.ts'
-import type { Core } from '../../../src/database/core.ts'
+import type { Core } from '../../../src/core/ports.ts'
 import { Copy, type CopyHost, isForApp } from '../../../src/guests/copy/copy.ts'
 import { connectCore } from '../../../src/rpc/client.ts'
 import { copyNoteName } from '../tabs/names.ts'

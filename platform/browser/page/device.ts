@@ -2,7 +2,7 @@
  * Where a page keeps the copy of a member: in the ordinary store that all its tabs share. An empty
  * IndexedDB database says that there is one, so that a guest starts no worker.
  */
-import type { GuestOptions } from '../../../src/database/api/types.ts'
+import type { GuestOptions } from '../../../src/api/types.ts'
 import { loadPart } from '../../../src/database/load-part.ts'
 import type { Device } from '../../../src/guests/client/guest-core.ts'
 import { copyNoteName } from '../tabs/names.ts'

@@ -1,6 +1,6 @@
 /** Drafts in browsers. `open` loads this module only if there are mutators. */
 
-import type { EncryptionKey } from '../../../src/database/api/types.ts'
+import type { EncryptionKey } from '../../../src/api/types.ts'
 import { loadPart } from '../../../src/database/load-part.ts'
 import { type DraftsHost, openDrafts } from '../../../src/drafts/open-drafts.ts'
 import type { Outbox } from '../../../src/drafts/outbox.ts'

@@ -1,5 +1,5 @@
 /** Encrypts drafts. Loaded only if there is an `encryptionKey`. */
-import type { EncryptionKey } from '../../../src/database/api/types.ts'
+import type { EncryptionKey } from '../../../src/api/types.ts'
 import { encryptionFrom, masterOf } from '../../../src/database/encryption.ts'
 import { EncryptedOutbox } from '../../../src/drafts/encrypted-outbox.ts'
 import type { Outbox } from '../../../src/drafts/outbox.ts'

@@ -1,11 +1,11 @@
 /** `import 'harmonydb'` in a browser. Importing it has no side effects; `open` loads the rest. */
 import type { HarmonyError as ThrownError } from '../../../src/base/errors.ts'
 
+export type * from '../../../src/api/types.ts'
 export { type ErrorCode, type Issue, isHarmonyError } from '../../../src/base/errors.ts'
 export { anyOf } from '../../../src/collections/any-of.ts'
 export { collection } from '../../../src/collections/define.ts'
-export type * from '../../../src/database/api/types.ts'
-export { batchBytesMax, batchOpsMax, getManyKeysMax, keyBytesMax, valueBytesMax } from '../../../src/database/limits.ts'
+export { batchBytesMax, batchOpsMax, getManyKeysMax, keyBytesMax, valueBytesMax } from '../../../src/core/limits.ts'
 export type { GuestLimits, MemberLimits } from '../../../src/guests/rules/limits.ts'
 export type {
   Change,

@@ -2,9 +2,9 @@
  * Opens a database as a guest or a member, in a page. The core is on this thread, like the token.
  */
 
+import type { GuestOptions, HostedOptions } from '../../../src/api/types.ts'
 import { base64UrlDecode, base64UrlEncode } from '../../../src/base/base64.ts'
 import { randomBytes } from '../../../src/base/random.ts'
-import type { GuestOptions, HostedOptions } from '../../../src/database/api/types.ts'
 import {
   type GuestCore,
   type GuestSocket,

@@ -1,7 +1,8 @@
 /** Refuses hosts and options with which the build for browsers cannot work, and says what to do. */
+
+import type { OpenOptions } from '../../../src/api/types.ts'
 import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
-import type { OpenOptions } from '../../../src/database/api/types.ts'
-import { invalid } from '../../../src/database/options/options.ts'
+import { invalid } from '../../../src/core/options.ts'
 
 /** @throws VALIDATION */
 export function assertNoServer(): void {

@@ -14,7 +14,7 @@ import type {
   OpenedWith,
   OpenOptions,
   TypeOfRules,
-} from '../../../src/database/api/types.ts'
+} from '../../../src/api/types.ts'
 import { loadPart } from '../../../src/database/load-part.ts'
 import { holderLockName } from '../tabs/names.ts'
 import { inOrder } from './call-order.ts'

@@ -16,18 +16,18 @@
  * everything that it exports, the whole peer, into the page's chunk.
  */
 
-import { HarmonyError, messageOf } from '../../../src/base/errors.ts'
 import type {
   CollectionDefinitions,
   Database,
   GuestOptions,
   HostedOptions,
   OpenOptions,
-} from '../../../src/database/api/types.ts'
+} from '../../../src/api/types.ts'
+import { HarmonyError, messageOf } from '../../../src/base/errors.ts'
+import { shareDecodedBlobs } from '../../../src/core/encoding/blobs.ts'
+import type { Core, DatabaseCore } from '../../../src/core/ports.ts'
 import { outsideCore } from '../../../src/database/callbacks.ts'
-import type { Core, DatabaseCore } from '../../../src/database/core.ts'
 import { CoreDatabase, whileMerging, whileRestoring } from '../../../src/database/core-database.ts'
-import { shareDecodedBlobs } from '../../../src/database/encoding/blobs.ts'
 import { joinOnOpen, roomOfDrafts } from '../../../src/database/joins.ts'
 import type { LayersAbove } from '../../../src/database/layers-above.ts'
 import type { StartLive } from '../../../src/database/lives.ts'

@@ -1,5 +1,5 @@
 /** `defineRules` for pages, which may share a file of rules with their host. */
-import type { CollectionDefinitions, NoNames } from '../../../src/database/api/types.ts'
+import type { CollectionDefinitions, NoNames } from '../../../src/api/types.ts'
 import type { DefinedRules, TypedRules } from '../../../src/guests/rules/rules.ts'
 
 /** Types the rules of an app for its guests. The host that loads them checks them. */

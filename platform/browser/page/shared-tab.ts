@@ -3,11 +3,12 @@
  * holder's lock, its link to the holder, or its own peer. The calls that wait meanwhile are in the
  * `ReconnectingClient`.
  */
+
+import type { DatabaseEvent } from '../../../src/api/types.ts'
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import { OutdatedError } from '../../../src/base/levels.ts'
-import type { DatabaseEvent } from '../../../src/database/api/types.ts'
-import type { Core } from '../../../src/database/core.ts'
-import { encodeKey } from '../../../src/database/encoding/key.ts'
+import { encodeKey } from '../../../src/core/encoding/key.ts'
+import type { Core } from '../../../src/core/ports.ts'
 import { protocolVersion } from '../../../src/rpc/protocol.ts'
 import { ReconnectingClient } from '../../../src/rpc/reconnect.ts'
 import { linkToHolder } from '../tabs/client-link.ts'

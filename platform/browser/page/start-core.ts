@@ -6,8 +6,8 @@
  *       lives, also while it opens the database.
  */
 import { type HarmonyError, isHarmonyError, messageOf } from '../../../src/base/errors.ts'
+import { invalid } from '../../../src/core/options.ts'
 import { loadPart } from '../../../src/database/load-part.ts'
-import { invalid } from '../../../src/database/options/options.ts'
 import type { ConnectOptions, Peek } from '../../../src/rpc/client.ts'
 import type { RpcPort } from '../../../src/rpc/protocol.ts'
 import type { BrowserAbout, BrowserRequest, OnPage, OpenedBrowserCore } from '../worker/open-core.ts'

@@ -3,8 +3,9 @@
  * begins with `harmonydb/<name>/`: in IndexedDB, in local and session storage, and as a path in the
  * origin private file system. `deletion.ts` has the rules of deleting.
  */
+
+import type { DatabaseInfo, DeleteOptions, ListOptions } from '../../../src/api/types.ts'
 import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
-import type { DatabaseInfo, DeleteOptions, ListOptions } from '../../../src/database/api/types.ts'
 import { deleteOptions, listOptions } from '../../../src/database/options/open-options.ts'
 import { readMain } from '../tabs/list.ts'
 import { deletionNames, draftsLockName, holderLockName } from '../tabs/names.ts'

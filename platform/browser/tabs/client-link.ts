@@ -12,9 +12,10 @@
  *       the channel's name are derived from the key, separately. A browser lists no channels, so a
  *       script that repeats a proof that it has heard can neither listen nor call.
  */
+
+import type { EncryptionKey } from '../../../src/api/types.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { hexEncode } from '../../../src/base/hex.ts'
-import type { EncryptionKey } from '../../../src/database/api/types.ts'
 import type { RpcPort } from '../../../src/rpc/protocol.ts'
 import { deletedError } from './names.ts'
 import { type Notice, openNotices, type Refusal } from './notices.ts'

@@ -1,7 +1,7 @@
 /**
  * The holder's side of shared tabs, in the realm of its peer: serves the core to all other tabs.
  */
-import type { Core } from '../../../src/database/core.ts'
+import type { Core } from '../../../src/core/ports.ts'
 import { endClients, type OpenedCore, serveClient } from '../../../src/rpc/service.ts'
 import { SharedRoom } from '../../../src/rpc/shared-room.ts'
 import { admitTabs, type Shared } from './client-link.ts'

@@ -8,7 +8,7 @@
  */
 import http from 'node:http'
 import type { Duplex } from 'node:stream'
-import type { GuestInvitation } from '../../../src/database/api/types.ts'
+import type { GuestInvitation } from '../../../src/api/types.ts'
 import type { HostCore } from '../../../src/host/host.ts'
 import type { RoomService } from '../../../src/host/ports.ts'
 import type { HostStats } from '../../../src/host/types.ts'

@@ -10,8 +10,8 @@
  * `isBlind` says that the page had not seen the document.
  */
 import { equalBytes } from '../../base/bytes.ts'
+import { invalid, isArray, shown } from '../../core/options.ts'
 import type { DraftedArgument, DraftedWrite } from '../../database/collection-layer.ts'
-import { invalid, isArray, shown } from '../../database/options/options.ts'
 import type { Definition } from '../definitions.ts'
 import { insertOf } from '../edits.ts'
 import { assertNoRow } from '../include.ts'

@@ -7,7 +7,7 @@
  *      that only this schema declares.
  */
 import type { StandardSchemaV1 } from '@standard-schema/spec'
-import { isArray } from '../../database/options/options.ts'
+import { isArray } from '../../core/options.ts'
 import type { Definition } from '../definitions.ts'
 import type { Fields } from '../layout.ts'
 import { partnersOf } from '../list-pairs.ts'

@@ -1,7 +1,7 @@
 /** The edit that a draft of `db.draft` becomes when it runs, on this device or on a host. */
 import { HarmonyError } from '../../base/errors.ts'
+import { invalid } from '../../core/options.ts'
 import type { DraftedWrite } from '../../database/collection-layer.ts'
-import { invalid } from '../../database/options/options.ts'
 import type { DefaultsIn } from '../defaults.ts'
 import type { Definition } from '../definitions.ts'
 import { deleteOf, type Edit, insertedOf, replacedOf, updateOf } from '../edits.ts'

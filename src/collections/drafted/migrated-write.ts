@@ -6,7 +6,7 @@
  *      field only while the stored one equals that of its base, and is refused otherwise. What
  *      `migrate` draws is no edit.
  */
-import { isArray } from '../../database/options/options.ts'
+import { isArray } from '../../core/options.ts'
 import type { DefaultsIn } from '../defaults.ts'
 import type { Definition } from '../definitions.ts'
 import { updateOf } from '../edits.ts'

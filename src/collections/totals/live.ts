@@ -1,10 +1,10 @@
 /** A live total. It takes each new sum from the commit that writes it, and reads nothing. */
 import { type ByteRange, equalBytes, keySuccessor } from '../../base/bytes.ts'
 import { isHarmonyError } from '../../base/errors.ts'
-import type { CoreOp, CoreSnapshot, Data } from '../../database/core.ts'
+import { readOptions } from '../../core/options.ts'
+import type { CoreOp, CoreSnapshot, Data } from '../../core/ports.ts'
+import { RangeSet } from '../../core/range-set.ts'
 import { type LiveEffect, type LiveQuery, type LiveResult, RangesGroup } from '../../database/live-result.ts'
-import { readOptions } from '../../database/options/options.ts'
-import { RangeSet } from '../../database/range-set.ts'
 import { CoreStateReader } from '../../database/snapshot.ts'
 import type { Integer } from '../../shard/additions/addition.ts'
 import { catalogKey, rowsOf } from '../layout.ts'

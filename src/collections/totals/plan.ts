@@ -8,8 +8,8 @@
  * SUM3  Bounds apply only to a complete total. Until then, a write towards a bound waits.
  */
 import type { KeyMap } from '../../base/key-map.ts'
-import type { CoreOp } from '../../database/core.ts'
-import { encodeValue } from '../../database/encoding/value-encode.ts'
+import { encodeValue } from '../../core/encoding/value-encode.ts'
+import type { CoreOp } from '../../core/ports.ts'
 import type { Addition } from '../../shard/additions/addition.ts'
 import type { WriteCheck } from '../../shard/state-machine/command.ts'
 import { isComplete, type StoredCollection, totalIn } from '../catalog.ts'

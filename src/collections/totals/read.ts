@@ -6,9 +6,9 @@
  */
 import { equalBytes } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import type { CoreScan } from '../../database/core.ts'
-import { EntryReader, lastKey } from '../../database/entries.ts'
-import { invalid, shown } from '../../database/options/options.ts'
+import { EntryReader, lastKey } from '../../core/entries.ts'
+import { invalid, shown } from '../../core/options.ts'
+import type { CoreScan } from '../../core/ports.ts'
 import { pageEntries } from '../../database/scan.ts'
 import { decodeInteger, type Integer } from '../../shard/additions/addition.ts'
 import { collectionIn, isComplete, type StoredCollection, totalIn } from '../catalog.ts'

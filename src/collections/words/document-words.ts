@@ -1,6 +1,6 @@
 /** The words that a document has in an index, and those that a search asks for. */
 import { HarmonyError } from '../../base/errors.ts'
-import { invalid, isArray, shown } from '../../database/options/options.ts'
+import { invalid, isArray, shown } from '../../core/options.ts'
 import { loadedTextRules } from './loaded.ts'
 
 /** Different words. A write that replaces all of them must stay below 10,000 operations. */

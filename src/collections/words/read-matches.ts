@@ -1,6 +1,6 @@
 /** Reads the documents of a query whose `match` has several terms, from one state. */
 import { concatBytes, equalBytes } from '../../base/bytes.ts'
-import { EntryReader } from '../../database/entries.ts'
+import { EntryReader } from '../../core/entries.ts'
 import { type Fields, prefixOf } from '../layout.ts'
 import type { QueryPlan } from '../query.ts'
 import type { QueryRange } from '../query-ranges.ts'

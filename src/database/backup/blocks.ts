@@ -1,7 +1,8 @@
 /** Blocked guests in an import. It adds those of the file, and unblocks none. */
-import type { CoreOp, Data } from '../core.ts'
-import { decodeValue } from '../encoding/value-decode.ts'
-import { EntryReader } from '../entries.ts'
+
+import { decodeValue } from '../../core/encoding/value-decode.ts'
+import { EntryReader } from '../../core/entries.ts'
+import type { CoreOp, Data } from '../../core/ports.ts'
 import { readDefaults } from '../reader.ts'
 import { isBlock } from './rows.ts'
 

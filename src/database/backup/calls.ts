@@ -3,12 +3,12 @@
  * when it is first used.
  */
 
-import type { ExportOptions, ExportStream, ImportOptions } from '../api/types.ts'
-import type { Data, DatabaseCore } from '../core.ts'
+import type { ExportOptions, ExportStream, ImportOptions } from '../../api/types.ts'
+import { flag, invalid, oneOf, readOptions, shown, signalOf } from '../../core/options.ts'
+import type { Data, DatabaseCore } from '../../core/ports.ts'
 import { partOf } from '../load-part.ts'
 import { asMember } from '../members-only.ts'
 import { exportNames, importNames, optionsOf } from '../options/option-names.ts'
-import { flag, invalid, oneOf, readOptions, shown, signalOf } from '../options/options.ts'
 import type { ReadFallback } from '../reader.ts'
 import type { Importing } from './import.ts'
 import { streamOf } from './stream-of.ts'

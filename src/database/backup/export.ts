@@ -1,13 +1,13 @@
 /** `Database.export()`: one state as a stream, read page by page. */
 
+import type { AbortSignalLike, ExportOptions } from '../../api/types.ts'
 import type { ByteRange } from '../../base/bytes.ts'
 import { clusterId, timestamp } from '../../base/ids.ts'
 import { encodeText } from '../../base/text.ts'
+import { EntryReader, lastKey } from '../../core/entries.ts'
+import { aborted } from '../../core/options.ts'
+import type { CorePage, CoreReadOptions, CoreSnapshot, Data, DatabaseCore } from '../../core/ports.ts'
 import { parseVersion } from '../../shard/versioned.ts'
-import type { AbortSignalLike, ExportOptions } from '../api/types.ts'
-import type { CorePage, CoreReadOptions, CoreSnapshot, Data, DatabaseCore } from '../core.ts'
-import { EntryReader, lastKey } from '../entries.ts'
-import { aborted } from '../options/options.ts'
 import { PieceWriter } from './format.ts'
 import { documents, importRow, savedRanges, underImport } from './rows.ts'
 import { releaseStates, type SavedState, takeStates } from './states.ts'

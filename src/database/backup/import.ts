@@ -11,19 +11,20 @@
  * The catalog of the collections is written last, in place of that row. Until then there are no
  * collections, so no app builds an index of a part of the documents.
  */
+
+import type { AbortSignalLike, ImportProgress } from '../../api/types.ts'
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import type { ByteRange } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { type Timestamp, timestamp } from '../../base/ids.ts'
 import { keyText } from '../../base/key-map.ts'
+import { partsOf } from '../../core/encoding/key.ts'
+import { EntryReader, keysOf } from '../../core/entries.ts'
+import { transferMs } from '../../core/options.ts'
+import type { Core, CoreOp, SpaceCore } from '../../core/ports.ts'
 import { parseVersion } from '../../shard/versioned.ts'
 import { unlessAborted } from '../abort.ts'
-import type { AbortSignalLike, ImportProgress } from '../api/types.ts'
-import type { Core, CoreOp, SpaceCore } from '../core.ts'
-import { partsOf } from '../encoding/key.ts'
-import { EntryReader, keysOf } from '../entries.ts'
 import { untilShown } from '../lives.ts'
-import { transferMs } from '../options/options.ts'
 import { readDefaults, shownKey } from '../reader.ts'
 import type { RequireLevel } from '../require-level.ts'
 import { withoutOlderBlocks } from './blocks.ts'

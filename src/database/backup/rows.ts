@@ -7,7 +7,7 @@
  */
 import { type ByteRange, equalBytes, isInRange } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
-import { collectionsTag as tag } from '../encoding/range.ts'
+import { collectionsTag as tag } from '../../core/encoding/range.ts'
 import { receiptRows, scheduledRows } from '../timers/rows.ts'
 
 const keysAndCatalog: ByteRange = { from: Uint8Array.of(0x10), to: Uint8Array.of(tag, 0, 1) }

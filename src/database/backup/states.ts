@@ -1,8 +1,8 @@
 /** What an export reads: one state of each space, all of the same moment if there is a quorum. */
 
+import { keysOf } from '../../core/entries.ts'
+import type { CoreReadOptions, CoreSnapshot, Data, DatabaseCore } from '../../core/ports.ts'
 import { spaceRows } from '../../shard/space-rows.ts'
-import type { CoreReadOptions, CoreSnapshot, Data, DatabaseCore } from '../core.ts'
-import { keysOf } from '../entries.ts'
 import { asMember } from '../members-only.ts'
 
 export interface SavedState {

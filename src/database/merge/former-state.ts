@@ -5,11 +5,11 @@
 import { compareBytes, keySuccessor } from '../../base/bytes.ts'
 import { index } from '../../base/ids.ts'
 import { partitionPoint } from '../../base/search.ts'
+import type { Item } from '../../core/merge-batch.ts'
 import type { Completion } from '../../platform.ts'
 import { StoredValues } from '../../shard/versioned.ts'
 import type { EngineSnapshot, Row, View } from '../../storage/engine.ts'
 import { formerAt } from './mark.ts'
-import type { Item } from './piece.ts'
 
 export interface FormerPage {
   /** Its offset in the file. */

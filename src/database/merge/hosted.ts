@@ -1,7 +1,7 @@
 /** A merge of a member with a login. Its core keeps the data, and sends them to its host. */
-import type { Database, DatabaseEvent } from '../api/types.ts'
+import type { Database, DatabaseEvent } from '../../api/types.ts'
+import type { DatabaseCore, Merging } from '../../core/ports.ts'
 import type { DeclaredCollection } from '../collection-layer.ts'
-import type { DatabaseCore, Merging } from '../core.ts'
 
 export interface MergeWork {
   readonly db: Database

@@ -7,8 +7,8 @@
 
 import { hexDecode } from '../../base/hex.ts'
 import { timestamp } from '../../base/ids.ts'
-import { encodeValue } from '../encoding/value-encode.ts'
-import { EntryReader, type PackedEntries } from '../entries.ts'
+import { encodeValue } from '../../core/encoding/value-encode.ts'
+import { EntryReader, type PackedEntries } from '../../core/entries.ts'
 import { nextRow } from '../reader.ts'
 
 export interface Mark {

@@ -2,15 +2,16 @@
  * Merges as the application sees them. Every open handle of a database goes on with an unfinished
  * one, so that neither a crash nor a closed tab stops it. The marks keep handles from doubling it.
  */
+
+import type { Database, MergeConflict, Merged } from '../../api/types.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { isLevelRefusal } from '../../base/levels.ts'
+import { readOptions } from '../../core/options.ts'
+import type { Core, CoreMirror } from '../../core/ports.ts'
 import type { Cancel } from '../../platform.ts'
-import type { Database, MergeConflict, Merged } from '../api/types.ts'
-import type { Core, CoreMirror } from '../core.ts'
 import type { LayersAbove } from '../layers-above.ts'
 import { untilShown } from '../lives.ts'
 import { partOf } from '../load-part.ts'
-import { readOptions } from '../options/options.ts'
 import { type HostedMerging, isHosted } from './hosted.ts'
 
 export const loadMerge = partOf(() => import('../../collections/merge.ts'), 'addPiece')

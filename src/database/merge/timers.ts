@@ -7,15 +7,15 @@
 import { isInRange } from '../../base/bytes.ts'
 import { unwrap } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
-import { decodeValue } from '../encoding/value-decode.ts'
-import { encodeValue } from '../encoding/value-encode.ts'
-import { EntryReader } from '../entries.ts'
+import { decodeValue } from '../../core/encoding/value-decode.ts'
+import { encodeValue } from '../../core/encoding/value-encode.ts'
+import { EntryReader } from '../../core/entries.ts'
+import type { Item } from '../../core/merge-batch.ts'
 import { nextRow, readDefaults } from '../reader.ts'
 import { digestOf, type Receipt, receiptRow } from '../timers/receipts.ts'
 import { decodeTimer, receiptRows, type TimerRow, timerRow } from '../timers/rows.ts'
 import type { TransactionPart } from '../transaction/space-part.ts'
 import { markRow } from './mark.ts'
-import type { Item } from './piece.ts'
 
 type Part = Pick<TransactionPart, 'entriesOf' | 'change'>
 type Row = Pick<Item, 'key' | 'value' | 'written'>

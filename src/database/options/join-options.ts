@@ -1,6 +1,5 @@
 /** Validates the options of a join, and copies what a worker can receive. */
 
-import { anyLevel } from '../../base/levels.ts'
 import type {
   IceConfiguration,
   JoinOptions,
@@ -8,11 +7,12 @@ import type {
   NostrRelays,
   ShareOptions,
   Signaling,
-} from '../api/types.ts'
-import type { CoreJoin, CoreShare } from '../core.ts'
-import { decodeLink, encodeLink } from '../link.ts'
+} from '../../api/types.ts'
+import { anyLevel } from '../../base/levels.ts'
+import { decodeLink, encodeLink } from '../../core/link.ts'
+import { flag, invalid, oneOf, record, shown } from '../../core/options.ts'
+import type { CoreJoin, CoreShare } from '../../core/ports.ts'
 import { joinNames, linkNames, optionsOf, shareNames } from './option-names.ts'
-import { flag, invalid, oneOf, record, shown } from './options.ts'
 
 const roomLengthMax = 128
 const secretLengthMin = 8

@@ -12,10 +12,10 @@ import type {
   ListOptions,
   Mutators,
   OpenOptions,
-} from '../api/types.ts'
+} from '../../api/types.ts'
+import { flag, invalid, oneOf, record, shown } from '../../core/options.ts'
 import { coreJoin, levelMaxOf } from './join-options.ts'
 import { guestNames, hostedNames, openNames, optionsOf } from './option-names.ts'
-import { flag, invalid, oneOf, record, shown } from './options.ts'
 
 /**
  * Names become parts of directory and database names: 1 to 64 characters that every file system

@@ -2,7 +2,7 @@
  * Refuses options with unknown names, because a misspelt option would be ignored silently. The
  * compiler checks that each list has all names of its type.
  */
-import { HarmonyError } from '../../base/errors.ts'
+
 import type {
   AddOptions,
   Bounds,
@@ -24,8 +24,9 @@ import type {
   WatchAllOptions,
   WatchOptions,
   WriteOptions,
-} from '../api/types.ts'
-import { invalid, record } from './options.ts'
+} from '../../api/types.ts'
+import { HarmonyError } from '../../base/errors.ts'
+import { invalid, record } from '../../core/options.ts'
 
 type Names<T> = { readonly [Name in keyof Required<T>]: 1 }
 

@@ -3,11 +3,17 @@
  * with the first call, so a page that has none loads and sends nothing.
  */
 
+import type { Live } from '../../api/live-types.ts'
+import type { Presence, PresenceEntry } from '../../api/presence-types.ts'
 import { Budget } from '../../base/budget.ts'
 import { equalBytes } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
 import { encodeText } from '../../base/text.ts'
+import { hasBlob } from '../../core/encoding/blobs.ts'
+import { encodeValue } from '../../core/encoding/value-encode.ts'
+import { invalid, shown } from '../../core/options.ts'
+import type { DatabaseCore } from '../../core/ports.ts'
 import type { Random } from '../../platform.ts'
 import {
   messagesBurst,
@@ -16,14 +22,8 @@ import {
   presenceBytesMax,
   requestBytes,
 } from '../../presence/limits.ts'
-import type { Live } from '../api/live-types.ts'
-import type { Presence, PresenceEntry } from '../api/presence-types.ts'
-import type { DatabaseCore } from '../core.ts'
-import { hasBlob } from '../encoding/blobs.ts'
-import { encodeValue } from '../encoding/value-encode.ts'
 import { LiveResult, tellListeners } from '../live-result.ts'
 import { partOf } from '../load-part.ts'
-import { invalid, shown } from '../options/options.ts'
 import type { MessageListener, PresenceTab, TabOwner } from './tab.ts'
 
 export const loadPresence = partOf(() => import('./tab.ts'), 'PresenceTab')

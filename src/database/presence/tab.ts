@@ -5,9 +5,14 @@
  * PRESENCE8  Whole news mean that the hub may not know this tab, so the tab says its state again.
  *       That brings it back after every kind of interruption.
  */
+
+import type { PresenceEntry } from '../../api/presence-types.ts'
 import { equalBytes } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { encodeText } from '../../base/text.ts'
+import { decodeValue } from '../../core/encoding/value-decode.ts'
+import { encodeValue } from '../../core/encoding/value-encode.ts'
+import type { DatabaseCore } from '../../core/ports.ts'
 import type { Cancel } from '../../platform.ts'
 import { graceMs, presenceBytesMax, requestBytes, sayEveryMs, silentTicks, tickMs } from '../../presence/limits.ts'
 import { Roster } from '../../presence/roster.ts'
@@ -22,10 +27,6 @@ import {
   type Say,
   type TabRequest,
 } from '../../presence/wire.ts'
-import type { PresenceEntry } from '../api/presence-types.ts'
-import type { DatabaseCore } from '../core.ts'
-import { decodeValue } from '../encoding/value-decode.ts'
-import { encodeValue } from '../encoding/value-encode.ts'
 import { isDenial, type LiveResult, tellListeners } from '../live-result.ts'
 
 type Shown = PresenceEntry<unknown>

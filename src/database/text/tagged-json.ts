@@ -19,11 +19,11 @@
  * nothing is evaluated, and `__proto__` is an ordinary name.
  */
 
+import type { Key, KeyPart } from '../../api/types.ts'
 import { base64Decode, base64Encode } from '../../base/base64.ts'
+import { type BlobHead, contentOfBlob, headOfBlob, isBlob, newBlob } from '../../core/encoding/blobs.ts'
+import { isIndex } from '../../core/encoding/value-format.ts'
 import type { Result } from '../../platform.ts'
-import type { Key, KeyPart } from '../api/types.ts'
-import { type BlobHead, contentOfBlob, headOfBlob, isBlob, newBlob } from '../encoding/blobs.ts'
-import { isIndex } from '../encoding/value-format.ts'
 import { parseJson } from './exact-json.ts'
 import { type Invalid, invalidKey, invalidValue } from './invalid.ts'
 

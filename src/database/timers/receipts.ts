@@ -10,8 +10,8 @@ import { sha256 } from '@noble/hashes/sha2.js'
 import { concatBytes } from '../../base/bytes.ts'
 import { hexEncode } from '../../base/hex.ts'
 import { encodeText } from '../../base/text.ts'
-import type { CoreOp } from '../core.ts'
-import { encodeValue } from '../encoding/value-encode.ts'
+import { encodeValue } from '../../core/encoding/value-encode.ts'
+import type { CoreOp } from '../../core/ports.ts'
 import { receiptRows } from './rows.ts'
 
 export interface Receipt {

@@ -8,11 +8,11 @@
 import { type ByteRange, concatBytes, startsWith } from '../../base/bytes.ts'
 import { isHarmonyError } from '../../base/errors.ts'
 import { decodeText, encodeText } from '../../base/text.ts'
-import type { CoreOp, CoreReadOptions, CoreScan, Data } from '../core.ts'
-import { decodeValue } from '../encoding/value-decode.ts'
-import { encodeValue } from '../encoding/value-encode.ts'
-import { EntryReader, lastKey } from '../entries.ts'
-import { timeoutMsDefault } from '../options/options.ts'
+import { decodeValue } from '../../core/encoding/value-decode.ts'
+import { encodeValue } from '../../core/encoding/value-encode.ts'
+import { EntryReader, lastKey } from '../../core/entries.ts'
+import { timeoutMsDefault } from '../../core/options.ts'
+import type { CoreOp, CoreReadOptions, CoreScan, Data } from '../../core/ports.ts'
 import { readDefaults } from '../reader.ts'
 
 export interface TimerRow {

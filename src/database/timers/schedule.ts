@@ -5,15 +5,15 @@
  *       replaces it.
  */
 
+import type { ScheduleOptions } from '../../api/timer-types.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
+import { encodeWithGaps } from '../../core/encoding/value-encode.ts'
+import { invalid, shown } from '../../core/options.ts'
+import type { CoreOp, Data } from '../../core/ports.ts'
 import type { Random } from '../../platform.ts'
-import type { ScheduleOptions } from '../api/timer-types.ts'
-import type { CoreOp, Data } from '../core.ts'
-import { encodeWithGaps } from '../encoding/value-encode.ts'
 import { asMember } from '../members-only.ts'
 import { optionsOf } from '../options/option-names.ts'
-import { invalid, shown } from '../options/options.ts'
 import type { TransactionDefaults } from '../transaction/defaults.ts'
 import { type TimerRow, timerRow } from './rows.ts'
 

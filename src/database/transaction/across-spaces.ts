@@ -11,15 +11,15 @@
  * cannot be taken. At `read-committed` nothing is.
  */
 
+import type { AbortSignalLike, Committed, Isolation } from '../../api/types.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { timestamp } from '../../base/ids.ts'
 import { keyOfText, keyText } from '../../base/key-map.ts'
+import type { CorePart, CorePrepare, CoreWrite, Data } from '../../core/ports.ts'
 import { hasChanges } from '../../shard/additions/addition.ts'
 import { versionOf } from '../../shard/versioned.ts'
 import { unlessAborted } from '../abort.ts'
-import type { AbortSignalLike, Committed, Isolation } from '../api/types.ts'
 import { inOrder, writeInOrder } from '../blob-writes.ts'
-import type { CorePart, CorePrepare, CoreWrite, Data } from '../core.ts'
 import { asMember } from '../members-only.ts'
 import type { SpaceRef } from '../space-ref.ts'
 import type { SpaceSnapshot } from './attempt.ts'

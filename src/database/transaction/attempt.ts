@@ -2,10 +2,11 @@
  * What an attempt of a transaction is created with: options of the caller, its number and deadline,
  * and what it shares with others.
  */
+
+import type { AbortSignalLike, Isolation } from '../../api/types.ts'
 import type { HarmonyError } from '../../base/errors.ts'
+import type { CoreSnapshot, Data } from '../../core/ports.ts'
 import type { DeadlockPolicy } from '../../locks/lock-kinds.ts'
-import type { AbortSignalLike, Isolation } from '../api/types.ts'
-import type { CoreSnapshot, Data } from '../core.ts'
 import type { SpaceRef } from '../space-ref.ts'
 import type { Deadlines } from './deadlines.ts'
 

@@ -1,5 +1,5 @@
 /** The caller that a transaction runs for. Most are a member's own, and store nothing for it. */
-import type { Transaction, Who } from '../api/types.ts'
+import type { Transaction, Who } from '../../api/types.ts'
 
 const member: Who = Object.freeze({ id: 'member', claims: Object.freeze({}) })
 const callers = new WeakMap<object, Who>()

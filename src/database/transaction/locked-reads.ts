@@ -3,11 +3,12 @@
  * transaction continues with the newest state, provided that everything it has read is unchanged
  * there.
  */
+
+import type { Isolation } from '../../api/types.ts'
+import type { PackedEntries } from '../../core/entries.ts'
+import type { CoreOp, CorePage, CoreReadOptions, CoreScan } from '../../core/ports.ts'
 import type { LockMode } from '../../locks/lock-kinds.ts'
 import { keySpan, rangeSpan, type Span } from '../../locks/spans.ts'
-import type { Isolation } from '../api/types.ts'
-import type { CoreOp, CorePage, CoreReadOptions, CoreScan } from '../core.ts'
-import type { PackedEntries } from '../entries.ts'
 import type { SpaceLocks } from './own-locks.ts'
 import type { WritesThen } from './own-writes.ts'
 import type { TransactionReads } from './transaction-reads.ts'

@@ -3,10 +3,10 @@
  * so only a transaction that looks at a sum can conflict over it.
  */
 import { KeyMap } from '../../base/key-map.ts'
+import { type EntryPacker, EntryReader, type PackedEntries } from '../../core/entries.ts'
+import type { CoreOp } from '../../core/ports.ts'
 import type { Integer, KeyAdditions } from '../../shard/additions/addition.ts'
 import { numberAt, opAfter } from '../additions.ts'
-import type { CoreOp } from '../core.ts'
-import { type EntryPacker, EntryReader, type PackedEntries } from '../entries.ts'
 import { mergedEntries } from './merged-page.ts'
 
 /** Bounds refuse the commit, and not a read. @throws INVALID_VALUE */

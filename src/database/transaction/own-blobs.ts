@@ -1,8 +1,8 @@
 /** Reads of a transaction that meet its own writes, whose Blobs may not have been read yet. */
 import { equalBytes } from '../../base/bytes.ts'
-import type { CoreOp, CorePage } from '../core.ts'
-import { filled, gapsIn } from '../encoding/blobs.ts'
-import { EntryReader, type PackedEntries } from '../entries.ts'
+import { filled, gapsIn } from '../../core/encoding/blobs.ts'
+import { EntryReader, type PackedEntries } from '../../core/entries.ts'
+import type { CoreOp, CorePage } from '../../core/ports.ts'
 
 /**
  * The read has copied these writes as they were at its call. This fills the gaps in the copies.

@@ -5,9 +5,9 @@
  * the first one, which then prevents deadlocks that no single table can see (LOCK6).
  */
 
+import type { Data, SpaceCore } from '../../core/ports.ts'
 import type { DeadlockPolicy, LockMode } from '../../locks/lock-kinds.ts'
 import { covers, isEmpty, isOneKey, type Span } from '../../locks/spans.ts'
-import type { Data, SpaceCore } from '../core.ts'
 import { asMember } from '../members-only.ts'
 import type { ReadingTransaction } from './transaction-reads.ts'
 

@@ -2,11 +2,11 @@
 
 import { compareBytes } from '../../base/bytes.ts'
 import { KeyMap } from '../../base/key-map.ts'
+import { hasBlob } from '../../core/encoding/blobs.ts'
+import { batchBytesMax, batchOpsMax } from '../../core/limits.ts'
+import type { CoreOp } from '../../core/ports.ts'
 import { type Addition, append, type KeyAdditions, numberAfter } from '../../shard/additions/addition.ts'
 import { AdditionError, opAfter } from '../additions.ts'
-import type { CoreOp } from '../core.ts'
-import { hasBlob } from '../encoding/blobs.ts'
-import { batchBytesMax, batchOpsMax } from '../limits.ts'
 import { tooMany } from '../reader.ts'
 
 export interface OwnChange {

@@ -5,10 +5,10 @@
 import { HarmonyError } from '../../base/errors.ts'
 import type { Timestamp } from '../../base/ids.ts'
 import { KeyMap } from '../../base/key-map.ts'
+import { EntryReader, lastKey } from '../../core/entries.ts'
+import { batchOpsMax } from '../../core/limits.ts'
+import type { CoreReadOptions, CoreScan, CoreSnapshot, Data } from '../../core/ports.ts'
 import type { RangeCheck, WriteCheck } from '../../shard/state-machine/command.ts'
-import type { CoreReadOptions, CoreScan, CoreSnapshot, Data } from '../core.ts'
-import { EntryReader, lastKey } from '../entries.ts'
-import { batchOpsMax } from '../limits.ts'
 
 const keysAtOnce = 1000
 

@@ -21,13 +21,7 @@
  * This file has the life cycle, and `transaction-reads.ts` the reads.
  */
 
-import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
-import { timestamp } from '../../base/ids.ts'
-import { keyText } from '../../base/key-map.ts'
-import { sharedError } from '../../base/shared-error.ts'
-import type { LockMode } from '../../locks/lock-kinds.ts'
-import { versionOf } from '../../shard/versioned.ts'
-import { unlessAborted } from '../abort.ts'
+import type { LockOption } from '../../api/lock-option.ts'
 import type {
   Committed,
   KeySpace,
@@ -36,12 +30,18 @@ import type {
   PrepareOptions,
   ReadOptions,
   Transaction,
-} from '../api/types.ts'
-import { retryableConflict } from '../conflicts.ts'
-import type { CorePart, CoreWrite, CoreWritten, Data } from '../core.ts'
+} from '../../api/types.ts'
+import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
+import { timestamp } from '../../base/ids.ts'
+import { keyText } from '../../base/key-map.ts'
+import { sharedError } from '../../base/shared-error.ts'
+import { retryableConflict } from '../../core/conflicts.ts'
+import { aborted, flag, invalid, transferMs } from '../../core/options.ts'
+import type { CorePart, CoreWrite, CoreWritten, Data } from '../../core/ports.ts'
+import type { LockMode } from '../../locks/lock-kinds.ts'
+import { versionOf } from '../../shard/versioned.ts'
+import { unlessAborted } from '../abort.ts'
 import { writeVisibly } from '../lives.ts'
-import type { LockOption } from '../options/lock-option.ts'
-import { aborted, flag, invalid, transferMs } from '../options/options.ts'
 import { prepareOptions } from '../prepared.ts'
 import { readDefaults } from '../reader.ts'
 import { type SpaceRef, spaceRefOf } from '../space-ref.ts'

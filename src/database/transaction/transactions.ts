@@ -3,14 +3,14 @@
  * commits.
  */
 
+import type { Isolation, Transaction, TransactionOptions } from '../../api/types.ts'
 import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
+import { retryableConflict } from '../../core/conflicts.ts'
+import { flag, idempotencyKeyOf, invalid, oneOf, shown, signalOf, timeoutOf } from '../../core/options.ts'
+import type { Data } from '../../core/ports.ts'
 import { deadlockPolicies } from '../../locks/lock-kinds.ts'
 import { unlessAborted } from '../abort.ts'
-import type { Isolation, Transaction, TransactionOptions } from '../api/types.ts'
-import { retryableConflict } from '../conflicts.ts'
-import type { Data } from '../core.ts'
 import { optionsOf, transactionNames } from '../options/option-names.ts'
-import { flag, idempotencyKeyOf, invalid, oneOf, shown, signalOf, timeoutOf } from '../options/options.ts'
 import type { SpaceRef } from '../space-ref.ts'
 import { assertOneMoment, momentOf, readIn } from './across-spaces.ts'
 import type { AttemptHost, AttemptOptions, SpaceSnapshot } from './attempt.ts'

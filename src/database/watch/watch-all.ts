@@ -1,12 +1,13 @@
 /** `Database.watchAll`: the commits that change ranges in several spaces, as one iteration. */
+
+import type { KeySpace, SpaceBatch, SpaceRange, WatchAllOptions } from '../../api/types.ts'
 import type { ByteRange } from '../../base/bytes.ts'
 import { timestamp } from '../../base/ids.ts'
 import { keyOfText } from '../../base/key-map.ts'
+import { encodeRange } from '../../core/encoding/range.ts'
+import { flag, invalid, isArray, record, signalOf, timeoutMsDefault } from '../../core/options.ts'
 import { versionOf } from '../../shard/versioned.ts'
-import type { KeySpace, SpaceBatch, SpaceRange, WatchAllOptions } from '../api/types.ts'
-import { encodeRange } from '../encoding/range.ts'
 import { optionsOf, watchAllNames } from '../options/option-names.ts'
-import { flag, invalid, isArray, record, signalOf, timeoutMsDefault } from '../options/options.ts'
 import { tooMany } from '../reader.ts'
 import { spaceRefOf } from '../space-ref.ts'
 import { assertVersion, decoded, type Started, watchKeysMax } from './watch.ts'

@@ -2,20 +2,20 @@
  * `Database.watch`: the commits that change a range or a list of keys, one batch each, in order.
  */
 
+import type { AbortSignalLike, Key, Range, WatchBatch, WatchOptions } from '../../api/types.ts'
 import { type ByteRange, keySuccessor } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { timestamp } from '../../base/ids.ts'
+import { encodeKey, partsOf } from '../../core/encoding/key.ts'
+import { encodeRange } from '../../core/encoding/range.ts'
+import { decodeValue } from '../../core/encoding/value-decode.ts'
+import { aborted, invalid, isArray, shown, signalOf, timeoutMsDefault } from '../../core/options.ts'
+import type { CoreWatch, CoreWatching, Data } from '../../core/ports.ts'
+import { type CoreBatch, unpackBatches } from '../../core/watch-batches.ts'
 import { versionOf } from '../../shard/versioned.ts'
 import { unlessAborted } from '../abort.ts'
-import type { AbortSignalLike, Key, Range, WatchBatch, WatchOptions } from '../api/types.ts'
-import type { CoreWatch, CoreWatching, Data } from '../core.ts'
-import { encodeKey, partsOf } from '../encoding/key.ts'
-import { encodeRange } from '../encoding/range.ts'
-import { decodeValue } from '../encoding/value-decode.ts'
 import { optionsOf, watchNames } from '../options/option-names.ts'
-import { aborted, invalid, isArray, shown, signalOf, timeoutMsDefault } from '../options/options.ts'
 import { tooMany } from '../reader.ts'
-import { type CoreBatch, unpackBatches } from './watch-batches.ts'
 
 /** The most keys that one watch accepts. */
 export const watchKeysMax = 1000

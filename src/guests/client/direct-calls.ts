@@ -1,11 +1,11 @@
 /** `db.call`: the host runs a function of its rules now, or never. */
 
+import type { DirectCallOptions, UntypedCalls } from '../../api/types.ts'
+import { aborted, idempotencyKeyOf, invalid, signalOf, timeoutOf } from '../../core/options.ts'
+import type { Data } from '../../core/ports.ts'
 import { unlessAborted } from '../../database/abort.ts'
-import type { DirectCallOptions, UntypedCalls } from '../../database/api/types.ts'
 import { inOrder } from '../../database/blob-writes.ts'
-import type { Data } from '../../database/core.ts'
 import { optionsOf } from '../../database/options/option-names.ts'
-import { aborted, idempotencyKeyOf, invalid, signalOf, timeoutOf } from '../../database/options/options.ts'
 import { decodeArgument, encodeArgument } from '../../drafts/arguments.ts'
 import { byName } from '../../drafts/by-name.ts'
 import { callNameLengthMax, type InvokeRequest } from '../wire/door.ts'

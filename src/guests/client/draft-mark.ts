@@ -2,8 +2,8 @@
  * Drafts that run for the screen look whether they have taken effect. For members, that is a row of
  * the database (`drafts/executed-mark.ts`). A guest asks its host instead, and makes up the row.
  */
-import { encodeValue } from '../../database/encoding/value-encode.ts'
-import { EntryPacker, type PackedEntries } from '../../database/entries.ts'
+import { encodeValue } from '../../core/encoding/value-encode.ts'
+import { EntryPacker, type PackedEntries } from '../../core/entries.ts'
 
 /** @param serial Of the last draft that took effect; 0 if none did. */
 export function markEntry(key: Uint8Array, serial: number): PackedEntries {

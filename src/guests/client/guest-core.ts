@@ -2,8 +2,9 @@
  * The core of a guest or a member. It joins the parts of the client; `machine.ts` has its states.
  * Calls that only peers have fail with FORBIDDEN, and nothing is sent.
  */
+
+import type { DatabaseEvent, HostedOptions, Who } from '../../api/types.ts'
 import type { HarmonyError } from '../../base/errors.ts'
-import type { DatabaseEvent, HostedOptions, Who } from '../../database/api/types.ts'
 import type {
   CallingCore,
   CoreConflicts,
@@ -12,7 +13,7 @@ import type {
   CoreWrite,
   CoreWritten,
   DatabaseCore,
-} from '../../database/core.ts'
+} from '../../core/ports.ts'
 import { forbiddenToGuests } from '../../database/members-only.ts'
 import type { HostedMerging, MergeWork } from '../../database/merge/hosted.ts'
 import { makeIdentity } from '../../mesh/identity.ts'

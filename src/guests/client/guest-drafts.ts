@@ -12,9 +12,10 @@
  * execute again what the former one has sent, perhaps from a tab that is still open. So that is
  * refused.
  */
+
+import type { DatabaseEvent } from '../../api/types.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
-import type { DatabaseEvent } from '../../database/api/types.ts'
 import { decodeArgument, encodeArgument } from '../../drafts/arguments.ts'
 import { baseOnRequest, parseBuiltIn } from '../../drafts/built-in.ts'
 import { FormerDrafts } from '../../drafts/former-drafts.ts'

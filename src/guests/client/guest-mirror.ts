@@ -1,5 +1,5 @@
-import type { CoreMirror } from '../../database/core.ts'
-import { noStatus } from '../../database/no-status.ts'
+import { noStatus } from '../../core/no-status.ts'
+import type { CoreMirror } from '../../core/ports.ts'
 import { accessOf, healthOf, type State } from './machine.ts'
 
 /** @param version The newest one that the guest has seen. */

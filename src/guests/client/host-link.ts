@@ -2,10 +2,11 @@
  * The driver of `machine.ts`: it runs the effects with a socket, a timer and the app's `token`. The
  * other parts of the client send their requests through it.
  */
+
+import type { HostedOptions } from '../../api/types.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
 import { randomBytes } from '../../base/random.ts'
-import type { HostedOptions } from '../../database/api/types.ts'
 import { type Cancel, type Clock, offlineReason, type Random } from '../../platform.ts'
 import type { Answer } from '../wire/answers.ts'
 import { encodeRequest, type GuestRequest } from '../wire/door.ts'
@@ -281,7 +282,9 @@ export class HostLink implements RequestsLink {
     void work.catch(refusal).then(input => input && connection?.isClosed === false && this.dispatch(input))
   }
 
-  /** COPY6: no request is sent, and the health is not `ok`, until the connection has passed this. */
+  /**
+   * COPY6: no request is sent, and the health is not `ok`, until the connection has passed this.
+   */
   private async check(host: Host): Promise<Input> {
     const isNamedAlike = this.last !== undefined && historyOf(this.last) === historyOf(host)
     const isForked = isNamedAlike && (await this.seen.isLost(host.version))

@@ -1,6 +1,7 @@
 /** Reads and watches that a host answers: those of a guest, and of a member without a replica. */
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
+import { EntryReader, isPacked, type PackedEntries } from '../../core/entries.ts'
 import type {
   CorePage,
   CoreReadOptions,
@@ -9,10 +10,9 @@ import type {
   CoreWatch,
   CoreWatching,
   DatabaseCore,
-} from '../../database/core.ts'
-import { EntryReader, isPacked, type PackedEntries } from '../../database/entries.ts'
+} from '../../core/ports.ts'
+import { packBatches, unpackBatches } from '../../core/watch-batches.ts'
 import { readDefaults } from '../../database/reader.ts'
-import { packBatches, unpackBatches } from '../../database/watch/watch-batches.ts'
 import { outboxOf } from '../../drafts/executed-mark.ts'
 import { parseVersion, versionOf } from '../../shard/versioned.ts'
 import { wrongAnswer } from '../wire/answers.ts'

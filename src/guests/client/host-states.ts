@@ -1,6 +1,6 @@
 /** The states that a guest reads at its host: their names, and reads that wait for a limit. */
 import { isHarmonyError } from '../../base/errors.ts'
-import type { CoreReadOptions, Data } from '../../database/core.ts'
+import type { CoreReadOptions, Data } from '../../core/ports.ts'
 import type { StateWish } from '../wire/door.ts'
 import type { HostLink } from './host-link.ts'
 

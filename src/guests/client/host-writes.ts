@@ -1,8 +1,9 @@
 /** Sends the writes, calls and drafts of a client to its host. */
+
+import type { Who } from '../../api/types.ts'
 import { HarmonyError } from '../../base/errors.ts'
-import type { Who } from '../../database/api/types.ts'
-import { historyOf } from '../../database/conflicts.ts'
-import type { CoreWrite, CoreWritten, DatabaseCore } from '../../database/core.ts'
+import { historyOf } from '../../core/conflicts.ts'
+import type { CoreWrite, CoreWritten, DatabaseCore } from '../../core/ports.ts'
 import { decodeInteger } from '../../shard/additions/addition.ts'
 import { hasFound, versionOf } from '../../shard/versioned.ts'
 import type { CallRequest, GuestRequest } from '../wire/door.ts'

@@ -1,6 +1,6 @@
 /** Why a request of a guest is not sent, or has failed (`host-link.ts`). */
 import { HarmonyError } from '../../base/errors.ts'
-import { conflict } from '../../database/conflicts.ts'
+import { conflict } from '../../core/conflicts.ts'
 import { refusedBy } from '../../drafts/refusal.ts'
 import type { Answer, Welcome } from '../wire/answers.ts'
 

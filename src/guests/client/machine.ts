@@ -22,10 +22,11 @@
  * 4. If the token names Ada again, the replica goes on from its last page. If a database is opened
  *    as the member Bob, it takes the store and starts anew. Here the replica is then `taken`.
  */
+
+import type { Access } from '../../api/types.ts'
 import { assert, unreachable } from '../../base/assert.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import type { HarmonyError } from '../../base/errors.ts'
-import type { Access } from '../../database/api/types.ts'
 import { limitOf } from '../../drafts/refusal.ts'
 import { userWithoutAccess } from '../wire/access.ts'
 import type { Welcome } from '../wire/answers.ts'

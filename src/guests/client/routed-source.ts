@@ -4,6 +4,8 @@
  * COPY4  A linearizable read and a write end only when the replica has the host's version.
  */
 import { HarmonyError } from '../../base/errors.ts'
+import type { PackedEntries } from '../../core/entries.ts'
+import { pause } from '../../core/pause.ts'
 import type {
   CorePage,
   CoreReadOptions,
@@ -12,10 +14,8 @@ import type {
   CoreWatch,
   CoreWatching,
   DatabaseCore,
-} from '../../database/core.ts'
-import type { PackedEntries } from '../../database/entries.ts'
+} from '../../core/ports.ts'
 import { forbiddenToGuests } from '../../database/members-only.ts'
-import { pause } from '../../database/pause.ts'
 import { limitOf } from '../../drafts/refusal.ts'
 import { parseVersion } from '../../shard/versioned.ts'
 import type { CopyView } from '../copy/copy-view.ts'

@@ -1,6 +1,6 @@
 /** Sends the status of a client to its subscribers, and an event for each change that has one. */
-import type { DatabaseEvent } from '../../database/api/types.ts'
-import type { CoreMirror } from '../../database/core.ts'
+import type { DatabaseEvent } from '../../api/types.ts'
+import type { CoreMirror } from '../../core/ports.ts'
 
 interface Observed {
   mirror(): CoreMirror

@@ -1,7 +1,8 @@
 /** Gets the token for a connection from the app, and checks what the app has returned. */
+
+import type { HostedOptions } from '../../api/types.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { decodeText, encodeText } from '../../base/text.ts'
-import type { HostedOptions } from '../../database/api/types.ts'
 import { tokenBytesMax, tokenTooLarge } from '../../mesh/guest-handshake.ts'
 import { isOutage } from '../wire/outage.ts'
 import type { Input } from './machine.ts'

@@ -4,9 +4,9 @@
  */
 import { concatBytes } from '../../base/bytes.ts'
 import { HarmonyError, unwrap } from '../../base/errors.ts'
-import type { CorePage, CoreScan, CoreSnapshot } from '../../database/core.ts'
-import { decodeValue } from '../../database/encoding/value-decode.ts'
-import { EntryPacker, EntryReader, lastKey, type PackedEntries } from '../../database/entries.ts'
+import { decodeValue } from '../../core/encoding/value-decode.ts'
+import { EntryPacker, EntryReader, lastKey, type PackedEntries } from '../../core/entries.ts'
+import type { CorePage, CoreScan, CoreSnapshot } from '../../core/ports.ts'
 import { outboxOf } from '../../drafts/executed-mark.ts'
 import { versionOf } from '../../shard/versioned.ts'
 import { markEntry } from '../client/draft-mark.ts'

@@ -2,13 +2,14 @@
  * The copy of one open database: its store, its owner, and the generation that it shows. Platforms
  * load this module only for a member.
  */
+
+import type { DatabaseEvent } from '../../api/types.ts'
 import { type HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import type { DatabaseEvent } from '../../database/api/types.ts'
-import type { Core, CoreConflicts, DatabaseCore } from '../../database/core.ts'
+import { timeoutMsDefault } from '../../core/options.ts'
+import { pause } from '../../core/pause.ts'
+import type { Core, CoreConflicts, DatabaseCore } from '../../core/ports.ts'
 import { partOf } from '../../database/load-part.ts'
 import type { MergeWork } from '../../database/merge/hosted.ts'
-import { timeoutMsDefault } from '../../database/options/options.ts'
-import { pause } from '../../database/pause.ts'
 import type { Host } from '../client/machine.ts'
 import type { Verdict } from '../wire/ancestry.ts'
 import { lineageOf } from '../wire/history-mark.ts'

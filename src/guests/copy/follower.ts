@@ -12,9 +12,9 @@
  * Each tab has a follower. One that finds its work done by another lets that one go first.
  */
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import type { CoreOp } from '../../database/core.ts'
-import { EntryReader, type PackedEntries } from '../../database/entries.ts'
-import { type CoreBatch, unpackBatches } from '../../database/watch/watch-batches.ts'
+import { EntryReader, type PackedEntries } from '../../core/entries.ts'
+import type { CoreOp } from '../../core/ports.ts'
+import { type CoreBatch, unpackBatches } from '../../core/watch-batches.ts'
 import type { HostLink } from '../client/host-link.ts'
 import { isFollowing } from '../client/machine.ts'
 import type { Position } from '../wire/ancestry.ts'

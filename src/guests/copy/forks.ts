@@ -7,10 +7,10 @@
  */
 import { concatBytes, equalBytes, keySuccessor } from '../../base/bytes.ts'
 import { HarmonyError, unwrap } from '../../base/errors.ts'
+import { decodeValue } from '../../core/encoding/value-decode.ts'
+import { EntryReader } from '../../core/entries.ts'
+import type { CoreOp } from '../../core/ports.ts'
 import { isCatalog } from '../../database/backup/rows.ts'
-import type { CoreOp } from '../../database/core.ts'
-import { decodeValue } from '../../database/encoding/value-decode.ts'
-import { EntryReader } from '../../database/entries.ts'
 import type { Verdict } from '../wire/ancestry.ts'
 import { type Executed, executedRow } from './copied-rows.ts'
 import { type Fork, forkOf, type Head, headOp, rowPrefixBytes, sideOf, versionAt, versionBytes } from './copy-layout.ts'

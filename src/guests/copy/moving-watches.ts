@@ -3,9 +3,9 @@
  * of the copy. When that changes, each reports `resync` and goes on at the new place.
  */
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import type { CoreWatch, CoreWatching, Data } from '../../database/core.ts'
-import { pause } from '../../database/pause.ts'
-import { packBatches } from '../../database/watch/watch-batches.ts'
+import { pause } from '../../core/pause.ts'
+import type { CoreWatch, CoreWatching, Data } from '../../core/ports.ts'
+import { packBatches } from '../../core/watch-batches.ts'
 import { parseVersion } from '../../shard/versioned.ts'
 
 export type Watching = Pick<Data, 'watch' | 'watched' | 'requestProgress' | 'unwatch'>

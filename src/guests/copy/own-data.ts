@@ -1,9 +1,9 @@
 /** What becomes of the data that a device has under a name before it gets a copy there. */
 import { HarmonyError } from '../../base/errors.ts'
-import type { Core, CoreOp } from '../../database/core.ts'
-import { encodeValue } from '../../database/encoding/value-encode.ts'
-import { keysOf } from '../../database/entries.ts'
-import { timeoutMsDefault } from '../../database/options/options.ts'
+import { encodeValue } from '../../core/encoding/value-encode.ts'
+import { keysOf } from '../../core/entries.ts'
+import { timeoutMsDefault } from '../../core/options.ts'
+import type { Core, CoreOp } from '../../core/ports.ts'
 import { scheduledRows } from '../../database/timers/rows.ts'
 import { copiedRanges } from './copied-rows.ts'
 import { mergeRow, writeRow } from './own-rows.ts'

@@ -11,9 +11,9 @@ import { catalogKey, entryKeys, prefixBytes, rowsOf } from '../../collections/la
 import { storedFields } from '../../collections/stored-document.ts'
 import { entryKeyOf, noShare, type Share, shareOf, stepsOf } from '../../collections/totals/shares.ts'
 import { loadTextRules } from '../../collections/words/loaded.ts'
+import { EntryReader } from '../../core/entries.ts'
+import type { CorePart } from '../../core/ports.ts'
 import type { SavedState } from '../../database/backup/states.ts'
-import type { CorePart } from '../../database/core.ts'
-import { EntryReader } from '../../database/entries.ts'
 import { readDefaults } from '../../database/reader.ts'
 import type { WriteCheck } from '../../shard/state-machine/command.ts'
 

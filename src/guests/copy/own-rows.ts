@@ -4,16 +4,16 @@
  *
  *   73 00          `true` while a merge is under way
  *   73 01          a `Sending`, encoded as a value
- *   73 02 | name   a conflict: a piece (`database/merge/piece.ts`) with one item
+ *   73 02 | name   a conflict: a piece (`core/merge-batch.ts`) with one item
  *   73 03 | generation | key   a row of a forked copy that waits for its merge (`forks.ts`)
  */
 import { ByteReader } from '../../base/byte-codec.ts'
 import { concatBytes, keySuccessor } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { encodeText } from '../../base/text.ts'
-import type { CoreConflicts, CoreOp, Data } from '../../database/core.ts'
-import { readPiece } from '../../database/merge/piece.ts'
-import { timeoutMsDefault } from '../../database/options/options.ts'
+import { readPiece } from '../../core/merge-batch.ts'
+import { timeoutMsDefault } from '../../core/options.ts'
+import type { CoreConflicts, CoreOp, Data } from '../../core/ports.ts'
 import { onlyOf } from '../../database/reader.ts'
 import { encodeVersion } from './copy-layout.ts'
 import { keysIn, locally } from './stored-copy.ts'

@@ -9,10 +9,10 @@
 import { type ByteRange, keySuccessor } from '../../base/bytes.ts'
 import { isHarmonyError } from '../../base/errors.ts'
 import { type Timestamp, timestamp } from '../../base/ids.ts'
-import type { CoreOp, CoreScan, CoreWrite, Data } from '../../database/core.ts'
-import { EntryReader, keysOf, lastKey, type PackedEntries } from '../../database/entries.ts'
-import { readOptions } from '../../database/options/options.ts'
-import type { CoreBatch } from '../../database/watch/watch-batches.ts'
+import { EntryReader, keysOf, lastKey, type PackedEntries } from '../../core/entries.ts'
+import { readOptions } from '../../core/options.ts'
+import type { CoreOp, CoreScan, CoreWrite, Data } from '../../core/ports.ts'
+import type { CoreBatch } from '../../core/watch-batches.ts'
 import type { Position } from '../wire/ancestry.ts'
 import {
   type Admission,

@@ -2,7 +2,7 @@
  * Bounds the memory of the values that rules and calls hold while they run. Decoded, a value can
  * take a hundred times its bytes: an empty map has two. So writes with many objects take turns.
  */
-import { tagDate, tagNamedArray } from '../../database/encoding/value-format.ts'
+import { tagDate, tagNamedArray } from '../../core/encoding/value-format.ts'
 import type { CallRequest, WriteRequest } from '../wire/door.ts'
 
 /** About 50 MB. One write with more runs alone. */

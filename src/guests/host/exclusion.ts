@@ -3,10 +3,11 @@
  * for the leader. So the host looks at both rows itself before it sends data. The state of its peer
  * is at least as new as those data.
  */
-import type { Data } from '../../database/core.ts'
-import { EntryReader, type PackedEntries } from '../../database/entries.ts'
+
+import { EntryReader, type PackedEntries } from '../../core/entries.ts'
+import { readOptions } from '../../core/options.ts'
+import type { Data } from '../../core/ports.ts'
 import { blockedRow } from '../../database/guest-access.ts'
-import { readOptions } from '../../database/options/options.ts'
 import { nextRow } from '../../database/reader.ts'
 import { type Admitted, isBlockedBy } from './blocked-guests.ts'
 import { type RulesInForce, rulesRow } from './guest-rows.ts'

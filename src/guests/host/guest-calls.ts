@@ -4,11 +4,11 @@
  */
 
 import type { StandardSchemaV1 } from '@standard-schema/spec'
+import type { Transaction, Who } from '../../api/types.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { issueOf, listed } from '../../collections/validation.ts'
-import type { Transaction, Who } from '../../database/api/types.ts'
-import { filled } from '../../database/encoding/blobs.ts'
-import { encodeWithGaps } from '../../database/encoding/value-encode.ts'
+import { filled } from '../../core/encoding/blobs.ts'
+import { encodeWithGaps } from '../../core/encoding/value-encode.ts'
 import { calledBy } from '../../database/transaction/callers.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { decodeArgument } from '../../drafts/arguments.ts'

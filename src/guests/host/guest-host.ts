@@ -5,13 +5,13 @@
  */
 
 import { sha256 } from '@noble/hashes/sha2.js'
+import type { Database, Reader } from '../../api/types.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
 import { isGeneratedSecret } from '../../base/secret.ts'
-import type { Database, Reader } from '../../database/api/types.ts'
+import { invalid } from '../../core/options.ts'
+import type { Data } from '../../core/ports.ts'
 import { rememberHost } from '../../database/connected-guests.ts'
-import type { Data } from '../../database/core.ts'
-import { invalid } from '../../database/options/options.ts'
 import type { ReadableSource } from '../../database/reader.ts'
 import { requireLevelIn } from '../../database/require-level.ts'
 import { spaceRefOf } from '../../database/space-ref.ts'

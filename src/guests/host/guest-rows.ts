@@ -16,10 +16,10 @@
  */
 import { concatBytes, isInRange } from '../../base/bytes.ts'
 import { encodeText } from '../../base/text.ts'
-import type { CoreOp } from '../../database/core.ts'
-import { collectionsTag } from '../../database/encoding/range.ts'
-import { decodeValue } from '../../database/encoding/value-decode.ts'
-import { encodeValue } from '../../database/encoding/value-encode.ts'
+import { collectionsTag } from '../../core/encoding/range.ts'
+import { decodeValue } from '../../core/encoding/value-decode.ts'
+import { encodeValue } from '../../core/encoding/value-encode.ts'
+import type { CoreOp } from '../../core/ports.ts'
 import type { Stop } from '../../database/timers/rows.ts'
 
 const rowKey = (number: number, ...parts: readonly Uint8Array[]): Uint8Array =>

@@ -7,10 +7,10 @@
  *       that the rule `presence` has returned.
  */
 
+import type { Who } from '../../api/types.ts'
 import { Budget } from '../../base/budget.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import type { Who } from '../../database/api/types.ts'
-import type { Data, Presences } from '../../database/core.ts'
+import type { Data, Presences } from '../../core/ports.ts'
 import { flushEveryMs, messagesBurst, messagesPerSecond, sayEveryMs } from '../../presence/limits.ts'
 import { decodeTabRequest, encodeTabRequest, noBytes, type Say } from '../../presence/wire.ts'
 import { PresenceRights, PresenceRule } from '../rules/presence-rule.ts'

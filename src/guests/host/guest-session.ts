@@ -14,10 +14,10 @@
  * The guest comes back, and reads everything again.
  */
 
+import type { Database, Who } from '../../api/types.ts'
 import { Budget } from '../../base/budget.ts'
 import { HarmonyError } from '../../base/errors.ts'
-import type { Database, Who } from '../../database/api/types.ts'
-import type { Data } from '../../database/core.ts'
+import type { Data } from '../../core/ports.ts'
 import { readDefaults } from '../../database/reader.ts'
 import { parseVersion } from '../../shard/versioned.ts'
 import { CopyFeed, latestVersion } from '../copy/copy-feed.ts'

@@ -10,7 +10,7 @@
  */
 import { type ByteRange, isInRange } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
-import { type CoreBatch, packBatches, unpackBatches } from '../../database/watch/watch-batches.ts'
+import { type CoreBatch, packBatches, unpackBatches } from '../../core/watch-batches.ts'
 import type { Clock } from '../../platform.ts'
 import type { DocumentRights } from '../rules/document-rights.ts'
 import type { GuestLimits } from '../rules/limits.ts'

@@ -7,12 +7,12 @@
  * U10  Each write checks which rules are in force, so a host with older ones can commit none.
  */
 
+import type { Database, Who } from '../../api/types.ts'
 import type { Budget } from '../../base/budget.ts'
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import type { Database, Who } from '../../database/api/types.ts'
-import type { Data } from '../../database/core.ts'
-import { encodeValue } from '../../database/encoding/value-encode.ts'
-import { EntryReader } from '../../database/entries.ts'
+import { encodeValue } from '../../core/encoding/value-encode.ts'
+import { EntryReader } from '../../core/entries.ts'
+import type { Data } from '../../core/ports.ts'
 import { blockedRow } from '../../database/guest-access.ts'
 import { nextRow, readDefaults } from '../../database/reader.ts'
 import { bytesOf } from '../../database/transaction/own-writes.ts'

@@ -3,7 +3,7 @@
  * none can name a state of another.
  */
 import { HarmonyError } from '../../base/errors.ts'
-import type { CoreSnapshot, Data } from '../../database/core.ts'
+import type { CoreSnapshot, Data } from '../../core/ports.ts'
 import type { GuestLimits } from '../rules/limits.ts'
 import { ForGuest } from '../wire/errors.ts'
 import { SnapshotPlaces } from './snapshot-places.ts'

@@ -2,9 +2,10 @@
  * Finds out whom a token belongs to: an invitation (`mesh/invite.ts`), a login of the rules, or
  * what their function `authenticate` says.
  */
+
+import type { Who } from '../../api/types.ts'
 import { base64UrlEncode } from '../../base/base64.ts'
 import { HarmonyError } from '../../base/errors.ts'
-import type { Who } from '../../database/api/types.ts'
 import { inviteIssuer } from '../../mesh/invite.ts'
 import type { Clock } from '../../platform.ts'
 import type { Login, Rules } from '../rules/rules.ts'

@@ -6,9 +6,9 @@
  * before the rule runs again, the rights between them stay unknown.
  */
 import type { ByteRange } from '../../base/bytes.ts'
-import type { Data } from '../../database/core.ts'
-import { timeoutMsDefault } from '../../database/options/options.ts'
-import { unpackBatches } from '../../database/watch/watch-batches.ts'
+import { timeoutMsDefault } from '../../core/options.ts'
+import type { Data } from '../../core/ports.ts'
+import { unpackBatches } from '../../core/watch-batches.ts'
 import { versionOf } from '../../shard/versioned.ts'
 import type { ReadRights } from '../rules/read-rights.ts'
 

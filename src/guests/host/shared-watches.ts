@@ -9,9 +9,9 @@
 import type { ByteRange } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
-import type { Data } from '../../database/core.ts'
+import type { Data } from '../../core/ports.ts'
+import { type CoreBatch, packBatches, unpackBatches } from '../../core/watch-batches.ts'
 import { bytesOf } from '../../database/transaction/own-writes.ts'
-import { type CoreBatch, packBatches, unpackBatches } from '../../database/watch/watch-batches.ts'
 import { parseVersion, versionOf } from '../../shard/versioned.ts'
 
 const startMs = 5_000

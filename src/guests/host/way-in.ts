@@ -1,6 +1,7 @@
 /** What passes between the door (`guest-door.ts`) and the rooms behind it. */
+
+import type { Who } from '../../api/types.ts'
 import type { ErrorCode } from '../../base/errors.ts'
-import type { Who } from '../../database/api/types.ts'
 import type { Identity } from '../../mesh/types.ts'
 import type { Wishes } from '../wire/wishes.ts'
 import type { Lane } from './guest-queue.ts'

@@ -4,7 +4,7 @@
  */
 import { timestamp } from '../../base/ids.ts'
 import { keyText } from '../../base/key-map.ts'
-import { EntryReader, lastKey } from '../../database/entries.ts'
+import { EntryReader, lastKey } from '../../core/entries.ts'
 import { readDefaults } from '../../database/reader.ts'
 import { refusalOf } from '../../database/refusals.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'

@@ -6,6 +6,8 @@
  * U14  A document is validated only when no rule has refused the write without it. A rule sees no
  *      invalid document, and the one that it sees is stored as it is.
  */
+
+import type { KeyPart } from '../../api/types.ts'
 import { concatBytes, equalBytes } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
@@ -15,9 +17,8 @@ import { acceptedOutput } from '../../collections/revision.ts'
 import { encodeDocument, schemaVersionOf, storedFields } from '../../collections/stored-document.ts'
 import { carriedOut, type Soon, type Steps } from '../../collections/validation.ts'
 import { fieldOf } from '../../collections/values.ts'
-import type { KeyPart } from '../../database/api/types.ts'
-import type { CoreOp } from '../../database/core.ts'
-import { decodeKey } from '../../database/encoding/key.ts'
+import { decodeKey } from '../../core/encoding/key.ts'
+import type { CoreOp } from '../../core/ports.ts'
 import { onlyOf, readDefaults } from '../../database/reader.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { ForGuest } from '../wire/errors.ts'

@@ -2,11 +2,11 @@
  * Runs the rules for a write that is not made: for tests of rules, and to find out why one fails.
  */
 
+import type { AddOp, Op, Reader, Who } from '../../api/types.ts'
+import { encodeKey, partsOf } from '../../core/encoding/key.ts'
+import { encodeValue, encodeWithGaps } from '../../core/encoding/value-encode.ts'
+import type { CoreOp, Data } from '../../core/ports.ts'
 import { additionOf, opAfter, separated } from '../../database/additions.ts'
-import type { AddOp, Op, Reader, Who } from '../../database/api/types.ts'
-import type { CoreOp, Data } from '../../database/core.ts'
-import { encodeKey, partsOf } from '../../database/encoding/key.ts'
-import { encodeValue, encodeWithGaps } from '../../database/encoding/value-encode.ts'
 import { byKey, decodeInteger } from '../../shard/additions/addition.ts'
 import { ForGuest } from '../wire/errors.ts'
 import { limitsOf } from './limits.ts'

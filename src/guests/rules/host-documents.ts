@@ -4,6 +4,8 @@
  * results are those of every database. But a host writes only documents: it validates them, and
  * computes their index entries itself.
  */
+
+import type { CollectionDefinitions } from '../../api/types.ts'
 import { isHarmonyError } from '../../base/errors.ts'
 import {
   type Catalog,
@@ -27,10 +29,9 @@ import { CatalogMemory, type KnownCatalog } from '../../collections/known-catalo
 import { catalogKey, prefixOf } from '../../collections/layout.ts'
 import { provideTextRules } from '../../collections/words/loaded.ts'
 import { textRules } from '../../collections/words/text-rules.ts'
-import type { CollectionDefinitions } from '../../database/api/types.ts'
-import type { Data } from '../../database/core.ts'
-import { EntryReader, type PackedEntries } from '../../database/entries.ts'
-import { readOptions } from '../../database/options/options.ts'
+import { EntryReader, type PackedEntries } from '../../core/entries.ts'
+import { readOptions } from '../../core/options.ts'
+import type { Data } from '../../core/ports.ts'
 import { isRow } from '../wire/rows.ts'
 
 /** What a row of collections belongs to. */

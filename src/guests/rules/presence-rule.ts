@@ -2,10 +2,11 @@
  * Runs the rule `presence` for a user, in one state. Its result has the form of read rights, so
  * that a `RightsWatch` can follow it. If the rule fails, the user takes no part.
  */
+
+import type { Reader, Who } from '../../api/types.ts'
 import { keyText } from '../../base/key-map.ts'
-import type { Reader, Who } from '../../database/api/types.ts'
-import { encodeValue } from '../../database/encoding/value-encode.ts'
-import { invalid, shown } from '../../database/options/options.ts'
+import { encodeValue } from '../../core/encoding/value-encode.ts'
+import { invalid, shown } from '../../core/options.ts'
 import { whoBytesMax } from '../../presence/limits.ts'
 import { ForGuest, isPassing } from '../wire/errors.ts'
 import { inTime } from './in-time.ts'

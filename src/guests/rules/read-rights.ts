@@ -6,14 +6,15 @@
  *
  * The error names what was asked, and nothing of what is there.
  */
+
+import type { Access, Key } from '../../api/types.ts'
 import { type ByteRange, compareBytes, concatBytes, keySuccessor } from '../../base/bytes.ts'
 import type { HarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
 import { partitionPoint } from '../../base/search.ts'
-import type { Access, Key } from '../../database/api/types.ts'
-import { decodeKey, encodeKey } from '../../database/encoding/key.ts'
-import { encodeRange } from '../../database/encoding/range.ts'
-import { invalid, isArray, shown } from '../../database/options/options.ts'
+import { decodeKey, encodeKey } from '../../core/encoding/key.ts'
+import { encodeRange } from '../../core/encoding/range.ts'
+import { invalid, isArray, shown } from '../../core/options.ts'
 import { shownKey } from '../../database/reader.ts'
 import type { ReadRequest } from '../wire/door.ts'
 import { isRow } from '../wire/rows.ts'

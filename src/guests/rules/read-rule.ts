@@ -1,7 +1,8 @@
 /** Runs the rules `access` and `read` for a user, in one state. If one fails, all is closed. */
+
+import type { Access, Reader, Who } from '../../api/types.ts'
 import { HarmonyError } from '../../base/errors.ts'
-import type { Access, Reader, Who } from '../../database/api/types.ts'
-import { invalid, isArray, shown } from '../../database/options/options.ts'
+import { invalid, isArray, shown } from '../../core/options.ts'
 import { noAccess } from '../wire/access.ts'
 import { ForGuest, isPassing } from '../wire/errors.ts'
 import type { HostDocuments } from './host-documents.ts'

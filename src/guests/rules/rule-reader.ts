@@ -1,6 +1,7 @@
 /** What a rule reads the database with. It counts, because rules run for each guest. */
+
+import type { Entry, Key, KeyPart, Range, Reader, ReadOptions, Scan, ScanOptions } from '../../api/types.ts'
 import { HarmonyError } from '../../base/errors.ts'
-import type { Entry, Key, KeyPart, Range, Reader, ReadOptions, Scan, ScanOptions } from '../../database/api/types.ts'
 import type { RuleState } from './rules.ts'
 
 /** Gives the collections in a state. */

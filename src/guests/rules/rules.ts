@@ -1,7 +1,6 @@
 /** The rules of an app for its guests, as `rules.js` exports them. */
 
 import type { StandardSchemaV1 } from '@standard-schema/spec'
-import { keyText } from '../../base/key-map.ts'
 import type {
   Access,
   CollectionDefinitions,
@@ -15,11 +14,12 @@ import type {
   TimerCode,
   Transaction,
   Who,
-} from '../../database/api/types.ts'
-import { encodeKey } from '../../database/encoding/key.ts'
+} from '../../api/types.ts'
+import { keyText } from '../../base/key-map.ts'
+import { encodeKey } from '../../core/encoding/key.ts'
+import { invalid, isArray, record, shown } from '../../core/options.ts'
 import { assertTimerCode } from '../../database/options/open-options.ts'
 import { optionsOf } from '../../database/options/option-names.ts'
-import { invalid, isArray, record, shown } from '../../database/options/options.ts'
 import { isCallName } from '../../drafts/by-name.ts'
 import type { Clock } from '../../platform.ts'
 import { type GuestLimits, limitsOf, type MemberLimits, memberLimitsOf } from './limits.ts'

@@ -12,7 +12,7 @@ import type { Definition } from '../../collections/definitions.ts'
 import { encodePart, isMissing, prefixBytes } from '../../collections/layout.ts'
 import { type DeclaredTotal, isSameTotal } from '../../collections/totals/declared.ts'
 import { columnsIn, isSumKey } from '../../collections/totals/shares.ts'
-import { invalid, isArray, shown } from '../../database/options/options.ts'
+import { invalid, isArray, shown } from '../../core/options.ts'
 
 /** The documents with these values in the first columns of an index. */
 interface IndexScope {

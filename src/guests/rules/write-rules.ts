@@ -6,12 +6,13 @@
  * U7  Only `true` allows. A text is the reason that the guest is told. What a rule throws refuses,
  *     and is told to the operator alone.
  */
+
+import type { Key, KeyPart, Range, Reader, Who } from '../../api/types.ts'
 import { HarmonyError, unwrap } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
-import type { Key, KeyPart, Range, Reader, Who } from '../../database/api/types.ts'
-import type { CoreOp } from '../../database/core.ts'
-import { encodeKey, partsOf } from '../../database/encoding/key.ts'
-import { decodeValue } from '../../database/encoding/value-decode.ts'
+import { encodeKey, partsOf } from '../../core/encoding/key.ts'
+import { decodeValue } from '../../core/encoding/value-decode.ts'
+import type { CoreOp } from '../../core/ports.ts'
 import { shownKey } from '../../database/reader.ts'
 import { ForGuest, isPassing } from '../wire/errors.ts'
 import type { DocumentWrites } from './document-writes.ts'

@@ -9,12 +9,12 @@
  *    3 refused   text code | text message. The host closes the connection.
  *    4 ancestry  that of the versions in the next messages (`ancestry.ts`), if the guest has asked
  *    5 expiring  nothing. The guest should `renew` its token.
- *   16 entries   number | varint version | varint count | packed entries (`database/entries.ts`)
+ *   16 entries   number | varint version | varint count | packed entries (`core/entries.ts`)
  *   17 page      number | varint version | varint state | bool done | bool has last | [bytes last]
  *                | varint count | packed entries
  *   18 state     number | varint version | varint state
  *   19 watching  number | varint version | varint watch | varint mark of its rights
- *   20 commits   number | packed batches (`database/watch/watch-batches.ts`)
+ *   20 commits   number | packed batches (`core/watch-batches.ts`)
  *   21 pong      number
  *   23 written   number | varint version | from version 2 on: [the result of a call, as a value]
  *   24 done      number | varint version | varint serial (0: none)
@@ -35,10 +35,10 @@
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { concatBytes } from '../../base/bytes.ts'
 import { type ErrorCode, errorCodes, HarmonyError, type Issue } from '../../base/errors.ts'
-import { decodeValue } from '../../database/encoding/value-decode.ts'
-import { encodeValue } from '../../database/encoding/value-encode.ts'
-import { isPacked, type PackedEntries } from '../../database/entries.ts'
-import { isPackedBatches } from '../../database/watch/watch-batches.ts'
+import { decodeValue } from '../../core/encoding/value-decode.ts'
+import { encodeValue } from '../../core/encoding/value-encode.ts'
+import { isPacked, type PackedEntries } from '../../core/entries.ts'
+import { isPackedBatches } from '../../core/watch-batches.ts'
 import { signatureBytes } from '../../mesh/identity.ts'
 import { type Ancestry, readAncestry, writeAncestry } from './ancestry.ts'
 import { fieldsOf } from './wishes.ts'

@@ -2,8 +2,8 @@
  * Where a guest connects: the address that `harmonydb serve --rules` prints,
  * `wss://host/guest#hg1_…`, or a room of a host, `wss://host/path/rooms/R/guest`.
  */
-import type { HostedOptions } from '../../database/api/types.ts'
-import { invalid, shown } from '../../database/options/options.ts'
+import type { HostedOptions } from '../../api/types.ts'
+import { invalid, shown } from '../../core/options.ts'
 import { decodeGuestKey } from '../../mesh/guest-key.ts'
 
 export interface GuestAddress {

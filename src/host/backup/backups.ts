@@ -7,7 +7,7 @@
  *       rooms, before that chain is saved again and hides the loss.
  */
 import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
-import type { LocalCore } from '../../database/local/local-core.ts'
+import type { LocalCore } from '../../local/local-core.ts'
 import type { Cancel, Clock } from '../../platform.ts'
 import type { Listed } from '../local-list.ts'
 import {

@@ -8,8 +8,8 @@
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { type ByteRange, isInRange } from '../../base/bytes.ts'
 import { type Timestamp, timestamp } from '../../base/ids.ts'
-import type { CoreOp } from '../../database/core.ts'
-import { collectionsTag as tag } from '../../database/encoding/range.ts'
+import { collectionsTag as tag } from '../../core/encoding/range.ts'
+import type { CoreOp } from '../../core/ports.ts'
 
 const row = (number: number): Uint8Array => Uint8Array.of(tag, 0, number)
 

@@ -4,7 +4,7 @@
  */
 import { HarmonyError } from '../../base/errors.ts'
 import { type Index, index, type Timestamp } from '../../base/ids.ts'
-import type { LocalCore } from '../../database/local/local-core.ts'
+import type { LocalCore } from '../../local/local-core.ts'
 import type { Part } from '../../shard/history.ts'
 import { within } from './waits.ts'
 

@@ -1,6 +1,7 @@
 /** What an operator says about a restore, and its checks. */
+
+import { flag, invalid, shown } from '../../core/options.ts'
 import { optionsOf } from '../../database/options/option-names.ts'
-import { flag, invalid, shown } from '../../database/options/options.ts'
 import type { Moment, RestoreOptions } from '../types.ts'
 
 export interface WholeRestore {

@@ -7,9 +7,9 @@
  *   ['backup', 'deleted', name, id]  a `Deleted`: it leads from a name to the objects of its room
  */
 import { unwrap } from '../../base/errors.ts'
-import type { CoreOp } from '../../database/core.ts'
-import { decodeKey } from '../../database/encoding/key.ts'
-import { decodeValue } from '../../database/encoding/value-decode.ts'
+import { decodeKey } from '../../core/encoding/key.ts'
+import { decodeValue } from '../../core/encoding/value-decode.ts'
+import type { CoreOp } from '../../core/ports.ts'
 import type { RoomRow } from '../ports.ts'
 import { registerFolder } from './names.ts'
 import { type Replayed, replay } from './replay.ts'

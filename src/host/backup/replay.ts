@@ -7,7 +7,7 @@
  *       whole commits only, and none without those before it, even where a clock has jumped.
  */
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import type { CoreOp } from '../../database/core.ts'
+import type { CoreOp } from '../../core/ports.ts'
 import { rowsOfBase } from './base.ts'
 import { decodeCommits, type SavedCommit } from './changes.ts'
 import { type Base, type Changes, isSameGeneration, nameOf, newestFirst, type Stored } from './names.ts'

@@ -9,7 +9,7 @@
  * a restore that fails or is killed can go on, or begin again with another moment.
  */
 import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
-import { pause } from '../../database/pause.ts'
+import { pause } from '../../core/pause.ts'
 import { isPassing } from '../../guests/wire/errors.ts'
 import { hostClosed } from '../naps.ts'
 import type { RoomRow } from '../ports.ts'

@@ -10,8 +10,8 @@
  *       has caught up, and votes in every room. So a rolling restart never takes two away.
  */
 import { isHarmonyError } from '../../base/errors.ts'
-import type { LocalCore } from '../../database/local/local-core.ts'
 import { isPassing } from '../../guests/wire/errors.ts'
+import type { LocalCore } from '../../local/local-core.ts'
 import type { Cancel } from '../../platform.ts'
 import type { HostCore } from '../host.ts'
 import type { Listed } from '../local-list.ts'

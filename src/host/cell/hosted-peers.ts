@@ -6,10 +6,10 @@
  */
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { seatOf } from '../../cluster/peer-types.ts'
-import type { LocalCore } from '../../database/local/local-core.ts'
-import type { LocalCoreOptions } from '../../database/local/options.ts'
-import { pause } from '../../database/pause.ts'
+import { pause } from '../../core/pause.ts'
 import { isPassing } from '../../guests/wire/errors.ts'
+import type { LocalCore } from '../../local/local-core.ts'
+import type { LocalCoreOptions } from '../../local/options.ts'
 import { hostClosed } from '../naps.ts'
 import type { HostPlatform } from '../ports.ts'
 import type { Channels } from './channels.ts'

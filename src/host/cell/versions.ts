@@ -4,7 +4,7 @@
  * `['version', id]` of the local list, written before the room's mark is removed. So a row that a
  * crash has left too low belongs to a room that is woken anyway.
  */
-import type { Database } from '../../database/api/types.ts'
+import type { Database } from '../../api/types.ts'
 import type { Trunk } from './trunk.ts'
 
 const pageRooms = 2000

@@ -9,7 +9,7 @@
  *
  *   additions = varint count { bytes key | u8 flags (1 min, 2 max, 4 total) | integer delta
  *                              | [integer min] | [integer max] | [text total] }
- *   integer   = an item of a value (`database/encoding/value-format.ts`), with a tag from 05 to 09
+ *   integer   = an item of a value (`core/encoding/value-format.ts`), with a tag from 05 to 09
  */
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { hexDecode, hexEncode } from '../../base/hex.ts'

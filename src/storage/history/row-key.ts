@@ -6,7 +6,7 @@
  * `end` is the timestamp of the commit that displaced the version. The rows of a key follow each
  * other, the newest first.
  *
- * Requirement: no engine key is another one followed by 00 (`database/encoding/key.ts`: every part
+ * Requirement: no engine key is another one followed by 00 (`core/encoding/key.ts`: every part
  * begins with a tag of 10 or more). So rows sort as their keys do.
  */
 import { copyBytes, keySuccessor } from '../../base/bytes.ts'

@@ -4,7 +4,7 @@
  */
 import { pathToFileURL } from 'node:url'
 import type * as Package from '../../../platform/node/entry.ts'
-import type { Database, DatabaseEvent } from '../../../src/database/api/types.ts'
+import type { Database, DatabaseEvent } from '../../../src/api/types.ts'
 import type { Joining } from '../endurance-requests.ts'
 import type { Opening, Replica } from '../replication-requests.ts'
 import { harmonySpaces, spacesEngine } from '../stores/harmonydb-spaces.ts'

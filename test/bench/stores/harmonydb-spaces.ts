@@ -3,7 +3,7 @@
  * Each record is in both: the first one of a transaction is changed in one space, and the second
  * one in the other. Its counter is the sum of the two.
  */
-import type { Database } from '../../../src/database/api/types.ts'
+import type { Database } from '../../../src/api/types.ts'
 import type { Store } from './store.ts'
 
 export const spacesEngine = 'harmonydb-spaces'

@@ -1,5 +1,5 @@
 /** Adapts HarmonyDB's public interface to the benchmark's `Store`, in Node and in browsers. */
-import type { Database, Entry, TransactionOptions } from '../../../src/database/api/types.ts'
+import type { Database, Entry, TransactionOptions } from '../../../src/api/types.ts'
 import type { Row, Store, Transact } from './store.ts'
 
 export const harmonyStore = (db: Database, options?: TransactionOptions): Store<Uint8Array> => ({

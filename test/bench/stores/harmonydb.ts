@@ -4,7 +4,7 @@
 import { existsSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import type * as Package from '../../../platform/node/entry.ts'
-import type { TransactionOptions } from '../../../src/database/api/types.ts'
+import type { TransactionOptions } from '../../../src/api/types.ts'
 import { harmonyStore } from './harmonydb-store.ts'
 import { NotInstalled, type OpenedFrom, type Store } from './store.ts'
 

@@ -2,7 +2,7 @@
  * The transaction options with which HarmonyDB is measured. The suite `transactions` treats each as
  * an engine.
  */
-import type { TransactionOptions } from '../../../src/database/api/types.ts'
+import type { TransactionOptions } from '../../../src/api/types.ts'
 
 const locking = 'pessimistic'
 

@@ -4,14 +4,14 @@
  * first, so that they are built beside the writes.
  */
 import { expect } from 'vitest'
+import type { Database, Live } from '../../../src/api/types.ts'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
 import { collectionIn, decodeCatalog } from '../../../src/collections/catalog.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
 import { catalogKey } from '../../../src/collections/layout.ts'
-import type { Database, Live } from '../../../src/database/api/types.ts'
-import type { Core } from '../../../src/database/core.ts'
+import { EntryReader } from '../../../src/core/entries.ts'
+import type { Core } from '../../../src/core/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
-import { EntryReader } from '../../../src/database/entries.ts'
 import { readDefaults } from '../../../src/database/reader.ts'
 import { spaceRefOf } from '../../../src/database/space-ref.ts'
 import { eventually, lacksOf, type Way } from '../ways/ways.ts'

@@ -1,7 +1,7 @@
 /** The app that the suite opens over every way in. Each of its queries fits a guest's rights. */
 import { z } from 'zod'
+import type { Database, Document, Transaction } from '../../../src/api/types.ts'
 import { collection } from '../../../src/collections/define.ts'
-import type { Database, Document, Transaction } from '../../../src/database/api/types.ts'
 import type { ReadScope } from '../../../src/guests/rules/rules.ts'
 
 export const owner = 'me'

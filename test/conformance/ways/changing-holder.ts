@@ -4,7 +4,7 @@
  */
 import { simulate } from '../../../platform/simulation/entry.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
-import type { Core } from '../../../src/database/core.ts'
+import type { Core } from '../../../src/core/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { openFileOutbox } from '../../../src/drafts/file-outbox.ts'
 import { openDrafts } from '../../../src/drafts/open-drafts.ts'

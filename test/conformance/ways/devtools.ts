@@ -3,7 +3,7 @@ import { expect } from 'vitest'
 import { tracer } from '../../../integrations/devtools/source/lives.ts'
 import { insideOf } from '../../../integrations/devtools/source/place.ts'
 import { sourceOf } from '../../../integrations/devtools/source/source.ts'
-import type { Database } from '../../../src/database/api/types.ts'
+import type { Database } from '../../../src/api/types.ts'
 import { mine, taskOf } from './app.ts'
 import { eventually, lacksOf, type Way } from './ways.ts'
 

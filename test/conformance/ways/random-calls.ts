@@ -3,8 +3,8 @@
  * live results run beside the calls: each state that they show has to be one of the model's.
  */
 import { expect } from 'vitest'
+import type { Committed, Live } from '../../../src/api/types.ts'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
-import type { Committed, Live } from '../../../src/database/api/types.ts'
 import { type App, mine, type Task, taskOf } from './app.ts'
 import { eventually, lacksOf, type Way } from './ways.ts'
 

@@ -16,7 +16,7 @@
  */
 
 import { expect } from 'vitest'
-import type { Key } from '../../../src/database/api/types.ts'
+import type { Key } from '../../../src/api/types.ts'
 import { type Ability, abilities } from './abilities.ts'
 import { additionRules } from './additions.ts'
 import { type App, type AppTransaction, mine, owner, type Task, taskOf } from './app.ts'

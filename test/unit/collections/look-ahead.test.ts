@@ -2,14 +2,14 @@
 import fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { z } from 'zod'
+import type { Isolation, Transaction } from '../../../src/api/types.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { keyText } from '../../../src/base/key-map.ts'
 import { collection } from '../../../src/collections/define.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
-import type { Isolation, Transaction } from '../../../src/database/api/types.ts'
-import type { Core, CoreWrite } from '../../../src/database/core.ts'
+import type { Core, CoreWrite } from '../../../src/core/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
-import type { LocalCore } from '../../../src/database/local/local-core.ts'
+import type { LocalCore } from '../../../src/local/local-core.ts'
 import { openLoneCore } from '../../lone-core.ts'
 
 const definitions = {

@@ -1,9 +1,9 @@
 /** `anyOf`, `where` and `include` against a plain model, under random changes. */
 import { expect, it } from 'vitest'
+import type { Transaction } from '../../../src/api/types.ts'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
 import { anyOf } from '../../../src/collections/any-of.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
-import type { Transaction } from '../../../src/database/api/types.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'
 import { openLoneCore } from '../../lone-core.ts'

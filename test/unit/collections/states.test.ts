@@ -2,11 +2,11 @@
 import { afterEach, expect, test } from 'vitest'
 import { z } from 'zod'
 import { createMemoryDirectory } from '../../../platform/memory/directory.ts'
+import type { CollectionDefinitions } from '../../../src/api/collection-types.ts'
 import { collection } from '../../../src/collections/define.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
-import type { CollectionDefinitions } from '../../../src/database/api/collection-types.ts'
 import { createDatabase } from '../../../src/database/database.ts'
-import type { LocalCore } from '../../../src/database/local/local-core.ts'
+import type { LocalCore } from '../../../src/local/local-core.ts'
 import { openLoneCore } from '../../lone-core.ts'
 
 const cores: LocalCore[] = []

@@ -1,12 +1,12 @@
 /** Documents in transactions, and beside prepared ones. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { z } from 'zod'
+import type { Database } from '../../../src/api/types.ts'
 import { collection } from '../../../src/collections/define.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
-import type { Database } from '../../../src/database/api/types.ts'
+import { unpackBatches } from '../../../src/core/watch-batches.ts'
 import { createDatabase } from '../../../src/database/database.ts'
-import type { LocalCore } from '../../../src/database/local/local-core.ts'
-import { unpackBatches } from '../../../src/database/watch/watch-batches.ts'
+import type { LocalCore } from '../../../src/local/local-core.ts'
 import { openLoneCore } from '../../lone-core.ts'
 
 const seats = collection({

@@ -4,7 +4,7 @@
  */
 import { z } from 'zod'
 import { collection, open } from '../../../platform/node/entry.ts'
-import type { Database, Document } from '../../../src/database/api/types.ts'
+import type { Database, Document } from '../../../src/api/types.ts'
 
 type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false
 const same = <A, B>(_: Same<A, B>): void => {}

@@ -1,13 +1,13 @@
 /** Indexes with `words` and `fold`. `test/golden/words.test.ts` has the rules for text itself. */
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { z } from 'zod'
+import type { CollectionDefinitions } from '../../../src/api/types.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { collection } from '../../../src/collections/define.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
-import type { CollectionDefinitions } from '../../../src/database/api/types.ts'
-import type { Core } from '../../../src/database/core.ts'
+import type { Core } from '../../../src/core/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
-import type { LocalCore } from '../../../src/database/local/local-core.ts'
+import type { LocalCore } from '../../../src/local/local-core.ts'
 import { openLoneCore } from '../../lone-core.ts'
 import { seedsOf } from '../../seeds.ts'
 

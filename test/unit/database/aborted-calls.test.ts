@@ -1,6 +1,6 @@
 /** What a signal does that fires before a call, or between two of its steps. */
 import { afterEach, expect, test } from 'vitest'
-import type { Database } from '../../../src/database/api/types.ts'
+import type { Database } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { openLoneCore } from '../../lone-core.ts'
 

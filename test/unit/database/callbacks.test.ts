@@ -1,7 +1,7 @@
 /** The application's own functions may throw, and may call the database at once. */
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { type Database, type DatabaseEvent, type OpenOptions, open } from '../../../platform/node/entry.ts'
-import type { Member } from '../../../src/database/api/types.ts'
+import type { Member } from '../../../src/api/types.ts'
 
 const uncaught: unknown[] = []
 let others: NodeJS.UncaughtExceptionListener[] = []

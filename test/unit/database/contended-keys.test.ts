@@ -1,8 +1,8 @@
 /** Turns for transactions that keep changing the same keys. */
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import type { KeySpace, Transaction } from '../../../src/database/api/types.ts'
-import type { SpaceCore } from '../../../src/database/core.ts'
+import type { KeySpace, Transaction } from '../../../src/api/types.ts'
+import type { SpaceCore } from '../../../src/core/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { ContendedKeys, type Touched, type Turn } from '../../../src/database/transaction/contended-keys.ts'
 import { openLoneCore } from '../../lone-core.ts'

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { peerId } from '../../../src/base/ids.ts'
-import { checkPeers, type PeersSeen } from '../../../src/database/diagnosis/peers.ts'
+import { checkPeers, type PeersSeen } from '../../../src/local/diagnosis/peers.ts'
 import type { CandidateKind, LinkInfo, Trial } from '../../../src/mesh/types.ts'
 
 const id = peerId('b'.repeat(32))

@@ -1,8 +1,8 @@
 /** A join can be refused at once, bounded and given up. */
 
 import { expect, test } from 'vitest'
+import type { JoinOptions } from '../../../src/api/types.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
-import type { JoinOptions } from '../../../src/database/api/types.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { MemoryCore } from '../../conformance/memory-core.ts'
 import { secret } from '../../room-secret.ts'

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
+import type { Key, Range } from '../../../src/api/types.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { hexDecode, hexEncode } from '../../../src/base/hex.ts'
-import type { Key, Range } from '../../../src/database/api/types.ts'
-import { decodeKey, encodeKey } from '../../../src/database/encoding/key.ts'
-import { encodeRange, isEmptyRange } from '../../../src/database/encoding/range.ts'
-import { keyBytesMax } from '../../../src/database/limits.ts'
+import { decodeKey, encodeKey } from '../../../src/core/encoding/key.ts'
+import { encodeRange, isEmptyRange } from '../../../src/core/encoding/range.ts'
+import { keyBytesMax } from '../../../src/core/limits.ts'
 
 const hex = (key: Key) => hexEncode(encodeKey(key))
 

@@ -1,9 +1,9 @@
 /** Spaces that a program names without writing there. */
 import { expect, it } from 'vitest'
-import type { KeySpace } from '../../../src/database/api/types.ts'
+import type { KeySpace } from '../../../src/api/types.ts'
+import { encodeKey } from '../../../src/core/encoding/key.ts'
+import { inState } from '../../../src/core/options.ts'
 import { createDatabase } from '../../../src/database/database.ts'
-import { encodeKey } from '../../../src/database/encoding/key.ts'
-import { inState } from '../../../src/database/options/options.ts'
 import { readDefaults } from '../../../src/database/reader.ts'
 import { spaceRefOf } from '../../../src/database/space-ref.ts'
 import { openLoneCore } from '../../lone-core.ts'

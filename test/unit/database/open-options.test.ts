@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import type { OpenOptions } from '../../../src/database/api/types.ts'
+import type { OpenOptions } from '../../../src/api/types.ts'
 import { leaseDriftMaxOf, openOptions } from '../../../src/database/options/open-options.ts'
 
 describe('leaseReads', () => {

@@ -1,7 +1,7 @@
 /** A misspelt option must not be ignored: the caller would believe that it holds. */
 
 import { expect, test } from 'vitest'
-import type { Database, OpenTransaction } from '../../../src/database/api/types.ts'
+import type { Database, OpenTransaction } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { openOptions } from '../../../src/database/options/open-options.ts'
 import { MemoryCore } from '../../conformance/memory-core.ts'

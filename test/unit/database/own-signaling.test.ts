@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
+import type { Signaling } from '../../../src/api/types.ts'
 import { peerId } from '../../../src/base/ids.ts'
-import type { Signaling } from '../../../src/database/api/types.ts'
 import { rendezvousOf } from '../../../src/database/own-signaling.ts'
 import type { Clock } from '../../../src/platform.ts'
 

@@ -1,11 +1,11 @@
 /** What a transaction holds, and when it lets go of it, over a peer in this realm. */
 import { describe, expect, it } from 'vitest'
+import type { Database, Op, Transaction } from '../../../src/api/types.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
-import type { Database, Op, Transaction } from '../../../src/database/api/types.ts'
-import type { Core, CoreWrite } from '../../../src/database/core.ts'
+import type { Core, CoreWrite } from '../../../src/core/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
-import type { LocalCore } from '../../../src/database/local/local-core.ts'
 import { pageEntries } from '../../../src/database/scan.ts'
+import type { LocalCore } from '../../../src/local/local-core.ts'
 import { openLoneCore } from '../../lone-core.ts'
 
 async function withCore(run: (db: Database, core: LocalCore) => Promise<void>): Promise<void> {

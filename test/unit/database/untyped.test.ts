@@ -1,6 +1,6 @@
 /** Whatever a program passes, the error is typed. */
 import { expect, test } from 'vitest'
-import type { Database } from '../../../src/database/api/types.ts'
+import type { Database } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { MemoryCore } from '../../conformance/memory-core.ts'
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { type Known, type Situation, situationOf } from '../../../demo/cluster/situation.ts'
-import type { ClusterStatus, Health } from '../../../src/database/api/types.ts'
+import type { ClusterStatus, Health } from '../../../src/api/types.ts'
 
 const status = (health: Health): ClusterStatus => ({
   health,

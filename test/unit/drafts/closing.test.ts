@@ -1,6 +1,6 @@
 /** `close` keeps the drafts that were made before it, and only those. */
 import { expect, it } from 'vitest'
-import type { Transaction } from '../../../src/database/api/types.ts'
+import type { Transaction } from '../../../src/api/types.ts'
 import { offlineDevice } from './device.ts'
 
 const append = async (tx: Transaction, word: string): Promise<void> =>

@@ -1,9 +1,9 @@
 /** A waiting draft runs again only if something that it has read has changed. */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { z } from 'zod'
+import type { Space, Transaction } from '../../../src/api/types.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { collection } from '../../../src/collections/define.ts'
-import type { Space, Transaction } from '../../../src/database/api/types.ts'
 import { seedsOf } from '../../seeds.ts'
 import { offlineDevice, shownBy } from './device.ts'
 

@@ -2,8 +2,8 @@
 import { expect, it } from 'vitest'
 import { z } from 'zod'
 import { collection } from '../../../src/collections/define.ts'
-import type { SpaceCore } from '../../../src/database/core.ts'
-import { encodeKey } from '../../../src/database/encoding/key.ts'
+import { encodeKey } from '../../../src/core/encoding/key.ts'
+import type { SpaceCore } from '../../../src/core/ports.ts'
 import { HostDocuments } from '../../../src/guests/rules/host-documents.ts'
 import { ReadRights } from '../../../src/guests/rules/read-rights.ts'
 

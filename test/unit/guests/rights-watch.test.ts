@@ -1,14 +1,14 @@
 /** What guests may read while a rule is slow. */
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import type { Database, Who } from '../../../src/database/api/types.ts'
+import type { Database, Who } from '../../../src/api/types.ts'
+import { encodeKey } from '../../../src/core/encoding/key.ts'
 import { createDatabase } from '../../../src/database/database.ts'
-import { encodeKey } from '../../../src/database/encoding/key.ts'
-import type { LocalCore } from '../../../src/database/local/local-core.ts'
 import { RightsWatch } from '../../../src/guests/host/rights-watch.ts'
 import { defaultLimits } from '../../../src/guests/rules/limits.ts'
 import { ReadRule } from '../../../src/guests/rules/read-rule.ts'
 import type { RuleRead } from '../../../src/guests/rules/rules.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'
+import type { LocalCore } from '../../../src/local/local-core.ts'
 import { openLoneCore } from '../../lone-core.ts'
 
 type Read = (who: Who, state: Pick<RuleRead, 'get'>) => Promise<string[]>

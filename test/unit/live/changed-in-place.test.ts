@@ -3,8 +3,8 @@ import { describe, expect, it } from 'vitest'
 import { effectScope, watch } from 'vue'
 import { z } from 'zod'
 import { useValue } from '../../../integrations/bindings/vue.ts'
+import type { Live, Transaction } from '../../../src/api/types.ts'
 import { collection } from '../../../src/collections/define.ts'
-import type { Live, Transaction } from '../../../src/database/api/types.ts'
 import { offlineDevice } from '../drafts/device.ts'
 
 const schema = z.object({

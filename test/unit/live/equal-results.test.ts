@@ -1,8 +1,8 @@
 /** A result that is equal to the one before calls no listener, and its equal parts stay. */
 import { describe, expect, it } from 'vitest'
 import { z } from 'zod'
+import type { Live, Transaction } from '../../../src/api/types.ts'
 import { collection } from '../../../src/collections/define.ts'
-import type { Live, Transaction } from '../../../src/database/api/types.ts'
 import { sharedWith } from '../../../src/database/equal-results.ts'
 import { offlineDevice, shownBy } from '../drafts/device.ts'
 

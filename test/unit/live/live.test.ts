@@ -1,7 +1,7 @@
 /** `db.live` over a peer in this realm, and behind a port. */
 import { afterEach, describe, expect, it } from 'vitest'
 import { nodeClock } from '../../../platform/node/host.ts'
-import type { Database } from '../../../src/database/api/types.ts'
+import type { Database } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'
 import { connectCore } from '../../../src/rpc/client.ts'

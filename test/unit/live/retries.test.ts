@@ -1,7 +1,7 @@
 /** Live results that have failed, and whether they are read again without a commit. */
 import { afterEach, expect, it, vi } from 'vitest'
+import type { Database } from '../../../src/api/types.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
-import type { Database } from '../../../src/database/api/types.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'
 import { openLoneCore } from '../../lone-core.ts'

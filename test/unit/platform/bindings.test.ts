@@ -7,7 +7,7 @@ import { liveValue } from '../../../integrations/bindings/live-value.ts'
 import * as react from '../../../integrations/bindings/react.ts'
 import * as vue from '../../../integrations/bindings/vue.ts'
 import { deleteDatabase, open } from '../../../platform/node/entry.ts'
-import type { Database } from '../../../src/database/api/types.ts'
+import type { Database } from '../../../src/api/types.ts'
 import { temporaryFolder } from '../../node/cli-kit.ts'
 
 let db: Database

@@ -1,7 +1,7 @@
 /** The state of the cluster as components read it. */
 import { expect, it } from 'vitest'
 import { clusterStoreOf } from '../../../integrations/bindings/cluster-view.ts'
-import type { Cluster } from '../../../src/database/api/types.ts'
+import type { Cluster } from '../../../src/api/types.ts'
 
 it('a server that never subscribes sees the state of each rendering', async () => {
   let term = 1

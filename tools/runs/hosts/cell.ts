@@ -1,11 +1,11 @@
 /** Three simulated hosts in a cell, and the sockets between them. */
 import { type SimulatedCluster, simulate } from '../../../platform/simulation/cluster.ts'
-import type { Database } from '../../../src/database/api/types.ts'
-import type { LocalCoreOptions } from '../../../src/database/local/options.ts'
+import type { Database } from '../../../src/api/types.ts'
 import { CellOfThree } from '../../../src/host/cell/cell.ts'
 import type { CellSocket, SocketEvents } from '../../../src/host/cell/trunk.ts'
 import { HostCore } from '../../../src/host/host.ts'
 import type { HostPlatform } from '../../../src/host/ports.ts'
+import type { LocalCoreOptions } from '../../../src/local/options.ts'
 import type { Clock } from '../../../src/platform.ts'
 import { HostMachine, type MachineOptions } from './machine.ts'
 

@@ -3,9 +3,9 @@ import type { SimulatedCluster } from '../../../platform/simulation/cluster.ts'
 import type { SimulatedDisk } from '../../../platform/simulation/disk/disk.ts'
 import type { SimulatedProcess } from '../../../platform/simulation/process.ts'
 import { isId128 } from '../../../src/base/ids.ts'
-import { openLocalCore } from '../../../src/database/local/local-core.ts'
 import { HostCore, type HostCoreOptions } from '../../../src/host/host.ts'
 import type { HostDisk, HostPlatform } from '../../../src/host/ports.ts'
+import { openLocalCore } from '../../../src/local/local-core.ts'
 
 export const hostKey = `hs1_${'k'.repeat(26)}`
 

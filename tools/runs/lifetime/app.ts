@@ -1,8 +1,9 @@
 /**
  * The simulated app: its functions, what its users type, and what it shows. It uses the public API.
  */
+
+import type { Database, Draft, Live, Transaction } from '../../../src/api/types.ts'
 import type { SeededRandom } from '../../../src/base/random.ts'
-import type { Database, Draft, Live, Transaction } from '../../../src/database/api/types.ts'
 import type { Values } from './oracle/history.ts'
 import { type Column, changes, columnsOf, type Fields, photoOf, type Release, valuesOf } from './releases.ts'
 

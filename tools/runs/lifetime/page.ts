@@ -1,6 +1,7 @@
 /** One page of the app, from its opening to its end. It records what its user types and sees. */
+
+import type { Draft } from '../../../src/api/types.ts'
 import { isHarmonyError } from '../../../src/base/errors.ts'
-import type { Draft } from '../../../src/database/api/types.ts'
 import { type AppDatabase, type Typed, View } from './app.ts'
 import { type Context, said } from './context.ts'
 import type { Edit, Outcome, Screen, Viewer } from './oracle/history.ts'

@@ -1,0 +1,348 @@
+/** What belongs to rooms in the public interface: joining, members, guests and invitations. */
+
+import type { Diagnosis } from '../base/diagnosis.ts'
+import type { ErrorCode } from '../base/errors.ts'
+import type { AbortSignalLike } from './call-types.ts'
+import type { KeyPart } from './reader-types.ts'
+
+/**
+ * A way for the peers of a room to find each other. BroadcastChannel (tabs) and WebSocket URLs are
+ * built in.
+ */
+export interface Signaling {
+  connect(
+    room: string,
+    self: string,
+    on: (from: string, message: unknown) => void,
+  ): Promise<{ send(to: string | '*', message: unknown): void; close(): void }>
+}
+
+/**
+ * Nostr relays of your choice, by their `wss://` addresses: short for addresses that start with
+ * `nostr+`. They only introduce peers, which then need WebRTC.
+ */
+export interface NostrRelays {
+  nostr: string | string[]
+}
+
+/** The part of `RTCConfiguration` that both WebRTC implementations understand. */
+export interface IceConfiguration {
+  iceServers?: { urls: string | string[]; username?: string; credential?: string }[]
+  iceTransportPolicy?: 'all' | 'relay'
+}
+
+export interface JoinOptions {
+  room: string
+  /**
+   * Shared by all members of the room: at least 128 random bits (`generateSecret`), or a pass
+   * phrase, which is stretched. It never leaves the peer.
+   */
+  secret: string
+  /**
+   * `ws://` or `wss://` addresses, Nostr relays (`nostr+wss://`), or your own implementation, which
+   * replaces all others. Tabs of one origin also find each other without a server. `[]`: no servers
+   * (see `Cluster.adopt`).
+   */
+  signaling?: string | string[] | NostrRelays | Signaling | undefined
+  rtc?: IceConfiguration | undefined
+  /**
+   * Node peers that reach each other directly use encrypted TCP, which costs them less than WebRTC.
+   * `false` keeps this peer on WebRTC: its links use neither TCP nor the signalling server.
+   */
+  tcp?: boolean | undefined
+  /**
+   * `server`: this peer is there to stay. While a room has servers, only they vote, so visitors can
+   * close their browsers at any time. `harmonydb serve` is one. `voter` prefers this peer where
+   * everyone votes; `learner` never votes. Default: `auto`.
+   */
+  role?: 'auto' | 'server' | 'voter' | 'learner' | undefined
+  /**
+   * Sets which peers may vote in the room: `servers` (if there are any) or `everyone`. Default: the
+   * room keeps its rule, and a new room has `servers`.
+   */
+  voters?: 'servers' | 'everyone' | undefined
+  /** As `OpenOptions.levelMax`, while this peer is in the room. The lower one counts. */
+  levelMax?: number | undefined
+  /**
+   * Whether this peer may create the room. `auto` (default): only after it has found no other
+   * members. `false`: join an existing room only.
+   */
+  bootstrap?: 'auto' | boolean | undefined
+  /**
+   * What to do if both this peer and the room have data. `fail` (default): `ROOM_CONFLICT`.
+   * `discard-local`: this peer's data is deleted. `merge`: what the room lacks is added to it, and
+   * what differs becomes a conflict (`Cluster.conflicts`).
+   */
+  onConflict?: 'fail' | 'discard-local' | 'merge' | undefined
+  /** Ends a join that is still waiting. The peer then leaves the room. */
+  signal?: AbortSignalLike | undefined
+  /** Default: as long as there is progress, and 30 to 60 seconds without. */
+  timeoutMs?: number | undefined
+}
+
+/** The options of a join by link. The store remembers `rtc`, `tcp` and `role` with the link. */
+export type LinkOptions = Pick<JoinOptions, 'rtc' | 'tcp' | 'role' | 'onConflict' | 'signal' | 'timeoutMs'>
+
+export interface LinkJoinOptions extends LinkOptions {
+  /** From `Cluster.share`. A URL that has the link as its fragment will do, too. */
+  link: string
+}
+
+export interface ShareOptions extends Pick<JoinOptions, 'rtc' | 'tcp' | 'role'> {
+  /**
+   * Where the devices find each other: the addresses that `signaling` takes. They become part of
+   * the link. In a page it can be a path, such as `/signal`. Needed unless this peer is in a room
+   * already.
+   */
+  via?: Exclude<JoinOptions['signaling'], Signaling>
+}
+
+/** An entry or a document of this peer that a merge has not added to the room. */
+export interface MergeConflict {
+  /** The name of its space. Undefined: the database itself. */
+  space: readonly KeyPart[] | undefined
+  /** Only for an entry. */
+  key?: readonly KeyPart[]
+  /** Only for a document, as is `id`. */
+  collection?: string
+  id?: unknown
+  /** Only for a timer, which a member with a login cannot bring along: its id. */
+  timer?: string
+  /** The value or the document, as this peer had it. */
+  value: unknown
+  /**
+   * `EXISTS`: the room has another one under this key or id. Otherwise the code with which the room
+   * has refused it, such as `UNIQUE`.
+   */
+  code: ErrorCode
+  message: string
+  /** Deletes the conflict from this device. */
+  dismiss(): Promise<void>
+}
+
+/** The result of a join with `onConflict: 'merge'`. */
+export interface Merged {
+  /** The first 1,000 conflicts that are not dismissed, or fewer if they take more than 16 MiB. */
+  conflicts: MergeConflict[]
+  /** `Cluster.conflicts` lists more than these. */
+  hasMore: boolean
+}
+
+/** Opens the database as a guest: it reads what the rules of a host allow. */
+export interface GuestOptions {
+  /**
+   * The address that `harmonydb serve --rules` prints: `wss://shop.example/guest#hg1_…`. Nothing in
+   * it is secret.
+   */
+  guest: string
+  /**
+   * Returns a token of your login, or one of `cluster.invite`. It is called for each connection,
+   * so return a fresh one. Without it, or if it returns `null`, the guest is a visitor without a
+   * name.
+   */
+  token?: (() => string | null | undefined | Promise<string | null | undefined>) | null | undefined
+  /** As `HostedOptions.onConflict`. */
+  onConflict?: 'fail' | 'discard-local' | 'merge' | undefined
+}
+
+/** Opens a room of a host (`harmonydb/host`). Its rules say what this user is there. */
+export interface HostedOptions {
+  /**
+   * Where the host is attached: `https://app.example/db`, or in a page a path such as `/db`.
+   * `http:` works on this machine only.
+   */
+  host: string
+  /** The name of the room. */
+  room: string
+  /** As `GuestOptions.token`, or the token itself, which serves until it expires. */
+  token?: string | GuestOptions['token']
+  /** Creates the room if it does not exist, and if the rule `create` allows it. */
+  create?: boolean | undefined
+  /**
+   * For a member whose device has data of its own under this name. `fail` (the default) refuses
+   * with `ROOM_CONFLICT`. `discard-local` deletes them. `merge` adds them to the room as far as the
+   * rules allow, and keeps the others as conflicts (`Cluster.conflicts`).
+   */
+  onConflict?: 'fail' | 'discard-local' | 'merge' | undefined
+}
+
+/** A caller, as the rules and the functions of an app see it. */
+export interface Who {
+  /**
+   * `visitor:` and 32 hexadecimal digits: the same for all tabs of a browser profile. For a user
+   * who has signed in: the name of the login, a colon, and `sub` of the token. `member` for members
+   * of the room.
+   */
+  readonly id: string
+  /** What the token says. Empty for visitors and members. */
+  readonly claims: Readonly<Record<string, unknown>>
+  /** The name of the room that a guest is in. */
+  readonly room?: string
+}
+
+export interface GuestInvitation {
+  /**
+   * The name of the user. The rules see `invite:` and this name as `who.id`. Default: a new one for
+   * each invitation.
+   */
+  sub?: string | undefined
+  /** For the rules, as `who.claims`. Plain JSON, which the user can read. */
+  claims?: Readonly<Record<string, unknown>> | undefined
+  /** Default: one day. */
+  expiresInMs?: number | undefined
+}
+
+/** A guest with a connection to this peer. */
+export interface ConnectedGuest extends Who {
+  /** How many connections it has: one for each tab. */
+  connections: number
+}
+
+/** This handle is a guest (`GuestOptions`). */
+export interface GuestStatus {
+  /** What the rules call this guest: `visitor:` and 32 hexadecimal digits. */
+  id: string
+  /** The peer that answers it. */
+  host: string
+  /** The version of the rules there. */
+  rules: number
+}
+
+/** What the rule `access` makes of a user. A member has a copy of the room. `false`: no access. */
+export type Access = 'member' | 'guest' | false
+
+export type Health = 'solo' | 'ok' | 'electing' | 'no-quorum' | 'left'
+
+export interface ClusterStatus {
+  health: Health
+  /** What the rules of a host make of this user. Undefined for a peer. */
+  access?: Access
+  /** This peer's id. */
+  self: string
+  clusterId: string
+  room: string | undefined
+  role: 'leader' | 'follower' | 'candidate' | 'learner'
+  /** Which peers may vote in this room. `servers`: only those, while there are any. */
+  voters: 'servers' | 'everyone'
+  /**
+   * Which formats the room uses. Only versions of HarmonyDB that support this level can be members,
+   * or open the store. It never falls. Undefined for a guest.
+   */
+  level?: number
+  leader: string | undefined
+  term: number
+  commitIndex: number
+  appliedIndex: number
+  lastIndex: number
+  /** Committed entries that this peer has yet to apply. */
+  lag: number
+  /**
+   * Only during a merge, when reads may lack a part of this peer's former data. `waiting`: they are
+   * put aside until it is a member.
+   */
+  merge?: 'waiting' | 'adding'
+  /** Only for guests. */
+  guest?: GuestStatus
+}
+
+export interface Member {
+  id: string
+  role: 'voter' | 'learner'
+  state: 'self' | 'connected' | 'connecting' | 'unreachable'
+  kind: 'tab' | 'node' | 'unknown'
+  /** It joined with `role: 'server'`. False if this peer was never linked to it. */
+  server: boolean
+  /**
+   * The room cannot write without this member. Losing a tab counts as losing its whole browser.
+   */
+  essential: boolean
+  leader: boolean
+  self: boolean
+  /**
+   * What carries the messages to this member. `browser`: both are tabs of one browser. `relay`: the
+   * signalling server passes them on. `websocket`: one of the two is that server. Undefined without
+   * a link, and until the link's first attempt at WebRTC has ended.
+   */
+  link?: 'webrtc' | 'tcp' | 'browser' | 'relay' | 'websocket' | undefined
+  rttMs: number | undefined
+  /** The last log entry known to be on this member. Only the leader knows it. */
+  matchIndex: number | undefined
+}
+
+/** What `Cluster.recover` could not keep. */
+export interface Recovered {
+  /** The names of spaces whose data only the lost peers had. They do not exist any more. */
+  lostSpaces: readonly (readonly KeyPart[])[]
+}
+
+export interface Cluster {
+  /**
+   * Returns the link with which other devices join this database. Outside a room, it creates one
+   * with the data that are here. The link contains the secret: its holder may read and write all.
+   */
+  share(options?: ShareOptions): Promise<string>
+  /** Joins, adds this peer's data to those of the room, and returns what could not be added. */
+  join(link: string, options: LinkOptions & { onConflict: 'merge' }): Promise<Merged>
+  join(options: (JoinOptions | LinkJoinOptions) & { onConflict: 'merge' }): Promise<Merged>
+  /**
+   * Joins the room of a link, and never creates one. The database remembers the link, and returns
+   * to the room whenever it is opened, until `leave`.
+   */
+  join(link: string, options?: LinkOptions): Promise<void>
+  join(options: LinkJoinOptions): Promise<void>
+  /** Joins a room, or creates it. Resolves once this peer is a member and has caught up. */
+  join(options: JoinOptions): Promise<void>
+  /** Leaves the room, and forgets its link. The data stay here. */
+  leave(): Promise<void>
+  /** Lists what merges have left on this device, until it is dismissed. */
+  conflicts(): AsyncIterableIterator<MergeConflict, undefined, undefined>
+  /**
+   * Connects to the peer with this id over your own connection: an `RTCPeerConnection` (in Node.js
+   * that of `@roamhq/wrtc`), a `Peer` of simple-peer, or a `PeerConnection` of node-datachannel.
+   * Call it on both sides, before or after `join`, once for each connection.
+   */
+  adopt(id: string, connection: unknown): Promise<void>
+  status(): ClusterStatus
+  members(): Member[]
+  /**
+   * Tests each step of connecting, and says which one fails and what to change. It is about the
+   * latest `join`, also one that has failed or still waits. It takes a few seconds at most where
+   * the servers answer, and changes nothing.
+   */
+  diagnose(): Promise<Diagnosis>
+  /**
+   * Calls the listener now and after every change, until you call the returned function. It also
+   * reports members that join, leave, connect or disconnect. A closed tab stays connected while
+   * another tab of its browser keeps its vote.
+   */
+  subscribe(listener: (status: ClusterStatus, members: Member[]) => void): () => void
+  /**
+   * Gives a member a vote, replacing another voter if there are no free seats. Works on any peer.
+   */
+  promote(id: string): Promise<void>
+  /** Removes a member, including one that is gone for good. Works on any peer. */
+  remove(id: string): Promise<void>
+  /** Changes which peers may vote in this room, while it runs. Every member can call it. */
+  setVoters(voters: 'servers' | 'everyone'): Promise<void>
+  transferLeadership(to?: string): Promise<void>
+  /** Returns a token with which a guest signs in (`GuestOptions.token`). */
+  invite(guest?: GuestInvitation): Promise<string>
+  /** The guests whom this peer serves (`harmonydb serve --rules`), in the order of their ids. */
+  guests(): ConnectedGuest[]
+  /**
+   * Blocks a guest, and closes its connections. Takes the id that the rules see. A user with a
+   * login can come back with a new token.
+   */
+  revoke(id: string): Promise<void>
+  /**
+   * Use this only after a majority of the voters is lost for good. Starts a new cluster from this
+   * peer's data; data that only the lost peers had is gone, and unacknowledged writes may appear.
+   * Other survivors then join it with new, empty directories. If the old majority returns, it
+   * remains a separate cluster.
+   */
+  recover(options: { confirmDataLoss: true }): Promise<Recovered>
+  /** Programs of release 0.1 expect no result. */
+  recover(options: { confirmDataLoss: true }): Promise<void>
+  /** Disconnects this peer from all others, or reconnects it, for demonstrations and tests. */
+  partition(cut: boolean): void
+}

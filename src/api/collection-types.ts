@@ -1,0 +1,253 @@
+/** The public types of collections: definitions, queries, and what `db.collections` has. */
+import type { StandardSchemaV1 } from '@standard-schema/spec'
+import type { Committed, ReadOptions, WriteOptions } from './call-types.ts'
+import type { Live } from './live-types.ts'
+import type { LockOption } from './lock-option.ts'
+import type { Element, Field, FieldNames, Include, Included, Including, Indexable, Query } from './query-types.ts'
+import type { LiveTotalsOf, Summable, TotalDefinition, TotalsOf, TotalTypes } from './total-types.ts'
+
+/** The documents that come out of a schema, and those that may go in. */
+type Output<S extends StandardSchemaV1> = StandardSchemaV1.InferOutput<S>
+type Input<S extends StandardSchemaV1> = StandardSchemaV1.InferInput<S>
+
+/** The fields of a document that an index can have as columns. */
+export type Column<T> = { [F in FieldNames<T>]: Element<Field<T, F>> extends Indexable ? F : never }[FieldNames<T>]
+type TextField<T> = {
+  [F in FieldNames<T>]: Element<Field<T, F>> extends string | null | undefined ? F : never
+}[FieldNames<T>]
+type IdColumn<T> = {
+  [F in FieldNames<T>]: Field<T, F> extends string | number | bigint | Uint8Array ? F : never
+}[FieldNames<T>]
+
+export type IndexDefinition<T> =
+  | readonly [Column<T>, ...Column<T>[]]
+  | {
+      readonly on: readonly [Column<T>, ...Column<T>[]]
+      /**
+       * No two documents in the cluster have the same values in these columns. Documents without a
+       * value in one of them never collide.
+       */
+      readonly unique?: boolean
+      /** Strings are ordered and compared without case. Accents count. */
+      readonly fold?: boolean
+      readonly words?: never
+    }
+  | {
+      /** `match` finds documents by the beginnings of the words in these fields. */
+      readonly words: readonly [TextField<T>, ...TextField<T>[]]
+      /** A search is within the documents with the values that `eq` has for these columns. */
+      readonly on?: readonly Column<T>[]
+      /** For the columns in `on`. Words never have case or accents. */
+      readonly fold?: boolean
+      readonly unique?: never
+    }
+
+/** The argument of `collection`. */
+export interface CollectionOptions<S extends StandardSchemaV1, K, I, R, D = NoNames> {
+  /**
+   * Any schema with the Standard Schema interface (zod, valibot, arktype). Documents are validated
+   * before they are written, never when they are read.
+   */
+  readonly schema: S
+  /** The field with the id. */
+  readonly key: K
+  /** Lists of columns by name. Queries name the index that they use. */
+  readonly indexes?: I
+  /**
+   * Columns with ids of documents in other collections, which have to exist and cannot be deleted
+   * (`ABSENT`, `REFERENCED`).
+   */
+  readonly references?: R
+  /** Counts and sums of groups of documents, by name. Each write keeps them up to date. */
+  readonly totals?: D
+  /**
+   * Raise it when code that knows the former schema cannot read the new documents. Older code then
+   * gets `VERSION_MISMATCH`. Default: 1.
+   */
+  readonly version?: number
+  /**
+   * Turns a document of an older version into one that the schema accepts. You can declare the type
+   * of the old documents: `migrate: (old: { id: string }) => …`.
+   */
+  // A method, because only the parameters of methods may have a narrower type.
+  migrate?(document: Record<string, unknown>, from: number): Input<S> | Promise<Input<S>>
+}
+
+/** A collection as `open` takes it. Create one with `collection`. */
+export interface CollectionDefinition<
+  T = unknown,
+  New = unknown,
+  Id = unknown,
+  Q = unknown,
+  R = unknown,
+  Totals = unknown,
+> {
+  readonly schema: StandardSchemaV1
+  readonly key: string
+  readonly indexes?: Readonly<Record<string, unknown>>
+  readonly references?: R
+  readonly totals?: Readonly<Record<string, TotalDefinition>>
+  readonly version?: number
+  readonly migrate?: (document: Record<string, unknown>, from: number) => unknown
+  /** Exists for the compiler only. */
+  readonly of?: {
+    readonly document: T
+    readonly insert: New
+    readonly id: Id
+    readonly query: Q
+    readonly totals?: Totals
+  }
+}
+
+/** An update validates the whole document again, so a schema has to accept its own output. */
+type TakesItsOutput<S extends StandardSchemaV1> =
+  Output<S> extends Input<S>
+    ? unknown
+    : {
+        readonly schema: 'this schema must also accept what it puts out: a document is validated again when it is updated'
+      }
+
+export type DefineCollection = <
+  S extends StandardSchemaV1,
+  const K extends IdColumn<Output<S>>,
+  const I extends Readonly<Record<string, IndexDefinition<Output<S>>>> = NoNames,
+  const R extends { readonly [F in Column<Output<S>>]?: string } = NoNames,
+  const D extends Readonly<Record<string, TotalDefinition<Column<Output<S>>, Summable<Output<S>>>>> = NoNames,
+>(
+  definition: CollectionOptions<S, K, I, R, D> & TakesItsOutput<S>,
+) => CollectionDefinition<
+  Output<S>,
+  Input<S>,
+  Field<Output<S>, K>,
+  Query<Output<S>, Field<Output<S>, K>, I, keyof R>,
+  R,
+  TotalTypes<Output<S>, D>
+>
+
+/** The documents of a definition: `type Todo = Document<typeof todos>`. */
+export type Document<D> = D extends CollectionDefinition<infer T> ? T : never
+
+export interface CollectionReader<T, Id, Q, Options = ReadOptions, Refs = NoNames> {
+  /** With `include`, the documents that its references name are in the place of their ids. */
+  get<const I extends Include<Refs>>(
+    id: Id,
+    options: Options & Including<Refs, I>,
+  ): Promise<Included<T, Refs, I> | undefined>
+  /** Returns the document, or `undefined` if there is none with this id. */
+  get(id: Id, options?: Options): Promise<T | undefined>
+  getMany<const I extends Include<Refs>>(
+    ids: readonly Id[],
+    options: Options & Including<Refs, I>,
+  ): Promise<(Included<T, Refs, I> | undefined)[]>
+  /** Reads all documents from one consistent state, in the order of the ids. */
+  getMany(ids: readonly Id[], options?: Options): Promise<(T | undefined)[]>
+  /** With `include`, the documents that references name are in the place of their ids. */
+  find<const I extends Include<Refs>>(
+    query: Q & { filter?: (document: T) => boolean } & Including<Refs, I>,
+    options?: Options,
+  ): Promise<Included<T, Refs, I>[]>
+  /**
+   * Returns the documents that a query selects, from one consistent state, each once. `filter` runs
+   * here, on the documents that the index returns; `limit` counts those that pass it.
+   */
+  find(query?: Q & { filter?: (document: T) => boolean }, options?: Options): Promise<T[]>
+  /** Ignores `include`, so that it takes the query of a list. */
+  count(query?: Q & { include?: Include<Refs> }, options?: Options): Promise<number>
+}
+
+/** With an `idempotencyKey`, choose the id of an inserted document yourself. */
+export type DocumentWriteOptions = Omit<WriteOptions, 'ifVersion'>
+
+export interface CollectionWriter<T, New, Id, Written, Options> {
+  /** Fails with `EXISTS` if there is a document with this id. */
+  insert(document: New, options?: Options): Promise<Written>
+  /** Inserts the document, or replaces the one with its id. */
+  put(document: New, options?: Options): Promise<Written>
+  /**
+   * Changes some fields, or everything with a function, which may run again after a conflict.
+   * `undefined` removes an optional field, and leaves one with a default as it is. Fails with
+   * `ABSENT` if there is no document with this id.
+   */
+  update(id: Id, change: Partial<T> | ((document: T) => New), options?: Options): Promise<Written>
+  /** Does nothing if there is no document with this id. */
+  delete(id: Id, options?: Options): Promise<void>
+}
+
+export interface WrittenDocument<T> extends Committed {
+  /** As it was stored, with the defaults of the schema. */
+  document: T
+}
+
+export interface Collection<T, New, Id, Q, Refs = NoNames>
+  extends CollectionReader<T, Id, Q, ReadOptions, Refs>,
+    CollectionWriter<T, New, Id, WrittenDocument<T>, DocumentWriteOptions> {
+  /** With `include`, the result also changes when an included document does. */
+  live<const I extends Include<Refs>>(query: Q & Including<Refs, I>): Live<readonly Included<T, Refs, I>[]>
+  /** The documents that a query selects, kept up to date. Equal queries share one result. */
+  live(query?: Q): Live<readonly T[]>
+  liveOne<const I extends Include<Refs>>(id: Id, options: Including<Refs, I>): Live<Included<T, Refs, I> | null>
+  /** The document with this id, or `null`. */
+  liveOne(id: Id): Live<T | null>
+  /** How many documents a query selects. */
+  liveCount(query?: Q & { include?: Include<Refs> }): Live<number>
+}
+
+/**
+ * Documents inside a transaction. Its reads see what it has written. The commit waits for writes
+ * that were not awaited, and fails if one of them does.
+ */
+export interface TransactionCollection<T, New, Id, Q, Refs = NoNames>
+  extends CollectionReader<T, Id, Q, ReadOptions & LockOption, Refs>,
+    CollectionWriter<T, New, Id, T, never> {}
+
+/** The collections as the function of a live result reads them. */
+export type CollectionReaders<C> = {
+  readonly [N in keyof C]: C[N] extends CollectionDefinition<infer T, unknown, infer Id, infer Q, infer R>
+    ? CollectionReader<T, Id, Q, ReadOptions, Referred<C, R>> & TotalsOf<C[N], ReadOptions>
+    : never
+}
+
+/** No names: the default of type parameters that map names to something. */
+export type NoNames = Readonly<Record<never, never>>
+export type CollectionDefinitions = Readonly<Record<string, CollectionDefinition>>
+
+/** References name a collection that is opened, too, and whose ids have the column's type. */
+export type Referring<C> = {
+  readonly [N in keyof C]: C[N] extends CollectionDefinition<infer T, unknown, unknown, unknown, infer R>
+    ? { readonly references?: { readonly [F in keyof R]: Target<C, R[F], NonNullable<Element<Field<T, F>>>> } }
+    : never
+}
+type Target<C, To, V> = To extends keyof C
+  ? C[To] extends CollectionDefinition<unknown, unknown, infer Id>
+    ? V extends Id
+      ? To
+      : never
+    : never
+  : keyof C
+
+/** The type of the documents that each reference names. */
+type Referred<C, R> = { readonly [F in keyof R]: R[F] extends keyof C ? Document<C[R[F]]> : unknown }
+
+type ReferredBy<C, D> = D extends { readonly references?: infer R } ? Referred<C, R> : never
+
+/**
+ * A row of a query with `include`: `Row<typeof collections, 'tasks', { owner: true }>`.
+ * @typeParam C All collections, as `open` takes them.
+ */
+export type Row<C, N extends keyof C, I extends Include<ReferredBy<C, C[N]>>> = Included<
+  Document<C[N]>,
+  ReferredBy<C, C[N]>,
+  I
+>
+
+export type Collections<C> = {
+  readonly [N in keyof C]: C[N] extends CollectionDefinition<infer T, infer New, infer Id, infer Q, infer R>
+    ? Collection<T, New, Id, Q, Referred<C, R>> & TotalsOf<C[N], ReadOptions> & LiveTotalsOf<C[N]>
+    : never
+}
+
+export type TransactionCollections<C> = {
+  readonly [N in keyof C]: C[N] extends CollectionDefinition<infer T, infer New, infer Id, infer Q, infer R>
+    ? TransactionCollection<T, New, Id, Q, Referred<C, R>> & TotalsOf<C[N], ReadOptions & LockOption>
+    : never
+}

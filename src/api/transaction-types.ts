@@ -1,0 +1,94 @@
+/** Options of transactions, and prepared transactions, in the public interface. */
+import type { DeadlockPolicy } from '../locks/lock-kinds.ts'
+import type { AbortSignalLike, Committed } from './call-types.ts'
+
+/**
+ * - `serializable` (default): as if transactions ran one at a time, in real-time order.
+ * - `snapshot`: reads one consistent state, and conflicts with concurrent writes to the same keys.
+ *   Two transactions that read the same data and write different keys may both commit (write skew).
+ * - `read-committed`: each read sees the newest committed data, which may change before the commit
+ *   (lost update).
+ */
+export type Isolation = 'serializable' | 'snapshot' | 'read-committed'
+
+export interface TransactionOptions {
+  isolation?: Isolation | undefined
+  /**
+   * - `optimistic` (default): locks only what it reads with `forUpdate`, and checks for conflicts
+   *   when it commits.
+   * - `pessimistic`: locks everything it reads (shared) and writes (exclusive), so it waits for
+   *   other locking transactions instead of conflicting with them. Transactions that take no locks
+   *   do not wait, and can still cause a conflict.
+   */
+  locking?: 'optimistic' | 'pessimistic' | undefined
+  /**
+   * What to do when transactions wait for each other's locks. Use the same policy throughout a
+   * database. Default: `detect`.
+   */
+  deadlocks?: DeadlockPolicy | undefined
+  /**
+   * Makes writes in this transaction fail with `READ_ONLY`. Not needed for speed: a transaction
+   * without writes never goes through the log.
+   */
+  readOnly?: boolean | undefined
+  /** How often to retry after a conflict. Default: 30. */
+  retries?: number | undefined
+  /** For all attempts together. Default: 10,000. */
+  timeoutMs?: number | undefined
+  /**
+   * Transactions with the same idempotency key take effect once. An attempt with an unknown outcome
+   * is retried automatically. A repeated call runs its function on data that already has the effect
+   * of the first one, so let the function recognise that.
+   */
+  idempotencyKey?: string | undefined
+  signal?: AbortSignalLike | undefined
+}
+
+export interface PrepareOptions {
+  /**
+   * The name to commit or roll back by, 1 to 256 characters. An id that is in use or was decided
+   * recently fails with `EXISTS`. Default: a random id; if you abort the call, only `prepared.list`
+   * can tell you which.
+   */
+  id?: string | undefined
+  /**
+   * Rolls the transaction back if it is undecided after this time, or later: a new leader, or a
+   * lone peer that restarts, starts counting again. 1 ms to a day. Default: 60,000.
+   */
+  holdMs?: number | undefined
+}
+
+export interface Prepared {
+  id: string
+  holdMs: number
+}
+
+export interface PreparedTransaction {
+  id: string
+  /** How many keys it writes. */
+  keys: number
+  /**
+   * Milliseconds since 1970 by the clock of the leader at that time, for display. The transaction
+   * is rolled back `holdMs` later or after that: see `PrepareOptions.holdMs`.
+   */
+  preparedAtMs: number
+  holdMs: number
+}
+
+export interface CallOptions {
+  signal?: AbortSignalLike | undefined
+  /** Default: 10,000. */
+  timeoutMs?: number | undefined
+}
+
+export type DecideOptions = CallOptions
+
+/**
+ * Prepared transactions of the whole database. The first decision counts, including a rollback by
+ * timeout; the newest 4,096 decisions are remembered.
+ */
+export interface PreparedTransactions {
+  list(options?: DecideOptions): Promise<PreparedTransaction[]>
+  commit(id: string, options?: DecideOptions): Promise<Committed>
+  rollback(id: string, options?: DecideOptions): Promise<void>
+}

@@ -1,0 +1,536 @@
+/**
+ * The public types. Names and shapes are a contract with users, who read these comments in their
+ * editor.
+ */
+
+import type { Added, AddOp, AddOptions, Bounds } from './addition-types.ts'
+import type { ExportOptions, ExportStream, ImportOptions, ImportSource } from './backup-types.ts'
+import type { AbortSignalLike, Committed, ReadOptions, WriteOptions } from './call-types.ts'
+import type { Cluster, GuestOptions, HostedOptions, JoinOptions, LinkJoinOptions, Who } from './cluster-types.ts'
+import type {
+  CollectionDefinitions,
+  CollectionReaders,
+  Collections,
+  NoNames,
+  Referring,
+  TransactionCollections,
+} from './collection-types.ts'
+import type { Draft, DraftCollections } from './draft-types.ts'
+import type { Live } from './live-types.ts'
+import type { LockOption } from './lock-option.ts'
+import type { Presence } from './presence-types.ts'
+import type { Check, Entry, Key, KeyPart, Op, Range, Reader, Scan, ScanOptions } from './reader-types.ts'
+import type { ArgumentsOf, CallsOf, CollectionsOf, DraftsOf, TypeOfRules, UntypedCalls } from './rule-call-types.ts'
+import type { DatabaseEvent, Status } from './status-types.ts'
+import type { ActionSignal, ScheduleOptions, Timers } from './timer-types.ts'
+import type {
+  CallOptions,
+  Prepared,
+  PreparedTransactions,
+  PrepareOptions,
+  TransactionOptions,
+} from './transaction-types.ts'
+import type { WatchBatch, WatchOptions } from './watch-types.ts'
+
+export type { Diagnosis, DiagnosisCheck, DiagnosisStep } from '../base/diagnosis.ts'
+export type { Added, AddOp, AddOptions, Bounds } from './addition-types.ts'
+export type {
+  ExportOptions,
+  ExportStream,
+  ImportOptions,
+  ImportProgress,
+  ImportSource,
+  OwnBytes,
+} from './backup-types.ts'
+export type { AbortSignalLike, Committed, Consistency, ReadOptions, WriteOptions } from './call-types.ts'
+export type {
+  Access,
+  Cluster,
+  ClusterStatus,
+  ConnectedGuest,
+  GuestInvitation,
+  GuestOptions,
+  GuestStatus,
+  Health,
+  HostedOptions,
+  IceConfiguration,
+  JoinOptions,
+  LinkJoinOptions,
+  LinkOptions,
+  Member,
+  MergeConflict,
+  Merged,
+  NostrRelays,
+  Recovered,
+  ShareOptions,
+  Signaling,
+  Who,
+} from './cluster-types.ts'
+export type {
+  Collection,
+  CollectionDefinition,
+  CollectionDefinitions,
+  CollectionOptions,
+  CollectionReader,
+  CollectionReaders,
+  Collections,
+  CollectionWriter,
+  Column,
+  Document,
+  DocumentWriteOptions,
+  IndexDefinition,
+  NoNames,
+  Referring,
+  Row,
+  TransactionCollection,
+  TransactionCollections,
+  WrittenDocument,
+} from './collection-types.ts'
+export type { DocumentDraft, Draft, DraftCollection, DraftCollections, DraftRefusal } from './draft-types.ts'
+export type { Live } from './live-types.ts'
+export type { Presence, PresenceEntry, PresenceState } from './presence-types.ts'
+export type { AnyOf, Include, Included, Indexable, Operators, Page, Query, Where } from './query-types.ts'
+export type { Check, Entry, Key, KeyPart, Op, Range, Reader, Scan, ScanOptions } from './reader-types.ts'
+export type { CallsOf, DirectCallOptions, TypeOfRules, UntypedCalls } from './rule-call-types.ts'
+export type { DatabaseEvent, SpaceStatus, Status } from './status-types.ts'
+export type { ActionSignal, ScheduleOptions, Timer, TimerFailure, TimerFilter, Timers } from './timer-types.ts'
+export type { TotalDefinition } from './total-types.ts'
+export type {
+  CallOptions,
+  DecideOptions,
+  Isolation,
+  Prepared,
+  PreparedTransaction,
+  PreparedTransactions,
+  PrepareOptions,
+  TransactionOptions,
+} from './transaction-types.ts'
+export type { WatchBatch, WatchEvent, WatchOptions } from './watch-types.ts'
+
+/** One state of the database, with its documents. It can only be read. */
+export interface LiveState<C = NoNames> extends Reader {
+  readonly collections: CollectionReaders<C>
+}
+
+/**
+ * A consistent, read-only view of the database. It expires ten minutes after its last use
+ * (`SNAPSHOT_TOO_OLD`). Close it early: until then, data deleted meanwhile still takes disk space.
+ */
+export interface Snapshot<C = NoNames> extends LiveState<C>, AsyncDisposable {
+  /** The version of the newest commit in the snapshot. */
+  readonly version: string
+  close(): Promise<void>
+}
+
+/** One change of a key. A deletion has no `value`. */
+export interface PastVersion<V = unknown> {
+  version: string
+  value?: V
+}
+
+/**
+ * Reads see the transaction's own writes, and a scan those from before it began. Their version is
+ * all zeros until the commit.
+ */
+export interface Transaction<C = NoNames> extends Reader {
+  /** The guest who has called this mutator. Everywhere else its `id` is `member`. */
+  readonly who: Who
+  get<V = unknown>(key: Key, options?: ReadOptions & LockOption): Promise<V | undefined>
+  getEntry<V = unknown>(key: Key, options?: ReadOptions & LockOption): Promise<Entry<V> | undefined>
+  getMany<V = unknown>(keys: readonly Key[], options?: ReadOptions & LockOption): Promise<(V | undefined)[]>
+  scan<V = unknown>(range?: Range, options?: ScanOptions & LockOption): Scan<V>
+  put(key: Key, value: unknown): void
+  delete(key: Key): void
+  /**
+   * Adds to the number under a key when the transaction commits. That causes no conflict, unless
+   * the transaction also reads the key. A bound refuses the commit with `BOUND`.
+   */
+  add(key: Key, delta: number | bigint, bounds?: Bounds): void
+  /** This peer's time in milliseconds since 1970. It stays the same throughout one attempt. */
+  readonly nowMs: number
+  /**
+   * Sets a timer for the job or action with this name (`OpenOptions.jobs`), if the transaction
+   * commits. Returns the id of the timer.
+   */
+  schedule(name: string, args?: unknown, options?: ScheduleOptions): string
+  /** Deletes the timer with this id, if there is one. */
+  unschedule(id: string): void
+  /**
+   * The same transaction in another space. What it does in several spaces is committed together, or
+   * not at all.
+   */
+  in(space: KeySpace): Transaction<C>
+  readonly collections: TransactionCollections<C>
+  abort(reason?: unknown): never
+}
+
+/**
+ * A transaction that you end with `commit`, `prepare` or `rollback`. It rolls back when it is
+ * disposed of unfinished, or after `timeoutMs`.
+ */
+export interface OpenTransaction<C = NoNames> extends Transaction<C>, AsyncDisposable {
+  commit(): Promise<Committed>
+  /**
+   * Checks for conflicts like `commit`, then keeps the writes pending until `Database.prepared`
+   * commits or rolls them back, on any peer and even after restarts. Until then the writes are
+   * invisible, and other writes to the keys it writes or depends on fail with a retryable
+   * `CONFLICT`.
+   */
+  prepare(options?: PrepareOptions): Promise<Prepared>
+  rollback(): Promise<void>
+}
+
+/** A range of a space. Default: of the database itself. */
+export type SpaceRange = Range & { readonly space?: KeySpace }
+
+/**
+ * `since`: a version for each range, in the same order: `versions` of an earlier batch.
+ * `whole`: delivers all watched parts of a transaction together.
+ */
+export interface WatchAllOptions {
+  since?: readonly string[] | undefined
+  whole?: boolean | undefined
+  signal?: AbortSignalLike | undefined
+}
+
+/** What one commit changed in the watched ranges of one space. `version` is that of this space. */
+export interface SpaceBatch<V = unknown> extends WatchBatch<V> {
+  /** The object that the range named, or the database. */
+  space: KeySpace
+  /** Pass them as `since` to continue after this batch, or after those that came with it. */
+  versions: readonly string[]
+}
+
+/** What the database itself and each of its spaces have. */
+export interface KeySpace<C = NoNames> extends Reader {
+  put(key: Key, value: unknown, options?: WriteOptions): Promise<Committed>
+  delete(key: Key, options?: WriteOptions): Promise<Committed>
+  /**
+   * Adds a safe integer or a bigint to the number under a key, and returns the sum. An absent key
+   * is
+   * 0. Callers never conflict with each other. Fails with `BOUND` if the sum would cross a bound.
+   */
+  add(key: Key, delta: number, options?: AddOptions): Promise<Added>
+  add(key: Key, delta: bigint, options?: AddOptions): Promise<Added<bigint>>
+  add(key: Key, delta: number | bigint, options?: AddOptions): Promise<Added<number | bigint>>
+  /** Writes everything or nothing, in order. Fails with `CONFLICT` if a check does not hold. */
+  batch(ops: readonly (Op | AddOp)[], options?: WriteOptions & { check?: readonly Check[] }): Promise<Committed>
+  /**
+   * Runs `fn` and commits its writes atomically. After a conflict `fn` runs again, so it should
+   * have no side effects. If `fn` throws, nothing is written.
+   */
+  transaction<T>(fn: (tx: Transaction<C>) => T | Promise<T>, options?: TransactionOptions): Promise<T>
+  /** Starts a transaction that you commit or roll back yourself. It is not retried on conflict. */
+  begin(options?: TransactionOptions): Promise<OpenTransaction<C>>
+  /**
+   * Yields each commit that changes a range or a list of keys, from now on or after `since`: in
+   * order, once each. Slow consumers are never dropped: they read from the log at their own pace.
+   * Invalid arguments reject in the iteration.
+   */
+  watch<V = unknown>(target: Range | readonly Key[], options?: WatchOptions): AsyncIterableIterator<WatchBatch<V>>
+  /**
+   * Returns a result that stays up to date. `read` runs now, and again after every commit that
+   * changes something that it has read. `key` says which function this is, with all values that it
+   * uses: equal keys share one result. Works without a connection.
+   */
+  live<T>(key: readonly unknown[], read: (state: LiveState<C>) => T | Promise<T>): Live<T>
+  /** Takes a snapshot of the newest state, or of an older one if `consistency` allows it. */
+  snapshot(options?: ReadOptions): Promise<Snapshot<C>>
+  /**
+   * Reads the database as it was at an earlier version, for example that of a `put`. Needs
+   * `OpenOptions.history`. Nothing is retained for the reader: it works, and its cursors continue,
+   * until the state is older than `status().history.from`. Then reads fail with `SNAPSHOT_TOO_OLD`.
+   */
+  at(version: string): Promise<LiveState<C>>
+  /**
+   * Yields the changes of a key, the newest first, as far back as they are kept
+   * (`OpenOptions.history`).
+   */
+  history<V = unknown>(key: Key, options?: ReadOptions): AsyncIterableIterator<PastVersion<V>>
+  /**
+   * Reads a key synchronously from this peer's memory, with `local` consistency. Returns the entry,
+   * `null` if the key is absent, or `undefined` if memory cannot answer right now: use `get` then.
+   * In browsers this needs a cross-origin isolated page.
+   */
+  peek<V = unknown>(key: Key): Entry<V> | null | undefined
+  /**
+   * Streams everything as it is now, for `import`. `Database.export` includes all spaces, as
+   * they are at one moment; `Space.export` has that space alone. Memory stays small, and others can
+   * write meanwhile. Reading the stream fails with `SNAPSHOT_TOO_OLD` if it pauses for ten minutes.
+   */
+  export(options?: ExportOptions): ExportStream
+  /**
+   * Stores an export, in either format, also compressed by gzip. The database must be empty
+   * (`EXISTS`), unless you pass `replace`. Until it resolves, only a part of the data is there.
+   * After an interruption, import the same file again without `replace`: it continues.
+   */
+  import(file: ImportSource, options?: ImportOptions): Promise<void>
+  /** Lists, commits and rolls back prepared transactions (see `OpenTransaction.prepare`). */
+  readonly prepared: PreparedTransactions
+  /** The collections that `open` was given (`OpenOptions.collections`). */
+  readonly collections: Collections<C>
+}
+
+/**
+ * A part of the database with a log and a leader of its own, so that it works while another part is
+ * busy. It exists from its first write until `drop`.
+ */
+export interface Space<C = NoNames> extends KeySpace<C> {
+  readonly name: readonly KeyPart[]
+  /**
+   * Deletes the space and everything in it. Does nothing if it does not exist. A later write
+   * creates a new, empty space with this name.
+   */
+  drop(options?: CallOptions): Promise<void>
+}
+
+export interface Database<C = NoNames, M = NoNames, Calls = UntypedCalls> extends KeySpace<C>, AsyncDisposable {
+  /**
+   * The space with this name, a key of up to 1,000 bytes. Its first write creates it; until then,
+   * reads find nothing. There can be 64 spaces. Use one only for data that needs a log of its own:
+   * see `docs/spaces.md`.
+   */
+  space(name: Key): Space<C>
+  /** All spaces that exist, in the order of their names. */
+  spaces(options?: CallOptions): Promise<Space<C>[]>
+  /**
+   * Watches ranges in several spaces, each as `watch` does. Between spaces there is no order. With
+   * `whole`, it yields lists: one commit, or all watched parts of a transaction.
+   */
+  watchAll<V = unknown>(
+    ranges: readonly SpaceRange[],
+    options: WatchAllOptions & { whole: true },
+  ): AsyncIterableIterator<SpaceBatch<V>[]>
+  watchAll<V = unknown>(
+    ranges: readonly SpaceRange[],
+    options?: WatchAllOptions & { whole?: false },
+  ): AsyncIterableIterator<SpaceBatch<V>>
+  readonly cluster: Cluster
+  /** Which tabs are here now, and passing messages between them. Nothing of it is stored. */
+  readonly presence: Presence
+  /** The jobs and actions that are scheduled, or have failed (`Transaction.schedule`). */
+  readonly timers: Timers
+  /**
+   * Calls a mutator now or, without a quorum, as soon as there is one. The call survives restarts
+   * and takes effect once. Needs `OpenOptions.mutators`, except in a room of a host.
+   */
+  readonly mutate: Mutate<M>
+  /**
+   * Writes documents now or, without a quorum, as soon as there is one: built-in mutators for each
+   * collection. Needs `OpenOptions.offline` or `mutators`, except in a room of a host.
+   */
+  readonly draft: DraftCollections<C>
+  /**
+   * Runs a function of the rules (`Rules.calls`) on the host, and resolves with its result. It runs
+   * now or never: without a connection it fails with `TIMEOUT`. Only for guests of a host.
+   */
+  readonly call: Calls
+  /** The drafts of this device: undecided and refused ones, in order. */
+  readonly drafts: Live<readonly Draft[]>
+  /**
+   * The draft that a document in a live result comes from, if it is not committed yet: for example
+   * to draw it dashed.
+   */
+  draftOf(document: unknown): Draft | undefined
+  status(): Status
+  /**
+   * Returns the disk space of deleted data to the operating system. Without it, the database reuses
+   * that space itself. Reads and writes continue meanwhile. The result counts the data file, not
+   * the log.
+   */
+  compact(): Promise<{ bytesBefore: number; bytesAfter: number }>
+  close(): Promise<void>
+}
+
+/**
+ * A named function that changes the database: see `OpenOptions.mutators`. It reads and writes only
+ * through `tx`, and may run several times. What it throws refuses the draft. For guests, the host
+ * runs the function of the same name in its rules (`Rules.calls`).
+ */
+export type Mutator<A = never, C = NoNames> = (tx: Transaction<C>, args: A) => unknown
+
+/** @typeParam M The type of each mutator's argument, by name. */
+export type Mutators<M, C = NoNames> = { readonly [Name in keyof M]: Mutator<M[Name], C> }
+
+export type Mutate<M> = { readonly [Name in keyof M]: (...args: Arguments<M[Name]>) => Draft }
+
+type Arguments<A> = unknown extends A ? [] : [args: A]
+
+/**
+ * Runs in a transaction when its timer is due, and takes effect once. It may run several times, so
+ * it reads and writes only through `tx`. If it throws, it is tried again later.
+ */
+export type Job<A = never, C = NoNames> = (tx: Transaction<C>, args: A) => unknown
+
+/** Acts on the outside world when its timer is due, at least once. If it throws, it runs again. */
+export type Action<A = never, C = NoNames> = (args: A, context: ActionContext<C>) => unknown
+
+export interface ActionContext<C = NoNames> {
+  /** The same in each try, and new with each `schedule`. Pass it on as an idempotency key. */
+  readonly id: string
+  /** Fires when the database closes, and after ten minutes. */
+  readonly signal: ActionSignal
+  /** 1 in the first try. */
+  readonly tries: number
+  readonly db: Database<C>
+  /** The name of the room, if the database is in one. */
+  readonly room: string | undefined
+}
+
+/** `NoInfer`, also for compilers that lack it: `collections` alone say what `C` is. */
+type Known<C> = [C][C extends unknown ? 0 : never]
+
+/** The code that timers run, by the names that `Transaction.schedule` takes. */
+export interface TimerCode<C = NoNames> {
+  /** A timer whose name this code lacks waits for a peer that has it. */
+  jobs?: Readonly<Record<string, Job<never, Known<C>>>> | undefined
+  actions?: Readonly<Record<string, Action<never, Known<C>>>> | undefined
+}
+
+/**
+ * A `CryptoKey` of WebCrypto, as far as it is looked at. Not every project has the type of that
+ * name.
+ */
+export interface EncryptionKey {
+  readonly algorithm: { readonly name: string }
+  readonly usages: readonly string[]
+}
+
+export interface OpenOptions<
+  C extends CollectionDefinitions = CollectionDefinitions,
+  M = Readonly<Record<string, never>>,
+> extends TimerCode<C> {
+  name: string
+  /** Documents with a schema and indexes, by name: `db.collections.NAME`. */
+  collections?: (C & Referring<C>) | undefined
+  /**
+   * Browsers: `auto` uses the origin private file system where it works, otherwise IndexedDB.
+   * Existing data moves to the storage you choose. Node.js: `auto` uses the directory
+   * `<name>.harmony`; `{ dir }` names another. `memory`: nothing is stored.
+   */
+  storage?: 'auto' | 'opfs' | 'indexeddb' | 'memory' | { dir: string } | undefined
+  /**
+   * Browsers. `shared`: all tabs of this origin use one database, stored once and with one vote.
+   * `separate`: each tab is a peer with data of its own. Default: `shared` for `openDatabase`,
+   * `separate` for `open`. Node.js ignores it.
+   */
+  tabs?: 'shared' | 'separate' | undefined
+  /**
+   * Browsers: where the database runs. `auto`: in a dedicated worker. `false`: on this thread. A
+   * function: in the worker that it returns, for bundlers and strict content security policies.
+   */
+  worker?: 'auto' | false | (() => unknown) | undefined
+  /**
+   * The most memory for the page cache in bytes, at least 1 MiB. The data may be much larger.
+   * Default in Node.js: an eighth of the memory of the machine or container, from 64 MiB to 1 GiB.
+   * Browsers: 32 to 256 MiB.
+   */
+  cacheBytes?: number | undefined
+  /** Has no effect: every write is synced before it is acknowledged. */
+  durability?: 'strict' | 'relaxed' | undefined
+  /**
+   * Browsers: keeps the peers of closed or crashed tabs of this browser profile running in this tab
+   * while it is in their room. A tab that reopens gets its storage back. Default: true.
+   */
+  adopt?: boolean | undefined
+  /**
+   * Browsers: asks for persistent storage, which the browser does not evict when space runs out.
+   * Default: true, except in Firefox, which would show a permission prompt. There, call
+   * `navigator.storage.persist()` when your users will expect it.
+   */
+  persist?: boolean | undefined
+  /**
+   * Node.js: threads for large `getMany` calls and long scans of cached data, 0 to 16. Default: 0.
+   * They share the page cache; each takes a few more megabytes.
+   */
+  readers?: number | undefined
+  /**
+   * Node.js: threads that help with batches of 4,000 or more changes, 0 to 16. Default: 0. Worth
+   * trying if such batches are frequent and cores are idle. If one crashes during a batch, the
+   * database stops with `STORAGE_LOST`; open it again. They do not help in a database with
+   * `history`.
+   */
+  writers?: number | undefined
+  /**
+   * Keeps past versions on this peer, for `at` and `history`, in up to `bytes` of disk space
+   * (default: 256 MiB, at least 1 MiB). The oldest are deleted first. `false` deletes them all.
+   * Without this option, the database keeps the setting that it was last opened with.
+   */
+  history?: false | { readonly bytes?: number | undefined } | undefined
+  /**
+   * Lets the leader answer linearizable reads without asking the other voters, for a fraction of a
+   * second after hearing from them. Correct as long as no voter's clock runs more than `driftMax`
+   * times as fast as the leader's (1 to 4, default 2). Default: false, which trusts no clock.
+   */
+  leaseReads?: boolean | { readonly driftMax?: number | undefined } | undefined
+  /**
+   * Holds the room's level (`ClusterStatus.level`) down during a rollout, so that a rollback stays
+   * possible. Calls of this peer that need a higher level fail with `VERSION_MISMATCH`. While it
+   * votes, so do those of all peers. Default: the level rises when a feature needs it.
+   */
+  levelMax?: number | undefined
+  /**
+   * Encrypts what this peer stores. A `CryptoKey` for HKDF, made from 32 random bytes or more:
+   * `crypto.subtle.importKey('raw', secret, 'HKDF', false, ['deriveBits'])`. The database opens
+   * only with the same key again. Other members of a room do not need it.
+   */
+  encryptionKey?: EncryptionKey | undefined
+  /** Joins a room, also by its link, or reads from one as a guest. */
+  cluster?: string | LinkJoinOptions | JoinOptions | GuestOptions | HostedOptions | undefined
+  /**
+   * Functions for `Database.mutate`, by name. A name keeps its meaning as long as any device may
+   * have drafts with it. With mutators, a new peer waits for its room (`cluster`) instead of
+   * creating one, unless `bootstrap` is `true`.
+   */
+  mutators?: Mutators<M, C> | undefined
+  /**
+   * The app goes on without a quorum: `Database.draft` takes its writes, and reads that name no
+   * `consistency` use the data of this device meanwhile. A new peer waits for its room, as with
+   * `mutators`.
+   */
+  offline?: boolean | undefined
+  /** Called for each event, the first ones before `open` resolves. */
+  onEvent?: ((event: DatabaseEvent) => void) | undefined
+}
+
+/** A database whose calls and collections are those of the rules: `DatabaseOf<typeof rules>`. */
+export type DatabaseOf<R extends TypeOfRules> = TypeOfRules extends R
+  ? Database<CollectionDefinitions, unknown>
+  : Database<CollectionsOf<R>, NoNames, CallsOf<R>> & { readonly mutate: DraftsOf<R> }
+
+/** The options of `openDatabase<typeof rules>`. */
+export interface OpenOptionsOf<R extends TypeOfRules> extends Omit<OpenOptions, 'collections' | 'mutators'> {
+  cluster: GuestOptions | HostedOptions
+  /** Those of the rules. `db.collections` needs them. */
+  collections?: CollectionsOf<R> | undefined
+  /** Previews: what live results show of a draft until the host has run it. Each is optional. */
+  mutators?: Partial<Mutators<ArgumentsOf<R>, CollectionsOf<R>>> | undefined
+}
+
+/**
+ * The arguments of `openDatabase<R>`. Without a type argument no call has so many, so the compiler
+ * reports the errors of the ordinary signature alone. `Parameters<typeof open>` gets the ordinary
+ * argument, too.
+ */
+export type OpenedWith<R extends TypeOfRules> = [R] extends [never]
+  ? [never, never]
+  : TypeOfRules extends R
+    ? [nameOrOptions: string | OpenOptions<CollectionDefinitions, unknown>]
+    : [options: OpenOptionsOf<NoInfer<R>>]
+
+/** Names a database for `deleteDatabase`, as for `open`, whose other options are ignored. */
+export type DeleteOptions = Pick<OpenOptions, 'name' | 'storage'>
+
+/** Node.js: `storage: { dir }` lists the database in that directory and those in its subfolders. */
+export type ListOptions = Pick<OpenOptions, 'storage'>
+
+/** A stored database, from `listDatabases`. */
+export interface DatabaseInfo {
+  readonly name: string
+  /** The size of everything that it stores, drafts and past versions included. */
+  readonly bytes: number
+  /** Node.js: the absolute path of its directory. */
+  readonly dir?: string
+  /** Browsers: the storage of a separate tab, whose data are not those that the tabs share. */
+  readonly slot?: number
+}

@@ -1,0 +1,80 @@
+/**
+ * A piece: up to a hundred entries, or documents of one collection, that were put aside. One
+ * transaction adds them to the room.
+ *
+ *   piece   bytes space | bytes collection | varint source | varint count | item …
+ *   item    varint index | bytes key | bytes value | bool refused | if so: text name, code, message
+ */
+import type { ByteReader, ByteWriter } from '../base/byte-codec.ts'
+import type { ErrorCode } from '../base/errors.ts'
+
+/** Why the room has not taken an item. */
+export interface Refusal {
+  readonly code: ErrorCode
+  readonly message: string
+}
+
+/** The commit that wrote a row (`provenance.ts`). */
+export interface Provenance {
+  readonly at: number
+  readonly epoch: string
+}
+
+export interface Item {
+  /** Its position in the piece from which it was copied, or else in its own. */
+  readonly index: number
+  /** Of a document: its encoded id. */
+  readonly key: Uint8Array
+  readonly value: Uint8Array
+  /** Only for the rows of a forked peer. */
+  readonly written?: Provenance | undefined
+  /** Undefined: it is still to be added. `name` tells it from all other conflicts. */
+  readonly refusal?: (Refusal & { readonly name: string }) | undefined
+}
+
+export interface Piece {
+  /** The encoded name; empty for the database itself. */
+  readonly space: Uint8Array
+  /** What the former catalog said about the collection, as an encoded value. Empty for entries. */
+  readonly collection: Uint8Array
+  /** The offset of the piece whose items were refused or deferred into this one; 0 if none. */
+  readonly source: number
+  readonly items: readonly Item[]
+}
+
+/** A piece in its file. */
+export interface PlacedPiece extends Piece {
+  readonly at: number
+  /** Where the search for the following piece begins. */
+  readonly next: number
+}
+
+/** What became of the item at this position. Without a refusal, it is to be tried again later. */
+export interface Setback {
+  readonly index: number
+  readonly refusal?: Refusal | undefined
+}
+
+export function writePiece(writer: ByteWriter, { space, collection, source, items }: Piece): ByteWriter {
+  writer.bytes(space).bytes(collection).varint(source).varint(items.length)
+  for (const { index, key, value, refusal } of items) {
+    writer
+      .varint(index)
+      .bytes(key)
+      .bytes(value)
+      .bool(refusal !== undefined)
+    if (refusal !== undefined) writer.text(refusal.name).text(refusal.code).text(refusal.message)
+  }
+  return writer
+}
+
+/** Total. */
+export function readPiece(reader: ByteReader): Piece | undefined {
+  const [space, collection, source] = [reader.bytes(), reader.bytes(), reader.varint()]
+  const items = Array.from({ length: reader.count(4) }, (): Item => {
+    const item = { index: reader.varint(), key: reader.bytes(), value: reader.bytes() }
+    if (!reader.bool()) return item
+    return { ...item, refusal: { name: reader.text(), code: reader.text() as ErrorCode, message: reader.text() } }
+  })
+  return reader.done() ? { space, collection, source, items } : undefined
+}

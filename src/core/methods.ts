@@ -1,0 +1,186 @@
+/**
+ * The table of the methods of `Core` that a client may call. Both ends of a port are made from it,
+ * and the service calls nothing else. A method that is added to `Core` does not compile until it
+ * has a row here.
+ */
+
+import { ownEntries } from './entries.ts'
+import { ownPart, packKeys, packScan, packWrite, unpackKeys, unpackScan, unpackWrite } from './pack.ts'
+import type { Core, SpaceCore } from './ports.ts'
+
+/** These members need no message: each realm answers them itself. */
+type Local =
+  | 'clock'
+  | 'liveRangesMax'
+  | 'mayHide'
+  | 'isDrafted'
+  | 'find'
+  | 'peek'
+  | 'peekPage'
+  | 'mirror'
+  | 'lineage'
+  | 'epochs'
+
+export type SpaceMethod = Exclude<keyof SpaceCore, Local>
+export type PeerMethod = Exclude<keyof Core, keyof SpaceCore | 'space' | 'subscribe' | 'events' | 'asGuest'>
+export type MethodName = SpaceMethod | PeerMethod
+
+export type Args<M extends MethodName> = Parameters<Required<Core>[M]>
+export type Result<M extends MethodName> = Awaited<ReturnType<Required<Core>[M]>>
+
+/**
+ * What a shared tab does with a call whose holder has ended (`reconnect.ts`).
+ * - `repeat`: sends it again. A second execution changes nothing more than the first.
+ * - `name`: sends it again under the same name, so that it is executed once (`tab-space.ts`).
+ * - `key`: sends it again if it has an idempotency key or an id, and fails otherwise.
+ * - `resume`: continues the watch after its last version (`tab-watches.ts`).
+ * - `drop`: nothing. The call only ends something, and that has ended with the holder.
+ * - `fail`: rejects with COMMIT_UNKNOWN.
+ */
+export type Fate = 'repeat' | 'name' | 'key' | 'resume' | 'drop' | 'fail'
+
+export interface Method<A extends readonly unknown[] = readonly unknown[], R = unknown> {
+  readonly ifHolderEnds: Fate
+  /** If the service ends before it answers, the error says `maybeCommitted`. */
+  readonly mayCommit?: true
+  /** The call has no answer. */
+  readonly isOneWay?: true
+  /** The position of the argument that is its time limit, or has it as `timeoutMs`. */
+  readonly limitAt?: number
+  /**
+   * Prepares the arguments for the port. If the first one is then bytes, its buffer is handed over.
+   */
+  pack?(...args: A): readonly unknown[]
+  /** The inverse of `pack`, if the core cannot take the packed arguments. */
+  unpack?(...packed: never[]): A
+  /** The call leaves at once, because the client goes on working without a pause. */
+  isUrgent?(...args: A): boolean
+  /** Prepares the result for the port. */
+  answer?(result: R): R
+  /** The bytes of the answer whose buffer can be handed over. */
+  bytesOf?(answer: R): Uint8Array
+}
+
+export type MethodTable<Names extends MethodName> = { readonly [M in Names]: Method<Args<M>, Result<M>> }
+
+const withOwnEntries = {
+  answer: <R extends Pick<Result<'scan'>, 'entries'>>(page: R): R => ({ ...page, entries: ownEntries(page.entries) }),
+  bytesOf: ({ entries }: Pick<Result<'scan'>, 'entries'>): Uint8Array => entries.bytes,
+}
+
+export const spaceMethods: MethodTable<SpaceMethod> = {
+  getMany: {
+    ifHolderEnds: 'repeat',
+    limitAt: 1,
+    pack: (keys, options) => [packKeys(keys), options],
+    unpack: (keys, options) => [unpackKeys(keys), options],
+    answer: ownEntries,
+    bytesOf: ({ bytes }) => bytes,
+  },
+  scan: {
+    ifHolderEnds: 'repeat',
+    limitAt: 0,
+    pack: request => [packScan(request)],
+    unpack: request => [unpackScan(request)],
+    // The client decodes the previous page meanwhile.
+    isUrgent: ({ continuation }) => continuation !== undefined,
+    ...withOwnEntries,
+  },
+  snapshot: { ifHolderEnds: 'repeat', limitAt: 0, answer: ({ name, version }) => ({ name, version }) },
+  release: { ifHolderEnds: 'drop', isOneWay: true },
+  at: { ifHolderEnds: 'repeat', limitAt: 1 },
+  history: { ifHolderEnds: 'repeat', limitAt: 0, ...withOwnEntries },
+  watch: { ifHolderEnds: 'resume', limitAt: 0 },
+  watched: { ifHolderEnds: 'resume', bytesOf: bytes => bytes },
+  requestProgress: { ifHolderEnds: 'resume', isOneWay: true },
+  unwatch: { ifHolderEnds: 'resume', isOneWay: true },
+  lock: { ifHolderEnds: 'repeat', limitAt: 0 },
+  unlock: { ifHolderEnds: 'drop', isOneWay: true },
+  write: {
+    ifHolderEnds: 'name',
+    mayCommit: true,
+    limitAt: 0,
+    pack: write => [packWrite(write)],
+    unpack: write => [unpackWrite(write)],
+  },
+  openSession: { ifHolderEnds: 'repeat', limitAt: 0 },
+  writeNamed: {
+    ifHolderEnds: 'repeat',
+    mayCommit: true,
+    limitAt: 0,
+    // An object costs more to clone than its fields.
+    pack: (write, { session, serial, floor, isRepeated }, as) => [
+      packWrite(write),
+      session,
+      serial,
+      floor,
+      isRepeated,
+      as,
+    ],
+    unpack: (write, session, serial, floor, isRepeated, as) => [
+      unpackWrite(write),
+      { session, serial, floor, isRepeated },
+      as,
+    ],
+  },
+  prepare: {
+    ifHolderEnds: 'key',
+    mayCommit: true,
+    limitAt: 0,
+    pack: (write, as) => [packWrite(write), { ...as, others: as.others?.map(ownPart) }],
+    unpack: (write, as) => [unpackWrite(write), as],
+  },
+  decide: { ifHolderEnds: 'repeat', mayCommit: true, limitAt: 0 },
+  prepared: { ifHolderEnds: 'repeat', limitAt: 0 },
+}
+
+export const peerMethods: MethodTable<PeerMethod> = {
+  spaces: { ifHolderEnds: 'repeat', limitAt: 0 },
+  commitAcross: {
+    ifHolderEnds: 'key',
+    mayCommit: true,
+    limitAt: 0,
+    pack: request => [{ ...request, home: ownPart(request.home), others: request.others.map(ownPart) }],
+  },
+  areCurrent: { ifHolderEnds: 'repeat', limitAt: 1, pack: (parts, timeoutMs) => [parts.map(ownPart), timeoutMs] },
+  moment: {
+    ifHolderEnds: 'repeat',
+    limitAt: 1,
+    pack: (spaces, timeoutMs) => [spaces?.map(name => name.slice()), timeoutMs],
+  },
+  spaceId: { ifHolderEnds: 'repeat', limitAt: 1, pack: (name, timeoutMs) => [name.slice(), timeoutMs] },
+  dropSpace: { ifHolderEnds: 'repeat', mayCommit: true, limitAt: 1, pack: (name, ...rest) => [name.slice(), ...rest] },
+  join: { ifHolderEnds: 'repeat' },
+  share: { ifHolderEnds: 'repeat' },
+  leave: { ifHolderEnds: 'repeat' },
+  merge: { ifHolderEnds: 'repeat' },
+  mergePiece: { ifHolderEnds: 'repeat' },
+  mergeSetBack: { ifHolderEnds: 'repeat' },
+  conflicts: { ifHolderEnds: 'repeat' },
+  dismissConflict: { ifHolderEnds: 'repeat' },
+  adopt: { ifHolderEnds: 'fail' },
+  transferLeadership: { ifHolderEnds: 'fail' },
+  order: { ifHolderEnds: 'repeat' },
+  requireLevel: { ifHolderEnds: 'repeat', limitAt: 1 },
+  recover: { ifHolderEnds: 'fail' },
+  partition: { ifHolderEnds: 'drop', isOneWay: true },
+  diagnose: { ifHolderEnds: 'repeat' },
+  presence: { ifHolderEnds: 'repeat' },
+  compact: { ifHolderEnds: 'repeat' },
+  close: { ifHolderEnds: 'drop' },
+}
+
+export const methods = { ...spaceMethods, ...peerMethods } as Readonly<Record<MethodName, Method>>
+
+/** Implements each method of a table by one function. */
+export function implemented<M extends MethodName>(
+  table: MethodTable<M>,
+  call: (name: M, args: readonly unknown[]) => unknown,
+): Pick<Required<Core>, M> {
+  const entries = (Object.keys(table) as M[]).map(name => [name, (...args: unknown[]) => call(name, args)])
+  return Object.fromEntries(entries) as Pick<Required<Core>, M>
+}
+
+/** Calls a method of the table, with arguments that were made for it. */
+export const invoke = (core: SpaceCore, name: MethodName, args: readonly unknown[]): unknown =>
+  Reflect.apply((core as Required<Core>)[name], core, args)

@@ -1,0 +1,69 @@
+/**
+ * Keeps the copy of a member (`guests/copy/`) on its device.
+ *
+ * COPY5  A store that has a copy joins no room and founds none. Its peers would get all its rows.
+ */
+import { HarmonyError, isHarmonyError } from '../base/errors.ts'
+import type { PackedEntries } from '../core/entries.ts'
+import type { Data } from '../core/ports.ts'
+import { copyRow } from '../database/backup/rows.ts'
+import { onlyOf, readDefaults } from '../database/reader.ts'
+
+/** Undefined: the store cannot be read. An error: the storage has failed, and may have a copy. */
+type Found = PackedEntries | HarmonyError | undefined
+
+export const hasCopy = async (core: Pick<Data, 'getMany'>): Promise<boolean> =>
+  onlyOf(await core.getMany([copyRow], { ...readDefaults, consistency: 'local' })) !== undefined
+
+export class CopyGuard {
+  private readonly core: Pick<Data, 'peek' | 'getMany'>
+  private readonly mayHaveCopy: () => boolean
+  /** Present while the row is read from the disk. */
+  private reading: Promise<Found> | undefined
+
+  constructor(core: Pick<Data, 'peek' | 'getMany'>, mayHaveCopy: () => boolean) {
+    this.core = core
+    this.mayHaveCopy = mayHaveCopy
+  }
+
+  /** For a join. A damaged store is let through, because a room may repair it. */
+  unlessCopy<T>(enter: () => Promise<T>): Promise<T> {
+    const decide = (row: Found): Promise<T> => {
+      if (isHarmonyError(row)) return Promise.reject(row)
+      return row === undefined || onlyOf(row) === undefined ? enter() : Promise.reject(noPeer())
+    }
+    if (this.reading !== undefined) return this.reading.then(decide)
+    if (!this.mayHaveCopy()) return enter()
+    let row: PackedEntries | undefined
+    try {
+      row = this.core.peek(copyRow)
+    } catch {
+      return enter()
+    }
+    if (row !== undefined) return decide(row)
+    this.reading = this.read()
+    void this.reading.then(() => {
+      this.reading = undefined
+    })
+    return this.reading.then(decide)
+  }
+
+  /** For a call that must not overtake a join. */
+  inOrder<T>(call: () => Promise<T>): Promise<T> {
+    return this.reading === undefined ? call() : this.reading.then(call)
+  }
+
+  private async read(): Promise<Found> {
+    try {
+      return await this.core.getMany([copyRow], { ...readDefaults, consistency: 'local' })
+    } catch (error) {
+      return isHarmonyError(error, 'STORAGE_LOST') ? error : undefined
+    }
+  }
+}
+
+const noPeer = (): HarmonyError =>
+  new HarmonyError(
+    'ROOM_CONFLICT',
+    'the database of this name has the copy of a hosted room, which other peers must not get; use another name, or call deleteDatabase first',
+  )

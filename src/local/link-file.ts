@@ -1,0 +1,62 @@
+/**
+ * The file `link`: the link of a peer's room, and its options there. Each record is an encoded
+ * value, and the last one counts. Releases before 0.3 ignore the file.
+ */
+
+import type { LinkJoinOptions } from '../api/types.ts'
+import { equalBytes } from '../base/bytes.ts'
+import { decodeValue } from '../core/encoding/value-decode.ts'
+import { encodeValue } from '../core/encoding/value-encode.ts'
+import type { Directory } from '../platform.ts'
+import { linkFile } from '../store/files.ts'
+import { RecordFile, removeFile, TaskQueue } from './record-file.ts'
+
+export type Remembered = Pick<LinkJoinOptions, 'link' | 'rtc' | 'tcp' | 'role' | 'onConflict'>
+
+export class LinkFile {
+  /** As of the last call, which may not be durable yet. */
+  remembered: Remembered | undefined
+  private readonly directory: Directory
+  private readonly queue = new TaskQueue()
+  /** The last record on disk. Empty: there may be a file, with any content. */
+  private stored: Uint8Array | undefined
+
+  constructor(directory: Directory) {
+    this.directory = directory
+  }
+
+  /** Only for a file that exists. */
+  async load(): Promise<void> {
+    let last: Uint8Array = new Uint8Array()
+    const file = await RecordFile.open(this.directory, linkFile, ({ content }) => {
+      last = content
+    })
+    await file.close()
+    this.stored = last
+    const decoded = decodeValue(last, 0, last.length)
+    this.remembered = decoded.ok ? (decoded.value as Remembered) : undefined
+  }
+
+  /** @param remembered Undefined removes the file. */
+  save(remembered: Remembered | undefined): Promise<void> {
+    this.remembered = remembered
+    return this.queue.run(async () => {
+      const { directory, stored } = this
+      const record = remembered && encodeValue(remembered).slice()
+      if (record === undefined ? stored === undefined : stored !== undefined && equalBytes(record, stored)) return
+      this.stored = new Uint8Array()
+      if (record === undefined) await removeFile(directory, linkFile)
+      else {
+        const file = await RecordFile.open(directory, linkFile)
+        file.append(record)
+        await file.sync().finally(() => file.close())
+      }
+      this.stored = record
+    })
+  }
+
+  /** Whether the directory may have the file. */
+  get mayExist(): boolean {
+    return this.remembered !== undefined || this.stored !== undefined
+  }
+}

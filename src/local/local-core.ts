@@ -1,0 +1,534 @@
+/** The `Core` of a peer in this realm. `local-space.ts` has the part that reads and writes data. */
+
+import type { DatabaseEvent } from '../api/types.ts'
+import type { Diagnosis } from '../base/diagnosis.ts'
+import { HarmonyError } from '../base/errors.ts'
+import { isId128, peerId } from '../base/ids.ts'
+import { keyText } from '../base/key-map.ts'
+import { Adoption } from '../cluster/adoption.ts'
+import type { Clients } from '../cluster/clients/clients.ts'
+import type { Life } from '../cluster/life/driver.ts'
+import { closed } from '../cluster/life/messages.ts'
+import type { Peer } from '../cluster/peer.ts'
+import { type PeerJoin, type PeerStatus, seatOf } from '../cluster/peer-types.ts'
+import { fatalError, withOutages } from '../cluster/refusals.ts'
+import type { DataClients } from '../cluster/spaces/space-clients.ts'
+import { decodeKey } from '../core/encoding/key.ts'
+import { encodeValue } from '../core/encoding/value-encode.ts'
+import type { PlacedPiece, Setback } from '../core/merge-batch.ts'
+import type {
+  Core,
+  CoreAcross,
+  CoreConflicts,
+  CoreJoin,
+  CoreMerge,
+  CoreMirror,
+  CoreOrder,
+  CorePart,
+  CoreShare,
+  CoreStatus,
+  CoreWatch,
+  CoreWatching,
+  SpaceState,
+} from '../core/ports.ts'
+import { isDirectOnly } from '../database/options/join-options.ts'
+import { shownKey } from '../database/reader.ts'
+import type { Epoch } from '../shard/state-machine/epochs.ts'
+import type { SharedPool } from '../storage/buffer-pool/pool-memory.ts'
+import type { Compacted } from '../storage/engine.ts'
+import { linkFile } from '../store/files.ts'
+import { openStore, type Store, type StoreOptions } from '../store/store.ts'
+import { areCurrentIn, commitAcrossIn } from './across-spaces.ts'
+import { CopyGuard } from './copy-guard.ts'
+import { diagnose } from './diagnosis/diagnose.ts'
+import { discarded, LocalSpace } from './local-space.ts'
+import { Aside } from './merge/staging.ts'
+import { type MomentHost, takeMoment } from './moment.ts'
+import { NamedSpace } from './named-space.ts'
+import { assertMemory, type LocalCoreOptions } from './options.ts'
+import { later, outcome } from './outcome.ts'
+import { Room } from './room.ts'
+import { underAllNames } from './room-names.ts'
+import { coreStatus } from './status.ts'
+import { EventFeed, StatusFeed } from './status-feed.ts'
+import { Turns } from './turns.ts'
+import { WriteGate } from './write-gate.ts'
+
+/** Objects for names of spaces, whether the spaces exist or not. */
+const namedMax = 1024
+const cacheBytesDefault = 64 * 1024 * 1024
+
+/**
+ * Opens or creates the store in `directory` and starts its peer. Rejects with CORRUPT,
+ * VERSION_MISMATCH, QUOTA, STORAGE_LOST.
+ */
+export function openLocalCore(options: LocalCoreOptions): Promise<LocalCore> {
+  return new Promise((resolve, reject) => {
+    const {
+      directory,
+      platform,
+      cacheBytes = cacheBytesDefault,
+      cacheBudget,
+      shared = false,
+      writeHelpers,
+      historyBytes,
+      refuseDamaged = false,
+    } = options
+    // Releases the directory's lock if opening fails.
+    const fail = (error: unknown): void => directory.close(() => reject(error))
+    const cache = { cacheBytes, cacheBudget, shared, writeHelpers }
+    const storeOptions = { directory, platform, ...cache, historyBytes, refuseDamaged }
+    try {
+      assertMemory(cacheBytes)
+    } catch (error) {
+      return fail(error)
+    }
+    openStore(storeOptions, store => {
+      if (!store.ok) return fail(store.error)
+      try {
+        const core = new LocalCore(options, storeOptions, store.value)
+        const { lastingFiles = [] } = store.value
+        const opened = (): void => resolve(lastingFiles.length === 0 ? core : core.loaded(lastingFiles))
+        // Past versions can be recovered from the log until a checkpoint has dropped it.
+        if (store.value.history.isDropped) core.compact().then(opened, opened)
+        else opened()
+      } catch (error) {
+        store.value.engine.close()
+        fail(error)
+      }
+    })
+  })
+}
+
+const noReads = { answered: 0, declined: 0 }
+
+export class LocalCore extends LocalSpace implements Core {
+  protected readonly life: Life
+  private readonly adoption: Adoption
+  private readonly room: Room
+  protected readonly aside: Aside
+  private readonly options: LocalCoreOptions
+  private readonly spacesByName = new Map<string, NamedSpace>()
+  private readonly eventFeed = new EventFeed()
+  private readonly statusFeed: StatusFeed
+  /** Only a peer that is alone gets a copy. */
+  private readonly copyGuard = new CopyGuard(
+    this,
+    () => this.options.mayHaveCopy === true && !seatOf(this.peer.id, this.peer.summary().raft).hasOtherMembers,
+  )
+  /** For `diagnose`. */
+  private lastJoin: Pick<CoreJoin, 'signaling' | 'rtc'> | undefined
+  private closed: Promise<void> | undefined
+
+  constructor(options: LocalCoreOptions, storeOptions: StoreOptions, store: Store) {
+    const { clock } = options.platform
+    super(options.platform, new Turns(clock, options.nextTurn), new WriteGate(clock), options.heldBytesMin)
+    this.options = options
+    const { platform, limits, timing, policy, checkpointBytes, leaseDriftMax, levelMax, slots } = options
+    this.adoption = new Adoption(
+      {
+        platform,
+        storeOptions,
+        ...(checkpointBytes === undefined ? {} : { checkpointBytes }),
+        keepsLog: options.keepsLog,
+        leaseDriftMax,
+        levelMax,
+        ...(limits === undefined ? {} : { limits }),
+        ...(timing === undefined ? {} : { timing }),
+        ...(policy === undefined ? {} : { policy }),
+        shownSpace: name => {
+          const parts = decodeKey(name)
+          return parts.ok ? shownKey(parts.value) : parts.error.message
+        },
+        onChange: () => this.onChange(),
+        onEvent: event => this.eventFeed.emitPeerEvent(event),
+        putAside: done => this.aside.putAside(error => done(error === undefined ? undefined : fatalError(error))),
+        // A tool that inspects a store leaves it as it is.
+        hasStagedData: () => options.refuseDamaged !== true && this.aside?.hasItems === true,
+        onReplaced: () => this.onReplaced(),
+        onForkDropped: () =>
+          this.eventFeed.emit({ type: 'replaced', message: "this peer follows its room's history now" }),
+        onPaused: ({ code, message }) =>
+          this.eventFeed.emit({ type: 'paused', code: code === 'QUOTA' ? code : 'CORRUPT', message }),
+        onRepaired: message => this.eventFeed.emit({ type: 'repaired', message }),
+      },
+      store,
+      slots && {
+        slots,
+        mode: options.adoption ?? 'voters',
+        onEvent: event => {
+          this.eventFeed.emit(event)
+          this.onChange()
+        },
+      },
+    )
+    this.life = this.adoption.life
+    const report = (error: HarmonyError): void => this.eventFeed.emit({ type: 'error', error })
+    const host = { life: this.life, directory: options.directory, report }
+    this.room = new Room({
+      ...host,
+      platform,
+      join: join => this.enter(join),
+      leave: () => this.settle(done => this.adoption.leave(done)),
+    })
+    const onChange = (): void => this.statusFeed.onChange()
+    this.aside = new Aside({ ...host, core: this, gate: this.gate, random: platform.random, onChange })
+    this.startThreads()
+    store.engine.show(this.clients.localReady)
+    this.statusFeed = new StatusFeed({
+      platform,
+      events: this.eventFeed,
+      peerSummary: () => this.peer.summary(),
+      peerStatus: () => this.peer.status(),
+      merge: () => this.aside.state,
+      coreStatus: status => this.coreStatus(status),
+      onPush: () => {
+        this.expire()
+        for (const space of this.spacesByName.values()) space.expire()
+      },
+    })
+    this.eventFeed.emit({ type: 'opened', storage: options.storageKind })
+    for (const event of options.events ?? []) this.eventFeed.emit(event)
+    for (const message of store.repairs) this.eventFeed.emit({ type: 'repaired', message })
+  }
+
+  /** Reads the link, and the data that wait for a merge. If that fails, the core is closed. */
+  async loaded(files: readonly string[]): Promise<this> {
+    try {
+      if (files.includes(linkFile)) await this.room.file.load()
+      await this.aside.load(files)
+      this.life.refresh()
+      // ROOM14: no call must meet the peer that is being replaced.
+      if (this.life.current.phase.type === 'replacing')
+        await new Promise(resolve => this.life.whenReplaced(this.peer, resolve))
+    } catch (error) {
+      await this.close().catch(() => {})
+      throw error
+    }
+    this.statusFeed.onChange()
+    return this
+  }
+
+  /** The link whose room `rejoin` joins. */
+  get rememberedLink(): string | undefined {
+    return this.room.file.remembered?.link
+  }
+
+  /** For `open`, and not for tools: joins the room of the remembered link in the background. */
+  rejoin(): void {
+    this.room.rejoin()
+  }
+
+  /** For tests and tools. The peer is replaced after a recovery or a full disk. */
+  get peer(): Peer {
+    return this.life.peer
+  }
+
+  protected get spaceName(): undefined {
+    return undefined
+  }
+
+  protected get clients(): Clients {
+    return this.life.peer.clients
+  }
+
+  epochs(): readonly Epoch[] {
+    return this.peer.replica?.epochs ?? []
+  }
+
+  space(name: Uint8Array): NamedSpace {
+    const text = keyText(name)
+    let space = this.spacesByName.get(text)
+    if (space === undefined) {
+      // It may come over a socket or a port, and is decoded for `status`.
+      const parts = decodeKey(name)
+      if (!parts.ok) throw parts.error
+      const { life, aside, turns, gate } = this
+      const { platform, heldBytesMin } = this.options
+      const mirror = (): CoreMirror => this.mirror()
+      space = new NamedSpace({
+        name,
+        life,
+        aside,
+        turns,
+        gate,
+        platform,
+        mirror,
+        ...(heldBytesMin && { heldBytesMin }),
+      })
+      if (this.spacesByName.size >= namedMax) this.forgetIdle()
+      this.spacesByName.set(text, space)
+    }
+    return space
+  }
+
+  /**
+   * A program may ask for any number of names, most of which do not exist. The others keep their
+   * object, because the program may still use it.
+   */
+  private forgetIdle(): void {
+    const { byName } = this.peer.spaces.directory.spaces
+    for (const [text, { isIdle }] of this.spacesByName) if (isIdle && !byName.has(text)) this.spacesByName.delete(text)
+  }
+
+  async spaces(timeoutMs: number): Promise<readonly Uint8Array[]> {
+    return this.inTurn(later<readonly Uint8Array[]>(done => this.peer.spaces.names(timeoutMs, done)))
+  }
+
+  async spaceId(name: Uint8Array, timeoutMs: number): Promise<number> {
+    return this.inTurn(later<number>(done => this.peer.spaces.idOf(name, timeoutMs, done)))
+  }
+
+  async dropSpace(name: Uint8Array, timeoutMs: number, lineage = this.lineage(), id?: number): Promise<void> {
+    if (this.gate.isShut) return this.gate.later(timeoutMs, () => this.dropSpace(name, timeoutMs, lineage, id))
+    if (lineage !== this.lineage()) throw discarded()
+    const dropping = this.settle(done => this.peer.spaces.clientsOf(name).drop(timeoutMs, done, id))
+    return this.inTurn(this.gate.during(dropping))
+  }
+
+  private get store(): Store {
+    return this.life.store
+  }
+
+  /** The size of all keys and values, without the cost of a whole status. */
+  get dataBytes(): number {
+    return this.store.engine.status().bytes
+  }
+
+  /** An error has ended the peer, and no other follows it. */
+  get isStopped(): boolean {
+    return this.life.current.phase.type === 'stopped'
+  }
+
+  /** What other threads need to read cached pages. */
+  get sharedPool(): SharedPool | undefined {
+    return this.store.engine.shared
+  }
+
+  async commitAcross(request: CoreAcross): Promise<{ readonly version: string }> {
+    if (this.gate.isShut) return this.gate.later(request.timeoutMs, () => this.commitAcross(request))
+    if ([request.home, ...request.others].some(part => this.isDiscarded(part))) throw discarded()
+    try {
+      return await this.inTurn(this.gate.during(commitAcrossIn(this.peer.spaces, request)))
+    } finally {
+      // Other threads must not read a state that lacks the commit, once its caller knows of it.
+      this.showState()
+    }
+  }
+
+  areCurrent(parts: readonly CorePart[], timeoutMs: number): Promise<boolean> {
+    if (parts.some(part => this.isDiscarded(part))) return Promise.resolve(false)
+    return this.inTurn(areCurrentIn(this.peer.spaces, parts, timeoutMs))
+  }
+
+  moment(names: readonly Uint8Array[] | undefined, timeoutMs: number): Promise<readonly SpaceState[]> {
+    const of = (name: Uint8Array | undefined): LocalSpace => (name === undefined ? this : this.space(name))
+    const host: MomentHost = {
+      clock: this.clock,
+      spaces: this.peer.spaces,
+      snapshot: (space, limitMs) => of(space).calmSnapshot(limitMs),
+      release: (space, snapshot) => of(space).release(snapshot),
+    }
+    return this.inTurn(takeMoment(host, names, timeoutMs))
+  }
+
+  override watch(request: CoreWatch): Promise<CoreWatching> {
+    const { spaces } = request
+    if (spaces === undefined) return super.watch(request)
+    const clientsOf = (name: Uint8Array | undefined): DataClients =>
+      name === undefined ? this.clients : this.peer.spaces.clientsOf(name)
+    return this.watches.startIn(spaces, clientsOf, request, this.options.platform.clock)
+  }
+
+  join(options: CoreJoin): Promise<void> {
+    return this.copyGuard.unlessCopy(() => this.room.join(options))
+  }
+
+  /** For the hosts of a cell, which have links of their own. */
+  joinAsPeer(join: PeerJoin): Promise<void> {
+    return this.settle(done => this.adoption.join(join, done))
+  }
+
+  share(options: CoreShare): Promise<string> {
+    return this.copyGuard.unlessCopy(() => this.room.share(options))
+  }
+
+  private enter(options: CoreJoin): Promise<void> {
+    const { room, secret, role, voters: voting, bootstrap, onConflict, background, levelMax } = options
+    const server = role === 'server'
+    return this.settle(done => {
+      const rendezvous = underAllNames(this.options.rendezvous(options), room)
+      this.lastJoin = { signaling: options.signaling, rtc: options.rtc }
+      this.adoption.join(
+        {
+          room,
+          secret,
+          rendezvous,
+          isDirectOnly: isDirectOnly(options),
+          wish: server ? 'auto' : role,
+          server,
+          isByLink: options.link !== undefined || this.options.joinsByLink,
+          voting,
+          bootstrap,
+          onConflict,
+          background,
+          levelMax,
+        },
+        error => done(withOutages(error, this.peer.links.troubles)),
+      )
+    })
+  }
+
+  leave(): Promise<void> {
+    return this.copyGuard.inOrder(() => this.room.leave())
+  }
+
+  async merge(): Promise<CoreMerge | undefined> {
+    return this.whileOpen(() => this.aside.merge)
+  }
+
+  async mergePiece(id: string, from: number): Promise<PlacedPiece | undefined> {
+    return this.whileOpen(() => this.aside.piece(id, from))
+  }
+
+  async mergeSetBack(id: string, at: number, setbacks: readonly Setback[]): Promise<void> {
+    return this.whileOpen(() => this.aside.setBack(id, at, setbacks))
+  }
+
+  async conflicts(after: Pick<CoreConflicts, 'id' | 'next'> | undefined): Promise<CoreConflicts | undefined> {
+    return this.whileOpen(() => this.aside.conflicts(after))
+  }
+
+  async dismissConflict(name: string): Promise<void> {
+    return this.whileOpen(() => this.aside.dismiss(name))
+  }
+
+  private whileOpen<T>(call: () => T): T {
+    if (this.closed !== undefined) throw closed()
+    return call()
+  }
+
+  adopt(remote: string, connection: unknown): Promise<void> {
+    return this.copyGuard.inOrder(async () => this.peer.links.adopt(peerId(remote), connection))
+  }
+
+  transferLeadership(to: string | undefined): Promise<void> {
+    return this.settle(done => {
+      if (to !== undefined && !isId128(to)) {
+        return done(new HarmonyError('VALIDATION', `"${to}" is not the id of a peer; see cluster.members()`))
+      }
+      this.peer.transferLeadership(to === undefined ? undefined : peerId(to), done)
+    })
+  }
+
+  order(order: CoreOrder, id: string): Promise<void> {
+    return this.settle(done => this.peer.order(order, peerId(id), done))
+  }
+
+  requireLevel(level: number, timeoutMs: number): Promise<void> {
+    return this.settle(done => this.peer.requireLevel(level, timeoutMs, done))
+  }
+
+  async recover(): Promise<readonly Uint8Array[]> {
+    return outcome<readonly Uint8Array[]>(done => {
+      this.life.recover(result => done(result instanceof HarmonyError ? result : result.lostSpaces))
+    })
+  }
+
+  partition(cut: boolean): void {
+    this.peer.partition(cut)
+  }
+
+  presence(tab: string, request: Uint8Array, who = encodeValue({ id: 'member', claims: {} })): Promise<Uint8Array> {
+    return new Promise((resolve, reject) => {
+      if (this.closed !== undefined) throw closed()
+      if (!isId128(tab)) throw new HarmonyError('VALIDATION', 'the id of a tab has 32 hexadecimal digits')
+      this.peer.links.presence.request(tab, who, request, result =>
+        result.ok ? resolve(result.value) : reject(result.error),
+      )
+    })
+  }
+
+  diagnose(): Promise<Diagnosis> {
+    const isWorking = (): boolean => this.mirror().cluster.health === 'ok'
+    return diagnose(this.options, this.peer, this.lastJoin, isWorking)
+  }
+
+  async compact(): Promise<Compacted> {
+    return this.inTurn(later<Compacted>(done => this.clients.compact(done)))
+  }
+
+  mirror(): CoreMirror {
+    return this.statusFeed.mirror()
+  }
+
+  subscribe(listener: (mirror: CoreMirror) => void, isPatient = false): () => void {
+    return this.statusFeed.subscribe(listener, isPatient)
+  }
+
+  events(listener: (event: DatabaseEvent) => void): () => void {
+    return this.eventFeed.subscribe(listener)
+  }
+
+  close(): Promise<void> {
+    this.closed ??= this.settle(done => {
+      this.peer.links.closePresence()
+      this.restartSpaces()
+      this.readThreads?.close()
+      this.statusFeed.cancel()
+      this.adoption.close(error => {
+        this.statusFeed.cancel()
+        this.aside.stopTiming()
+        done(error)
+      })
+    })
+    return this.closed
+  }
+
+  /** Another process has taken over the storage: stops answering and writing. */
+  lose(why: HarmonyError): void {
+    this.restartSpaces()
+    this.adoption.lose(why)
+  }
+
+  private settle(run: (done: (error: HarmonyError | undefined) => void) => void): Promise<void> {
+    return new Promise((resolve, reject) => run(error => (error === undefined ? resolve() : reject(error))))
+  }
+
+  /** A new peer has replaced the store, so snapshots, watches and threads of the old one end. */
+  private onReplaced(): void {
+    this.restartSpaces()
+    this.readThreads?.close()
+    this.startThreads()
+    this.onChange()
+  }
+
+  private restartSpaces(): void {
+    this.restart()
+    for (const space of this.spacesByName.values()) space.restart()
+  }
+
+  private startThreads(): void {
+    const { shared } = this.store.engine
+    this.readThreads = shared === undefined ? undefined : this.options.readThreads?.(shared)
+  }
+
+  private showState(): void {
+    this.store.engine.show(this.clients.localReady && !this.clients.undecided.isBehind)
+  }
+
+  private onChange(): void {
+    this.showState()
+    this.room.onChange()
+    this.aside.refresh()
+    this.statusFeed.onChange()
+  }
+
+  private coreStatus(status: PeerStatus): CoreStatus {
+    const { storageKind, durability = 'strict' } = this.options
+    const { threads = 0, counts } = this.readThreads ?? {}
+    const readers = { threads, ...(counts ?? noReads) }
+    const { snapshots, adoption } = this
+    return coreStatus(this.store, status, { storageKind, durability, readers, snapshots, adopted: adoption.adopted })
+  }
+}

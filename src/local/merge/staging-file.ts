@@ -1,0 +1,249 @@
+/**
+ * One file `merge-N` with data that were put aside. Its records:
+ *
+ *   1 head        id128 id | text origin: the cluster whose data these were; empty if only
+ *                 conflicts are left
+ *   2 piece       `merge-batch.ts`
+ *   3 seal        all pieces of the copy are before it
+ *   4 dismissal   text name of a conflict
+ *   5 provenance  for each item of the next piece: varint timestamp | text epoch. 0.3 skips it
+ *   6 page        rows of the former state (ASIDE7), in the format of a piece. 0.3 skips it
+ *   7 expiry      the former state is no longer shown. 0.3 skips it
+ *
+ * Behind the seal, the file is a queue: items that were refused or deferred are appended as new
+ * pieces. So memory holds one piece, and the names of dismissed conflicts.
+ */
+
+import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
+import { HarmonyError } from '../../base/errors.ts'
+import { keyText } from '../../base/key-map.ts'
+import {
+  type Item,
+  type Piece,
+  type PlacedPiece,
+  type Provenance,
+  readPiece,
+  type Setback,
+  writePiece,
+} from '../../core/merge-batch.ts'
+import type { FormerPage } from '../../database/merge/former-state.ts'
+import type { Directory } from '../../platform.ts'
+import { mergeFile } from '../../store/files.ts'
+import { RecordFile, removeFile, type StoredRecord } from '../record-file.ts'
+
+const types = { head: 1, piece: 2, seal: 3, dismissal: 4, provenance: 5, page: 6, expiry: 7 } as const
+/** Bounds what the host buffers. */
+const syncEveryBytes = 4 * 1024 * 1024
+
+export class AsideFile {
+  readonly number: number
+  /** Empty if the file has no head. */
+  id = ''
+  /** Empty: all is added, and only conflicts are left. */
+  origin = ''
+  isSealed = false
+  /** By the text of their space's name. */
+  readonly pages = new Map<string, FormerPage[]>()
+  private readonly directory: Directory
+  /** Undefined after a failure, until the next call reads the file anew. */
+  private file: RecordFile | undefined
+  private readonly dismissed = new Set<string>()
+  /** The items that were moved, by piece. The mark stays before pieces that have lost them all. */
+  private readonly setBack = new Map<number, Set<number>>()
+  /** The newest of those pieces. */
+  private setBackAt = 0
+  /** No conflict that is still open lies before it. */
+  private conflictsFrom = 0
+
+  constructor(directory: Directory, number: number) {
+    this.directory = directory
+    this.number = number
+  }
+
+  load(): Promise<void> {
+    return this.using(async () => {})
+  }
+
+  /** Fills a new file. */
+  write(id: string, origin: string, pieces: AsyncIterable<Piece>, pages?: AsyncIterable<Piece>): Promise<void> {
+    return this.using(async file => {
+      file.append(new ByteWriter().u8(types.head).id128(id).text(origin).finish())
+      let synced = 0
+      const append = async (record: Uint8Array): Promise<void> => {
+        file.append(record)
+        if (file.end - synced < syncEveryBytes) return
+        await file.sync()
+        synced = file.end
+      }
+      for await (const piece of pieces) {
+        if (piece.items.some(({ written }) => written !== undefined)) file.append(provenanceRecordOf(piece))
+        await append(recordOf(piece))
+      }
+      for await (const page of pages ?? []) {
+        this.notePage(file.end, page)
+        await append(recordOf(page, types.page))
+      }
+      // A crash may keep any part of what is not synced, so the seal comes by itself.
+      await file.sync()
+      file.append(Uint8Array.of(types.seal))
+      await file.sync()
+      Object.assign(this, { id, origin, isSealed: true })
+    })
+  }
+
+  /** The first piece from this offset on with items that are still to be added, and only those. */
+  open(from: number): Promise<PlacedPiece | undefined> {
+    return this.find(from, ({ refusal }, position, at) => refusal === undefined && !this.isSetBack(at, position))
+  }
+
+  /** The first piece from this offset on with conflicts that are not dismissed, and only those. */
+  async conflicts(from: number): Promise<PlacedPiece | undefined> {
+    const isOpen = ({ refusal }: Item): boolean => refusal !== undefined && !this.dismissed.has(refusal.name)
+    const found = await this.find(Math.max(from, this.conflictsFrom), isOpen)
+    if (found !== undefined && from <= this.conflictsFrom) this.conflictsFrom = found.at
+    return found
+  }
+
+  /** Moves items of the piece at this offset to the end of the file. Durable when it resolves. */
+  setBackIn(at: number, setbacks: readonly Setback[]): Promise<void> {
+    return this.using(async file => {
+      // Another tab has added that piece, and gone on.
+      if (at < this.setBackAt) return
+      const piece = pieceIn(await this.recordAt(file, at))
+      const items = setbacks.flatMap(({ index, refusal }): Item | [] => {
+        const item = piece?.items[index]
+        if (item === undefined || this.isSetBack(at, index)) return []
+        return { ...item, index, refusal: refusal && { ...refusal, name: `${this.id.slice(0, 12)}.${at}.${index}` } }
+      })
+      if (piece === undefined || items.length === 0) return
+      const moved = { ...piece, source: at, items }
+      file.append(recordOf(moved))
+      await file.sync()
+      this.noteSetbacks(moved)
+    })
+  }
+
+  dismiss(name: string): Promise<void> {
+    return this.using(async file => {
+      if (this.dismissed.has(name)) return
+      file.append(new ByteWriter().u8(types.dismissal).text(name).finish())
+      await file.sync()
+      this.dismissed.add(name)
+    })
+  }
+
+  page(at: number): Promise<Piece> {
+    return this.using(async file => pieceIn(await this.recordAt(file, at), types.page)!)
+  }
+
+  async *allPages(): AsyncGenerator<Piece> {
+    for (const { at } of [...this.pages.values()].flat()) yield await this.page(at)
+  }
+
+  expirePages(): Promise<void> {
+    return this.using(async file => {
+      file.append(Uint8Array.of(types.expiry))
+      await file.sync()
+      this.pages.clear()
+    })
+  }
+
+  private notePage(at: number, page: Piece | undefined): void {
+    if (page?.items[0] === undefined) return
+    const pages = this.pages.get(keyText(page.space)) ?? []
+    this.pages.set(keyText(page.space), pages)
+    // After a failure, the file is read again.
+    if (at > (pages.at(-1)?.at ?? 0))
+      pages.push({ at, first: page.items[0].key.slice(), last: page.items.at(-1)!.key.slice() })
+  }
+
+  async remove(): Promise<void> {
+    await this.file?.close()
+    this.file = undefined
+    await removeFile(this.directory, mergeFile(this.number))
+  }
+
+  /** In the result, the index of an item is its position in the stored piece. */
+  private find(
+    from: number,
+    isWanted: (item: Item, position: number, at: number) => boolean,
+  ): Promise<PlacedPiece | undefined> {
+    return this.using(async file => {
+      let provenance: readonly Provenance[] | undefined
+      for (let at = Math.max(from, file.first); at < file.end; ) {
+        const record = await this.recordAt(file, at)
+        const piece = pieceIn(record)
+        const items = piece?.items.flatMap((item, index) =>
+          isWanted(item, index, at) ? { ...item, index, ...(provenance && { written: provenance[index] }) } : [],
+        )
+        if (piece !== undefined && items?.length) return { ...piece, items, at, next: record.next }
+        provenance = provenanceOf(record)
+        at = record.next
+      }
+      return undefined
+    })
+  }
+
+  private isSetBack(at: number, index: number): boolean {
+    return this.setBack.get(at)?.has(index) === true
+  }
+
+  private noteSetbacks({ source, items }: Piece): void {
+    if (source === 0) return
+    this.setBackAt = source
+    this.setBack.set(source, new Set([...(this.setBack.get(source) ?? []), ...items.map(({ index }) => index)]))
+  }
+
+  private async recordAt(file: RecordFile, at: number): Promise<StoredRecord> {
+    const record = await file.read(at)
+    if (record !== undefined) return record
+    const message = `the file "${mergeFile(this.number)}", with data that wait for a merge, is damaged at offset ${at}`
+    throw new HarmonyError('CORRUPT', message)
+  }
+
+  private async using<T>(work: (file: RecordFile) => Promise<T>): Promise<T> {
+    this.file ??= await RecordFile.open(this.directory, mergeFile(this.number), record => this.visit(record))
+    try {
+      return await work(this.file)
+    } catch (error) {
+      await this.file.close()
+      this.file = undefined
+      throw error
+    }
+  }
+
+  private visit(record: StoredRecord): void {
+    const reader = new ByteReader(record.content)
+    const type = reader.u8()
+    if (type === types.head) Object.assign(this, { id: reader.id128(), origin: reader.text() })
+    else if (type === types.seal) this.isSealed = true
+    else if (type === types.dismissal) this.dismissed.add(reader.text())
+    else if (type === types.page) this.notePage(record.at, pieceIn(record, type))
+    else if (type === types.expiry) this.pages.clear()
+    else if (this.isSealed) {
+      const piece = pieceIn(record)
+      if (piece !== undefined) this.noteSetbacks(piece)
+    }
+  }
+}
+
+const recordOf = (piece: Piece, type: number = types.piece): Uint8Array =>
+  writePiece(new ByteWriter().u8(type), piece).finish()
+
+function provenanceRecordOf({ items }: Piece): Uint8Array {
+  const writer = new ByteWriter().u8(types.provenance)
+  for (const { written } of items) writer.varint(written?.at ?? 0).text(written?.epoch ?? '')
+  return writer.finish()
+}
+
+/** Total. */
+function provenanceOf({ content }: StoredRecord): readonly Provenance[] | undefined {
+  if (content[0] !== types.provenance) return undefined
+  const reader = new ByteReader(content, 1)
+  const all: Provenance[] = []
+  while (reader.remaining > 0 && !reader.failed) all.push({ at: reader.varint(), epoch: reader.text() })
+  return reader.failed ? undefined : all
+}
+
+const pieceIn = ({ content }: StoredRecord, type: number = types.piece): Piece | undefined =>
+  content[0] === type ? readPiece(new ByteReader(content, 1)) : undefined

@@ -1,0 +1,342 @@
+/**
+ * The data that a peer has put aside for a merge, in the realm of the peer. The application's realm
+ * adds them to the room (`collections/merge.ts`), because the schemas are there.
+ *
+ * ASIDE1  The peer gives up its data only after a durable copy of all acknowledged writes exists.
+ * ASIDE2  A file counts once the peer has another cluster than the file's origin. So the one write
+ *       that drops the data also makes their copy count, and no crash comes between the two.
+ * ASIDE3  A piece is added in one transaction with the mark (`mark.ts`). A key that is deleted in
+ *       the room afterwards stays deleted.
+ * ASIDE4  What the room refuses is durable in the file before that transaction commits.
+ * ASIDE5  One file counts at a time. A new one takes over what is left in the one before: items
+ *       behind the mark, and conflicts.
+ * ASIDE6  The file is added to the cluster that the peer ends up in. If its join fails or stalls
+ *       after the data were dropped, that is a new one of its own, and the peer has its data again.
+ * ASIDE7  Until the merge ends, local snapshots show the state from before it. So do other local
+ *       reads while no piece can be added. That ends early if the merge stalls despite a quorum.
+ */
+
+import type { ClusterStatus } from '../../api/types.ts'
+import { HarmonyError } from '../../base/errors.ts'
+import { keyText } from '../../base/key-map.ts'
+import type { Life } from '../../cluster/life/driver.ts'
+import { roomPhaseIn } from '../../cluster/life/machine.ts'
+import { seatOf } from '../../cluster/peer-types.ts'
+import type { Piece, PlacedPiece, Setback } from '../../core/merge-batch.ts'
+import type { Core, CoreMerge, CoreReadOptions, SpaceCore } from '../../core/ports.ts'
+import { releaseStates, takeStates } from '../../database/backup/states.ts'
+import { FormerState } from '../../database/merge/former-state.ts'
+import { markIn, markRow } from '../../database/merge/mark.ts'
+import { formerPages, type OwnState, ownPieces } from '../../database/merge/own-pieces.ts'
+import { readDefaults } from '../../database/reader.ts'
+import type { Cancel, Directory, Random } from '../../platform.ts'
+import { mergeNumberOf } from '../../store/files.ts'
+import { randomId } from '../../store/store.ts'
+import { TaskQueue } from '../record-file.ts'
+import type { WriteGate } from '../write-gate.ts'
+import { provenanceIn, unknownTo } from './provenance.ts'
+import { AsideFile } from './staging-file.ts'
+
+export interface AsideHost {
+  readonly core: Core
+  readonly life: Life
+  readonly gate: WriteGate
+  readonly directory: Directory
+  readonly random: Random
+  onChange(): void
+  report(error: HarmonyError): void
+}
+
+/** A merge may wait for weeks, for a level or a newer page. The screen must not stop that long. */
+const stalledMs = 30_000
+
+export class Aside {
+  private readonly host: AsideHost
+  private readonly queue = new TaskQueue()
+  /** The oldest first. There are two from a copy until the new file is known to count for good. */
+  private files: AsideFile[] = []
+  private lastNumber = 0
+  /** The cluster to which the last file was added. */
+  private addedTo: string | undefined
+  /** What reads have used of a file, by the text of the space's name. */
+  private shown: { readonly file: AsideFile; readonly spaces: Map<string, FormerState> } | undefined
+  /** Since the mark has reached `from`, pieces could be added, and none was. */
+  private stall: { readonly from: number; readonly cancel: Cancel } | undefined
+
+  constructor(host: AsideHost) {
+    this.host = host
+  }
+
+  /** ASIDE2 */
+  private get current(): AsideFile | undefined {
+    return this.files.filter(({ origin }) => origin !== this.host.life.peer.cluster).at(-1)
+  }
+
+  /** Whether items have yet to be added. */
+  get hasItems(): boolean {
+    return this.files.length > 0 && Boolean(this.current?.origin)
+  }
+
+  /** The peer has its data back, and still looks for the room to merge them (ROOM14). */
+  private get isSetBack(): boolean {
+    const { peer, current } = this.host.life
+    if (this.addedTo !== peer.cluster) return false
+    return current.phase.type === 'looking' && current.phase.visit.wish.options.onConflict === 'merge'
+  }
+
+  private get isDiscarding(): boolean {
+    return roomPhaseIn(this.host.life.current.phase)?.visit.wish.options.onConflict === 'discard-local'
+  }
+
+  /** A newcomer adds items only to a cluster of its own: it may drop any other without a copy. */
+  get state(): ClusterStatus['merge'] {
+    if (this.host.gate.isShut) return 'waiting'
+    if (!this.hasItems) return this.isSetBack ? 'waiting' : undefined
+    const { peer, current } = this.host.life
+    const { wish, phase } = current
+    const { isSoleVoter, hasOtherMembers } = seatOf(peer.id, peer.progress().raft)
+    if (isSoleVoter && !hasOtherMembers && !this.isDiscarding) return 'adding'
+    return phase.type === 'member' || (phase.type === 'outside' && wish.type !== 'room') ? 'adding' : 'waiting'
+  }
+
+  get merge(): CoreMerge | undefined {
+    const { state } = this
+    return state && { id: state === 'adding' ? this.current?.id : undefined }
+  }
+
+  private get fileToShow(): AsideFile | undefined {
+    const file = this.files.length === 0 ? undefined : this.current
+    return file?.isSealed && file.pages.size > 0 ? file : undefined
+  }
+
+  private get canAdd(): boolean {
+    return this.state === 'adding' && ['ok', 'solo'].includes(this.host.life.peer.summary().health)
+  }
+
+  /** ASIDE7. Undefined: the store answers. */
+  former(space: Uint8Array | undefined, by: 'snapshot' | 'read'): FormerState | undefined {
+    const file = this.fileToShow
+    if (file === undefined || (by === 'read' && this.canAdd)) return undefined
+    const name = keyText(space ?? new Uint8Array())
+    const pages = file.pages.get(name)
+    if (pages === undefined) return undefined
+    this.refresh()
+    this.shown ??= { file, spaces: new Map() }
+    const load = async (at: number) => {
+      if (this.files.includes(file)) return (await file.page(at)).items
+      throw new HarmonyError('SNAPSHOT_TOO_OLD', 'this state was from before a merge, which has ended; read again')
+    }
+    const state = this.shown.spaces.get(name) ?? new FormerState(pages, at => this.queue.run(() => load(at)))
+    this.shown.spaces.set(name, state)
+    return state
+  }
+
+  /** Call it when the peer or the files have changed. @param from Where the mark is. */
+  refresh(from = this.stall?.from ?? 0): void {
+    const { fileToShow: file, shown } = this
+    if (shown !== undefined && shown.file !== file) {
+      this.shown = undefined
+      for (const state of shown.spaces.values()) state.end()
+    }
+    if (file === undefined || !this.canAdd) return this.stopTiming()
+    if (this.stall !== undefined && from <= this.stall.from) return
+    const expire = async (): Promise<void> => {
+      if (file === this.fileToShow && this.canAdd) await file.expirePages().catch(this.host.report)
+      this.stopTiming()
+      this.refresh()
+    }
+    this.stopTiming()
+    this.stall = { from, cancel: this.host.core.clock.after(stalledMs, () => void this.queue.run(expire)) }
+  }
+
+  stopTiming(): void {
+    this.stall?.cancel()
+    this.stall = undefined
+  }
+
+  /** Reads the files among these names, and removes those that do not count. */
+  async load(names: readonly string[]): Promise<void> {
+    const { directory, life } = this.host
+    for (const number of names.flatMap(name => mergeNumberOf(name) ?? []).sort((a, b) => a - b)) {
+      const file = new AsideFile(directory, number)
+      this.lastNumber = number
+      await file.load()
+      const isCutShort = !file.isSealed && (file.id === '' || (file.origin === '' && this.files.length > 0))
+      if (isCutShort || file.origin === life.peer.cluster) {
+        await file.remove()
+        continue
+      }
+      this.files.push(file)
+      if (file.isSealed) continue
+      const message = 'the data that wait for a merge are damaged; only the part before the damage is merged'
+      this.host.report(new HarmonyError('CORRUPT', message))
+    }
+    await this.keepOnly(this.current)
+  }
+
+  /**
+   * ASIDE1. Writes wait from now until `done` has returned. For `discard-local`, it removes the
+   * copy of an earlier merge instead.
+   * @param done Drops the data, unless it gets an error, or the join has ended meanwhile.
+   */
+  putAside(done: (error: unknown) => void): void {
+    const { gate, life, onChange } = this.host
+    const drained = gate.shut()
+    onChange()
+    const end = (error: unknown): void => {
+      done(error)
+      gate.open()
+      onChange()
+    }
+    void this.queue.run(async () => {
+      if (this.isDiscarding) return this.keepOnly(undefined).then(end, end)
+      const origin = life.peer.cluster
+      const file = await drained.then(() => this.copy(origin)).catch(error => void end(error))
+      if (file === undefined) return
+      end(undefined)
+      // It must not come to count when the data are dropped for another reason.
+      if (life.peer.cluster === origin && life.current.phase.type !== 'replacing')
+        await this.keepOnly(this.current).catch(() => {})
+    })
+  }
+
+  private async copy(origin: string): Promise<AsideFile> {
+    const { core, life } = this.host
+    const before = this.current
+    await this.keepOnly(before)
+    // A peer that has left the others has no leader, and takes no writes.
+    const { health } = life.peer.summary()
+    const hasLeader = health === 'ok' || health === 'solo'
+    const read: CoreReadOptions = hasLeader ? readDefaults : { ...readDefaults, consistency: 'local', isOfStore: true }
+    if (hasLeader) await assertAllDecided(core)
+    const snapshot = await core.snapshot({ ...read, isWhole: true })
+    const states = await takeStates({ name: new Uint8Array(), core, snapshot }, core, read)
+    try {
+      const { peer } = life
+      const own = peer.isForked ? states.map(one => ({ ...one, provenance: provenanceIn(peer, one.name) })) : states
+      // The store has only a part of the data if an earlier merge is unfinished.
+      const pages = this.fileToShow?.allPages() ?? formerPages(states, read)
+      return await this.write(origin, withRestOf(before, own, read), pages)
+    } finally {
+      releaseStates(states)
+    }
+  }
+
+  /** The next piece to add. If there is none, the merge ends, and only its conflicts are kept. */
+  piece(id: string, from: number): Promise<PlacedPiece | undefined> {
+    return this.queue.run(async () => {
+      const { current } = this
+      if (current?.id !== id || current.origin === '') return undefined
+      this.refresh(from)
+      const piece = await this.nextUnknown(current, from)
+      if (piece !== undefined) return piece
+      this.addedTo = this.host.life.peer.cluster
+      // An older file would count again without this one.
+      await this.keepOnly(current)
+      const hasConflicts = (await current.conflicts(0)) !== undefined
+      await this.keepOnly(
+        hasConflicts
+          ? await this.write(
+              '',
+              all(at => current.conflicts(at), 0),
+            )
+          : undefined,
+      )
+      this.host.onChange()
+      return undefined
+    })
+  }
+
+  /** FORK6 */
+  private async nextUnknown(file: AsideFile, from: number): Promise<PlacedPiece | undefined> {
+    const { core, life } = this.host
+    const caughtUp = new Set<SpaceCore>()
+    for (let piece = await file.open(from); piece !== undefined; piece = await file.open(piece.next)) {
+      if (piece.items[0]?.written === undefined) return piece
+      const space = piece.space.length === 0 ? core : core.space(piece.space)
+      // A replica that is behind lacks the epochs.
+      if (!caughtUp.has(space)) space.release((await space.snapshot(readDefaults)).name)
+      caughtUp.add(space)
+      const items = unknownTo(life.peer, piece.space, piece.items)
+      if (items.length > 0) return { ...piece, items }
+    }
+    return undefined
+  }
+
+  /** ASIDE4 */
+  setBack(id: string, at: number, setbacks: readonly Setback[]): Promise<void> {
+    return this.queue.run(async () => {
+      const { current } = this
+      if (current?.id === id) await current.setBackIn(at, setbacks)
+    })
+  }
+
+  /** @param after The last answer. If another file has taken over since, the list starts again. */
+  conflicts(after: { readonly id: string; readonly next: number } | undefined) {
+    return this.queue.run(async () => {
+      const { current } = this
+      const piece = await current?.conflicts(after?.id === current.id ? after.next : 0)
+      return piece && current && { ...piece, id: current.id }
+    })
+  }
+
+  dismiss(name: string): Promise<void> {
+    return this.queue.run(async () => {
+      const { current } = this
+      await current?.dismiss(name)
+      if (current?.origin !== '' || (await current.conflicts(0)) !== undefined) return
+      await current.remove()
+      this.files = this.files.filter(file => file !== current)
+    })
+  }
+
+  private async write(origin: string, pieces: AsyncIterable<Piece>, pages?: AsyncIterable<Piece>): Promise<AsideFile> {
+    const file = new AsideFile(this.host.directory, ++this.lastNumber)
+    try {
+      await file.write(randomId(this.host.random), origin, pieces, pages)
+    } catch (error) {
+      await file.remove().catch(() => {})
+      throw error
+    }
+    this.files.push(file)
+    return file
+  }
+
+  private async keepOnly(kept: AsideFile | undefined): Promise<void> {
+    for (const file of this.files) {
+      if (file === kept) continue
+      await file.remove()
+      this.files = this.files.filter(other => other !== file)
+    }
+    this.refresh()
+  }
+}
+
+/** ASIDE5 */
+async function* withRestOf(
+  before: AsideFile | undefined,
+  states: readonly OwnState[],
+  read: CoreReadOptions,
+): AsyncGenerator<Piece> {
+  const { core, snapshot } = states.find(({ name }) => name.length === 0)!
+  const mark = before && markIn(await core.getMany([markRow(before.id)], { ...read, snapshot: snapshot.name }))
+  yield* ownPieces(states, read)
+  if (before === undefined || mark === undefined) return
+  yield* all(at => before.open(at), mark.next)
+  yield* all(at => before.conflicts(at), 0)
+}
+
+async function* all(find: (from: number) => Promise<PlacedPiece | undefined>, from: number): AsyncGenerator<Piece> {
+  for (let piece = await find(from); piece !== undefined; piece = await find(piece.next)) yield { ...piece, source: 0 }
+}
+
+/** A prepared transaction has promised to commit, and could not do so in another cluster. */
+async function assertAllDecided(core: Core): Promise<void> {
+  const { timeoutMs } = readDefaults
+  for (const space of [core, ...(await core.spaces(timeoutMs)).map(name => core.space(name))]) {
+    const [first] = await space.prepared(timeoutMs)
+    if (first === undefined) continue
+    const message = `nothing was merged, because the transaction ${JSON.stringify(first.id)} is prepared; commit it or roll it back, then join again`
+    throw new HarmonyError('CONFLICT', message, { retryable: true })
+  }
+}
