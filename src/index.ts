@@ -54,20 +54,6 @@ export {
   valueFromJson,
   valueToText,
 } from './database/text/tagged-json.ts'
-export type { GuestLimits, MemberLimits } from './guests/rules/limits.ts'
-export {
-  type Change,
-  type DefinedRules,
-  defineRules,
-  type Login,
-  type PresenceVerdict,
-  type RuleCall,
-  type RuleRead,
-  type RuleState,
-  type Rules,
-  type WhoInRoom,
-  type WriteRule,
-} from './guests/rules/rules.ts'
 export { createLivePage } from './live/live-page.ts'
 export { hasCopy } from './local/copy-guard.ts'
 export { type CheckServer, diagnoseAsVisitor } from './local/diagnosis/diagnose.ts'
@@ -87,4 +73,18 @@ export type { SharedPool } from './storage/buffer-pool/pool-memory.ts'
 export { helpToWrite, type WriteHelpers, type WriteOrder } from './storage/threads/parallel-batch.ts'
 export { storeFileKind } from './store/files.ts'
 export { type Finding, type StoreReport, type VerifyProgress, verifyStore } from './store/verify.ts'
+export type { GuestLimits, MemberLimits } from './sync/rules/limits.ts'
+export {
+  type Change,
+  type DefinedRules,
+  defineRules,
+  type Login,
+  type PresenceVerdict,
+  type RuleCall,
+  type RuleRead,
+  type RuleState,
+  type Rules,
+  type WhoInRoom,
+  type WriteRule,
+} from './sync/rules/rules.ts'
 export type { TimerCounts } from './timers/runner.ts'

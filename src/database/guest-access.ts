@@ -98,7 +98,7 @@ export async function revokeGuest(core: DatabaseCore, id: string): Promise<void>
     const nowMs = core.clock.wall()
     const lead = value as ClockLead | undefined
     const leadMs = lead !== undefined && nowMs - lead.atMs < leadValidMs ? lead.leadMs : 0
-    // Hosts tell a new block by its greater time (`guests/host/blocked-guests.ts`).
+    // Hosts tell a new block by its greater time (`sync/server/blocked-guests.ts`).
     return Math.max(nowMs + leadMs, typeof before === 'number' ? before + 1 : 0)
   })
 }

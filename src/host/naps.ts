@@ -11,8 +11,8 @@
  */
 import { assert } from '../base/assert.ts'
 import { HarmonyError } from '../base/errors.ts'
-import { LimitError } from '../guests/wire/errors.ts'
 import type { Cancel, Clock } from '../platform.ts'
+import { LimitError } from '../sync/protocol/errors.ts'
 import type { StopReason, Use } from './ports.ts'
 
 export interface NapsOptions<R> {

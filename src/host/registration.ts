@@ -5,10 +5,11 @@
  *
  *   registration   8 digits of the register's cluster id, the epoch and the version, with spaces
  */
-import { latestVersion } from '../guests/copy/copy-feed.ts'
-import type { Registration } from '../guests/host/way-in.ts'
+
 import { epochAt } from '../shard/state-machine/epochs.ts'
 import { parseVersion } from '../shard/versioned.ts'
+import { latestVersion } from '../sync/server/replica-feed.ts'
+import type { Registration } from '../sync/server/way-in.ts'
 import { restoredKey } from './backup/register-rows.ts'
 import type { RoomRow } from './ports.ts'
 import type { Register } from './register.ts'

@@ -1,5 +1,5 @@
 /**
- * Keeps the copy of a member (`guests/copy/`) on its device.
+ * Keeps the copy of a member (`sync/replica/`) on its device.
  *
  * COPY5  A store that has a copy joins no room and founds none. Its peers would get all its rows.
  */

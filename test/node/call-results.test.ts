@@ -7,8 +7,8 @@ import { type DatabaseOf, defineRules, open } from '../../platform/node/entry.ts
 import { coreOfHost } from '../../platform/node/hosting/create-host.ts'
 import { pagesOf } from '../../src/collections/background.ts'
 import type { Data } from '../../src/core/ports.ts'
-import { resultRows } from '../../src/guests/host/call-results.ts'
-import { OldRows } from '../../src/guests/host/old-rows.ts'
+import { resultRows } from '../../src/sync/server/call-results.ts'
+import { OldRows } from '../../src/sync/server/old-rows.ts'
 import { startHost } from './guest-kit.ts'
 import { authenticate, type Hosted, post, startHosted } from './hosted-kit.ts'
 

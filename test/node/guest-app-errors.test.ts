@@ -7,7 +7,7 @@ import { collection } from '../../platform/node/entry.ts'
 import { nextTurn } from '../../platform/node/host.ts'
 import type { Database, Transaction } from '../../src/api/types.ts'
 import type { Core } from '../../src/core/ports.ts'
-import type { Rules, WriteRule } from '../../src/guests/rules/rules.ts'
+import type { Rules, WriteRule } from '../../src/sync/rules/rules.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 
 let host: TestHost

@@ -7,7 +7,7 @@ import { concatBytes } from '../../src/base/bytes.ts'
 import { prefixOf } from '../../src/collections/layout.ts'
 import { encodeKey } from '../../src/core/encoding/key.ts'
 import { encodeValue } from '../../src/core/encoding/value-encode.ts'
-import type { Change, Rules } from '../../src/guests/rules/rules.ts'
+import type { Change, Rules } from '../../src/sync/rules/rules.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 import { RawGuest } from './raw-guest.ts'
 

@@ -15,7 +15,7 @@ import { type CoreBatch, unpackBatches } from '../../src/core/watch-batches.ts'
 import { createDatabase } from '../../src/database/database.ts'
 import { readDefaults } from '../../src/database/reader.ts'
 import { spaceRefOf } from '../../src/database/space-ref.ts'
-import { isCatalog } from '../../src/guests/wire/rows.ts'
+import { isCatalog } from '../../src/sync/protocol/rows.ts'
 import { openLoneCore } from '../lone-core.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest'
 import { z } from 'zod'
 import { collection, defineRules } from '../../platform/node/entry.ts'
 import type { Database, Transaction } from '../../src/api/types.ts'
-import { draftIds } from '../../src/guests/wire/draft-ids.ts'
+import { draftIds } from '../../src/sync/protocol/draft-ids.ts'
 import { shownBy } from '../unit/drafts/device.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 

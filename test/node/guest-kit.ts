@@ -18,8 +18,8 @@ import type {
 import type { Core } from '../../src/core/ports.ts'
 import { createDatabase } from '../../src/database/database.ts'
 import { rememberRoom } from '../../src/database/guest-access.ts'
-import type { Rules } from '../../src/guests/rules/rules.ts'
 import { createLivePage } from '../../src/live/live-page.ts'
+import type { Rules } from '../../src/sync/rules/rules.ts'
 import { openLoneCore } from '../lone-core.ts'
 import { secret } from '../room-secret.ts'
 

@@ -2,7 +2,7 @@
 import { afterEach, describe, expect, it } from 'vitest'
 import { open } from '../../platform/node/entry.ts'
 import type { Database } from '../../src/api/types.ts'
-import type { GuestLimits } from '../../src/guests/rules/limits.ts'
+import type { GuestLimits } from '../../src/sync/rules/limits.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 import { RawGuest } from './raw-guest.ts'
 

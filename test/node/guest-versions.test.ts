@@ -7,8 +7,8 @@ import type { CollectionDefinitions, Database, DatabaseEvent } from '../../src/a
 import { collectionLayer } from '../../src/collections/layer.ts'
 import type { Core } from '../../src/core/ports.ts'
 import { createDatabase } from '../../src/database/database.ts'
-import type { Rules } from '../../src/guests/rules/rules.ts'
 import { createLivePage } from '../../src/live/live-page.ts'
+import type { Rules } from '../../src/sync/rules/rules.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 
 let host: TestHost

@@ -3,8 +3,8 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { open } from '../../platform/node/entry.ts'
 import type { Live } from '../../src/api/types.ts'
-import { parseGuestAddress } from '../../src/guests/wire/guest-address.ts'
 import { encodeGuestKey } from '../../src/mesh/guest-key.ts'
+import { parseGuestAddress } from '../../src/sync/protocol/guest-address.ts'
 import { secret } from '../room-secret.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 

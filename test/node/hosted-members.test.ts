@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import type { DatabaseEvent, Transaction } from '../../src/api/types.ts'
-import type { Rules } from '../../src/guests/rules/rules.ts'
+import type { Rules } from '../../src/sync/rules/rules.ts'
 import { type Hosted, post, startHosted } from './hosted-kit.ts'
 import { issuer, newSigner } from './login-kit.ts'
 

@@ -7,7 +7,7 @@ import { z } from 'zod'
 import { open } from '../../platform/node/entry.ts'
 import type { Database, DatabaseEvent, HostedOptions, Transaction } from '../../src/api/types.ts'
 import { collection } from '../../src/collections/define.ts'
-import type { Rules } from '../../src/guests/rules/rules.ts'
+import type { Rules } from '../../src/sync/rules/rules.ts'
 import { buildOf } from '../released/builds.ts'
 import { authenticate, type Hosted, startHosted } from './hosted-kit.ts'
 

@@ -5,7 +5,7 @@
 import { z } from 'zod'
 import type { Database, Transaction } from '../../src/api/types.ts'
 import { collection } from '../../src/collections/define.ts'
-import type { Rules } from '../../src/guests/rules/rules.ts'
+import type { Rules } from '../../src/sync/rules/rules.ts'
 
 const fields = {
   id: z.string(),

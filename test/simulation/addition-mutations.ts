@@ -48,13 +48,13 @@ export const additionMutations: readonly (NamedMutation & { readonly scene: stri
   },
   {
     name: 'a guest adds to a number that it may not read',
-    file: 'src/guests/rules/additions.ts',
+    file: 'src/sync/rules/additions.ts',
     edits: [['if (refusal !== undefined) throw new ForGuest(refusal)', 'void refusal']],
     scene: 'ADD11',
   },
   {
     name: 'another sum is committed than a rule has seen',
-    file: 'src/guests/rules/additions.ts',
+    file: 'src/sync/rules/additions.ts',
     edits: [['this.isSumSeen = true', '']],
     scene: 'ADD11',
   },

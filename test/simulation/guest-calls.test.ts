@@ -4,8 +4,8 @@ import { type SimulatedPeer, simulate } from '../../platform/simulation/cluster.
 import type { Transaction } from '../../src/api/types.ts'
 import { isHarmonyError } from '../../src/base/errors.ts'
 import { encodeArgument } from '../../src/drafts/arguments.ts'
-import type { GuestCore } from '../../src/guests/client/guest-core.ts'
-import { defineRules } from '../../src/guests/rules/rules.ts'
+import type { GuestCore } from '../../src/sync/client/guest-core.ts'
+import { defineRules } from '../../src/sync/rules/rules.ts'
 import { GuestWorld } from './guest-world.ts'
 
 const rules = defineRules({

@@ -7,7 +7,7 @@ import { type SimulatedPeer, simulate } from '../../platform/simulation/cluster.
 import type { Database } from '../../src/api/types.ts'
 import { isHarmonyError } from '../../src/base/errors.ts'
 import { seededRandom } from '../../src/base/random.ts'
-import type { Rules } from '../../src/guests/rules/rules.ts'
+import type { Rules } from '../../src/sync/rules/rules.ts'
 import { checkCalls } from '../../tools/checkers/check.ts'
 import { Recorder } from '../../tools/checkers/recorder.ts'
 import { listWorkload } from '../../tools/runs/workloads/lists.ts'

@@ -18,9 +18,9 @@ import { encodeKey } from '../../src/core/encoding/key.ts'
 import { encodeValue } from '../../src/core/encoding/value-encode.ts'
 import type { CoreOp } from '../../src/core/ports.ts'
 import { encodeArgument } from '../../src/drafts/arguments.ts'
-import type { GuestCore } from '../../src/guests/client/guest-core.ts'
-import type { Rules, WriteRule } from '../../src/guests/rules/rules.ts'
-import { decodeHostMessage } from '../../src/guests/wire/answers.ts'
+import type { GuestCore } from '../../src/sync/client/guest-core.ts'
+import { decodeHostMessage } from '../../src/sync/protocol/answers.ts'
+import type { Rules, WriteRule } from '../../src/sync/rules/rules.ts'
 import { GuestWorld } from './guest-world.ts'
 
 /** Only errors of the system have it. */

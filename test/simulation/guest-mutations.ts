@@ -13,7 +13,7 @@ export interface GuestMutation extends Mutation {
 export const guestMutations: readonly GuestMutation[] = [
   {
     name: 'USER3 a member gets commits without the rule at their version',
-    file: 'src/guests/copy/copy-feed.ts',
+    file: 'src/sync/server/replica-feed.ts',
     edits: [
       ["rights.during(version, version)?.access !== 'member'", "rights.current.access !== 'member' && version > 0"],
     ],
@@ -21,25 +21,25 @@ export const guestMutations: readonly GuestMutation[] = [
   },
   {
     name: 'USER3 a member gets pages without the rule at their version',
-    file: 'src/guests/copy/copy-feed.ts',
+    file: 'src/sync/server/replica-feed.ts',
     edits: [["if (then.access !== 'member') throw this.noMember()", '']],
     run: 'members',
   },
   {
     name: 'COPY2 pages of several versions are shown as one state',
-    file: 'src/guests/copy/stored-copy.ts',
+    file: 'src/sync/replica/stored-copy.ts',
     edits: [[' || filling.version < filling.until', '']],
     run: 'members',
   },
   {
     name: 'COPY2 a new state is stored over what an earlier one has left',
-    file: 'src/guests/copy/stored-copy.ts',
+    file: 'src/sync/replica/stored-copy.ts',
     edits: [['return this.clear(state, sideOf(state.head.generation + 1).all)', 'return Promise.resolve(true)']],
     run: 'members',
   },
   {
     name: "the guest skips the host's proof",
-    file: 'src/guests/client/connection.ts',
+    file: 'src/sync/client/connection.ts',
     edits: [['!isHostProof(proof, transcript, address.key)) {', 'proof === undefined) {']],
     run: 'forgeries',
   },
@@ -51,13 +51,13 @@ export const guestMutations: readonly GuestMutation[] = [
   },
   {
     name: 'a token is believed although its check has failed',
-    file: 'src/guests/host/logins.ts',
+    file: 'src/sync/server/logins.ts',
     edits: [['throw refused(check.why)', 'return checked(name, claims, claims, clock.wall())']],
     run: 'forgeries',
   },
   {
     name: 'hosts store the rows that guests send',
-    file: 'src/guests/host/guest-writes.ts',
+    file: 'src/sync/server/guest-writes.ts',
     edits: [
       ['await changed.write()', 'for (const op of request.ops) tx.change(op)'],
       ['await changed.take(request.ops, found)', ''],
@@ -66,7 +66,7 @@ export const guestMutations: readonly GuestMutation[] = [
   },
   {
     name: 'an error tells the version of a closed key',
-    file: 'src/guests/wire/errors.ts',
+    file: 'src/sync/protocol/errors.ts',
     edits: [
       [
         'isHarmonyError(error) ? messagesForGuests[code] : undefined',
@@ -77,25 +77,25 @@ export const guestMutations: readonly GuestMutation[] = [
   },
   {
     name: 'checks need no read access',
-    file: 'src/guests/rules/conditions.ts',
+    file: 'src/sync/rules/conditions.ts',
     edits: [['isInsert(check) ? undefined : rights.refusesKey(check.key)', 'void check']],
     run: 'secrets',
   },
   {
     name: 'a commit is sent whole if one of its documents is readable',
-    file: 'src/guests/rules/document-rights.ts',
+    file: 'src/sync/rules/document-rights.ts',
     edits: [['this.changes(commit, isAsked)', '(isAsked, commit)']],
     run: 'secrets',
   },
   {
     name: 'documents are read by their id alone',
-    file: 'src/guests/host/guest-reads.ts',
+    file: 'src/sync/server/guest-reads.ts',
     edits: [['documents.reduce((left, rights) => rights.visible(some, left), found)', 'found']],
     run: 'secrets',
   },
   {
     name: 'a state is read with the last rights that are known',
-    file: 'src/guests/host/guest-reads.ts',
+    file: 'src/sync/server/guest-reads.ts',
     edits: [
       ['await rights.in(state.version, new CoreStateReader(this.core, state, () => undefined))', 'rights.current'],
     ],
@@ -103,43 +103,43 @@ export const guestMutations: readonly GuestMutation[] = [
   },
   {
     name: 'commits are sent with the last rights that are known',
-    file: 'src/guests/host/guest-watches.ts',
+    file: 'src/sync/server/guest-watches.ts',
     edits: [['couldWatch(rights.during(version, version), watched)', 'couldWatch(rights.current, watched)']],
     run: 'rights',
   },
   {
     name: 'rights have held since the version that a guest names',
-    file: 'src/guests/host/rights-history.ts',
+    file: 'src/sync/server/rights-history.ts',
     edits: [['        since = version\n', '']],
     run: 'rights',
   },
   {
     name: 'an answer has all issues',
-    file: 'src/guests/wire/errors.ts',
+    file: 'src/sync/protocol/errors.ts',
     edits: [['issues: firstIssues(issues)', 'issues: issues.slice(0, 50)']],
     run: 'door',
   },
   {
     name: 'visitors read errors of the system',
-    file: 'src/guests/host/system-errors.ts',
+    file: 'src/sync/server/system-errors.ts',
     edits: [[' || systemFields.some(field => field in error)', '']],
     run: 'door',
   },
   {
     name: 'documents are validated before the rules are asked',
-    file: 'src/guests/rules/write-rules.ts',
+    file: 'src/sync/rules/write-rules.ts',
     edits: [['const again: number[] = []', 'const again: number[] = []; await documents.validate()']],
     run: 'door',
   },
   {
     name: 'a rule that has looked too early is not asked again',
-    file: 'src/guests/rules/write-rules.ts',
+    file: 'src/sync/rules/write-rules.ts',
     edits: [['again.push(i)', 'void i']],
     run: 'door',
   },
   {
     name: 'the host waits for a schema for ever',
-    file: 'src/guests/host/guest-writes.ts',
+    file: 'src/sync/server/guest-writes.ts',
     edits: [
       ['[this.committed(tx, request), late]', '[this.committed(tx, request), ...[late.catch(() => {})].slice(1)]'],
     ],
@@ -147,19 +147,19 @@ export const guestMutations: readonly GuestMutation[] = [
   },
   {
     name: 'what a rule reads is not checked',
-    file: 'src/guests/host/guest-writes.ts',
+    file: 'src/sync/server/guest-writes.ts',
     edits: [['ops, state: tx, pause', 'ops, state: this.host.db as never, pause']],
     run: 'rules',
   },
   {
     name: 'the rules in force are not checked',
-    file: 'src/guests/host/guest-writes.ts',
+    file: 'src/sync/server/guest-writes.ts',
     edits: [['if (now?.version !== inForce.version || now.hash !== inForce.hash)', 'if (now === undefined)']],
     run: 'rules',
   },
   {
     name: 'the row of the visitor is a write of its own',
-    file: 'src/guests/host/guest-writes.ts',
+    file: 'src/sync/server/guest-writes.ts',
     edits: [
       [
         "tx.change({ type: 'put', key: visitorRow(visitor), value: encodeValue(next) })",
@@ -173,13 +173,13 @@ export const guestMutations: readonly GuestMutation[] = [
   },
   {
     name: 'all guests share their idempotency keys',
-    file: 'src/guests/host/guest-rows.ts',
+    file: 'src/sync/server/guest-rows.ts',
     edits: [['rowKey(6, encodeText(id), ', 'rowKey(6, encodeText(id.slice(0, 1)), ']],
     run: 'rules',
   },
   {
     name: 'revoke only closes connections',
-    file: 'src/guests/host/guest-writes.ts',
+    file: 'src/sync/server/guest-writes.ts',
     edits: [['if (isBlockedBy(blocked?.value, this.writer)) throw blockedGuest()', 'void blocked']],
     run: 'rules',
   },

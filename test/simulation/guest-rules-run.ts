@@ -12,7 +12,7 @@ import { decodeText } from '../../src/base/text.ts'
 import { decodeKey } from '../../src/core/encoding/key.ts'
 import { decodeValue } from '../../src/core/encoding/value-decode.ts'
 import { type CoreBatch, unpackBatches } from '../../src/core/watch-batches.ts'
-import type { Rules } from '../../src/guests/rules/rules.ts'
+import type { Rules } from '../../src/sync/rules/rules.ts'
 import { GuestWorld, type SimulatedGuest } from './guest-world.ts'
 
 const seats = 6

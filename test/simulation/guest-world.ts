@@ -7,19 +7,19 @@ import type { CollectionDefinitions, Database, NoNames } from '../../src/api/typ
 import { type SeededRandom, seededRandom } from '../../src/base/random.ts'
 import { collectionLayer } from '../../src/collections/layer.ts'
 import { createDatabase } from '../../src/database/database.ts'
+import { createLivePage } from '../../src/live/live-page.ts'
+import { encodeGuestKey } from '../../src/mesh/guest-key.ts'
+import { makeIdentity } from '../../src/mesh/identity.ts'
+import type { Clock } from '../../src/platform.ts'
 import {
   type Device,
   type GuestCoreOptions,
   type GuestSocket,
   openGuestCore,
   type SocketEvents,
-} from '../../src/guests/client/guest-core.ts'
-import { GuestHost } from '../../src/guests/host/guest-host.ts'
-import type { Rules } from '../../src/guests/rules/rules.ts'
-import { createLivePage } from '../../src/live/live-page.ts'
-import { encodeGuestKey } from '../../src/mesh/guest-key.ts'
-import { makeIdentity } from '../../src/mesh/identity.ts'
-import type { Clock } from '../../src/platform.ts'
+} from '../../src/sync/client/guest-core.ts'
+import type { Rules } from '../../src/sync/rules/rules.ts'
+import { GuestHost } from '../../src/sync/server/guest-host.ts'
 
 const room = 'simulation'
 const secret = 'hs1_simulationsimulationsimulation'

@@ -32,14 +32,14 @@ const breaches: readonly Breach[] = [
     promise: 'Offline',
     fault: 'a member waits for its host',
     needs: ['host', 'offline', 'reload'],
-    file: 'src/guests/client/machine.ts',
+    file: 'src/sync/client/machine.ts',
     edits: [["if (next.connection.type !== 'closed') openCached(next)", '']],
   },
   {
     promise: 'Agreement',
     fault: 'a member takes every history for its own',
     needs: ['directory-put-back'],
-    file: 'src/guests/wire/ancestry.ts',
+    file: 'src/sync/protocol/ancestry.ts',
     edits: [["version <= shared ? { type } : { type: 'forked', shared }", '{ type }']],
   },
   {

@@ -4,11 +4,11 @@ import { coreOf, type SimulatedPeer, simulate } from '../../platform/simulation/
 import type { Database, NoNames, Transaction } from '../../src/api/types.ts'
 import { openFileOutbox } from '../../src/drafts/file-outbox.ts'
 import { openDrafts } from '../../src/drafts/open-drafts.ts'
-import type { Device, GuestCore } from '../../src/guests/client/guest-core.ts'
-import { draftsOf } from '../../src/guests/client/guest-drafts.ts'
-import { Copy } from '../../src/guests/copy/copy.ts'
-import { defineRules } from '../../src/guests/rules/rules.ts'
 import { joinOnOpen } from '../../src/index.ts'
+import type { Device, GuestCore } from '../../src/sync/client/guest-core.ts'
+import { draftsOf } from '../../src/sync/client/guest-drafts.ts'
+import { Copy } from '../../src/sync/replica/copy.ts'
+import { defineRules } from '../../src/sync/rules/rules.ts'
 import { GuestWorld } from './guest-world.ts'
 
 type App = Database<NoNames, { add: string }>

@@ -5,18 +5,13 @@ import type { Database } from '../../src/api/types.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import { encodeValue } from '../../src/core/encoding/value-encode.ts'
 import { createDatabase } from '../../src/database/database.ts'
-import {
-  type GuestCore,
-  type GuestSocket,
-  openGuestCore,
-  type SocketEvents,
-} from '../../src/guests/client/guest-core.ts'
-import type { HostLink } from '../../src/guests/client/host-link.ts'
-import type { Rules } from '../../src/guests/rules/rules.ts'
-import { decodeHostMessage } from '../../src/guests/wire/answers.ts'
 import { RoomGuests } from '../../src/host/room-guests.ts'
 import { graceMs, silentTicks, tickMs } from '../../src/presence/limits.ts'
 import { encodeTabRequest, noBytes } from '../../src/presence/wire.ts'
+import { type GuestCore, type GuestSocket, openGuestCore, type SocketEvents } from '../../src/sync/client/guest-core.ts'
+import type { HostLink } from '../../src/sync/client/host-link.ts'
+import { decodeHostMessage } from '../../src/sync/protocol/answers.ts'
+import type { Rules } from '../../src/sync/rules/rules.ts'
 import { CellWorld } from '../../tools/runs/hosts/cell.ts'
 import { SimulatedBrowser } from '../../tools/runs/workloads/tabs/browser.ts'
 import { GuestWorld } from './guest-world.ts'

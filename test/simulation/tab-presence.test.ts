@@ -84,14 +84,14 @@ const mutations: readonly (readonly [string, Mutation])[] = [
   ['PRESENCE6 a silent', mutation('presence/limits', 'silent: 400', 'silent: 0')],
   ['PRESENCE6 a silent', mutation('cluster/links', 'reason.startsWith(silence)', 'false')],
   ['PRESENCE8', mutation('database/presence/tab', 'this.isStateDue ||= this.serial > 0', '')],
-  ['PRESENCE9 a removed', mutation('guests/host/guest-seat', 'isLost ? lost : left', 'lost')],
+  ['PRESENCE9 a removed', mutation('sync/server/guest-seat', 'isLost ? lost : left', 'lost')],
   [
     'PRESENCE9 a guest has',
-    mutation('guests/host/guest-session', 'floodBudget(seatRequestsPerSecond)', 'floodBudget(0)'),
+    mutation('sync/server/guest-session', 'floodBudget(seatRequestsPerSecond)', 'floodBudget(0)'),
   ],
-  ['PRESENCE9 a guest has', mutation('guests/wire/presence-id', 'string => hexEncode', 'string => key ?? hexEncode')],
-  ['PRESENCE9 a guest takes', mutation('guests/rules/presence-rule', "= this.access === 'member'", '= true')],
-  ['PRESENCE10', mutation('guests/rules/presence-rule', ' || Object.keys(others).length > 0', '')],
+  ['PRESENCE9 a guest has', mutation('sync/protocol/presence-id', 'string => hexEncode', 'string => key ?? hexEncode')],
+  ['PRESENCE9 a guest takes', mutation('sync/rules/presence-rule', "= this.access === 'member'", '= true')],
+  ['PRESENCE10', mutation('sync/rules/presence-rule', ' || Object.keys(others).length > 0', '')],
 ]
 
 afterAll(removeBundles)

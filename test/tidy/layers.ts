@@ -7,7 +7,7 @@ import { posix } from 'node:path'
 import { isRelative, type Tree, type Violation } from './tree.ts'
 
 type Area =
-  | `src/${'base' | 'platform.ts' | 'raft' | 'commit' | 'storage' | 'mesh' | 'locks' | 'presence' | 'shard' | 'store' | 'cluster' | 'api' | 'core' | 'local' | 'database' | 'collections' | 'live' | 'rpc' | 'drafts' | 'timers' | 'guests' | 'host' | 'index.ts'}`
+  | `src/${'base' | 'platform.ts' | 'raft' | 'commit' | 'storage' | 'mesh' | 'locks' | 'presence' | 'shard' | 'store' | 'cluster' | 'api' | 'core' | 'local' | 'database' | 'collections' | 'live' | 'rpc' | 'drafts' | 'timers' | 'sync' | 'host' | 'index.ts'}`
   | 'platform/network'
   | 'tools/checkers'
   | 'platform/memory'
@@ -49,7 +49,7 @@ const layers = [
   'src/rpc',
   'src/drafts',
   'src/timers',
-  'src/guests',
+  'src/sync',
 ] as const
 
 const allowed: Readonly<Record<Area, readonly Area[]>> = {
@@ -74,7 +74,7 @@ const allowed: Readonly<Record<Area, readonly Area[]>> = {
   'src/drafts': [...ports, 'src/shard', ...database, 'src/live'],
   'src/timers': [...ports, ...database],
   // Guests are clients of the database: nothing that they send reaches consensus or members.
-  'src/guests': [
+  'src/sync': [
     ...ports,
     'src/mesh',
     'src/presence',
@@ -201,17 +201,17 @@ const layerEntries = [
   'src/timers/open-timers.ts',
   'src/timers/action.ts',
   'src/timers/runner.ts',
-  'src/guests/client/guest-core.ts',
-  'src/guests/client/guest-drafts.ts',
-  'src/guests/copy/copy.ts',
-  'src/guests/host/guest-host.ts',
+  'src/sync/client/guest-core.ts',
+  'src/sync/client/guest-drafts.ts',
+  'src/sync/replica/copy.ts',
+  'src/sync/server/guest-host.ts',
 ]
 
 /**
  * The page's entries import from these folders directly, because `index.ts` would load the whole
  * core with the page.
  */
-const pageMayImport = /^src\/(api|core|database|collections|live|rpc|drafts|timers|guests)\//
+const pageMayImport = /^src\/(api|core|database|collections|live|rpc|drafts|timers|sync)\//
 const pageEntries = /^platform\/browser\/(page\/[\w-]+|tabs\/(client-link|holder|notices))\.ts$/
 
 interface Exception {

@@ -4,7 +4,7 @@
  */
 import type { GuestOptions } from '../../../src/api/types.ts'
 import { loadPart } from '../../../src/database/load-part.ts'
-import type { Device } from '../../../src/guests/client/guest-core.ts'
+import type { Device } from '../../../src/sync/client/guest-core.ts'
 import { copyNoteName } from '../tabs/names.ts'
 import type { CopyStoreOptions } from './copy-store.ts'
 import { lookupError } from './deletion.ts'

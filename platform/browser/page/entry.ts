@@ -6,7 +6,7 @@ export { type ErrorCode, type Issue, isHarmonyError } from '../../../src/base/er
 export { anyOf } from '../../../src/collections/any-of.ts'
 export { collection } from '../../../src/collections/define.ts'
 export { batchBytesMax, batchOpsMax, getManyKeysMax, keyBytesMax, valueBytesMax } from '../../../src/core/limits.ts'
-export type { GuestLimits, MemberLimits } from '../../../src/guests/rules/limits.ts'
+export type { GuestLimits, MemberLimits } from '../../../src/sync/rules/limits.ts'
 export type {
   Change,
   DefinedRules,
@@ -17,7 +17,7 @@ export type {
   Rules,
   WhoInRoom,
   WriteRule,
-} from '../../../src/guests/rules/rules.ts'
+} from '../../../src/sync/rules/rules.ts'
 export { deleteDatabase, listDatabases, open, openDatabase } from './open-on-demand.ts'
 export { defineRules } from './rules.ts'
 export { generateSecret } from './secret.ts'

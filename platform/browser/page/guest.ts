@@ -10,7 +10,7 @@ import {
   type GuestSocket,
   openGuestCore,
   type SocketEvents,
-} from '../../../src/guests/client/guest-core.ts'
+} from '../../../src/sync/client/guest-core.ts'
 import { isLoopback } from '../../network/loopback.ts'
 import type { CopyStoreOptions } from './copy-store.ts'
 import { pageDevice } from './device.ts'

@@ -6,6 +6,7 @@
 import type http from 'node:http'
 import type { Duplex } from 'node:stream'
 import { type WebSocket, WebSocketServer } from 'ws'
+import { HarmonyError } from '../../../src/index.ts'
 import {
   type CallOutcome,
   type Destination,
@@ -13,8 +14,7 @@ import {
   proofBytesMax,
   singleCall,
   turnedAway,
-} from '../../../src/guests/host/guest-host.ts'
-import { HarmonyError } from '../../../src/index.ts'
+} from '../../../src/sync/server/guest-host.ts'
 import { limitNotices } from '../limit-notices.ts'
 import type { AddressOf } from '../proxies.ts'
 import type { Route } from '../routes.ts'

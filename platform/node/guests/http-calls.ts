@@ -3,6 +3,7 @@
  * never read, so a page of any site may call: it can only use a token that it has.
  */
 import type http from 'node:http'
+import { type ErrorCode, jsonOf } from '../../../src/index.ts'
 import {
   type CallBody,
   type CallFailure,
@@ -11,8 +12,7 @@ import {
   overLimit,
   refusal,
   tooLarge,
-} from '../../../src/guests/host/guest-host.ts'
-import { type ErrorCode, jsonOf } from '../../../src/index.ts'
+} from '../../../src/sync/server/guest-host.ts'
 
 const bodyMs = 10_000
 

@@ -2,9 +2,9 @@
 
 import { openFileOutbox } from '../../../src/drafts/file-outbox.ts'
 import { type DraftsHost, openDrafts } from '../../../src/drafts/open-drafts.ts'
-import { type GuestCore, type GuestCoreOptions, openGuestCore } from '../../../src/guests/client/guest-core.ts'
-import { draftsOf, formerDraftsOf } from '../../../src/guests/client/guest-drafts.ts'
 import type { GuestOptions, HostedOptions } from '../../../src/index.ts'
+import { type GuestCore, type GuestCoreOptions, openGuestCore } from '../../../src/sync/client/guest-core.ts'
+import { draftsOf, formerDraftsOf } from '../../../src/sync/client/guest-drafts.ts'
 import { createMemoryDirectory } from '../../memory/directory.ts'
 import { isLoopback } from '../../network/loopback.ts'
 import { nextTurn, nodeClock, nodeRandom } from '../host.ts'

@@ -4,6 +4,7 @@
  */
 import type http from 'node:http'
 import type { Duplex } from 'node:stream'
+import type { CollectionLayer, DatabaseEvent, NoNames, Rules } from '../../../src/index.ts'
 import {
   type Destination,
   GuestHost,
@@ -11,8 +12,7 @@ import {
   newerRules,
   refusal,
   rulesOf,
-} from '../../../src/guests/host/guest-host.ts'
-import type { CollectionLayer, DatabaseEvent, NoNames, Rules } from '../../../src/index.ts'
+} from '../../../src/sync/server/guest-host.ts'
 import { pathOf } from '../listener.ts'
 import { addressesBehind } from '../proxies.ts'
 import { Routes } from '../routes.ts'

@@ -1,7 +1,7 @@
 /** `testRules`: tries out the rules for guests on a database in memory, in the tests of an app. */
 import { collectionLayer } from '../../../src/collections/layer.ts'
-import { explainWrite, type Verdict } from '../../../src/guests/host/guest-host.ts'
 import { type AddOp, createDatabase, type Key, type Op, type Rules, type Who } from '../../../src/index.ts'
+import { explainWrite, type Verdict } from '../../../src/sync/server/guest-host.ts'
 import { nodeClock } from '../host.ts'
 import { openNodeCore } from '../open.ts'
 

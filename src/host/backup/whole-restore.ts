@@ -10,7 +10,7 @@
  */
 import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
 import { pause } from '../../core/pause.ts'
-import { isPassing } from '../../guests/wire/errors.ts'
+import { isPassing } from '../../sync/protocol/errors.ts'
 import { hostClosed } from '../naps.ts'
 import type { RoomRow } from '../ports.ts'
 import type { BackupHost } from './backup-host.ts'

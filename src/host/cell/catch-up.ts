@@ -3,8 +3,9 @@
  * first, 16 at a time. A room that fails is tried again after growing pauses. A refusal at
  * `awakeMax` is no failure of the room: all rooms then wait, and the host is not ready.
  */
-import { LimitError } from '../../guests/wire/errors.ts'
+
 import type { Cancel, Clock } from '../../platform.ts'
+import { LimitError } from '../../sync/protocol/errors.ts'
 
 export interface CatchUpHost {
   readonly clock: Clock

@@ -14,9 +14,9 @@
  * the next wake. If it closes without that word, it wakes the room again after a while.
  */
 import { leaderOf } from '../../cluster/peer-types.ts'
-import { LimitError } from '../../guests/wire/errors.ts'
 import type { LocalCore } from '../../local/local-core.ts'
 import type { Cancel, Clock } from '../../platform.ts'
+import { LimitError } from '../../sync/protocol/errors.ts'
 import type { Listed, LocalList } from '../local-list.ts'
 import type { AwakeRoom, Hold, StopReason, Use } from '../ports.ts'
 import type { Trunk } from './trunk.ts'

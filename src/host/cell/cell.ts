@@ -10,9 +10,9 @@
  *       has caught up, and votes in every room. So a rolling restart never takes two away.
  */
 import { isHarmonyError } from '../../base/errors.ts'
-import { isPassing } from '../../guests/wire/errors.ts'
 import type { LocalCore } from '../../local/local-core.ts'
 import type { Cancel } from '../../platform.ts'
+import { isPassing } from '../../sync/protocol/errors.ts'
 import type { HostCore } from '../host.ts'
 import type { Listed } from '../local-list.ts'
 import { lostRoom } from '../marker.ts'

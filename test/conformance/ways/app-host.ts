@@ -1,5 +1,5 @@
 /** A host of the suite's app. */
-import { defineRules, type Rules } from '../../../src/guests/rules/rules.ts'
+import { defineRules, type Rules } from '../../../src/sync/rules/rules.ts'
 import { startHost, type TestHost } from '../../node/guest-kit.ts'
 import { tasksApp } from './app.ts'
 

@@ -2,7 +2,7 @@
 import { z } from 'zod'
 import type { Database, Document, Transaction } from '../../../src/api/types.ts'
 import { collection } from '../../../src/collections/define.ts'
-import type { ReadScope } from '../../../src/guests/rules/rules.ts'
+import type { ReadScope } from '../../../src/sync/rules/rules.ts'
 
 export const owner = 'me'
 

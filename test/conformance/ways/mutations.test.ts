@@ -26,7 +26,7 @@ const faults: readonly Fault[] = [
     title: 'a guest gets the mark of its outbox in the place of a document',
     mutations: [
       {
-        file: 'src/guests/client/host-source.ts',
+        file: 'src/sync/client/host-source.ts',
         edits: [['keys.length === 1 ? outboxOf', 'keys.length > 0 ? outboxOf']],
       },
       {
@@ -45,7 +45,7 @@ const faults: readonly Fault[] = [
   {
     title: 'a guest may not have one document as a live result',
     mutations: [
-      { file: 'src/guests/rules/document-rights.ts', edits: [['(isWatched || isOneDocument(from, to))', 'isWatched']] },
+      { file: 'src/sync/rules/document-rights.ts', edits: [['(isWatched || isOneDocument(from, to))', 'isWatched']] },
     ],
     way: 'guest with narrow rights',
     foundBy: ['WAY6 one document'],

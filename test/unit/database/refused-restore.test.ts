@@ -10,7 +10,7 @@ import { encodeValue } from '../../../src/core/encoding/value-encode.ts'
 import type { Core } from '../../../src/core/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { blockedRow } from '../../../src/database/guest-access.ts'
-import { blockedOf } from '../../../src/guests/host/blocked-guests.ts'
+import { blockedOf } from '../../../src/sync/server/blocked-guests.ts'
 import { openLoneCore } from '../../lone-core.ts'
 
 const formats = ['binary', 'jsonl'] as const

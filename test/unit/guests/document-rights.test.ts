@@ -9,9 +9,9 @@ import { decodeKey, encodeKey } from '../../../src/core/encoding/key.ts'
 import { timeoutMsDefault } from '../../../src/core/options.ts'
 import { unpackBatches } from '../../../src/core/watch-batches.ts'
 import { createDatabase } from '../../../src/database/database.ts'
-import { DocumentRights } from '../../../src/guests/rules/document-rights.ts'
-import { HostDocuments } from '../../../src/guests/rules/host-documents.ts'
 import { parseVersion } from '../../../src/shard/versioned.ts'
+import { DocumentRights } from '../../../src/sync/rules/document-rights.ts'
+import { HostDocuments } from '../../../src/sync/rules/host-documents.ts'
 import { openLoneCore } from '../../lone-core.ts'
 
 it('hears of the documents that have left its view, and of no others with a similar id', async () => {

@@ -7,7 +7,7 @@ import { catalogKey, prefixOf } from '../../../src/collections/layout.ts'
 import { timeoutMsDefault } from '../../../src/core/options.ts'
 import { importRow } from '../../../src/database/backup/rows.ts'
 import { createDatabase } from '../../../src/database/database.ts'
-import { HostDocuments } from '../../../src/guests/rules/host-documents.ts'
+import { HostDocuments } from '../../../src/sync/rules/host-documents.ts'
 import { openLoneCore } from '../../lone-core.ts'
 
 it('no rows belong to a collection while an import replaces all data', async () => {

@@ -17,8 +17,8 @@ import {
   sourceOf,
   step,
   type Token,
-} from '../../../src/guests/client/machine.ts'
-import { noAccess } from '../../../src/guests/wire/access.ts'
+} from '../../../src/sync/client/machine.ts'
+import { noAccess } from '../../../src/sync/protocol/access.ts'
 
 const tokenOf = (hint: string): Token => ({ hint, bytes: new Uint8Array(hint === 'visitor' ? 0 : 1) })
 const [ada, bob, visitor] = [tokenOf('ada'), tokenOf('bob'), tokenOf('visitor')]

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { nodeClock } from '../../../platform/node/host.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { packBatches, unpackBatches } from '../../../src/core/watch-batches.ts'
-import { MovingWatches, type Watching } from '../../../src/guests/copy/moving-watches.ts'
+import { MovingWatches, type Watching } from '../../../src/sync/replica/moving-watches.ts'
 
 it('a watch whose copy is replaced while it starts begins with a resync', async () => {
   const open = new Set<string>()

@@ -4,8 +4,8 @@ import { z } from 'zod'
 import { collection } from '../../../src/collections/define.ts'
 import { encodeKey } from '../../../src/core/encoding/key.ts'
 import type { SpaceCore } from '../../../src/core/ports.ts'
-import { HostDocuments } from '../../../src/guests/rules/host-documents.ts'
-import { ReadRights } from '../../../src/guests/rules/read-rights.ts'
+import { HostDocuments } from '../../../src/sync/rules/host-documents.ts'
+import { ReadRights } from '../../../src/sync/rules/read-rights.ts'
 
 it('a claim that a guest does not have opens no documents', () => {
   const schema = z.object({ id: z.number(), team: z.string().nullable() })

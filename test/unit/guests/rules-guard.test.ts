@@ -3,8 +3,8 @@ import { encodeValue } from '../../../src/core/encoding/value-encode.ts'
 import { EntryPacker } from '../../../src/core/entries.ts'
 import type { CoreWrite, SpaceCore } from '../../../src/core/ports.ts'
 import { changeRow, valuesOfRows } from '../../../src/database/guest-access.ts'
-import { type RulesInForce, rulesRow } from '../../../src/guests/host/guest-rows.ts'
-import { RulesGuard } from '../../../src/guests/host/rules-guard.ts'
+import { type RulesInForce, rulesRow } from '../../../src/sync/server/guest-rows.ts'
+import { RulesGuard } from '../../../src/sync/server/rules-guard.ts'
 import { openLoneCore } from '../../lone-core.ts'
 
 test('newer rules replace only those that the host has read, not those of a room that it joins meanwhile', async () => {

@@ -6,11 +6,11 @@ import { HarmonyError, unwrap } from '../../../src/base/errors.ts'
 import { timestamp } from '../../../src/base/ids.ts'
 import { encodeKey } from '../../../src/core/encoding/key.ts'
 import { encodeValue } from '../../../src/core/encoding/value-encode.ts'
-import { refusedAddition } from '../../../src/guests/rules/additions.ts'
-import { decodeRequest, encodeRequest, type GuestRequest, versionFor } from '../../../src/guests/wire/door.ts'
 import { type Addition, decodeInteger, encodeInteger } from '../../../src/shard/additions/addition.ts'
 import { plainWrite } from '../../../src/shard/additions/plain.ts'
 import { decodeBody, decodeCommand, encodeBody, stampBody } from '../../../src/shard/state-machine/command.ts'
+import { decodeRequest, encodeRequest, type GuestRequest, versionFor } from '../../../src/sync/protocol/requests.ts'
+import { refusedAddition } from '../../../src/sync/rules/additions.ts'
 
 const key = Uint8Array.of(0x30, 1)
 const write = { serial: 1, idempotencyKey: undefined, checks: [], ranges: [], ops: [] }

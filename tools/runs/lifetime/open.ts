@@ -6,9 +6,6 @@ import { hexDecode, hexEncode } from '../../../src/base/hex.ts'
 import { randomBytes } from '../../../src/base/random.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
 import { openDrafts } from '../../../src/drafts/open-drafts.ts'
-import { type Device, type GuestCoreOptions, openGuestCore } from '../../../src/guests/client/guest-core.ts'
-import { draftsOf, formerDraftsOf } from '../../../src/guests/client/guest-drafts.ts'
-import { Copy, isForApp, loadOwnMerge } from '../../../src/guests/copy/copy.ts'
 import {
   type Core,
   createDatabase,
@@ -21,6 +18,9 @@ import {
   whileRestoring,
 } from '../../../src/index.ts'
 import type { Random } from '../../../src/platform.ts'
+import { type Device, type GuestCoreOptions, openGuestCore } from '../../../src/sync/client/guest-core.ts'
+import { draftsOf, formerDraftsOf } from '../../../src/sync/client/guest-drafts.ts'
+import { Copy, isForApp, loadOwnMerge } from '../../../src/sync/replica/copy.ts'
 import { openTimers } from '../../../src/timers/open-timers.ts'
 import { type AppDatabase, jobs, mutators } from './app.ts'
 import type { OutboxUser, Profile } from './profile.ts'

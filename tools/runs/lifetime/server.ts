@@ -4,11 +4,11 @@
 
 import { newAborter } from '../../../platform/simulation/cluster.ts'
 import type { SeededRandom } from '../../../src/base/random.ts'
-import type { Rules } from '../../../src/guests/rules/rules.ts'
 import type { BackupSettings } from '../../../src/host/backup/backup-host.ts'
 import type { HostCore } from '../../../src/host/host.ts'
 import { RoomGuests } from '../../../src/host/room-guests.ts'
 import { roomTimers } from '../../../src/host/room-timers.ts'
+import type { Rules } from '../../../src/sync/rules/rules.ts'
 import { SimulatedBucket } from '../hosts/bucket.ts'
 import { CellMachine } from '../hosts/cell.ts'
 import { HostMachine, hostKey, type MachineOptions } from '../hosts/machine.ts'

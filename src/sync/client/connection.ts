@@ -1,0 +1,167 @@
+/** One socket to a host: its handshake, and the decoding of its messages. It is never reopened. */
+import { concatBytes } from '../../base/bytes.ts'
+import { HarmonyError } from '../../base/errors.ts'
+import { randomBytes } from '../../base/random.ts'
+import {
+  commonVersion,
+  decodeHostHello,
+  encodeGuestHello,
+  guestNonceBytes,
+  guestTranscript,
+  hostedVersions,
+  isHostProof,
+  ownVersions,
+  proveGuest,
+} from '../../mesh/guest-handshake.ts'
+import type { Identity } from '../../mesh/types.ts'
+import type { Random } from '../../platform.ts'
+import type { Ancestry } from '../protocol/ancestry.ts'
+import { type Answer, decodeHostMessage, type HostMessage } from '../protocol/answers.ts'
+import type { GuestAddress } from '../protocol/guest-address.ts'
+import { helloType, proofType, wishingProofType } from '../protocol/requests.ts'
+import { type Wishes, withWishes } from '../protocol/wishes.ts'
+import type { Input } from './machine.ts'
+
+/** What a WebSocket has in browsers and in Node. */
+export interface GuestSocket {
+  send(bytes: Uint8Array): void
+  close(): void
+}
+
+export interface SocketEvents {
+  onOpen(): void
+  onMessage(bytes: Uint8Array): void
+  /** Called once, also if the socket never opened. */
+  onClose(): void
+}
+
+export interface ConnectionOptions {
+  readonly address: GuestAddress
+  readonly visitor: Identity
+  readonly random: Random
+  readonly openSocket: (url: string, events: SocketEvents) => GuestSocket
+}
+
+/** None is called after `close`: late answers would name the watches of another connection. */
+export interface ConnectionEvents {
+  onInput(input: Input): void
+  onAncestry(ancestry: Ancestry): void
+  onAnswer(number: number, answer: Answer): void
+  /** Called after each message. */
+  onHeard(): void
+}
+
+type Stage =
+  | { readonly type: 'opening' | 'welcomed' | 'closed' }
+  | { readonly type: 'hello sent'; readonly hello: Uint8Array }
+  | { readonly type: 'greeted'; readonly transcript: Uint8Array; readonly peer: string; readonly protocol: number }
+
+export class Connection {
+  private readonly options: ConnectionOptions
+  private readonly events: ConnectionEvents
+  private readonly socket: GuestSocket
+  private stage: Stage = { type: 'opening' }
+
+  /** @param run Names the sequence of this tab's writes. */
+  constructor(options: ConnectionOptions, run: string, events: ConnectionEvents) {
+    this.options = options
+    this.events = events
+    this.socket = options.openSocket(options.address.url, {
+      onOpen: () => this.greet(run),
+      onMessage: bytes => {
+        if (!this.isClosed) this.onMessage(decodeHostMessage(bytes))
+        if (!this.isClosed) events.onHeard()
+      },
+      onClose: () => this.lose(),
+    })
+  }
+
+  get isWelcomed(): boolean {
+    return this.stage.type === 'welcomed'
+  }
+
+  get isClosed(): boolean {
+    return this.stage.type === 'closed'
+  }
+
+  send(bytes: Uint8Array): void {
+    this.socket.send(bytes)
+  }
+
+  /** U1: without the host's proof, this client says nothing more. */
+  prove(token: Uint8Array, wishes: Wishes): void {
+    if (this.stage.type !== 'greeted') return
+    const { protocol, transcript } = this.stage
+    const hasWishes = protocol >= 2
+    const proof = proveGuest(this.options.visitor, transcript, hasWishes ? withWishes(wishes, token) : token)
+    this.socket.send(concatBytes(Uint8Array.of(hasWishes ? wishingProofType : proofType), proof))
+  }
+
+  close(): void {
+    this.stage = { type: 'closed' }
+    this.socket.close()
+  }
+
+  private get versions(): typeof ownVersions {
+    return this.options.address.key === undefined ? hostedVersions : ownVersions
+  }
+
+  private greet(run: string): void {
+    if (this.stage.type !== 'opening') return
+    const { random, visitor } = this.options
+    const nonce = randomBytes(random, guestNonceBytes)
+    const hello = encodeGuestHello({ ...this.versions, publicKey: visitor.publicKey, nonce, run })
+    this.stage = { type: 'hello sent', hello }
+    this.socket.send(concatBytes(Uint8Array.of(helloType), hello))
+  }
+
+  /** A message that does not belong to the stage ends the connection. */
+  private onMessage(message: HostMessage | undefined): void {
+    const { stage, events } = this
+    switch (message?.type) {
+      case 'refused':
+        return this.refuse(new HarmonyError(message.code, message.message))
+      case 'hello':
+        return stage.type === 'hello sent' ? this.onHello(stage.hello, message.hello, message.proof) : this.lose()
+      case 'ancestry':
+        return stage.type === 'greeted' || this.isWelcomed ? events.onAncestry(message.ancestry) : this.lose()
+      case 'welcome': {
+        if (stage.type !== 'greeted') return this.lose()
+        const { type: _, ...welcome } = message
+        this.stage = { type: 'welcomed' }
+        const host = { ...welcome, protocol: stage.protocol, peer: welcome.about?.peer ?? stage.peer }
+        return events.onInput({ type: 'welcomed', host })
+      }
+      case 'expiring':
+        return this.isWelcomed ? events.onInput(message) : this.lose()
+      case 'answer':
+        return this.isWelcomed ? events.onAnswer(message.number, message.answer) : this.lose()
+      case undefined:
+        return this.lose()
+    }
+  }
+
+  private onHello(own: Uint8Array, hello: Uint8Array, proof: Uint8Array): void {
+    const { address } = this.options
+    const decoded = decodeHostHello(hello)
+    if (decoded === undefined) return this.lose()
+    const protocol = commonVersion(decoded, this.versions)
+    if (protocol === undefined)
+      return this.refuse(new HarmonyError('VERSION_MISMATCH', 'the host speaks another version; reload the page'))
+    const transcript = guestTranscript(own, hello)
+    if (address.key !== undefined && !isHostProof(proof, transcript, address.key)) {
+      const message = `${address.url} does not belong to the room of this guest key; if its secret was changed, use the new address`
+      return this.refuse(new HarmonyError('UNAUTHORIZED', message))
+    }
+    this.stage = { type: 'greeted', transcript, peer: decoded.peer, protocol }
+    this.events.onInput({ type: 'greeted' })
+  }
+
+  private refuse(error: HarmonyError): void {
+    this.events.onInput({ type: 'refused', error })
+  }
+
+  private lose(): void {
+    if (!this.isClosed) this.events.onInput({ type: 'lost' })
+  }
+}

@@ -1,0 +1,25 @@
+/** Tells each host which fields the schemas of this page declare (K15). */
+import { fieldsBytesMax } from '../protocol/requests.ts'
+import type { HostLink } from './host-link.ts'
+
+/** The type and the length of the request. */
+const headBytesMax = 4
+
+export class Declaration {
+  source: (() => Uint8Array) | undefined
+  private fields: Uint8Array | undefined
+
+  /** Only calls of the app's functions need the fields, and listing them may run the schemas. */
+  start(link: HostLink): void {
+    if (this.fields !== undefined) return
+    this.fields = this.source?.()
+    this.send(link)
+  }
+
+  send(link: HostLink): void {
+    const { host, epoch } = link
+    if (this.fields === undefined || host?.about?.fields !== true) return
+    const fields = this.fields.subarray(0, Math.min(fieldsBytesMax, host.messageBytes - headBytesMax))
+    link.tell({ type: 'declare', fields }, epoch)
+  }
+}

@@ -1,0 +1,275 @@
+/**
+ * The core of a guest or a member. It joins the parts of the client; `machine.ts` has its states.
+ * Calls that only peers have fail with FORBIDDEN, and nothing is sent.
+ */
+
+import type { DatabaseEvent, HostedOptions, Who } from '../../api/types.ts'
+import type { HarmonyError } from '../../base/errors.ts'
+import type {
+  CallingCore,
+  CoreConflicts,
+  CoreMerge,
+  CoreMirror,
+  CoreWrite,
+  CoreWritten,
+  DatabaseCore,
+} from '../../core/ports.ts'
+import { forbiddenToGuests } from '../../database/members-only.ts'
+import type { HostedMerging, MergeWork } from '../../database/merge/hosted.ts'
+import { makeIdentity } from '../../mesh/identity.ts'
+import { hostedAddress, parseGuestAddress } from '../protocol/guest-address.ts'
+import { historyIn } from '../protocol/history-mark.ts'
+import { visitorName, watchRangesMax } from '../protocol/requests.ts'
+import { isRow } from '../protocol/rows.ts'
+import { Declaration } from './declaration.ts'
+import { directCalls } from './direct-calls.ts'
+import { guestMirror } from './guest-mirror.ts'
+import { GuestPresence } from './guest-presence.ts'
+import { HostLink, type HostLinkOptions } from './host-link.ts'
+import { HostSource } from './host-source.ts'
+import { callMs, HostWrites } from './host-writes.ts'
+import { accessOf, exclusionOf } from './machine.ts'
+import { type Device, Replica } from './replica.ts'
+import { RoutedSource } from './routed-source.ts'
+import { Subscribers } from './subscribers.ts'
+
+export type { GuestSocket, SocketEvents } from './connection.ts'
+export type { Device } from './replica.ts'
+
+export interface GuestCoreOptions extends HostLinkOptions {
+  readonly clock: DatabaseCore['clock']
+  /** Without one, a member reads from the host, as a guest does. */
+  readonly device?: Device | undefined
+  /** Registers what to call when the device gets a network. Attempts may be many seconds apart. */
+  readonly onNetwork?: (connectNow: () => void) => void
+}
+
+export class GuestCore implements CallingCore, HostedMerging {
+  readonly clock: DatabaseCore['clock']
+  /**
+   * Joined ranges may contain keys that are closed to this guest, so the host would refuse them. A
+   * new watch starts before the old one ends.
+   */
+  readonly liveRangesMax = watchRangesMax / 2
+  /** The host leaves out the documents that this guest may not read. */
+  readonly mayHide = isRow
+  /** The id of this device, also if its user has signed in. */
+  readonly visitor: string
+  /** The URL of the room. */
+  readonly address: string
+  readonly declaration = new Declaration()
+  readonly hostCalls = directCalls(this, (call, timeoutMs) => this.writes.invoke(call, timeoutMs))
+  private readonly options: GuestCoreOptions
+  private readonly link: HostLink
+  private readonly host: HostSource
+  private readonly replica: Replica
+  private readonly source: RoutedSource
+  private readonly writes: HostWrites
+  private readonly subscribers = new Subscribers(this)
+  private seat: GuestPresence | undefined
+
+  constructor(options: GuestCoreOptions) {
+    const { clock, device } = options
+    const { subscribers, onError } = this
+    this.options = options
+    this.clock = clock
+    this.visitor = options.visitor.id
+    this.address = options.address.url
+    const link: HostLink = new HostLink(options, {
+      onChange: () => this.replica.refresh(),
+      onOnline: ({ rights }) => {
+        this.host.seeRights(rights)
+        this.declaration.send(link)
+      },
+      onError,
+      onReplica: effect => this.replica.perform(effect),
+      check: host => this.replica.check(host),
+    })
+    this.link = link
+    this.host = new HostSource(link, clock, () => subscribers.shown(this.lineage()))
+    this.replica = new Replica({
+      device,
+      link,
+      clock,
+      address: this.address,
+      visitor: this.visitor,
+      shownVersion: () => this.host.seen,
+      onChange: () => this.onChange(),
+      onError,
+      onReplaced: () => subscribers.shown('former'),
+    })
+    this.source = new RoutedSource(link, clock, this.host, this.replica)
+    this.writes = new HostWrites(link, this)
+  }
+
+  /** Resolves when this core can be used. @throws As `openGuestCore`. */
+  open(): Promise<void> {
+    const connectNow = (): void => this.link.dispatch({ type: 'connectNow' })
+    this.options.onNetwork?.(connectNow)
+    connectNow()
+    return this.replica.open()
+  }
+
+  /** A room that had this address before, if a replica tells of one. */
+  get formerRoom(): string | undefined {
+    return this.replica.copy?.stored.state.head?.formerRoom
+  }
+
+  /** By outbox, the last draft whose effect was merged from a forked replica. */
+  get mergedDrafts(): ReadonlyMap<string, number> {
+    return new Map(this.replica.copy?.stored.state.head?.mergedDrafts)
+  }
+
+  get isMerging(): boolean {
+    return this.replica.own?.isMerging === true
+  }
+
+  /** The host's name for its history. A restore changes it. */
+  get hostHistory(): string {
+    return historyIn(this.link.last?.rights ?? 0)
+  }
+
+  /** Another text for each room, also for two that had the same name. */
+  get room(): string {
+    return this.link.roomOf(this.link.roomId)
+  }
+
+  /** Why no draft of this user can be committed. Undefined: it may be. */
+  get exclusion(): HarmonyError | undefined {
+    return exclusionOf(this.link.state)
+  }
+
+  /** This guest, as its host knows it. */
+  who(): Who {
+    const { id = visitorName(this.visitor), claims = {}, about } = this.link.last ?? {}
+    return about?.room === undefined ? { id, claims } : { id, claims, room: about.room }
+  }
+
+  asGuest() {
+    this.seat ??= new GuestPresence(this.link, this.options.random, this.onError)
+    const { id, refusal } = this.seat
+    return { id, user: this.who().id, refusal, messageBytes: this.link.last?.messageBytes }
+  }
+
+  /** Its only tab is that of `asGuest`. */
+  presence(_tab: string, request: Uint8Array): Promise<Uint8Array> {
+    return this.seat!.ask(request)
+  }
+
+  /** Another number for each connection. Undefined while there is none. */
+  get connection(): number | undefined {
+    return this.link.host === undefined ? undefined : this.link.epoch
+  }
+
+  readonly getMany: RoutedSource['getMany'] = (...given) => this.source.getMany(...given)
+  readonly scan: RoutedSource['scan'] = (...given) => this.source.scan(...given)
+  readonly peek: RoutedSource['peek'] = (...given) => this.source.peek(...given)
+  readonly snapshot: RoutedSource['snapshot'] = (...given) => this.source.snapshot(...given)
+  readonly release: RoutedSource['release'] = (...given) => this.source.release(...given)
+  readonly watch: RoutedSource['watch'] = (...given) => this.source.watch(...given)
+  readonly watched: RoutedSource['watched'] = (...given) => this.source.watched(...given)
+  readonly requestProgress: RoutedSource['requestProgress'] = (...given) => this.source.requestProgress(...given)
+  readonly unwatch: RoutedSource['unwatch'] = (...given) => this.source.unwatch(...given)
+  readonly done: HostSource['done'] = (...given) => this.host.done(...given)
+  readonly call: HostWrites['call'] = (...given) => this.writes.call(...given)
+
+  /** Its conditions are versions of the replica, which may be of another history than the host. */
+  write(request: CoreWrite): Promise<CoreWritten> {
+    const isBound = request.state !== undefined || this.replica.view === undefined
+    return this.writes.write(isBound ? request : { ...request, state: `${request.lineage ?? this.lineage()}.` })
+  }
+
+  /** A replica that cannot be stored, which the app has been told, must not stop all drafts. */
+  async untilReadable(version: number, timeoutMs = callMs): Promise<void> {
+    const { replica } = this
+    this.host.see(version)
+    await replica.reach(version, timeoutMs).catch(error => replica.copy?.follower?.fault ?? Promise.reject(error))
+  }
+
+  lineage(): string {
+    return this.replica.view?.lineage ?? this.host.lineage
+  }
+
+  mirror(): CoreMirror {
+    const mirror = guestMirror(this.link.state, this.visitor, this.host.seen)
+    const { own, view } = this.replica
+    if (own === undefined) return mirror
+    const merge = view !== undefined && this.replica.has(0) ? 'adding' : 'waiting'
+    const cluster: CoreMirror['cluster'] = own.isMerging ? { ...mirror.cluster, merge } : mirror.cluster
+    if (view === undefined) return { ...mirror, cluster }
+    // An export names the history of its versions.
+    return { ...mirror, cluster: { ...cluster, clusterId: view.history }, status: own.local.mirror().status }
+  }
+
+  subscribe(listener: (mirror: CoreMirror) => void): () => void {
+    return this.subscribers.subscribe(listener)
+  }
+
+  events(listener: (event: DatabaseEvent) => void): () => void {
+    const { state, problem } = this.link
+    const missed: DatabaseEvent[] = []
+    if (accessOf(state) === false) missed.push({ type: 'access', access: false })
+    else if (problem?.retryable === false) missed.push({ type: 'error', error: problem })
+    return this.subscribers.events(listener, missed)
+  }
+
+  async merge(): Promise<CoreMerge | undefined> {
+    const { merge } = this.mirror().cluster
+    return merge && { id: merge === 'adding' ? this.room : undefined }
+  }
+
+  addOwn(work: MergeWork): Promise<void> {
+    const onProgress = (): void => {
+      work.onProgress()
+      this.options.device?.onProgress?.()
+    }
+    return this.replica.copy!.merge(this, { ...work, onProgress })
+  }
+
+  async conflicts(after: Pick<CoreConflicts, 'id'> | undefined): Promise<CoreConflicts | undefined> {
+    if (this.replica.own === undefined) throw forbiddenToGuests('merge data')
+    return this.replica.own.conflictAfter(after?.id)
+  }
+
+  dismissConflict(name: string): Promise<void> {
+    return this.replica.copy!.dismissConflict(name)
+  }
+
+  close(): Promise<void> {
+    this.link.close()
+    return this.replica.close()
+  }
+
+  private onChange(): void {
+    if (this.link.isClosed) return
+    const { view } = this.replica
+    this.host.advance(view !== undefined && this.replica.has(0) ? view.version : 0)
+    this.source.reroute()
+    if (view !== undefined) this.subscribers.shown(view.lineage)
+    this.subscribers.publish()
+  }
+
+  private readonly onError = (error: HarmonyError): void => this.subscribers.emit({ type: 'error', error })
+}
+
+/**
+ * Opens a guest, and waits until a host has admitted it.
+ * @param seed 32 random bytes, which are this visitor's identity.
+ * @throws VALIDATION, UNAUTHORIZED, VERSION_MISMATCH, TIMEOUT.
+ */
+export async function openGuestCore(
+  where: string | HostedOptions,
+  seed: Uint8Array,
+  options: Omit<GuestCoreOptions, 'address' | 'visitor'>,
+): Promise<GuestCore> {
+  const address =
+    typeof where === 'object' && where?.host !== undefined ? hostedAddress(where) : parseGuestAddress(where)
+  const core = new GuestCore({ ...options, address, visitor: makeIdentity(seed) })
+  try {
+    await core.open()
+    return core
+  } catch (error) {
+    await core.close()
+    throw error
+  }
+}

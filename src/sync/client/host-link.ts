@@ -1,0 +1,337 @@
+/**
+ * The driver of `machine.ts`: it runs the effects with a socket, a timer and the app's `token`. The
+ * other parts of the client send their requests through it.
+ */
+
+import type { HostedOptions } from '../../api/types.ts'
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { hexEncode } from '../../base/hex.ts'
+import { randomBytes } from '../../base/random.ts'
+import { type Cancel, type Clock, offlineReason, type Random } from '../../platform.ts'
+import type { Answer } from '../protocol/answers.ts'
+import { historyIn } from '../protocol/history-mark.ts'
+import { encodeRequest, type GuestRequest } from '../protocol/requests.ts'
+import { Connection, type ConnectionOptions } from './connection.ts'
+import { closed, lost } from './link-errors.ts'
+import {
+  type Effect,
+  type Host,
+  hostOf,
+  type Input,
+  initial,
+  openingOf,
+  type ReplicaEffect,
+  type State,
+  step,
+  type Token,
+} from './machine.ts'
+import { type Asking, Requests, type RequestsLink } from './pending-requests.ts'
+import { SeenHistory } from './seen-history.ts'
+import { Silence } from './silence.ts'
+import { tokenSource } from './token.ts'
+import { Waiters } from './waiters.ts'
+
+export interface HostLinkOptions extends ConnectionOptions {
+  readonly clock: Pick<Clock, 'now' | 'after'>
+  /** For users who have signed in. */
+  readonly token?: HostedOptions['token']
+  /** The id of the hosted room that this device has been in. No other room is entered. */
+  readonly roomId?: string | undefined
+  /** True only if the device certainly has no network that leads to this address. */
+  readonly isOffline?: (url: string) => boolean
+}
+
+export type Conflict = Input & { readonly type: 'conflict' }
+
+export interface LinkEvents {
+  /** The connection, the identity or the replica has another state. */
+  onChange(): void
+  /** Called before a new connection gets the waiting requests. */
+  onOnline(host: Host): void
+  onError(error: HarmonyError): void
+  onReplica(effect: ReplicaEffect): void
+  /** Compares the replica with the history of this host. */
+  check(host: Host): Promise<Conflict | undefined>
+}
+
+/** A sequence of this tab's writes, which hosts remember. */
+interface Run {
+  readonly id: string
+  /** The version of the database when the run was first admitted. */
+  startVersion: number | undefined
+}
+
+const newRun = (random: Random): Run => ({ id: hexEncode(randomBytes(random, 16)), startVersion: undefined })
+
+export class HostLink implements RequestsLink {
+  state: State = initial
+  readonly seen = new SeenHistory(request => this.probe(request))
+  private readonly options: HostLinkOptions
+  private readonly events: LinkEvents
+  private readonly requests: Requests
+  private readonly silence: Silence
+  private readonly waiters: Waiters
+  private readonly askToken: () => void
+  /** The first input is being handled. Effects may cause more. */
+  private readonly inputs: Input[] = []
+  private run: Run
+  private connection: Connection | undefined
+  private cancelTimer: Cancel | undefined
+
+  constructor(options: HostLinkOptions, events: LinkEvents) {
+    const { clock } = options
+    this.options = options
+    this.events = events
+    this.run = newRun(options.random)
+    this.requests = new Requests(clock, this)
+    this.waiters = new Waiters(clock)
+    this.askToken = tokenSource(options.token, input => this.dispatch(input))
+    this.silence = new Silence(clock, {
+      unansweredBytes: () => this.requests.unansweredBytes,
+      ping: () => void this.ask('pong', number => ({ type: 'ping', number }), { epoch: this.epoch }).catch(() => {}),
+      onSilence: isSilent => this.dispatch({ type: 'silence', isSilent }),
+      onDead: () => this.reconnect(),
+    })
+  }
+
+  /** Undefined unless the connection is online. */
+  get host(): Host | undefined {
+    return hostOf(this.state)
+  }
+
+  /** The host of the last admission. */
+  get last(): Host | undefined {
+    return this.state.identity.last?.host
+  }
+
+  /** The number of the last connection that was online. */
+  get epoch(): number {
+    return this.state.connections
+  }
+
+  get problem(): HarmonyError | undefined {
+    return this.state.problem
+  }
+
+  get isClosed(): boolean {
+    return this.state.connection.type === 'closed'
+  }
+
+  get startVersion(): number | undefined {
+    return this.run.startVersion
+  }
+
+  /** Undefined until a host of many rooms has admitted this client. */
+  get roomId(): string | undefined {
+    return this.last?.about?.roomId ?? this.options.roomId
+  }
+
+  /** Another text for each room, also for two that had the same name. */
+  roomOf(roomId = ''): string {
+    const { key } = this.options.address
+    return key === undefined ? roomId : hexEncode(key)
+  }
+
+  /** The lineage of the host's data, as of the last admission. */
+  get history(): string {
+    return this.seen.lineageOf(historyOf(this.last))
+  }
+
+  dispatch(input: Input): void {
+    if (this.inputs.push(input) > 1) return
+    const { connection, identity, replica } = this.state
+    try {
+      for (const next of this.inputs) {
+        const { state, effects } = step(this.state, next)
+        this.state = state
+        for (const effect of effects) this.perform(effect)
+      }
+    } finally {
+      this.inputs.length = 0
+    }
+    const { state } = this
+    this.waiters.check()
+    if (state.connection !== connection || state.identity !== identity || state.replica !== replica)
+      this.events.onChange()
+  }
+
+  /** Resolves when the user is known, from the host or from the replica. */
+  async opened(timeoutMs: number): Promise<void> {
+    const outcome = () => openingOf(this.state, this.options.address.key === undefined)
+    await this.until(() => outcome() !== false, timeoutMs)
+    if (this.last === undefined) throw this.problem
+  }
+
+  /** Resolves when the connection is online. Rejects if the host refuses it, or is out of reach. */
+  ready(timeoutMs: number): Promise<void> {
+    if (this.problem?.code === 'ROOM_CONFLICT' && !this.isClosed) return Promise.reject(this.problem)
+    return this.until(() => this.host !== undefined, timeoutMs)
+  }
+
+  /**
+   * Sends the request, or keeps it for the next connection.
+   * @throws TIMEOUT, TOO_LARGE, CLOSED, and the errors of the host.
+   */
+  ask<T extends Answer['type']>(
+    type: T,
+    request: (number: number) => GuestRequest,
+    asking: Asking,
+  ): Promise<Answer & { readonly type: T }> {
+    if (this.isClosed) return Promise.reject(closed())
+    if (this.problem?.retryable === false) return Promise.reject(this.problem)
+    if (asking.epoch !== undefined && !this.isOnline(asking.epoch)) return Promise.reject(lost())
+    return this.requests.add(type, request, asking) as Promise<Answer & { readonly type: T }>
+  }
+
+  /** Sends a request without an answer, if its connection is still online. */
+  tell(request: GuestRequest, epoch: number): void {
+    if (this.isOnline(epoch)) this.send(encodeRequest(request), false)
+  }
+
+  send(bytes: Uint8Array, isPrompt: boolean): void {
+    if (isPrompt) this.silence.expect()
+    this.connection?.send(bytes)
+  }
+
+  /** Ends the connection. The next one is checked anew. */
+  reconnect(): void {
+    this.dispatch({ type: 'lost' })
+  }
+
+  /** Hosts remember a few runs of a visitor, and refuse others, whose writes could be repeated. */
+  startRun(): void {
+    this.run = newRun(this.options.random)
+    this.reconnect()
+  }
+
+  close(): void {
+    this.tell({ type: 'bye' }, this.epoch)
+    this.dispatch({ type: 'close' })
+  }
+
+  late(timeoutMs: number): HarmonyError {
+    const { url, key } = this.options.address
+    const server = key === undefined ? 'a host' : '`harmonydb serve --rules`'
+    const unreached =
+      this.state.login.next === 'asked'
+        ? 'the function token has not returned'
+        : `there is no connection to ${url}; does ${server} run there?`
+    const why =
+      (this.options.isOffline?.(url) ? offlineReason : this.problem?.message) ??
+      (this.host === undefined ? unreached : 'retry')
+    return new HarmonyError('TIMEOUT', `no answer within ${timeoutMs} ms: ${why}`)
+  }
+
+  private perform(effect: Effect): void {
+    const { clock, random, address } = this.options
+    switch (effect.type) {
+      case 'connect':
+        return this.connect()
+      case 'disconnect':
+        this.silence.stop()
+        this.connection?.close()
+        return this.requests.failBound()
+      case 'askToken':
+        return this.askToken()
+      case 'timer': {
+        this.cancelTimer?.()
+        const factor = effect.hasJitter ? 0.5 + randomBytes(random, 1)[0]! / 256 : 1
+        const fire = (): void => this.dispatch({ type: 'timer' })
+        this.cancelTimer = effect.ms === undefined ? undefined : clock.after(effect.ms * factor, fire)
+        return
+      }
+      case 'prove': {
+        const wishes = { create: address.create, roomId: this.roomId, ancestry: true, renewal: true }
+        return this.connection?.prove(effect.token.bytes, wishes)
+      }
+      case 'renew':
+        return this.dispatchLater(this.renew(effect.token))
+      case 'check':
+        return this.dispatchLater(this.check(effect.host))
+      case 'resume':
+        return this.resume(effect.former, effect.isForked)
+      case 'failRequests':
+        this.waiters.fail(effect.error)
+        return this.requests.failAll(effect.error)
+      case 'report':
+        return this.events.onError(effect.error)
+      default:
+        this.events.onReplica(effect)
+    }
+  }
+
+  private connect(): void {
+    this.seen.ancestry = undefined
+    this.connection = new Connection(this.options, this.run.id, {
+      onInput: input => this.dispatch(input),
+      onAncestry: ancestry => {
+        this.seen.ancestry = ancestry
+      },
+      onAnswer: (number, answer) => this.requests.answer(number, answer) || this.giveBack(answer),
+      onHeard: () => this.silence.heard(this.requests.isAnswerDue),
+    })
+  }
+
+  /** The outcome of this work counts only while its connection lasts. */
+  private dispatchLater(work: Promise<Input | undefined>): void {
+    const { connection } = this
+    const refusal = (cause: unknown): Input => ({
+      type: 'refused',
+      error: isHarmonyError(cause) ? cause : new HarmonyError('CORRUPT', `${cause}`, { cause }),
+    })
+    void work.catch(refusal).then(input => input && connection?.isClosed === false && this.dispatch(input))
+  }
+
+  /**
+   * COPY6: no request is sent, and the health is not `ok`, until the connection has passed this.
+   */
+  private async check(host: Host): Promise<Input> {
+    const isNamedAlike = this.last !== undefined && historyOf(this.last) === historyOf(host)
+    const isForked = isNamedAlike && (await this.seen.isLost(host.version))
+    return (await this.events.check(host)) ?? { type: 'checked', host, isForked }
+  }
+
+  /** After a transient error, the host asks again. */
+  private renew(token: Token): Promise<Input | undefined> {
+    return this.ask('renewed', number => ({ type: 'renew', number, token: token.bytes }), { epoch: this.epoch }).then(
+      ({ claims }) => ({ type: 'renewed', token, claims }),
+      (error: HarmonyError) => (error.retryable ? undefined : { type: 'renewalRefused', token }),
+    )
+  }
+
+  private resume(former: Host | undefined, isForked: boolean): void {
+    const { run, seen } = this
+    const host = this.host!
+    if (isForked) seen.fork()
+    if (isForked || historyOf(former) !== historyOf(host)) {
+      seen.forget()
+      run.startVersion = undefined
+    }
+    run.startVersion ??= host.version
+    this.silence.start()
+    this.events.onOnline(host)
+    this.requests.resume()
+  }
+
+  /** Asks over the present connection, also before it is online. */
+  private probe(request: (number: number) => GuestRequest): Promise<Answer> {
+    if (this.connection?.isWelcomed !== true) return Promise.reject(lost())
+    return this.requests.add(undefined, request, { epoch: this.epoch })
+  }
+
+  /** Its caller waits no longer, but the host counts what it has opened. */
+  private giveBack(answer: Answer): void {
+    if (answer.type === 'watching') this.tell({ type: 'unwatch', watch: answer.watch }, this.epoch)
+    if (answer.type === 'state') this.tell({ type: 'release', state: answer.state }, this.epoch)
+  }
+
+  private isOnline(epoch: number): boolean {
+    return this.host !== undefined && epoch === this.epoch
+  }
+
+  private until(isDone: () => boolean, timeoutMs: number): Promise<void> {
+    return this.isClosed ? Promise.reject(closed()) : this.waiters.until(isDone, timeoutMs, () => this.late(timeoutMs))
+  }
+}
+
+const historyOf = (host: Host | undefined): string => historyIn(host?.rights ?? 0)

@@ -1,0 +1,60 @@
+/** Why a request of a guest is not sent, or has failed (`host-link.ts`). */
+import { HarmonyError } from '../../base/errors.ts'
+import { conflict } from '../../core/conflicts.ts'
+import { refusedBy } from '../../drafts/refusal.ts'
+import type { Answer, Welcome } from '../protocol/answers.ts'
+
+export interface Outgoing {
+  readonly bytes: Uint8Array
+  /** The version of the protocol that it needs. */
+  readonly protocol: number
+  /** See `Asking`. */
+  readonly history: string | undefined
+  readonly user: string | undefined
+}
+
+/** Sent, it would only end the connection, and be sent again over the next one. */
+export function refusalOf(
+  { bytes: { length }, protocol, history, user }: Outgoing,
+  {
+    host,
+    history: present,
+  }: { readonly host: (Welcome & { readonly protocol: number }) | undefined; readonly history: string },
+): HarmonyError | undefined {
+  if (host === undefined) return undefined
+  if (protocol > host.protocol)
+    return new HarmonyError(
+      'VERSION_MISMATCH',
+      'the host runs an older version of HarmonyDB, which lacks this; update it',
+    )
+  if (user !== undefined && user !== host.id) return otherUser()
+  if (history !== undefined && history !== present)
+    return conflict('what was read belongs to data that the host no longer has; read it again and retry')
+  if (length <= host.messageBytes) return undefined
+  const who = host.about?.access === 'member' ? 'member' : 'guest'
+  const advice = `send less at once, or raise messageBytes and valueBytes in ${who}s.limits of the rules`
+  const message = `a request of a ${who} has at most ${host.messageBytes} bytes (limit messageBytes), not ${length}; ${advice}`
+  return new HarmonyError('TOO_LARGE', message)
+}
+
+export const errorOf = (answer: Answer & { readonly type: 'error' }): HarmonyError =>
+  answer.refusedBy === undefined
+    ? new HarmonyError(answer.code, answer.message, answer)
+    : refusedBy(answer.refusedBy, answer.message, answer.issues)
+
+export const otherUser = (): HarmonyError =>
+  new HarmonyError(
+    'UNAUTHORIZED',
+    'the user has signed out, or another user has signed in; close this database, and open it again',
+  )
+
+export const unknown = (why: string): HarmonyError =>
+  new HarmonyError(
+    'COMMIT_UNKNOWN',
+    `this write may have taken effect (${why}); read the keys, or repeat it with its idempotencyKey`,
+  )
+
+export const lost = (): HarmonyError =>
+  new HarmonyError('SNAPSHOT_TOO_OLD', 'the connection to the host was lost, and with it this state; read again')
+
+export const closed = (): HarmonyError => new HarmonyError('CLOSED', 'this database was closed; open it again')

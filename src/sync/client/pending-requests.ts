@@ -1,0 +1,135 @@
+/**
+ * The requests that wait for a host's answer. Each new connection gets them again, unless they name
+ * a snapshot or a watch of the former one.
+ */
+import { HarmonyError } from '../../base/errors.ts'
+import type { Clock } from '../../platform.ts'
+import { type Answer, wrongAnswer } from '../protocol/answers.ts'
+import { encodeRequest, type GuestRequest, versionFor } from '../protocol/requests.ts'
+import { errorOf, lost, type Outgoing, refusalOf, unknown } from './link-errors.ts'
+import type { Host } from './machine.ts'
+
+export interface Asking {
+  /** The number of the connection whose snapshot or watch the request names. */
+  readonly epoch?: number | undefined
+  /** Undefined: it waits as long as the connection lasts. */
+  readonly timeoutMs?: number
+  readonly isWrite?: boolean
+  /** The request means nothing in another history (`history-mark.ts`). */
+  readonly history?: string | undefined
+  /** Who asks. It must not take effect in the name of another user, who has signed in since. */
+  readonly user?: string | undefined
+}
+
+interface Pending extends Outgoing {
+  /** It ends with its connection. */
+  readonly isBound: boolean
+  readonly isWrite: boolean
+  /** It does not wait for something to happen, as a watch does. */
+  readonly isPrompt: boolean
+  /** How many connections have got it. */
+  sent: number
+  readonly settle: (result: Answer | HarmonyError) => void
+}
+
+export interface RequestsLink {
+  readonly host: Host | undefined
+  readonly history: string
+  send(bytes: Uint8Array, isPrompt: boolean): void
+  /** The error for a request that has got no answer in this time. */
+  late(timeoutMs: number): HarmonyError
+  /** Called when the host no longer knows the writes of this tab. */
+  startRun(): void
+}
+
+const mayCommit = ({ isWrite, sent }: Pending): boolean => isWrite && sent > 0
+
+export class Requests {
+  private readonly clock: Pick<Clock, 'after'>
+  private readonly link: RequestsLink
+  private readonly pending = new Map<number, Pending>()
+  private nextNumber = 1
+
+  constructor(clock: Pick<Clock, 'after'>, link: RequestsLink) {
+    this.clock = clock
+    this.link = link
+  }
+
+  /** The size of the requests whose answers are due. */
+  get unansweredBytes(): number {
+    let sum = 0
+    for (const { isPrompt, bytes } of this.pending.values()) if (isPrompt) sum += bytes.length
+    return sum
+  }
+
+  get isAnswerDue(): boolean {
+    for (const { isPrompt } of this.pending.values()) if (isPrompt) return true
+    return false
+  }
+
+  /** @param type Of the answer. Undefined: any. */
+  add(type: Answer['type'] | undefined, request: (number: number) => GuestRequest, asking: Asking): Promise<Answer> {
+    const { link } = this
+    const { epoch, timeoutMs, isWrite = false, history, user } = asking
+    const number = this.nextNumber++
+    const asked = request(number)
+    return new Promise((resolve, reject) => {
+      const expire = (ms: number): void =>
+        settle(mayCommit(pending) ? unknown(`no answer within ${ms} ms`) : link.late(ms))
+      const cancel = timeoutMs === undefined ? undefined : this.clock.after(timeoutMs, () => expire(timeoutMs))
+      const settle = (result: Answer | HarmonyError): void => {
+        cancel?.()
+        this.pending.delete(number)
+        if (result instanceof HarmonyError) return reject(result)
+        if (result.type !== 'error')
+          return result.type === (type ?? result.type) ? resolve(result) : reject(wrongAnswer())
+        // The host has not looked at a repeated write, so it does not know what became of the
+        // first.
+        reject(isWrite && pending.sent > 1 && result.retryable ? unknown(result.message) : errorOf(result))
+        if (isWrite && result.code === 'COMMIT_UNKNOWN') link.startRun()
+      }
+      const pending: Pending = {
+        bytes: encodeRequest(asked),
+        protocol: versionFor(asked),
+        history,
+        user,
+        isBound: epoch !== undefined,
+        isWrite,
+        isPrompt: timeoutMs !== undefined || type === 'pong',
+        sent: 0,
+        settle,
+      }
+      this.pending.set(number, pending)
+      if (link.host !== undefined || pending.isBound) this.send(pending)
+    })
+  }
+
+  /** Returns false if no caller waits for this answer. */
+  answer(number: number, answer: Answer): boolean {
+    const pending = this.pending.get(number)
+    pending?.settle(answer)
+    return pending !== undefined
+  }
+
+  /** Call it when a connection is online. */
+  resume(): void {
+    for (const pending of [...this.pending.values()]) if (!pending.isBound) this.send(pending)
+  }
+
+  /** Call it when a connection has ended. */
+  failBound(): void {
+    for (const { isBound, settle } of [...this.pending.values()]) if (isBound) settle(lost())
+  }
+
+  failAll(error: HarmonyError): void {
+    for (const pending of [...this.pending.values()])
+      pending.settle(mayCommit(pending) ? new HarmonyError(error.code, error.message, { maybeCommitted: true }) : error)
+  }
+
+  private send(pending: Pending): void {
+    const refusal = refusalOf(pending, this.link)
+    if (refusal !== undefined) return pending.settle(mayCommit(pending) ? unknown(refusal.message) : refusal)
+    pending.sent++
+    this.link.send(pending.bytes, pending.isPrompt)
+  }
+}

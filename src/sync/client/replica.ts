@@ -1,0 +1,273 @@
+/**
+ * Connects the machine with the store of a member's replica: it runs the effects that concern the
+ * store, and reports what the store has.
+ *
+ * COPY3  A replica is shown only to its owner. If the host cannot be reached, the token says who
+ *        asks.
+ */
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import type { Clock } from '../../platform.ts'
+import type { Copy, CopyHost } from '../replica/copy.ts'
+import type { Admission } from '../replica/copy-layout.ts'
+import type { CopyView } from '../replica/copy-view.ts'
+import type { OnConflict } from '../replica/own-data.ts'
+import type { Conflict, HostLink } from './host-link.ts'
+import { closed } from './link-errors.ts'
+import {
+  type Admitted,
+  accessOf,
+  type Cached,
+  exclusionOf,
+  type Host,
+  isFilling,
+  isFollowing,
+  isOwner,
+  type ReplicaEffect,
+  sourceOf,
+} from './machine.ts'
+import { Waiters } from './waiters.ts'
+
+/** Where a device stores the replica of a database. A guest opens no store. */
+export interface Device {
+  readonly onConflict?: OnConflict | undefined
+  /** Whether `noteCopy` has been called, also by an earlier process. */
+  hasCopy(): Promise<boolean>
+  noteCopy(): Promise<void>
+  open(host: CopyHost): Promise<Copy>
+  /** Called while `open` waits for the first state or for a merge, when a part is done. */
+  onProgress?(): void
+}
+
+export interface ReplicaOptions {
+  /** Undefined: a member reads from the host, as a guest does. */
+  readonly device: Device | undefined
+  readonly link: HostLink
+  readonly clock: Pick<Clock, 'after'>
+  readonly address: string
+  readonly visitor: string
+  /** The newest version that the app has been shown. */
+  shownVersion(): number
+  onChange(): void
+  onError(error: HarmonyError): void
+  /** This device has shown another history of the room, before this database was opened. */
+  onReplaced(): void
+}
+
+/** A device with a replica waits this long for its host and for the token. */
+const graceMs = 1_000
+const openMs = 10_000
+/** For one page of the first state. */
+const pageMs = 45_000
+
+export class Replica {
+  /** Undefined until the store is open. */
+  copy: Copy | undefined
+  private readonly options: ReplicaOptions
+  private readonly link: HostLink
+  private readonly onConflict: OnConflict
+  private readonly waiters: Waiters
+  /** The versions that callers wait for. */
+  private readonly wanted = new Set<{ readonly version: number }>()
+  /** Resolves when the store of an earlier opening is open. */
+  private loading: Promise<void> | undefined
+  /** Effects run one after the other. A failure of the first one fails `open`. */
+  private jobs: { readonly first: Promise<void>; readonly last: Promise<void> } | undefined
+
+  constructor(options: ReplicaOptions) {
+    this.options = options
+    this.link = options.link
+    this.onConflict = options.device?.onConflict ?? 'fail'
+    this.waiters = new Waiters(options.clock)
+  }
+
+  /** What is read. Undefined: the host. */
+  get view(): CopyView | undefined {
+    return sourceOf(this.link.state) === 'replica' ? this.copy?.view : undefined
+  }
+
+  /** Undefined unless the replica belongs to the present user. */
+  get own(): Copy | undefined {
+    return isOwner(this.link.state) ? this.copy : undefined
+  }
+
+  /** Resolves when the user is known, and a member's replica is whole. */
+  async open(): Promise<void> {
+    const { link, clock, device } = this.options
+    const cancel = clock.after(graceMs, () => link.dispatch({ type: 'graceOver' }))
+    this.loading = this.load()
+    await this.loading.then(() => link.opened(openMs)).finally(cancel)
+    await this.jobs?.first
+    // The app may have given up a forked replica for the one that is on its way.
+    const isComing = (): boolean => isFilling(link.state) || (this.copy?.fork !== undefined && isFollowing(link.state))
+    while (isComing()) {
+      const { stored, follower } = this.copy!
+      const { at } = stored.state
+      const failure = () => follower?.fault ?? exclusionOf(link.state)
+      device?.onProgress?.()
+      await this.until(() => stored.state.at !== at || !isComing() || failure() !== undefined, pageMs)
+      if (failure() !== undefined) throw failure()
+    }
+  }
+
+  /** Compares the replica with the history of this host. */
+  async check(host: Host): Promise<Conflict | undefined> {
+    await this.loading
+    const { copy } = this
+    const { link, address, visitor } = this.options
+    if (copy === undefined || host.about?.access !== 'member') return undefined
+    const named = link.roomOf(host.about.roomId)
+    const room = await copy.check(address, named, host, this.onConflict)
+    const error = room === undefined ? undefined : copy.conflictFor({ room, user: host.id, visitor })
+    // The replica opens in its own room, also if another one has the name now.
+    const roomId = room === named ? host.about.roomId : room
+    return error && { type: 'conflict', error, host: { ...host, about: { ...host.about, roomId } } }
+  }
+
+  perform(effect: ReplicaEffect): void {
+    const { device } = this.options
+    if (device === undefined) return
+    const run = (): Promise<void> => {
+      if (effect.type === 'admit') return this.admit(device, effect.admitted)
+      return effect.type === 'revoke' ? this.revoke() : this.useCached()
+    }
+    const first = this.jobs?.first ?? run()
+    this.jobs = { first, last: this.jobs?.last.then(run).catch(this.report) ?? first.catch(() => {}) }
+  }
+
+  /** Call it when the machine has another state. */
+  refresh(): void {
+    if (this.copy === undefined) this.options.onChange()
+    else this.copy.changed()
+  }
+
+  /** Whether the replica has the host's history, up to this version. */
+  has(version: number): boolean {
+    const { view, fork } = this.copy ?? {}
+    if (view === undefined || fork !== undefined) return false
+    return view.history === this.link.last?.about?.history && view.version >= version
+  }
+
+  /**
+   * Waits for this version of the host, unless the replica is not read, or gets nothing more.
+   * @throws TIMEOUT, CLOSED
+   */
+  reach(version: number, timeoutMs: number): Promise<void> {
+    const { link } = this
+    const { history } = link
+    const isDone = (): boolean =>
+      this.view === undefined || accessOf(link.state) !== 'member' || this.has(history === link.history ? version : 0)
+    if (isDone()) return Promise.resolve()
+    const wanted = { version }
+    this.wanted.add(wanted)
+    this.copy?.follower?.wake()
+    return this.until(isDone, timeoutMs).finally(() => this.wanted.delete(wanted))
+  }
+
+  async close(): Promise<void> {
+    this.waiters.fail(closed())
+    await this.copy?.close()
+    // A job may be opening the store.
+    await this.jobs?.last
+  }
+
+  private async load(): Promise<void> {
+    const { device, link } = this.options
+    const copy = device !== undefined && (await device.hasCopy()) ? await this.openStore(device) : undefined
+    link.dispatch({ type: 'storeOpened', cached: copy && this.cachedIn(copy) })
+  }
+
+  private cachedIn(copy: Copy): Cached | undefined {
+    const { link, address, visitor } = this.options
+    const { head } = copy.stored.state
+    if (head?.history === undefined) return undefined
+    const { owner, admission } = head
+    const room = link.roomOf(link.roomId) || owner.room
+    const isHere = admission.address === address && owner.visitor === visitor && owner.room === room
+    if (!isHere || admission.welcome?.about?.access !== 'member') return undefined
+    const conflict = this.onConflict === 'fail' ? copy.conflictFor(owner) : undefined
+    return { host: admission.welcome, hint: admission.hint, conflict }
+  }
+
+  private async openStore(device: Device): Promise<Copy> {
+    const { link, shownVersion } = this.options
+    const copy = await device.open({
+      link,
+      wanted: () => {
+        let newest = this.view === undefined ? shownVersion() : 0
+        for (const { version } of this.wanted) newest = Math.max(newest, version)
+        return newest
+      },
+      report: error => {
+        this.report(error)
+        this.waiters.check()
+      },
+      onChange: () => this.onStored(),
+    })
+    this.copy = copy
+    if (!link.isClosed) return copy
+    await copy.close()
+    throw closed()
+  }
+
+  private onStored(): void {
+    const { copy, link, options } = this
+    if (copy?.owner !== undefined) {
+      const shown = options.shownVersion()
+      const whole = shown === 0 || this.has(shown) ? 'current' : 'stale'
+      const has = copy.isTaken ? 'foreign' : copy.view === undefined ? 'part' : whole
+      link.dispatch({ type: 'stored', user: copy.owner.user, has })
+      if (copy.fork?.state !== 'undecided') link.dispatch({ type: 'conflictDecided' })
+    }
+    options.onChange()
+    this.waiters.check()
+    copy?.follower?.wake()
+  }
+
+  private async useCached(): Promise<void> {
+    const { link, visitor } = this.options
+    const copy = this.copy!
+    copy.use({ room: link.roomOf(link.roomId), user: link.last!.id, visitor })
+    // The other choices wait for the host to confirm the user. A failure is repeated then.
+    if (this.onConflict === 'merge') await copy.settle('merge').catch(this.report)
+  }
+
+  private async revoke(): Promise<void> {
+    const { copy } = this
+    const awaitsDecision = copy?.fork?.state === 'undecided' && this.onConflict === 'fail'
+    if (copy?.owner !== undefined && !awaitsDecision) await copy.stored.admit(copy.owner, { welcome: undefined })
+  }
+
+  private async admit(device: Device, { host, hint }: Admitted): Promise<void> {
+    const { link, address, visitor } = this.options
+    const { copy } = this
+    const owner = { room: link.roomOf(link.roomId), user: host.id, visitor }
+    const { registration } = host.about ?? {}
+    const admission: Admission = { address, hint, welcome: host, ...(registration && { registration }) }
+    const stored = copy?.stored.state.head
+    const head = copy?.owner === undefined && stored?.admission.address === address ? stored : undefined
+    // Offline, the old room would pass for the present one, and that for a former one.
+    if (head?.admission.welcome !== undefined && head.owner.room !== owner.room)
+      await copy?.stored.admit(head.owner, { welcome: undefined })
+    if (copy?.owner !== undefined || host.about?.access !== 'member') {
+      await copy?.stored.admit(owner, admission)
+      return this.own?.settle(this.onConflict).catch(this.report)
+    }
+    // A new owner never gets a view of the former history, but this device has shown it.
+    const isFormer = head?.history !== undefined && (head.history !== host.about.history || copy?.fork !== undefined)
+    if (isFormer && !copy?.belongsTo(owner)) this.options.onReplaced()
+    await (copy ?? (await this.openStore(device))).claim(owner, admission, this.onConflict)
+    await device.noteCopy()
+  }
+
+  private readonly report = (error: unknown): void => {
+    if (!this.link.isClosed && isHarmonyError(error)) this.options.onError(error)
+  }
+
+  private until(isDone: () => boolean, timeoutMs: number): Promise<void> {
+    if (this.link.isClosed) return Promise.reject(closed())
+    return this.waiters.until(isDone, timeoutMs, () => {
+      const why = this.copy?.follower?.problem?.message ?? 'retry'
+      return new HarmonyError('TIMEOUT', `the copy on this device has not caught up with the host in time: ${why}`)
+    })
+  }
+}

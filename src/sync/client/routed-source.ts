@@ -1,0 +1,168 @@
+/**
+ * Sends each read and watch where the machine says: to the replica, or to the host.
+ *
+ * COPY4  A linearizable read and a write end only when the replica has the host's version.
+ */
+import { HarmonyError } from '../../base/errors.ts'
+import type { PackedEntries } from '../../core/entries.ts'
+import { pause } from '../../core/pause.ts'
+import type {
+  CorePage,
+  CoreReadOptions,
+  CoreScan,
+  CoreSnapshot,
+  CoreWatch,
+  CoreWatching,
+  DatabaseCore,
+} from '../../core/ports.ts'
+import { forbiddenToGuests } from '../../database/members-only.ts'
+import { limitOf } from '../../drafts/refusal.ts'
+import { parseVersion } from '../../shard/versioned.ts'
+import type { CopyView } from '../replica/copy-view.ts'
+import { MovingWatches } from '../replica/moving-watches.ts'
+import type { HostLink } from './host-link.ts'
+import type { HostSource } from './host-source.ts'
+import { closed } from './link-errors.ts'
+import { accessOf, exclusionOf } from './machine.ts'
+import type { Replica } from './replica.ts'
+
+const limitedMs = 50
+const isOfCopy = (snapshot: string): boolean => /^\w+\.c\d/.test(snapshot)
+
+export class RoutedSource {
+  private readonly link: HostLink
+  private readonly clock: DatabaseCore['clock']
+  private readonly host: HostSource
+  private readonly replica: Replica
+  private readonly moving: MovingWatches
+  /** Linearizable reads that begin together share one question. */
+  private asking: { readonly timeoutMs: number; readonly version: Promise<number> } | undefined
+  /** The copy has all that was committed before this time. */
+  private confirmedMs = Number.NEGATIVE_INFINITY
+
+  constructor(link: HostLink, clock: DatabaseCore['clock'], host: HostSource, replica: Replica) {
+    this.link = link
+    this.clock = clock
+    this.host = host
+    this.replica = replica
+    this.moving = new MovingWatches(clock, () => replica.view?.watches ?? host)
+  }
+
+  /** Call it when the source may have changed. */
+  reroute(): void {
+    this.moving.move()
+  }
+
+  getMany(keys: readonly Uint8Array[], options: CoreReadOptions): Promise<PackedEntries> {
+    const { snapshot } = options
+    return this.read(
+      options,
+      snapshot,
+      view => view.getMany(keys, snapshot),
+      () => this.host.getMany(keys, options),
+    )
+  }
+
+  scan(request: CoreScan): Promise<CorePage> {
+    const state = request.snapshot ?? request.continuation?.snapshot
+    return this.read(
+      request,
+      state,
+      view => view.scan(request),
+      () => this.host.scan(request),
+    )
+  }
+
+  snapshot(options: CoreReadOptions): Promise<CoreSnapshot> {
+    return this.read(
+      options,
+      undefined,
+      view => view.snapshot(),
+      () => this.host.snapshot(options),
+    )
+  }
+
+  release(snapshot: string): void {
+    if (isOfCopy(snapshot)) this.replica.copy?.release(snapshot)
+    else this.host.release(snapshot)
+  }
+
+  peek(key: Uint8Array): PackedEntries | undefined {
+    if (this.link.isClosed) throw closed()
+    return this.replica.view?.peek(key)
+  }
+
+  async watch(request: CoreWatch): Promise<CoreWatching> {
+    const { spaces, since, timeoutMs } = request
+    if (spaces !== undefined) throw forbiddenToGuests('use spaces')
+    const after = since === undefined ? 0 : (parseVersion(since) ?? 0)
+    // Its caller has the version from elsewhere.
+    if (this.replica.view !== undefined && after > this.replica.view.version && after > (await this.versionInStore()))
+      await this.catchUp(timeoutMs)
+    return this.moving.watch(request)
+  }
+
+  private async versionInStore(): Promise<number> {
+    return (await this.replica.copy!.stored.refresh()).version
+  }
+
+  watched(watch: string): Promise<Uint8Array> {
+    return this.moving.watched(watch)
+  }
+
+  requestProgress(watch: string): void {
+    this.moving.requestProgress(watch)
+  }
+
+  unwatch(watch: string): void {
+    this.moving.unwatch(watch)
+  }
+
+  /** @param state The snapshot that is read, if any. */
+  private async read<T>(
+    { consistency, maxStalenessMs, timeoutMs }: CoreReadOptions,
+    state: string | undefined,
+    inCopy: (view: CopyView) => Promise<T | undefined>,
+    atHost: () => Promise<T>,
+  ): Promise<T> {
+    if (this.link.isClosed) throw closed()
+    if (state !== undefined && !isOfCopy(state)) return atHost()
+    const isStale = consistency === 'linearizable' || this.clock.now() - this.confirmedMs > maxStalenessMs
+    if (state === undefined && this.replica.view !== undefined && consistency !== 'local' && isStale)
+      await this.catchUp(timeoutMs)
+    while (this.replica.view !== undefined) {
+      const found = await inCopy(this.replica.view)
+      if (found !== undefined) return found
+    }
+    if (state === undefined) return atHost()
+    throw new HarmonyError('SNAPSHOT_TOO_OLD', 'this state belongs to a copy that is no longer read; read again')
+  }
+
+  private async catchUp(timeoutMs: number): Promise<void> {
+    const startMs = this.clock.now()
+    const version = await this.latest(timeoutMs)
+    await this.replica.reach(version, startMs + timeoutMs - this.clock.now())
+    if (accessOf(this.link.state) === false) throw exclusionOf(this.link.state)
+    this.confirmedMs = Math.max(this.confirmedMs, startMs)
+  }
+
+  private latest(timeoutMs: number): Promise<number> {
+    if (this.asking?.timeoutMs === timeoutMs) return this.asking.version
+    const endMs = this.clock.now() + timeoutMs
+    const ask = async (): Promise<number> => {
+      await undefined
+      this.asking = undefined
+      for (let leftMs = timeoutMs; ; leftMs = Math.ceil(endMs - this.clock.now())) {
+        try {
+          return (await this.link.ask('latest', number => ({ type: 'latest', number }), { timeoutMs: leftMs })).version
+        } catch (error) {
+          // A loop of reads is slowed down, as it would be by a slower line.
+          if (limitOf(error) === undefined || this.clock.now() + limitedMs >= endMs) throw error
+          await pause(this.clock, limitedMs)
+        }
+      }
+    }
+    this.asking = { timeoutMs, version: ask() }
+    return this.asking.version
+  }
+}

@@ -1,0 +1,70 @@
+/**
+ * Compares what a device has seen with the history of its host. A host whose directory was put back
+ * has the same name for its history, and other commits under the same versions. So this tab counts
+ * the forks that it has met, and makes that number a part of its lineage.
+ */
+import { type Ancestry, type Position, type Verdict, verdictOf } from '../protocol/ancestry.ts'
+import { type Answer, wrongAnswer } from '../protocol/answers.ts'
+import type { GuestRequest } from '../protocol/requests.ts'
+
+/** Asks over the present connection, also before other requests may use it. */
+export type Probe = (request: (number: number) => GuestRequest) => Promise<Answer>
+
+export class SeenHistory {
+  /** Covers all versions that the present connection has brought. Undefined at a host of 0.3. */
+  ancestry: Ancestry | undefined
+  private readonly probe: Probe
+  /** The newest one that an answer has shown to this tab. */
+  private position: Position = { version: 0, ancestry: undefined }
+  private forks = 0
+
+  constructor(probe: Probe) {
+    this.probe = probe
+  }
+
+  /** @param named The host's name for a history (`history-mark.ts`). */
+  lineageOf(named: string): string {
+    return this.forks.toString(16).padStart(4, '0').slice(-4) + named.slice(4)
+  }
+
+  /** From now on, the same versions name other data. */
+  fork(): void {
+    this.forks++
+  }
+
+  see(version: number): void {
+    if (version > this.position.version) this.position = { version, ancestry: this.ancestry }
+  }
+
+  forget(): void {
+    this.position = { version: 0, ancestry: undefined }
+  }
+
+  /** Whether a host that welcomes this tab at this version lacks what the tab has seen. */
+  async isLost(version: number): Promise<boolean> {
+    return this.position.version > version || (await this.compare(this.position, version)).type === 'forked'
+  }
+
+  /** Only for a host that has sent a registration. @throws As `HostLink.ask`. */
+  async isRoomLost(registration: string): Promise<boolean> {
+    const answer = await this.probe(number => ({ type: 'wasLost', number, registration }))
+    if (answer.type !== 'lost') throw wrongAnswer()
+    return answer.isLost
+  }
+
+  /**
+   * Asks the host only if its ancestry does not prove the position.
+   * @param version One that the host has reached.
+   * @throws As `HostLink.ask`.
+   */
+  async compare(position: Position, version: number): Promise<Verdict> {
+    const verdict = verdictOf(position, { version, ancestry: this.ancestry })
+    if (verdict.type === 'contained' || verdict.type === 'assumed') return verdict
+    const ancestry = this.ancestry && position.ancestry
+    const answer = await this.probe(number =>
+      ancestry ? { type: 'compare', number, ancestry } : { type: 'latest', number },
+    )
+    if (answer.type !== 'compared' && answer.type !== 'latest') throw wrongAnswer()
+    return verdictOf(position, { ancestry: undefined, ...answer })
+  }
+}

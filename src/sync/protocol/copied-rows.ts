@@ -1,0 +1,29 @@
+/** Which rows the copy of a member has. Both ends know them. */
+import type { ByteRange } from '../../base/bytes.ts'
+import { collectionsTag } from '../../core/encoding/range.ts'
+import { dataRanges } from '../../database/backup/rows.ts'
+
+/** Keys, the catalog, documents and index entries. A member may read all of them. */
+export const copiedRanges: readonly ByteRange[] = dataRanges
+
+/**
+ * The host makes up this row for each device: `Executed`, encoded as a value. Without it, a page
+ * that is offline could not tell which of its drafts are part of the copy.
+ */
+export const executedRow = Uint8Array.of(collectionsTag, 0, 2)
+
+/** For each outbox of the device: its id, and the serial of its last draft that took effect. */
+export type Executed = readonly (readonly [outbox: string, serial: number])[]
+
+const sealedRows = (kind: number) => ({
+  from: Uint8Array.of(collectionsTag, 0, 0x0e, kind),
+  to: Uint8Array.of(collectionsTag, 0, 0x0e, kind + 1),
+})
+
+/** Only the host can read these rows (`server/sealed-rows.ts`). */
+export const sealedTimers = sealedRows(1)
+export const sealedReceipts = sealedRows(2)
+
+/** The call with which a merge returns the values of sealed rows. */
+export const returnCall = '(sealed rows)'
+export const returnedRowsMax = 50

@@ -1,0 +1,549 @@
+/**
+ * All that a guest can say to a host, and what the host answers. There is nothing else.
+ *
+ * U4  `requests` lists each request with the right that it needs and its cost. The decoder is
+ *     total: anything that it does not know closes the connection.
+ * U5  Keys are decoded and checked here, so that no malformed one comes further.
+ *
+ * A message is a u8 type and its fields. Every request except `release`, `requestProgress`,
+ * `unwatch`, `hurry` and `bye` has a number, and gets one answer with it. Answers may overtake each
+ * other.
+ *
+ *   state  = varint state (0: the newest) | varint allowed staleness in ms (0: linearizable)
+ *            | varint newest version that the guest has seen
+ *   range  = 3 (bit 0: has from, bit 1: has to) | [bytes from] | [bytes to]
+ *
+ *   hello, proof   see `mesh/guest-handshake.ts`
+ *   get            number | state | varint count | bytes key…
+ *   page           number | state | range | bool reverse | bool keys only | varint limit
+ *                  | bool keep (its cursor may be used) | bool continues
+ *                  | [bytes key after which it continues] | bool with the version of the catalog
+ *                  | bool documents in place of index entries
+ *   hold           number | state
+ *   release        varint state
+ *   watch          number | bool has since | [varint since] | varint count | range…
+ *   next           number | varint watch
+ *   requestProgress, unwatch   varint watch
+ *   write          number | varint serial | varint start | bool has key | [text idempotency key]
+ *                  | varint count | { bool put | bytes key | [bytes value] }…
+ *                  | varint count | { bytes key | varint version (0: absent) }…
+ *                  | varint count | { range | varint version | varint keys in it }…
+ *                  | from version 2 on: [additions, if there are any:
+ *                  `shard/additions/addition.ts`]
+ *   call           number | id128 outbox | varint serial | varint start | text name
+ *                  | bytes argument
+ *   done           number | state | id128 outbox
+ *   rows           number | bool continues | [bytes key after which it continues]
+ *   changes        number | varint since | bool urgent (it does not wait for a commit)
+ *   hurry          nothing
+ *   latest         number
+ *   compare        number | an ancestry (`ancestry.ts`)
+ *   wasLost        number | text registration
+ *   declare        bytes fields (`collections/declared-fields.ts`)
+ *   presence       number | id128 key (`presence-id.ts`) | a request (`presence/wire.ts`)
+ *   renew          number | token
+ *   ping           number
+ *   bye            nothing
+ */
+
+import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
+import type { ByteRange } from '../../base/bytes.ts'
+import { timestamp } from '../../base/ids.ts'
+import { decodeKey } from '../../core/encoding/key.ts'
+import { decodeValue } from '../../core/encoding/value-decode.ts'
+import { keyBytesMax } from '../../core/limits.ts'
+import type { CoreOp } from '../../core/ports.ts'
+import { signedBytesMax } from '../../mesh/guest-handshake.ts'
+import { signatureBytes } from '../../mesh/identity.ts'
+import { type Addition, bigintBitsMax, readAdditions, writeAdditions } from '../../shard/additions/addition.ts'
+import type { RangeCheck, WriteCheck } from '../../shard/state-machine/command.ts'
+import { type Ancestry, readAncestry, writeAncestry } from './ancestry.ts'
+import { isCatalog, isRow } from './rows.ts'
+
+/**
+ * `read`: each key and range has to lie within one readable prefix. `write`: so has what the write
+ * depends on, and the rules decide about the rest. `member`: the rule `access` has to say so.
+ * `presence`: the rule of that name has to.
+ */
+type Right = 'read' | 'write' | 'member' | 'presence' | 'none'
+
+interface Entrance {
+  readonly type: number
+  readonly needs: Right
+  /** Counted against `requestsPerSecond`. The host paces `next` and `presence` itself. */
+  readonly cost: 0 | 1
+  /** The version of the protocol that has brought it. Default: 1. */
+  readonly since?: number
+}
+
+export const requests = {
+  get: { type: 16, needs: 'read', cost: 1 },
+  page: { type: 17, needs: 'read', cost: 1 },
+  hold: { type: 18, needs: 'none', cost: 1 },
+  release: { type: 19, needs: 'none', cost: 0 },
+  watch: { type: 20, needs: 'read', cost: 1 },
+  next: { type: 21, needs: 'none', cost: 0 },
+  requestProgress: { type: 22, needs: 'none', cost: 0 },
+  unwatch: { type: 23, needs: 'none', cost: 0 },
+  write: { type: 26, needs: 'write', cost: 1 },
+  call: { type: 27, needs: 'none', cost: 1 },
+  invoke: { type: 29, needs: 'none', cost: 1, since: 2 },
+  done: { type: 28, needs: 'none', cost: 1 },
+  rows: { type: 32, needs: 'member', cost: 1, since: 2 },
+  changes: { type: 33, needs: 'member', cost: 1, since: 2 },
+  hurry: { type: 34, needs: 'none', cost: 0, since: 2 },
+  latest: { type: 35, needs: 'none', cost: 1, since: 2 },
+  compare: { type: 36, needs: 'none', cost: 1, since: 2 },
+  wasLost: { type: 37, needs: 'none', cost: 1, since: 2 },
+  declare: { type: 38, needs: 'none', cost: 0, since: 2 },
+  renew: { type: 40, needs: 'none', cost: 1, since: 2 },
+  presence: { type: 70, needs: 'presence', cost: 0, since: 2 },
+  ping: { type: 24, needs: 'none', cost: 0 },
+  bye: { type: 25, needs: 'none', cost: 0 },
+} as const satisfies Readonly<Record<string, Entrance>>
+
+/** What the rules call a guest who has not signed in. */
+export const visitorName = (visitor: string): string => `visitor:${visitor}`
+
+export const helloType = 1
+export const proofType = 2
+/** See `wishes.ts`. */
+export const wishingProofType = 3
+/** The limit for the message with a guest's proof, whatever `messageBytes` is. */
+export const proofBytesMax = 1 + signatureBytes + signedBytesMax
+
+export const fieldsBytesMax = 16 * 1024
+export const keysMax = 10_000
+export const pageEntriesMax = 10_000
+export const watchRangesMax = 1_000
+/** Ranges that a write depends on. */
+const writeRangesMax = 100
+
+/** Which state is read. */
+export interface StateWish {
+  /** From an earlier answer; 0: the newest. */
+  readonly state: number
+  /** 0: linearizable. */
+  readonly staleMs: number
+  /** The newest version that the guest has seen, as a number. */
+  readonly seen: number
+}
+
+export type GuestRequest =
+  | { readonly type: 'get'; readonly number: number; readonly at: StateWish; readonly keys: readonly Uint8Array[] }
+  | {
+      readonly type: 'page'
+      readonly number: number
+      readonly at: StateWish
+      readonly range: ByteRange
+      readonly reverse: boolean
+      readonly keysOnly: boolean
+      readonly limit: number
+      /** Keeps the state also after the last page. */
+      readonly keep: boolean
+      readonly after: Uint8Array | undefined
+      /** The page begins with the version of the catalog of collections. */
+      readonly catalog: boolean
+      /** The range is one of an index. The page has its documents instead. */
+      readonly follow: boolean
+    }
+  | { readonly type: 'hold'; readonly number: number; readonly at: StateWish }
+  | { readonly type: 'release'; readonly state: number }
+  | {
+      readonly type: 'watch'
+      readonly number: number
+      readonly since: number | undefined
+      readonly ranges: readonly ByteRange[]
+    }
+  | { readonly type: 'next'; readonly number: number; readonly watch: number }
+  | { readonly type: 'requestProgress' | 'unwatch'; readonly watch: number }
+  | {
+      readonly type: 'write'
+      readonly number: number
+      /** Counts the writes of this run of the page. */
+      readonly serial: number
+      /** The version of the database when this run began. */
+      readonly startVersion: number
+      readonly idempotencyKey: string | undefined
+      readonly ops: readonly CoreOp[]
+      readonly additions?: readonly Addition[] | undefined
+      readonly checks: readonly WriteCheck[]
+      readonly ranges: readonly RangeCheck[]
+    }
+  | {
+      readonly type: 'call'
+      readonly number: number
+      /** The outbox that the draft is in. It counts as a tab of its own. */
+      readonly run: string
+      /** The serial of the draft. */
+      readonly serial: number
+      /** A version of the database before the first attempt to send this draft. */
+      readonly startVersion: number
+      readonly name: string
+      /** Encoded as a value. Empty: there is none. */
+      readonly args: Uint8Array
+    }
+  /** A call that is no draft. It is numbered among the writes of its run. */
+  | {
+      readonly type: 'invoke'
+      readonly number: number
+      readonly serial: number
+      readonly startVersion: number
+      readonly name: string
+      readonly args: Uint8Array
+      readonly idempotencyKey: string | undefined
+    }
+  /** Asks which draft of an outbox was the last one to take effect. */
+  | { readonly type: 'done'; readonly number: number; readonly at: StateWish; readonly run: string }
+  /** The next page of a state, and the next commits, for a copy (`server/replica-feed.ts`). */
+  | { readonly type: 'rows'; readonly number: number; readonly after: Uint8Array | undefined }
+  | { readonly type: 'changes'; readonly number: number; readonly since: number; readonly isUrgent: boolean }
+  | { readonly type: 'hurry' }
+  /** Asks for the version of a linearizable read. */
+  | { readonly type: 'latest'; readonly number: number }
+  /** The same, with the host's ends of these epochs. Only for a host that has sent an ancestry. */
+  | { readonly type: 'compare'; readonly number: number; readonly ancestry: Ancestry }
+  /** Asks whether the host has lost the room of an earlier `About.registration`. */
+  | { readonly type: 'wasLost'; readonly number: number; readonly registration: string }
+  | { readonly type: 'presence'; readonly number: number; readonly key: string; readonly request: Uint8Array }
+  /** A new token of the same user. Only for a host with `About.renewal`. */
+  | { readonly type: 'renew'; readonly number: number; readonly token: Uint8Array }
+  | { readonly type: 'ping'; readonly number: number }
+  | { readonly type: 'declare'; readonly fields: Uint8Array }
+  | { readonly type: 'bye' }
+
+export type RequestType = GuestRequest['type']
+export const firstVersionOf = (type: RequestType): number => (requests[type] as Entrance).since ?? 1
+/** The version of the protocol that a host needs for it. */
+export const versionFor = (request: GuestRequest): number =>
+  request.type === 'write' && request.additions !== undefined ? 2 : firstVersionOf(request.type)
+export type ReadRequest = GuestRequest & { readonly type: 'get' | 'page' | 'watch' }
+export type CopyRequest = GuestRequest & { readonly type: 'rows' | 'changes' }
+export type WriteRequest = GuestRequest & { readonly type: 'write' }
+export type InvokeRequest = GuestRequest & { readonly type: 'invoke' }
+/** A draft, or with `direct` what `invoke` asks for. */
+export type CallRequest = GuestRequest & {
+  readonly type: 'call'
+  readonly direct?: Pick<InvokeRequest, 'idempotencyKey'>
+}
+
+export const directCall = ({ idempotencyKey, ...request }: InvokeRequest, run: string): CallRequest => ({
+  ...request,
+  type: 'call',
+  run,
+  direct: { idempotencyKey },
+})
+
+/** How many keys and ranges the host looks up for it, about. */
+export function lookupsOf(request: GuestRequest): number {
+  switch (request.type) {
+    case 'get':
+      return request.keys.length
+    case 'watch':
+      return request.ranges.length
+    case 'write':
+      return (
+        request.ops.length +
+        (request.additions?.length ?? 0) +
+        request.checks.length +
+        request.ranges.reduce((sum, { count }) => sum + count, 0)
+      )
+    default:
+      return 0
+  }
+}
+
+/** 256 characters. */
+const idempotencyKeyBytesMax = 3 * 256
+const registrationBytesMax = 128
+export const callNameLengthMax = 256
+const callNameBytesMax = 3 * callNameLengthMax
+/** A prefix ends with one byte behind its key. */
+const boundBytesMax = keyBytesMax + 1
+
+export function encodeRequest(request: GuestRequest): Uint8Array {
+  const writer = new ByteWriter(256).u8(requests[request.type].type)
+  if ('number' in request) writer.varint(request.number)
+  switch (request.type) {
+    case 'get':
+      writeWish(writer, request.at).varint(request.keys.length)
+      for (const key of request.keys) writer.bytes(key)
+      break
+    case 'page': {
+      const { at, range, reverse, keysOnly, limit, keep, after, catalog, follow } = request
+      writeRange(writeWish(writer, at), range).bool(reverse).bool(keysOnly).varint(limit)
+      writer.bool(keep).bool(after !== undefined)
+      if (after !== undefined) writer.bytes(after)
+      writer.bool(catalog).bool(follow)
+      break
+    }
+    case 'hold':
+      writeWish(writer, request.at)
+      break
+    case 'release':
+      writer.varint(request.state)
+      break
+    case 'watch':
+      writer.bool(request.since !== undefined)
+      if (request.since !== undefined) writer.varint(request.since)
+      writer.varint(request.ranges.length)
+      for (const range of request.ranges) writeRange(writer, range)
+      break
+    case 'next':
+    case 'requestProgress':
+    case 'unwatch':
+      writer.varint(request.watch)
+      break
+    case 'write':
+      writeWrite(writer, request)
+      break
+    case 'call': {
+      const { run, serial, startVersion, name, args } = request
+      writer.id128(run).varint(serial).varint(startVersion).text(name).bytes(args)
+      break
+    }
+    case 'invoke': {
+      const { serial, startVersion, name, args, idempotencyKey } = request
+      writer
+        .varint(serial)
+        .varint(startVersion)
+        .text(name)
+        .bytes(args)
+        .bool(idempotencyKey !== undefined)
+      if (idempotencyKey !== undefined) writer.text(idempotencyKey)
+      break
+    }
+    case 'done':
+      writeWish(writer, request.at).id128(request.run)
+      break
+    case 'rows':
+      writer.bool(request.after !== undefined)
+      if (request.after !== undefined) writer.bytes(request.after)
+      break
+    case 'changes':
+      writer.varint(request.since).bool(request.isUrgent)
+      break
+    case 'compare':
+      writeAncestry(writer, request.ancestry)
+      break
+    case 'wasLost':
+      writer.text(request.registration)
+      break
+    case 'renew':
+      writer.raw(request.token)
+      break
+    case 'presence':
+      writer.id128(request.key).raw(request.request)
+      break
+    case 'declare':
+      writer.bytes(request.fields)
+      break
+    case 'hurry':
+    case 'latest':
+    case 'ping':
+    case 'bye':
+  }
+  return writer.finish()
+}
+
+const typeOf = new Map<number, RequestType>(
+  Object.entries(requests).map(([name, { type }]) => [type, name as RequestType]),
+)
+
+/** Keys are views. Undefined for anything that `encodeRequest` cannot produce. */
+export function decodeRequest(bytes: Uint8Array): GuestRequest | undefined {
+  const reader = new ByteReader(bytes)
+  const type = typeOf.get(reader.u8())
+  const request = type && readRequest(reader, type)
+  return reader.done() ? request : undefined
+}
+
+function readRequest(reader: ByteReader, type: RequestType): GuestRequest {
+  switch (type) {
+    case 'get':
+      return { type, number: reader.varint(), at: readWish(reader), keys: readMany(reader, keysMax, readKey) }
+    case 'page':
+      return {
+        type,
+        number: reader.varint(),
+        at: readWish(reader),
+        range: readRange(reader),
+        reverse: reader.bool(),
+        keysOnly: reader.bool(),
+        limit: within(reader, 1, pageEntriesMax),
+        keep: reader.bool(),
+        after: reader.bool() ? readKey(reader) : undefined,
+        catalog: reader.bool(),
+        follow: reader.bool(),
+      }
+    case 'hold':
+      return { type, number: reader.varint(), at: readWish(reader) }
+    case 'release':
+      return { type, state: reader.varint() }
+    case 'watch':
+      return {
+        type,
+        number: reader.varint(),
+        since: reader.bool() ? reader.varint() : undefined,
+        ranges: readMany(reader, watchRangesMax, readRange),
+      }
+    case 'next':
+      return { type, number: reader.varint(), watch: reader.varint() }
+    case 'requestProgress':
+    case 'unwatch':
+      return { type, watch: reader.varint() }
+    case 'write':
+      return {
+        type,
+        number: reader.varint(),
+        serial: within(reader, 1, Number.MAX_SAFE_INTEGER),
+        startVersion: reader.varint(),
+        idempotencyKey: reader.bool() ? reader.text(idempotencyKeyBytesMax) : undefined,
+        ops: readMany(reader, keysMax, readOp),
+        checks: readMany(reader, keysMax, one => ({ key: readKey(one), at: timestamp(one.varint()) })),
+        ranges: readMany(reader, writeRangesMax, one => ({
+          ...readRange(one),
+          at: timestamp(one.varint()),
+          count: one.varint(),
+        })),
+        ...(reader.remaining > 0 && { additions: readGuestAdditions(reader) }),
+      }
+    case 'call':
+      return {
+        type,
+        number: reader.varint(),
+        run: reader.id128(),
+        serial: within(reader, 1, Number.MAX_SAFE_INTEGER),
+        startVersion: reader.varint(),
+        name: reader.text(callNameBytesMax),
+        args: readValue(reader),
+      }
+    case 'invoke':
+      return {
+        type,
+        number: reader.varint(),
+        serial: within(reader, 1, Number.MAX_SAFE_INTEGER),
+        startVersion: reader.varint(),
+        name: reader.text(callNameBytesMax),
+        args: readValue(reader),
+        idempotencyKey: reader.bool() ? reader.text(idempotencyKeyBytesMax) : undefined,
+      }
+    case 'done':
+      return { type, number: reader.varint(), at: readWish(reader), run: reader.id128() }
+    case 'rows':
+      return { type, number: reader.varint(), after: reader.bool() ? reader.bytes(boundBytesMax) : undefined }
+    case 'changes':
+      return { type, number: reader.varint(), since: reader.varint(), isUrgent: reader.bool() }
+    case 'compare':
+      return { type, number: reader.varint(), ancestry: readAncestry(reader) }
+    case 'wasLost':
+      return { type, number: reader.varint(), registration: reader.text(registrationBytesMax) }
+    case 'renew':
+      return { type, number: reader.varint(), token: reader.rest() }
+    case 'presence':
+      return { type, number: reader.varint(), key: reader.id128(), request: reader.rest() }
+    case 'latest':
+    case 'ping':
+      return { type, number: reader.varint() }
+    case 'declare':
+      return { type, fields: reader.bytes(fieldsBytesMax) }
+    case 'hurry':
+    case 'bye':
+      return { type }
+  }
+}
+
+function writeWrite(
+  writer: ByteWriter,
+  { serial, startVersion, idempotencyKey, ops, additions, checks, ranges }: WriteRequest,
+): void {
+  writer
+    .varint(serial)
+    .varint(startVersion)
+    .bool(idempotencyKey !== undefined)
+  if (idempotencyKey !== undefined) writer.text(idempotencyKey)
+  writer.varint(ops.length)
+  for (const op of ops) {
+    writer.bool(op.type === 'put').bytes(op.key)
+    if (op.type === 'put') writer.bytes(op.value)
+  }
+  writer.varint(checks.length)
+  for (const { key, at } of checks) writer.bytes(key).varint(at)
+  writer.varint(ranges.length)
+  for (const range of ranges) writeRange(writer, range).varint(range.at).varint(range.count)
+  if (additions !== undefined) writeAdditions(writer, additions)
+}
+
+/** Only to the keys of users: a host keeps the totals of collections itself. */
+function readGuestAdditions(reader: ByteReader): readonly Addition[] | undefined {
+  const additions = readAdditions(reader, readKey, bigintBitsMax / 8) ?? []
+  const isOfUser = ({ key, total }: Addition): boolean => total === undefined && !isRow(key)
+  if (additions.length === 0 || additions.length > keysMax || !additions.every(isOfUser)) reader.fail()
+  return additions
+}
+
+/** U5: a malformed value would break each reader that meets it. */
+function readOp(reader: ByteReader): CoreOp {
+  const isPut = reader.bool()
+  const key = readKey(reader)
+  if (!isPut) return { type: 'delete', key }
+  // A document may have its version in front, and an index entry is an id. Hosts decode the first,
+  // and leave out the second.
+  return { type: 'put', key, value: isRow(key) ? reader.bytes() : readValue(reader) }
+}
+
+function readValue(reader: ByteReader): Uint8Array {
+  const value = reader.bytes()
+  if (value.length > 0 && !decodeValue(value).ok) reader.fail()
+  return value
+}
+
+function writeWish(writer: ByteWriter, { state, staleMs, seen }: StateWish): ByteWriter {
+  return writer.varint(state).varint(staleMs).varint(seen)
+}
+
+const readWish = (reader: ByteReader): StateWish => ({
+  state: reader.varint(),
+  staleMs: reader.varint(),
+  seen: reader.varint(),
+})
+
+function writeRange(writer: ByteWriter, { from, to }: ByteRange): ByteWriter {
+  writer.u8((from === undefined ? 0 : 1) | (to === undefined ? 0 : 2))
+  if (from !== undefined) writer.bytes(from)
+  if (to !== undefined) writer.bytes(to)
+  return writer
+}
+
+/** The ends need not be keys: the end of a prefix is none. */
+function readRange(reader: ByteReader): ByteRange {
+  const bounds = within(reader, 0, 3)
+  return {
+    from: (bounds & 1) === 0 ? undefined : reader.bytes(boundBytesMax),
+    to: (bounds & 2) === 0 ? undefined : reader.bytes(boundBytesMax),
+  }
+}
+
+/**
+ * Keys of users, and those of collections, which a host only looks up. The other rows of the
+ * database are no keys.
+ */
+function readKey(reader: ByteReader): Uint8Array {
+  const key = reader.bytes(keyBytesMax)
+  const isOfCollections = isRow(key) && (isCatalog(key) || (key.length > 3 && (key[1]! > 0 || key[2]! >= 16)))
+  if (!reader.failed && !isOfCollections && !decodeKey(key).ok) reader.fail()
+  return key
+}
+
+function readMany<T>(reader: ByteReader, max: number, read: (reader: ByteReader) => T): T[] {
+  const items: T[] = []
+  for (let left = within(reader, 0, max); left > 0 && !reader.failed; left--) items.push(read(reader))
+  return items
+}
+
+function within(reader: ByteReader, least: number, most: number): number {
+  const value = reader.varint()
+  if (value >= least && value <= most) return value
+  reader.fail()
+  return least
+}

@@ -1,0 +1,219 @@
+/**
+ * The copy of one open database: its store, its owner, and the generation that it shows. Platforms
+ * load this module only for a member.
+ */
+
+import type { DatabaseEvent } from '../../api/types.ts'
+import { type HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { timeoutMsDefault } from '../../core/options.ts'
+import { pause } from '../../core/pause.ts'
+import type { Core, CoreConflicts, DatabaseCore } from '../../core/ports.ts'
+import { partOf } from '../../database/load-part.ts'
+import type { MergeWork } from '../../database/merge/hosted.ts'
+import type { Host } from '../client/machine.ts'
+import type { Verdict } from '../protocol/ancestry.ts'
+import { lineageOf } from '../protocol/history-mark.ts'
+import { type Admission, type Fork, forkOf, type Head, isSameOwner, type Owner } from './copy-layout.ts'
+import { CopyView, releaseIn } from './copy-view.ts'
+import { Follower, type FollowerHost } from './follower.ts'
+import { forkConflict, noteVerdict, settleFork } from './forks.ts'
+import { type OnConflict, settleOwnData } from './own-data.ts'
+import { conflictAfter, conflictRow, isMergingIn, writeRow } from './own-rows.ts'
+import { StoredCopy, stateRanges } from './stored-copy.ts'
+
+export const loadOwnMerge = partOf(() => import('./own-merge.ts'), 'mergeOwnData')
+
+/** After a failure of the store, for example while its disk is full. */
+const pauseMs = 200
+
+/** The store is a peer of its own. Its role and its health are not those of the member. */
+export const isForApp = ({ type }: DatabaseEvent): boolean => type !== 'role' && type !== 'health' && type !== 'member'
+
+export interface CopyHost extends FollowerHost {
+  /** The copy has changed, here or in another tab. */
+  onChange(): void
+}
+
+export class Copy {
+  /** The core of the store. It is closed with the copy. */
+  readonly local: Core
+  readonly stored: StoredCopy
+  /** For whom this database uses the copy. It is set once. */
+  owner: Owner | undefined
+  /** Undefined while the store has no whole copy of this owner. */
+  view: CopyView | undefined
+  follower: Follower | undefined
+  /** The data that the device has beside the copy. `settled`: none, or the app was told of them. */
+  private ownData: 'unchecked' | 'merging' | 'settled' = 'unchecked'
+  private readonly host: CopyHost
+  private isClosed = false
+
+  private constructor(local: Core, host: CopyHost) {
+    this.local = local
+    this.host = host
+    this.stored = new StoredCopy(local, () => this.changed())
+  }
+
+  /** Closes the store if it fails. @throws The errors of the store. */
+  static async open(local: Core, host: CopyHost): Promise<Copy> {
+    const copy = new Copy(local, host)
+    await Promise.all([copy.stored.refresh(), copy.lookAtMerge('unchecked')]).catch(async error => {
+      await local.close().catch(() => {})
+      throw error
+    })
+    void copy.hearOfTabs()
+    return copy
+  }
+
+  /** Takes the copy for this owner, also from another. @throws ROOM_CONFLICT, and as a write. */
+  async claim(owner: Owner, admission: Admission, onConflict: OnConflict): Promise<void> {
+    const { head } = this.stored.state
+    if (!this.belongsTo(owner)) {
+      const isRelated =
+        head?.owner.room === owner.room ||
+        (head?.owner.user === owner.user && head.admission.address === admission.address)
+      if (head !== undefined) await settleFork(this.stored, onConflict === 'merge' && !isRelated ? 'fail' : onConflict)
+      this.ownData = 'unchecked'
+    }
+    await this.settle(onConflict)
+    await this.stored.claim(owner, admission)
+    this.use(owner)
+  }
+
+  /** Applies `onConflict` to the device's own data, once. @throws ROOM_CONFLICT, and as a write. */
+  async settle(onConflict: OnConflict): Promise<void> {
+    if (this.ownData !== 'unchecked' || this.isTaken) return
+    await settleOwnData(this.local, onConflict).catch(error => {
+      if (this.owner !== undefined && isHarmonyError(error, 'ROOM_CONFLICT')) this.ownData = 'settled'
+      throw error
+    })
+    await this.lookAtMerge('settled')
+    this.host.onChange()
+  }
+
+  /**
+   * Compares the copy, whoever owns it, with the history of a host of this room.
+   * @returns The room of the copy. Undefined: it has nothing to do with this host.
+   * @throws As `HostLink.ask`, and as a write.
+   */
+  async check(
+    address: string,
+    room: string,
+    { version, about }: Host,
+    onConflict: OnConflict,
+  ): Promise<string | undefined> {
+    const { head, ...state } = this.stored.state
+    if (head?.history === undefined || (head.owner.room !== room && head.admission.address !== address))
+      return undefined
+    const { seen } = this.host.link
+    const registration = about?.registration && head.admission.registration
+    let verdict: Verdict | undefined
+    if (head.history === about?.history) verdict = await seen.compare(state, version)
+    // Otherwise the operator has restored or deleted the room, unless the host has lost it.
+    else if (registration && (await seen.isRoomLost(registration))) verdict = { type: 'forked', shared: 0 }
+    await noteVerdict(this.stored, { ...state, head }, verdict, onConflict)
+    return head.owner.room
+  }
+
+  belongsTo(owner: Owner): boolean {
+    return isSameOwner(owner, this.stored.state.head?.owner)
+  }
+
+  get fork(): Fork | undefined {
+    return forkOf(this.stored.state.head)
+  }
+
+  /** Why this owner must not use its host (COPY6). */
+  conflictFor(owner: Owner): HarmonyError | undefined {
+    return this.fork?.state === 'undecided' && this.belongsTo(owner) ? forkConflict() : undefined
+  }
+
+  /** Data of this device are on their way into the room. */
+  get isMerging(): boolean {
+    const hasStaged = this.fork?.state === 'staging' || !!this.stored.state.head?.staged?.length
+    return this.ownData === 'merging' || (hasStaged && !this.isTaken)
+  }
+
+  /** @throws As `mergeOwnData`. */
+  async merge(core: DatabaseCore, work: MergeWork): Promise<void> {
+    const { mergeOwnData } = await loadOwnMerge()
+    await mergeOwnData({ ...work, core, local: this.local, stored: this.stored })
+    await this.lookAtMerge(this.ownData === 'unchecked' ? 'unchecked' : 'settled')
+    this.host.onChange()
+  }
+
+  conflictAfter(name: string | undefined): Promise<CoreConflicts | undefined> {
+    return conflictAfter(this.local, name)
+  }
+
+  dismissConflict(name: string): Promise<void> {
+    return writeRow(this.local, { type: 'delete', key: conflictRow(name) })
+  }
+
+  private async lookAtMerge(otherwise: 'unchecked' | 'settled'): Promise<void> {
+    this.ownData = (await isMergingIn(this.local)) ? 'merging' : otherwise
+  }
+
+  /** Shows and follows the copy for as long as it is this owner's. */
+  use(owner: Owner): void {
+    if (this.isClosed) return
+    this.owner = owner
+    this.follower = new Follower(this.stored, owner, this.host)
+    this.changed()
+  }
+
+  /** Another tab has taken the copy for another user or room. */
+  get isTaken(): boolean {
+    return this.owner !== undefined && !this.belongsTo(this.owner)
+  }
+
+  release(snapshot: string): void {
+    releaseIn(this.stored, snapshot)
+  }
+
+  close(): Promise<void> {
+    this.isClosed = true
+    this.follower?.stop()
+    return this.local.close()
+  }
+
+  /** Call it also when the lineage of the link may have changed. */
+  changed(): void {
+    const { head } = this.stored.state
+    if (head?.history === undefined || this.owner === undefined || this.isTaken) this.view = undefined
+    else this.view = this.viewOf(head, head.history)
+    this.host.onChange()
+  }
+
+  /** A view has the lineage of the link only while its versions may be conditions at the host. */
+  private viewOf(head: Head, history: string): CopyView {
+    const { view: former, fork } = this
+    const { seen } = this.host.link
+    const lineage = (): string => seen.lineageOf(lineageOf(history))
+    // Another tab has replaced a forked copy before this one heard of the fork.
+    if (former?.lineage === lineage() && former.forks !== (head.forks ?? 0)) seen.fork()
+    const stays = former?.generation === head.generation && (fork !== undefined || former.lineage === lineage())
+    const view = stays ? former : new CopyView(this.stored, head, history, lineage())
+    if (fork !== undefined && fork.state !== 'undecided' && view.lineage === lineage()) seen.fork()
+    return view
+  }
+
+  private async hearOfTabs(): Promise<void> {
+    const { local, stored } = this
+    while (!this.isClosed) {
+      let watch: string | undefined
+      try {
+        watch = (await local.watch({ ranges: stateRanges, since: undefined, timeoutMs: timeoutMsDefault })).watch
+        for (;;) {
+          await stored.refresh()
+          await local.watched(watch)
+        }
+      } catch (error) {
+        if (this.isClosed) return
+        if (watch !== undefined) local.unwatch(watch)
+        if (isHarmonyError(error, 'VERSION_MISMATCH')) return this.host.report(error)
+        await pause(local.clock, pauseMs)
+      }
+    }
+  }
+}

@@ -1,0 +1,248 @@
+/**
+ * Keeps the stored copy up with the host. Each step starts from what the store has, so a step that
+ * fails, a lost connection and a crash all leave nothing to repair.
+ *
+ *   the store has                     step
+ *   nothing of the host's history     empties the spare side, and stores the first page there
+ *   some pages                        stores the next page
+ *   all pages, of several versions    applies the commits since the first; then the side is shown
+ *   a whole copy                      applies the next commits; after a gap, as in the first row
+ *   a fork (`forks.ts`)               none, or stages its rows; then as in the first row
+ *
+ * Each tab has a follower. One that finds its work done by another lets that one go first.
+ */
+import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { EntryReader, type PackedEntries } from '../../core/entries.ts'
+import type { CoreOp } from '../../core/ports.ts'
+import { type CoreBatch, unpackBatches } from '../../core/watch-batches.ts'
+import type { HostLink } from '../client/host-link.ts'
+import { isFollowing } from '../client/machine.ts'
+import type { Position } from '../protocol/ancestry.ts'
+import { type Filling, forkOf, isSameOwner, type Owner } from './copy-layout.ts'
+import { stage } from './forks.ts'
+import type { Owned, StoredCopy } from './stored-copy.ts'
+
+/** How long another tab has for the same commits, and for the next page. */
+const courtesyMs = { commits: 100, page: 1_000 } as const
+const pauseMs = { min: 50, max: 2_000 } as const
+const trimmedAfterSteps = 256
+/** They pass by themselves, and the app hears of them through its calls. */
+const interruptions: readonly ErrorCode[] = ['SNAPSHOT_TOO_OLD', 'TIMEOUT', 'NO_QUORUM', 'CLOSED', 'COMMIT_UNKNOWN']
+
+export interface FollowerHost {
+  readonly link: HostLink
+  /** The version that a caller waits for; 0 if none does. */
+  wanted(): number
+  report(error: HarmonyError): void
+}
+
+/** A connection on which the owner is a member. */
+interface Line {
+  readonly epoch: number
+  readonly history: string
+  /** That of the welcome. */
+  readonly version: number
+}
+
+/** All commits up to this position. */
+interface Changes extends Position {
+  readonly commits: readonly CoreBatch[]
+}
+
+export class Follower {
+  /** Why the last step has failed. */
+  problem: HarmonyError | undefined
+  private readonly stored: StoredCopy
+  private readonly owner: Owner
+  private readonly host: FollowerHost
+  /** The connection on which a request waits for commits. */
+  private waitsOn: number | undefined
+  private endPause: () => void = () => {}
+  /** Another tab has done the last step. */
+  private isSecond = false
+  private tidied = { generation: 0, steps: 0 }
+  private isRunning = false
+  private isOver = false
+
+  constructor(stored: StoredCopy, owner: Owner, host: FollowerHost) {
+    this.stored = stored
+    this.owner = owner
+    this.host = host
+  }
+
+  /** Call it when the connection has changed, or what callers wait for. */
+  wake(): void {
+    if (!this.isRunning) return void this.run()
+    if (this.waitsOn === undefined || !this.isBehind) return
+    this.host.link.tell({ type: 'hurry' }, this.waitsOn)
+    this.waitsOn = undefined
+  }
+
+  stop(): void {
+    this.isOver = true
+    this.endPause()
+  }
+
+  /** The problem, unless it passes by itself. A full disk is one. */
+  get fault(): HarmonyError | undefined {
+    const { problem } = this
+    return problem === undefined || this.line === undefined || interruptions.includes(problem.code)
+      ? undefined
+      : problem
+  }
+
+  private get isBehind(): boolean {
+    return this.host.wanted() > this.stored.state.version
+  }
+
+  private get line(): Line | undefined {
+    const { host, epoch, state } = this.host.link
+    const history = isFollowing(state) ? host?.about?.history : undefined
+    const isOwn = !this.isOver && isSameOwner(this.owner, this.stored.state.head?.owner)
+    return isOwn && history !== undefined ? { epoch, history, version: host!.version } : undefined
+  }
+
+  private async run(): Promise<void> {
+    this.isRunning = true
+    let waitMs: number = pauseMs.min
+    for (let line = this.line; line !== undefined; line = this.line) {
+      try {
+        await this.step(line, this.stored.state as Owned)
+        this.problem = undefined
+        waitMs = pauseMs.min
+      } catch (cause) {
+        // What has ended the former connection says nothing of this one.
+        if (this.line?.epoch === line.epoch)
+          this.fail(isHarmonyError(cause) ? cause : new HarmonyError('CORRUPT', `${cause}`, { cause }))
+        await this.pause(waitMs)
+        waitMs = Math.min(pauseMs.max, 2 * waitMs)
+        await this.stored.refresh().catch(() => {})
+      }
+    }
+    this.isRunning = false
+  }
+
+  private fail(error: HarmonyError): void {
+    const isNew = error.code !== this.problem?.code
+    this.problem = error
+    if (isNew && this.fault !== undefined) this.host.report(error)
+  }
+
+  private async step(line: Line, state: Owned): Promise<void> {
+    const { filling, history } = state.head
+    const fork = forkOf(state.head)
+    // Another tab has found it. The next connection of this one gets the same verdict, or lifts it.
+    if (fork?.state === 'undecided') return this.host.link.reconnect()
+    if (fork === undefined && filling === undefined && history === line.history) return this.follow(line, state)
+    if (this.isSecond) await this.pause(courtesyMs.page)
+    if (this.stored.state.at !== state.at) return
+    if (fork?.state === 'staging') this.isSecond = !(await stage(this.stored, state, fork))
+    else if (filling === undefined) this.isSecond = !(await this.begin(line, state))
+    else if (filling.history !== line.history) await this.stored.abandon(state)
+    else this.isSecond = !(await this.goOn(line, state, filling))
+  }
+
+  private async follow(line: Line, state: Owned): Promise<void> {
+    const { stored } = this
+    const { ancestry } = this.host.link.seen
+    if (state.ancestry === undefined && ancestry !== undefined && state.version <= line.version)
+      await stored.addAncestry(state, ancestry)
+    await this.tidy(state)
+    const changes = await this.changes(line, state.version, this.isBehind)
+    if (this.isSecond && !this.isBehind) await this.pause(courtesyMs.commits)
+    const now = stored.state as Owned
+    const isSameCopy = now.head.generation === state.head.generation && now.head.filling === undefined
+    if (!isSameCopy || now.version < state.version || forkOf(now.head) !== undefined) return
+    // Another tab may have brought commits from another history since this connection was checked.
+    const isNews = changes === undefined || changes.version > now.version
+    const verdict = isNews ? await this.compare(line, now, changes?.version) : undefined
+    if (verdict === 'forked') return this.host.link.reconnect()
+    if (changes === undefined || verdict === 'forgotten') {
+      // The gap may be behind what another tab has applied.
+      if (now.version === state.version) this.isSecond = !(await this.begin(line, now))
+    } else if (changes.version > now.version) this.isSecond = !(await stored.apply(now, changes.commits, changes))
+    // Without progress, asking again at once would not bring what a caller waits for.
+    else if (changes.version === state.version && this.isBehind) await this.pause(pauseMs.min)
+  }
+
+  /** @param version One that the host has reached. @throws As `HostLink.ask`. */
+  private async compare(line: Line, position: Position, version = line.version) {
+    const { type } = await this.host.link.seen.compare(position, version)
+    if (this.line?.epoch === line.epoch) return type
+    throw new HarmonyError('TIMEOUT', 'the connection to the host was lost')
+  }
+
+  /** Deletes the former generation, and old marks. */
+  private async tidy(state: Owned): Promise<void> {
+    const { generation } = state.head
+    if (this.tidied.generation === generation && ++this.tidied.steps < trimmedAfterSteps) return
+    if (await this.stored.clearSpare(state)) this.tidied = { generation, steps: 0 }
+    await this.stored.trim(state)
+  }
+
+  private async begin(line: Line, state: Owned): Promise<boolean> {
+    if (!(await this.stored.clearSpare(state))) return this.stored.refresh().then(() => false)
+    const { version, ancestry, last, entries } = await this.page(line, undefined)
+    return this.stored.fill(
+      state,
+      { history: line.history, after: last, version, until: version, ancestry },
+      rowsOf(entries),
+    )
+  }
+
+  private async goOn(line: Line, state: Owned, filling: Filling): Promise<boolean> {
+    const { stored } = this
+    const position = { version: Math.max(filling.version, filling.until), ancestry: filling.ancestry }
+    const isContinued = async (version: number) =>
+      ['contained', 'assumed'].includes(await this.compare(line, position, version))
+    if (filling.after !== undefined) {
+      const { version, ancestry, last, entries } = await this.page(line, filling.after)
+      if (version < filling.until || !(await isContinued(version))) return stored.abandon(state)
+      return stored.fill(state, { ...filling, after: last, until: version, ancestry }, rowsOf(entries))
+    }
+    const changes = await this.changes(line, filling.version, true)
+    if (changes === undefined || changes.version === filling.version || !(await isContinued(changes.version)))
+      return stored.abandon(state)
+    return stored.fill(state, { ...filling, version: changes.version, ancestry: changes.ancestry }, changes.commits)
+  }
+
+  private async page({ epoch }: Line, after: Uint8Array | undefined) {
+    const { link } = this.host
+    const page = await link.ask('rows', number => ({ type: 'rows', number, after }), { epoch })
+    return { ...page, ancestry: link.seen.ancestry }
+  }
+
+  /** Undefined: there is a gap after this version. */
+  private async changes({ epoch }: Line, since: number, isUrgent: boolean): Promise<Changes | undefined> {
+    this.waitsOn = isUrgent ? undefined : epoch
+    const { version, batches } = await this.host.link
+      .ask('changes', number => ({ type: 'changes', number, since, isUrgent }), { epoch })
+      .finally(() => {
+        this.waitsOn = undefined
+      })
+    const commits = unpackBatches(batches)
+    return commits.some(({ resync }) => resync)
+      ? undefined
+      : { commits, version, ancestry: this.host.link.seen.ancestry }
+  }
+
+  private pause(ms: number): Promise<void> {
+    if (this.isOver) return Promise.resolve()
+    return new Promise(resolve => {
+      const cancel = this.stored.local.clock.after(ms, resolve)
+      this.endPause = () => {
+        cancel()
+        resolve()
+      }
+    })
+  }
+}
+
+function rowsOf(entries: PackedEntries): readonly Pick<CoreBatch, 'version' | 'ops'>[] {
+  const rows: { version: number; ops: readonly CoreOp[] }[] = []
+  for (const reader = new EntryReader(entries); reader.next(); ) {
+    const value = reader.bytes.subarray(reader.valueFrom, reader.valueTo)
+    rows.push({ version: reader.timestamp(), ops: [{ type: 'put', key: reader.key(), value }] })
+  }
+  return rows
+}

@@ -1,0 +1,280 @@
+/**
+ * Adds the data that a device had before it became a member to its hosted room. They are ordinary
+ * writes of this member, so the rules decide about them. This file is loaded with such a merge.
+ * The staged rows of a forked copy (`forks.ts`) take the same way.
+ *
+ * OWN1  A row leaves the device's own data only when the room has it, or in the write that stores
+ *       it as a conflict.
+ * OWN2  The idempotency key of a write is stored before the write is sent. After a crash, the host
+ *       tells whether it took effect. So what a member deletes in between stays deleted.
+ */
+
+import { ByteWriter } from '../../base/byte-codec.ts'
+import { concatBytes } from '../../base/bytes.ts'
+import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { timestamp } from '../../base/ids.ts'
+import { keyText } from '../../base/key-map.ts'
+import { addItems, deferring, isRefusal, type Part } from '../../collections/merge.ts'
+import { encodeKey } from '../../core/encoding/key.ts'
+import { encodeValue } from '../../core/encoding/value-encode.ts'
+import { EntryReader } from '../../core/entries.ts'
+import { type Item, type Piece, type Refusal, writePiece } from '../../core/merge-batch.ts'
+import { timeoutMsDefault } from '../../core/options.ts'
+import { pause } from '../../core/pause.ts'
+import type { Core, CoreOp, DatabaseCore } from '../../core/ports.ts'
+import { isUsers } from '../../database/backup/rows.ts'
+import { releaseStates, type SavedState, takeStates } from '../../database/backup/states.ts'
+import type { MergeWork } from '../../database/merge/hosted.ts'
+import { type OwnState, ownPieces, prefixOfRows } from '../../database/merge/own-pieces.ts'
+import { nextRow, readDefaults } from '../../database/reader.ts'
+import { timerIdOf } from '../../database/timers/rows.ts'
+import { limitOf } from '../../drafts/refusal.ts'
+import { parseVersion } from '../../shard/versioned.ts'
+import { returnCall, returnedRowsMax, sealedReceipts, sealedTimers } from '../protocol/copied-rows.ts'
+import { dropStaged } from './forks.ts'
+import { discardOwnData } from './own-data.ts'
+import { deletionOf, unchangedIn } from './own-deletion.ts'
+import { conflictRow, isMergingIn, type Sending, sendingRow, stagedPrefix } from './own-rows.ts'
+import { keysIn, type StoredCopy } from './stored-copy.ts'
+
+/** A piece of large values takes long on a narrow line. */
+const timeoutMs = 120_000
+/** A call takes no further row beyond this size. */
+const returnedBytes = 16 * 1024
+const limitedMs = 100
+/** A rule may ask for a document that comes later, as a reference does. */
+const mayPassLater: readonly ErrorCode[] = [...deferring, 'FORBIDDEN']
+const noSpaces: Refusal = { code: 'FORBIDDEN', message: 'members with a login cannot write to spaces' }
+const noTimers: Refusal = { code: 'FORBIDDEN', message: 'members with a login schedule timers only through calls' }
+
+export interface OwnMergeHost extends MergeWork {
+  /** The store of the device. */
+  readonly local: Core
+  readonly stored: StoredCopy
+  /** Below `db`. */
+  readonly core: DatabaseCore
+}
+
+/** An item, and why the room has not taken it. Undefined: the room has it, or has no use for it. */
+type Verdict = readonly [Item, Refusal | undefined]
+
+/**
+ * Goes through the data until all are settled. Several tabs may do that at the same time.
+ * @throws The errors of a transaction. Another call goes on from there.
+ */
+export async function mergeOwnData(host: OwnMergeHost): Promise<void> {
+  const { local, stored } = host
+  await settleSending(host)
+  let final = new Map<string, Refusal>()
+  for (;;) {
+    const staged = (await stored.refresh()).head?.staged?.[0]
+    if (staged === undefined && !(await isMergingIn(local))) return
+    // Receipts keep the room from repeating the effects that follow.
+    if (staged !== undefined) await returnSealed(host, staged, sealedReceipts)
+    const snapshot = await local.snapshot({ ...readDefaults, isWhole: true })
+    const main = { name: new Uint8Array(), core: local, snapshot }
+    const states =
+      staged === undefined ? await takeStates(main, local, readDefaults) : [{ ...main, prefix: stagedPrefix(staged) }]
+    const pass = new Pass(host, states, final)
+    await pass.run().finally(() => releaseStates(states))
+    // What was deferred has had its chance once a pass adds nothing.
+    final = pass.hasAdded ? new Map() : pass.deferred
+    if (pass.hasSeenItems) continue
+    if (staged !== undefined) await returnSealed(host, staged, sealedTimers)
+    // Only the catalog and empty spaces are left.
+    await (staged === undefined ? discardOwnData(local) : dropStaged(stored, staged))
+  }
+}
+
+/** COPY7. The host ignores a row that it has taken before. */
+async function returnSealed(host: OwnMergeHost, generation: number, { from, to }: typeof sealedTimers): Promise<void> {
+  const { local, db, core, onProgress } = host
+  const call = (db.call as Readonly<Record<string, (args: unknown) => Promise<unknown>>>)[returnCall]!
+  const prefix = stagedPrefix(generation)
+  const range = { from: concatBytes(prefix, from), to: concatBytes(prefix, to) }
+  for (;;) {
+    const row = new EntryReader((await local.scan({ ...keysIn(range, returnedRowsMax), keysOnly: false })).entries)
+    const values: Uint8Array[] = []
+    const ops: CoreOp[] = []
+    for (let bytes = 0; bytes < returnedBytes && row.next(); bytes += row.valueTo - row.valueFrom) {
+      values.push(row.bytes.slice(row.valueFrom, row.valueTo))
+      ops.push({ type: 'delete', key: row.key() })
+    }
+    if (ops.length === 0) return
+    const foreign = await call(values).catch(error => {
+      // A host that went back to 0.3 lacks this call, and the data must not wait for it.
+      if (!isHarmonyError(error, 'FORBIDDEN') || core.mirror().cluster.access !== 'member') throw error
+      return values.length
+    })
+    if (from === sealedTimers.from && foreign !== 0) {
+      const message = `a merge cannot return ${foreign} of its timers, because the room was restored or created anew, or its host is outdated; schedule them again`
+      host.onEvent?.({ type: 'error', error: new HarmonyError('REFUSED', message) })
+    }
+    await local.write({ ...unconditional, ops })
+    onProgress()
+  }
+}
+
+/**
+ * OWN2. The host answers a repeated key before it looks at conditions, and this one never holds.
+ */
+async function settleSending({ local, core }: OwnMergeHost): Promise<void> {
+  const sending = nextRow(new EntryReader(await local.getMany([sendingRow], readDefaults))).value as Sending | undefined
+  if (sending === undefined) return
+  const { idempotencyKey, keys, version } = sending
+  const key = encodeKey([0])
+  const checks = [{ key, at: timestamp(Number.MAX_SAFE_INTEGER) }]
+  try {
+    await core.write({ ops: [{ type: 'delete', key }], checks, idempotencyKey, timeoutMs: timeoutMsDefault })
+  } catch (error) {
+    if (isHarmonyError(error, 'CONFLICT')) return
+    throw error
+  }
+  const deletion = await deletionOf(local, await unchangedIn(local, keys, version))
+  const done: CoreOp = { type: 'delete', key: sendingRow }
+  await local.write({ ...unconditional, ...deletion, ops: [...deletion.ops, done] })
+}
+
+/** Goes once through one state of the device's data. */
+class Pass {
+  hasSeenItems = false
+  hasAdded = false
+  /** By the text of their keys in the store. */
+  readonly deferred = new Map<string, Refusal>()
+  private readonly host: OwnMergeHost
+  private readonly states: readonly OwnState[]
+  private readonly final: ReadonlyMap<string, Refusal>
+  private named = 0
+
+  /** @param final Refusals that become conflicts without another attempt. */
+  constructor(host: OwnMergeHost, states: readonly OwnState[], final: ReadonlyMap<string, Refusal>) {
+    this.host = host
+    this.states = states
+    this.final = final
+  }
+
+  async run(): Promise<void> {
+    for await (const piece of ownPieces(this.states, readDefaults)) {
+      this.hasSeenItems = true
+      const known = piece.items.flatMap((item): Verdict[] => {
+        const isEntry = piece.collection.length === 0
+        if (isEntry && timerIdOf(item.key) !== undefined) return [[item, noTimers]]
+        // The marks of drafts and the blocked guests of the former database.
+        if (isEntry && !isUsers(item.key)) return [[item, undefined]]
+        const refusal = piece.space.length > 0 ? noSpaces : this.final.get(keyText(this.keyOf(piece, item)))
+        return refusal === undefined ? [] : [[item, refusal]]
+      })
+      if (known.length > 0) await this.settle(piece, known)
+      const items = piece.items.filter(item => !known.some(([one]) => one === item))
+      if (items.length > 0) await this.add({ ...piece, items })
+    }
+  }
+
+  /** The host refuses a write as a whole. Then the halves are tried by themselves. */
+  private async add(piece: Piece): Promise<void> {
+    const { core, onProgress } = this.host
+    const { items } = piece
+    let verdicts: readonly Verdict[] | undefined
+    while (verdicts === undefined) {
+      try {
+        verdicts = await this.send(piece)
+      } catch (error) {
+        if (limitOf(error) === 'writesPerSecond') await pause(core.clock, limitedMs)
+        else if (!this.isAboutItems(error)) throw error
+        else if (items.length === 1) verdicts = [[items[0]!, error]]
+        else {
+          await this.add({ ...piece, items: items.slice(0, items.length >> 1) })
+          return this.add({ ...piece, items: items.slice(items.length >> 1) })
+        }
+      }
+    }
+    const settled = verdicts.filter(([item, refusal]) => {
+      if (refusal === undefined || !mayPassLater.includes(refusal.code)) return true
+      this.deferred.set(keyText(this.keyOf(piece, item)), { code: refusal.code, message: refusal.message })
+      return false
+    })
+    await this.settle(piece, settled)
+    onProgress()
+  }
+
+  /** A user who has lost the right to write keeps the data for a later merge. */
+  private isAboutItems(error: unknown): error is HarmonyError {
+    const isMember = this.host.core.mirror().cluster.access === 'member'
+    return isMember && (isRefusal(error) || isHarmonyError(error, 'FORBIDDEN'))
+  }
+
+  private async send(piece: Piece): Promise<readonly Verdict[]> {
+    const { db, local, declared } = this.host
+    const version = this.versionOf(this.states[0]!)
+    // The version of a write of the store: no other attempt has it, in any tab.
+    const ticket = await local.write({ ops: [{ type: 'delete', key: sendingRow }], ...unconditional })
+    const idempotencyKey = `merge ${local.mirror().cluster.self} ${ticket.version}`
+    const tx = await db.begin({ timeoutMs, idempotencyKey })
+    try {
+      const outcomes = await addItems(tx as unknown as Part, piece, declared)
+      const keys = piece.items.filter((_, at) => outcomes[at]!.isAdded).map(item => this.keyOf(piece, item))
+      if (keys.length > 0) {
+        const checks = await unchangedIn(local, keys, version)
+        if (checks.length < keys.length) throw overtaken()
+        const value = encodeValue({ idempotencyKey, keys, version } satisfies Sending)
+        await local.write({ ...unconditional, ops: [{ type: 'put', key: sendingRow, value }], checks })
+        await tx.commit()
+        this.hasAdded = true
+      }
+      return piece.items.map((item, at) => [item, outcomes[at]!.error])
+    } finally {
+      await tx.rollback()
+    }
+  }
+
+  /** OWN1 */
+  private async settle(piece: Piece, verdicts: readonly Verdict[]): Promise<void> {
+    const { local } = this.host
+    const state = this.states.find(({ name }) => name === piece.space)!
+    const keys = verdicts.map(([item]) => this.keyOf(piece, item))
+    const unchanged = await unchangedIn(state.core, keys, this.versionOf(state))
+    const deletion = await deletionOf(state.core, unchanged)
+    const deleted = new Set(unchanged.map(({ key }) => keyText(key)))
+    const conflicts = verdicts.flatMap(([item, refusal], at): CoreOp | [] =>
+      refusal === undefined || !deleted.has(keyText(keys[at]!)) ? [] : this.conflictOf(piece, item, refusal),
+    )
+    // Another tab may have given the same name to another conflict.
+    const free = conflicts.map(({ key }) => ({ key, at: timestamp(0) }))
+    const ops: CoreOp[] = [...conflicts, { type: 'delete', key: sendingRow }]
+    if (piece.space.length === 0)
+      await local.write({
+        ...unconditional,
+        ...deletion,
+        ops: [...ops, ...deletion.ops],
+        checks: [...free, ...deletion.checks],
+      })
+    else {
+      const home = { space: undefined, ops, checks: free, ranges: [] }
+      await local.commitAcross({
+        home,
+        others: [{ ...deletion, space: piece.space }],
+        idempotencyKey: undefined,
+        timeoutMs,
+      })
+    }
+  }
+
+  private conflictOf(piece: Piece, item: Item, { code, message }: Refusal): CoreOp {
+    const name = `${this.states[0]!.snapshot.version}-${`${this.named++}`.padStart(9, '0')}`
+    const items = [{ ...item, refusal: { name, code, message } }]
+    return { type: 'put', key: conflictRow(name), value: writePiece(new ByteWriter(256), { ...piece, items }).finish() }
+  }
+
+  private keyOf({ collection }: Piece, { key }: Item): Uint8Array {
+    return concatBytes(this.states[0]!.prefix ?? new Uint8Array(), prefixOfRows(collection), key)
+  }
+
+  private versionOf({ snapshot }: SavedState): number {
+    return parseVersion(snapshot.version)!
+  }
+}
+
+const unconditional = { checks: [], idempotencyKey: undefined, timeoutMs } as const
+
+const overtaken = (): HarmonyError =>
+  new HarmonyError('CONFLICT', 'another tab has merged or changed these data meanwhile', { retryable: true })

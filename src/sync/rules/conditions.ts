@@ -1,0 +1,84 @@
+/**
+ * The conditions of a guest's write. They are read in its transaction, so they still hold when that
+ * commits. A condition tells what there is, so it needs the right to read (U12).
+ */
+import { timestamp } from '../../base/ids.ts'
+import { keyText } from '../../base/key-map.ts'
+import { EntryReader, lastKey } from '../../core/entries.ts'
+import { readDefaults } from '../../database/reader.ts'
+import { refusalOf } from '../../database/refusals.ts'
+import type { CoreTransaction } from '../../database/transaction/transaction.ts'
+import type { RangeCheck, WriteCheck } from '../../shard/state-machine/command.ts'
+import { ForGuest } from '../protocol/errors.ts'
+import type { WriteRequest } from '../protocol/requests.ts'
+import { isCatalog, isRow } from '../protocol/rows.ts'
+import type { HostDocuments } from './host-documents.ts'
+import { firstOf, type ReadRights } from './read-rights.ts'
+
+/** Rows of documents, as text. */
+export interface Found {
+  /** The guest inserts them, but there are others with their ids, which it may not read. */
+  readonly taken: ReadonlySet<string>
+  /** The guest has read them as they are. */
+  readonly seen: ReadonlySet<string>
+}
+
+const rangeKeysAtOnce = 1_000
+
+/** @throws ForGuest with FORBIDDEN or CONFLICT, and the errors of the database. */
+export async function checkConditions(
+  tx: CoreTransaction,
+  request: WriteRequest,
+  rights: ReadRights,
+  documents: HostDocuments | undefined,
+): Promise<Found> {
+  const puts = new Set(request.ops.flatMap(({ type, key }) => (type === 'put' && isRow(key) ? keyText(key) : [])))
+  // A guest that inserts a document learns that its id is taken, also if it may not read the other.
+  const isInsert = ({ key, at }: WriteCheck): boolean => at === 0 && puts.has(keyText(key))
+  const refusal =
+    firstOf(request.checks, check => (isInsert(check) ? undefined : rights.refusesKey(check.key))) ??
+    firstOf(request.ranges, range => rights.refusesRange(range))
+  if (refusal !== undefined) throw new ForGuest(refusal)
+
+  // The host has its own conditions on index entries.
+  const checks = request.checks.filter(
+    ({ key }) => !isRow(key) || isCatalog(key) || documents?.ownerOf(key)?.index === undefined,
+  )
+  const [taken, seen] = [new Set<string>(), new Set<string>()]
+  if (checks.length > 0) {
+    const keys = checks.map(({ key }) => key)
+    const entries = new EntryReader(await tx.entriesOf(keys, readDefaults, undefined))
+    for (const [i, check] of checks.entries()) {
+      entries.next()
+      const { key, at } = check
+      const isDocument = isRow(key) && entries.present
+      const isClosed = isDocument && rights.documents?.mayRead(key, entries) !== true
+      // What the guest may not read has no version for it.
+      const found = isClosed ? timestamp(0) : entries.timestamp()
+      if (found !== at) throw new ForGuest(refusalOf({ type: 'conflict', check: i, found }, checks))
+      if (isClosed && isInsert(check)) taken.add(keyText(key))
+      if (isDocument && !isClosed) seen.add(keyText(key))
+    }
+  }
+  for (const [i, range] of request.ranges.entries())
+    if (!(await holds(tx, range, rights)))
+      throw new ForGuest(refusalOf({ type: 'conflict', check: checks.length + i, found: range.at }, checks))
+  return { taken, seen }
+}
+
+async function holds(tx: CoreTransaction, range: RangeCheck, { documents }: ReadRights): Promise<boolean> {
+  const { from, to, count, at } = range
+  const cut = documents?.hidesIn(range) ? documents : undefined
+  const scan = { ...readDefaults, from, to, reverse: false, keysOnly: cut === undefined }
+  let left = count
+  let continuation: { snapshot: string; after: Uint8Array } | undefined
+  for (;;) {
+    const page = await tx.pageOf({ ...scan, limit: Math.min(rangeKeysAtOnce, left + 1), continuation }, undefined)
+    const entries = cut?.visibleIn(page.entries, true) ?? page.entries
+    left -= entries.count
+    const reader = new EntryReader(entries)
+    while (reader.next()) if (reader.timestamp() > at) return false
+    if (left < 0 || page.done) return left === 0
+    continuation = { snapshot: page.snapshot, after: lastKey(page.entries) }
+  }
+}

@@ -1,0 +1,332 @@
+/**
+ * Which documents one guest may read: whole collections, or those with certain values in the first
+ * columns of an index (`ReadScope`). Other documents look as if they did not exist, because an
+ * error would tell that they do.
+ */
+import { type ByteRange, compareBytes, concatBytes, equalBytes, keySuccessor, startsWith } from '../../base/bytes.ts'
+import { HarmonyError } from '../../base/errors.ts'
+import { keyText } from '../../base/key-map.ts'
+import { decodeCatalog, indexIn } from '../../collections/catalog.ts'
+import type { DeclaredIndex, Definition } from '../../collections/definitions.ts'
+import {
+  behindAll,
+  catalogKey,
+  encodeColumn,
+  entryKeys,
+  idOfEntry,
+  keyIn,
+  prefixBytes,
+  prefixOf,
+} from '../../collections/layout.ts'
+import { type StoredBytes, storedFields } from '../../collections/stored-document.ts'
+import { titleOf } from '../../collections/totals/shares.ts'
+import { decodeKey } from '../../core/encoding/key.ts'
+import { EntryPacker, EntryReader, type PackedEntries } from '../../core/entries.ts'
+import { invalid, isArray, shown } from '../../core/options.ts'
+import type { CoreOp } from '../../core/ports.ts'
+import type { CoreBatch } from '../../core/watch-batches.ts'
+import { isCatalog, isRow } from '../protocol/rows.ts'
+import { catalogFor, type HostDocuments, isPending, type RowOwner, type TotalOwner } from './host-documents.ts'
+import type { ReadScope } from './rules.ts'
+import { mayReadSum, type OpenTotal, openTotalsOf, textOfTotal } from './total-rights.ts'
+
+interface Scope {
+  readonly index: DeclaredIndex
+  /** The first columns. */
+  readonly columns: Uint8Array
+}
+
+export class DocumentRights {
+  private readonly documents: HostDocuments
+  /** By the name of the collection. */
+  private readonly scopes = new Map<string, readonly Scope[] | 'all'>()
+  private readonly totals = new Map<string, readonly OpenTotal[]>()
+  /** Equal for equal rights. */
+  readonly text: string
+
+  /** @throws VALIDATION, INVALID_KEY, TOO_LARGE */
+  constructor(documents: HostDocuments, given: readonly ReadScope[]) {
+    this.documents = documents
+    for (const scope of given)
+      for (const [name, wanted] of Object.entries(scope)) {
+        const definition = documents.definitions.find(one => one.name === name)
+        if (definition === undefined)
+          throw invalid(`read names "${name}", which is not in the collections of the rules`)
+        const known = this.scopes.get(name)
+        if (wanted === true || known === 'all') {
+          this.scopes.set(name, 'all')
+          continue
+        }
+        // An index may be called "totals", too. Its values are a list.
+        const { totals, ...indexes } = wanted
+        const hasTotals =
+          totals !== undefined && !(isArray(totals) && definition.indexes.some(one => one.name === 'totals'))
+        if (hasTotals) this.totals.set(name, [...(this.totals.get(name) ?? []), ...openTotalsOf(definition, totals)])
+        if (!hasTotals || Object.keys(indexes).length > 0)
+          this.scopes.set(name, [...(known ?? []), ...scopesOf(definition, hasTotals ? indexes : wanted)])
+      }
+    const texts = [...this.scopes].map(([name, scopes]) => [
+      name,
+      scopes === 'all' ? scopes : scopes.map(one => [one.index.name, keyText(one.columns)]),
+    ])
+    const totals = [...this.totals].map(([name, open]) => [name, 'totals', open.map(textOfTotal)])
+    this.text = JSON.stringify([...texts, ...totals])
+  }
+
+  /** Whether this guest may read any document of a collection. */
+  opens(collection: string): boolean {
+    return this.scopes.has(collection)
+  }
+
+  /** For `get`: what is not readable there is absent from the answer (`visible`). */
+  refusesKey(key: Uint8Array): HarmonyError | undefined {
+    if (!this.documents.isKnown) return restoring()
+    if (isCatalog(key) || this.mayReadSum(key)) return undefined
+    const ofTotal = this.documents.totalOf(key)
+    if (ofTotal !== undefined) return closedTotal(ofTotal)
+    const owner = this.documents.ownerOf(key)
+    return owner !== undefined && this.scopes.has(owner.definition.name) ? undefined : closed(owner)
+  }
+
+  /**
+   * @param isWatched Commits are cut to what is readable (`changes`). A page is cut only if it has
+   *   room for one document: how far a longer one reaches would tell of the others.
+   */
+  refusesRange({ from, to }: ByteRange, isWatched: boolean): HarmonyError | undefined {
+    if (from === undefined || to === undefined) return closed(undefined)
+    if (isWatched && equalBytes(from, catalogKey) && equalBytes(to, keySuccessor(catalogKey))) return undefined
+    if (!this.documents.isKnown) return restoring()
+    if (this.documents.totalOf(from) !== undefined)
+      return equalBytes(to, keySuccessor(from)) ? this.refusesKey(from) : closed(undefined)
+    const owner = this.documents.ownerOf(from)
+    const scopes = owner && this.scopes.get(owner.definition.name)
+    if (owner === undefined || scopes === undefined) return closed(owner)
+    const within = (prefix: Uint8Array): boolean => {
+      const end = concatBytes(prefix, behindAll)
+      return compareBytes(prefix, from) <= 0 && compareBytes(from, end) <= 0 && compareBytes(to, end) <= 0
+    }
+    const { index, collection, definition } = owner
+    if (!within(prefixOf(index?.number ?? collection.number))) return closed(undefined)
+    if (scopes === 'all' || (index === undefined && (isWatched || isOneDocument(from, to)))) return undefined
+    // The entries of a failed index are outdated, and lead to documents that have left the scope.
+    if ((isWatched || index?.state !== 'failed') && this.prefixesIn(owner).some(within)) return undefined
+    // The guest asks for everything because it cannot use the index either.
+    const pending = index === undefined && scopes.find(scope => isPending(collection, scope.index))
+    if (pending) {
+      const message = `the index "${pending.index.name}" of "${definition.name}" is not complete at the moment; retry later`
+      return new HarmonyError('TIMEOUT', message)
+    }
+    const allowed = scopes.map(scope => `"${scope.index.name}"`).join(' or ')
+    return forbidden(
+      `these documents of "${definition.name}": queries need the index ${allowed}, with the values that the rules allow`,
+    )
+  }
+
+  /** Leaves out what this guest may not read. @param keys Of the entries, in their order. */
+  visible(keys: readonly Uint8Array[], entries: PackedEntries): PackedEntries {
+    if (!keys.some(isRow)) return entries
+    const packer = new EntryPacker()
+    const reader = new EntryReader(entries)
+    for (const key of keys) {
+      reader.next()
+      const { bytes, valueFrom, valueTo } = reader
+      if (!reader.present || (isRow(key) && !this.mayRead(key, reader))) packer.absent()
+      else if (isCatalog(key)) {
+        const value = catalogFor(decodeCatalog(bytes, valueFrom, valueTo), this.documents.definitions)
+        packer.add(key, key.length, reader.timestamp(), value, 0, value.length)
+      } else packer.add(key, key.length, reader.timestamp(), bytes, valueFrom, valueTo)
+    }
+    return packer.finish()
+  }
+
+  /** Whether a range that this guest may read can have a document that is closed to it. */
+  hidesIn({ from }: ByteRange): boolean {
+    const owner = from !== undefined && isRow(from) ? this.documents.ownerOf(from) : undefined
+    return owner !== undefined && owner.index === undefined && this.scopes.get(owner.definition.name) !== 'all'
+  }
+
+  /** Leaves closed documents out of a page that was read with its values. */
+  visibleIn(page: PackedEntries, keysOnly: boolean): PackedEntries {
+    const packer = new EntryPacker()
+    const reader = new EntryReader(page)
+    while (reader.next()) {
+      const { present, bytes, valueFrom, valueTo } = reader
+      const key = present ? reader.key() : undefined
+      if (key === undefined) packer.absent()
+      else if (this.mayRead(key, reader))
+        packer.add(key, key.length, reader.timestamp(), bytes, valueFrom, keysOnly ? valueFrom : valueTo)
+    }
+    return packer.finish()
+  }
+
+  /** Makes closed documents absent in a page that has followed an index. */
+  followedIn(page: PackedEntries): PackedEntries {
+    const packer = new EntryPacker()
+    for (const reader = new EntryReader(page); reader.next(); ) {
+      const key = reader.present ? reader.key() : undefined
+      if (key === undefined || !this.mayRead(key, reader)) packer.absent()
+      else packer.add(key, key.length, reader.timestamp(), reader.bytes, reader.valueFrom, reader.valueTo)
+    }
+    return packer.finish()
+  }
+
+  /** Whether a row, as it is stored, is readable. */
+  mayRead(key: Uint8Array, stored: StoredBytes): boolean {
+    if (isCatalog(key) || this.mayReadSum(key)) return true
+    const owner = this.documents.ownerOf(key)
+    const scopes = owner && this.scopes.get(owner.definition.name)
+    if (owner === undefined || scopes === undefined) return false
+    if (scopes === 'all') return true
+    if (owner.index !== undefined) return this.prefixesIn(owner).some(prefix => startsWith(key, prefix))
+    const fields = storedFields(stored, owner.definition.name)
+    const id = key.subarray(prefixBytes)
+    return this.indexesOf(owner).some(({ index, prefix }) =>
+      // A scope has only columns, so the words do not matter.
+      entryKeys(index.words ? { ...index, words: [] } : index, fields, id).some(entry => startsWith(entry, prefix)),
+    )
+  }
+
+  /** False also for rows that are no sums. */
+  mayReadSum(key: Uint8Array): boolean {
+    const owner = this.documents.totalOf(key)
+    if (owner === undefined) return false
+    const { collection, total } = owner
+    return mayReadSum(total, key, this.scopes.get(collection) ?? [], this.totals.get(collection) ?? [])
+  }
+
+  /** Also watches the entries that tell when a document leaves what the guest may read. */
+  watched(ranges: readonly ByteRange[]): readonly ByteRange[] {
+    const owners = ranges.flatMap(({ from }) => (from === undefined ? [] : (this.documents.ownerOf(from) ?? [])))
+    const beside = [...new Set(owners)]
+      .filter(owner => owner.index === undefined && this.scopes.get(owner.definition.name) !== 'all')
+      .flatMap(owner =>
+        this.indexesOf(owner).map(({ prefix }) => ({ from: prefix, to: concatBytes(prefix, behindAll) })),
+      )
+    return [...ranges, ...beside]
+  }
+
+  /**
+   * Cuts commits to what the guest may read. Where it is not known what the rows of one are, the
+   * guest has to read again.
+   * @param isAsked Whether the guest watches the key.
+   */
+  async readable(commits: readonly CoreBatch[], isAsked: (key: Uint8Array) => boolean): Promise<CoreBatch[]> {
+    const { documents } = this
+    const { numbering } = documents
+    const from = await documents.rightFrom()
+    const isRight = numbering === documents.numbering
+    return commits.map(commit => {
+      const { version } = commit
+      try {
+        if (isRight && version >= from) return this.changes(commit, isAsked)
+      } catch {
+        // A newer HarmonyDB may have written a document that this one cannot decode.
+      }
+      return { version, resync: true, ops: [] }
+    })
+  }
+
+  /**
+   * Cuts a commit to what the guest may read. A document that has left it is deleted, as far as the
+   * guest can see: the commit also deletes its entry in an index of the rules.
+   * @param isAsked Whether the guest watches the key.
+   */
+  changes(commit: CoreBatch, isAsked: (key: Uint8Array) => boolean): CoreBatch {
+    const { ops } = commit
+    if (!ops.some(({ key }) => isRow(key))) return commit
+    /** The keys of documents that have lost an entry there, as text. */
+    const left = new Set<string>()
+    /** Collections in which the commit puts a readable entry of a unique index. */
+    const taken = new Set<RowOwner['collection']>()
+    let { resync } = commit
+    for (const { type, key } of ops) {
+      const owner = isRow(key) ? this.documents.ownerOf(key) : undefined
+      if (owner?.index === undefined || (type === 'put' && !owner.index.unique)) continue
+      if (!this.prefixesIn(owner).some(prefix => startsWith(key, prefix))) continue
+      if (!owner.index.unique) left.add(keyText(keyIn(owner.collection.number, idOfEntry(key, owner.index))))
+      // Such a key does not say whose it was, so the guest has to read again.
+      else if (type === 'delete') resync = true
+      else taken.add(owner.collection)
+    }
+    // The entry may have been that of another document, which has then changed, too.
+    resync ||= taken.size > 0 && ops.some(op => this.isClosed(op, taken))
+    return { ...commit, resync, ops: ops.flatMap(op => (isAsked(op.key) ? this.changeOf(op, left) : [])) }
+  }
+
+  /** Whether this changes a document of these collections that is not readable after it. */
+  private isClosed(op: CoreOp, collections: ReadonlySet<RowOwner['collection']>): boolean {
+    const owner = isRow(op.key) ? this.documents.ownerOf(op.key) : undefined
+    if (owner === undefined || owner.index !== undefined || !collections.has(owner.collection)) return false
+    return op.type === 'delete' || !this.mayRead(op.key, { bytes: op.value, valueFrom: 0, valueTo: op.value.length })
+  }
+
+  private changeOf(op: CoreOp, left: ReadonlySet<string>): readonly CoreOp[] {
+    const { key } = op
+    if (!isRow(key) || this.mayReadSum(key)) return [op]
+    if (op.type === 'put') {
+      const { value } = op
+      if (isCatalog(key))
+        return [{ ...op, value: catalogFor(decodeCatalog(value, 0, value.length), this.documents.definitions) }]
+      if (this.mayRead(key, { bytes: value, valueFrom: 0, valueTo: value.length })) return [op]
+    }
+    const owner = this.documents.ownerOf(key)
+    if (owner === undefined) return []
+    const isOpen = this.scopes.get(owner.definition.name) === 'all'
+    if (owner.index !== undefined)
+      return isOpen || this.prefixesIn(owner).some(prefix => startsWith(key, prefix)) ? [op] : []
+    return isOpen || left.has(keyText(key)) ? [{ type: 'delete', key }] : []
+  }
+
+  /** The readable parts of the place's index. */
+  private prefixesIn(owner: RowOwner): readonly Uint8Array[] {
+    return this.indexesOf(owner).flatMap(({ index, prefix }) => (index.number === owner.index?.number ? prefix : []))
+  }
+
+  private indexesOf({ definition, collection }: RowOwner) {
+    const scopes = this.scopes.get(definition.name)
+    if (scopes === undefined || scopes === 'all') return []
+    return scopes.flatMap(scope => {
+      const index = indexIn(collection, scope.index)
+      return index === undefined ? [] : [{ index, prefix: keyIn(index.number, scope.columns) }]
+    })
+  }
+}
+
+function scopesOf(definition: Definition, wanted: Exclude<ReadScope[string], true>): readonly Scope[] {
+  const { name, indexes } = definition
+  return Object.entries(wanted).map(([indexName, values]) => {
+    const index = indexes.find(one => one.name === indexName)
+    if (index === undefined && definition.declaredTotals?.some(total => total.name === indexName))
+      throw invalid(
+        `"${indexName}" is a total of "${name}"; open it with { ${name}: { totals: { ${indexName}: true } } }`,
+      )
+    if (index === undefined) throw invalid(`read names the index "${indexName}", which "${name}" does not have`)
+    if (!isArray(values) || values.length === 0 || values.length > index.on.length)
+      throw invalid(`read.${name}.${indexName} must be a list of values for its first columns, not ${shown(values)}`)
+    // Most likely a claim that this guest does not have. It must not select documents without one.
+    const absent = values.indexOf(undefined)
+    if (absent >= 0)
+      throw invalid(`read.${name}.${indexName}[${absent}] is undefined; null means documents without a value`)
+    const columns = values.map((value, i) => encodeColumn(index, value, `read.${name}.${indexName}[${i}]`))
+    return { index, columns: concatBytes(...columns) }
+  })
+}
+
+/** Whether the range begins at an id, and ends before the next one. */
+function isOneDocument(from: Uint8Array, to: Uint8Array): boolean {
+  const id = decodeKey(from.subarray(prefixBytes))
+  return id.ok && id.value.length === 1 && compareBytes(to, concatBytes(from, behindAll)) <= 0
+}
+
+export const forbidden = (what: string): HarmonyError =>
+  new HarmonyError('FORBIDDEN', `the rules of this room do not let guests like this one read ${what}`)
+
+/** Passes. After a lasting refusal, a live result would not read again when the data are there. */
+export const restoring = (): HarmonyError =>
+  new HarmonyError('TIMEOUT', 'the documents of this room are being restored; retry later')
+
+const closedTotal = ({ collection, total }: TotalOwner): HarmonyError =>
+  forbidden(`${titleOf(collection, total.name)} for this group; the rule "read" can open it under "totals"`)
+
+const closed = (owner: RowOwner | undefined): HarmonyError =>
+  forbidden(owner === undefined ? 'these rows' : `documents of "${owner.definition.name}"`)

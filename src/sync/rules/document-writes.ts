@@ -1,0 +1,288 @@
+/**
+ * Writes of documents by guests. A guest sends the rows that its own code has computed. The host
+ * takes only the documents from them, and computes the index entries itself, in the transaction of
+ * the write.
+ *
+ * U14  A document is validated only when no rule has refused the write without it. A rule sees no
+ *      invalid document, and the one that it sees is stored as it is.
+ */
+
+import type { KeyPart } from '../../api/types.ts'
+import { concatBytes, equalBytes } from '../../base/bytes.ts'
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { keyText } from '../../base/key-map.ts'
+import type { Definition } from '../../collections/definitions.ts'
+import { behindAll, encodeId, encodePart, type Fields, prefixBytes } from '../../collections/layout.ts'
+import { acceptedOutput } from '../../collections/revision.ts'
+import { encodeDocument, schemaVersionOf, storedFields } from '../../collections/stored-document.ts'
+import { carriedOut, type Soon, type Steps } from '../../collections/validation.ts'
+import { fieldOf } from '../../collections/values.ts'
+import { decodeKey } from '../../core/encoding/key.ts'
+import type { CoreOp } from '../../core/ports.ts'
+import { onlyOf, readDefaults } from '../../database/reader.ts'
+import type { CoreTransaction } from '../../database/transaction/transaction.ts'
+import { ForGuest } from '../protocol/errors.ts'
+import { isCatalog, isRow } from '../protocol/rows.ts'
+import type { Found } from './conditions.ts'
+import type { HostDocuments } from './host-documents.ts'
+import type { ReadRights } from './read-rights.ts'
+import type { Change } from './rules.ts'
+
+/** The part of a transaction's collection that this needs, for documents of any type. */
+interface Documents {
+  get(id: unknown): Promise<Fields | undefined>
+  store(document: Fields): Promise<unknown>
+  delete(id: unknown): Promise<void>
+}
+
+interface DocumentOp {
+  readonly definition: Definition
+  readonly id: KeyPart
+  readonly row: CoreOp
+  /** The last one before it on the same document, in the same write. */
+  readonly previous: DocumentOp | undefined
+  /** What the database has. Only for the first operation on a document. */
+  readonly stored: Fields | undefined
+  /** Whether the guest has read that. */
+  readonly isSeen: boolean
+}
+
+interface Reference {
+  /** The id of the referring document. */
+  readonly id: KeyPart
+  readonly field: string
+  /** The collection and the encoded id that it names. */
+  readonly to: string
+  readonly target: Uint8Array
+}
+
+export interface DocumentWritesHost {
+  readonly documents: HostDocuments | undefined
+  readonly report: (error: unknown) => void
+}
+
+/** The result of a validation: the document to store, or why there is none. */
+type Outcome = Fields | ForGuest
+
+/** Ends a rule that looks at a document which is invalid, or whose schema is async. */
+const notYet = new Error('this document is not validated yet; the rule will run again when it is')
+
+/** The documents in one attempt of a write. */
+export class DocumentWrites {
+  /** How often rules have asked for a document that was not known to be valid. */
+  missed = 0
+  private readonly host: DocumentWritesHost
+  private readonly tx: CoreTransaction
+  private readonly pause: () => Promise<void>
+  private readonly ops: DocumentOp[] = []
+  /** By the text of the row. */
+  private readonly last = new Map<string, DocumentOp>()
+  private readonly outcomes = new Map<DocumentOp, Soon<Outcome>>()
+
+  /** @param pause Is awaited before each step that runs code of the app. */
+  constructor(host: DocumentWritesHost, tx: CoreTransaction, pause: () => Promise<void>) {
+    this.host = host
+    this.tx = tx
+    this.pause = pause
+  }
+
+  /**
+   * Takes the operations on documents, with what there is now. Index entries are left out. The
+   * rules decide about a new document whose id is taken as if it was not.
+   */
+  async take(rows: readonly CoreOp[], { taken, seen }: Found): Promise<void> {
+    for (const row of rows) {
+      if (!isRow(row.key) || isCatalog(row.key)) continue
+      const owner = this.host.documents?.ownerOf(row.key)
+      if (owner === undefined) throw refusal('FORBIDDEN', 'the rules of this room have no such collection for guests')
+      const { definition, index } = owner
+      if (index !== undefined) continue
+      const parts = decodeKey(row.key.subarray(prefixBytes))
+      if (!parts.ok || parts.value.length !== 1) throw refusal('INVALID_KEY', 'this is no id of a document')
+      if (row.type === 'put') assertKnownVersion(row.value, definition)
+      const id = parts.value[0]!
+      const text = keyText(row.key)
+      const previous = this.last.get(text)
+      const stored = previous !== undefined || taken.has(text) ? undefined : await this.storedAt(id, definition)
+      const op = { definition, id, row, previous, stored, isSeen: seen.has(text) }
+      this.ops.push(op)
+      this.last.set(text, op)
+    }
+  }
+
+  /** For the rules. A look at a sent document validates it, and throws unless that succeeds. */
+  get changes(): readonly Omit<Change, 'all'>[] {
+    const after = (op: DocumentOp): Fields | undefined => this.after(op)
+    return this.ops.map(op => ({
+      type: op.row.type,
+      key: [op.id],
+      get value() {
+        return after(op)
+      },
+      get before() {
+        return op.previous === undefined ? op.stored : after(op.previous)
+      },
+      collection: op.definition.name,
+    }))
+  }
+
+  /** Validates what no rule has looked at, and waits for async schemas. @throws ForGuest */
+  async validate(): Promise<void> {
+    for (const op of this.ops) {
+      if (op.row.type === 'delete') continue
+      await this.pause()
+      const outcome = await this.outcomeOf(op)
+      if (outcome instanceof ForGuest) throw outcome
+      this.outcomes.set(op, outcome)
+    }
+  }
+
+  /** Call it after `validate`. @throws ForGuest, and the errors of the database. */
+  async write(): Promise<void> {
+    for (const op of this.ops) {
+      await this.pause()
+      const documents = this.documentsOf(op.definition)
+      const document = this.after(op)
+      try {
+        await (document === undefined ? documents.delete(op.id) : documents.store(document))
+      } catch (error) {
+        throw isAboutDocument(error) ? new ForGuest(error) : error
+      }
+    }
+  }
+
+  /** The references that this write adds to the collection. Call it after `validate`. */
+  *newReferences(collection: string): Iterable<Reference> {
+    for (const op of this.ops) {
+      if (op.definition.name !== collection) continue
+      for (const { to, on } of op.definition.indexes) {
+        if (to === undefined) continue
+        const field = on[0]!
+        const known = new Set(idsIn(this.knownBefore(op), field).map(id => keyText(id)))
+        for (const target of idsIn(this.after(op), field))
+          if (!known.has(keyText(target))) yield { id: op.id, field, to, target }
+      }
+    }
+  }
+
+  /** Whether its target exists after this write, and these rights open it. */
+  async isReadable({ to, target }: Reference, rights: ReadRights): Promise<boolean> {
+    const prefix = this.host.documents?.prefixOf(to)
+    if (prefix === undefined) return false
+    const key = concatBytes(prefix, target)
+    const op = this.last.get(keyText(key))
+    const document = op && this.after(op)
+    const stored =
+      op === undefined
+        ? onlyOf(await this.tx.entriesOf([key], readDefaults, undefined))
+        : document && bytesOf(encodeDocument(document, op.definition))
+    return stored !== undefined && rights.documents?.mayRead(key, stored) === true
+  }
+
+  /** U12: a comparison with a closed document would tell what it has. */
+  private knownBefore({ previous, stored, isSeen }: DocumentOp): Fields | undefined {
+    if (previous !== undefined) return this.after(previous)
+    return isSeen ? stored : undefined
+  }
+
+  private after(op: DocumentOp): Fields | undefined {
+    if (op.row.type === 'delete') return undefined
+    try {
+      // After a miss, `validate` comes anyway, and ends at the first invalid document.
+      const outcome = this.missed === 0 ? this.outcomeOf(op) : this.outcomes.get(op)
+      if (outcome !== undefined && !(outcome instanceof Promise) && !(outcome instanceof ForGuest)) return outcome
+    } catch {
+      // Whatever has kept the rule from the document, its verdict must not count.
+    }
+    this.missed++
+    throw notYet
+  }
+
+  private outcomeOf(op: DocumentOp): Soon<Outcome> {
+    const outcome = this.outcomes.get(op) ?? carriedOut(this.validation(op, this.knownBefore(op)))
+    this.outcomes.set(op, outcome)
+    // `validate` awaits it, unless a rule refuses the write first.
+    if (outcome instanceof Promise) outcome.catch(() => {})
+    return outcome
+  }
+
+  private *validation({ row, definition }: DocumentOp, before: Fields | undefined): Steps<Outcome> {
+    const { name, key } = definition
+    const sent = row.type === 'put' ? fieldsOf(row.value, definition) : undefined
+    if (sent === undefined) return refusal('INVALID_VALUE', `the host cannot decode this document of "${name}"`)
+    try {
+      const document = yield* acceptedOutput(definition, sent, before)
+      // The rules decide about the id of the row, and the document is stored under its own.
+      if (equalBytes(encodeId(document[key], key), row.key.subarray(prefixBytes))) return document
+      return refusal('INVALID_KEY', `the ${key} of this document is not that of its row`)
+    } catch (error) {
+      if (isAboutDocument(error)) return new ForGuest(error)
+      this.host.report(new Error(`the schema of "${name}" has failed`, { cause: error }))
+      return refusal('VALIDATION', `the schema of "${name}" has failed on this document`)
+    }
+  }
+
+  /** @throws VALIDATION if it cannot be migrated: without it, no rule can decide. */
+  private async storedAt(id: KeyPart, definition: Definition): Promise<Fields | undefined> {
+    await this.pause()
+    try {
+      return await this.documentsOf(definition).get(id)
+    } catch (error) {
+      if (isHarmonyError(error, 'INVALID_KEY') || isHarmonyError(error, 'TOO_LARGE')) throw new ForGuest(error)
+      if (!isHarmonyError(error, 'VALIDATION')) throw error
+      // The message of the error has values of the document, which may be closed to the guest.
+      const message = `the document of "${definition.name}" with this id is of an older version that the host cannot migrate; only members can replace or delete it`
+      throw refusal('VALIDATION', message)
+    }
+  }
+
+  private documentsOf({ name }: Definition): Documents {
+    return (this.tx.collections as unknown as Readonly<Record<string, Documents>>)[name]!
+  }
+}
+
+const refusal = (code: HarmonyError['code'], message: string): ForGuest => new ForGuest(new HarmonyError(code, message))
+
+const documentErrorCodes = [
+  'VALIDATION',
+  'UNIQUE',
+  'EXISTS',
+  'ABSENT',
+  'REFERENCED',
+  'TOO_LARGE',
+  'INVALID_KEY',
+  'INVALID_VALUE',
+]
+
+/** In contrast to errors that are about the host. */
+const isAboutDocument = (error: unknown): error is HarmonyError =>
+  isHarmonyError(error) && documentErrorCodes.includes(error.code)
+
+const bytesOf = (bytes: Uint8Array) => ({ bytes, valueFrom: 0, valueTo: bytes.length })
+
+/** Encoded. A value that can be no id becomes one that no document has. */
+function idsIn(document: Fields | undefined, field: string): readonly Uint8Array[] {
+  const ids = [fieldOf(document, field)].flat().filter(id => id !== undefined && id !== null)
+  return ids.map(id => {
+    try {
+      return encodePart(id, field)
+    } catch {
+      return behindAll
+    }
+  })
+}
+
+function assertKnownVersion(value: Uint8Array, { name, version }: Definition): void {
+  const sent = schemaVersionOf(bytesOf(value))
+  if (sent <= version) return
+  const message = `this host has version ${version} of "${name}", and the page version ${sent}; retry when the host is up to date`
+  throw refusal('NO_QUORUM', message)
+}
+
+function fieldsOf(value: Uint8Array, { name }: Definition): Fields | undefined {
+  try {
+    return storedFields(bytesOf(value), name)
+  } catch {
+    return undefined
+  }
+}

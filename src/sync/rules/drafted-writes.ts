@@ -1,0 +1,86 @@
+/**
+ * The drafts of `db.draft` on a host. Each becomes the write that its guest would send now with
+ * `db.collections`. So the same rights, rules and limits decide about it.
+ */
+import { concatBytes } from '../../base/bytes.ts'
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { timestamp } from '../../base/ids.ts'
+import { draftedEdit, needsBase } from '../../collections/drafted/edit.ts'
+import { documentOf, encodeDocument, schemaVersionOf } from '../../collections/stored-document.ts'
+import { fieldOf } from '../../collections/values.ts'
+import type { CoreOp } from '../../core/ports.ts'
+import type { DraftedWrite } from '../../database/collection-layer.ts'
+import { onlyOf, readDefaults } from '../../database/reader.ts'
+import type { CoreTransaction } from '../../database/transaction/transaction.ts'
+import { decodeArgument } from '../../drafts/arguments.ts'
+import { baseOnRequest } from '../../drafts/built-in.ts'
+import { codeOf, refusalOf, refusedBy } from '../../drafts/refusal.ts'
+import { ForGuest } from '../protocol/errors.ts'
+import type { CallRequest, WriteRequest } from '../protocol/requests.ts'
+import { restoring } from './document-rights.ts'
+import type { HostDocuments } from './host-documents.ts'
+import type { ReadRights } from './read-rights.ts'
+
+interface Drafted {
+  readonly collection: string
+  readonly write: DraftedWrite
+  readonly request: CallRequest
+}
+
+/**
+ * @param rights In the state of the transaction.
+ * @throws ForGuest, what refuses a draft, and the errors of the database.
+ */
+export async function writeOfDraft(
+  tx: CoreTransaction,
+  { collection, write, request }: Drafted,
+  documents: HostDocuments | undefined,
+  rights: ReadRights,
+): Promise<WriteRequest> {
+  const definition = documents?.definitions.find(({ name }) => name === collection)
+  if (documents === undefined || definition === undefined)
+    throw new ForGuest(new HarmonyError('FORBIDDEN', `the rules of this room have no collection "${collection}"`))
+  const prefix = documents.prefixOf(collection)
+  const from = await documents.rightFrom(keys => tx.entriesOf(keys, readDefaults, undefined))
+  if (prefix === undefined || from === Number.POSITIVE_INFINITY) throw new ForGuest(restoring())
+  const argument = decodeArgument(request.args)
+  const edit = await (async () => draftedEdit(definition, write, argument))().catch(untilUpdated)
+  if (fieldOf(argument, 'base') === baseOnRequest && needsBase(definition, argument))
+    throw new ForGuest(
+      new HarmonyError('VERSION_MISMATCH', 'this host has a newer schema; send the draft with its base'),
+    )
+  const key = concatBytes(prefix, edit.id)
+  const refusal = write === 'insert' ? undefined : rights.refusesKey(key)
+  if (refusal !== undefined) throw new ForGuest(refusal)
+  const entry = onlyOf(await tx.entriesOf([key], readDefaults, undefined))
+  // U12: a document that is closed to the guest counts as absent.
+  const stored = entry !== undefined && rights.documents?.mayRead(key, entry) === true ? entry : undefined
+  // Another host of the room was updated first. This schema would misjudge what it has migrated.
+  if (stored !== undefined && schemaVersionOf(stored) > definition.version) throw olderThan('the room')
+  const current = stored && write !== 'delete' ? await documentOf(stored, definition) : undefined
+  const document = await edit.decide(current, stored)
+  const op: CoreOp | undefined =
+    document === undefined
+      ? stored && { type: 'delete', key }
+      : { type: 'put', key, value: encodeDocument(document, definition) }
+  const { number, serial, startVersion } = request
+  const checks = [{ key, at: stored?.timestamp() ?? timestamp(0) }]
+  const ops = op === undefined ? [] : [op]
+  return { type: 'write', number, serial, startVersion, idempotencyKey: undefined, ops, checks, ranges: [] }
+}
+
+/** The page is newer than this host, so its draft waits. */
+function untilUpdated(error: unknown): never {
+  if (!isHarmonyError(error, 'VERSION_MISMATCH')) throw error
+  throw olderThan('the page')
+}
+
+const olderThan = (what: string): ForGuest =>
+  new ForGuest(new HarmonyError('NO_QUORUM', `this host has an older schema than ${what}; retry when it is up to date`))
+
+/** An outbox would send a draft again after the errors of a write, such as UNIQUE. */
+export function asRefusal(error: unknown): never {
+  if (!(error instanceof ForGuest)) throw error
+  const reason = refusalOf(error.error)
+  throw reason === undefined ? error : new ForGuest(refusedBy(codeOf(error.error), reason))
+}

@@ -1,0 +1,58 @@
+/**
+ * Runs the rules for a write that is not made: for tests of rules, and to find out why one fails.
+ */
+
+import type { AddOp, Op, Reader, Who } from '../../api/types.ts'
+import { encodeKey, partsOf } from '../../core/encoding/key.ts'
+import { encodeValue, encodeWithGaps } from '../../core/encoding/value-encode.ts'
+import type { CoreOp, Data } from '../../core/ports.ts'
+import { additionOf, opAfter, separated } from '../../database/additions.ts'
+import { byKey, decodeInteger } from '../../shard/additions/addition.ts'
+import { ForGuest } from '../protocol/errors.ts'
+import { limitsOf } from './limits.ts'
+import { ReadRule } from './read-rule.ts'
+import { checkedRules, type Rules } from './rules.ts'
+import { type Verdict, WriteRules } from './write-rules.ts'
+
+export interface Explained {
+  readonly rules: Rules
+  readonly who: Who
+  readonly write: readonly (Op | AddOp)[]
+  readonly state: Reader
+  readonly clock: Data['clock']
+  /** Receives what rules throw. */
+  readonly report: (error: unknown) => void
+}
+
+/** @throws VALIDATION, BOUND, and the errors of keys, values and reads. */
+export async function explainWrite({ rules, who, write, state, clock, report }: Explained): Promise<Verdict[]> {
+  const checked = checkedRules(rules)
+  const { ops: plain, additions = [] } = separated(
+    write.map(op => {
+      const key = encodeKey(op.key)
+      if (op.type === 'add') return additionOf(key, op.delta, op)
+      return op.type === 'put' ? { type: 'put', key, value: encodeWithGaps(op.value) } : { type: 'delete', key }
+    }),
+  )
+  const ops: CoreOp[] = []
+  for (const ofKey of byKey(additions)) {
+    const stored = await state.getEntry(partsOf(ofKey[0].key))
+    ops.push(opAfter(stored === undefined ? 0 : decodeInteger(encodeValue(stored.value)), ofKey))
+  }
+  ops.push(...plain)
+  const host = { rules: checked, limits: limitsOf(checked.guests?.limits), clock, report, documents: undefined }
+  try {
+    const isMember = (await new ReadRule(host).admits(who, state)) === 'member'
+    return await new WriteRules(host).decide({ who, isMember, ops, state, pause: async () => {} })
+  } catch (error) {
+    if (!(error instanceof ForGuest)) throw error
+    if (error.error.code !== 'FORBIDDEN') throw error.error
+    return ops.map(({ key }) => ({
+      key: partsOf(key),
+      allowed: false,
+      rule: 'access',
+      reason: error.message,
+      reads: [],
+    }))
+  }
+}

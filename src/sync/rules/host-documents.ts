@@ -1,0 +1,202 @@
+/**
+ * The collections that guests of a host may use, if its rules have any. Guests send and receive the
+ * rows of collections (`collections/layout.ts`) as every client does, so that queries and live
+ * results are those of every database. But a host writes only documents: it validates them, and
+ * computes their index entries itself.
+ */
+
+import type { CollectionDefinitions } from '../../api/types.ts'
+import { isHarmonyError } from '../../base/errors.ts'
+import {
+  type Catalog,
+  collectionIn,
+  decodeCatalog,
+  emptyCatalog,
+  encodeForGuests,
+  indexIn,
+  indexKeyOf,
+  isComplete,
+  levelOf,
+  type StoredCollection,
+  type StoredIndex,
+  type StoredTotal,
+  totalIn,
+  withCollection,
+} from '../../collections/catalog.ts'
+import { createCollections } from '../../collections/create.ts'
+import { type DeclaredIndex, type Definition, definitionsOf } from '../../collections/definitions.ts'
+import { CatalogMemory, type KnownCatalog } from '../../collections/known-catalog.ts'
+import { catalogKey, prefixOf } from '../../collections/layout.ts'
+import { provideTextRules } from '../../collections/words/loaded.ts'
+import { textRules } from '../../collections/words/text-rules.ts'
+import { EntryReader, type PackedEntries } from '../../core/entries.ts'
+import { readOptions } from '../../core/options.ts'
+import type { Data } from '../../core/ports.ts'
+import { isRow } from '../protocol/rows.ts'
+
+/** What a row of collections belongs to. */
+export interface RowOwner {
+  readonly definition: Definition
+  readonly collection: StoredCollection
+  /** Undefined: the row is a document. */
+  readonly index: StoredIndex | undefined
+}
+
+/** What a row of a total belongs to. */
+export interface TotalOwner {
+  readonly collection: string
+  readonly total: StoredTotal
+}
+
+const local = readOptions({ consistency: 'local' })
+
+export class HostDocuments {
+  readonly definitions: readonly Definition[]
+  private readonly core: Data
+  private readonly memory: CatalogMemory
+  private owners: ReadonlyMap<number, RowOwner> = new Map()
+  private totals: ReadonlyMap<number, TotalOwner> = new Map()
+  /** Another object as soon as `ownerOf` says something else of a number than before. */
+  numbering: object = {}
+
+  /** @throws VALIDATION */
+  constructor(core: Data, collections: CollectionDefinitions) {
+    provideTextRules(textRules)
+    this.core = core
+    this.memory = new CatalogMemory(undefined, () => core.lineage?.() ?? '')
+    this.definitions = definitionsOf(collections)
+  }
+
+  /**
+   * Call it before guests are admitted, and when the catalog has changed.
+   * @throws As `createCollections`.
+   */
+  async load(): Promise<void> {
+    const { lineage } = this.memory
+    const readIn = lineage()
+    const known = await createCollections(this.core, this.definitions).catch(error => {
+      // An import has deleted the collections, and may bring others with the same numbers.
+      if (isHarmonyError(error, 'CONFLICT')) {
+        this.memory.newest = undefined
+        this.numbering = {}
+      }
+      throw error
+    })
+    // The peer has joined a room meanwhile, and given up the data that this catalog describes.
+    if (lineage() !== readIn) return this.load()
+    const before = this.known
+    if (known.at === before?.at) return
+    const owners = new Map<number, RowOwner>()
+    const totals = new Map<number, TotalOwner>()
+    for (const definition of this.definitions) {
+      const collection = collectionIn(known.catalog, definition.name)!
+      owners.set(collection.number, { definition, collection, index: undefined })
+      for (const index of collection.indexes) owners.set(index.number, { definition, collection, index })
+      for (const total of collection.totals ?? []) totals.set(total.number, { collection: definition.name, total })
+    }
+    this.owners = owners
+    this.totals = totals
+    this.memory.newest = known
+    if (before === undefined || !haveSameNumbers(before.catalog, known.catalog)) this.numbering = {}
+  }
+
+  private get known(): KnownCatalog | undefined {
+    return this.memory.newest
+  }
+
+  /**
+   * False while an import replaces all data, or a room that the peer has joined: the rows that
+   * come may belong to any collection.
+   */
+  get isKnown(): boolean {
+    return this.known !== undefined
+  }
+
+  /**
+   * Rows count only with the catalog of their own state: an import may have given their numbers to
+   * other collections, which this host hears a moment later.
+   * @param read Reads from the state. Default: the newest one here.
+   * @returns The version from which on, up to that state, `ownerOf` is right. Infinity: it is not.
+   */
+  async rightFrom(
+    read: (keys: readonly Uint8Array[]) => PackedEntries | Promise<PackedEntries> = keys =>
+      this.core.getMany(keys, local),
+  ): Promise<number> {
+    const entry = new EntryReader(await read([catalogKey]))
+    const { known } = this
+    if (!entry.next() || !entry.present || known === undefined) return Number.POSITIVE_INFINITY
+    const at = entry.timestamp()
+    const isRight =
+      at === known.at || haveSameNumbers(known.catalog, decodeCatalog(entry.bytes, entry.valueFrom, entry.valueTo))
+    return isRight ? at : Number.POSITIVE_INFINITY
+  }
+
+  /** Whether every index and total that the rules declare is built, as far as it can be. */
+  get isBuilt(): boolean {
+    const { known, definitions } = this
+    return definitions.every(definition => {
+      const collection = known && collectionIn(known.catalog, definition.name)
+      if (collection === undefined || collection.version < definition.version) return false
+      // Newer code looks after its own.
+      if (collection.version > definition.version) return true
+      if (definition.declaredTotals?.some(total => !isComplete(collection, totalIn(collection, total)))) return false
+      return !definition.indexes.some(index => isPending(collection, index))
+    })
+  }
+
+  /** The level that the room needs for all that the rules declare. */
+  get level(): number {
+    return levelOf(this.definitions.reduce(withCollection, emptyCatalog))
+  }
+
+  /** What the rows of this collection begin with. Undefined if the rules do not have it. */
+  prefixOf(name: string): Uint8Array | undefined {
+    const place = [...this.owners.values()].find(({ definition }) => definition.name === name)
+    return place && prefixOf(place.collection.number)
+  }
+
+  /** Undefined for rows that no guest may see. */
+  ownerOf(key: Uint8Array): RowOwner | undefined {
+    return key.length < 3 || !this.isKnown ? undefined : this.owners.get((key[1]! << 8) | key[2]!)
+  }
+
+  /** Undefined for all but the rows of totals. */
+  totalOf(key: Uint8Array): TotalOwner | undefined {
+    return key.length < 3 || !isRow(key) || !this.isKnown ? undefined : this.totals.get((key[1]! << 8) | key[2]!)
+  }
+}
+
+/** Whether no number stands for one thing in the one catalog, and for another in the other. */
+function haveSameNumbers(a: Catalog, b: Catalog): boolean {
+  const inA = new Map(numbersOf(a))
+  return numbersOf(b).every(([number, meaning]) => (inA.get(number) ?? meaning) === meaning)
+}
+
+const numbersOf = ({ collections }: Catalog): readonly (readonly [number, string])[] =>
+  collections.flatMap(({ name, number, indexes, totals = [] }) => [
+    ...totals.map(({ number, by, sum }) => [number, JSON.stringify([name, by, sum])] as const),
+    [number, JSON.stringify([name])] as const,
+    ...indexes.map(index => [index.number, JSON.stringify([name, indexKeyOf(index)])] as const),
+  ])
+
+/** Whether queries can use the index later, and not yet. */
+export function isPending(collection: StoredCollection, index: DeclaredIndex): boolean {
+  const { state, empties } = indexIn(collection, index) ?? {}
+  return collection.isMigrating || (state === 'ready' ? empties !== index.empties : state !== 'failed')
+}
+
+/**
+ * The catalog as guests see it: the collections of the rules. They get no indexes for references,
+ * because the host looks after those.
+ */
+export function catalogFor(catalog: Catalog, definitions: readonly Definition[]): Uint8Array {
+  const collections = definitions.flatMap(({ name }) => collectionIn(catalog, name) ?? [])
+  // Guests of earlier builds have to find the indexes that the rules open: the first ones that
+  // match, with `unique` as a boolean. They write no entries, so they need no copies (K11).
+  const shown = ({ indexes }: StoredCollection): readonly StoredIndex[] =>
+    indexes.filter(({ to }) => to === undefined).sort((a, b) => Number(!a.empties) - Number(!b.empties))
+  return encodeForGuests({
+    ...catalog,
+    collections: collections.map(one => ({ ...one, indexes: shown(one) })),
+  })
+}

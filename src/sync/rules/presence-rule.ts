@@ -1,0 +1,69 @@
+/**
+ * Runs the rule `presence` for a user, in one state. Its result has the form of read rights, so
+ * that a `RightsWatch` can follow it. If the rule fails, the user takes no part.
+ */
+
+import type { Reader, Who } from '../../api/types.ts'
+import { keyText } from '../../base/key-map.ts'
+import { encodeValue } from '../../core/encoding/value-encode.ts'
+import { invalid, shown } from '../../core/options.ts'
+import { whoBytesMax } from '../../presence/limits.ts'
+import { ForGuest, isPassing } from '../protocol/errors.ts'
+import { inTime } from './in-time.ts'
+import { ReadRights } from './read-rights.ts'
+import { failedRights, noRights, type ReadRuleHost, unknownRights } from './read-rule.ts'
+import { RuleReader } from './rule-reader.ts'
+
+export class PresenceRights extends ReadRights {
+  override readonly text: string
+  /** The user as other tabs see it, encoded. */
+  readonly who: Uint8Array
+
+  constructor(who: Uint8Array) {
+    super([])
+    this.who = who
+    this.text = `presence ${keyText(who)}`
+  }
+}
+
+export class PresenceRule {
+  private readonly host: ReadRuleHost
+  private readonly access: 'member' | 'guest'
+
+  constructor(host: ReadRuleHost, access: 'member' | 'guest') {
+    this.host = host
+    this.access = access
+  }
+
+  /** @param isRetry It has failed with the same data before, which the operator was told. */
+  async run(who: Who, state: Reader, isRetry = false): Promise<ReadRights> {
+    const { rules, limits, clock, report, collectionsIn } = this.host
+    const { presence } = rules
+    try {
+      if (typeof presence !== 'function') return this.rightsOf(who, presence)
+      const reader = new RuleReader(state, limits.ruleReads, collectionsIn)
+      const ask = async () => presence(who, reader, this.access)
+      return this.rightsOf(who, await inTime(clock, limits.ruleMs, 'the rule "presence"', ask))
+    } catch (error) {
+      const isLate = error instanceof ForGuest
+      if (!isRetry) report(isLate ? error : new Error('the rule "presence" has failed', { cause: error }))
+      return isLate || isPassing(error) ? unknownRights : failedRights
+    }
+  }
+
+  decided(who: Who, state: Reader): Promise<ReadRights> {
+    return this.run(who, state)
+  }
+
+  /** PRESENCE10 */
+  private rightsOf({ id }: Who, verdict: unknown = this.access === 'member'): ReadRights {
+    if (verdict === false) return noRights
+    const { claims, ...others } = verdict === true ? { claims: {} } : Object(verdict)
+    // A document that the rule has read and returned by mistake must not be shown to all tabs.
+    if (typeof claims !== 'object' || claims === null || Object.keys(others).length > 0)
+      throw invalid(`the rule "presence" must return true, false or { claims }, not ${shown(verdict)}`)
+    const who = encodeValue({ id, claims }, 'who')
+    if (who.length <= whoBytesMax) return new PresenceRights(who)
+    throw invalid(`the claims that the rule "presence" shows take at most ${whoBytesMax} bytes, not ${who.length}`)
+  }
+}

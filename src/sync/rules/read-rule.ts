@@ -1,0 +1,133 @@
+/** Runs the rules `access` and `read` for a user, in one state. If one fails, all is closed. */
+
+import type { Access, Reader, Who } from '../../api/types.ts'
+import { HarmonyError } from '../../base/errors.ts'
+import { invalid, isArray, shown } from '../../core/options.ts'
+import { noAccess } from '../protocol/access.ts'
+import { ForGuest, isPassing } from '../protocol/errors.ts'
+import type { HostDocuments } from './host-documents.ts'
+import { inTime } from './in-time.ts'
+import { MemberRights } from './member-rights.ts'
+import { ReadRights } from './read-rights.ts'
+import { type CollectionsIn, RuleReader } from './rule-reader.ts'
+import type { RulesHost } from './rules.ts'
+
+export const noRights = new ReadRights([])
+
+export const undecided = (): HarmonyError => new HarmonyError('TIMEOUT', 'it is not known what this guest may read')
+
+export const accessUnknown = (): ForGuest =>
+  new ForGuest(new HarmonyError('TIMEOUT', 'the rule "access" has not decided; retry'))
+
+/** A FORBIDDEN would be final, so these rights refuse with an error that is retryable. */
+class UnknownRights extends ReadRights {
+  override readonly text: string = 'unknown'
+  override refusesKey = undecided
+  override refusesRange = undecided
+}
+
+/** No error of `access` counts as `false`: that would refuse the user's drafts for good. */
+class UnknownAccess extends UnknownRights {
+  override readonly access = undefined
+  override readonly text = 'unknown access'
+}
+
+class NoAccess extends ReadRights {
+  override readonly access = false
+  override readonly text = 'no access'
+}
+
+const unknownAccess: ReadRights = new UnknownAccess([])
+const withoutAccess: ReadRights = new NoAccess([])
+/** The rule was too slow, or could not read the state. */
+export const unknownRights: ReadRights = new UnknownRights([])
+/** The rule has thrown, or has returned something wrong. */
+export const failedRights = new ReadRights([])
+
+/** False if the rule has not returned these rights. Another run in the same state may work. */
+export const isSettled = (rights: ReadRights): boolean => !(rights instanceof UnknownRights) && rights !== failedRights
+
+export interface ReadRuleHost extends RulesHost {
+  readonly documents: HostDocuments | undefined
+  readonly collectionsIn?: CollectionsIn
+}
+
+export class ReadRule {
+  private readonly host: ReadRuleHost
+  private readonly ofMembers: ReadRights
+  private hasWarned = false
+
+  constructor(host: ReadRuleHost) {
+    this.host = host
+    this.ofMembers = new MemberRights(host.documents)
+  }
+
+  /** @param isRetry It has failed with the same data before, which the operator was told. */
+  async run(who: Who, state: Reader, isRetry = false): Promise<ReadRights> {
+    const { rules, limits, documents, clock, report, collectionsIn } = this.host
+    const access = rules.access === undefined ? 'guest' : await this.access(who, state, isRetry).catch(() => undefined)
+    if (access !== 'guest')
+      return access === 'member' ? this.ofMembers : access === false ? withoutAccess : unknownAccess
+    if (rules.read === undefined) return noRights
+    try {
+      const reader = new RuleReader(state, limits.ruleReads, collectionsIn)
+      const given = await inTime(clock, limits.ruleMs, 'the rule "read"', async () => rules.read?.(who, reader))
+      const rights = new ReadRights(given, documents)
+      if (!this.hasWarned && isArray(given)) this.warnIfFlat(given, who)
+      return rights
+    } catch (error) {
+      const isLate = error instanceof ForGuest
+      if (!isRetry) report(isLate ? error : new Error('the rule "read" has failed', { cause: error }))
+      return isLate || isPassing(error) ? unknownRights : failedRights
+    }
+  }
+
+  /** @throws TIMEOUT if the rule was too slow, or could not read the state. */
+  async decided(who: Who, state: Reader): Promise<ReadRights> {
+    const rights = await this.run(who, state)
+    if (rights instanceof UnknownRights) throw undecided()
+    return rights
+  }
+
+  /**
+   * Lets a write or a call in. In its transaction, so the result still holds at the commit.
+   * @throws ForGuest with FORBIDDEN or TIMEOUT, and the errors of reads.
+   */
+  async admits(who: Who, state: Reader): Promise<'member' | 'guest'> {
+    const access = await this.access(who, state, false)
+    if (access === false) throw new ForGuest(noAccess(who.id))
+    return access
+  }
+
+  private async access(who: Who, state: Reader, isRetry: boolean): Promise<Access> {
+    const { rules, limits, clock, report, collectionsIn } = this.host
+    if (rules.access === undefined) return 'guest'
+    try {
+      const reader = new RuleReader(state, limits.ruleReads, collectionsIn)
+      const access = await inTime(clock, limits.ruleMs, 'the rule "access"', async () => rules.access?.(who, reader))
+      if (access === 'member' || access === 'guest' || access === false) return access
+      throw invalid(`the rule "access" must return 'member', 'guest' or false, not ${shown(access)}`)
+    } catch (error) {
+      if (isPassing(error)) throw error
+      if (!isRetry)
+        report(error instanceof ForGuest ? error : new Error('the rule "access" has failed', { cause: error }))
+      throw error instanceof ForGuest ? error : accessUnknown()
+    }
+  }
+
+  /** `['order', who.id]` is a valid list of two prefixes, but nearly always meant as one. */
+  private warnIfFlat(given: readonly unknown[], { id, claims }: Who): void {
+    const own = given.find(one => typeof one === 'string' && (one === id || one === claims.sub))
+    if (own === undefined || given.length === 1) return
+    this.hasWarned = true
+    const parts = given
+      .filter(one => typeof one !== 'object')
+      .map(one => (one === id ? 'who.id' : one === own ? 'who.claims.sub' : typeof one === 'string' ? `'${one}'` : one))
+      .join(', ')
+    this.host.report(
+      new Error(
+        `WARNING: the rule "read" returns [${parts}]. Each element is a prefix of its own, so this guest can read ALL keys under each of them, also those of other users. For one prefix, return [[${parts}]]. To keep separate prefixes without this warning, put each in brackets.`,
+      ),
+    )
+  }
+}

@@ -1,0 +1,208 @@
+/**
+ * Decides about the operations of a guest.
+ *
+ * U6  What a rule reads is read by the transaction of the write. If it has changed when that
+ *     commits, the rules run again. So two guests cannot both take the last seat.
+ * U7  Only `true` allows. A text is the reason that the guest is told. What a rule throws refuses,
+ *     and is told to the operator alone.
+ */
+
+import type { Key, KeyPart, Range, Reader, Who } from '../../api/types.ts'
+import { HarmonyError, unwrap } from '../../base/errors.ts'
+import { keyText } from '../../base/key-map.ts'
+import { encodeKey, partsOf } from '../../core/encoding/key.ts'
+import { decodeValue } from '../../core/encoding/value-decode.ts'
+import type { CoreOp } from '../../core/ports.ts'
+import { shownKey } from '../../database/reader.ts'
+import { ForGuest, isPassing } from '../protocol/errors.ts'
+import type { DocumentWrites } from './document-writes.ts'
+import { inTime } from './in-time.ts'
+import type { ReadRights } from './read-rights.ts'
+import { RuleReader } from './rule-reader.ts'
+import { type Change, prefixBytes, type RuleRead, type RulesHost, type WriteRule } from './rules.ts'
+
+interface Named {
+  readonly name: string
+  /** Undefined for a rule about documents. */
+  readonly prefix: Uint8Array | undefined
+  readonly rule: WriteRule
+}
+
+/** `onSeen` is called when a rule looks at the value (ADD12). */
+export type RuledOp = CoreOp & { readonly onSeen?: () => void }
+
+/** One attempt of a guest's write. */
+export interface Write {
+  readonly who: Who
+  /** What no rule covers is open to a member. */
+  readonly isMember?: boolean
+  /** Without those on documents. */
+  readonly ops: readonly RuledOp[]
+  /** Before the write. */
+  readonly state: Reader
+  /** Members have their turn between the operations of a large write. */
+  readonly pause: () => Promise<void>
+}
+
+export interface Verdict {
+  /** For a document: its id. */
+  readonly key: readonly KeyPart[]
+  readonly collection?: string
+  readonly allowed: boolean
+  /** The rule that has decided. Undefined: there is none for this key. */
+  readonly rule: string | undefined
+  /** Why it is not allowed. */
+  readonly reason: string | undefined
+  /** The keys and ranges that the rule has read. */
+  readonly reads: readonly (Key | Range)[]
+}
+
+export class WriteRules {
+  private readonly rules: readonly Named[]
+  private readonly host: RulesHost
+
+  constructor(host: RulesHost) {
+    this.host = host
+    this.rules = Object.entries(host.rules.write ?? {})
+      .map(([name, rule]) => ({
+        name,
+        rule,
+        prefix: rule.prefix === undefined ? undefined : prefixBytes(rule.prefix, name),
+      }))
+      // The longest prefix decides.
+      .sort((a, b) => (b.prefix?.length ?? 0) - (a.prefix?.length ?? 0))
+  }
+
+  /**
+   * Validates the documents, unless a rule refuses the write without a look at them (U14).
+   * @param rights Tells what the guest may read before the write.
+   * @throws ForGuest with FORBIDDEN, those of `validate`, and the errors of the database.
+   */
+  async check(write: Write, documents: DocumentWrites, rights: () => Promise<ReadRights>): Promise<void> {
+    const all = [...write.ops.map(changeOf), ...documents.changes]
+    let reader = this.readerOf(write, all)
+    const again: number[] = []
+    for (const i of all.keys()) {
+      const { missed } = documents
+      const isEarly = (): boolean => documents.missed > missed
+      const verdict = await this.verdictOn(write, all, i, reader, isEarly)
+      if (isEarly()) again.push(i)
+      else assertAllowed(verdict)
+    }
+    await documents.validate()
+    reader = this.readerOf(write, all)
+    for (const i of again) assertAllowed(await this.verdictOn(write, all, i, reader))
+    await this.checkReferences(documents, rights)
+  }
+
+  /** A closed document gets the refusal of an absent one, so a guest cannot tell them apart. */
+  private async checkReferences(documents: DocumentWrites, rightsOf: () => Promise<ReadRights>): Promise<void> {
+    let rights: ReadRights | undefined
+    for (const { name, rule } of this.rules) {
+      const { collection, readableReferences: fields = false } = rule
+      if (collection === undefined || fields === false) continue
+      for (const reference of documents.newReferences(collection)) {
+        const { id, field } = reference
+        if (fields !== true && !fields.includes(field)) continue
+        rights ??= await rightsOf()
+        const allowed = await documents.isReadable(reference, rights)
+        const reason = `${field} refers to no document that this guest may read`
+        assertAllowed({ key: [id], collection, allowed, rule: name, reason, reads: [] })
+      }
+    }
+  }
+
+  /** Decides about each operation, in order. @throws The errors of the database. */
+  async decide(write: Write): Promise<Verdict[]> {
+    const all = write.ops.map(changeOf)
+    const reader = this.readerOf(write, all)
+    const verdicts: Verdict[] = []
+    for (const i of all.keys()) verdicts.push(await this.verdictOn(write, all, i, reader))
+    return verdicts
+  }
+
+  private readerOf(write: Write, all: Change['all']): WriteReader {
+    return new WriteReader(write, this.host.limits.ruleReads * all.length)
+  }
+
+  /** @param isEarly Whether the rule has looked at a document that is not validated yet. */
+  private async verdictOn(
+    { who, isMember, ops, pause }: Write,
+    all: Change['all'],
+    position: number,
+    reader: WriteReader,
+    isEarly = () => false,
+  ): Promise<Verdict> {
+    const one = all[position]!
+    const { key, collection } = one
+    const bytes = ops[position]?.key
+    const named = this.rules.find(({ prefix, rule }) =>
+      bytes === undefined ? rule.collection === collection : prefix?.every((byte, at) => bytes[at] === byte),
+    )
+    const about = collection === undefined ? { key } : { key, collection }
+    if (named === undefined && isMember)
+      return { ...about, allowed: true, rule: undefined, reason: undefined, reads: [] }
+    if (named === undefined)
+      return { ...about, allowed: false, rule: undefined, reason: 'there is no rule for this key', reads: [] }
+    const { name, rule } = named
+    await pause()
+    const before = reader.reads.length
+    // A spread would look at the document.
+    const change = Object.defineProperties({ all }, Object.getOwnPropertyDescriptors(one)) as Change
+    const allow = async (): Promise<unknown> => rule.allow(who, change, reader)
+    const verdict = await inTime(this.host.clock, this.host.limits.ruleMs, `the rule "${name}"`, allow).catch(
+      error => !isEarly() && this.reasonOf(error, name),
+    )
+    const allowed = verdict === true
+    const reason = allowed ? undefined : typeof verdict === 'string' ? verdict : 'not allowed'
+    return { ...about, allowed, rule: name, reason, reads: reader.reads.slice(before) }
+  }
+
+  /** @throws The error, if the rule has not decided. */
+  private reasonOf(error: unknown, name: string): string {
+    // The state has expired, or there is no leader.
+    if (isPassing(error)) throw error
+    if (error instanceof ForGuest) {
+      this.host.report(error)
+      throw error
+    }
+    this.host.report(new Error(`the rule "${name}" has thrown`, { cause: error }))
+    return 'the rule has failed'
+  }
+}
+
+function assertAllowed({ key, collection, allowed, rule, reason }: Verdict): void {
+  if (allowed) return
+  const shown = collection === undefined ? shownKey(key) : `${collection} ${shownKey(key)}`
+  const message = rule === undefined ? `no rule lets guests write ${shown}` : `rule "${rule}": ${reason} (${shown})`
+  throw new ForGuest(new HarmonyError('FORBIDDEN', message))
+}
+
+class WriteReader extends RuleReader implements RuleRead {
+  private readonly written = new Map<string, RuledOp>()
+
+  constructor({ state, ops }: Write, max: number) {
+    super(state, max)
+    for (const op of ops) this.written.set(keyText(op.key), op)
+  }
+
+  async after<V = unknown>(key: Key): Promise<V | undefined> {
+    const op = this.written.get(keyText(encodeKey(key)))
+    return op === undefined ? this.get<V>(key) : (changeOf(op).value as V | undefined)
+  }
+}
+
+function changeOf(op: RuledOp): Omit<Change, 'all'> {
+  const key = partsOf(op.key)
+  const value = op.type === 'put' && op.value.length > 0 ? unwrap(decodeValue(op.value)) : undefined
+  const { type, onSeen } = op
+  if (onSeen === undefined) return { type, key, value }
+  return {
+    type,
+    key,
+    get value() {
+      onSeen()
+      return value
+    },
+  }
+}

@@ -1,0 +1,146 @@
+/**
+ * Runs the functions that the rules let guests call (`Rules.calls`), each in a transaction of the
+ * host. A function may read and write everything: it decides itself what its caller may do.
+ */
+
+import type { StandardSchemaV1 } from '@standard-schema/spec'
+import type { Transaction, Who } from '../../api/types.ts'
+import { HarmonyError } from '../../base/errors.ts'
+import { issueOf, listed } from '../../collections/validation.ts'
+import { filled } from '../../core/encoding/blobs.ts'
+import { encodeWithGaps } from '../../core/encoding/value-encode.ts'
+import { calledBy } from '../../database/transaction/callers.ts'
+import type { CoreTransaction } from '../../database/transaction/transaction.ts'
+import { decodeArgument } from '../../drafts/arguments.ts'
+import { hangs } from '../../drafts/hanging.ts'
+import { codeOf, refusalOf, refusedBy } from '../../drafts/refusal.ts'
+import { ForGuest } from '../protocol/errors.ts'
+import type { CallRequest } from '../protocol/requests.ts'
+import { inTime } from '../rules/in-time.ts'
+import type { RulesHost } from '../rules/rules.ts'
+import type { PageFields } from './page-fields.ts'
+import { tellsOfSystem } from './system-errors.ts'
+
+type Run = (tx: Transaction, args: unknown) => unknown
+type Call = Run | { readonly args?: StandardSchemaV1; readonly run: Run }
+
+const resultBytesMax = 16 * 1024
+
+/** A function that is too slow this often, over at least this time, always is. */
+const slowTimesMax = 10
+/** The page does not pause between two attempts if it gets other drafts. A busy host recovers. */
+const slowMsMin = 60_000
+const slowCallsMax = 1_000
+
+export class GuestCalls {
+  private readonly calls: ReadonlyMap<string, Call>
+  private readonly host: RulesHost
+  /** Drafts that wait because their function was too slow: how often, and since when. */
+  private readonly slow = new Map<string, { readonly times: number; readonly sinceMs: number }>()
+
+  constructor(host: RulesHost) {
+    this.host = host
+    this.calls = new Map(Object.entries((host.rules.calls ?? {}) as Readonly<Record<string, Call>>))
+  }
+
+  has(name: string): boolean {
+    return this.calls.has(name)
+  }
+
+  /**
+   * Returns the encoded result, which is empty if there is none.
+   * @throws FORBIDDEN, VALIDATION, TOO_LARGE, TIMEOUT, REFUSED, and what the function throws.
+   */
+  async run(request: CallRequest, who: Who, tx: CoreTransaction, page?: PageFields): Promise<Uint8Array> {
+    const { name, direct } = request
+    const call = this.calls.get(name)
+    if (call === undefined)
+      throw new ForGuest(new HarmonyError('FORBIDDEN', `the rules of this room have no function "${name}" for guests`))
+    if (page !== undefined) tx.defaults.check = page.assertStored
+    const result = await this.timed(request, tx, async () => {
+      const given = decodeArgument(request.args)
+      if (typeof call === 'function') return call(calledBy(tx, who), given)
+      return call.run(
+        calledBy(tx, who),
+        call.args === undefined ? given : await validated(call.args, given, request, page),
+      )
+    })
+    try {
+      return await this.encoded(result, name)
+    } catch (error) {
+      // A mutator may end with any expression: the drafts of 0.2 had no results.
+      if (typeof call === 'function' && direct === undefined) return new Uint8Array(0)
+      this.host.report(error instanceof ForGuest ? error.error : error)
+      throw error instanceof ForGuest ? error : new ForGuest(new HarmonyError('REFUSED', `${name} has failed`))
+    }
+  }
+
+  private async encoded(result: unknown, name: string): Promise<Uint8Array> {
+    const what = `the result of "${name}"`
+    const bytes = result === undefined ? new Uint8Array(0) : encodeWithGaps(result, what)
+    if (bytes.length <= resultBytesMax) return filled(bytes)?.then(() => bytes) ?? bytes
+    const message = `${what} has ${bytes.length} bytes, but at most ${resultBytesMax} are possible; store the data, and return their key`
+    throw new ForGuest(new HarmonyError('TOO_LARGE', message))
+  }
+
+  private async timed(request: CallRequest, tx: CoreTransaction, work: () => Promise<unknown>): Promise<unknown> {
+    const { name, run: outbox, serial } = request
+    const what = `the function "${name}"`
+    const draft = `${outbox} ${serial}`
+    let running = Promise.resolve<unknown>(undefined)
+    let hasEnded = false
+    const run = (): Promise<unknown> => {
+      running = work().finally(() => {
+        hasEnded = true
+      })
+      return running
+    }
+    try {
+      const result = await inTime(this.host.clock, this.host.limits.ruleMs, what, run)
+      this.slow.delete(draft)
+      return result
+    } catch (error) {
+      if (hasEnded) throw error
+      this.host.report(error)
+      // Now all its calls of the database fail. If it waits for something else, and perhaps for
+      // ever, all drafts behind this one would wait, too. So they would if it is always slow.
+      await tx.rollback()
+      const isHanging = await hangs(this.host.clock, running)
+      const nowMs = this.host.clock.now()
+      const { times, sinceMs } = this.slow.get(draft) ?? { times: 0, sinceMs: nowMs }
+      if (this.slow.size >= slowCallsMax) this.slow.clear()
+      this.slow.set(draft, { times: times + 1, sinceMs })
+      if (!isHanging && (times + 1 < slowTimesMax || nowMs < sinceMs + slowMsMin)) throw error
+      this.slow.delete(draft)
+      throw new ForGuest(new HarmonyError('REFUSED', `${name} ${isHanging ? 'does not return' : 'takes too long'}`))
+    }
+  }
+
+  /** What the caller is told of an error. Undefined: the call may still succeed. */
+  refusalOf(error: unknown, name: string): ForGuest | undefined {
+    const reason = error instanceof ForGuest ? undefined : refusalOf(error)
+    if (reason === undefined) return undefined
+    const isBug = tellsOfSystem(error, reason)
+    if (isBug) this.host.report(new Error(`the function "${name}" has failed`, { cause: error }))
+    return new ForGuest(isBug ? new HarmonyError('REFUSED', `${name} has failed`) : refusedBy(codeOf(error), reason))
+  }
+}
+
+/** @throws ForGuest, and what the schema throws. */
+async function validated(
+  schema: StandardSchemaV1,
+  given: unknown,
+  { name, direct }: CallRequest,
+  page?: PageFields,
+): Promise<unknown> {
+  const result = await schema['~standard'].validate(given)
+  const issues =
+    result.issues === undefined ? (page?.strippedFrom(given, result.value) ?? []) : Array.from(result.issues, issueOf)
+  if (result.issues === undefined && issues.length === 0) return result.value
+  const message = `the argument does not fit the schema of "${name}": ${listed(issues)}`
+  throw new ForGuest(
+    direct === undefined
+      ? refusedBy('VALIDATION', message, issues)
+      : new HarmonyError('VALIDATION', message, { issues }),
+  )
+}

@@ -1,0 +1,105 @@
+/**
+ * The way in for the guests of all rooms of a process. It has what these rooms share: the checked
+ * rules, the keys of logins, the queue, and the limits that hold for the process as a whole.
+ * `serve --rules` has one room behind its door, and a host has many.
+ */
+import { Budget } from '../../base/budget.ts'
+import type { Clock, Random } from '../../platform.ts'
+import { overLimit } from '../protocol/errors.ts'
+import { visitorName } from '../protocol/requests.ts'
+import { type GuestLimits, limitsOf, memberLimitsOf } from '../rules/limits.ts'
+import { checkedRules, type Rules } from '../rules/rules.ts'
+import { DecodedLoad } from './decoded-load.ts'
+import { GuestEntrance } from './guest-entrance.ts'
+import { GuestQueue, type Lane } from './guest-queue.ts'
+import { signedIn, type TokenVerifier } from './logins.ts'
+import { OwnTurns } from './own-turns.ts'
+import type { Caller, Destination, GuestConnection, GuestLink } from './way-in.ts'
+
+export interface GuestDoorOptions {
+  readonly clock: Pick<Clock, 'now' | 'wall' | 'after'>
+  readonly random: Random
+  /** Runs the callback in a later turn of the event loop. */
+  readonly nextTurn: (run: () => void) => void
+  readonly rules: Rules
+  /** The hash of the rules' text. Hosts with the same version have the same hash. */
+  readonly rulesHash: string
+  /** The same for the modules that they import. */
+  readonly importsHash?: string | undefined
+  /** For the limits that the rules do not set. */
+  readonly defaults?: Partial<GuestLimits>
+  /** Without it, only `Rules.authenticate` signs users in. */
+  readonly tokens?: TokenVerifier | undefined
+  /** Receives what guests are not told: errors of rules, and of the database. */
+  readonly report: (error: unknown) => void
+}
+
+export class GuestDoor {
+  readonly clock: GuestDoorOptions['clock']
+  readonly random: Random
+  readonly report: (error: unknown) => void
+  readonly rules: Rules
+  readonly rulesHash: string
+  readonly importsHash: string | undefined
+  readonly limits: GuestLimits
+  /** Those of guests, if the rules make no user a member. */
+  readonly memberLimits: GuestLimits
+  /** Each room has a lane in it. The queue's own lane is for handshakes. */
+  readonly queue: GuestQueue
+  /** Where the bodies of calls over HTTP are parsed. */
+  readonly bodies: Lane
+  readonly turns: OwnTurns
+  /** The largest message that any guest may send. */
+  readonly messageBytesMax: number
+  /** Memory for the messages of all guests. */
+  readonly memory = { bytes: 0 }
+  /** Writes of all guests that are being executed. */
+  readonly writing = { count: 0, load: new DecodedLoad() }
+  private readonly handshakes: Budget
+  private readonly tokens: TokenVerifier | undefined
+  private readonly entering = new Set<GuestEntrance>()
+
+  /** @throws VALIDATION */
+  constructor({ clock, random, nextTurn, rules, rulesHash, importsHash, defaults, tokens, report }: GuestDoorOptions) {
+    this.clock = clock
+    this.random = random
+    this.report = report
+    this.rules = checkedRules(rules)
+    this.rulesHash = rulesHash
+    this.importsHash = importsHash
+    this.tokens = tokens
+    this.limits = limitsOf({ ...defaults, ...rules.guests?.limits })
+    this.memberLimits = rules.access === undefined ? this.limits : memberLimitsOf(this.limits, rules.members?.limits)
+    this.messageBytesMax = Math.max(this.limits.messageBytes, this.memberLimits.messageBytes)
+    const { turnMs, handshakesPerSecond } = this.limits
+    this.queue = new GuestQueue(clock, nextTurn, turnMs)
+    this.bodies = this.queue.lane()
+    this.turns = new OwnTurns(clock, nextTurn, turnMs)
+    this.handshakes = new Budget(handshakesPerSecond, handshakesPerSecond, clock.now())
+  }
+
+  accept(link: GuestLink, destination: Destination): GuestConnection {
+    const entrance: GuestEntrance = new GuestEntrance(this, link, destination, () => this.entering.delete(entrance))
+    this.entering.add(entrance)
+    return { onMessage: bytes => entrance.receive(bytes), onClosed: () => entrance.end() }
+  }
+
+  /** @throws ForGuest */
+  countHandshake(): void {
+    if (this.handshakes.take(this.clock.now())) return
+    throw overLimit('handshakesPerSecond', `the host admits ${this.limits.handshakesPerSecond} guests a second`)
+  }
+
+  /** @throws ForGuest, as `signedIn`. */
+  async identify(to: Destination, visitor: string, token: string | undefined): Promise<Omit<Caller, 'wishes'>> {
+    const { rules, tokens, clock, report } = this
+    const host = { rules, tokens, clock, report, inviteKeys: () => to.inviteKeys() }
+    const signed = token === undefined ? undefined : await signedIn(token, host)
+    return { signed, who: { ...(signed?.who ?? { id: visitorName(visitor), claims: {} }), room: to.room } }
+  }
+
+  /** Ends the connections that are in no room yet. */
+  close(): void {
+    for (const entrance of [...this.entering]) entrance.end()
+  }
+}

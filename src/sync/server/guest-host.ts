@@ -1,0 +1,297 @@
+/**
+ * Accepts guests: reads for visitors who do not know the room's secret, under the rules of the app.
+ * A host is a client of its own database. Members' calls go first: guests have a few milliseconds
+ * of each event-loop turn.
+ */
+
+import { sha256 } from '@noble/hashes/sha2.js'
+import type { Database, Reader } from '../../api/types.ts'
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { hexEncode } from '../../base/hex.ts'
+import { isGeneratedSecret } from '../../base/secret.ts'
+import { invalid } from '../../core/options.ts'
+import type { Data } from '../../core/ports.ts'
+import { rememberHost } from '../../database/connected-guests.ts'
+import type { ReadableSource } from '../../database/reader.ts'
+import { requireLevelIn } from '../../database/require-level.ts'
+import { spaceRefOf } from '../../database/space-ref.ts'
+import { deriveGuestIdentity, deriveGuestSeed, encodeGuestKey } from '../../mesh/guest-key.ts'
+import { deriveInviteIdentity } from '../../mesh/invite.ts'
+import type { Identity } from '../../mesh/types.ts'
+import { encodeHostMessage } from '../protocol/answers.ts'
+import { ForGuest } from '../protocol/errors.ts'
+import { HostDocuments } from '../rules/host-documents.ts'
+import type { GuestLimits } from '../rules/limits.ts'
+import { ReadRule } from '../rules/read-rule.ts'
+import { checkedRules, type Rules } from '../rules/rules.ts'
+import { WriteRules } from '../rules/write-rules.ts'
+import { Allowances } from './allowances.ts'
+import { blockedOf, blockToken } from './blocked-guests.ts'
+import { GuestCalls } from './guest-calls.ts'
+import { GuestDoor, type GuestDoorOptions } from './guest-door.ts'
+import { GuestSession, type SessionHost } from './guest-session.ts'
+import { keysOfInvitations, type TokenKeys } from './logins.ts'
+import { OldRows } from './old-rows.ts'
+import { RulesGuard } from './rules-guard.ts'
+import { SealedRows } from './sealed-rows.ts'
+import { SharedWatches } from './shared-watches.ts'
+import type { Destination, Entrant, GuestConnection, GuestLink, Inside, OpenRoom, Registration } from './way-in.ts'
+
+export { overLimit } from '../protocol/errors.ts'
+export { proofBytesMax } from '../protocol/requests.ts'
+export { explainWrite } from '../rules/explain.ts'
+export type { Verdict } from '../rules/write-rules.ts'
+export type { GuestDoor } from './guest-door.ts'
+export { newerRules } from './guest-rows.ts'
+export type { TokenCheck, TokenKeys, TokenVerifier } from './logins.ts'
+export { type CallBody, type CallFailure, type CallOutcome, refusal, singleCall, tooLarge } from './single-call.ts'
+export type { Destination } from './way-in.ts'
+
+/** How long a host waits for new indexes before it admits guests. */
+const buildMs = 30_000
+const pauseMs = 100
+
+export interface GuestRoomOptions {
+  /** With the collections of the rules. */
+  readonly db: Database
+  /** Below `db`. */
+  readonly core: Data
+  readonly room: string
+  /** Default: one that follows from the name and the secret. */
+  readonly roomId?: string
+  readonly registration?: Registration
+  /** A generated one. */
+  readonly secret: string
+  /** Receives what guests are not told: errors of rules, and of the database. */
+  readonly report: (error: unknown) => void
+}
+
+/** For the only room of a process, which has a door of its own. */
+export type GuestHostOptions = GuestRoomOptions & Omit<GuestDoorOptions, 'clock'>
+
+export class GuestHost implements OpenRoom {
+  readonly door: GuestDoor
+  /** This room, for callers that have its guest key. */
+  readonly destination: Destination
+  readonly limits: GuestLimits
+  private readonly host: SessionHost
+  private readonly hasOwnDoor: boolean
+  /** Derived at its first use: a hosted room needs none, and has to wake quickly. */
+  private readonly identity: () => Identity
+  private readonly sessions = new Set<GuestSession>()
+  private readonly documents: HostDocuments | undefined
+  private readonly db: Database
+  private readonly guard: RulesGuard
+  private readonly oldRows: OldRows
+  /** Collections of which the operator knows that newer code has changed them. */
+  private readonly outdated = new Set<string>()
+  /** The data in which the rules of this host are in force. */
+  private admitsTo: { readonly lineage: string | undefined } | undefined
+  private isClosed = false
+
+  /** @throws VALIDATION */
+  constructor(options: GuestHostOptions | (GuestRoomOptions & { readonly door: GuestDoor })) {
+    const { db, core, room, secret, report } = options
+    if (!isGeneratedSecret(secret)) {
+      throw invalid(
+        'a room with guests needs a generated secret (generateSecret): with a pass phrase, every visitor could try out guesses',
+      )
+    }
+    this.hasOwnDoor = !('door' in options)
+    const door = 'door' in options ? options.door : new GuestDoor({ ...options, clock: core.clock })
+    const { rules, limits, turns, memory, writing } = door
+    const self = (): string => db.cluster.status().self
+    const seed = deriveGuestSeed(room, secret)
+    const roomId = options.roomId ?? hexEncode(sha256(seed), 0, 16)
+    this.door = door
+    this.limits = limits
+    this.identity = once(() => deriveGuestIdentity(room, secret))
+    this.destination = {
+      room,
+      proof: () => ({ identity: this.identity(), peer: self() }),
+      inviteKeys: once(() => inviteKeysOf(room, secret)),
+      enter: async ({ wishes }) => {
+        if ((wishes.roomId ?? roomId) !== roomId) throw otherRoom(room)
+        return { guests: this, release: () => {} }
+      },
+    }
+    this.documents = rules.collections && new HostDocuments(core, rules.collections)
+    this.db = db
+    const inForce = { version: rules.version, hash: door.rulesHash }
+    const ofRules = { rules, limits, documents: this.documents, clock: core.clock, report }
+    const collectionsIn = (state: Reader): object =>
+      spaceRefOf(db)
+        .documents?.()
+        ?.reading(state as ReadableSource, 'rules take no consistency: they read one state') ?? {}
+    this.host = {
+      ...ofRules,
+      db,
+      core,
+      watches: new SharedWatches(core),
+      queue: door.queue.lane(),
+      turns,
+      room: { seed },
+      sealed: new SealedRows(core, seed),
+      registration: options.registration,
+      about: () => ({ room, roomId, peer: self(), ...(rules.presence && { presence: true }) }),
+      allowances: new Allowances(core.clock, limits),
+      members: { limits: door.memberLimits, allowances: new Allowances(core.clock, door.memberLimits) },
+      blockedTokens: new Set(),
+      memory,
+      readRule: new ReadRule({ ...ofRules, collectionsIn }),
+      collectionsIn,
+      writeRules: new WriteRules(ofRules),
+      calls: new GuestCalls(ofRules),
+      inForce,
+      writing,
+    }
+    this.oldRows = new OldRows(core, report)
+    rememberHost(core, () => [...this.sessions].flatMap(({ who }) => who ?? []))
+    this.guard = new RulesGuard({
+      core,
+      own: inForce,
+      importsHash: door.importsHash,
+      onChange: (isInForce, lineage) => {
+        this.admitsTo = isInForce ? { lineage } : undefined
+        for (const session of [...this.sessions]) if (!isInForce || session.isFormer) session.end()
+      },
+      onBlocked: () => this.endBlocked(),
+      onCatalog: this.documents && (() => this.loadDocuments()),
+      report,
+    })
+  }
+
+  /** The pages of the app contain it. */
+  get key(): string {
+    return encodeGuestKey(this.identity().publicKey)
+  }
+
+  /** Whether the rules of this host are those of the room. */
+  get isAdmitting(): boolean {
+    return this.admitsTo !== undefined && this.admitsTo.lineage === this.host.core.lineage?.()
+  }
+
+  /**
+   * Resolves when it is known whether this host may admit guests. @param sweepInMs See
+   * `old-rows.ts`.
+   */
+  async start(sweepInMs = 0): Promise<void> {
+    if (this.documents !== undefined) await this.untilBuilt(this.documents)
+    await this.guard.start()
+    if (sweepInMs > 0) this.oldRows.startAfter(sweepInMs)
+    else void this.oldRows.start()
+  }
+
+  /** Takes a connection of a guest that has the guest key. */
+  accept(link: GuestLink): GuestConnection {
+    return this.door.accept(link, this.destination)
+  }
+
+  admit(link: GuestLink, entrant: Entrant, onEnd: () => void): Inside {
+    if (!this.isAdmitting) {
+      onEnd()
+      throw notAdmitting()
+    }
+    const session: GuestSession = new GuestSession(this.host, link, entrant, () => {
+      this.sessions.delete(session)
+      onEnd()
+    })
+    this.sessions.add(session)
+    session.start()
+    return session
+  }
+
+  close(): void {
+    this.isClosed = true
+    this.admitsTo = undefined
+    this.guard.close()
+    this.oldRows.close()
+    if (this.hasOwnDoor) this.door.close()
+    for (const session of [...this.sessions]) session.end()
+  }
+
+  /**
+   * Many guests can read documents by an index only. While a new one is built, they are better
+   * served by hosts with older rules, or wait for a moment. What takes long must not keep them from
+   * everything else.
+   */
+  private async untilBuilt(documents: HostDocuments): Promise<void> {
+    const { clock, core } = this.host
+    const untilMs = clock.now() + buildMs
+    try {
+      while (!this.isClosed && clock.now() < untilMs) {
+        await this.loadDocuments()
+        if (documents.isBuilt) return
+        // If the level cannot rise, there is nothing to wait for.
+        await requireLevelIn(core, documents.level, untilMs - clock.now())
+        await new Promise<void>(resolve => void clock.after(pauseMs, resolve))
+      }
+    } catch {
+      // The guard tries again, and reports what is wrong.
+    }
+  }
+
+  private async loadDocuments(): Promise<void> {
+    await this.documents!.load()
+    // A query lets the host build what its rules declare and the catalog does not have yet.
+    const collections = this.db.collections as Readonly<Record<string, { find(query: object): Promise<unknown> }>>
+    for (const { name } of this.documents!.definitions) {
+      try {
+        await collections[name]!.find({ limit: 0 })
+      } catch (error) {
+        if (!isHarmonyError(error, 'VERSION_MISMATCH')) throw error
+        // Guests whose page is as old as this host are told to reload it.
+        if (!this.outdated.has(name)) this.host.report(error)
+        this.outdated.add(name)
+      }
+    }
+  }
+
+  private async endBlocked(): Promise<void> {
+    const guests = [...this.sessions].flatMap(session =>
+      session.admitted === undefined ? [] : [{ ...session.admitted, session }],
+    )
+    const { core, blockedTokens } = this.host
+    const blocked = await blockedOf(core, guests)
+    for (const { session } of blocked) session.expel()
+    for (const guest of blocked) blockedTokens.add(guest)
+    // After a failure, the guard calls again. A guest that comes back before the row is raised sees
+    // another new block then.
+    for (const guest of blockedTokens) {
+      await blockToken(core, guest)
+      blockedTokens.delete(guest)
+    }
+  }
+}
+
+function once<T>(make: () => T): () => T {
+  let made: T | undefined
+  return () => (made ??= make())
+}
+
+export const inviteKeysOf = (room: string, secret: string): TokenKeys =>
+  keysOfInvitations(deriveInviteIdentity(room, secret).publicKey)
+
+/** HOST5: the drafts and the copy of a room never reach a later one with the same name. */
+export const otherRoom = (name: string): ForGuest =>
+  new ForGuest(new HarmonyError('ABSENT', `the room "${name}" that this database was opened in has been deleted`))
+
+const notAdmitting = (): ForGuest =>
+  new ForGuest(
+    new HarmonyError('TIMEOUT', 'the host admits no guests: it is starting, or the room has other rules; retry later'),
+  )
+
+/** The message for a guest whose connection is not accepted. It tries again later. */
+export const turnedAway = (message: string): Uint8Array =>
+  encodeHostMessage({ type: 'refused', code: 'TIMEOUT', message })
+
+/** The rules of a module, as `export default defineRules(…)` has them. @throws VALIDATION */
+export function rulesOf(module: unknown, name: string): Rules {
+  const { default: rules } = module as { readonly default?: Rules }
+  if (rules === undefined) throw invalid(`${name} must have a default export: export default defineRules({ … })`)
+  try {
+    return checkedRules(rules)
+  } catch (error) {
+    throw new HarmonyError('VALIDATION', `${name}: ${(error as Error).message}`, { cause: error })
+  }
+}

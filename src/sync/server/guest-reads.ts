@@ -1,0 +1,202 @@
+/** Executes the reads of one guest on its host, each from one snapshot of the database. */
+import { concatBytes } from '../../base/bytes.ts'
+import { HarmonyError } from '../../base/errors.ts'
+import { catalogKey, prefixOf } from '../../collections/layout.ts'
+import { EntryReader } from '../../core/entries.ts'
+import { inState } from '../../core/options.ts'
+import type { CorePage, CoreReadOptions, CoreSnapshot, Data } from '../../core/ports.ts'
+import { nextRow } from '../../database/reader.ts'
+import { CoreStateReader } from '../../database/snapshot.ts'
+import { parseVersion } from '../../shard/versioned.ts'
+import type { Answer } from '../protocol/answers.ts'
+import { ForGuest, overLimit } from '../protocol/errors.ts'
+import type { GuestRequest, StateWish } from '../protocol/requests.ts'
+import { isRow } from '../protocol/rows.ts'
+import { type DocumentRights, restoring } from '../rules/document-rights.ts'
+import type { HostDocuments } from '../rules/host-documents.ts'
+import type { GuestLimits } from '../rules/limits.ts'
+import { type VisitorRecord, visitorRow } from './guest-rows.ts'
+import { KeptStates } from './kept-states.ts'
+import type { RightsWatch } from './rights-watch.ts'
+
+/** How long the host waits for a state that is new enough. */
+const readMs = 5_000
+/** A host without a leader stops answering after this time. */
+const staleMsMax = 10_000
+/** A guest may ask for the same large value many times, so only a few are read at once. */
+const keysAtOnce = 16
+const answerBytesMax = 16 * 1024 * 1024
+
+type Request<T extends GuestRequest['type']> = GuestRequest & { readonly type: T }
+
+export class GuestReads {
+  private readonly core: Data
+  private readonly limits: GuestLimits
+  /** What all guests take up. */
+  private readonly memory: { bytes: number }
+  private readonly documents: HostDocuments | undefined
+  readonly states: KeptStates
+
+  constructor(core: Data, limits: GuestLimits, memory: { bytes: number }, documents?: HostDocuments) {
+    this.core = core
+    this.limits = limits
+    this.memory = memory
+    this.documents = documents
+    this.states = new KeptStates(core, limits)
+  }
+
+  /** @throws ForGuest, and the errors of reads. */
+  async read(request: Request<'get' | 'page'>, rights: RightsWatch): Promise<Answer> {
+    for (;;) {
+      await rights.allow(request)
+      const { current } = rights
+      const numbering = this.documents?.numbering
+      const answer = await (request.type === 'get' ? this.get(request, rights) : this.page(request, rights))
+      // The host may have waited, and the guest may read other things by now, or rows may belong to
+      // other collections.
+      if (rights.current === current && this.documents?.numbering === numbering) return answer
+    }
+  }
+
+  /**
+   * U13: the request needs the right in the state that it reads, and now.
+   * @returns What decides about documents: each of these has to allow one.
+   */
+  private async allowIn(
+    state: CoreSnapshot,
+    request: Request<'get' | 'page'>,
+    rights: RightsWatch,
+  ): Promise<readonly DocumentRights[]> {
+    const then = await rights.in(state.version, new CoreStateReader(this.core, state, () => undefined))
+    const { current } = rights
+    const refusal = current.refuses(request) ?? (then !== current && then.refuses(request) ? closedThen() : undefined)
+    if (refusal !== undefined) throw new ForGuest(refusal)
+    return [...new Set([then, current])].flatMap(({ documents }) => documents ?? [])
+  }
+
+  private get(request: Request<'get'>, rights: RightsWatch): Promise<Answer> {
+    const { at, keys } = request
+    return this.reading(at, async state => {
+      if (keys.some(isRow)) await this.assertKnown(state, at)
+      const bytes = await this.collect(keys, await this.allowIn(state, request, rights), inState(newest, state.name))
+      return { type: 'entries', version: numberOf(state), entries: { count: keys.length, bytes } }
+    })
+  }
+
+  /** What is collected counts as memory of guests before it is sent, too. */
+  private async collect(
+    keys: readonly Uint8Array[],
+    documents: readonly DocumentRights[],
+    options: CoreReadOptions,
+  ): Promise<Uint8Array> {
+    const { memory, limits } = this
+    const parts: Uint8Array[] = []
+    let bytes = 0
+    try {
+      for (let i = 0; i < keys.length; i += keysAtOnce) {
+        const some = keys.slice(i, i + keysAtOnce)
+        const found = await this.core.getMany(some, options)
+        const part = documents.reduce((left, rights) => rights.visible(some, left), found)
+        parts.push(part.bytes)
+        bytes += part.bytes.length
+        memory.bytes += part.bytes.length
+        if (bytes > answerBytesMax) throw tooLarge()
+        if (memory.bytes > limits.memoryBytes) throw overLimit('memoryBytes', 'the host is busy with other guests')
+      }
+      return concatBytes(...parts)
+    } finally {
+      memory.bytes -= bytes
+    }
+  }
+
+  private async page(request: Request<'page'>, rights: RightsWatch): Promise<Answer> {
+    const { at, range, reverse, keysOnly, limit, keep, after, catalog, follow } = request
+    const state = at.state === 0 ? await this.take(at) : this.states.use(at.state)
+    let isKept = at.state !== 0
+    try {
+      if (range.from !== undefined && isRow(range.from)) await this.assertKnown(state, at)
+      const allowed = await this.allowIn(state, request, rights)
+      const cuts = allowed.filter(documents => documents.hidesIn(range))
+      const owner = follow && range.from !== undefined ? this.documents?.ownerOf(range.from) : undefined
+      const { entries, done, last }: CorePage = await this.core.scan({
+        ...inState(newest, state.name),
+        ...(catalog ? { with: [catalogKey] } : {}),
+        ...(owner?.index === undefined ? {} : { follow: prefixOf(owner.collection.number) }),
+        ...range,
+        reverse,
+        keysOnly: keysOnly && cuts.length === 0 && !owner?.index?.empties,
+        limit,
+        continuation: after && { snapshot: state.name, after },
+      })
+      let number = at.state
+      if (!isKept && (!done || keep)) {
+        number = this.states.keep(state, true)
+        isKept = true
+      }
+      // An entry that an earlier build has left behind may lead to a document outside the scope.
+      const followed = owner?.index?.empties ? allowed.reduce((left, one) => one.followedIn(left), entries) : entries
+      const visible = cuts.reduce((left, cut, i) => cut.visibleIn(left, keysOnly && i === cuts.length - 1), followed)
+      return { type: 'page', version: numberOf(state), state: number, done, last, entries: visible }
+    } finally {
+      if (!isKept) this.core.release(state.name)
+    }
+  }
+
+  /** Which draft of an outbox took effect last, in this state. */
+  done({ at, run }: Request<'done'>, visitor: string): Promise<Answer> {
+    return this.reading(at, async state => {
+      const rows = await this.core.getMany([visitorRow(visitor)], inState(newest, state.name))
+      const tab = (nextRow(new EntryReader(rows)).value as VisitorRecord | undefined)?.tabs.find(one => one.run === run)
+      return { type: 'done', version: numberOf(state), serial: tab?.serial ?? 0 }
+    })
+  }
+
+  async hold({ at }: Request<'hold'>): Promise<Answer> {
+    const { state, number } = await this.states.hold(() => this.take(at))
+    return { type: 'state', version: numberOf(state), state: number }
+  }
+
+  /** @throws TIMEOUT, SNAPSHOT_TOO_OLD if it is not known what the rows of this state are. */
+  private async assertKnown({ name }: CoreSnapshot, at: StateWish): Promise<void> {
+    const from = await this.documents?.rightFrom(keys => this.core.getMany(keys, inState(newest, name)))
+    if (from !== Number.POSITIVE_INFINITY) return
+    if (at.state === 0) throw new ForGuest(restoring())
+    // The same state would be refused again.
+    throw new HarmonyError('SNAPSHOT_TOO_OLD', 'an import has replaced what this state has')
+  }
+
+  private async reading<T>(at: StateWish, read: (state: CoreSnapshot) => Promise<T>): Promise<T> {
+    if (at.state !== 0) return read(this.states.use(at.state))
+    const state = await this.take(at)
+    try {
+      return await read(state)
+    } finally {
+      this.core.release(state.name)
+    }
+  }
+
+  /**
+   * Takes the newest state, or one that is stale enough for the guest and not older than what it
+   * has seen at any host.
+   */
+  private async take({ staleMs, seen }: StateWish): Promise<CoreSnapshot> {
+    if (staleMs > 0) {
+      const maxStalenessMs = Math.min(staleMs, staleMsMax)
+      const state = await this.core.snapshot({ ...newest, consistency: 'bounded', maxStalenessMs })
+      if (numberOf(state) >= seen) return state
+      this.core.release(state.name)
+    }
+    return this.core.snapshot(newest)
+  }
+}
+
+const newest: CoreReadOptions = { consistency: 'linearizable', maxStalenessMs: 0, timeoutMs: readMs, isWhole: true }
+
+const numberOf = ({ version }: CoreSnapshot): number => parseVersion(version) ?? 0
+
+/** Transactions and live results read again after this code. */
+const closedThen = (): HarmonyError =>
+  new HarmonyError('SNAPSHOT_TOO_OLD', 'this state is from before the rules let this guest read that; read again')
+
+const tooLarge = (): ForGuest =>
+  new ForGuest(new HarmonyError('TOO_LARGE', 'a host sends at most 16 MiB in one answer; read fewer keys at once'))

@@ -1,0 +1,230 @@
+/**
+ * What a host sends to the copy of one member: the pages of a state, and then the commits. The
+ * member asks for each part when it has stored the one before, so a slow member holds no memory.
+ *
+ * USER3  A page or a commit is sent only if the rule `access` has said `member` at its version.
+ *        Commits never skip a version at which it has not: the member is told of a gap instead.
+ */
+
+import { type ByteRange, compareBytes, equalBytes, isInRange, keySuccessor } from '../../base/bytes.ts'
+import { HarmonyError, unwrap } from '../../base/errors.ts'
+import { decodeValue } from '../../core/encoding/value-decode.ts'
+import { encodeValue } from '../../core/encoding/value-encode.ts'
+import { EntryPacker, EntryReader } from '../../core/entries.ts'
+import { inState } from '../../core/options.ts'
+import type { CoreOp, CoreReadOptions, Data } from '../../core/ports.ts'
+import { type CoreBatch, packBatches, unpackBatches } from '../../core/watch-batches.ts'
+import { CoreStateReader } from '../../database/snapshot.ts'
+import { receiptRows, scheduledRows, timerRows } from '../../database/timers/rows.ts'
+import { parseVersion, versionOf } from '../../shard/versioned.ts'
+import type { Answer } from '../protocol/answers.ts'
+import { copiedRanges, type Executed, executedRow } from '../protocol/copied-rows.ts'
+import { ForGuest } from '../protocol/errors.ts'
+import type { CopyRequest } from '../protocol/requests.ts'
+import { type VisitorRecord, visitorRow } from './guest-rows.ts'
+import type { RightsWatch } from './rights-watch.ts'
+import type { SealedRows } from './sealed-rows.ts'
+
+/** An answer ends soon after this, so that it does not hold up others on a slow line. */
+const answerBytes = 256 * 1024
+const rowsAtOnce = { first: 64, max: 4096 } as const
+const commitsMax = 512
+const newest: CoreReadOptions = { consistency: 'linearizable', maxStalenessMs: 0, timeoutMs: 5_000, isWhole: true }
+const gap: Answer = { type: 'changes', version: 0, batches: packBatches([{ version: 0, resync: true, ops: [] }]) }
+
+type Rights = Pick<RightsWatch, 'current' | 'during' | 'in' | 'reach' | 'lookBack'>
+
+/** The commits up to `through`. */
+interface Found {
+  readonly commits: readonly CoreBatch[]
+  readonly through: number
+}
+
+export class CopyFeed {
+  private readonly core: Data
+  private readonly rights: Rights
+  private readonly deviceRow: Uint8Array
+  private readonly sealed: SealedRows | undefined
+  /** In the order of the keys. */
+  private readonly ranges: readonly ByteRange[]
+  /** It has delivered the commits up to `at`. */
+  private watch: { readonly name: string; at: number } | undefined
+  /** `waiting` and `urgent`: a request is under way, which may or may not wait for a commit. */
+  private state: 'idle' | 'waiting' | 'urgent' | 'over' = 'idle'
+  private rowsAtOnce: number = rowsAtOnce.first
+  private onDrained: () => void = () => {}
+  /** Resolves when the member has got all that it may get, and is no member any more. */
+  readonly drained = new Promise<void>(resolve => {
+    this.onDrained = resolve
+  })
+
+  /** @param sealed Undefined for a page of 0.3, which merges nothing after a fork. */
+  constructor(core: Data, rights: Rights, visitor: string, sealed?: SealedRows) {
+    this.sealed = sealed
+    this.core = core
+    this.rights = rights
+    this.deviceRow = visitorRow(visitor)
+    const device = { from: this.deviceRow, to: keySuccessor(this.deviceRow) }
+    this.ranges = [...copiedRanges, device, ...(sealed ? [scheduledRows, receiptRows] : [])].sort((a, b) =>
+      compareBytes(a.from!, b.from!),
+    )
+  }
+
+  /** @throws ForGuest, and the errors of reads. */
+  async answer(request: CopyRequest): Promise<Answer> {
+    if (this.state !== 'idle') throw new ForGuest(new HarmonyError('TIMEOUT', 'a copy has one request at a time'))
+    this.state = request.type === 'changes' && !request.isUrgent ? 'waiting' : 'urgent'
+    try {
+      return await (request.type === 'rows' ? this.page(request.after) : this.changes(request.since))
+    } catch (error) {
+      this.unwatch()
+      throw error
+    } finally {
+      if (!this.isOver) this.state = 'idle'
+    }
+  }
+
+  /** The request that waits for a commit is answered with the newest version. */
+  hurry(): void {
+    if (this.state !== 'waiting') return
+    this.state = 'urgent'
+    if (this.watch !== undefined) this.core.requestProgress(this.watch.name)
+  }
+
+  close(): void {
+    this.state = 'over'
+    this.unwatch()
+  }
+
+  private get isOver(): boolean {
+    return this.state === 'over'
+  }
+
+  /** Each page is from the newest state, so the host retains none, and any host can go on. */
+  private async page(after: Uint8Array | undefined): Promise<Answer> {
+    const { core, rights } = this
+    const state = await core.snapshot(newest)
+    try {
+      const then = await rights.in(state.version, new CoreStateReader(core, state, () => undefined))
+      if (then.access !== 'member') throw this.noMember()
+      const version = parseVersion(state.version) ?? 0
+      // The log is kept for a watch. The member needs the commits that follow its first page.
+      if (after === undefined) await this.watchAfter(version)
+      const packer = new EntryPacker()
+      const last = await this.pack(packer, state.name, after)
+      return { type: 'rows', version, last, entries: packer.finish() }
+    } finally {
+      core.release(state.name)
+    }
+  }
+
+  /** Returns the key after which the next page begins; undefined if this one is the last. */
+  private async pack(packer: EntryPacker, state: string, after: Uint8Array | undefined) {
+    const start = after && keySuccessor(after)
+    for (const range of this.ranges) {
+      let from = start !== undefined && compareBytes(start, range.from!) > 0 ? start : range.from!
+      while (compareBytes(from, range.to!) < 0) {
+        const scan = { from, to: range.to, reverse: false, keysOnly: false, continuation: undefined }
+        const { entries, done } = await this.core.scan({ ...inState(newest, state), ...scan, limit: this.rowsAtOnce })
+        const fitting = Math.ceil((entries.count * answerBytes) / (entries.bytes.length + 1))
+        if (!done) this.rowsAtOnce = Math.min(rowsAtOnce.max, fitting)
+        for (const reader = new EntryReader(entries); reader.next(); ) {
+          const key = reader.key()
+          const value = reader.bytes.subarray(reader.valueFrom, reader.valueTo)
+          const row = this.forCopy({ type: 'put', key, value }, reader.timestamp())
+          packer.add(row.key, row.key.length, reader.timestamp(), row.value, 0, row.value.length)
+          if (packer.bytes >= answerBytes || packer.count >= rowsAtOnce.max) return key
+          from = keySuccessor(key)
+        }
+        if (done) break
+      }
+    }
+    return undefined
+  }
+
+  private async changes(since: number): Promise<Answer> {
+    const { rights } = this
+    const found = await this.commitsAfter(since)
+    if (found === undefined) return gap
+    const { commits, through } = found
+    if (commits[0] !== undefined) await rights.lookBack(commits[0].version)
+    await rights.reach(commits.at(-1)?.version ?? 0)
+    const closed = commits.findIndex(({ version }) => rights.during(version, version)?.access !== 'member')
+    // The user has been no member for a while, or it is not known.
+    if (closed === 0 && rights.current.access === 'member') return gap
+    if (closed === 0) throw this.noMember()
+    const sent = closed < 0 ? commits : commits.slice(0, closed)
+    const batches = sent.map(({ version, ops }) => ({
+      version,
+      resync: false,
+      ops: ops.map(op => this.forCopy(op, version)),
+    }))
+    return { type: 'changes', version: closed < 0 ? through : sent.at(-1)!.version, batches: packBatches(batches) }
+  }
+
+  /** Waits for the first commit, unless the request is urgent. Undefined: some are missing. */
+  private async commitsAfter(since: number): Promise<Found | undefined> {
+    const { core } = this
+    // Another tab may have brought the copy further than this watch. Then commits are left out.
+    const watch = this.watch !== undefined && this.watch.at <= since ? this.watch : await this.watchAfter(since)
+    const commits: CoreBatch[] = []
+    let bytes = 0
+    let latest: number | undefined
+    while (bytes < answerBytes && commits.length < commitsMax) {
+      if (this.state === 'urgent') latest ??= await latestVersion(core)
+      const mayWait = latest === undefined && commits.length === 0
+      const next = core.watched(watch.name)
+      if (!mayWait) core.requestProgress(watch.name)
+      const packed = await next
+      const some = unpackBatches(packed)
+      if (some.some(({ resync }) => resync)) return void this.unwatch()
+      watch.at = some.at(-1)?.version ?? Math.max(watch.at, latest ?? 0)
+      if (some.length === 0 && !mayWait) break
+      commits.push(...some.filter(({ version }) => version > since))
+      if (commits.length > 0) bytes += packed.length
+    }
+    return { commits, through: Math.max(since, watch.at) }
+  }
+
+  private async watchAfter(version: number): Promise<{ readonly name: string; at: number }> {
+    this.unwatch()
+    const since = versionOf(version as never)
+    const { watch: name } = await this.core.watch({ ranges: this.ranges, since, timeoutMs: newest.timeoutMs })
+    const watch = { name, at: version }
+    this.watch = watch
+    if (this.isOver) this.unwatch()
+    return watch
+  }
+
+  private unwatch(): void {
+    if (this.watch !== undefined) this.core.unwatch(this.watch.name)
+    this.watch = undefined
+  }
+
+  /** Of the row of its device, a member gets only which drafts took effect. */
+  private forCopy<Op extends CoreOp>(op: Op, at: number): Op {
+    if (isInRange(op.key, timerRows)) return this.sealed!.seal(op, at)
+    if (!equalBytes(op.key, this.deviceRow)) return op
+    if (op.type === 'delete') return { ...op, key: executedRow }
+    const { tabs } = unwrap(decodeValue(op.value)) as VisitorRecord
+    return {
+      ...op,
+      key: executedRow,
+      value: encodeValue(tabs.map(({ run, serial }) => [run, serial]) satisfies Executed),
+    }
+  }
+
+  /** If that is decided, the connection ends soon. The next admission tells what the user is. */
+  private noMember(): ForGuest {
+    const { access } = this.rights.current
+    if (access !== undefined && access !== 'member') this.onDrained()
+    return new ForGuest(new HarmonyError('TIMEOUT', 'the rules do not make this user a member at the moment'))
+  }
+}
+
+/** The version that a linearizable read has to reach. */
+export async function latestVersion(core: Data): Promise<number> {
+  const { name, version } = await core.snapshot(newest)
+  core.release(name)
+  return parseVersion(version) ?? 0
+}

@@ -1,0 +1,136 @@
+/**
+ * Keeps all hosts of a room to the same rules (U10), and closes the connections of blocked guests.
+ * A host with a greater version of the rules puts it in force. From that commit on, hosts with
+ * older ones admit no guests.
+ */
+import { equalBytes, keySuccessor } from '../../base/bytes.ts'
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { catalogKey } from '../../collections/layout.ts'
+import { encodeValue } from '../../core/encoding/value-encode.ts'
+import { EntryReader } from '../../core/entries.ts'
+import type { Data } from '../../core/ports.ts'
+import { unpackBatches } from '../../core/watch-batches.ts'
+import { nextRow, readDefaults } from '../../database/reader.ts'
+import { isPassing } from '../protocol/errors.ts'
+import { isCatalog } from '../protocol/rows.ts'
+import { type RulesInForce, rulesRow, watchedRows } from './guest-rows.ts'
+
+const pauseMs = 1_000
+const ofCatalog = { from: catalogKey, to: keySuccessor(catalogKey) }
+
+export interface RulesGuardOptions {
+  readonly core: Data
+  readonly own: RulesInForce
+  /** The hash of the modules that the rules import. Undefined: they are not compared. */
+  readonly importsHash?: string | undefined
+  /**
+   * Called with false when other rules are in force, and with true when those of this host are.
+   * @param lineage Of the data that say so.
+   */
+  readonly onChange: (isInForce: boolean, lineage: string | undefined) => void
+  /** The catalog of collections may have changed. Undefined: the rules have none. */
+  readonly onCatalog: (() => Promise<void>) | undefined
+  /** A guest may have been blocked. */
+  readonly onBlocked: () => Promise<void>
+  readonly report: (error: unknown) => void
+}
+
+export class RulesGuard {
+  private readonly options: RulesGuardOptions
+  private isOver = false
+  private watch: string | undefined
+  private reportedInForce: boolean | undefined
+  private reportedLineage: string | undefined
+  /** Why the last attempt has failed. */
+  private problem = ''
+  private onReported: () => void = () => {}
+
+  constructor(options: RulesGuardOptions) {
+    this.options = options
+  }
+
+  /** Runs until `close`. Resolves when the rules were compared for the first time. */
+  start(): Promise<void> {
+    return new Promise(resolve => {
+      this.onReported = resolve
+      void this.run()
+    })
+  }
+
+  private async run(): Promise<void> {
+    const { core, report, onBlocked, onCatalog } = this.options
+    const ranges = onCatalog === undefined ? [watchedRows] : [ofCatalog, watchedRows]
+    while (!this.isOver) {
+      try {
+        const { watch } = await core.watch({ ranges, since: undefined, timeoutMs: 10_000 })
+        this.watch = watch
+        // Guests need the catalog. Later, nothing that is wrong with it keeps a guest connected.
+        const isFirst = this.reportedInForce === undefined
+        if (isFirst) await onCatalog?.()
+        await this.compare()
+        await onBlocked()
+        if (!isFirst) await onCatalog?.()
+        while (!this.isOver) {
+          const batches = unpackBatches(await core.watched(watch))
+          // After a `resync`, each row may have changed.
+          const isChanged = (is: (key: Uint8Array) => boolean): boolean =>
+            batches.some(({ resync, ops }) => resync || ops.some(({ key }) => is(key)))
+          if (isChanged(key => equalBytes(key, rulesRow))) await this.compare()
+          await onBlocked()
+          if (isChanged(isCatalog)) await onCatalog?.()
+        }
+      } catch (error) {
+        if (this.isOver) return
+        if (this.watch !== undefined) core.unwatch(this.watch)
+        // Otherwise the operator would not hear why guests are not admitted.
+        const isLasting = !isPassing(error) || (isHarmonyError(error, 'CONFLICT') && error.retryable)
+        const problem = String(error)
+        if (isLasting && problem !== this.problem) report(error)
+        this.problem = problem
+        await new Promise<void>(resolve => void core.clock.after(pauseMs, resolve))
+      }
+    }
+  }
+
+  close(): void {
+    this.isOver = true
+    if (this.watch !== undefined) this.options.core.unwatch(this.watch)
+  }
+
+  private async compare(): Promise<void> {
+    const { core, own, importsHash, report } = this.options
+    const lineage = core.lineage?.()
+    const row = nextRow(new EntryReader(await core.getMany([rulesRow], readDefaults)))
+    const inForce = row.value as RulesInForce | undefined
+    const isSameFile = inForce?.version === own.version && inForce.hash === own.hash
+    const recorded = inForce?.imports?.version === own.version ? inForce.imports.hash : undefined
+    // Release 0.2 has put these rules in force. The first host that knows their imports adds
+    // them.
+    const addsImports = isSameFile && recorded === undefined && importsHash !== undefined
+    if (inForce === undefined || inForce.version < own.version || addsImports) {
+      const imports = importsHash === undefined ? {} : { imports: { version: own.version, hash: importsHash } }
+      const checks = [{ key: rulesRow, at: row.at }]
+      const ops = [{ type: 'put' as const, key: rulesRow, value: encodeValue({ ...inForce, ...own, ...imports }) }]
+      const bound = row.at === 0 ? undefined : lineage
+      await core.write({ ops, checks, lineage: bound, idempotencyKey: undefined, timeoutMs: 10_000 })
+      return this.tell(true, lineage)
+    }
+    const isSame = isSameFile && (importsHash === undefined || importsHash === recorded)
+    if (!isSame && this.reportedInForce !== false) {
+      const why =
+        inForce.version > own.version
+          ? `the room has version ${inForce.version} of the rules, and this host only version ${own.version}`
+          : `version ${own.version} of the rules is in force with another text${isSameFile ? ' of a module that they import' : ''}; give the changed rules a greater version`
+      report(new HarmonyError('VERSION_MISMATCH', `no guests are admitted here: ${why}`))
+    }
+    this.tell(isSame, lineage)
+  }
+
+  private tell(isInForce: boolean, lineage: string | undefined): void {
+    if (this.reportedInForce === isInForce && this.reportedLineage === lineage) return
+    this.reportedInForce = isInForce
+    this.reportedLineage = lineage
+    this.options.onChange(isInForce, lineage)
+    this.onReported()
+  }
+}

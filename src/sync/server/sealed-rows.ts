@@ -1,0 +1,123 @@
+/**
+ * Members may neither read nor write timers, but their copies may be all that is left of a commit.
+ * So a copy has the timers and receipts of its room, encrypted, and a merge returns them.
+ *
+ *   key     60 000e | 01 for a timer, 02 for a receipt | 16 bytes: HMAC of the row's key
+ *   value   nonce | XChaCha20-Poly1305 of: varint version | text epoch | bytes key | bytes value
+ *
+ * COPY7  A host takes back only rows that it has sealed for this database, and only those of
+ *        commits that its history provably lacks.
+ */
+
+import { xchacha20poly1305 } from '@noble/ciphers/chacha.js'
+import { hmac } from '@noble/hashes/hmac.js'
+import { sha256 } from '@noble/hashes/sha2.js'
+import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
+import { concatBytes } from '../../base/bytes.ts'
+import { nonceBytes } from '../../base/encryption.ts'
+import { HarmonyError, unwrap } from '../../base/errors.ts'
+import { hexEncode } from '../../base/hex.ts'
+import { encodeText } from '../../base/text.ts'
+import { decodeValue } from '../../core/encoding/value-decode.ts'
+import { encodeValue } from '../../core/encoding/value-encode.ts'
+import { EntryReader } from '../../core/entries.ts'
+import type { CoreOp, Data } from '../../core/ports.ts'
+import { addTimerRow } from '../../database/merge/timers.ts'
+import { nextRow, readDefaults } from '../../database/reader.ts'
+import { type Receipt, receiptRow, timerKeys } from '../../database/timers/receipts.ts'
+import { timerIdOf } from '../../database/timers/rows.ts'
+import type { CoreTransaction } from '../../database/transaction/transaction.ts'
+import { decodeArgument } from '../../drafts/arguments.ts'
+import { epochAt } from '../../shard/state-machine/epochs.ts'
+import { returnedRowsMax, sealedReceipts, sealedTimers } from '../protocol/copied-rows.ts'
+import { ForGuest } from '../protocol/errors.ts'
+import type { CallRequest } from '../protocol/requests.ts'
+import { afterWrite, dayOf, newVisitor, type VisitorRecord, visitorRow } from './guest-rows.ts'
+
+interface DraftReceipt extends Receipt {
+  readonly draft: readonly [visitor: string, run: string, serial: number]
+}
+
+export class SealedRows {
+  private readonly core: Pick<Data, 'lineage' | 'epochs'>
+  private readonly seed: Uint8Array
+
+  /** @param seed A secret of the room. */
+  constructor(core: Pick<Data, 'lineage' | 'epochs'>, seed: Uint8Array) {
+    this.core = core
+    this.seed = seed
+  }
+
+  /** @param at The version of its commit. */
+  seal<Op extends CoreOp>(op: Op, at: number): Op {
+    const { from } = timerIdOf(op.key) === undefined ? sealedReceipts : sealedTimers
+    const key = concatBytes(from, this.mac('row', op.key).subarray(0, 16))
+    if (op.type === 'delete') return { ...op, key }
+    const plain = new ByteWriter().varint(at).text(this.epochIdAt(at)).bytes(op.key).bytes(op.value).finish()
+    const nonce = this.mac('nonce', plain).subarray(0, nonceBytes)
+    return { ...op, key, value: concatBytes(nonce, this.cipher(nonce).encrypt(plain)) }
+  }
+
+  /** COPY7. Returns how many rows are of another database, encoded. @throws ForGuest */
+  async takeBack(tx: CoreTransaction, { args }: CallRequest): Promise<Uint8Array> {
+    const all = decodeArgument(args)
+    if (!Array.isArray(all) || all.length > returnedRowsMax || !all.every(one => one instanceof Uint8Array))
+      throw new ForGuest(new HarmonyError('VALIDATION', `a merge returns a list of up to ${returnedRowsMax} rows`))
+    const rows = all.flatMap(sealed => this.open(sealed) ?? [])
+    for (const row of rows) {
+      const { at, epoch } = row.written
+      const present = this.epochIdAt(at)
+      if (epoch === '' || present === '' || epoch === present) continue
+      await addTimerRow(tx, row)
+      const { draft } = unwrap(decodeValue(row.value)) as Partial<DraftReceipt>
+      if (draft !== undefined) await markAsMerged(tx, draft)
+    }
+    return encodeValue(all.length - rows.length)
+  }
+
+  /**
+   * Call it before the function of a draft runs. Its answer may be lost with its commit, while
+   * another member has the effect, and merges it. An outbox sends one draft at a time, so it needs
+   * one receipt.
+   */
+  recordDraft(tx: CoreTransaction, visitor: string, { run, serial, name, args }: CallRequest): void {
+    const call = new ByteWriter().text(visitor).text(run).varint(serial).text(name).bytes(args).finish()
+    const key = hexEncode(this.mac('draft', call), 0, 16)
+    const receipt: DraftReceipt = { key, atMs: tx.nowMs, draft: [visitor, run, serial] }
+    tx.change({ type: 'put', key: receiptRow(visitor + run), value: encodeValue(receipt) })
+    tx.defaults.timerKey = timerKeys(key)
+  }
+
+  /** Total. */
+  private open(sealed: Uint8Array) {
+    try {
+      const reader = new ByteReader(this.cipher(sealed.subarray(0, nonceBytes)).decrypt(sealed.subarray(nonceBytes)))
+      return { written: { at: reader.varint(), epoch: reader.text() }, key: reader.bytes(), value: reader.bytes() }
+    } catch {
+      return undefined
+    }
+  }
+
+  /** Empty if it is unknown. */
+  private epochIdAt(at: number): string {
+    return epochAt(this.core.epochs?.() ?? [], at)?.id ?? ''
+  }
+
+  private cipher(nonce: Uint8Array) {
+    return xchacha20poly1305(this.mac('key', encodeText(this.core.lineage?.() ?? '')), nonce.slice())
+  }
+
+  private mac(purpose: 'row' | 'nonce' | 'key' | 'draft', bytes: Uint8Array): Uint8Array {
+    return hmac(sha256, this.seed, concatBytes(encodeText(`harmonydb sealed ${purpose}\0`), bytes))
+  }
+}
+
+/** The draft then neither runs again, nor does its page preview it over its own effect. */
+async function markAsMerged(tx: CoreTransaction, [visitor, run, serial]: DraftReceipt['draft']): Promise<void> {
+  const key = visitorRow(visitor)
+  const { at, value } = nextRow(new EntryReader(await tx.entriesOf([key], readDefaults, undefined)))
+  const record = (value as VisitorRecord | undefined) ?? newVisitor
+  if (record.tabs.some(tab => tab.run === run && tab.serial >= serial)) return
+  const next = afterWrite(record, at, { run, serial, at: 0, isMerged: true }, dayOf(tx.nowMs), 0)
+  tx.change({ type: 'put', key, value: encodeValue(next) })
+}

@@ -1,0 +1,140 @@
+/**
+ * A call without a connection, as HTTP makes it. The caller becomes a guest for this one request,
+ * over a link in memory. So it meets the same rules, limits and errors, by the same code.
+ */
+import { sha256 } from '@noble/hashes/sha2.js'
+import { HarmonyError } from '../../base/errors.ts'
+import { hexEncode } from '../../base/hex.ts'
+import { randomBytes } from '../../base/random.ts'
+import { encodeText } from '../../base/text.ts'
+import { idempotencyKeyOf } from '../../core/options.ts'
+import { decodeArgument, encodeArgument } from '../../drafts/arguments.ts'
+import { guestProtocolVersion } from '../../mesh/guest-handshake.ts'
+import { versionOf } from '../../shard/versioned.ts'
+import { type Answer, decodeHostMessage } from '../protocol/answers.ts'
+import { errorAnswer, ForGuest } from '../protocol/errors.ts'
+import { callNameLengthMax, encodeRequest } from '../protocol/requests.ts'
+import type { GuestDoor } from './guest-door.ts'
+import type { Lane } from './guest-queue.ts'
+import type { Destination, Entrant, Inside } from './way-in.ts'
+
+export interface SingleCall {
+  readonly name: string
+  /** Undefined: the caller is a visitor. */
+  readonly token: string | undefined
+  /** The caller's network address. */
+  readonly address: string
+  readonly idempotencyKey: string | undefined
+  /** Called once the token is accepted. @throws ForGuest */
+  body(bytesMax: number): Promise<CallBody>
+}
+
+export interface CallBody {
+  readonly bytes: number
+  /** Returns the argument. @throws ForGuest */
+  parse(): unknown
+}
+
+export type CallFailure = Answer & { readonly type: 'error' }
+export type CallOutcome = { readonly type: 'result'; readonly version: string; readonly result: unknown } | CallFailure
+
+/** Never rejects. */
+export async function singleCall(door: GuestDoor, to: Destination, call: SingleCall): Promise<CallOutcome> {
+  try {
+    const { name, token, address } = call
+    const idempotencyKey = told(() => idempotencyKeyOf(call))
+    if (name.length > callNameLengthMax) throw refusal('VALIDATION', 'no call has so long a name')
+    door.countHandshake()
+    const run = hexEncode(randomBytes(door.random, 16))
+    // A visitor has no key pair here. A repetition has to be the same visitor, to find its result.
+    const visitor = idempotencyKey === undefined ? run : digestOf('idempotency key', idempotencyKey)
+    const { who, signed } = await door.identify(to, visitor, token)
+    const account = signed === undefined ? `visitor:${digestOf('address', address)}` : who.id
+    const entrant = { who, signed, visitor, run, account, wishes: {}, version: guestProtocolVersion }
+    const head = { type: 'invoke', number: 1, serial: 1, startVersion: Number.MAX_SAFE_INTEGER } as const
+    // A visitor is hardly a member, so it gets no room for the larger messages of one.
+    const body = await call.body(signed === undefined ? door.limits.messageBytes : door.messageBytesMax)
+    door.memory.bytes += body.bytes
+    try {
+      // Only bytes wait for the room: as objects, the argument can be twenty times as large.
+      const encoded = () => encodeRequest({ ...head, name, idempotencyKey, args: encodeArgument(body.parse()) })
+      return await asGuest(to, entrant, await inTurn(door.bodies, () => told(encoded)))
+    } finally {
+      door.memory.bytes -= body.bytes
+    }
+  } catch (error) {
+    return errorAnswer(error, door.report)
+  }
+}
+
+async function asGuest(to: Destination, entrant: Entrant, request: Uint8Array): Promise<CallOutcome> {
+  const { guests, release } = await to.enter(entrant)
+  let isSent = false
+  let session: Inside | undefined
+  const outcome = new Promise<CallOutcome>((resolve, reject) => {
+    const onEnd = (): void => reject(isSent ? unknown() : refusal('TIMEOUT', 'the room has closed; retry'))
+    const onMessage = (bytes: Uint8Array): void => {
+      const message = decodeHostMessage(bytes)
+      if (message?.type === 'refused') reject(isSent ? unknown() : refusal(message.code, message.message))
+      else if (message?.type === 'answer') resolve(outcomeOf(message.answer))
+      else if (message?.type !== 'welcome') return
+      else if (request.length > message.messageBytes) reject(tooLarge(message.messageBytes))
+      else session!.lane.add(send)
+    }
+    const send = (): void => {
+      isSent = true
+      session!.onMessage(request)
+    }
+    const link = {
+      send(bytes: Uint8Array, sent: () => void) {
+        sent()
+        onMessage(bytes)
+      },
+      close: onEnd,
+    }
+    session = guests.admit(link, entrant, release)
+  })
+  return outcome.finally(() => session?.end())
+}
+
+function outcomeOf(answer: Answer): CallOutcome {
+  if (answer.type === 'error') return answer
+  const { version, result = new Uint8Array(0) } = answer as Answer & { readonly type: 'written' }
+  return { type: 'result', version: versionOf(version as never), result: decodeArgument(result) }
+}
+
+/** The text is longer than a public key, so no visitor with a key pair has such an id. */
+const digestOf = (kind: string, text: string): string =>
+  hexEncode(sha256(encodeText(`harmonydb visitor of a single call, by its ${kind}: ${text}`)), 0, 16)
+
+const inTurn = <T>(lane: Lane, work: () => T): Promise<T> =>
+  new Promise((resolve, reject) =>
+    lane.add(() => {
+      try {
+        resolve(work())
+      } catch (error) {
+        reject(error)
+      }
+    }),
+  )
+
+/** What the check throws is about the caller's own input. */
+function told<T>(check: () => T): T {
+  try {
+    return check()
+  } catch (error) {
+    throw error instanceof HarmonyError ? new ForGuest(error) : error
+  }
+}
+
+export const refusal = (code: HarmonyError['code'], message: string): ForGuest =>
+  new ForGuest(new HarmonyError(code, message))
+
+export const tooLarge = (bytes: number): ForGuest =>
+  refusal(
+    'TOO_LARGE',
+    `a request has at most ${bytes} bytes (limit messageBytes); send less, or raise it in guests.limits or members.limits of the rules`,
+  )
+
+const unknown = (): ForGuest =>
+  refusal('COMMIT_UNKNOWN', 'this call may have taken effect; repeat it only with the same Idempotency-Key')
