@@ -87,7 +87,7 @@ const mutations: readonly (readonly [string, Mutation])[] = [
   ['PRESENCE9 a removed', mutation('sync/server/guest-seat', 'isLost ? lost : left', 'lost')],
   [
     'PRESENCE9 a guest has',
-    mutation('sync/server/guest-session', 'floodBudget(seatRequestsPerSecond)', 'floodBudget(0)'),
+    mutation('sync/server/session-requests', 'floodBudget(seatRequestsPerSecond)', 'floodBudget(0)'),
   ],
   ['PRESENCE9 a guest has', mutation('sync/protocol/presence-id', 'string => hexEncode', 'string => key ?? hexEncode')],
   ['PRESENCE9 a guest takes', mutation('sync/rules/presence-rule', "= this.access === 'member'", '= true')],

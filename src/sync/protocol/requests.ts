@@ -41,7 +41,7 @@
  *   wasLost        number | text registration
  *   declare        bytes fields (`collections/declared-fields.ts`)
  *   presence       number | id128 key (`presence-id.ts`) | a request (`presence/wire.ts`)
- *   renew          number | token
+ *   renew          number | bytes token
  *   ping           number
  *   bye            nothing
  */
@@ -53,7 +53,7 @@ import { decodeKey } from '../../core/encoding/key.ts'
 import { decodeValue } from '../../core/encoding/value-decode.ts'
 import { keyBytesMax } from '../../core/limits.ts'
 import type { CoreOp } from '../../core/ports.ts'
-import { signedBytesMax } from '../../mesh/guest-handshake.ts'
+import { signedBytesMax, tokenBytesMax } from '../../mesh/guest-handshake.ts'
 import { signatureBytes } from '../../mesh/identity.ts'
 import { type Addition, bigintBitsMax, readAdditions, writeAdditions } from '../../shard/additions/addition.ts'
 import type { RangeCheck, WriteCheck } from '../../shard/state-machine/command.ts'
@@ -330,7 +330,7 @@ export function encodeRequest(request: GuestRequest): Uint8Array {
       writer.text(request.registration)
       break
     case 'renew':
-      writer.raw(request.token)
+      writer.bytes(request.token)
       break
     case 'presence':
       writer.id128(request.key).raw(request.request)
@@ -439,7 +439,7 @@ function readRequest(reader: ByteReader, type: RequestType): GuestRequest {
     case 'wasLost':
       return { type, number: reader.varint(), registration: reader.text(registrationBytesMax) }
     case 'renew':
-      return { type, number: reader.varint(), token: reader.rest() }
+      return { type, number: reader.varint(), token: reader.bytes(tokenBytesMax) }
     case 'presence':
       return { type, number: reader.varint(), key: reader.id128(), request: reader.rest() }
     case 'latest':

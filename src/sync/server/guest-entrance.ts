@@ -169,7 +169,8 @@ export class GuestEntrance {
 
   private async enter(known: Omit<Entrant, 'who' | 'signed'>, token: string | undefined): Promise<void> {
     const { door, destination } = this
-    const entrant = { ...known, ...(await door.identify(destination, known.visitor, token)) }
+    const identify = (text: string | undefined) => door.identify(destination, known.visitor, text)
+    const entrant = { ...known, identify, ...(await identify(token)) }
     if (this.state.type !== 'entering') return
     const { guests, release } = await destination.enter(entrant)
     if (this.state.type !== 'entering') return release()

@@ -29,11 +29,12 @@ import { Allowances } from './allowances.ts'
 import { blockedOf, blockToken } from './blocked-guests.ts'
 import { GuestCalls } from './guest-calls.ts'
 import { GuestDoor, type GuestDoorOptions } from './guest-door.ts'
-import { GuestSession, type SessionHost } from './guest-session.ts'
+import { GuestSession } from './guest-session.ts'
 import { keysOfInvitations, type TokenKeys } from './logins.ts'
 import { OldRows } from './old-rows.ts'
 import { RulesGuard } from './rules-guard.ts'
 import { SealedRows } from './sealed-rows.ts'
+import type { SessionHost } from './session-requests.ts'
 import { SharedWatches } from './shared-watches.ts'
 import type { Destination, Entrant, GuestConnection, GuestLink, Inside, OpenRoom, Registration } from './way-in.ts'
 
@@ -248,9 +249,7 @@ export class GuestHost implements OpenRoom {
   }
 
   private async endBlocked(): Promise<void> {
-    const guests = [...this.sessions].flatMap(session =>
-      session.admitted === undefined ? [] : [{ ...session.admitted, session }],
-    )
+    const guests = [...this.sessions].map(session => ({ ...session.admitted, session }))
     const { core, blockedTokens } = this.host
     const blocked = await blockedOf(core, guests)
     for (const { session } of blocked) session.expel()

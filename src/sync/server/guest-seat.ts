@@ -89,6 +89,11 @@ export class GuestSeat {
     return this.isListening ? undefined : this.listen(encodeTabRequest(request))
   }
 
+  /** As `RightsWatch.holds`. */
+  holds(): Promise<boolean> {
+    return this.started.then(() => this.rights.holds())
+  }
+
   /** @param isLost False: the tab will not come back, so the others drop it at once. */
   end(isLost: boolean): void {
     this.tell(isLost ? lost : left)

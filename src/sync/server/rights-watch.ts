@@ -72,6 +72,8 @@ export class RightsWatch {
   private history = new RightsHistory({ from: 0, to: 0, rights: noRights })
   /** The rights at admission, and what they depend on. Undefined once their beginning is known. */
   private first: { readonly span: Span; readonly ranges: readonly ByteRange[] } | undefined
+  /** What the last run has read. */
+  private ranges: readonly ByteRange[] = []
   private waiters: readonly Waiter[] = []
   /** On what the rule has read. */
   private watch: string | undefined
@@ -126,6 +128,7 @@ export class RightsWatch {
     const rows = [rulesRow, blockedRow(this.who.id)].map(from => ({ from, to: keySuccessor(from) }))
     this.first = { span, ranges: [...run.ranges, ...rows] }
     this.history = new RightsHistory(span)
+    this.ranges = run.ranges
     void this.follow(run)
   }
 
@@ -183,6 +186,17 @@ export class RightsWatch {
     if (known !== undefined) return known
     await this.turn()
     return this.host.readRule.decided(this.who, state)
+  }
+
+  /**
+   * Call it when the claims have changed. Returns whether the rule still reads the same ranges, and
+   * gives the same rights. @throws The errors of reads.
+   */
+  async holds(): Promise<boolean> {
+    await this.turn()
+    const { version, rights, ranges } = await this.run(local)
+    await this.reach(version)
+    return rights.text === this.current.text && textOf(ranges) === textOf(this.ranges)
   }
 
   close(): void {
@@ -248,6 +262,7 @@ export class RightsWatch {
     const run = await this.run(local, isRetry)
     const from = await unchangedSince(this.host.core, run.ranges, history.newest.to, run.version)
     const { rights } = run
+    this.ranges = run.ranges
     const isSame = rights.text === current.text
     history.add({ from, to: endOf(run), rights: isSame ? current : rights })
     if (!isSame) {
@@ -281,6 +296,9 @@ export class RightsWatch {
     this.waiters = []
   }
 }
+
+const textOf = (ranges: readonly ByteRange[]): string =>
+  ranges.map(({ from, to }) => [from, to].map(end => end && hexEncode(end))).join(' ')
 
 /** The last version for which a run holds, as far as the run itself tells. */
 const endOf = ({ version, rights, ranges }: Run): number =>

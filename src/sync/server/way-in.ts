@@ -46,6 +46,8 @@ export interface Entrant extends Caller {
    * its user, or for a visitor that of its network address.
    */
   readonly account?: string
+  /** Checks a later token of this connection. @throws ForGuest */
+  readonly identify?: (token: string) => Promise<Omit<Caller, 'wishes'>>
 }
 
 /** A guest's session, as its entrance sees it. */

@@ -1,0 +1,384 @@
+/** Executes the requests of one admitted connection, within the rate limits of its user. */
+import type { Database } from '../../api/types.ts'
+import { Budget } from '../../base/budget.ts'
+import { HarmonyError } from '../../base/errors.ts'
+import { decodeText } from '../../base/text.ts'
+import type { Data } from '../../core/ports.ts'
+import { ancestryFor } from '../protocol/ancestry.ts'
+import type { About, Answer } from '../protocol/answers.ts'
+import { errorAnswer, ForGuest, overLimit } from '../protocol/errors.ts'
+import {
+  decodeRequest,
+  directCall,
+  firstVersionOf,
+  type GuestRequest,
+  lookupsOf,
+  requests,
+} from '../protocol/requests.ts'
+import type { Rules } from '../rules/rules.ts'
+import type { Allowance, Allowances } from './allowances.ts'
+import type { Admitted } from './blocked-guests.ts'
+import type { Lane } from './guest-queue.ts'
+import { GuestReads } from './guest-reads.ts'
+import { GuestSeat, type SeatHost, seatRequestsPerSecond } from './guest-seat.ts'
+import { GuestWatches } from './guest-watches.ts'
+import { GuestWrites, type WritesHost } from './guest-writes.ts'
+import { CopyFeed, latestVersion } from './replica-feed.ts'
+import type { RightsHost, RightsWatch } from './rights-watch.ts'
+import type { SharedWatches } from './shared-watches.ts'
+import type { Entrant, Registration } from './way-in.ts'
+import { turnOfReadRule } from './work-time.ts'
+
+export interface SessionHost
+  extends Omit<RightsHost, 'rules' | 'readRule'>,
+    Pick<SeatHost, 'collectionsIn'>,
+    Omit<WritesHost, 'db' | 'clock' | 'queue' | 'rules'> {
+  readonly rules: Rules
+  readonly db: Database
+  readonly core: Data
+  readonly clock: Data['clock']
+  readonly watches: SharedWatches
+  readonly queue: Lane
+  /** What its guests are told of the room. */
+  readonly about: () => About
+  readonly registration?: Registration | undefined
+  readonly allowances: Allowances
+  /** In the place of those of guests. */
+  readonly members: Pick<SessionHost, 'limits' | 'allowances'>
+  /** Blocked guests whose rows may not refuse their tokens yet. */
+  readonly blockedTokens: Set<Admitted>
+  /** Memory for the messages of all guests. */
+  readonly memory: { bytes: number }
+}
+
+/** The connection, as its requests see it. */
+export interface Session {
+  readonly isLeaving: boolean
+  /** @param answer Called when it is sent. */
+  answer(number: number, answer: () => Answer, hasData: boolean): void
+  /** Gives the connection this token, and its claims. @throws ForGuest */
+  renew(token: string): Promise<void>
+  refuse(code: HarmonyError['code'], message: string): void
+  end(): void
+  expel(): void
+}
+
+export interface Admission {
+  readonly entrant: Entrant
+  readonly admitted: Admitted
+  readonly access: 'member' | 'guest'
+  readonly rights: RightsWatch
+}
+
+/** Far above its rate, a guest is disconnected. */
+const floodFactor = 10
+/** How long commits wait while the messages of all guests take too much memory. */
+const crowdedMs = 500
+/** A request for many keys counts as several. */
+const lookupsPerRequest = 100
+const lookupsMax = 10_000
+const withData: ReadonlySet<Answer['type']> = new Set(['entries', 'page', 'commits', 'rows', 'changes', 'presence'])
+const renewals = { burst: 5, perSecond: 2 } as const
+
+type Executed = GuestRequest & {
+  readonly type:
+    | 'get'
+    | 'page'
+    | 'hold'
+    | 'watch'
+    | 'write'
+    | 'call'
+    | 'invoke'
+    | 'done'
+    | 'rows'
+    | 'changes'
+    | 'latest'
+    | 'compare'
+    | 'wasLost'
+    | 'renew'
+}
+
+export class SessionRequests {
+  /** With the limits of this user. */
+  readonly host: SessionHost
+  readonly access: 'member' | 'guest'
+  readonly allowance: Allowance
+  private readonly session: Session
+  private readonly entrant: Entrant
+  private readonly rights: RightsWatch
+  private readonly reads: GuestReads
+  private readonly watches: GuestWatches
+  private readonly writes: GuestWrites
+  private readonly renewals: Budget
+  private flood: Budget
+  /** Undefined until a member asks for its copy. */
+  private feed: CopyFeed | undefined
+  /** Undefined until the guest uses presence. */
+  private seat: GuestSeat | undefined
+  private inFlight = 0
+
+  constructor(room: SessionHost, session: Session, { entrant, admitted, access, rights }: Admission) {
+    const host = access === 'member' ? { ...room, ...room.members } : room
+    const { core, clock, limits } = host
+    const { who, visitor, run, account } = entrant
+    this.host = host
+    this.session = session
+    this.entrant = entrant
+    this.access = access
+    this.rights = rights
+    this.renewals = new Budget(renewals.burst, renewals.perSecond, clock.now())
+    this.flood = this.floodBudget(0)
+    // The two messages of the handshake.
+    this.flood.spend(clock.now(), 2)
+    this.reads = new GuestReads(core, limits, host.memory, host.documents)
+    this.watches = new GuestWatches(host, () => this.commitsWaitMs())
+    this.allowance = host.allowances.join(account ?? who.id, this)
+    this.reads.states.countIn(this.allowance.snapshots)
+    this.writes = new GuestWrites(host, {
+      ...admitted,
+      who,
+      visitor,
+      run,
+      account,
+      order: account === undefined ? undefined : this.allowance.singleCalls,
+      protocol: this.entrant.version,
+      rights,
+      busy: this.allowance.busy,
+    })
+  }
+
+  get tab(): string {
+    return `${this.entrant.visitor}/${this.entrant.run}`
+  }
+
+  held(): { readonly watches: number; readonly requests: number } {
+    return { watches: this.watches.count, requests: this.inFlight }
+  }
+
+  end(): void {
+    this.session.end()
+  }
+
+  onMessage(bytes: Uint8Array, nowMs: number): void {
+    if (bytes.length > this.host.limits.messageBytes) return this.end()
+    // Requests that time out meanwhile name the limit.
+    if (!this.flood.take(nowMs))
+      return this.session.refuse('TIMEOUT', overLimit('requestsPerSecond', 'far too many requests').message)
+    const request = decodeRequest(bytes)
+    if (request === undefined || firstVersionOf(request.type) > this.entrant.version) return this.end()
+    this.onRequest(request, nowMs)
+  }
+
+  /** Call it when the rights have changed. */
+  checkWatches(): void {
+    this.watches.check(this.rights)
+  }
+
+  /** @param mayReturn False: the other tabs drop this one at once. */
+  endPresence(mayReturn: boolean): void {
+    this.seat?.end(mayReturn)
+  }
+
+  /** Resolves when the writes so far have an outcome, and the commits that are due were sent. */
+  drained(): Promise<unknown> {
+    return Promise.all([this.writes.settled, this.feed?.drained])
+  }
+
+  /** Releases everything that the connection holds. */
+  close(): void {
+    this.feed?.close()
+    this.seat?.end(true)
+    this.watches.close()
+    this.reads.states.close()
+    this.allowance.spenders.delete(this)
+  }
+
+  /** @param beside Requests a second that have limits of their own. */
+  private floodBudget(beside: number): Budget {
+    const { requestsBurst, requestsPerSecond } = this.host.limits
+    const nowMs = this.host.clock.now()
+    return new Budget((requestsBurst + beside) * floodFactor, requestsPerSecond * floodFactor + 2 * beside, nowMs)
+  }
+
+  private onRequest(request: GuestRequest, nowMs: number): void {
+    const { cost } = requests[request.type]
+    switch (request.type) {
+      case 'bye':
+        return this.session.expel()
+      case 'presence':
+        return this.onPresence(request)
+      case 'release':
+        return this.reads.states.release(request.state)
+      case 'requestProgress':
+        return this.watches.requestProgress(request.watch)
+      case 'unwatch':
+        return this.watches.end(request.watch)
+      case 'declare':
+        return this.writes.declare(request.fields)
+      case 'hurry':
+        return this.feed?.hurry()
+      case 'ping':
+        return this.answer(request.number, { type: 'pong' })
+      case 'next': {
+        this.inFlight++
+        const isFirst = this.watches.ask(request.watch, commits => {
+          this.inFlight--
+          const answer: Answer =
+            commits instanceof Uint8Array
+              ? { type: 'commits', batches: commits }
+              : errorAnswer(commits.error, this.host.report)
+          this.answer(request.number, answer)
+        })
+        // No client asks twice.
+        return isFirst ? undefined : this.end()
+      }
+      default: {
+        const refusal =
+          (cost > 0 ? this.overload(request, nowMs) : undefined) ??
+          (request.type === 'write' || request.type === 'call' || request.type === 'invoke'
+            ? this.writeOverload(nowMs)
+            : undefined)
+        this.answerWith(request.number, refusal === undefined ? this.execute(request) : Promise.reject(refusal))
+      }
+    }
+  }
+
+  private onPresence({ number, key, request }: GuestRequest & { readonly type: 'presence' }): void {
+    const { host, access, entrant } = this
+    // Its access has changed, and its next connection gets an answer.
+    if (this.session.isLeaving) return
+    const turn = () => turnOfReadRule(host, this.allowance.busy)
+    if (this.seat === undefined) this.flood = this.floodBudget(seatRequestsPerSecond)
+    this.seat ??= new GuestSeat(host, { who: entrant.who, access, key, turn, end: () => this.end() })
+    const answer = this.seat.answer(key, request)
+    if (answer === undefined) this.end()
+    else this.answerWith(number, answer)
+  }
+
+  private async execute(request: Executed): Promise<Answer> {
+    const { rights } = this
+    switch (request.type) {
+      case 'get':
+      case 'page':
+        return this.reads.read(request, rights)
+      case 'hold':
+        return this.reads.hold(request)
+      case 'watch':
+        await rights.allow(request)
+        return this.watch(request, rights)
+      case 'write':
+      case 'call':
+        return this.writes.write(request)
+      case 'invoke':
+        return this.writes.write(directCall(request, this.entrant.run))
+      case 'rows':
+      case 'changes':
+        if (this.access !== 'member') throw new ForGuest(new HarmonyError('FORBIDDEN', 'only members have a copy'))
+        this.feed ??= new CopyFeed(
+          this.host.core,
+          rights,
+          this.entrant.visitor,
+          this.entrant.wishes.ancestry ? this.host.sealed : undefined,
+        )
+        return this.feed.answer(request)
+      case 'renew':
+        return this.renew(request.token)
+      case 'latest':
+        return { type: 'latest', version: await latestVersion(this.host.core) }
+      case 'compare': {
+        const { core } = this.host
+        const version = await latestVersion(core)
+        return { type: 'compared', version, ancestry: ancestryFor(core.epochs?.() ?? [], request.ancestry) }
+      }
+      case 'wasLost':
+        return { type: 'lost', isLost: (await this.host.registration?.isLost(request.registration)) === true }
+      case 'done':
+        return this.reads.done(request, this.entrant.visitor)
+    }
+  }
+
+  /** Nothing may wait between the check of the limit and `start`, which counts the watch. */
+  private async watch({ ranges, since }: Executed & { readonly type: 'watch' }, rights: RightsWatch): Promise<Answer> {
+    const { watches } = this.host.limits
+    if (this.allowance.held('watches') >= watches)
+      throw overLimit('watches', `a guest has at most ${watches} watches at a time`)
+    return { type: 'watching', ...(await this.watches.start(ranges, since, rights)) }
+  }
+
+  private bytesOverload(): ForGuest | undefined {
+    const { core, limits } = this.host
+    if (this.allowance.sent.waitMs(core.clock.now()) === 0) return undefined
+    return overLimit('bytesPerSecond', `a guest receives ${limits.bytesPerSecond} bytes a second`)
+  }
+
+  private writeOverload(nowMs: number): ForGuest | undefined {
+    const { writesPerSecond, writesBurst } = this.host.limits
+    return this.allowance.writes.take(nowMs)
+      ? undefined
+      : overLimit('writesPerSecond', `a guest has ${writesPerSecond} writes a second, ${writesBurst} in a burst`)
+  }
+
+  private overload(request: GuestRequest, nowMs: number): ForGuest | undefined {
+    const { limits, memory } = this.host
+    const { requestsPerSecond, requestsBurst, memoryBytes } = limits
+    const allowance = this.allowance
+    const lookups = lookupsOf(request)
+    if (lookups > lookupsMax)
+      return new ForGuest(new HarmonyError('TOO_LARGE', `a request of a guest looks at most at ${lookupsMax} keys`))
+    if (!allowance.requests.take(nowMs))
+      return overLimit(
+        'requestsPerSecond',
+        `a guest has ${requestsPerSecond} requests a second, ${requestsBurst} in a burst`,
+      )
+    allowance.requests.spend(nowMs, Math.floor(lookups / lookupsPerRequest))
+    if (allowance.held('requests') >= requestsBurst)
+      return overLimit('requestsBurst', `a guest has at most ${requestsBurst} requests at a time`)
+    return (
+      this.bytesOverload() ??
+      (memory.bytes > memoryBytes ? overLimit('memoryBytes', 'the host is busy with other guests') : undefined)
+    )
+  }
+
+  private answerWith(number: number, answer: Promise<Answer>): void {
+    this.inFlight++
+    answer
+      .catch(error => errorAnswer(error, this.host.report))
+      .then(result => {
+        this.inFlight--
+        this.answer(number, result)
+      })
+      .catch(error => {
+        // A bug costs one guest its connection, not the host its life.
+        this.host.report(error)
+        this.end()
+      })
+  }
+
+  /** No right outlasts the token that has given it. Other rights take a new connection. */
+  private async renew(token: Uint8Array): Promise<Answer> {
+    if (!this.renewals.take(this.host.clock.now()))
+      throw overLimit('renewals', `a connection renews its token ${renewals.perSecond} times a second`)
+    await this.session.renew(decodeText(token) ?? '')
+    const verdicts = await Promise.all([this.rights.holds(), this.seat?.holds() ?? true]).catch(() => [false])
+    if (verdicts.includes(false)) this.end()
+    return { type: 'renewed', claims: this.entrant.who.claims }
+  }
+
+  private answer(number: number, given: Answer): void {
+    // Guests of version 1 close the connection at a field that they do not know.
+    const answer = given.type === 'error' && this.entrant.version < 2 ? { ...given, refusedBy: undefined } : given
+    const limited = (): Answer => {
+      // Reads that came at once have all passed the limit before the first answer was counted.
+      const refusal = answer.type === 'entries' || answer.type === 'page' ? this.bytesOverload() : undefined
+      return refusal === undefined ? answer : errorAnswer(refusal, this.host.report)
+    }
+    this.session.answer(number, limited, withData.has(answer.type))
+  }
+
+  /** Requests are refused above the same limits. */
+  private commitsWaitMs(): number {
+    const { core, memory, limits } = this.host
+    const waitMs = this.allowance.sent.waitMs(core.clock.now())
+    return memory.bytes > limits.memoryBytes ? Math.max(waitMs, crowdedMs) : waitMs
+  }
+}
