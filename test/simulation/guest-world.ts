@@ -111,7 +111,12 @@ export class GuestWorld {
    * A tab of the one device that members have here. Does not advance time.
    * @param isDead Its process was killed, so it hears nothing more.
    */
-  async member(device: Device, clock: GuestCoreOptions['clock'], isDead: () => boolean): Promise<Database> {
+  async member(
+    device: Device,
+    clock: GuestCoreOptions['clock'],
+    isDead: () => boolean,
+    token?: GuestCoreOptions['token'],
+  ): Promise<Database> {
     const openSocket = (_url: string, events: SocketEvents): GuestSocket => {
       const socket = this.connect('member', {
         onOpen: () => isDead() || events.onOpen(),
@@ -122,7 +127,7 @@ export class GuestWorld {
     }
     const options = { clock, random: this.random.fork(), openSocket }
     const address = `ws://localhost/guest#${this.key}`
-    const core = await openGuestCore(address, new Uint8Array(32), { ...options, device })
+    const core = await openGuestCore(address, new Uint8Array(32), { ...options, device, token })
     return createDatabase(core, undefined, { live: createLivePage, merges: { onEvent: undefined } })
   }
 

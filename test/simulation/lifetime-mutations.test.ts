@@ -1,10 +1,10 @@
 /** Breaks each promise in the product. A seed of `lifetime.test.ts` has to notice. */
 import { setImmediate } from 'node:timers/promises'
 import { afterAll, expect, it } from 'vitest'
-import { drawLifetimePlan, type EventKind, type Setup } from '../../tools/runs/lifetime/plan.ts'
+import type { EventKind, Setup } from '../../tools/runs/lifetime/plan.ts'
 import type * as Run from '../../tools/runs/lifetime/run.ts'
 import { bundle, type Mutation, removeBundles } from '../mutated-bundle.ts'
-import { lifetimeSeeds } from './lifetime-seeds.ts'
+import { lifetimePlans } from './lifetime-seeds.ts'
 
 interface Breach extends Mutation {
   readonly promise: string
@@ -70,8 +70,7 @@ afterAll(removeBundles)
 it.each(breaches)('$promise: it is noticed if $fault', async breach => {
   const { runLifetime } = (await import(await bundle('tools/runs/lifetime/run.ts', breach))) as typeof Run
   const broken: string[] = []
-  for (const seed of lifetimeSeeds) {
-    const plan = drawLifetimePlan(seed)
+  for (const { plan } of lifetimePlans) {
     if (!breach.needs.every(need => plan.setup === need || plan.schedule.some(({ kind }) => kind === need))) continue
     await setImmediate()
     broken.push(...(await runLifetime(plan)).violations.map(violation => violation.split(':')[0]!))

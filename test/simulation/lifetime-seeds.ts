@@ -1,4 +1,11 @@
 /** The seeds of the lifetime simulation that the tests run. */
+import {
+  drawLifetimePlan,
+  type EventKind,
+  eventKinds,
+  type LifetimePlan,
+  switchedOff,
+} from '../../tools/runs/lifetime/plan.ts'
 import { seedsOf } from '../seeds.ts'
 
 /** Seeds with a meeting that few others have. */
@@ -16,9 +23,20 @@ const rare = [
   1181, // A draft reaches the host of a cell that is updated last.
   1277, // A host dies after it has answered a draft, and before the copy has the commit.
   1298, // A member merges the effect of another member's draft, whose answer was lost with its commit.
-  1750, // A page closes at that moment.
   1564, // A member merges a timer into a room that was rolled back since the fork.
   1719, // The disk is full while a member claims its copy.
+  1750, // A page closes after the answer to a draft, and before the copy has the commit.
 ]
 
-export const lifetimeSeeds: readonly number[] = [...(process.env.SEED === undefined ? rare : []), ...seedsOf(40, 2000)]
+/** With more kinds of events, the rare seeds would draw other plans. */
+const later: readonly EventKind[] = ['narrow-line', 'token-slow', 'token-hangs', 'token-throws', 'token-null']
+const events = eventKinds.filter(kind => !(kind in switchedOff) && !later.includes(kind))
+
+/** `flags` repeat the plan with `harmonydb simulate`. */
+export const lifetimePlans: readonly { readonly plan: LifetimePlan; readonly flags: string }[] = [
+  ...(process.env.SEED === undefined ? rare : []).map(seed => ({
+    plan: drawLifetimePlan(seed, { events }),
+    flags: `--seed ${seed} --events ${events}`,
+  })),
+  ...seedsOf(40, 2000).map(seed => ({ plan: drawLifetimePlan(seed), flags: `--seed ${seed}` })),
+]

@@ -3,13 +3,13 @@ import { setImmediate } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { drawLifetimePlan, isLifetimePlan } from '../../tools/runs/lifetime/plan.ts'
 import { runLifetime } from '../../tools/runs/lifetime/run.ts'
-import { lifetimeSeeds } from './lifetime-seeds.ts'
+import { lifetimePlans } from './lifetime-seeds.ts'
 
-it.each(lifetimeSeeds)('an app keeps its promises over the lifetime of seed %i', async seed => {
+it.each(lifetimePlans)('an app keeps its promises over the lifetime of seed $plan.seed', async ({ plan, flags }) => {
   // A run never returns to the event loop, which has to report the last one.
   await setImmediate()
-  const { violations, judged } = await runLifetime(drawLifetimePlan(seed))
-  expect(violations, `harmonydb simulate --workload lifetime --seed ${seed} --shrink`).toEqual([])
+  const { violations, judged } = await runLifetime(plan)
+  expect(violations, `harmonydb simulate --workload lifetime ${flags} --shrink`).toEqual([])
   expect(judged.screens).toBeGreaterThan(0)
 })
 

@@ -246,13 +246,13 @@ const rules: readonly Rule[] = [
       {
         files: {
           'src/index.ts': [
-            `export type * from './database/api/types.ts'`,
-            `export * from './database/api/types.ts'`,
-            `export type * as types from './database/api/types.ts'`,
+            `export type * from './api/types.ts'`,
+            `export * from './api/types.ts'`,
+            `export type * as types from './api/types.ts'`,
             `export type * from './database/core.ts'`,
           ].join('\n'),
           'platform/node/entry.ts': `export type * from '../../src/api/types.ts'`,
-          'platform/browser/page/entry.ts': `export type * from '../../../src/database/api/types.ts'`,
+          'platform/browser/page/entry.ts': `export type * from '../../../src/api/types.ts'`,
           'src/core/ports.ts': `export type * from './api/types.ts'`,
         },
         breaks: ['src/index.ts:2', 'src/index.ts:3', 'src/index.ts:4', 'src/core/ports.ts:1'],

@@ -1,3 +1,4 @@
+/** The status of a client. It knows nearly nothing of the cluster behind its host. */
 import { noStatus } from '../../core/no-status.ts'
 import type { CoreMirror } from '../../core/ports.ts'
 import { accessOf, healthOf, type State } from './machine.ts'

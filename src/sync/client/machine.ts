@@ -340,6 +340,9 @@ function onChecked(next: Next, host: Host, isForked: boolean): void {
   const newer = next.login.next
   // A second answer has come during the handshake, and may name another user.
   if (typeof newer !== 'string' && newer.hint !== next.login.presented?.hint) return reconnectWith(next, newer)
+  // The database was opened for the replica's user, whose drafts it has.
+  if (next.connections === 0 && former !== undefined && former.id !== host.id)
+    next.effects.push({ type: 'report', error: otherUser() })
   next.connections++
   next.problem = undefined
   pollLater(next, false, 0)

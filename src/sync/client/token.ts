@@ -11,9 +11,17 @@ import { hintOf } from './token-hint.ts'
 /** Returns a function that asks for a token. An answer is dropped if a later question has one. */
 export function tokenSource(token: HostedOptions['token'], dispatch: (input: Input) => void): () => void {
   let [asked, answered] = [0, 0]
+  let wasNull = false
+  // A login may return one `null` after a failed refresh, and signing out empties the screen.
+  const confirmed = async (): Promise<Uint8Array> => {
+    const first = await tokenOf(token ?? '')
+    const bytes = first.length > 0 || wasNull ? first : await tokenOf(token ?? '')
+    wasNull = bytes.length === 0
+    return bytes
+  }
   return async () => {
     const number = ++asked
-    const input = await tokenOf(token ?? '').then(
+    const input = await confirmed().then(
       (bytes): Input => ({ type: 'token', token: { bytes, hint: hintOf(decodeText(bytes)) } }),
       (error): Input => ({ type: 'tokenFailed', error }),
     )

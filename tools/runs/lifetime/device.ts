@@ -116,7 +116,7 @@ export class Device {
             token: () => this.login.token(place.user, clock),
             isOffline: () => line.state === 'offline',
             openSocket: (_, events) => line.connect(clock, place.listener(), events),
-          })
+          }).then(db => this.login.verify(db, place.user))
         : openPeer(opening, place.type === 'link' ? place.link : undefined)
     const page: Page = new Page(context, this, { ...this.nextViewer(), device: name, release }, db)
     // The forked copy of another user refuses the opening.

@@ -1,12 +1,16 @@
 /** The login of a device, and the host's check of its tokens. They have the form of a JWT. */
 import { base64UrlDecode, base64UrlEncode } from '../../../src/base/base64.ts'
+import { HarmonyError } from '../../../src/base/errors.ts'
 import { decodeText, encodeText } from '../../../src/base/text.ts'
 import type { Clock } from '../../../src/platform.ts'
+import type { AppDatabase } from './app.ts'
 import type { Context } from './context.ts'
 
 export class Login {
   state: 'well' | 'slow' | 'hangs' | 'throws' | 'null once' = 'well'
   validMs = 365 * 86_400_000
+  /** Whether the last question has got a token at once. */
+  private hasAnswered = true
   private readonly context: Context
 
   constructor(context: Context) {
@@ -15,6 +19,7 @@ export class Login {
 
   async token(sub: string, page: Clock): Promise<string | null> {
     const { state } = this
+    this.hasAnswered = state === 'well'
     if (state === 'throws') throw new Error('the login does not answer')
     if (state === 'null once') {
       this.state = 'well'
@@ -23,6 +28,15 @@ export class Login {
     if (state !== 'well') await new Promise<void>(resolve => state === 'slow' && page.after(8000, resolve))
     const claims = { iss: 'app', sub, expiresMs: this.context.wallMs + this.validMs }
     return `head.${base64UrlEncode(encodeText(JSON.stringify(claims)))}.signature`
+  }
+
+  /**
+   * Without a token, the copy of the last user opens. The app notices that, and does not show it.
+   */
+  async verify(db: AppDatabase, sub: string): Promise<AppDatabase> {
+    if (db.cluster.status().guest?.id === `token:${sub}`) return db
+    if (this.hasAnswered) this.context.crash(`${sub} has opened the copy of another user`)
+    throw new HarmonyError('UNAUTHORIZED', 'this is the copy of another user')
   }
 }
 

@@ -1,0 +1,142 @@
+/** Logins that are slow, fail for a moment, expire, or name another user, in virtual time. */
+import { expect, it } from 'vitest'
+import { coreOf, simulate } from '../../platform/simulation/cluster.ts'
+import type { Database, Transaction } from '../../src/api/types.ts'
+import { pause } from '../../src/core/pause.ts'
+import type { DatabaseCore } from '../../src/core/ports.ts'
+import type { Device, GuestCoreOptions } from '../../src/sync/client/guest-core.ts'
+import { decodeHostMessage } from '../../src/sync/protocol/answers.ts'
+import { Copy } from '../../src/sync/replica/copy.ts'
+import type { Rules } from '../../src/sync/rules/rules.ts'
+import { GuestWorld } from './guest-world.ts'
+
+const local = { consistency: 'local' } as const
+const userOf = (db: Database) => db.cluster.status().guest?.id
+
+async function scene() {
+  const cluster = simulate('logins')
+  const [host, phone] = [cluster.peer('host'), cluster.peer('phone')]
+  await host.open()
+  const world = new GuestWorld(cluster, 'logins')
+  const { clock } = cluster.world.process('page').platform
+  const rules: Rules = {
+    version: 1,
+    async authenticate(token) {
+      const [sub, expiresMs = 1e15, role] = token.split(' ')
+      return { sub: sub!, expiresMs: Number(expiresMs), claims: { role } }
+    },
+    access: who => (who.id.startsWith('token:') && who.claims.role !== 'viewer' ? 'member' : 'guest'),
+    calls: { role: (tx: Transaction) => tx.who.claims.role },
+  }
+  await cluster.run(world.serve(host, rules))
+  await cluster.run(host.db.put('note', 'hello'))
+  const seen = { welcomes: 0, healths: [] as string[] }
+  world.onBytes = (_, bytes) => {
+    if (decodeHostMessage(bytes)?.type === 'welcome') seen.welcomes++
+  }
+  const device: Device = {
+    hasCopy: async () => true,
+    noteCopy: async () => {},
+    async open(to) {
+      phone.crash()
+      await phone.start()
+      return Copy.open(coreOf(phone), to)
+    },
+  }
+  const enter = async (token: GuestCoreOptions['token']): Promise<Database> => {
+    const db = await world.member(device, clock, () => false, token)
+    const { core } = db as unknown as { readonly core: DatabaseCore }
+    core.events(event => void (event.type === 'health' && seen.healths.push(event.health)))
+    return db
+  }
+  const forMinute = (user: string, role = 'editor') => `${user} ${clock.wall() + 60_000} ${role}`
+  return { cluster, world, host, clock, seen, enter, forMinute, sleep: (ms: number) => pause(clock, ms) }
+}
+
+const story = (title: string, run: (given: Awaited<ReturnType<typeof scene>>) => Promise<void>): void =>
+  it(title, async () => {
+    const made = await scene()
+    await made.cluster.run(() => run(made), 600_000)
+  })
+
+const failures = { throws: () => Promise.reject(new Error('no login')), hangs: () => new Promise<never>(() => {}) }
+for (const [name, failure] of Object.entries(failures)) {
+  story(`CLI3 a replica opens while the login ${name}, and connects later`, async ({ enter, clock, sleep }) => {
+    await (await enter('ada')).close()
+    let token: () => Promise<string> = failure
+    const startMs = clock.now()
+    const db = await enter(() => token())
+    expect(clock.now() - startMs).toBeLessThan(1100)
+    expect(await db.get('note', local)).toBe('hello')
+    token = async () => 'ada'
+    await sleep(25_000)
+    expect(db.cluster.status().health).toBe('ok')
+  })
+}
+
+story('a login that always takes longer than a handshake gets through', async ({ enter, sleep }) => {
+  await (await enter('ada')).close()
+  const db = await enter(() => sleep(14_000).then(() => 'ada'))
+  await sleep(30_000)
+  expect(db.cluster.status().health).toBe('ok')
+})
+
+story('CLI3 a late token of another user hides the replica', async ({ enter, sleep, world, host }) => {
+  await (await enter('ada')).close()
+  world.leave(host)
+  const db = await enter(() => sleep(3000).then(() => 'bob'))
+  await sleep(2500)
+  await expect(db.get('note', local)).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
+})
+
+story('CLI5 `null` signs out, and the user is back when the login is', async ({ enter, sleep, world }) => {
+  let token: string | null = 'ada'
+  const db = await enter(() => token)
+  token = null
+  world.cut()
+  await sleep(40_000)
+  await expect(db.get('note', local)).rejects.toMatchObject({ code: 'FORBIDDEN' })
+  token = 'ada'
+  await sleep(11_000)
+  expect([userOf(db), await db.get('note', local)]).toEqual(['token:ada', 'hello'])
+})
+
+story('a single `null` signs nobody out', async ({ enter, sleep, forMinute, seen }) => {
+  let asked = 0
+  await enter(() => (++asked % 2 === 1 ? null : forMinute('ada')))
+  await sleep(100_000)
+  expect(seen).toEqual({ welcomes: 1, healths: [] })
+})
+
+story('a renewal keeps the connection, also if every second one fails', async ({ enter, sleep, forMinute, seen }) => {
+  let asked = 0
+  const db = await enter(() => (++asked % 2 === 0 ? failures.throws() : forMinute('ada', `role${asked}`)))
+  await sleep(200_000)
+  expect(seen).toEqual({ welcomes: 1, healths: [] })
+  expect(await db.call.role!()).toBe('role9')
+})
+
+story('no connection outlasts its token', async ({ enter, sleep, forMinute }) => {
+  const db = await enter(forMinute('ada'))
+  await sleep(62_000)
+  await expect(db.get('note')).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
+})
+
+for (const [user, role, access] of [
+  ['bob', 'editor', 'member'],
+  ['ada', 'viewer', 'guest'],
+] as const) {
+  story(`CLI4 a renewal as the ${role} ${user} makes a new connection`, async ({ enter, sleep, forMinute, seen }) => {
+    const db = await enter(() => (seen.welcomes === 0 ? forMinute('ada') : forMinute(user, role)))
+    await sleep(35_000)
+    expect([seen.welcomes, userOf(db), db.cluster.status().access]).toEqual([2, `token:${user}`, access])
+  })
+}
+
+story('a renewal does not lift a block', async ({ enter, sleep, forMinute, host }) => {
+  const db = await enter(() => forMinute('ada'))
+  await sleep(35_000)
+  await host.db.cluster.revoke('token:ada')
+  await sleep(60_000)
+  await expect(db.get('note')).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
+})
