@@ -15,7 +15,15 @@ export { decodeValue } from './core/encoding/value-decode.ts'
 export { encodeValue } from './core/encoding/value-encode.ts'
 export { batchBytesMax, batchOpsMax, getManyKeysMax, keyBytesMax, valueBytesMax } from './core/limits.ts'
 export { decodeLink } from './core/link.ts'
-export { implemented, invoke, type MethodName, type MethodTable, peerMethods, spaceMethods } from './core/methods.ts'
+export {
+  type CoreMethod,
+  implemented,
+  invoke,
+  type MethodName,
+  type MethodTable,
+  peerMethods,
+  spaceMethods,
+} from './core/methods.ts'
 export type { Core, CoreJoin, DatabaseCore, SpaceCore } from './core/ports.ts'
 export { loadBackup } from './database/backup/calls.ts'
 export { checkExport, type ExportReport } from './database/backup/check.ts'

@@ -25,6 +25,7 @@ import {
   type CollectionLayer,
   type Core,
   type CoreJoin,
+  type CoreMethod,
   closeDeleted,
   createDatabase,
   createLivePage,
@@ -46,7 +47,6 @@ import {
   joinOnOpen,
   type LayersAbove,
   leaseDriftMaxOf,
-  type MethodName,
   type MethodTable,
   meetingsOn,
   type NoNames,
@@ -534,7 +534,7 @@ function hosted(core: Core, keepAlive: KeepAlive, load: () => Promise<void>): Co
   }
 }
 
-const keptAlive = <M extends MethodName>(core: SpaceCore, table: MethodTable<M>, keepAlive: KeepAlive) =>
+const keptAlive = <M extends CoreMethod>(core: SpaceCore, table: MethodTable<M>, keepAlive: KeepAlive) =>
   implemented(table, (name, args) => keepAlive.whileWaiting(invoke(core, name, args)))
 
 /** The part that reads and writes data. */
@@ -557,6 +557,12 @@ function hostedSpace(core: SpaceCore, keepAlive: KeepAlive): SpaceCore {
       },
     },
     ...keptAlive(core, spaceMethods, keepAlive),
+    async watch(request) {
+      const cursor = await keepAlive.whileWaiting(core.watch(request))
+      const { version, versions } = cursor
+      const next = () => keepAlive.whileWaiting(cursor.next())
+      return { version, versions, next, flush: () => cursor.flush(), close: () => cursor.close() }
+    },
     find: (key, options) => core.find?.(key, options),
     peek: key => core.peek(key),
     peekPage: range => core.peekPage?.(range),

@@ -6,7 +6,7 @@
 
 import { ownEntries } from './entries.ts'
 import { ownPart, packKeys, packScan, packWrite, unpackKeys, unpackScan, unpackWrite } from './pack.ts'
-import type { Core, SpaceCore } from './ports.ts'
+import type { Core, CoreWatch, Cursor, SpaceCore } from './ports.ts'
 
 /** These members need no message: each realm answers them itself. */
 type Local =
@@ -21,12 +21,23 @@ type Local =
   | 'lineage'
   | 'epochs'
 
+/** A cursor cannot cross a port. The service keeps it, and the client calls it by a name. */
+interface CursorCalls {
+  watch(request: CoreWatch): Promise<Pick<Cursor, 'version' | 'versions'> & { readonly watch: string }>
+  watched(watch: string): Promise<Uint8Array>
+  requestProgress(watch: string): void
+  unwatch(watch: string): void
+}
+
+type Calls = Omit<Required<Core>, 'watch'> & CursorCalls
+
+export type CoreMethod = SpaceMethod | PeerMethod
 export type SpaceMethod = Exclude<keyof SpaceCore, Local>
 export type PeerMethod = Exclude<keyof Core, keyof SpaceCore | 'space' | 'subscribe' | 'events' | 'asGuest'>
-export type MethodName = SpaceMethod | PeerMethod
+export type MethodName = CoreMethod | keyof CursorCalls
 
-export type Args<M extends MethodName> = Parameters<Required<Core>[M]>
-export type Result<M extends MethodName> = Awaited<ReturnType<Required<Core>[M]>>
+export type Args<M extends MethodName> = Parameters<Calls[M]>
+export type Result<M extends MethodName> = Awaited<ReturnType<Calls[M]>>
 
 /**
  * What a shared tab does with a call whose holder has ended (`reconnect.ts`).
@@ -91,9 +102,6 @@ export const spaceMethods: MethodTable<SpaceMethod> = {
   at: { ifHolderEnds: 'repeat', limitAt: 1 },
   history: { ifHolderEnds: 'repeat', limitAt: 0, ...withOwnEntries },
   watch: { ifHolderEnds: 'resume', limitAt: 0 },
-  watched: { ifHolderEnds: 'resume', bytesOf: bytes => bytes },
-  requestProgress: { ifHolderEnds: 'resume', isOneWay: true },
-  unwatch: { ifHolderEnds: 'resume', isOneWay: true },
   lock: { ifHolderEnds: 'repeat', limitAt: 0 },
   unlock: { ifHolderEnds: 'drop', isOneWay: true },
   write: {
@@ -170,10 +178,16 @@ export const peerMethods: MethodTable<PeerMethod> = {
   close: { ifHolderEnds: 'drop' },
 }
 
-export const methods = { ...spaceMethods, ...peerMethods } as Readonly<Record<MethodName, Method>>
+const cursorMethods: MethodTable<Exclude<MethodName, CoreMethod>> = {
+  watched: { ifHolderEnds: 'resume', bytesOf: bytes => bytes },
+  requestProgress: { ifHolderEnds: 'resume', isOneWay: true },
+  unwatch: { ifHolderEnds: 'resume', isOneWay: true },
+}
+
+export const methods = { ...spaceMethods, ...cursorMethods, ...peerMethods } as Readonly<Record<MethodName, Method>>
 
 /** Implements each method of a table by one function. */
-export function implemented<M extends MethodName>(
+export function implemented<M extends CoreMethod>(
   table: MethodTable<M>,
   call: (name: M, args: readonly unknown[]) => unknown,
 ): Pick<Required<Core>, M> {
@@ -182,5 +196,5 @@ export function implemented<M extends MethodName>(
 }
 
 /** Calls a method of the table, with arguments that were made for it. */
-export const invoke = (core: SpaceCore, name: MethodName, args: readonly unknown[]): unknown =>
+export const invoke = (core: SpaceCore, name: CoreMethod, args: readonly unknown[]): unknown =>
   Reflect.apply((core as Required<Core>)[name], core, args)

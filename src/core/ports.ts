@@ -198,12 +198,24 @@ export interface WatchedSpace extends Watched {
   readonly space: Uint8Array | undefined
 }
 
-export interface CoreWatching {
-  readonly watch: string
+/** An open watch. The caller pulls its commits, so a slow caller holds none in memory. */
+export interface Cursor {
   /** The watch reports commits after this version. */
   readonly version: string
   /** For several spaces: the version of each. */
   readonly versions?: readonly string[] | undefined
+  /**
+   * Resolves with the next commits, packed (`watch-batches.ts`): at least one, unless `flush` ends
+   * the call. Allows one call at a time.
+   */
+  next(): Promise<Uint8Array>
+  /**
+   * Ends a pending `next` with the commits that there are by now, perhaps none. An answer without
+   * commits means that the caller has everything that could be read here before `flush`.
+   */
+  flush(): void
+  /** Idempotent. Pending and later calls of `next` reject with CLOSED. */
+  close(): void
 }
 
 export type CoreOrder = 'promote' | 'remove' | 'everyone' | 'servers'
@@ -288,8 +300,26 @@ export interface SpaceState {
   readonly state: CoreSnapshot
 }
 
+/** Where reads and watches go: a peer, a host or a replica. */
+export interface Source {
+  /**
+   * Returns the entries in the order of the keys. Returns or throws synchronously if there is
+   * nothing to wait for.
+   */
+  getMany(keys: readonly Uint8Array[], options: CoreReadOptions): PackedEntries | Promise<PackedEntries>
+  /** Synchronous when possible, like `getMany`. */
+  scan(request: CoreScan): CorePage | Promise<CorePage>
+  /**
+   * Retains the newest state that satisfies the options until `release`, or until it expires
+   * (SNAPSHOT_TOO_OLD). Synchronous when possible, like `getMany`.
+   */
+  snapshot(options: CoreReadOptions): CoreSnapshot | Promise<CoreSnapshot>
+  release(snapshot: string): void
+  watch(request: CoreWatch): Promise<Cursor>
+}
+
 /** Reads, writes and watches in one space. A guest has these calls, too. */
-export interface Data {
+export interface Data extends Source {
   /** The clock of the realm that this object is in. */
   readonly clock: Pick<Clock, 'now' | 'wall' | 'after' | 'soon'>
   /** How many ranges live results may watch. More are joined. Default: 100. */
@@ -299,19 +329,12 @@ export interface Data {
   /** For live results: whether a draft has written this value. */
   readonly isDrafted?: (value: object) => boolean
   /**
-   * Returns the entries in the order of the keys. Returns or throws synchronously if there is
-   * nothing to wait for.
-   */
-  getMany(keys: readonly Uint8Array[], options: CoreReadOptions): PackedEntries | Promise<PackedEntries>
-  /**
    * Finds one key without a wait and without a copy: the row is valid until the next call, `null`
    * means absent, and undefined means that `getMany` has to answer. Only cores in the realm of the
    * pages have this method.
    * @throws As `getMany`.
    */
   find?(key: Uint8Array, options: CoreReadOptions): Row | null | undefined
-  /** Synchronous when possible, like `getMany`. */
-  scan(request: CoreScan): CorePage | Promise<CorePage>
   /**
    * Reads synchronously from local memory, with `local` consistency. Returns undefined if the
    * answer would take a wait.
@@ -320,27 +343,7 @@ export interface Data {
   peek(key: Uint8Array): PackedEntries | undefined
   /** Like `peek`, for the first page of a scan. Without it, no page can be read in this way. */
   peekPage?(range: PeekedRange): Omit<CorePage, 'snapshot'> | undefined
-  /**
-   * Retains the newest state that satisfies the options until `release`, or until it expires
-   * (SNAPSHOT_TOO_OLD). Synchronous when possible, like `getMany`.
-   */
-  snapshot(options: CoreReadOptions): CoreSnapshot | Promise<CoreSnapshot>
-  release(snapshot: string): void
   write(request: CoreWrite): Promise<CoreWritten>
-  watch(request: CoreWatch): Promise<CoreWatching>
-  /**
-   * Resolves with the next commits, packed (`watch-batches.ts`): at least one, unless
-   * `requestProgress` ends the call. Allows one call at a time.
-   */
-  watched(watch: string): Promise<Uint8Array>
-  /**
-   * Ends a pending `watched` call with the commits that there are by now, perhaps none. An answer
-   * without commits means that the caller has everything that could be read here before
-   * `requestProgress`.
-   */
-  requestProgress(watch: string): void
-  /** Makes a pending `watched` call reject with CLOSED. */
-  unwatch(watch: string): void
   /** The last pushed state. Synchronous in every implementation. */
   mirror(): CoreMirror
   /**

@@ -6,6 +6,7 @@
  * leaves out changes that a preview covers. When another preview takes its place, the feed has the
  * difference between the two, as if it was a commit.
  */
+
 import { equalBytes } from '../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { KeyMap } from '../base/key-map.ts'
@@ -13,7 +14,16 @@ import { collectionsTag } from '../core/encoding/range.ts'
 import { encodeValue } from '../core/encoding/value-encode.ts'
 import { EntryReader } from '../core/entries.ts'
 import { inState, readOptions } from '../core/options.ts'
-import type { CoreOp, CoreReadOptions, CoreScan, CoreSnapshot, CoreWatch, CoreWrite, Data } from '../core/ports.ts'
+import type {
+  CoreOp,
+  CoreReadOptions,
+  CoreScan,
+  CoreSnapshot,
+  CoreWatch,
+  CoreWrite,
+  Cursor,
+  Data,
+} from '../core/ports.ts'
 import { RangeSet } from '../core/range-set.ts'
 import { type CoreBatch, packBatches, unpackBatches } from '../core/watch-batches.ts'
 import { originOf } from '../database/equal-results.ts'
@@ -39,6 +49,15 @@ interface Coming {
   readonly ops: readonly CoreOp[]
 }
 
+interface Feed {
+  /** It changes with the drafts. */
+  inner: Cursor
+  readonly ranges: CoreWatch['ranges']
+  version: number
+  /** Commits that wait for their preview. */
+  readonly held: CoreBatch[]
+}
+
 export class DraftedCore implements Data {
   private readonly core: Data
   private readonly host: PreviewHost
@@ -55,19 +74,8 @@ export class DraftedCore implements Data {
   private isUrgent = false
   private cancelRest: Cancel = () => {}
   private isProgressRequested = false
-  /**
-   * The only watch that is open. `name` is what its user knows, `inner` changes with the drafts.
-   * `held` has commits that wait for their preview.
-   */
-  private feed:
-    | {
-        readonly name: string
-        inner: string
-        readonly ranges: CoreWatch['ranges']
-        version: number
-        readonly held: CoreBatch[]
-      }
-    | undefined
+  /** The only watch that is open. */
+  private feed: Feed | undefined
 
   constructor(core: Data, host: PreviewHost) {
     this.core = core
@@ -90,7 +98,7 @@ export class DraftedCore implements Data {
   renew(isUrgent: boolean): void {
     this.isStale = true
     this.isUrgent ||= isUrgent
-    if (this.feed !== undefined) this.core.requestProgress(this.feed.inner)
+    this.feed?.inner.flush()
   }
 
   /** The draft whose change a value shows, as it was read from a live result. */
@@ -133,37 +141,31 @@ export class DraftedCore implements Data {
     return preview === undefined ? this.core.scan(request) : preview.state.scan(request)
   }
 
-  async watch(request: CoreWatch) {
-    const { ranges } = request
-    const watching = await this.watchWithDrafts(request)
-    if (this.feed !== undefined) this.core.unwatch(this.feed.inner)
-    this.feed = {
-      name: watching.watch,
-      inner: watching.watch,
-      ranges,
-      version: parseVersion(watching.version) ?? 0,
-      held: [],
+  async watch(request: CoreWatch): Promise<Cursor> {
+    const inner = await this.watchWithDrafts(request)
+    this.feed?.inner.close()
+    const feed: Feed = { inner, ranges: request.ranges, version: parseVersion(inner.version) ?? 0, held: [] }
+    this.feed = feed
+    return {
+      version: inner.version,
+      next: () => this.next(feed),
+      flush: () => {
+        if (this.feed !== feed) return
+        // The inner call may not have been made yet.
+        this.isProgressRequested = true
+        feed.inner.flush()
+      },
+      close: () => {
+        // Its successor has closed it already.
+        if (this.feed !== feed) return
+        feed.inner.close()
+        this.feed = undefined
+      },
     }
-    return watching
   }
 
-  unwatch(watch: string): void {
-    // Its successor has closed it already.
-    if (this.feed?.name !== watch) return
-    this.core.unwatch(this.feed.inner)
-    this.feed = undefined
-  }
-
-  requestProgress(watch: string): void {
-    if (this.feed?.name !== watch) return
-    // The inner call may not have been made yet.
-    this.isProgressRequested = true
-    this.core.requestProgress(this.feed.inner)
-  }
-
-  async watched(watch: string): Promise<Uint8Array> {
-    const { feed } = this
-    if (feed?.name !== watch) throw new HarmonyError('CLOSED', 'this feed has been closed')
+  private async next(feed: Feed): Promise<Uint8Array> {
+    if (this.feed !== feed) throw new HarmonyError('CLOSED', 'this feed has been closed')
     this.isProgressRequested = false
     const found = feed.held.splice(0)
     // Under an older preview, commits would show as a state that the room never had.
@@ -171,10 +173,9 @@ export class DraftedCore implements Data {
     for (;;) {
       if (this.coming === undefined && this.isDue()) await this.takePreview()
       if (this.coming === undefined && found.length > 0 && !awaitsPreview()) return packBatches(found)
-      const next = this.core.watched(feed.inner)
+      const next = feed.inner.next()
       // Commits up to the coming preview are there already.
-      if (this.coming !== undefined || (this.isProgressRequested && !awaitsPreview()))
-        this.core.requestProgress(feed.inner)
+      if (this.coming !== undefined || (this.isProgressRequested && !awaitsPreview())) feed.inner.flush()
       const commits = unpackBatches(await next)
       // A guest may have other rights now, with the same data.
       const isResync = commits.some(({ resync }) => resync)
@@ -202,9 +203,10 @@ export class DraftedCore implements Data {
       // Continues after the preview, with what its drafts have read.
       const since = versionOf(Math.max(coming.version, feed.version) as Parameters<typeof versionOf>[0])
       const request = { ranges: feed.ranges, since, timeoutMs: readDefaults.timeoutMs }
-      const { watch: inner } = await this.watchWithDrafts(request)
-      this.core.unwatch(feed.inner)
+      const inner = await this.watchWithDrafts(request)
+      feed.inner.close()
       feed.inner = inner
+      if (this.feed !== feed) inner.close()
       return packBatches(found)
     }
   }
@@ -253,7 +255,7 @@ export class DraftedCore implements Data {
     if (leftMs <= 0) return true
     this.cancelRest()
     this.cancelRest = this.clock.after(leftMs, () => {
-      if (this.feed !== undefined) this.core.requestProgress(this.feed.inner)
+      this.feed?.inner.flush()
     })
     return false
   }

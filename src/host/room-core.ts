@@ -88,15 +88,6 @@ export class RoomCore implements Core {
   unlock(...args: Of<'unlock'>) {
     return this.local.unlock(...args)
   }
-  watched(...args: Of<'watched'>) {
-    return this.local.watched(...args)
-  }
-  requestProgress(...args: Of<'requestProgress'>) {
-    return this.local.requestProgress(...args)
-  }
-  unwatch(...args: Of<'unwatch'>) {
-    return this.local.unwatch(...args)
-  }
   areCurrent(...args: Of<'areCurrent'>) {
     return this.local.areCurrent(...args)
   }

@@ -5,7 +5,7 @@
  */
 
 import { timeoutMsDefault } from '../core/options.ts'
-import type { Data } from '../core/ports.ts'
+import type { Cursor, Data } from '../core/ports.ts'
 import { RangeSet } from '../core/range-set.ts'
 import { type CoreBatch, unpackBatches } from '../core/watch-batches.ts'
 import { versionOf } from '../shard/versioned.ts'
@@ -16,7 +16,7 @@ export class Feed {
   /** What is watched, and perhaps a little more. */
   ranges = nothing
   private readonly core: Data
-  private watch: string | undefined
+  private watch: Cursor | undefined
   private isAsked = false
 
   constructor(core: Data) {
@@ -31,7 +31,7 @@ export class Feed {
   async open(ranges: RangeSet, version: number): Promise<void> {
     const joined = ranges.joinedFor(this.core)
     const since = versionOf(version as never)
-    const { watch } = await this.core.watch({ ranges: joined.ranges, since, timeoutMs: timeoutMsDefault })
+    const watch = await this.core.watch({ ranges: joined.ranges, since, timeoutMs: timeoutMsDefault })
     this.close()
     this.watch = watch
     this.ranges = joined
@@ -46,7 +46,7 @@ export class Feed {
     if (this.watch === undefined) return []
     this.isAsked = true
     try {
-      const next = this.core.watched(this.watch)
+      const next = this.watch.next()
       if (isUrgent) this.requestProgress()
       return unpackBatches(await next)
     } finally {
@@ -56,11 +56,11 @@ export class Feed {
 
   /** Ends a pending `next` with the commits that there are, perhaps none. */
   requestProgress(): void {
-    if (this.isAsked && this.watch !== undefined) this.core.requestProgress(this.watch)
+    if (this.isAsked && this.watch !== undefined) this.watch.flush()
   }
 
   close(): void {
-    if (this.watch !== undefined) this.core.unwatch(this.watch)
+    this.watch?.close()
     this.watch = undefined
     this.ranges = nothing
   }

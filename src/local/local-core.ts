@@ -28,7 +28,7 @@ import type {
   CoreShare,
   CoreStatus,
   CoreWatch,
-  CoreWatching,
+  Cursor,
   SpaceState,
 } from '../core/ports.ts'
 import { isDirectOnly } from '../database/options/join-options.ts'
@@ -332,7 +332,7 @@ export class LocalCore extends LocalSpace implements Core {
     return this.inTurn(takeMoment(host, names, timeoutMs))
   }
 
-  override watch(request: CoreWatch): Promise<CoreWatching> {
+  override watch(request: CoreWatch): Promise<Cursor> {
     const { spaces } = request
     if (spaces === undefined) return super.watch(request)
     const clientsOf = (name: Uint8Array | undefined): DataClients =>

@@ -27,9 +27,9 @@ import type {
   CoreSnapshot,
   CoreVersions,
   CoreWatch,
-  CoreWatching,
   CoreWrite,
   CoreWritten,
+  Cursor,
   NamedAnswer,
   PeekedRange,
   SpaceCore,
@@ -70,7 +70,11 @@ export abstract class LocalSpace implements SpaceCore {
   protected readonly turns: Turns
   protected readonly gate: WriteGate
   protected readonly snapshots: HeldSnapshots
-  protected readonly watches = new Watches(() => this.clients)
+  protected readonly watches = new Watches({
+    clients: () => this.clients,
+    inTurn: answer => this.inTurn(answer),
+    isStaging: () => this.aside.former(this.spaceName, 'read') !== undefined,
+  })
   protected readThreads: ReadThreads | undefined
   private readonly threadsUse = new ReadThreadsUse()
   private readonly past = new PastReads(() => this.clients)
@@ -334,22 +338,8 @@ export abstract class LocalSpace implements SpaceCore {
     this.clients.unlock(transaction)
   }
 
-  watch(request: CoreWatch): Promise<CoreWatching> {
+  watch(request: CoreWatch): Promise<Cursor> {
     return this.watches.start(request, this.former)
-  }
-
-  watched(watch: string): Promise<Uint8Array> {
-    return this.inTurn(this.watches.more(watch))
-  }
-
-  requestProgress(watch: string): void {
-    // A store that waits for the room's data makes no progress. The caller reads anew (ASIDE7).
-    if (this.aside.former(this.spaceName, 'read') && this.watches.followsStore(watch)) this.watches.end(watch)
-    else this.watches.requestProgress(watch)
-  }
-
-  unwatch(watch: string): void {
-    this.watches.end(watch)
   }
 
   /** ASIDE7 */

@@ -1,11 +1,12 @@
-/** The watches of a core. Each has a name that can cross a worker boundary. */
+/** The cursors over the watches of a peer, in one space. */
 
 import { HarmonyError } from '../base/errors.ts'
 import type { Watching } from '../cluster/clients/clients.ts'
 import { type MergedSource, MergedWatch } from '../cluster/spaces/merged-watch.ts'
 import type { DataClients } from '../cluster/spaces/space-clients.ts'
+import { watchEnded } from '../core/cursor.ts'
 import { invalid, shown } from '../core/options.ts'
-import type { CoreWatch, CoreWatching, WatchedSpace } from '../core/ports.ts'
+import type { CoreWatch, Cursor, WatchedSpace } from '../core/ports.ts'
 import { packBatches } from '../core/watch-batches.ts'
 import type { FormerState } from '../database/merge/former-state.ts'
 import { FormerWatch } from '../database/merge/former-watch.ts'
@@ -13,14 +14,21 @@ import { formerAt } from '../database/merge/mark.ts'
 import type { Clock } from '../platform.ts'
 import { parseVersion, versionOf } from '../shard/versioned.ts'
 
-export class Watches {
-  private readonly clients: () => DataClients
-  private readonly open = new Map<string, Watching | MergedWatch>()
-  private next = 1
+export interface WatchesHost {
+  /** Of the present peer. */
+  clients(): DataClients
+  /** Lets other work run between answers that need no wait. */
+  inTurn(answer: Promise<Uint8Array>): Promise<Uint8Array>
+  /** Whether the store waits for the data of a room, while reads get the state before a merge. */
+  isStaging(): boolean
+}
 
-  /** @param clients Of the present peer. */
-  constructor(clients: () => DataClients) {
-    this.clients = clients
+export class Watches {
+  private readonly host: WatchesHost
+  private readonly open = new Set<Watching | MergedWatch>()
+
+  constructor(host: WatchesHost) {
+    this.host = host
   }
 
   get count(): number {
@@ -34,13 +42,13 @@ export class Watches {
   }
 
   /** Errors: VALIDATION (`since` is not a version), TIMEOUT, NO_QUORUM, CLOSED, TOO_LARGE. */
-  async start({ ranges, since, timeoutMs }: CoreWatch, former?: FormerState): Promise<CoreWatching> {
+  async start({ ranges, since, timeoutMs }: CoreWatch, former?: FormerState): Promise<Cursor> {
     if (former !== undefined && since === versionOf(formerAt)) {
-      const watching = new FormerWatch(former, done => this.clients().watch(ranges, undefined, timeoutMs, done))
-      return { watch: this.named(watching), version: since }
+      const watching = new FormerWatch(former, done => this.host.clients().watch(ranges, undefined, timeoutMs, done))
+      return this.cursorOver(watching, since)
     }
-    const { watching, version } = await startIn(this.clients(), { ranges, since }, timeoutMs)
-    return { watch: this.named(watching), version }
+    const { watching, version } = await startIn(this.host.clients(), { ranges, since }, timeoutMs)
+    return this.cursorOver(watching, version)
   }
 
   /** Watches several spaces. Errors: as `start`. */
@@ -49,7 +57,7 @@ export class Watches {
     clientsOf: (space: Uint8Array | undefined) => DataClients,
     { whole = false, timeoutMs }: CoreWatch,
     clock: Pick<Clock, 'after'>,
-  ): Promise<CoreWatching> {
+  ): Promise<Cursor> {
     const starting = spaces.map(async (watched): Promise<MergedSource & { readonly version: string }> => {
       const clients = clientsOf(watched.space)
       return { clients, ...(await startIn(clients, watched, timeoutMs)) }
@@ -62,43 +70,35 @@ export class Watches {
       throw failed.reason
     }
     const versions = sources.map(({ version }) => version)
-    return { watch: this.named(new MergedWatch(sources, whole, clock)), version: versions[0]!, versions }
+    return this.cursorOver(new MergedWatch(sources, whole, clock), versions[0]!, versions)
   }
 
-  private named(watching: Watching | MergedWatch): string {
-    const watch = `${this.next++}`
-    this.open.set(watch, watching)
-    return watch
-  }
-
-  /** Packed batches (`watch-batches.ts`). Errors: CLOSED, or what stopped the peer. */
-  more(watch: string): Promise<Uint8Array> {
-    return new Promise((resolve, reject) => {
-      const watcher = this.open.get(watch)
-      if (watcher === undefined) return reject(new HarmonyError('CLOSED', 'this watch has ended'))
-      watcher.next(result => {
-        if (result instanceof HarmonyError) {
-          this.open.delete(watch)
-          watcher.close()
-          reject(result)
-        } else resolve(packBatches(result.map(({ at, ...commit }) => ({ version: at, ...commit }))))
+  /** Errors of `next`: CLOSED, or what stopped the peer. */
+  private cursorOver(watching: Watching | MergedWatch, version: string, versions?: readonly string[]): Cursor {
+    const { open, host } = this
+    open.add(watching)
+    const close = (): void => {
+      if (open.delete(watching)) watching.close()
+    }
+    const commits = (): Promise<Uint8Array> =>
+      new Promise((resolve, reject) => {
+        if (!open.has(watching)) return reject(watchEnded())
+        watching.next(result => {
+          if (result instanceof HarmonyError) {
+            open.delete(watching)
+            watching.close()
+            reject(result)
+          } else resolve(packBatches(result.map(({ at, ...commit }) => ({ version: at, ...commit }))))
+        })
       })
-    })
-  }
-
-  requestProgress(watch: string): void {
-    const watching = this.open.get(watch)
-    // Only live results request progress, and they are of one space.
-    if (watching !== undefined && 'requestProgress' in watching) watching.requestProgress()
-  }
-
-  followsStore(watch: string): boolean {
-    return !(this.open.get(watch) instanceof FormerWatch)
-  }
-
-  end(watch: string): void {
-    this.open.get(watch)?.close()
-    this.open.delete(watch)
+    const flush = (): void => {
+      if (!open.has(watching)) return
+      // A store that waits for the room's data makes no progress. The caller reads anew (ASIDE7).
+      if (host.isStaging() && !(watching instanceof FormerWatch)) close()
+      // Only live results flush, and they are of one space.
+      else if ('requestProgress' in watching) watching.requestProgress()
+    }
+    return { version, versions, next: () => host.inTurn(commits()), flush, close }
   }
 }
 

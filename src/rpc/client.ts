@@ -23,7 +23,7 @@ import {
   spaceMethods,
 } from '../core/methods.ts'
 import { buffersOf } from '../core/pack.ts'
-import type { Core, CoreMirror, CorePage, PeekedRange, SpaceCore } from '../core/ports.ts'
+import type { Core, CoreMirror, CorePage, Cursor, PeekedRange, SpaceCore } from '../core/ports.ts'
 import { loadPart } from '../database/load-part.ts'
 import { Gathered } from './gathered.ts'
 import {
@@ -142,6 +142,10 @@ export function coreOver(remote: Remote): Core {
   const { clock, feed } = remote
   const spaceOf = (name: SpaceName): SpaceCore => ({
     ...implemented(spaceMethods, (method, args) => remote.call(name, method, args)),
+    watch: async request =>
+      cursorOver((await remote.call(name, 'watch', [request])) as Result<'watch'>, (method, args) =>
+        remote.call(name, method, args),
+      ),
     clock,
     mirror: () => feed.mirror,
     lineage: () => feed.mirror.cluster.clusterId,
@@ -158,6 +162,19 @@ export function coreOver(remote: Remote): Core {
     peekPage: range => remote.peeker()?.page(range),
     subscribe: listener => feed.subscribe(listener),
     events: listener => feed.events(listener),
+  }
+}
+
+/** The client's end of a cursor that a service keeps. */
+function cursorOver(
+  { watch, ...start }: Result<'watch'>,
+  call: (method: MethodName, args: readonly unknown[]) => unknown,
+): Cursor {
+  return {
+    ...start,
+    next: () => call('watched', [watch]) as Promise<Uint8Array>,
+    flush: () => void call('requestProgress', [watch]),
+    close: () => void call('unwatch', [watch]),
   }
 }
 

@@ -1,9 +1,11 @@
 /**
  * Passes a client's calls to the core, and records its snapshots, watches, locks and tabs (RPC4).
  */
+
 import { keyText } from '../base/key-map.ts'
+import { watchEnded } from '../core/cursor.ts'
 import { invoke, type MethodName, type Result } from '../core/methods.ts'
-import type { Core, CoreLock, SpaceCore } from '../core/ports.ts'
+import type { Core, CoreLock, CoreWatch, Cursor, SpaceCore } from '../core/ports.ts'
 
 /** The call that gives back a snapshot or a watch. */
 export type Ending = readonly [space: Uint8Array | undefined, method: 'release' | 'unwatch', name: string]
@@ -34,6 +36,8 @@ export class Holdings {
   private readonly lockers = new Map<number, Locker>()
   /** Its ids in presence. */
   private readonly tabs = new Set<string>()
+  private readonly cursors = new Map<unknown, Cursor>()
+  private lastCursor = 0
   private isClosed = false
 
   constructor(core: Core, nextTransaction: () => number) {
@@ -45,7 +49,6 @@ export class Holdings {
     const space = this.spaceOf(name)
     switch (method) {
       case 'snapshot':
-      case 'watch':
       case 'moment': {
         const keep = (result: unknown): unknown => {
           for (const ending of endingsOf(name, method, result)) this.keep(ending)
@@ -55,8 +58,16 @@ export class Holdings {
         return taken instanceof Promise ? taken.then(keep) : keep(taken)
       }
       case 'release':
-      case 'unwatch':
         return this.giveBack([name, method, args[0] as string])
+      case 'watch':
+        return space.watch(args[0] as CoreWatch).then(cursor => this.keepCursor(cursor))
+      case 'watched':
+        return this.cursors.get(args[0])?.next() ?? Promise.reject(watchEnded())
+      case 'requestProgress':
+        return this.cursors.get(args[0])?.flush()
+      case 'unwatch':
+        this.cursors.get(args[0])?.close()
+        return void this.cursors.delete(args[0])
       case 'lock':
         return this.lock(space, placeOf(name), args[0] as CoreLock)
       case 'unlock':
@@ -74,12 +85,22 @@ export class Holdings {
     for (const { number, spaces } of this.lockers.values()) for (const space of spaces.values()) space.unlock(number)
     for (const { ending, count } of this.held.values()) for (let i = 0; i < count; i++) this.end(ending)
     for (const tab of this.tabs) this.core.presence?.(tab, new Uint8Array(0)).catch(() => {})
+    for (const cursor of this.cursors.values()) cursor.close()
+    this.cursors.clear()
     this.lockers.clear()
     this.held.clear()
   }
 
   private spaceOf(name: Uint8Array | undefined): SpaceCore {
     return name === undefined ? this.core : this.core.space(name)
+  }
+
+  private keepCursor(cursor: Cursor): Result<'watch'> {
+    const { version, versions } = cursor
+    const watch = `${++this.lastCursor}`
+    if (this.isClosed) cursor.close()
+    else this.cursors.set(watch, cursor)
+    return versions === undefined ? { watch, version } : { watch, version, versions }
   }
 
   private keep(ending: Ending): void {
@@ -100,8 +121,8 @@ export class Holdings {
     this.end(ending)
   }
 
-  private end([space, method, name]: Ending): void {
-    this.spaceOf(space)[method](name)
+  private end([space, , name]: Ending): void {
+    this.spaceOf(space).release(name)
   }
 
   private lock(space: SpaceCore, place: string, request: CoreLock): Promise<unknown> {

@@ -22,9 +22,10 @@ import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
 import { SerialWindow } from '../base/serial-window.ts'
 import { AwakeClock } from '../cluster/awake-clock.ts'
+import type { Result } from '../core/methods.ts'
 import { type Args, type MethodName, methods } from '../core/methods.ts'
 import { timeoutMsDefault } from '../core/options.ts'
-import type { Core, CoreMirror, CoreScan, CoreWatch, CoreWatching } from '../core/ports.ts'
+import type { Core, CoreMirror, CoreScan, CoreWatch } from '../core/ports.ts'
 import type { Cancel } from '../platform.ts'
 import { Connection, coreOver, Feed, type OpeningOptions, type Peek, type SpaceName } from './client.ts'
 import { endingsOf } from './holdings.ts'
@@ -418,7 +419,7 @@ export class ReconnectingClient {
     })
   }
 
-  private async watch(call: TabCall): Promise<CoreWatching> {
+  private async watch(call: TabCall): Promise<Result<'watch'>> {
     const [request] = call.args as [CoreWatch]
     const saw = (space: SpaceName, version: string, connection: Connection): void =>
       this.spaceOf(space, connection).mark('seen', version)
@@ -428,7 +429,7 @@ export class ReconnectingClient {
     return this.carry(call, true, async connection => {
       // An earlier holder has answered a later read. What was committed since would go unreported.
       const mayHaveMissed = startsNow && this.lastAnswered > call.order
-      const watching = (await call.send(connection)) as CoreWatching
+      const watching = (await call.send(connection)) as Result<'watch'>
       watch.started(connection, watching, request, mayHaveMissed)
       this.watches.set(`${call.order}`, watch)
       return { ...watching, watch: `${call.order}` }

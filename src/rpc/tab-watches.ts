@@ -4,9 +4,11 @@
  * RPC11  At a new holder it continues after the last version that the tab has received. If that is
  *       not possible, its next batch is a `resync`.
  */
+
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { timestamp } from '../base/ids.ts'
-import type { CoreWatch, CoreWatching } from '../core/ports.ts'
+import type { Result } from '../core/methods.ts'
+import type { CoreWatch } from '../core/ports.ts'
 import { packBatches, unpackBatches } from '../core/watch-batches.ts'
 import { parseVersion, versionOf } from '../shard/versioned.ts'
 import type { Connection, SpaceName } from './client.ts'
@@ -39,7 +41,7 @@ export class TabWatch {
   }
 
   /** @param mayHaveMissed Commits between the caller's wish and this start are unknown. */
-  started(connection: Connection, watching: CoreWatching, request: CoreWatch, mayHaveMissed: boolean): void {
+  started(connection: Connection, watching: Result<'watch'>, request: CoreWatch, mayHaveMissed: boolean): void {
     const { watch: name, version, versions = [version] } = watching
     this.current = { connection, name }
     // If the holder cannot start at `since`, it names another version and owes a `resync`. Should

@@ -2,12 +2,12 @@
  * What a runner knows of the timers: all rows without their arguments, in the order of their times.
  * It reads them once, and then follows a watch. So it asks the database nothing while it waits.
  */
+
 import { compareBytes, equalBytes, keySuccessor } from '../base/bytes.ts'
 import { partitionPoint } from '../base/search.ts'
 import { EntryReader } from '../core/entries.ts'
-import { timeoutMsDefault } from '../core/options.ts'
+import { follow } from '../core/follow.ts'
 import type { CoreOp, CoreReadOptions, Data } from '../core/ports.ts'
-import { unpackBatches } from '../core/watch-batches.ts'
 import { importRow } from '../database/backup/rows.ts'
 import { readDefaults } from '../database/reader.ts'
 import {
@@ -29,7 +29,7 @@ export const ownStops: readonly Stop[] = [{ key: pausedRow }, { key: importRow }
 
 export const locally: CoreReadOptions = { ...readDefaults, consistency: 'local', isOfStore: true }
 
-const pauseMs = { min: 100, max: 10_000 } as const
+const backoff = { minMs: 100, maxMs: 10_000 } as const
 
 /** One version of a row. */
 export interface Listed extends Pick<TimerRow, 'name' | 'atMs' | 'key' | 'tries'> {
@@ -62,14 +62,14 @@ export class Agenda {
   private readonly core: Data
   private readonly events: AgendaEvents
   private state: 'loading' | 'following' | 'closed' = 'loading'
-  private cancel: Cancel = () => {}
+  private readonly cancel: Cancel
 
   constructor(core: Data, names: Iterable<string>, stops: readonly Stop[], events: AgendaEvents) {
     this.core = core
     this.stops = stops
     this.events = events
     for (const name of names) this.lanes.set(name, [])
-    void this.follow()
+    this.cancel = this.follow()
   }
 
   get isLoaded(): boolean {
@@ -102,40 +102,28 @@ export class Agenda {
     this.cancel()
   }
 
-  private get isClosed(): boolean {
-    return this.state === 'closed'
-  }
-
   /** A watch ends when the peer pauses, or when another tab becomes the holder. */
-  private async follow(): Promise<void> {
-    const { core } = this
+  private follow(): Cancel {
     const ranges = [scheduledRows, ...rowsOf(this.stops).map(from => ({ from, to: keySuccessor(from) }))]
     ranges.sort((a, b) => compareBytes(a.from!, b.from!))
-    let waitMs: number = pauseMs.min
-    while (!this.isClosed) {
-      try {
-        const { watch } = await core.watch({ ranges, since: undefined, timeoutMs: timeoutMsDefault })
-        this.cancel = () => core.unwatch(watch)
-        if (!this.isClosed) await this.load()
-        waitMs = pauseMs.min
-        while (!this.isClosed) {
-          this.state = 'following'
-          this.events.onChange()
-          const batches = unpackBatches(await core.watched(watch))
-          if (batches.some(({ resync }) => resync)) await this.load()
-          else for (const { ops } of batches) for (const op of ops) this.apply(op)
-        }
-      } catch {
-        // The database itself reports why it cannot be read.
-      }
-      this.cancel()
-      if (this.isClosed) return
-      this.state = 'loading'
-      await new Promise<void>(resolve => {
-        this.cancel = core.clock.after(waitMs, resolve)
-      })
-      waitMs = Math.min(pauseMs.max, 2 * waitMs)
-    }
+    return follow(this.core, {
+      ranges,
+      backoff,
+      load: async () => {
+        await this.load()
+        if (this.state === 'closed') return
+        this.state = 'following'
+        this.events.onChange()
+      },
+      apply: commits => {
+        for (const { ops } of commits) for (const op of ops) this.apply(op)
+        this.events.onChange()
+      },
+      // The database itself reports why it cannot be read.
+      onError: () => {
+        this.state = 'loading'
+      },
+    })
   }
 
   /** The watch may then repeat changes. That is harmless, because each run reads its row. */

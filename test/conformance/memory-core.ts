@@ -27,8 +27,8 @@ import type {
   CoreSnapshot,
   CoreVersions,
   CoreWatch,
-  CoreWatching,
   CoreWrite,
+  Cursor,
   SpaceState,
 } from '../../src/core/ports.ts'
 import { Locks } from '../../src/locks/locks.ts'
@@ -294,17 +294,18 @@ export class MemoryCore implements Core {
     return version
   }
 
-  watch(request: CoreWatch): Promise<CoreWatching> {
+  watch(request: CoreWatch): Promise<Cursor> {
     return this.run(() => {
       const watch = `${this.nextHeld++}`
       const since = request.since === undefined ? this.version : Number.parseInt(request.since, 16)
       this.watches.start(watch, request.ranges, since)
-      return { watch, version: versionText(since) }
+      return {
+        version: versionText(since),
+        next: () => this.watches.next(watch),
+        flush: () => this.watches.requestProgress(watch),
+        close: () => this.watches.end(watch),
+      }
     })
-  }
-
-  async watched(watch: string): Promise<Uint8Array> {
-    return this.watches.next(watch)
   }
 
   lock({ timeoutMs, ...wish }: CoreLock): Promise<{ readonly startOrder: number }> {
@@ -328,14 +329,6 @@ export class MemoryCore implements Core {
       this.locks.unlock(transaction)
       this.push()
     }).catch(() => {})
-  }
-
-  requestProgress(watch: string): void {
-    this.watches.requestProgress(watch)
-  }
-
-  unwatch(watch: string): void {
-    this.watches.end(watch)
   }
 
   join(options: CoreJoin): Promise<void> {

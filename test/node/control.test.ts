@@ -64,7 +64,7 @@ it('the locks of two commands and of the peer itself stay apart, although each c
 
 it('what a command holds ends with its connection, and the peer goes on', async () => {
   const { core, connect, sockets } = await serve()
-  const unwatch = vi.spyOn(core, 'unwatch')
+  const watch = vi.spyOn(core, 'watch')
   const db = createDatabase(await connect())
   await db.space('room').put('seat', 1)
   await db.snapshot()
@@ -73,6 +73,7 @@ it('what a command holds ends with its connection, and the peer goes on', async 
   await (await db.begin()).get('seat', { forUpdate: true })
   const held = () => [core.mirror().status.locks.spans, core.mirror().status.snapshots.held]
   await expect.poll(held).not.toContain(0)
+  const unwatch = vi.spyOn(await watch.mock.results[0]!.value, 'close')
   sockets[0]!.destroy()
   await expect(watched).rejects.toMatchObject({ code: 'CLOSED' })
   await expect.poll(held).toEqual([0, 0])

@@ -305,7 +305,7 @@ it('guests see no restored documents under the numbers of former collections', a
     const page = { ...readDefaults, reverse: false, keysOnly: false, limit: 9, continuation: undefined, snapshot }
     return (await core.scan({ ...page, ...rowsOf(number) })).entries.count
   }
-  const { watch } = await core.watch({ ranges: [rowsOf(16)], since: undefined, timeoutMs: 5000 })
+  const watch = await core.watch({ ranges: [rowsOf(16)], since: undefined, timeoutMs: 5000 })
   const held = await core.snapshot(readDefaults)
   expect(await read(16)).toBe(0)
 
@@ -322,8 +322,8 @@ it('guests see no restored documents under the numbers of former collections', a
   await expect(core.getMany([secret], readDefaults)).rejects.toMatchObject({ code: 'TIMEOUT' })
   const told: CoreBatch[] = []
   for (let isMore = true; isMore; ) {
-    const next = core.watched(watch)
-    core.requestProgress(watch)
+    const next = watch.next()
+    watch.flush()
     const found = unpackBatches(await next)
     told.push(...found)
     isMore = found.length > 0

@@ -42,13 +42,13 @@ it('commits wait while the messages of all guests take more memory than they may
   const address = `ws://localhost/guest#${host.key}`
   const guest = await openGuestCore(address, new Uint8Array(32), { clock: nodeClock, random: nodeRandom, openSocket })
   const ranges = [encodeRange({ prefix: 'a' })]
-  const { watch } = await guest.watch({ ranges, since: version, timeoutMs: 5_000 })
+  const watch = await guest.watch({ ranges, since: version, timeoutMs: 5_000 })
   // The bytes leave the host only now and then.
   const leaving = setInterval(() => {
     for (const leave of unsent.splice(0)) leave()
   }, 1_500)
   let commits = 0
-  while (commits < 9) commits += unpackBatches(await guest.watched(watch)).length
+  while (commits < 9) commits += unpackBatches(await watch.next()).length
   clearInterval(leaving)
   // One answer has at most 256 KiB and one commit.
   expect(heldMax).toBeLessThan(memoryBytes + 380_000)

@@ -3,6 +3,7 @@
  * of them write. Returns what is wrong, with the rule that forbids it. In a file of its own, so
  * that it can also run without each rule.
  */
+
 import { z } from 'zod'
 import { coreOf, type SimulatedPeer, simulate } from '../../platform/simulation/cluster.ts'
 import type { Collection, Document } from '../../src/api/collection-types.ts'
@@ -16,7 +17,7 @@ import { collectionLayer } from '../../src/collections/layer.ts'
 import { behindAll, catalogKey, entryKeys, type Fields, prefixOf } from '../../src/collections/layout.ts'
 import { decodeValue } from '../../src/core/encoding/value-decode.ts'
 import { EntryReader } from '../../src/core/entries.ts'
-import type { SpaceCore } from '../../src/core/ports.ts'
+import type { Cursor, SpaceCore } from '../../src/core/ports.ts'
 import { unpackBatches } from '../../src/core/watch-batches.ts'
 import { createDatabase } from '../../src/database/database.ts'
 import { readDefaults } from '../../src/database/reader.ts'
@@ -54,7 +55,7 @@ export async function runVersions(seed: number): Promise<string[]> {
   }
   const core = coreOf(c)
   const watch = core.watch({ ranges: [allOf(16)], since: undefined, timeoutMs: 10_000 })
-  const { watch: name } = await cluster.run(watch)
+  const cursor = await cluster.run(watch)
   for (let id = 0; id < documents; id++)
     await cluster.run(a.db.collections.todos.insert({ id, mail: `${id}@x`, done: false, seat: id }))
 
@@ -85,7 +86,7 @@ export async function runVersions(seed: number): Promise<string[]> {
   await cluster.run(c.db.collections.todos.count())
   await cluster.advance(20_000)
   await cluster.run(idle.insert({ id: 5001, done: true, seat: 5001 }))
-  broken.push(...(await cluster.run(verify(core, painted))), ...(await cluster.run(counted(core, name))))
+  broken.push(...(await cluster.run(verify(core, painted))), ...(await cluster.run(counted(core, cursor))))
   const { indexes } = (await cluster.run(catalogOf(core))).collections[0]!
   const seats = indexes.find(({ on }) => on[0] === 'seat')
   if (seats?.state !== (duplicates.length > 0 ? 'failed' : 'ready'))
@@ -195,7 +196,7 @@ async function verify(core: SpaceCore, painted: ReadonlySet<number>): Promise<st
 }
 
 /** A watcher can count: entries are added where there are none, and deleted where there are. */
-async function counted(core: SpaceCore, watch: string): Promise<string[]> {
+async function counted(core: SpaceCore, watch: Cursor): Promise<string[]> {
   const broken: string[] = []
   const { collections } = await catalogOf(core)
   const indexes = new Map(collections.flatMap(({ indexes }) => indexes.map(index => [index.number, index.on] as const)))
@@ -207,7 +208,7 @@ async function counted(core: SpaceCore, watch: string): Promise<string[]> {
     timeoutMs: 10_000,
   })
   for (let isOver = false; !isOver; ) {
-    for (const { version, ops } of unpackBatches(await core.watched(watch))) {
+    for (const { version, ops } of unpackBatches(await watch.next())) {
       isOver ||= version >= Number.parseInt(last.version, 16)
       for (const { type, key } of ops) {
         const on = indexes.get((key[1]! << 8) | key[2]!)
@@ -219,7 +220,7 @@ async function counted(core: SpaceCore, watch: string): Promise<string[]> {
       }
     }
   }
-  core.unwatch(watch)
+  watch.close()
   return broken
 }
 

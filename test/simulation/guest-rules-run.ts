@@ -72,9 +72,9 @@ export async function runRules(seed: number): Promise<RulesRun> {
   const log: CoreBatch[] = []
   const core = coreOf(member)
   const all = { from: Uint8Array.of(0x10), to: Uint8Array.of(0x61) }
-  const { watch } = await cluster.run(core.watch({ ranges: [all], since: undefined, timeoutMs: 10_000 }))
+  const watch = await cluster.run(core.watch({ ranges: [all], since: undefined, timeoutMs: 10_000 }))
   const follow = async (): Promise<void> => {
-    for (;;) log.push(...unpackBatches(await core.watched(watch)))
+    for (;;) log.push(...unpackBatches(await watch.next()))
   }
   follow().catch(() => {})
 
@@ -160,7 +160,7 @@ export async function runRules(seed: number): Promise<RulesRun> {
   }
   for (let ms = 0; ms < 60_000 && pending > 0; ms += 100) await cluster.advance(100)
   if (pending > 0) violations.push(`${pending} calls of guests were never answered`)
-  core.requestProgress(watch)
+  watch.flush()
   await cluster.advance(1000)
 
   const state = new Map<string, unknown>()

@@ -39,7 +39,7 @@ test('its guests get nothing of the former data that the rules of the room would
   const { cluster, world, host, own } = await meeting()
   const { core } = (await cluster.run(world.guest())).db as unknown as { readonly core: Core }
   const ranges = [{ from: prefixOf(16), to: concatBytes(prefixOf(16), behindAll) }]
-  const { watch } = await cluster.run(core.watch({ ranges, since: undefined, timeoutMs: 5000 }))
+  const watch = await cluster.run(core.watch({ ranges, since: undefined, timeoutMs: 5000 }))
   for (let n = 0; n < 20; n++) await cluster.run(own.collections.diaries.insert({ id: `secret ${n}`, owner: 'bob' }))
   await host.join({ onConflict: 'discard-local' })
   await cluster.advance(3000)
@@ -47,7 +47,7 @@ test('its guests get nothing of the former data that the rules of the room would
   world.onBytes = (_, bytes) => {
     told += [...bytes].map(byte => String.fromCharCode(byte)).join('')
   }
-  await cluster.run(core.watched(watch))
+  await cluster.run(watch.next())
   expect(told).not.toContain('secret')
 })
 

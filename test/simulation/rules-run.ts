@@ -47,12 +47,16 @@ export const runs: Readonly<Record<string, () => Promise<string | undefined>>> =
     // With drafts, the core itself has one feed only.
     const { cluster, other } = await room(1)
     const core = coreOf(other)
-    const { watched } = core
+    const { watch } = core
     let crossed = 0
-    core.watched = async watch => {
-      const batches = await watched.call(core, watch)
-      for (const { ops } of unpackBatches(batches)) crossed += ops.length
-      return batches
+    core.watch = async request => {
+      const cursor = await watch.call(core, request)
+      const next = async () => {
+        const batches = await cursor.next()
+        for (const { ops } of unpackBatches(batches)) crossed += ops.length
+        return batches
+      }
+      return { ...cursor, next }
     }
     const lives = Array.from({ length: 5 }, (_, i) => other.db.live([i], state => state.get('n')))
     for (const live of lives) live.subscribe(() => {})

@@ -3,6 +3,7 @@
  * compared with a plain model. Returns what is wrong, with the rule that forbids it. In a file of
  * its own, so that it can also run without each rule.
  */
+
 import { z } from 'zod'
 import { coreOf, simulate } from '../../platform/simulation/cluster.ts'
 import type { Database, Document } from '../../src/api/types.ts'
@@ -15,7 +16,7 @@ import { collection } from '../../src/collections/define.ts'
 import { catalogKey, rowsOf } from '../../src/collections/layout.ts'
 import { decodeKey } from '../../src/core/encoding/key.ts'
 import { decodeValue } from '../../src/core/encoding/value-decode.ts'
-import type { CoreOp, SpaceCore } from '../../src/core/ports.ts'
+import type { CoreOp, Cursor } from '../../src/core/ports.ts'
 import { unpackBatches } from '../../src/core/watch-batches.ts'
 
 const schema = z.object({ id: z.number(), event: z.string(), price: z.number() })
@@ -51,7 +52,7 @@ export async function runTotals(seed: number, withFaults = true): Promise<string
   const [witness, , newer] = peers as [(typeof peers)[0], unknown, (typeof peers)[0]]
   const core = coreOf(witness)
   const ranges = [{ from: catalogKey, to: rowsOf(0xffff).to }]
-  const { watch } = await cluster.run(core.watch({ ranges, since: undefined, timeoutMs: 10_000 }))
+  const watch = await cluster.run(core.watch({ ranges, since: undefined, timeoutMs: 10_000 }))
   await cluster.run(
     witness.db.transaction(async tx => {
       for (let id = 0; id < documents; id++) await tx.collections.bookings.insert({ id, event: eventOf(id), price: 1 })
@@ -108,7 +109,7 @@ export async function runTotals(seed: number, withFaults = true): Promise<string
   await cluster.run(fill(max, 10_000))
   if ((await cluster.run(fill(1, 20_000).catch(error => error.code))) !== 'BOUND')
     broken.push('SUM5 old code overbooks')
-  return [...broken, ...(await cluster.run(replayed(core, watch)))]
+  return [...broken, ...(await cluster.run(replayed(watch)))]
 }
 
 function book(db: App, random: SeededRandom): Promise<unknown> {
@@ -150,7 +151,7 @@ function storedIn(op: CoreOp): unknown {
 }
 
 /** Goes through all commits. */
-async function replayed(core: SpaceCore, watch: string): Promise<string[]> {
+async function replayed(watch: Cursor): Promise<string[]> {
   const broken = new Set<string>()
   const bookings = new Map<string, Booking>()
   /** By the number of a total and the event. */
@@ -159,8 +160,8 @@ async function replayed(core: SpaceCore, watch: string): Promise<string[]> {
   let totals: readonly StoredTotal[] = []
   let taken = events.map(() => 0)
   for (;;) {
-    const next = core.watched(watch)
-    core.requestProgress(watch)
+    const next = watch.next()
+    watch.flush()
     const commits = unpackBatches(await next)
     if (commits.length === 0) break
     for (const { ops, resync } of commits) {

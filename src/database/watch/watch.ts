@@ -10,7 +10,7 @@ import { encodeKey, partsOf } from '../../core/encoding/key.ts'
 import { encodeRange } from '../../core/encoding/range.ts'
 import { decodeValue } from '../../core/encoding/value-decode.ts'
 import { aborted, invalid, isArray, shown, signalOf, timeoutMsDefault } from '../../core/options.ts'
-import type { CoreWatch, CoreWatching, Data } from '../../core/ports.ts'
+import type { CoreWatch, Cursor, Data } from '../../core/ports.ts'
 import { type CoreBatch, unpackBatches } from '../../core/watch-batches.ts'
 import { versionOf } from '../../shard/versioned.ts'
 import { unlessAborted } from '../abort.ts'
@@ -21,7 +21,7 @@ import { tooMany } from '../reader.ts'
 export const watchKeysMax = 1000
 
 /** Removes the first batches, at least one, and makes a value of them. */
-export type Taker<T> = (batches: CoreBatch[], started: CoreWatching) => T
+export type Taker<T> = (batches: CoreBatch[], started: Cursor) => T
 
 export interface Started<T> {
   readonly request: CoreWatch
@@ -50,11 +50,10 @@ export function assertVersion(version: unknown, name: string): void {
  * or the database.
  */
 export class Watch<T> implements AsyncIterableIterator<T, undefined, undefined> {
-  private readonly core: Data
   private readonly take: Taker<T>
   private readonly signal: AbortSignalLike | undefined
-  private readonly begun: Promise<CoreWatching>
-  private started: CoreWatching | undefined
+  private readonly begun: Promise<Cursor>
+  private started: Cursor | undefined
   private batches: CoreBatch[] = []
   private over = false
   /** The latest call of `next`, until it has an answer. */
@@ -62,8 +61,7 @@ export class Watch<T> implements AsyncIterableIterator<T, undefined, undefined> 
 
   /** @param start Checks the arguments. */
   constructor(core: Data, start: () => Started<T>) {
-    this.core = core
-    let begun: Promise<CoreWatching>
+    let begun: Promise<Cursor>
     let take: Taker<T> | undefined
     try {
       const { request, ...started } = start()
@@ -110,7 +108,7 @@ export class Watch<T> implements AsyncIterableIterator<T, undefined, undefined> 
         if (started !== undefined && this.batches.length > 0)
           return { done: false, value: this.take(this.batches, started) }
         this.started = await unlessAborted(this.begun, signal, false)
-        const packed = this.core.watched(this.started.watch)
+        const packed = this.started.next()
         this.batches = unpackBatches(await unlessAborted(packed, signal, false))
       } catch (error) {
         const wasOver = this.over
@@ -135,7 +133,7 @@ export class Watch<T> implements AsyncIterableIterator<T, undefined, undefined> 
     this.batches = []
     this.signal?.removeEventListener('abort', this.end)
     this.begun.then(
-      ({ watch }) => this.core.unwatch(watch),
+      cursor => cursor.close(),
       () => {},
     )
   }

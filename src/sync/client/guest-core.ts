@@ -167,9 +167,6 @@ export class GuestCore implements CallingCore, HostedMerging {
   readonly snapshot: RoutedSource['snapshot'] = (...given) => this.source.snapshot(...given)
   readonly release: RoutedSource['release'] = (...given) => this.source.release(...given)
   readonly watch: RoutedSource['watch'] = (...given) => this.source.watch(...given)
-  readonly watched: RoutedSource['watched'] = (...given) => this.source.watched(...given)
-  readonly requestProgress: RoutedSource['requestProgress'] = (...given) => this.source.requestProgress(...given)
-  readonly unwatch: RoutedSource['unwatch'] = (...given) => this.source.unwatch(...given)
   readonly done: HostSource['done'] = (...given) => this.host.done(...given)
   readonly call: HostWrites['call'] = (...given) => this.writes.call(...given)
 

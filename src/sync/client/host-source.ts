@@ -1,6 +1,8 @@
 /** Reads and watches that a host answers: those of a guest, and of a member without a replica. */
+
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
+import { ResumingCursor, withResync } from '../../core/cursor.ts'
 import { EntryReader, isPacked, type PackedEntries } from '../../core/entries.ts'
 import type {
   CorePage,
@@ -8,10 +10,11 @@ import type {
   CoreScan,
   CoreSnapshot,
   CoreWatch,
-  CoreWatching,
+  Cursor,
   DatabaseCore,
+  Source,
 } from '../../core/ports.ts'
-import { packBatches, unpackBatches } from '../../core/watch-batches.ts'
+import { unpackBatches } from '../../core/watch-batches.ts'
 import { readDefaults } from '../../database/reader.ts'
 import { outboxOf } from '../../drafts/executed-mark.ts'
 import { parseVersion, versionOf } from '../../shard/versioned.ts'
@@ -19,7 +22,6 @@ import { wrongAnswer } from '../protocol/answers.ts'
 import { markEntry } from './draft-mark.ts'
 import type { HostLink } from './host-link.ts'
 import { nameOf, StateReads, staleMsMax, stateOf, wishOf } from './host-states.ts'
-import { closed } from './link-errors.ts'
 
 /**
  * What a watch outlasts: a lost connection, other rights, and a host that is busy, has no leader,
@@ -27,30 +29,23 @@ import { closed } from './link-errors.ts'
  */
 const interruptions: ReadonlySet<ErrorCode> = new Set(['SNAPSHOT_TOO_OLD', 'TIMEOUT', 'NO_QUORUM', 'CLOSED'])
 
-interface Watched {
-  readonly ranges: CoreWatch['ranges']
-  /** The last commit that was delivered. */
-  since: string
+/** Where a watch continues after an interruption. */
+interface Position {
+  /** The last commit that was delivered. Undefined: the watch begins now. */
+  since: number | undefined
   /** The lineage of `since`. */
   history: string
-  /** On the host, in this connection. */
-  at: { readonly watch: number; readonly epoch: number; readonly rights: number } | undefined
-  /** The mark of the rights with which its user has read. Undefined: of earlier ones. */
+  /** The fingerprint of the rights under which the host has opened the watch. */
   rights: number | undefined
-  isAsked: boolean
-  isProgressRequested: boolean
-  isOver: boolean
 }
 
 const againMs = 500
 
-export class HostSource {
+export class HostSource implements Source {
   private readonly link: HostLink
   private readonly clock: DatabaseCore['clock']
   private readonly onRead: () => void
   private readonly reads: StateReads
-  private readonly watches = new Map<string, Watched>()
-  private nextWatch = 1
   /** The newest version that the app has been shown, and its lineage. */
   private shown = { version: 0, lineage: '' }
   /** The fingerprint of what the rules let this guest read (`rights-watch.ts`). */
@@ -166,108 +161,63 @@ export class HostSource {
     this.link.tell({ type: 'release', state }, epoch)
   }
 
-  async watch({ ranges: asked, since, timeoutMs }: CoreWatch): Promise<CoreWatching> {
+  async watch({ ranges: asked, since, timeoutMs }: CoreWatch): Promise<Cursor> {
     // Guests may not watch the keys that record the last applied draft. The outbox tells the page.
     const ranges = asked.filter(({ from }) => from === undefined || outboxOf(from) === undefined)
     const after = since === undefined ? undefined : parseVersion(since)
     if (since !== undefined && after === undefined)
       throw new HarmonyError('VALIDATION', `since must be a version of this database, not "${since.slice(0, 40)}"`)
-    const { history } = this.link
-    const { version, ...at } = await this.startWatch(ranges, after, timeoutMs)
-    const name = `${this.nextWatch++}`
-    const from = versionOf(version as never)
-    const rights = after !== undefined && after <= this.rightsAt ? undefined : at.rights
-    this.watches.set(name, {
-      ranges,
-      since: from,
-      history,
-      at,
-      rights,
-      isAsked: false,
-      isProgressRequested: false,
-      isOver: false,
+    const { link } = this
+    const position: Position = { since: after, history: link.history, rights: undefined }
+    const first = await this.openWatch(ranges, position, timeoutMs)
+    return new ResumingCursor(after !== undefined && after <= this.rightsAt ? withResync(first) : first, {
+      clock: this.clock,
+      reopen: () => this.reopenWatch(ranges, position),
+      isStale: () => position.history !== link.history,
+      retryAfterMs(error) {
+        if (link.isClosed || !isHarmonyError(error) || !interruptions.has(error.code)) return undefined
+        // The host refuses for a moment: asking again at once would only take longer.
+        return error.code === 'SNAPSHOT_TOO_OLD' ? 0 : againMs
+      },
     })
-    return { watch: name, version: from }
   }
 
-  async watched(watch: string): Promise<Uint8Array> {
-    const watched = this.watches.get(watch)
-    if (watched === undefined) throw new HarmonyError('CLOSED', 'this watch has ended')
-    watched.isAsked = true
-    try {
-      for (;;) {
-        try {
-          return await this.commitsOf(watched)
-        } catch (error) {
-          if (watched.isOver) throw new HarmonyError('CLOSED', 'this watch has ended')
-          if (this.link.isClosed || !isHarmonyError(error) || !interruptions.has(error.code)) throw error
-          // The watch starts again after the last commit.
-          watched.at = undefined
-          // The host refuses for a moment: asking again at once would only take longer.
-          if (error.code !== 'SNAPSHOT_TOO_OLD')
-            await new Promise<void>(resolve => void this.clock.after(againMs, resolve))
-        }
-      }
-    } finally {
-      watched.isAsked = false
-      watched.isProgressRequested = false
-    }
+  private async reopenWatch(ranges: CoreWatch['ranges'], position: Position): Promise<Cursor> {
+    await this.link.ready(staleMsMax)
+    const { history } = this.link
+    if (history !== position.history) Object.assign(position, { history, since: undefined, rights: undefined })
+    const { rights } = position
+    const cursor = await this.openWatch(ranges, position, staleMsMax)
+    return rights === position.rights ? cursor : withResync(cursor)
   }
 
-  private async commitsOf(watched: Watched): Promise<Uint8Array> {
-    if (watched.at === undefined) {
-      await this.link.ready(staleMsMax)
-      const { history } = this.link
-      const since = history === watched.history ? parseVersion(watched.since) : undefined
-      const at = await this.startWatch(watched.ranges, since, staleMsMax)
-      watched.at = at
-      if (since === undefined)
-        Object.assign(watched, { history, since: versionOf(at.version as never), rights: undefined })
-    }
-    const { watch, epoch, rights } = watched.at
-    if (watched.isOver || watched.history !== this.link.history) {
-      // It was ended, or the history was replaced, while the host started it.
-      this.link.tell({ type: 'unwatch', watch }, epoch)
-      throw closed()
-    }
-    if (watched.rights !== rights) {
-      watched.rights = rights
-      return packBatches([{ version: parseVersion(watched.since) ?? 0, resync: true, ops: [] }])
-    }
-    const next = this.link.ask('commits', number => ({ type: 'next', number, watch }), { epoch })
-    if (watched.isProgressRequested) this.link.tell({ type: 'requestProgress', watch }, epoch)
-    const { batches } = await next
-    const version = unpackBatches(batches).at(-1)?.version
-    if (version !== undefined) {
-      watched.since = versionOf(version as never)
-      this.see(version)
-    }
-    return batches
-  }
-
-  private async startWatch(ranges: CoreWatch['ranges'], since: number | undefined, timeoutMs: number) {
-    const { watch, version, rights } = await this.link.ask(
+  /** A watch on the present connection. It advances `position`. */
+  private async openWatch(ranges: CoreWatch['ranges'], position: Position, timeoutMs: number): Promise<Cursor> {
+    const { link } = this
+    const { since } = position
+    const { watch, version, rights } = await link.ask(
       'watching',
       number => ({ type: 'watch', number, since, ranges }),
       { timeoutMs },
     )
+    const { epoch } = link
     this.seeRights(rights)
-    return { watch, version, rights, epoch: this.link.epoch }
-  }
-
-  requestProgress(watch: string): void {
-    const watched = this.watches.get(watch)
-    if (watched === undefined || !watched.isAsked) return
-    watched.isProgressRequested = true
-    if (watched.at !== undefined) this.link.tell({ type: 'requestProgress', watch: watched.at.watch }, watched.at.epoch)
-  }
-
-  unwatch(watch: string): void {
-    const watched = this.watches.get(watch)
-    if (watched === undefined) return
-    this.watches.delete(watch)
-    watched.isOver = true
-    if (watched.at !== undefined) this.link.tell({ type: 'unwatch', watch: watched.at.watch }, watched.at.epoch)
+    position.since ??= version
+    position.rights = rights
+    return {
+      version: versionOf(version as never),
+      next: async () => {
+        const { batches } = await link.ask('commits', number => ({ type: 'next', number, watch }), { epoch })
+        const last = unpackBatches(batches).at(-1)?.version
+        if (last !== undefined) {
+          position.since = last
+          this.see(last)
+        }
+        return batches
+      },
+      flush: () => link.tell({ type: 'requestProgress', watch }, epoch),
+      close: () => link.tell({ type: 'unwatch', watch }, epoch),
+    }
   }
 }
 

@@ -3,7 +3,9 @@
  *
  * COPY4  A linearizable read and a write end only when the replica has the host's version.
  */
-import { HarmonyError } from '../../base/errors.ts'
+
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { ResumingCursor, withResync } from '../../core/cursor.ts'
 import type { PackedEntries } from '../../core/entries.ts'
 import { pause } from '../../core/pause.ts'
 import type {
@@ -12,14 +14,14 @@ import type {
   CoreScan,
   CoreSnapshot,
   CoreWatch,
-  CoreWatching,
+  Cursor,
   DatabaseCore,
+  Source,
 } from '../../core/ports.ts'
 import { forbiddenToGuests } from '../../database/members-only.ts'
 import { limitOf } from '../../drafts/refusal.ts'
 import { parseVersion } from '../../shard/versioned.ts'
 import type { CopyView } from '../replica/copy-view.ts'
-import { MovingWatches } from '../replica/moving-watches.ts'
 import type { HostLink } from './host-link.ts'
 import type { HostSource } from './host-source.ts'
 import { closed } from './link-errors.ts'
@@ -27,14 +29,15 @@ import { accessOf, exclusionOf } from './machine.ts'
 import type { Replica } from './replica.ts'
 
 const limitedMs = 50
+const reopenMs = 500
 const isOfCopy = (snapshot: string): boolean => /^\w+\.c\d/.test(snapshot)
 
-export class RoutedSource {
+export class RoutedSource implements Source {
   private readonly link: HostLink
   private readonly clock: DatabaseCore['clock']
   private readonly host: HostSource
   private readonly replica: Replica
-  private readonly moving: MovingWatches
+  private readonly cursors = new Set<ResumingCursor>()
   /** Linearizable reads that begin together share one question. */
   private asking: { readonly timeoutMs: number; readonly version: Promise<number> } | undefined
   /** The copy has all that was committed before this time. */
@@ -45,12 +48,11 @@ export class RoutedSource {
     this.clock = clock
     this.host = host
     this.replica = replica
-    this.moving = new MovingWatches(clock, () => replica.view?.watches ?? host)
   }
 
   /** Call it when the source may have changed. */
   reroute(): void {
-    this.moving.move()
+    for (const cursor of this.cursors) cursor.refresh()
   }
 
   getMany(keys: readonly Uint8Array[], options: CoreReadOptions): Promise<PackedEntries> {
@@ -92,30 +94,46 @@ export class RoutedSource {
     return this.replica.view?.peek(key)
   }
 
-  async watch(request: CoreWatch): Promise<CoreWatching> {
+  async watch(request: CoreWatch): Promise<Cursor> {
     const { spaces, since, timeoutMs } = request
     if (spaces !== undefined) throw forbiddenToGuests('use spaces')
     const after = since === undefined ? 0 : (parseVersion(since) ?? 0)
     // Its caller has the version from elsewhere.
     if (this.replica.view !== undefined && after > this.replica.view.version && after > (await this.versionInStore()))
       await this.catchUp(timeoutMs)
-    return this.moving.watch(request)
+    return this.cursorFor(request)
+  }
+
+  /** Where watches run now: on one generation of the replica, or at the host. */
+  private get watchSource(): Pick<Source, 'watch'> {
+    return this.replica.view?.watches ?? this.host
+  }
+
+  /** When its source changes, the cursor reports `resync` and continues at the new one. */
+  private async cursorFor(request: CoreWatch): Promise<Cursor> {
+    let source = this.watchSource
+    const isStale = (): boolean => source !== this.watchSource
+    const open = (since: string | undefined): Promise<Cursor> => {
+      source = this.watchSource
+      return source.watch({ ...request, since }).catch(error => (isStale() ? reopen() : Promise.reject(error)))
+    }
+    const reopen = (): Promise<Cursor> => open(undefined).then(withResync)
+    const cursor: ResumingCursor = new ResumingCursor(await open(request.since), {
+      clock: this.clock,
+      reopen,
+      isStale,
+      retryAfterMs(error, during) {
+        if (isStale()) return 0
+        return during === 'reopen' && isHarmonyError(error) && error.retryable ? reopenMs : undefined
+      },
+      onClose: () => this.cursors.delete(cursor),
+    })
+    this.cursors.add(cursor)
+    return cursor
   }
 
   private async versionInStore(): Promise<number> {
     return (await this.replica.copy!.stored.refresh()).version
-  }
-
-  watched(watch: string): Promise<Uint8Array> {
-    return this.moving.watched(watch)
-  }
-
-  requestProgress(watch: string): void {
-    this.moving.requestProgress(watch)
-  }
-
-  unwatch(watch: string): void {
-    this.moving.unwatch(watch)
   }
 
   /** @param state The snapshot that is read, if any. */

@@ -2,21 +2,22 @@
  * Watches on one generation of a copy. Each commit of the host is one commit of the store, so a
  * watch of the store does the work. It also covers the row with the version of the host.
  */
+
 import { equalBytes, keySuccessor } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
+import { withResync } from '../../core/cursor.ts'
 import { EntryReader } from '../../core/entries.ts'
 import { invalid, shown } from '../../core/options.ts'
-import type { CoreOp, CoreWatch, CoreWatching } from '../../core/ports.ts'
+import type { CoreOp, CoreWatch, Cursor } from '../../core/ports.ts'
 import { type CoreBatch, packBatches, unpackBatches } from '../../core/watch-batches.ts'
 import { parseVersion, versionOf } from '../../shard/versioned.ts'
 import { decodeHead, headRow, rowPrefixBytes, type Side, sideOf, versionAt, versionBytes } from './copy-layout.ts'
 import { keysIn, locally, type StoredCopy } from './stored-copy.ts'
 
 interface Watched {
+  readonly inner: Cursor
   /** The last version of the host that it has passed. */
   version: number
-  /** Commits may be missing before that. */
-  owesResync: boolean
   isProgressRequested: boolean
 }
 
@@ -24,8 +25,6 @@ export class CopyWatches {
   private readonly stored: StoredCopy
   private readonly generation: number
   private readonly side: Side
-  /** By their names in the store. */
-  private readonly open = new Map<string, Watched>()
 
   constructor(stored: StoredCopy, generation: number) {
     this.stored = stored
@@ -34,7 +33,7 @@ export class CopyWatches {
   }
 
   /** @throws VALIDATION, CLOSED if another generation has come, and the errors of the store. */
-  async watch({ ranges, since, timeoutMs }: CoreWatch): Promise<CoreWatching> {
+  async watch({ ranges, since, timeoutMs }: CoreWatch): Promise<Cursor> {
     const { stored, side } = this
     const { local } = stored
     const after = since === undefined ? stored.state.version : parseVersion(since)
@@ -46,10 +45,19 @@ export class CopyWatches {
       const start = after === version ? state.version : await this.localVersionOf(after, state.name)
       const own = [headRow, side.versionRow].map(from => ({ from, to: keySuccessor(from) }))
       const request = { ranges: [...own, ...ranges.map(side.range)], since: start ?? state.version, timeoutMs }
-      const { watch } = await local.watch(request)
+      const inner = await local.watch(request)
       const from = start === undefined ? version : after
-      this.open.set(watch, { version: from, owesResync: start === undefined, isProgressRequested: false })
-      return { watch, version: versionOf(from as never) }
+      const watched: Watched = { inner, version: from, isProgressRequested: false }
+      const cursor: Cursor = {
+        version: versionOf(from as never),
+        next: () => this.next(watched),
+        flush() {
+          watched.isProgressRequested = true
+          inner.flush()
+        },
+        close: () => inner.close(),
+      }
+      return start === undefined ? withResync(cursor) : cursor
     } finally {
       local.release(state.name)
     }
@@ -70,38 +78,23 @@ export class CopyWatches {
     return earlier!.entries.count > 0 && next.next() ? versionOf((next.timestamp() - 1) as never) : undefined
   }
 
-  async watched(watch: string): Promise<Uint8Array> {
+  private async next(watched: Watched): Promise<Uint8Array> {
     const { stored } = this
-    const watched = this.open.get(watch)
-    if (watched === undefined) throw new HarmonyError('CLOSED', 'this watch has ended')
     watched.isProgressRequested = false
-    while (!watched.owesResync) {
-      const next = stored.local.watched(watch)
-      if (watched.isProgressRequested) stored.local.requestProgress(watch)
+    for (;;) {
+      const next = watched.inner.next()
+      if (watched.isProgressRequested) watched.inner.flush()
       const commits = unpackBatches(await next)
       if (commits.some(commit => this.replaces(commit))) throw await this.replaced()
       if (commits.some(({ resync }) => resync)) {
         const { head, version } = await stored.refresh()
         if (head?.generation !== this.generation) throw await this.replaced()
-        Object.assign(watched, { version, owesResync: true })
-      } else {
-        const found = commits.flatMap(commit => this.ofHost(commit, watched))
-        if (found.length > 0 || commits.length === 0) return packBatches(found)
+        watched.version = version
+        return packBatches([{ version, resync: true, ops: [] }])
       }
+      const found = commits.flatMap(commit => this.ofHost(commit, watched))
+      if (found.length > 0 || commits.length === 0) return packBatches(found)
     }
-    watched.owesResync = false
-    return packBatches([{ version: watched.version, resync: true, ops: [] }])
-  }
-
-  requestProgress(watch: string): void {
-    const watched = this.open.get(watch)
-    if (watched === undefined) return
-    watched.isProgressRequested = true
-    this.stored.local.requestProgress(watch)
-  }
-
-  unwatch(watch: string): void {
-    if (this.open.delete(watch)) this.stored.local.unwatch(watch)
   }
 
   private replaces({ ops }: CoreBatch): boolean {

@@ -5,11 +5,11 @@
 
 import type { DatabaseEvent } from '../../api/types.ts'
 import { type HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import { timeoutMsDefault } from '../../core/options.ts'
-import { pause } from '../../core/pause.ts'
+import { follow } from '../../core/follow.ts'
 import type { Core, CoreConflicts, DatabaseCore } from '../../core/ports.ts'
 import { partOf } from '../../database/load-part.ts'
 import type { MergeWork } from '../../database/merge/hosted.ts'
+import type { Cancel } from '../../platform.ts'
 import type { Host } from '../client/machine.ts'
 import type { Verdict } from '../protocol/ancestry.ts'
 import { lineageOf } from '../protocol/history-mark.ts'
@@ -24,7 +24,7 @@ import { StoredCopy, stateRanges } from './stored-copy.ts'
 export const loadOwnMerge = partOf(() => import('./own-merge.ts'), 'mergeOwnData')
 
 /** After a failure of the store, for example while its disk is full. */
-const pauseMs = 200
+const backoff = { minMs: 200, maxMs: 200 } as const
 
 /** The store is a peer of its own. Its role and its health are not those of the member. */
 export const isForApp = ({ type }: DatabaseEvent): boolean => type !== 'role' && type !== 'health' && type !== 'member'
@@ -47,6 +47,7 @@ export class Copy {
   private ownData: 'unchecked' | 'merging' | 'settled' = 'unchecked'
   private readonly host: CopyHost
   private isClosed = false
+  private unfollow: Cancel | undefined
 
   private constructor(local: Core, host: CopyHost) {
     this.local = local
@@ -61,7 +62,7 @@ export class Copy {
       await local.close().catch(() => {})
       throw error
     })
-    void copy.hearOfTabs()
+    copy.hearOfTabs()
     return copy
   }
 
@@ -173,6 +174,7 @@ export class Copy {
 
   close(): Promise<void> {
     this.isClosed = true
+    this.unfollow?.()
     this.follower?.stop()
     return this.local.close()
   }
@@ -198,22 +200,13 @@ export class Copy {
     return view
   }
 
-  private async hearOfTabs(): Promise<void> {
-    const { local, stored } = this
-    while (!this.isClosed) {
-      let watch: string | undefined
-      try {
-        watch = (await local.watch({ ranges: stateRanges, since: undefined, timeoutMs: timeoutMsDefault })).watch
-        for (;;) {
-          await stored.refresh()
-          await local.watched(watch)
-        }
-      } catch (error) {
-        if (this.isClosed) return
-        if (watch !== undefined) local.unwatch(watch)
-        if (isHarmonyError(error, 'VERSION_MISMATCH')) return this.host.report(error)
-        await pause(local.clock, pauseMs)
-      }
+  private hearOfTabs(): void {
+    const load = () => this.stored.refresh()
+    const onError = (error: unknown): void => {
+      if (!isHarmonyError(error, 'VERSION_MISMATCH')) return
+      this.unfollow?.()
+      this.host.report(error)
     }
+    this.unfollow = follow(this.local, { ranges: stateRanges, backoff, load, apply: load, onError })
   }
 }

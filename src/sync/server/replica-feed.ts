@@ -12,7 +12,7 @@ import { decodeValue } from '../../core/encoding/value-decode.ts'
 import { encodeValue } from '../../core/encoding/value-encode.ts'
 import { EntryPacker, EntryReader } from '../../core/entries.ts'
 import { inState } from '../../core/options.ts'
-import type { CoreOp, CoreReadOptions, Data } from '../../core/ports.ts'
+import type { CoreOp, CoreReadOptions, Cursor, Data } from '../../core/ports.ts'
 import { type CoreBatch, packBatches, unpackBatches } from '../../core/watch-batches.ts'
 import { CoreStateReader } from '../../database/snapshot.ts'
 import { receiptRows, scheduledRows, timerRows } from '../../database/timers/rows.ts'
@@ -48,7 +48,7 @@ export class CopyFeed {
   /** In the order of the keys. */
   private readonly ranges: readonly ByteRange[]
   /** It has delivered the commits up to `at`. */
-  private watch: { readonly name: string; at: number } | undefined
+  private watch: { readonly cursor: Cursor; at: number } | undefined
   /** `waiting` and `urgent`: a request is under way, which may or may not wait for a commit. */
   private state: 'idle' | 'waiting' | 'urgent' | 'over' = 'idle'
   private rowsAtOnce: number = rowsAtOnce.first
@@ -88,7 +88,7 @@ export class CopyFeed {
   hurry(): void {
     if (this.state !== 'waiting') return
     this.state = 'urgent'
-    if (this.watch !== undefined) this.core.requestProgress(this.watch.name)
+    this.watch?.cursor.flush()
   }
 
   close(): void {
@@ -173,8 +173,8 @@ export class CopyFeed {
     while (bytes < answerBytes && commits.length < commitsMax) {
       if (this.state === 'urgent') latest ??= await latestVersion(core)
       const mayWait = latest === undefined && commits.length === 0
-      const next = core.watched(watch.name)
-      if (!mayWait) core.requestProgress(watch.name)
+      const next = watch.cursor.next()
+      if (!mayWait) watch.cursor.flush()
       const packed = await next
       const some = unpackBatches(packed)
       if (some.some(({ resync }) => resync)) return void this.unwatch()
@@ -186,18 +186,18 @@ export class CopyFeed {
     return { commits, through: Math.max(since, watch.at) }
   }
 
-  private async watchAfter(version: number): Promise<{ readonly name: string; at: number }> {
+  private async watchAfter(version: number): Promise<{ readonly cursor: Cursor; at: number }> {
     this.unwatch()
     const since = versionOf(version as never)
-    const { watch: name } = await this.core.watch({ ranges: this.ranges, since, timeoutMs: newest.timeoutMs })
-    const watch = { name, at: version }
+    const cursor = await this.core.watch({ ranges: this.ranges, since, timeoutMs: newest.timeoutMs })
+    const watch = { cursor, at: version }
     this.watch = watch
     if (this.isOver) this.unwatch()
     return watch
   }
 
   private unwatch(): void {
-    if (this.watch !== undefined) this.core.unwatch(this.watch.name)
+    this.watch?.cursor.close()
     this.watch = undefined
   }
 

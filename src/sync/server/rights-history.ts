@@ -56,11 +56,11 @@ export async function unchangedSince(
   until: number,
 ): Promise<number> {
   if (until <= earliest) return until
-  const { watch } = await core.watch({ ranges, since: versionOf(earliest as never), timeoutMs: timeoutMsDefault })
+  const watch = await core.watch({ ranges, since: versionOf(earliest as never), timeoutMs: timeoutMsDefault })
   try {
     for (let since = earliest; ; ) {
-      const next = core.watched(watch)
-      core.requestProgress(watch)
+      const next = watch.next()
+      watch.flush()
       const commits = unpackBatches(await next)
       if (commits.length === 0) return since
       for (const { version, resync } of commits) {
@@ -70,6 +70,6 @@ export async function unchangedSince(
       }
     }
   } finally {
-    core.unwatch(watch)
+    watch.close()
   }
 }

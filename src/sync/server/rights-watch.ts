@@ -9,6 +9,7 @@
  * The *mark* of the rights tells a guest whether what it has read is still what it may read, also
  * after it has come back to another host.
  */
+
 import { hmac } from '@noble/hashes/hmac.js'
 import { sha256 } from '@noble/hashes/sha2.js'
 import type { Reader, Who } from '../../api/types.ts'
@@ -17,7 +18,7 @@ import { isHarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
 import { encodeText } from '../../base/text.ts'
 import { readOptions, timeoutMsDefault } from '../../core/options.ts'
-import type { CoreReadOptions, Data } from '../../core/ports.ts'
+import type { CoreReadOptions, Cursor, Data } from '../../core/ports.ts'
 import { RangeSet } from '../../core/range-set.ts'
 import { unpackBatches } from '../../core/watch-batches.ts'
 import { blockedRow } from '../../database/guest-access.ts'
@@ -76,7 +77,7 @@ export class RightsWatch {
   private ranges: readonly ByteRange[] = []
   private waiters: readonly Waiter[] = []
   /** On what the rule has read. */
-  private watch: string | undefined
+  private watch: Cursor | undefined
   private againMs = againMsMin
   private isOver = false
   private changes = 0
@@ -146,7 +147,7 @@ export class RightsWatch {
     if (this.isOver) throw undecided()
     await new Promise<void>((resolve, reject) => {
       this.waiters = [...this.waiters, { version, resolve, reject }]
-      if (this.watch !== undefined) this.host.core.requestProgress(this.watch)
+      this.watch?.flush()
     })
   }
 
@@ -201,7 +202,7 @@ export class RightsWatch {
 
   close(): void {
     this.isOver = true
-    if (this.watch !== undefined) this.host.core.unwatch(this.watch)
+    this.watch?.close()
     this.fail()
   }
 
@@ -227,12 +228,12 @@ export class RightsWatch {
   /** Extends the newest rights over the commits that leave alone what the rule has read. */
   private async untilChanged({ version, rights, ranges }: Run): Promise<'changed' | 'retry'> {
     const { core } = this.host
-    const { watch } = await core.watch({ ranges, since: versionOf(version as never), timeoutMs: timeoutMsDefault })
+    const watch = await core.watch({ ranges, since: versionOf(version as never), timeoutMs: timeoutMsDefault })
     this.watch = watch
     let isDue = false
     const again = (): void => {
       isDue = true
-      core.requestProgress(watch)
+      watch.flush()
     }
     // Why a rule has failed or was too slow may have nothing to do with what it has read.
     const cancel = isSettled(rights) ? undefined : core.clock.after(this.againMs, again)
@@ -240,8 +241,8 @@ export class RightsWatch {
     try {
       while (!this.isOver && !isDue) {
         const wanted = Math.max(0, ...this.waiters.map(waiter => waiter.version))
-        const next = core.watched(watch)
-        if (wanted > 0) core.requestProgress(watch)
+        const next = watch.next()
+        if (wanted > 0) watch.flush()
         const [change] = unpackBatches(await next)
         if (change?.resync) return 'changed'
         const { newest } = this.history
@@ -253,7 +254,7 @@ export class RightsWatch {
     } finally {
       cancel?.()
       this.watch = undefined
-      core.unwatch(watch)
+      watch.close()
     }
   }
 

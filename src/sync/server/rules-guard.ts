@@ -3,19 +3,21 @@
  * A host with a greater version of the rules puts it in force. From that commit on, hosts with
  * older ones admit no guests.
  */
+
 import { equalBytes, keySuccessor } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { catalogKey } from '../../collections/layout.ts'
 import { encodeValue } from '../../core/encoding/value-encode.ts'
 import { EntryReader } from '../../core/entries.ts'
+import { follow } from '../../core/follow.ts'
 import type { Data } from '../../core/ports.ts'
-import { unpackBatches } from '../../core/watch-batches.ts'
 import { nextRow, readDefaults } from '../../database/reader.ts'
+import type { Cancel } from '../../platform.ts'
 import { isPassing } from '../protocol/errors.ts'
 import { isCatalog } from '../protocol/rows.ts'
 import { type RulesInForce, rulesRow, watchedRows } from './guest-rows.ts'
 
-const pauseMs = 1_000
+const backoff = { minMs: 1_000, maxMs: 1_000 } as const
 const ofCatalog = { from: catalogKey, to: keySuccessor(catalogKey) }
 
 export interface RulesGuardOptions {
@@ -37,8 +39,7 @@ export interface RulesGuardOptions {
 
 export class RulesGuard {
   private readonly options: RulesGuardOptions
-  private isOver = false
-  private watch: string | undefined
+  private stop: Cancel | undefined
   private reportedInForce: boolean | undefined
   private reportedLineage: string | undefined
   /** Why the last attempt has failed. */
@@ -53,48 +54,43 @@ export class RulesGuard {
   start(): Promise<void> {
     return new Promise(resolve => {
       this.onReported = resolve
-      void this.run()
+      this.stop = this.follow()
     })
   }
 
-  private async run(): Promise<void> {
+  private follow(): Cancel {
     const { core, report, onBlocked, onCatalog } = this.options
     const ranges = onCatalog === undefined ? [watchedRows] : [ofCatalog, watchedRows]
-    while (!this.isOver) {
-      try {
-        const { watch } = await core.watch({ ranges, since: undefined, timeoutMs: 10_000 })
-        this.watch = watch
+    return follow(core, {
+      ranges,
+      backoff,
+      load: async () => {
         // Guests need the catalog. Later, nothing that is wrong with it keeps a guest connected.
         const isFirst = this.reportedInForce === undefined
         if (isFirst) await onCatalog?.()
         await this.compare()
         await onBlocked()
         if (!isFirst) await onCatalog?.()
-        while (!this.isOver) {
-          const batches = unpackBatches(await core.watched(watch))
-          // After a `resync`, each row may have changed.
-          const isChanged = (is: (key: Uint8Array) => boolean): boolean =>
-            batches.some(({ resync, ops }) => resync || ops.some(({ key }) => is(key)))
-          if (isChanged(key => equalBytes(key, rulesRow))) await this.compare()
-          await onBlocked()
-          if (isChanged(isCatalog)) await onCatalog?.()
-        }
-      } catch (error) {
-        if (this.isOver) return
-        if (this.watch !== undefined) core.unwatch(this.watch)
+      },
+      apply: async commits => {
+        const isChanged = (is: (key: Uint8Array) => boolean): boolean =>
+          commits.some(({ ops }) => ops.some(({ key }) => is(key)))
+        if (isChanged(key => equalBytes(key, rulesRow))) await this.compare()
+        await onBlocked()
+        if (isChanged(isCatalog)) await onCatalog?.()
+      },
+      onError: error => {
         // Otherwise the operator would not hear why guests are not admitted.
         const isLasting = !isPassing(error) || (isHarmonyError(error, 'CONFLICT') && error.retryable)
         const problem = String(error)
         if (isLasting && problem !== this.problem) report(error)
         this.problem = problem
-        await new Promise<void>(resolve => void core.clock.after(pauseMs, resolve))
-      }
-    }
+      },
+    })
   }
 
   close(): void {
-    this.isOver = true
-    if (this.watch !== undefined) this.options.core.unwatch(this.watch)
+    this.stop?.()
   }
 
   private async compare(): Promise<void> {

@@ -6,10 +6,11 @@
  *
  * A guest that is further behind has a watch of its own until it has caught up.
  */
+
 import type { ByteRange } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
-import type { Data } from '../../core/ports.ts'
+import type { Cursor, Data } from '../../core/ports.ts'
 import { type CoreBatch, packBatches, unpackBatches } from '../../core/watch-batches.ts'
 import { bytesOf } from '../../database/transaction/own-writes.ts'
 import { parseVersion, versionOf } from '../../shard/versioned.ts'
@@ -91,7 +92,7 @@ class Feed {
   private readonly onEnd: () => void
   private pieces: Piece[] = []
   private bytes = 0
-  private name: string | undefined
+  private cursor: Cursor | undefined
   private syncs: (() => void)[] = []
 
   constructor(
@@ -114,8 +115,9 @@ class Feed {
 
   private async begin(since: number | undefined): Promise<void> {
     const after = since === undefined ? undefined : versionOf(since as never)
-    const { watch, version } = await this.core.watch({ ranges: this.ranges, since: after, timeoutMs: startMs })
-    this.name = watch
+    const cursor = await this.core.watch({ ranges: this.ranges, since: after, timeoutMs: startMs })
+    this.cursor = cursor
+    const { version } = cursor
     this.before = parseVersion(version) ?? 0
   }
 
@@ -137,7 +139,7 @@ class Feed {
     if (this.why !== undefined) return Promise.resolve()
     return new Promise(resolve => {
       this.syncs.push(resolve)
-      if (this.name !== undefined) this.core.requestProgress(this.name)
+      this.cursor?.flush()
     })
   }
 
@@ -146,13 +148,12 @@ class Feed {
   }
 
   private async run(): Promise<void> {
-    const { core } = this
-    const name = this.name!
+    const cursor = this.cursor!
     try {
       while (this.why === undefined) {
         const syncs = this.syncs.length
-        const next = core.watched(name)
-        if (syncs > 0) core.requestProgress(name)
+        const next = cursor.next()
+        if (syncs > 0) cursor.flush()
         const commits = unpackBatches(await next)
         for (const commit of commits) this.add(commit)
         // An answer without commits: there were none when the call began.
@@ -192,7 +193,7 @@ class Feed {
   private end(error: unknown): void {
     if (this.why !== undefined) return
     this.why = { error }
-    if (this.name !== undefined) this.core.unwatch(this.name)
+    this.cursor?.close()
     for (const done of this.syncs.splice(0)) done()
     this.onEnd()
     this.tell()
@@ -208,7 +209,7 @@ export class SharedWatch {
   /** The guest has everything up to this version. */
   private at = 0
   /** A watch of its own, while the feed has no longer what comes next. */
-  private own: string | undefined
+  private own: Cursor | undefined
   private isProgressRequested = false
   private isOver = false
   private wake: () => void = () => {}
@@ -295,7 +296,7 @@ export class SharedWatch {
   close(): void {
     if (this.isOver) return
     this.isOver = true
-    if (this.own !== undefined) this.core.unwatch(this.own)
+    this.own?.close()
     this.wake()
     this.feed.leave()
   }
@@ -319,19 +320,19 @@ export class SharedWatch {
     const { core, feed } = this
     if (this.own === undefined) {
       const since = versionOf(this.at as never)
-      const { watch } = await core.watch({ ranges: feed.ranges, since, timeoutMs: startMs })
-      if (this.isOver) core.unwatch(watch)
+      const watch = await core.watch({ ranges: feed.ranges, since, timeoutMs: startMs })
+      if (this.isOver) watch.close()
       else this.own = watch
       return []
     }
     // What the feed has already is applied, and comes with this answer.
     const place = feed.next
-    const next = core.watched(this.own)
-    core.requestProgress(this.own)
+    const next = this.own.next()
+    this.own.flush()
     const commits = unpackBatches(await next)
     this.at = commits.at(-1)?.version ?? this.at
     if (commits.length === 0 && place >= feed.first) {
-      core.unwatch(this.own)
+      this.own.close()
       this.own = undefined
       this.place = place
     }

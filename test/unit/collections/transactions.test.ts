@@ -131,15 +131,15 @@ describe('a transaction', () => {
     const { seats } = db.collections
     await seats.insert({ id: 'a', holder: 'Ada', row: 1 })
     const everything = { from: Uint8Array.of(0x60), to: Uint8Array.of(0x61) }
-    const { watch } = await core.watch({ ranges: [everything], since: undefined, timeoutMs: 1000 })
+    const watch = await core.watch({ ranges: [everything], since: undefined, timeoutMs: 1000 })
     await db.transaction(async ({ collections: { seats } }) => {
       await seats.update('a', { holder: 'Bob', row: 2 })
       await seats.update('a', { holder: 'Ada', row: 3 })
       await seats.insert({ id: 'b', holder: 'Eve', row: 7 })
       await seats.delete('b')
     })
-    const [batch] = unpackBatches(await core.watched(watch))
-    core.unwatch(watch)
+    const [batch] = unpackBatches(await watch.next())
+    watch.close()
     // Both documents, and the old and the new row of the first one.
     expect(batch?.ops.map(({ type }) => type)).toEqual(['put', 'delete', 'delete', 'put'])
   })

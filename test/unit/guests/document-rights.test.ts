@@ -29,13 +29,13 @@ it('hears of the documents that have left its view, and of no others with a simi
   for (const id of ['x y', 'y', 'z']) await orders.insert({ id, owner: id === 'x y' ? 'ada' : 'bob', at: null })
   for (const id of ['x y', 'y']) await notes.insert({ id, owner: 'bob', at: 1 })
   const all = { from: Uint8Array.of(0x60), to: Uint8Array.of(0x61) }
-  const { watch } = await core.watch({ ranges: [all], since: undefined, timeoutMs: timeoutMsDefault })
+  const watch = await core.watch({ ranges: [all], since: undefined, timeoutMs: timeoutMsDefault })
   await db.transaction(async tx => {
     await tx.collections.orders.update('x y', { owner: 'bob' })
     for (const id of ['y', 'z']) await tx.collections.orders.update(id, { at: 2 })
     for (const id of ['x y', 'y']) await tx.collections.notes.update(id, { at: 2 })
   })
-  const [commit] = unpackBatches(await core.watched(watch))
+  const [commit] = unpackBatches(await watch.next())
   const told = rights.changes(commit!, () => true).ops.filter(({ key }) => documents.ownerOf(key)?.index === undefined)
   const shown = told.map(({ type, key }) => {
     const id = decodeKey(key, 3)
@@ -54,14 +54,14 @@ it('has to read again when a unique value goes from one document to another in o
   await documents.load()
   const rights = new DocumentRights(documents, [{ seats: { byHolder: ['ada'] } }])
   const all = { from: Uint8Array.of(0x60), to: Uint8Array.of(0x61) }
-  const { watch } = await core.watch({ ranges: [all], since: undefined, timeoutMs: timeoutMsDefault })
+  const watch = await core.watch({ ranges: [all], since: undefined, timeoutMs: timeoutMsDefault })
   await db.collections.seats.insert({ id: 1, holder: 'ada' })
   await db.collections.seats.insert({ id: 2 })
   await db.transaction(async tx => {
     await tx.collections.seats.update(1, { holder: undefined })
     await tx.collections.seats.update(2, { holder: 'ada' })
   })
-  const commits = unpackBatches(await core.watched(watch))
+  const commits = unpackBatches(await watch.next())
   expect(commits.map(commit => rights.changes(commit, () => true).resync)).toEqual([false, false, true])
   await db.close()
 })
@@ -75,11 +75,11 @@ it('looks at each document of a large commit a few times, however many unique va
   await documents.load()
   const rights = new DocumentRights(documents, [{ notes: { byOwner: ['ada'] } }])
   const all = { from: Uint8Array.of(0x60), to: Uint8Array.of(0x61) }
-  const { watch } = await core.watch({ ranges: [all], since: undefined, timeoutMs: timeoutMsDefault })
+  const watch = await core.watch({ ranges: [all], since: undefined, timeoutMs: timeoutMsDefault })
   await db.transaction(async tx => {
     for (let id = 0; id < 100; id++) await tx.collections.notes.insert({ id, owner: 'ada' })
   })
-  const [commit] = unpackBatches(await core.watched(watch))
+  const [commit] = unpackBatches(await watch.next())
   const mayRead = vi.spyOn(rights, 'mayRead')
   expect(rights.changes(commit!, () => true).resync).toBe(false)
   expect(mayRead.mock.calls.length).toBeLessThan(500)

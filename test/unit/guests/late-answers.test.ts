@@ -144,8 +144,8 @@ it('a guest pauses before it asks a busy host again for its watch', async () => 
       }
     }),
   })
-  const { watch } = await core.watch({ ranges: [], since: undefined, timeoutMs: 10_000 })
-  await core.watched(watch)
+  const watch = await core.watch({ ranges: [], since: undefined, timeoutMs: 10_000 })
+  await watch.next()
   expect([starts, pauses.length]).toEqual([5, 3])
   await core.close()
 })
@@ -262,9 +262,9 @@ function fixed(current: ReadRights, mark: number): Rights {
 }
 
 it('a watch that has failed makes room for the next one', async () => {
-  const watch = async () => ({ watch: 'a', version: '00000000000001' })
+  const watch = async () => ({ version: '00000000000001', next: watched, flush() {}, close() {} })
   const watched = () => Promise.reject(new HarmonyError('TIMEOUT', 'busy'))
-  const core = { clock: nodeClock, watch, watched, requestProgress() {}, unwatch() {} } as unknown as SpaceCore
+  const core = { clock: nodeClock, watch } as unknown as SpaceCore
   const limits = { ...defaultLimits, watches: 1 }
   const queue = new GuestQueue(nodeClock, nextTurn, 5)
   const watches = new GuestWatches({ core, watches: new SharedWatches(core), queue, limits }, () => 0)
@@ -328,13 +328,13 @@ it('a call whose function is always too slow is refused in the end, but not by a
 it('watches that are being started count, too', async () => {
   const watch = async () => {
     await new Promise<void>(nextTurn)
-    return { watch: 'a', version: '00000000000001' }
+    return { version: '00000000000001', next: watched, flush() {}, close() {} }
   }
   const watched = async () => {
     await new Promise<void>(nextTurn)
     return packBatches([])
   }
-  const core = { clock: nodeClock, watch, watched, requestProgress() {}, unwatch() {} } as unknown as SpaceCore
+  const core = { clock: nodeClock, watch } as unknown as SpaceCore
   const queue = new GuestQueue(nodeClock, nextTurn, 5)
   const host = { core, watches: new SharedWatches(core), queue, limits: defaultLimits }
   const watches = new GuestWatches(host, () => 0)
@@ -348,14 +348,8 @@ it('watches that are being started count, too', async () => {
 it('a guest that waits for commits gets none of what was closed to it meanwhile', async () => {
   let commit: (batches: readonly CoreBatch[]) => void = () => {}
   const watched = () => new Promise<Uint8Array>(resolve => (commit = batches => resolve(packBatches(batches))))
-  const watch = async () => ({ watch: 'a', version: '00000000000001' })
-  const core = {
-    clock: nodeClock,
-    watch,
-    watched,
-    requestProgress: () => commit([]),
-    unwatch() {},
-  } as unknown as SpaceCore
+  const watch = async () => ({ version: '00000000000001', next: watched, flush: () => commit([]), close() {} })
+  const core = { clock: nodeClock, watch } as unknown as SpaceCore
   const queue = new GuestQueue(nodeClock, nextTurn, 5)
   const watches = new GuestWatches({ core, watches: new SharedWatches(core), queue, limits: defaultLimits }, () => 0)
   const documents = { watched: (ranges: unknown) => ranges, changes: (batch: unknown) => batch }

@@ -13,8 +13,7 @@ test('newer rules replace only those that the host has read, not those of a room
   const core = {
     clock: { after: () => () => {} },
     lineage: () => lineage,
-    watch: async () => ({ watch: '1', version: '1' }),
-    unwatch: () => {},
+    watch: async () => ({ version: '1', next: () => new Promise(() => {}), close() {} }),
     getMany: async () => {
       const packer = new EntryPacker()
       const value = encodeValue({ version: 1, hash: 'old' })
@@ -26,7 +25,6 @@ test('newer rules replace only those that the host has read, not those of a room
       written.push(request)
       return { version: '8' }
     },
-    watched: () => new Promise(() => {}),
   } as unknown as SpaceCore
   const told: unknown[] = []
   const guard = new RulesGuard({

@@ -95,11 +95,11 @@ it('a watch of the database still hears commits after another one with the same 
   const core = await openLoneCore()
   const db = createDatabase(core)
   const request = { ranges: [encodeRange({ prefix: 'a' })], since: undefined, timeoutMs: 60_000 }
-  const [{ watch }, other] = [await core.watch(request), await core.watch(request)]
-  core.unwatch(other.watch)
-  const next = core.watched(watch)
+  const [watch, other] = [await core.watch(request), await core.watch(request)]
+  other.close()
+  const next = watch.next()
   await db.put('a', 1)
-  core.requestProgress(watch)
+  watch.flush()
   expect(unpackBatches(await next)).toHaveLength(1)
   await db.close()
 })

@@ -2,6 +2,7 @@
  * Live queries over documents. After each of many random commits, every result must be what a new
  * query returns, and no listener may see a part of a commit.
  */
+
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { z } from 'zod'
 import { createMemoryDirectory } from '../../../platform/memory/directory.ts'
@@ -12,7 +13,7 @@ import { seededRandom } from '../../../src/base/random.ts'
 import { collection } from '../../../src/collections/define.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
 import { LiveDocuments } from '../../../src/collections/live-query.ts'
-import type { Core } from '../../../src/core/ports.ts'
+import type { Core, Cursor } from '../../../src/core/ports.ts'
 import { packBatches } from '../../../src/core/watch-batches.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { openFileOutbox } from '../../../src/drafts/file-outbox.ts'
@@ -65,34 +66,35 @@ async function openUnsent<M>(mutators: Mutators<M, { items: typeof items }>, cha
  * @param isDeaf The feed says that there is nothing new at each progress request.
  */
 function overtaken(core: Core, before: () => Promise<unknown>, isDeaf: boolean): Core {
-  const late = new Map<string, Promise<Uint8Array>>()
-  let requestProgress = (): void => {}
   const changed: Partial<Core> = {
     async snapshot(options) {
       await before()
       return core.snapshot(options)
     },
   }
-  if (isDeaf) {
-    changed.requestProgress = () => requestProgress()
-    changed.watched = async watch => {
-      const next = late.get(watch) ?? core.watched(watch)
-      late.set(watch, next)
-      next.catch(() => {})
-      let isProgressRequested = false
-      const requested = new Promise<undefined>(resolve => {
-        requestProgress = () => {
-          isProgressRequested = true
-          resolve(undefined)
-        }
-      })
-      const batches = await Promise.race([next, requested])
-      if (isProgressRequested || batches === undefined) return packBatches([])
-      late.delete(watch)
-      return batches
-    }
-  }
+  if (isDeaf) changed.watch = async request => deaf(await core.watch(request))
   return withChanges(core, changed)
+}
+
+function deaf(cursor: Cursor): Cursor {
+  let late: Promise<Uint8Array> | undefined
+  let flush = (): void => {}
+  const next = async (): Promise<Uint8Array> => {
+    late ??= cursor.next()
+    late.catch(() => {})
+    let isFlushed = false
+    const flushed = new Promise<undefined>(resolve => {
+      flush = () => {
+        isFlushed = true
+        resolve(undefined)
+      }
+    })
+    const batches = await Promise.race([late, flushed])
+    if (isFlushed || batches === undefined) return packBatches([])
+    late = undefined
+    return batches
+  }
+  return { ...cursor, next, flush: () => flush() }
 }
 
 type Items = Awaited<ReturnType<typeof open>>['collections']['items']
