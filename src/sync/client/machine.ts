@@ -13,9 +13,11 @@
  *
  * Suppose that the token names Bob while Ada's replica is half filled:
  *
- * 1. `onToken` finds another user, or the host refuses the renewal. A new connection presents
- *    Bob's token. Until the host answers, reads wait for it.
- * 2. `onChecked` makes Bob the identity. The replica stays `filling`, for Ada. `isFollowing` is
+ * 1. `onToken` finds another user, or the host refuses to renew with an opaque token. A new
+ *    connection presents Bob's token. If the host refuses that, calls and a pending `openDatabase`
+ *    fail with its error, and the replica stays as it is.
+ * 2. Otherwise `onChecked` makes Bob the identity. The replica stays `filling`, for Ada.
+ * `isFollowing` is
  *    false, so no more rows arrive, and none are deleted. `sourceOf` sends Bob's reads to the host.
  * 3. Ada's pending writes fail, and her drafts wait: `resume` sends no request of another user.
  *    A pending `openDatabase` resolves as Bob, because `isFilling` is false.
@@ -42,8 +44,10 @@ export interface Host extends Welcome {
 export interface Token {
   /** Empty: no user is signed in. */
   readonly bytes: Uint8Array
-  /** Equal hints mean the same user (`token-hint.ts`). An opaque token has a hint of its own. */
+  /** Equal hints mean the same user (`token-hint.ts`). */
   readonly hint: string
+  /** It is no JWT, so another hint may mean the same user, too. */
+  readonly isOpaque: boolean
 }
 
 /** A host's welcome, and the hint of the token that it has answered. */
@@ -211,14 +215,11 @@ function apply(next: Next, input: Input): void {
     case 'token':
       return onToken(next, input.token)
     case 'tokenFailed':
-      next.login = { ...next.login, next: 'none', answer: 'failed' }
-      if (!awaits(next, 'token')) return
-      fail(next, input.error)
-      return lose(next)
+      return onTokenFailed(next, input.error)
     case 'welcomed':
       if (connection.type !== 'authenticating' || connection.awaits !== 'welcome') return lose(next)
       next.connection = { ...connection, awaits: 'check' }
-      return void effects.push({ type: 'check', host: input.host })
+      return void effects.push({ type: 'timer', ms: handshakeMs }, { type: 'check', host: input.host })
     case 'checked':
       return onChecked(next, input.host, input.isForked)
     case 'conflict':
@@ -239,7 +240,7 @@ function apply(next: Next, input: Input): void {
       return admit(next, type, { ...last.host, claims: input.claims })
     }
     case 'renewalRefused':
-      return reconnectWith(next, input.token)
+      return reconnectWith(next, typeof next.login.answer === 'string' ? input.token : next.login.answer)
     case 'storeOpened':
       assert(replica.type === 'opening', 'the check of a connection waits for the store')
       next.replica = input.cached === undefined ? { type: 'none' } : { ...replica, cached: input.cached }
@@ -304,20 +305,34 @@ function prove(next: Next): void {
 }
 
 function onToken(next: Next, token: Token): void {
-  const { connection, identity, login } = next
+  const { identity, login, problem } = next
+  const { type, last } = identity
   next.login = { ...login, next: token, answer: token, hasSignedIn: login.hasSignedIn || isSigned(token) }
-  if (connection.type === 'online') return useOnline(next, token)
-  const { last } = identity
-  if (identity.type === 'cached' && login.answer === 'none' && token.hint !== last?.hint) {
-    // CLI3: the replica was opened before this answer. A host in reach says soon whose token it is.
+  if (next.connection.type === 'online') useOnline(next, token)
+  if (next.connection.type === 'online') return
+  if (token.hint === last?.hint) {
+    const wasRefused = problem?.code === 'FORBIDDEN' && token.hint === login.presented?.hint
+    if (type === 'unknown' && !wasRefused) {
+      next.identity = { type: 'cached', last }
+      next.problem = undefined
+    }
+  } else if ((type === 'cached' || type === 'member') && (!token.isOpaque || login.answer === 'none')) {
+    // CLI3: the replica is hidden at once, because the host may never say whose token this is.
     next.identity = { type: 'unknown', last }
-    if (connection.type !== 'authenticating') fail(next, otherUser())
-  } else if (identity.type === 'unknown' && token.hint === last?.hint && token.hint !== login.presented?.hint) {
-    // The last user is back. It was another token that the host has refused.
-    next.identity = { type: 'cached', last }
-    next.problem = undefined
+    if (type === 'cached' && next.connection.type !== 'authenticating') fail(next, otherUser())
   }
   prove(next)
+}
+
+function onTokenFailed(next: Next, error: HarmonyError): void {
+  const { login, replica } = next
+  // CLI3: a failure does not take back that the token has named another user.
+  const namesOther =
+    replica.type === 'opening' && typeof login.answer !== 'string' && login.answer.hint !== replica.cached?.hint
+  next.login = { ...login, next: 'none', answer: namesOther ? login.answer : 'failed' }
+  if (!awaits(next, 'token')) return
+  fail(next, error)
+  lose(next)
 }
 
 function useOnline(next: Next, token: Token): void {
@@ -325,7 +340,8 @@ function useOnline(next: Next, token: Token): void {
   const presented = login.presented!
   next.login = { ...login, next: 'none' }
   // Only the host can tell whether two opaque tokens name the same user.
-  if (isSigned(token) && isSigned(presented) && hostOf(next)?.about?.renewal === true)
+  const mayBeSameUser = token.hint === presented.hint || token.isOpaque
+  if (mayBeSameUser && isSigned(presented) && hostOf(next)?.about?.renewal === true)
     next.effects.push({ type: 'renew', token })
   else if (token.hint !== presented.hint) reconnectWith(next, token)
 }
@@ -448,7 +464,8 @@ export const isFollowing = (state: State): boolean =>
   state.connection.type === 'online' && isOwner(state) && state.replica.type !== 'taken'
 
 /** `openDatabase` waits while this holds. */
-export const isFilling = (state: State): boolean => state.replica.type === 'filling' && isOwner(state)
+export const isFilling = (state: State): boolean =>
+  state.replica.type === 'filling' && (isOwner(state) || state.identity.type === 'unknown')
 
 /** Why this user can commit nothing in this room. */
 export const exclusionOf = ({ identity }: State): HarmonyError | undefined =>

@@ -17,7 +17,6 @@ import {
   type Admitted,
   accessOf,
   type Cached,
-  exclusionOf,
   type Host,
   isFilling,
   isFollowing,
@@ -102,7 +101,7 @@ export class Replica {
     while (isComing()) {
       const { stored, follower } = this.copy!
       const { at } = stored.state
-      const failure = () => follower?.fault ?? exclusionOf(link.state)
+      const failure = () => follower?.fault ?? (link.problem?.retryable === false ? link.problem : undefined)
       device?.onProgress?.()
       await this.until(() => stored.state.at !== at || !isComing() || failure() !== undefined, pageMs)
       if (failure() !== undefined) throw failure()

@@ -11,6 +11,9 @@ import { decodeText, encodeText } from '../../base/text.ts'
 export const hintOf = (token: unknown): string =>
   hexEncode(sha256(encodeText(JSON.stringify(subjectOf(token) ?? [`${token ?? ''}`]))), 0, 16)
 
+/** Only a host can tell whom such a token names. */
+export const isOpaque = (token: unknown): boolean => token !== '' && subjectOf(token) === undefined
+
 function subjectOf(token: unknown): readonly unknown[] | undefined {
   const parts = typeof token === 'string' ? token.split('.') : []
   const payload = parts.length === 3 ? base64UrlDecode(parts[1]!) : undefined

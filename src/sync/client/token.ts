@@ -6,7 +6,7 @@ import { decodeText, encodeText } from '../../base/text.ts'
 import { tokenBytesMax, tokenTooLarge } from '../../mesh/guest-handshake.ts'
 import { isOutage } from '../protocol/outage.ts'
 import type { Input } from './machine.ts'
-import { hintOf } from './token-hint.ts'
+import { hintOf, isOpaque } from './token-hint.ts'
 
 /** Returns a function that asks for a token. An answer is dropped if a later question has one. */
 export function tokenSource(token: HostedOptions['token'], dispatch: (input: Input) => void): () => void {
@@ -22,7 +22,10 @@ export function tokenSource(token: HostedOptions['token'], dispatch: (input: Inp
   return async () => {
     const number = ++asked
     const input = await confirmed().then(
-      (bytes): Input => ({ type: 'token', token: { bytes, hint: hintOf(decodeText(bytes)) } }),
+      (bytes): Input => ({
+        type: 'token',
+        token: { bytes, hint: hintOf(decodeText(bytes)), isOpaque: isOpaque(decodeText(bytes)) },
+      }),
       (error): Input => ({ type: 'tokenFailed', error }),
     )
     // A late failure says nothing of the question that is still open.

@@ -127,7 +127,7 @@ export class GuestSession implements Inside, Session {
     else send()
   }
 
-  async renew(token: string): Promise<void> {
+  async renew(token: string, rightsHold: () => Promise<boolean>): Promise<void> {
     const { who, identify } = this.entrant
     const signed = (await identify?.(token))?.signed
     if (signed?.who.id !== who.id)
@@ -138,7 +138,8 @@ export class GuestSession implements Inside, Session {
     this.admitted = { ...this.admitted, issuedMs: Math.max(this.admitted.issuedMs, signed.issuedMs) }
     // All rules of this connection get this one object.
     Object.assign(who, { claims: signed.who.claims })
-    this.expiry.set(signed.expiresMs)
+    if (!(await rightsHold().catch(() => false))) this.end()
+    else if (this.state.type === 'open') this.expiry.set(signed.expiresMs)
   }
 
   refuse(code: HarmonyError['code'], message: string): void {

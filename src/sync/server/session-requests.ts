@@ -56,8 +56,11 @@ export interface Session {
   readonly isLeaving: boolean
   /** @param answer Called when it is sent. */
   answer(number: number, answer: () => Answer, hasData: boolean): void
-  /** Gives the connection this token, and its claims. @throws ForGuest */
-  renew(token: string): Promise<void>
+  /**
+   * Gives the connection this token, or ends it if the new claims give other rights. @throws
+   * ForGuest
+   */
+  renew(token: string, rightsHold: () => Promise<boolean>): Promise<void>
   refuse(code: HarmonyError['code'], message: string): void
   end(): void
   expel(): void
@@ -358,9 +361,8 @@ export class SessionRequests {
   private async renew(token: Uint8Array): Promise<Answer> {
     if (!this.renewals.take(this.host.clock.now()))
       throw overLimit('renewals', `a connection renews its token ${renewals.perSecond} times a second`)
-    await this.session.renew(decodeText(token) ?? '')
-    const verdicts = await Promise.all([this.rights.holds(), this.seat?.holds() ?? true]).catch(() => [false])
-    if (verdicts.includes(false)) this.end()
+    const rightsHold = async () => (await this.rights.holds()) && (await this.seat?.holds()) !== false
+    await this.session.renew(decodeText(token) ?? '', rightsHold)
     return { type: 'renewed', claims: this.entrant.who.claims }
   }
 

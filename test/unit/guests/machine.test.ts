@@ -20,7 +20,11 @@ import {
 } from '../../../src/sync/client/machine.ts'
 import { noAccess } from '../../../src/sync/protocol/access.ts'
 
-const tokenOf = (hint: string): Token => ({ hint, bytes: new Uint8Array(hint === 'visitor' ? 0 : 1) })
+const tokenOf = (hint: string): Token => ({
+  hint,
+  isOpaque: hint === 'bob',
+  bytes: new Uint8Array(hint === 'visitor' ? 0 : 1),
+})
 const [ada, bob, visitor] = [tokenOf('ada'), tokenOf('bob'), tokenOf('visitor')]
 const hostFor = (id: string, access?: 'member'): Host => ({
   ...{ id, claims: {}, version: 1, rules: 1, rights: 1, messageBytes: 1000, peer: 'host', protocol: 2 },
@@ -160,6 +164,7 @@ function check(before: World, input: Input, { state, socket, hasTimer, proved, o
   if (isFollowing(state)) assert(proved === owner, 'CLI1: filled for its user')
   if (sourceOf(state) === 'host') return
   assert(user === owner && identity.type !== 'guest' && identity.type !== 'unknown', 'CLI1: read by its user')
+  assert(input.type !== 'token' || input.token !== visitor || 'error' in identity, 'CLI3: signing out needs no host')
   if (sourceOf(before.state) === 'host') assert(input.type === 'stored' && input.has === 'current', 'CLI2')
 }
 
@@ -198,6 +203,16 @@ it('CLI1 CLI2 CLI3 CLI4 CLI5 hold in every state, and each state recovers', () =
   }
   expect(names.size).toBe(5 + 6 + 5)
 }, 120_000)
+
+it('CLI3 a failing login does not open the replica after it has named another user', () => {
+  const inputs: Input[] = [
+    { type: 'storeOpened', cached },
+    { type: 'token', token: bob },
+    { type: 'graceOver' },
+    { type: 'tokenFailed', error: noLogin },
+  ]
+  expect(inputs.reduce(after, start()).state.identity.type).toBe('unknown')
+})
 
 it('a half filled replica waits for its user while the token names another one', () => {
   const empty = after(start(), { type: 'storeOpened', cached: undefined })
