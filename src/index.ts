@@ -19,19 +19,18 @@ export {
   type CoreMethod,
   implemented,
   invoke,
-  type MethodName,
   type MethodTable,
   peerMethods,
   spaceMethods,
 } from './core/methods.ts'
 export type { Core, CoreJoin, DatabaseCore, SpaceCore } from './core/ports.ts'
+export { type Assembly, assemble } from './database/assemble.ts'
 export { loadBackup } from './database/backup/calls.ts'
 export { checkExport, type ExportReport } from './database/backup/check.ts'
 export { SeenKeys } from './database/backup/seen-keys.ts'
 export { outsideCore } from './database/callbacks.ts'
 export type { CollectionLayer, DeclaredCollection } from './database/collection-layer.ts'
-export { rememberHost } from './database/connected-guests.ts'
-export { closeDeleted, whileMerging, whileRestoring } from './database/core-database.ts'
+export { closeDeleted } from './database/core-database.ts'
 export { createDatabase } from './database/database.ts'
 export { signedInvitation } from './database/guest-access.ts'
 export { joinOnOpen, roomOfDrafts } from './database/joins.ts'

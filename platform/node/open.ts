@@ -19,15 +19,15 @@ import { inspect } from 'node:util'
 import { isMainThread } from 'node:worker_threads'
 import type { Encryption } from '../../src/base/encryption.ts'
 import {
+  type Assembly,
+  assemble,
   type CacheBudget,
   type CheckServer,
   type CollectionDefinitions,
-  type CollectionLayer,
   type Core,
   type CoreJoin,
   type CoreMethod,
   closeDeleted,
-  createDatabase,
   createLivePage,
   type Database,
   type DatabaseCore,
@@ -44,7 +44,6 @@ import {
   invoke,
   isDirectOnly,
   isGuest,
-  joinOnOpen,
   type LayersAbove,
   leaseDriftMaxOf,
   type MethodTable,
@@ -63,8 +62,6 @@ import {
   shareDecodedBlobs,
   spaceMethods,
   type TypeOfRules,
-  whileMerging,
-  whileRestoring,
 } from '../../src/index.ts'
 import type { Connection, ConnectionEvents, Directory, Platform, Rendezvous, Transport } from '../../src/platform.ts'
 import type { RunnerOptions } from '../../src/timers/runner.ts'
@@ -104,15 +101,12 @@ export async function open(given: unknown, _?: unknown): Promise<unknown> {
   }
 }
 
-async function openIn<C extends CollectionDefinitions, M>(
-  use: DirectoryUse,
-  options: OpenOptions<C, M>,
-): Promise<Database<C, M>> {
+async function openIn(use: DirectoryUse, options: OpenOptions): Promise<Database> {
   const { cluster, collections, mutators, offline, onEvent } = options
   const tell = onEvent && outsideCore(nodeClock, onEvent)
   const layer =
     collections &&
-    (await import('../../src/collections/layer.ts')).collectionLayer<C>(collections, tell, !isGuest(cluster))
+    (await import('../../src/collections/layer.ts')).collectionLayer(collections, tell, !isGuest(cluster))
   await layer?.load?.()
   if (isGuest(cluster)) return openGuest(use, cluster, options, layer)
   const directory = await openStorageOf(options)
@@ -124,36 +118,23 @@ async function openIn<C extends CollectionDefinitions, M>(
   const spool = encryption ? () => openEncryptedSpool(encryption) : openFileSpool
   // A database in memory encrypts nothing, so with a key it keeps the copy there, too.
   const isInMemory = options.encryptionKey !== undefined && encryption === undefined
-  const above = {
-    collections: layer,
-    live: createLivePage,
-    merges: { onEvent: tell },
-    random,
-    ...(isInMemory ? {} : { spool }),
-  }
-  const db = databaseOver(core, use, options, above)
-  try {
-    // Before there are drafts: a peer that is alone would commit them, and could never join.
-    if (cluster !== undefined) await joinOnOpen(core, cluster, mutators !== undefined)
-    await whileRestoring(db)
-    if (mutators !== undefined) {
-      const { openDrafts } = await import('../../src/drafts/open-drafts.ts')
-      const { openFileOutbox } = await import('../../src/drafts/file-outbox.ts')
-      const file = await openFileOutbox(directory, random, { clock: nodeClock, nextTurn })
-      const part = encryption && (await import('../../src/drafts/encrypted-outbox.ts'))
-      const outbox = part ? new part.EncryptedOutbox(file, encryption) : file
-      await openDrafts(db, { core, outbox, mutators, offline, random, room: roomOfDrafts(cluster), onEvent: tell })
-    }
-    if (hasTimerCode(options)) await runTimers(db, core, options, tell)
-    return db
-  } catch (error) {
-    await db.close()
-    throw error
-  }
+  return assembleIn(use, core, options, {
+    layers: { collections: layer, live: createLivePage, random, ...(isInMemory ? {} : { spool }) },
+    onEvent: tell,
+    cluster,
+    openDrafts:
+      mutators &&
+      (async db => {
+        const { openDrafts } = await import('../../src/drafts/open-drafts.ts')
+        const { openFileOutbox } = await import('../../src/drafts/file-outbox.ts')
+        const file = await openFileOutbox(directory, random, { clock: nodeClock, nextTurn })
+        const part = encryption && (await import('../../src/drafts/encrypted-outbox.ts'))
+        const outbox = part ? new part.EncryptedOutbox(file, encryption) : file
+        await openDrafts(db, { core, outbox, mutators, offline, random, room: roomOfDrafts(cluster), onEvent: tell })
+      }),
+    openTimers: hasTimerCode(options) ? db => runTimers(db, core, options, tell) : undefined,
+  })
 }
-
-/** The cores below those of `hosted`. Their pending calls do not keep the process running. */
-const unhosted = new WeakMap<Core, Core>()
 
 /** A timer that this code can run keeps the process running. The wait for new ones does not. */
 export async function runTimers(
@@ -164,26 +145,28 @@ export async function runTimers(
 ) {
   const { openTimers } = await import('../../src/timers/open-timers.ts')
   const newAborter = () => new AbortController()
-  return openTimers(db, { core, watching: unhosted.get(core), jobs, actions, stop, newAborter, onFailure })
+  return openTimers(db, { core, watching: core.background, jobs, actions, stop, newAborter, onFailure })
 }
 
-/** Creates the database, and lets `deleteDatabase` end it. */
-function databaseOver<C extends CollectionDefinitions, M>(
-  core: DatabaseCore,
+/** Assembles the database, and lets `deleteDatabase` end it. */
+function assembleIn(
   use: DirectoryUse,
-  { name, onEvent }: OpenOptions<C, M>,
-  above: LayersAbove<C>,
-  onClosed?: () => Promise<void>,
-): Database<C, M> {
+  core: DatabaseCore,
+  { name }: Pick<OpenOptions, 'name'>,
+  assembly: Assembly,
+): Promise<Database> {
   shareDecodedBlobs(() => createWeakValues(nodeClock))
-  const db = createDatabase<C, M>(core, () => Promise.resolve(onClosed?.()).finally(() => use.release()), above)
-  use.opened(() => {
-    const message = `the database ${inspect(name)} was deleted by deleteDatabase`
-    if (onEvent !== undefined) outsideCore(nodeClock, onEvent)({ type: 'deleted', message })
-    return closeDeleted(db, message)
-  })
-  // Makes `console.log(db)` a short line. The fields of a database are internals, and fill pages.
-  return Object.defineProperty(db, inspect.custom, { value: () => `Database ${inspect(name)}` })
+  const onClosed = () => Promise.resolve(assembly.onClosed?.()).finally(() => use.release())
+  const onCreated = (db: Database): void => {
+    use.opened(() => {
+      const message = `the database ${inspect(name)} was deleted by deleteDatabase`
+      assembly.onEvent?.({ type: 'deleted', message })
+      return closeDeleted(db, message)
+    })
+    // Makes `console.log(db)` a short line. The fields of a database are internals, and fill pages.
+    Object.defineProperty(db, inspect.custom, { value: () => `Database ${inspect(name)}` })
+  }
+  return assemble(core, { ...assembly, onCreated, onClosed })
 }
 
 async function openEncryptedSpool(encryption: Encryption) {
@@ -196,12 +179,12 @@ const guestDirectoryOf = ({ storage, mutators }: Pick<OpenOptions, 'storage'> & 
   mutators !== undefined && typeof storage === 'object' ? resolve(storage.dir) : undefined
 
 /** A guest keeps the process running, like a member of a room. */
-async function openGuest<C extends CollectionDefinitions, M>(
+async function openGuest(
   use: DirectoryUse,
   cluster: GuestOptions | HostedOptions,
-  options: OpenOptions<C, M>,
-  collections: CollectionLayer<C> | undefined,
-): Promise<Database<C, M>> {
+  options: OpenOptions,
+  collections: LayersAbove['collections'],
+): Promise<Database> {
   const { name, storage, cacheBytes, durability, mutators, offline, encryptionKey, onEvent } = options
   const { openGuestDrafts, openNodeGuest } = await import('./guests/open.ts')
   const keepAlive = new KeepAlive()
@@ -225,20 +208,16 @@ async function openGuest<C extends CollectionDefinitions, M>(
   keepAlive.hold()
   const tell = onEvent && outsideCore(nodeClock, onEvent)
   if (tell !== undefined) core.events(tell)
-  const above = { collections, live: createLivePage, merges: { onEvent: tell } }
   const onClosed = async (): Promise<void> => {
     await device.store?.close()
     keepAlive.close()
   }
-  const db = databaseOver(core, use, options, above, onClosed)
-  try {
-    await whileMerging(db)
-    if (mutators !== undefined) await openGuestDrafts(db, core, { mutators, offline, onEvent: tell }, device.store)
-    return db
-  } catch (error) {
-    await db.close()
-    throw error
-  }
+  return assembleIn(use, core, options, {
+    layers: { collections, live: createLivePage },
+    onEvent: tell,
+    openDrafts: mutators && (db => openGuestDrafts(db, core, { mutators, offline, onEvent: tell }, device.store)),
+    onClosed,
+  })
 }
 
 export interface NodeOpenOptions
@@ -333,9 +312,7 @@ export async function openNodeCore(options: NodeOpenOptions, opened?: Directory)
         error => onEvent?.({ type: 'error', error }),
       )
   }
-  const kept = hosted(core, keepAlive, () => transport.load())
-  unhosted.set(kept, core)
-  return kept
+  return hosted(core, keepAlive, () => transport.load())
 }
 
 const platformWith = (transport: Transport): Platform => ({
@@ -518,6 +495,7 @@ function hosted(core: Core, keepAlive: KeepAlive, load: () => Promise<void>): Co
   return {
     ...hostedSpace(core, keepAlive),
     ...keptAlive(core, peerMethods, keepAlive),
+    background: core,
     space: name => hostedSpace(core.space(name), keepAlive),
     join: options => entering(() => core.join(options)),
     share: options => entering(() => core.share(options)),
@@ -540,6 +518,8 @@ const keptAlive = <M extends CoreMethod>(core: SpaceCore, table: MethodTable<M>,
 /** The part that reads and writes data. */
 function hostedSpace(core: SpaceCore, keepAlive: KeepAlive): SpaceCore {
   return {
+    context: {},
+    isPeer: true,
     clock: {
       now: () => core.clock.now(),
       wall: () => core.clock.wall(),

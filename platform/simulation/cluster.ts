@@ -22,9 +22,9 @@ import { EncryptedOutbox } from '../../src/drafts/encrypted-outbox.ts'
 import { openFileOutbox } from '../../src/drafts/file-outbox.ts'
 import { openDrafts } from '../../src/drafts/open-drafts.ts'
 import {
+  assemble,
   type CollectionDefinitions,
   type CollectionLayer,
-  createDatabase,
   createLivePage,
   type Database,
   type EncryptionKey,
@@ -40,7 +40,6 @@ import {
   type OpenOptions,
   openLocalCore,
   openOptions,
-  whileRestoring,
 } from '../../src/index.ts'
 import type { Directory, Slots } from '../../src/platform.ts'
 import type { Aborter } from '../../src/timers/action.ts'
@@ -186,20 +185,25 @@ export class SimulatedPeer<C extends CollectionDefinitions = NoNames, M = NoName
     cores.set(this, core)
     if (onEvent !== undefined) core.events(onEvent)
     core.rejoin()
-    const above = { collections: this.layer, live: createLivePage, merges: { onEvent }, random: platform.random }
-    const db = createDatabase<C, M>(core, undefined, above)
-    if (core.mirror().cluster.merge !== undefined) await whileRestoring(db)
-    if (mutators !== undefined) {
-      const file = await openFileOutbox(directory, platform.random)
-      const { encryption } = directory
-      const outbox = encryption ? new EncryptedOutbox(file, encryption) : file
-      await openDrafts(db, { core, outbox, mutators, offline, random: platform.random, onEvent })
-      if (life !== this.lives) throw crashed(this.name)
-    }
     const { jobs, actions } = this.options
-    if (hasTimerCode(this.options)) openTimers(db, { core, jobs, actions, newAborter, onFailure: onEvent })
-    this.current = db
-    return db
+    const db = await assemble(core, {
+      layers: { collections: this.layer, live: createLivePage, random: platform.random },
+      onEvent,
+      openDrafts:
+        mutators &&
+        (async db => {
+          const file = await openFileOutbox(directory, platform.random)
+          const { encryption } = directory
+          const outbox = encryption ? new EncryptedOutbox(file, encryption) : file
+          await openDrafts(db, { core, outbox, mutators, offline, random: platform.random, onEvent })
+        }),
+      openTimers: hasTimerCode(this.options)
+        ? db => life === this.lives && openTimers(db, { core, jobs, actions, newAborter, onFailure: onEvent })
+        : undefined,
+    })
+    if (life !== this.lives) throw crashed(this.name)
+    this.current = db as unknown as Database<C, M>
+    return this.current
   }
 
   private async prepare(key: EncryptionKey): Promise<void> {

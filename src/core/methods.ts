@@ -10,6 +10,8 @@ import type { Core, CoreWatch, Cursor, SpaceCore } from './ports.ts'
 
 /** These members need no message: each realm answers them itself. */
 type Local =
+  | 'context'
+  | 'isPeer'
   | 'clock'
   | 'liveRangesMax'
   | 'mayHide'
@@ -33,7 +35,10 @@ type Calls = Omit<Required<Core>, 'watch'> & CursorCalls
 
 export type CoreMethod = SpaceMethod | PeerMethod
 export type SpaceMethod = Exclude<keyof SpaceCore, Local>
-export type PeerMethod = Exclude<keyof Core, keyof SpaceCore | 'space' | 'subscribe' | 'events' | 'asGuest'>
+export type PeerMethod = Exclude<
+  keyof Core,
+  keyof SpaceCore | 'space' | 'subscribe' | 'events' | 'asGuest' | 'calls' | 'merging' | 'background'
+>
 export type MethodName = CoreMethod | keyof CursorCalls
 
 export type Args<M extends MethodName> = Parameters<Calls[M]>

@@ -16,6 +16,7 @@ import type {
   Signaling,
   Status,
   UntypedCalls,
+  Who,
 } from '../api/types.ts'
 import type { Diagnosis } from '../base/diagnosis.ts'
 import type { WriteName } from '../cluster/clients/writes.ts'
@@ -300,6 +301,40 @@ export interface SpaceState {
   readonly state: CoreSnapshot
 }
 
+/**
+ * What the layers above remember about one core. Each core begins with an empty one and never reads
+ * it. It is here because several handles may share a core, and hosts have only the core.
+ */
+export interface CoreContext {
+  /** For a space: the core of its database. */
+  database?: Data
+  /** Resolves once the last write that waits for a Blob is sent, or has failed (BLOB3). */
+  lastDelayedWrite?: Promise<unknown> | undefined
+  /** The writes that had to wait, until they have an answer (BLOB4). */
+  delayedWrites?: Set<Promise<unknown>>
+  /** The results of the latest additions with an idempotency key, by that key and their own. */
+  sums?: Map<string, CoreWritten>
+  screen?: Screen
+  /** What invitations are signed with. */
+  room?: Pick<CoreJoin, 'room' | 'secret'>
+  /** Lists the guests that this peer serves, once for each connection. */
+  guests?: () => readonly Who[]
+}
+
+/** The live results of a core. */
+export interface Screen {
+  /**
+   * Resolves when all results show this commit, but at `untilMs` at the latest. Undefined if they
+   * do, or do not depend on it.
+   * @param written Undefined: it may have changed anything.
+   */
+  shows(
+    written: Pick<CoreWrite, 'ops' | 'idempotencyKey'> | undefined,
+    version: string,
+    untilMs: number,
+  ): Promise<void> | undefined
+}
+
 /** Where reads and watches go: a peer, a host or a replica. */
 export interface Source {
   /**
@@ -320,6 +355,9 @@ export interface Source {
 
 /** Reads, writes and watches in one space. A guest has these calls, too. */
 export interface Data extends Source {
+  readonly context: CoreContext
+  /** It also has the calls of `SpaceCore`, or for a database those of `Core`. */
+  readonly isPeer?: true
   /** The clock of the realm that this object is in. */
   readonly clock: Pick<Clock, 'now' | 'wall' | 'after' | 'soon'>
   /** How many ranges live results may watch. More are joined. Default: 100. */
@@ -364,6 +402,7 @@ export interface Data extends Source {
  * a lock numbers its transactions across all spaces.
  */
 export interface SpaceCore extends Data {
+  readonly isPeer: true
   /**
    * Names the state at an earlier version for `getMany` and `scan`. Nothing is retained for it, and
    * the name stays valid until the state is too old (SNAPSHOT_TOO_OLD).
@@ -500,8 +539,27 @@ export interface GuestTab {
   readonly messageBytes: number | undefined
 }
 
-/** What every database runs on, also a guest's. `members-only.ts` gives access to the rest. */
+/** The functions that a host runs for its users. */
+export interface HostCalls {
+  /** `Database.call` */
+  readonly functions: UntypedCalls
+  /** Takes `CollectionLayer.fields`, for the host. */
+  declare(fields: (() => Uint8Array) | undefined): void
+}
+
+/** The merge of a member, whose device keeps the data and sends them to its host. */
+export interface HostedMerging<Work = unknown> extends Pick<Merging, 'merge' | 'conflicts' | 'dismissConflict'> {
+  /** Adds all that is left, and ends the merge. @throws The errors of a transaction. */
+  addOwn(work: Work): Promise<void>
+}
+
+/**
+ * What every database runs on. It declares what else it can do: `isPeer`, `calls`, `merging`,
+ * `presence`. The database refuses a call whose capability is missing.
+ */
 export interface DatabaseCore extends Data, Presences {
+  readonly calls?: HostCalls
+  readonly merging?: HostedMerging
   asGuest?(): GuestTab
   /**
    * Calls the listener now, then after each change.
@@ -513,13 +571,9 @@ export interface DatabaseCore extends Data, Presences {
   close(): Promise<void>
 }
 
-/** The core of a guest. */
-export interface CallingCore extends DatabaseCore {
-  /** `Database.call` */
-  readonly hostCalls: UntypedCalls
-  /** Takes `CollectionLayer.fields`, for the host. */
-  readonly declaration: { source: (() => Uint8Array) | undefined }
-}
-
 /** The core of a member. Its `SpaceCore` is that of the database itself. */
-export interface Core extends DatabaseCore, SpaceCore, Spaces, Admin, Merging {}
+export interface Core extends DatabaseCore, SpaceCore, Spaces, Admin, Merging {
+  readonly isPeer: true
+  /** The same data, for calls that must not keep the process running. Only in Node. */
+  readonly background?: DatabaseCore
+}

@@ -6,7 +6,7 @@ import { KeyMap, keyText } from '../base/key-map.ts'
 import { decodeKey } from '../core/encoding/key.ts'
 import { EntryReader, type PackedEntries } from '../core/entries.ts'
 import { invalid, shown } from '../core/options.ts'
-import type { CoreOp, CoreWrite, CoreWritten, Data, SpaceCore } from '../core/ports.ts'
+import type { CoreOp, CoreWrite, CoreWritten, Data } from '../core/ports.ts'
 import {
   type Addition,
   bigintBitsMax,
@@ -20,6 +20,7 @@ import {
   type RefusedAddition,
   sumOf,
 } from '../shard/additions/addition.ts'
+import { isMember } from './members-only.ts'
 import { onlyOf, readDefaults, shownKey } from './reader.ts'
 
 /**
@@ -116,8 +117,6 @@ export function separated(changes: readonly (CoreOp | Addition)[]): Pick<CoreWri
 }
 
 const rememberedMax = 1024
-/** The results of the latest additions with an idempotency key, by that key and their own. */
-const remembered = new WeakMap<Data, Map<string, CoreWritten>>()
 
 /** Completes the result of a call that has repeated an earlier one, if its sum is known. */
 export async function withFirstSum(
@@ -127,12 +126,12 @@ export async function withFirstSum(
   idempotencyKey: string | undefined,
 ): Promise<CoreWritten> {
   const { version } = written
-  const results = remembered.get(core) ?? new Map<string, CoreWritten>()
+  const results = core.context.sums ?? new Map<string, CoreWritten>()
   const name = JSON.stringify([idempotencyKey, keyText(key)])
   const known = results.get(name)
   const value = written.value ?? (known?.version === version ? known.value : await storedSum(core, key, version))
   if (value === undefined) return written
-  if (idempotencyKey !== undefined) remembered.set(core, results.set(name, { value, version }))
+  if (idempotencyKey !== undefined) core.context.sums = results.set(name, { value, version })
   if (results.size > rememberedMax) results.delete(results.keys().next().value!)
   return { value, version }
 }
@@ -148,7 +147,7 @@ async function storedSum(core: Data, key: Uint8Array, version: string): Promise<
   }
   try {
     const present = await numberIn(undefined)
-    const past = present === undefined ? await (core as Partial<SpaceCore>).at?.(version, pastMs) : undefined
+    const past = present === undefined && isMember(core) ? await core.at(version, pastMs) : undefined
     return past === undefined ? present : await numberIn(past.name)
   } catch (error) {
     // The addition is committed, so its call must not fail.

@@ -23,23 +23,15 @@ interface Turn {
   readonly lineage: string | undefined
 }
 
-/** By the cores of spaces. */
-const databases = new WeakMap<Data, Data>()
-/** By the core of a database: resolves once its last waiting write is sent, or has failed. */
-const lines = new WeakMap<Data, Promise<unknown>>()
-/** In all databases. */
-let waiting = 0
-/** By the core of a database: its writes that had to wait, until they have an answer. */
-const unanswered = new WeakMap<Data, Set<Promise<unknown>>>()
 const closingMs = 2_000
 
 /** BLOB4. Undefined if there is nothing to wait for. Never rejects. */
 export function untilDelayedWritesEnd(database: Data): Promise<unknown> | undefined {
-  const writes = unanswered.get(database)
+  const writes = database.context.delayedWrites
   return writes?.size ? endsWithin(database.clock, closingMs, Promise.allSettled(writes)) : undefined
 }
 
-export const rememberDatabaseOf = (space: Data, database: Data): void => void databases.set(space, database)
+const databaseOf = (core: Data): Data => core.context.database ?? core
 
 export const hasBlobs = (ops: Ops): boolean => ops.some(isBlobWrite)
 
@@ -47,7 +39,7 @@ const isBlobWrite = ({ value }: Ops[number]): boolean => value !== undefined && 
 
 /** Whether this write can go to the core at once. Nearly all can. */
 const isFreeToGo = (core: Data, ops: Ops): boolean =>
-  (waiting === 0 || !lines.has(databases.get(core) ?? core)) && !hasBlobs(ops)
+  databaseOf(core).context.lastDelayedWrite === undefined && !hasBlobs(ops)
 
 /**
  * `Data.write` for what the application has passed.
@@ -69,11 +61,12 @@ export function inOrder<T>(
   after?: Promise<unknown>,
 ): Promise<T> {
   if (after === undefined && isFreeToGo(core, ops)) return send({ timeoutMs, lineage: undefined })
-  const database = databases.get(core) ?? core
+  const database = databaseOf(core)
+  const { context } = database
   const { clock } = core
   const untilMs = clock.now() + timeoutMs
   const leftMs = (): number => Math.max(1, untilMs - clock.now())
-  const before = lines.get(database)
+  const before = context.lastDelayedWrite
   let cancel = (): void => {}
   const late = new Promise<never>((_, reject) => {
     cancel = clock.after(timeoutMs, () => reject(tooLate()))
@@ -84,21 +77,19 @@ export function inOrder<T>(
     .finally(() => cancel())
     .then(([lineage]) => ({ answer: send({ timeoutMs: leftMs(), lineage }) }))
   const last = Promise.allSettled([before, after, sent]).then(() => {
-    waiting--
-    if (lines.get(database) === last) lines.delete(database)
+    if (context.lastDelayedWrite === last) context.lastDelayedWrite = undefined
   })
-  waiting++
-  lines.set(database, last)
-  const writes = unanswered.get(database) ?? new Set()
+  context.lastDelayedWrite = last
+  const writes = context.delayedWrites ?? new Set()
   const answered: Promise<T> = sent.then(({ answer }) => answer).finally(() => writes.delete(answered))
-  unanswered.set(database, writes.add(answered))
+  context.delayedWrites = writes.add(answered)
   return answered
 }
 
 /** Resolves with `Turn.lineage`. The level rises only for Blobs that could be read. */
 async function prepared(database: Data, ops: Ops, leftMs: () => number): Promise<string | undefined> {
   await Promise.all(ops.map(({ value }) => value && filled(value)))
-  if (!('requireLevel' in database)) return undefined
+  if (!database.isPeer) return undefined
   const lineage = database.lineage?.()
   await requireLevelIn(database, formatLevels.valueWithBlob, leftMs())
   return lineage || undefined

@@ -21,7 +21,7 @@ import { deletionError } from '../base/deleted.ts'
 import { HarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
 import { invalid, signalOf, timeoutOf } from '../core/options.ts'
-import type { CallingCore, DatabaseCore } from '../core/ports.ts'
+import type { DatabaseCore } from '../core/ports.ts'
 import { unlessAborted } from './abort.ts'
 import { untilDelayedWritesEnd } from './blob-writes.ts'
 import { ClusterFacade } from './cluster.ts'
@@ -30,7 +30,6 @@ import { CoreKeySpace } from './key-space.ts'
 import type { LayersAbove } from './layers-above.ts'
 import { tracing } from './live-result.ts'
 import { asMember, isMember } from './members-only.ts'
-import { isHosted } from './merge/hosted.ts'
 import { Merges } from './merge/merges.ts'
 import { callNames, optionsOf } from './options/option-names.ts'
 import { PresenceFacade } from './presence/facade.ts'
@@ -78,12 +77,6 @@ export function addRunner(db: object, runner: DatabaseRunner): void {
   ;(db as CoreDatabase).takeRunner(runner)
 }
 
-/** For `open` of a member with a login: see `Merges.whileAdding`. */
-export const whileMerging = async (db: object): Promise<void> => (db as CoreDatabase).merges?.whileAdding()
-
-/** For `open` of a peer: see `Merges.whileRestoring`. */
-export const whileRestoring = async (db: object): Promise<void> => (db as CoreDatabase).merges?.whileRestoring()
-
 /** `CoreDatabase.closeDeleted`, for a database that runs its peer. */
 export const closeDeleted = (db: object, message: string): Promise<void> =>
   (db as CoreDatabase).closeDeleted(deletionError(message), { leave: true })
@@ -114,8 +107,8 @@ export class CoreDatabase extends CoreKeySpace<DatabaseCore> implements Database
     rememberSpaceRef(this, { name: '', core, database: core, documents: () => this.documents, scheduler })
     this.timers = new TimersFacade(core, () => this.assertOpen())
     this.onClosed = onClosed
-    if ('hostCalls' in core) (core as CallingCore).declaration.source = layers.collections?.fields
-    this.merges = isMember(core) || isHosted(core) ? new Merges(this, core, layers) : undefined
+    core.calls?.declare(layers.collections?.fields)
+    this.merges = core.isPeer || core.merging !== undefined ? new Merges(this, core, layers) : undefined
     this.facade = new ClusterFacade(core, () => this.assertOpen(), this.merges, layers.addressOf)
   }
 
@@ -146,8 +139,7 @@ export class CoreDatabase extends CoreKeySpace<DatabaseCore> implements Database
 
   /** @throws VALIDATION if no host answers for this database. */
   get call(): Database['call'] {
-    const { hostCalls } = this.core as Partial<CallingCore>
-    if (hostCalls !== undefined) return hostCalls
+    if (this.core.calls !== undefined) return this.core.calls.functions
     throw invalid('db.call asks a host: open({ name, cluster: { host, room } }); here, use db.transaction')
   }
 

@@ -43,13 +43,6 @@ export interface ClockLead {
 const leadValidMs = 24 * 60 * 60 * 1000
 const attemptsMax = 20
 
-const rooms = new WeakMap<DatabaseCore, Pick<JoinOptions, 'room' | 'secret'>>()
-
-/** Remembers what invitations are signed with. */
-export function rememberRoom(core: DatabaseCore, { room, secret }: Pick<JoinOptions, 'room' | 'secret'>): void {
-  rooms.set(core, { room, secret })
-}
-
 let unnamed = 0
 /** Different for each invitation of a room. It need not be secret, because the token is signed. */
 const newName = (core: DatabaseCore): string =>
@@ -58,7 +51,7 @@ const newName = (core: DatabaseCore): string =>
 /** @throws VALIDATION */
 export async function inviteGuest(core: DatabaseCore, given: GuestInvitation): Promise<string> {
   const member = asMember(core, 'invite guests')
-  const known = rooms.get(core)
+  const known = core.context.room
   const { room: name } = core.mirror().cluster
   // The peer may have returned to the room of its link, or another tab may have joined.
   const isUnknown = name !== undefined && name !== known?.room

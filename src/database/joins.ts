@@ -7,7 +7,6 @@ import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { pairForms } from '../base/text-forms.ts'
 import { aborted, signalOf, timeoutOf } from '../core/options.ts'
 import type { Admin, CoreJoin, DatabaseCore } from '../core/ports.ts'
-import { rememberRoom } from './guest-access.ts'
 import { asMember } from './members-only.ts'
 import { coreJoin, type GivenJoin, isByLink } from './options/join-options.ts'
 
@@ -48,7 +47,8 @@ export class Joins {
     for (const [i, [room, secret]] of forms.entries()) {
       try {
         await admin.join({ ...request, room, secret })
-        return rememberRoom(this.core, { room, secret })
+        this.core.context.room = { room, secret }
+        return
       } catch (error) {
         if (!isHarmonyError(error, 'UNAUTHORIZED') || i === forms.length - 1) throw error
       }

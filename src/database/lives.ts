@@ -7,7 +7,7 @@ import { isDeletion } from '../base/deleted.ts'
 import { keyText } from '../base/key-map.ts'
 import { encodeValue } from '../core/encoding/value-encode.ts'
 import { invalid, isArray, shown } from '../core/options.ts'
-import type { CoreWrite, Data } from '../core/ports.ts'
+import type { CoreWrite, Data, Screen } from '../core/ports.ts'
 import { roughOps } from '../shard/additions/addition.ts'
 import { writeInOrder } from './blob-writes.ts'
 import type { SpaceDocuments } from './collection-layer.ts'
@@ -15,21 +15,11 @@ import { type LiveRead, LiveResult, type LiveSource, tellListeners } from './liv
 import type { ReadSource } from './reader.ts'
 
 /** What keeps the results of one space up to date. */
-export interface LivePage {
+export interface LivePage extends Screen {
   /** The result is new, or has been read, or has got or lost a listener. */
   use(result: LiveResult): void
   /** Stops keeping the results up to date, and gives them this error. */
   end(error: unknown): void
-  /**
-   * Resolves when all results show this commit, but at `untilMs` at the latest. Undefined if they
-   * do, or do not depend on it.
-   * @param written Undefined: it may have changed anything.
-   */
-  shows(
-    written: Pick<CoreWrite, 'ops' | 'idempotencyKey'> | undefined,
-    version: string,
-    untilMs: number,
-  ): Promise<void> | undefined
 }
 
 export interface LiveHost extends Pick<ReadSource, 'ended'> {
@@ -43,15 +33,13 @@ export interface LiveHost extends Pick<ReadSource, 'ended'> {
 /** Returns a promise if the layer has to be loaded first. */
 export type StartLive = (host: LiveHost) => LivePage | Promise<LivePage>
 
-const pages = new WeakMap<Data, Pick<LivePage, 'shows'>>()
-
 /**
  * Writes, and waits until the live results of this handle show it: what is awaited is visible. A
  * live function that does not return holds up the write no longer than its own time.
  */
 export function writeVisibly(core: Data, request: CoreWrite, after?: Promise<unknown>): ReturnType<Data['write']> {
   const writing = writeInOrder(core, request, after)
-  const page = pages.get(core)
+  const page = core.context.screen
   if (page === undefined) return writing
   const untilMs = core.clock.now() + request.timeoutMs
   return writing.then(committed => {
@@ -66,7 +54,7 @@ export function writeVisibly(core: Data, request: CoreWrite, after?: Promise<unk
 
 /** As `LivePage.shows`, for a commit whose changes are not known here. */
 export const untilShown = (core: Data, version: string, untilMs: number): Promise<void> | undefined =>
-  pages.get(core)?.shows(undefined, version, untilMs)
+  core.context.screen?.shows(undefined, version, untilMs)
 
 export class Lives {
   private readonly start: StartLive
@@ -139,18 +127,18 @@ export class Lives {
     const { core } = this.host
     const loaded = started.then(this.begin, this.giveUp)
     // A result may have its first value already, so writes wait for the page.
-    pages.set(core, {
+    core.context.screen = {
       shows: (written, version, untilMs) =>
         new Promise(resolve => {
           const cancel = core.clock.after(Math.max(0, untilMs - core.clock.now()), resolve)
           loaded.then(() => resolve(this.page?.shows(written, version, untilMs))).then(cancel)
         }),
-    })
+    }
   }
 
   private readonly begin = (page: LivePage): void => {
     this.page = page
-    pages.set(this.host.core, page)
+    this.host.core.context.screen = page
     for (const result of this.early) page.use(result)
     this.early.clear()
   }

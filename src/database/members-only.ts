@@ -7,7 +7,7 @@ type MemberCore<C extends Data> = C extends DatabaseCore ? Core : SpaceCore
 export const forbiddenToGuests = (what: string): HarmonyError =>
   new HarmonyError('FORBIDDEN', `guests cannot ${what}; only members of the room can, who know its secret`)
 
-export const isMember = <C extends Data>(core: C): core is C & MemberCore<C> => 'lock' in core
+export const isMember = <C extends Data>(core: C): core is C & MemberCore<C> => core.isPeer === true
 
 /**
  * @param what Completes the message "guests cannot …".

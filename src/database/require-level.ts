@@ -1,5 +1,5 @@
 /** Raises the level of a room before a write in a newer format (`base/levels.ts`). */
-import type { Admin, Data } from '../core/ports.ts'
+import type { Admin, Core, Data } from '../core/ports.ts'
 
 /** As `Admin.requireLevel`. */
 export type RequireLevel = Admin['requireLevel']
@@ -10,5 +10,5 @@ export type RequireLevel = Admin['requireLevel']
  * @throws As `Admin.requireLevel`.
  */
 export async function requireLevelIn(database: Data, level: number, timeoutMs: number): Promise<void> {
-  if (level > 1) await (database as Partial<Admin>).requireLevel?.(level, timeoutMs)
+  if (level > 1 && database.isPeer) await (database as Core).requireLevel(level, timeoutMs)
 }

@@ -8,7 +8,7 @@ import { spaceNameBytesMax } from '../core/limits.ts'
 import { signalOf, timeoutOf } from '../core/options.ts'
 import type { Core, SpaceCore } from '../core/ports.ts'
 import { unlessAborted } from './abort.ts'
-import { inOrder, rememberDatabaseOf } from './blob-writes.ts'
+import { inOrder } from './blob-writes.ts'
 import { CoreKeySpace } from './key-space.ts'
 import type { LayersAbove } from './layers-above.ts'
 import type { Lives } from './lives.ts'
@@ -46,7 +46,7 @@ export class CoreSpace extends CoreKeySpace<SpaceCore> implements Space {
     const { core, name, numbers, layers, livesInUse } = options
     super(core.space(name), numbers, layers, livesInUse)
     rememberSpaceRef(this, { name: keyText(name), core: this.core, database: core, documents: () => this.documents })
-    rememberDatabaseOf(this.core, core)
+    this.core.context.database = core
     this.options = options
     this.name = partsOf(name)
   }

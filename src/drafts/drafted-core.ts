@@ -15,6 +15,7 @@ import { encodeValue } from '../core/encoding/value-encode.ts'
 import { EntryReader } from '../core/entries.ts'
 import { inState, readOptions } from '../core/options.ts'
 import type {
+  CoreContext,
   CoreOp,
   CoreReadOptions,
   CoreScan,
@@ -59,6 +60,7 @@ interface Feed {
 }
 
 export class DraftedCore implements Data {
+  readonly context: CoreContext = {}
   private readonly core: Data
   private readonly host: PreviewHost
   /** By the names of the snapshots. */

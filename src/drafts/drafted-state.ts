@@ -10,6 +10,7 @@ import { KeyMap, keyText } from '../base/key-map.ts'
 import { EntryPacker, EntryReader, lastKey, type PackedEntries } from '../core/entries.ts'
 import { inState, readOptions } from '../core/options.ts'
 import type {
+  CoreContext,
   CoreOp,
   CorePage,
   CoreReadOptions,
@@ -28,13 +29,14 @@ import { digestOf, type ReadKey, Trace, valueAt } from './trace.ts'
 /** What transactions use of a core. */
 export type TransactionCore = Pick<
   SpaceCore,
-  'clock' | 'getMany' | 'scan' | 'snapshot' | 'release' | 'write' | 'lock' | 'unlock' | 'mirror'
+  'context' | 'clock' | 'getMany' | 'scan' | 'snapshot' | 'release' | 'write' | 'lock' | 'unlock' | 'mirror'
 >
 
 const local = readOptions({ consistency: 'local' })
 const keysAtOnce = 500
 
 export class DraftedState implements TransactionCore {
+  readonly context: CoreContext = {}
   readonly writes = new OwnWrites(false)
   /** Records the reads of the draft that runs. Those of live results are not recorded. */
   trace: Trace | undefined

@@ -7,7 +7,6 @@ import type { Database, Who } from '../api/types.ts'
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { invalid, shown } from '../core/options.ts'
 import { pause } from '../core/pause.ts'
-import { rememberRoom } from '../database/guest-access.ts'
 import { ForGuest, isPassing, LimitError } from '../sync/protocol/errors.ts'
 import { inTime } from '../sync/rules/in-time.ts'
 import { limitsOf } from '../sync/rules/limits.ts'
@@ -280,7 +279,7 @@ export class HostCore implements RoomsHost {
       if (hold === undefined) throw noRoom(name)
       const { room, release } = hold
       try {
-        rememberRoom(room.core, { room: room.name, secret: room.secret })
+        room.core.context.room = { room: room.name, secret: room.secret }
         return await run(room.db)
       } finally {
         release()

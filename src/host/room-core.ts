@@ -5,7 +5,7 @@
 
 import type { HarmonyError } from '../base/errors.ts'
 import { invalid } from '../core/options.ts'
-import type { Core, CoreWrite } from '../core/ports.ts'
+import type { Core, CoreContext, CoreWrite } from '../core/ports.ts'
 import { CoreDatabase } from '../database/core-database.ts'
 import type { LocalCore } from '../local/local-core.ts'
 import { roughOps } from '../shard/additions/addition.ts'
@@ -20,6 +20,8 @@ type Of<Name extends keyof Core> = Parameters<Extract<Required<Core>[Name], (...
 
 /** A class, because an object of functions would take memory for each of them in each room. */
 export class RoomCore implements Core {
+  readonly context: CoreContext = {}
+  readonly isPeer = true
   private readonly local: LocalCore
   private readonly writes: WriteLimits
 

@@ -15,6 +15,7 @@ import type { DataClients } from '../cluster/spaces/space-clients.ts'
 import { conflict, historyOf } from '../core/conflicts.ts'
 import { EntryPacker, type PackedEntries } from '../core/entries.ts'
 import type {
+  CoreContext,
   CoreDecide,
   CoreHistory,
   CoreLock,
@@ -63,6 +64,8 @@ const threadEntriesMin = 200
 const writeWeight = 16
 
 export abstract class LocalSpace implements SpaceCore {
+  readonly context: CoreContext = {}
+  readonly isPeer = true
   protected abstract readonly life: Life
   protected abstract readonly aside: Aside
   /** The clients of the present peer, which is replaced after a recovery or a full disk. */

@@ -146,6 +146,8 @@ export function coreOver(remote: Remote): Core {
       cursorOver((await remote.call(name, 'watch', [request])) as Result<'watch'>, (method, args) =>
         remote.call(name, method, args),
       ),
+    context: {},
+    isPeer: true,
     clock,
     mirror: () => feed.mirror,
     lineage: () => feed.mirror.cluster.clusterId,

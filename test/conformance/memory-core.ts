@@ -13,6 +13,7 @@ import { noStatus } from '../../src/core/no-status.ts'
 import type {
   Core,
   CoreAcross,
+  CoreContext,
   CoreDecide,
   CoreHistory,
   CoreJoin,
@@ -49,6 +50,8 @@ export const testClock: Core['clock'] = {
 }
 
 export class MemoryCore implements Core {
+  readonly context: CoreContext = {}
+  readonly isPeer = true
   readonly clock = testClock
   /** What arrived, for tests that look at what the API layer sends. */
   readonly reads: CoreReadOptions[] = []

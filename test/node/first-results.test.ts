@@ -15,6 +15,7 @@ it('the first result needs no read, in the database and in a space', async () =>
   let reads = 0
   const counted = <C extends SpaceCore>(core: C): C => ({
     ...core,
+    context: {},
     getMany: (...request) => {
       reads++
       return core.getMany(...request)

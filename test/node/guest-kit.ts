@@ -17,7 +17,6 @@ import type {
 } from '../../src/api/types.ts'
 import type { Core } from '../../src/core/ports.ts'
 import { createDatabase } from '../../src/database/database.ts'
-import { rememberRoom } from '../../src/database/guest-access.ts'
 import { createLivePage } from '../../src/live/live-page.ts'
 import type { Rules } from '../../src/sync/rules/rules.ts'
 import { openLoneCore } from '../lone-core.ts'
@@ -54,7 +53,7 @@ export async function startHost(
   existing?: Core,
 ): Promise<TestHost> {
   const core = existing ?? (await openLoneCore())
-  rememberRoom(core, { room: 'shop', secret })
+  core.context.room = { room: 'shop', secret }
   const collections = await collectionsOf(rules, () => {})
   const db = createDatabase(core, undefined, { collections, live: createLivePage })
   const server = await listening()

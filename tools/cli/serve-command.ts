@@ -13,6 +13,7 @@
  * and exits with status 0. A second signal ends it at once. It also ends, with the error, when its
  * storage fails.
  */
+
 import type { SocketLike } from '../../platform/network/socket-rendezvous.ts'
 import { announceControl, newToken, serveFile } from '../../platform/node/control/address-file.ts'
 import { attachControl, controlPath } from '../../platform/node/control/server.ts'
@@ -33,8 +34,8 @@ import { assertPortIsFree, type UdpOptions } from '../../platform/node/rtc/publi
 import { flagOf, type SignalingLimits } from '../../platform/node/signaling/limits.ts'
 import { attachSignaling, type Signaling } from '../../platform/node/signaling/server.ts'
 import {
+  assemble,
   type ClusterStatus,
-  createDatabase,
   createLivePage,
   type Database,
   type DatabaseEvent,
@@ -123,12 +124,7 @@ export async function serve(given: ServeOptions, output: Output, stopped: Promis
     joinsByLink: given.link !== undefined || given.room === undefined,
   })
   const collections = await collectionsOf(rules?.rules, onEvent)
-  const db = createDatabase(core, undefined, {
-    collections,
-    live: createLivePage,
-    merges: { onEvent },
-    random: nodeRandom,
-  })
+  const db = await assemble(core, { layers: { collections, live: createLivePage, random: nodeRandom }, onEvent })
   let withdraw = async (): Promise<void> => {}
   let guests: GuestServer | undefined
   let timers: Awaited<ReturnType<typeof runTimers>> | undefined

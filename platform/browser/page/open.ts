@@ -26,9 +26,10 @@ import type {
 import { HarmonyError, messageOf } from '../../../src/base/errors.ts'
 import { shareDecodedBlobs } from '../../../src/core/encoding/blobs.ts'
 import type { Core, DatabaseCore } from '../../../src/core/ports.ts'
+import { type Assembly, assemble } from '../../../src/database/assemble.ts'
 import { outsideCore } from '../../../src/database/callbacks.ts'
-import { CoreDatabase, whileMerging, whileRestoring } from '../../../src/database/core-database.ts'
-import { joinOnOpen, roomOfDrafts } from '../../../src/database/joins.ts'
+import type { CoreDatabase } from '../../../src/database/core-database.ts'
+import { roomOfDrafts } from '../../../src/database/joins.ts'
 import type { LayersAbove } from '../../../src/database/layers-above.ts'
 import type { StartLive } from '../../../src/database/lives.ts'
 import { loadPart } from '../../../src/database/load-part.ts'
@@ -142,15 +143,16 @@ async function openGuest(
     onStored: () => askToPersist(options),
   })
   if (tell !== undefined) core.events(tell)
-  const db = databaseOver(call, core, () => false)
-  await whileMerging(db)
-  if (mutators === undefined) return db
-  await closingOnError(db, opening, async () => {
-    opening.step(forScripts)
-    const { openGuestDrafts } = await loadPart(() => import('./guest-drafts.ts'), 'openGuestDrafts')
-    await openGuestDrafts(db, core, name, { mutators, offline, onEvent: tell, opening }, encryptionKey)
+  return assembleInPage(call, core, {
+    runsPeer: () => false,
+    openDrafts:
+      mutators &&
+      (async db => {
+        opening.step(forScripts)
+        const { openGuestDrafts } = await loadPart(() => import('./guest-drafts.ts'), 'openGuestDrafts')
+        await openGuestDrafts(db, core, name, { mutators, offline, onEvent: tell, opening }, encryptionKey)
+      }),
   })
-  return db
 }
 
 async function openShared(call: OpenCall, request: CoreRequest, cluster?: GivenJoin): Promise<CoreDatabase> {
@@ -166,19 +168,17 @@ async function openShared(call: OpenCall, request: CoreRequest, cluster?: GivenJ
     onDeleted: () => endDeleted(call),
   })
   const { slot } = await tab.connected
-  const db = databaseOver(call, tab.core, () => tab.isHolder)
   askToPersist(options)
-  await closingOnError(db, opening, async () => {
+  // Tabs that are not the holder know no order among themselves.
+  const rank = 1 + 5 * Math.random()
+  return assembleInPage(call, tab.core, {
+    runsPeer: () => tab.isHolder,
     // The join has time limits of its own, also for a holder that is silent.
-    opening.step(forOthers)
-    await join(call, tab.core, cluster)
-    await whileRestoring(db)
-    await addDrafts(call, db, tab.core, cluster, slot, true)
-    // Tabs that are not the holder know no order among themselves.
-    const rank = 1 + 5 * Math.random()
-    await addTimers(call, db, tab.core, () => (tab.isHolder ? 0 : rank))
+    onCreated: () => opening.step(forOthers),
+    cluster,
+    openDrafts: draftsStep(call, tab.core, cluster, slot, true),
+    openTimers: timersStep(call, tab.core, () => (tab.isHolder ? 0 : rank)),
   })
-  return db
 }
 
 async function openSeparate(call: OpenCall, given: CoreRequest, cluster?: GivenJoin): Promise<CoreDatabase> {
@@ -198,31 +198,30 @@ async function openSeparate(call: OpenCall, given: CoreRequest, cluster?: GivenJ
     worker === false
       ? (await loadOnPage(opening))(request)
       : startInWorker(worker, request, opening, (port, how) => connectCore(port, { ...how, clock: pageClock }), early)
-  const taking = starting.then(({ core, about: { slot }, reports }) => {
-    const db = databaseOver(
-      call,
-      core,
-      () => true,
-      () => giveUpSlot?.(),
-    )
-    const giveUpSlot = slot === undefined ? undefined : turn?.take(slot, db)
-    return { db, core, slot, reports }
+  const assembling = starting.then(({ core, about: { slot }, reports }) => {
+    let giveUpSlot: (() => void) | undefined
+    return assembleInPage(call, core, {
+      runsPeer: () => true,
+      onCreated(db) {
+        if (slot !== undefined) giveUpSlot = turn?.take(slot, db)
+        opening.step(forScripts)
+        if (slot !== undefined) askToPersist(options)
+        if (tell !== undefined) core.events(tell)
+        if (slot !== undefined && slot > 0 && cluster === undefined && options.tabs === undefined)
+          warnIfEmpty(name, core)
+        // A join may wait for another database of this page.
+        if (cluster !== undefined) turn?.end()
+      },
+      cluster,
+      onJoined: () => reports.stop(),
+      openDrafts: draftsStep(call, core, cluster, slot, false),
+      openTimers: timersStep(call, core, undefined),
+      onClosed: () => giveUpSlot?.(),
+    })
   })
-  if (worker === false) turn?.outlast(taking)
-  const { db, core, slot, reports } = await taking
-  opening.step(forScripts)
-  if (slot !== undefined) askToPersist(options)
-  if (tell !== undefined) core.events(tell)
-  if (slot !== undefined && slot > 0 && cluster === undefined && options.tabs === undefined) warnIfEmpty(name, core)
-  await closingOnError(db, opening, async () => {
-    // A join may wait for another database of this page.
-    if (cluster !== undefined) turn?.end()
-    await join(call, core, cluster)
-    await whileRestoring(db)
-    reports.stop()
-    await addDrafts(call, db, core, cluster, slot, false)
-    await addTimers(call, db, core, undefined)
-  })
+  // The callback above was registered first, so the slot is taken when this wait ends.
+  if (worker === false) turn?.outlast(starting)
+  const db = await assembling
   turn?.end()
   return db
 }
@@ -246,85 +245,78 @@ function requestOf(options: OpenOptions, storage: CoreRequest['storage'], tabs: 
   }
 }
 
+interface PageAssembly extends Omit<Assembly, 'layers' | 'onEvent' | 'onFailed'> {
+  readonly runsPeer: () => boolean
+}
+
 /** The database and the opening end together. */
-function databaseOver(
+function assembleInPage(
   call: OpenCall,
   core: DatabaseCore,
-  runsPeer: () => boolean,
-  onClosed?: () => void,
-): CoreDatabase {
+  { runsPeer, ...assembly }: PageAssembly,
+): Promise<CoreDatabase> {
   const { options, opening, collections, tell } = call
   // A spool may end up on the disk, where it would not be encrypted.
   const layers = {
     live: startLive,
-    merges: { onEvent: tell },
     random: pageRandom,
     addressOf: (path: string) => new URL(path, location.origin).href.replace(/^http/, 'ws'),
     collections,
     ...(options.encryptionKey || isGuest(options.cluster) ? {} : { spool }),
   }
-  const closed = (): void => {
-    onClosed?.()
-    opening.end()
-  }
   shareDecodedBlobs(() => createWeakValues(pageClock))
-  const db = new CoreDatabase(core, closed, layers)
-  call.opened = { db, runsPeer }
-  opening.onEnd(() => void db.close().catch(() => {}))
-  // It captures, so that it runs before a shared tab gives up its link.
-  const onPageHide = ({ persisted }: PageTransitionEvent) => persisted || db.leavePresence()
-  globalThis.addEventListener?.('pagehide', onPageHide, true)
-  opening.onEnd(() => globalThis.removeEventListener?.('pagehide', onPageHide, true))
-  return db
-}
-
-/**
- * Call it before there are drafts: a peer that is alone would commit them, and could never join.
- */
-async function join({ options }: OpenCall, core: Core, cluster: GivenJoin | undefined): Promise<void> {
-  if (cluster !== undefined) await joinOnOpen(core, cluster, options.mutators !== undefined)
+  return assemble(core, {
+    ...assembly,
+    layers,
+    onEvent: tell,
+    onCreated(db) {
+      call.opened = { db, runsPeer }
+      opening.onEnd(() => void db.close().catch(() => {}))
+      // It captures, so that it runs before a shared tab gives up its link.
+      const onPageHide = ({ persisted }: PageTransitionEvent) => persisted || db.leavePresence()
+      globalThis.addEventListener?.('pagehide', onPageHide, true)
+      opening.onEnd(() => globalThis.removeEventListener?.('pagehide', onPageHide, true))
+      assembly.onCreated?.(db)
+    },
+    onFailed: error =>
+      opening.progress({ ...forClosing, problem: `${messageOf(error)}; and then the database did not close` }),
+    onClosed() {
+      assembly.onClosed?.()
+      opening.end()
+    },
+  })
 }
 
 /**
  * The tabs of a room share an outbox. Outside a room the drafts belong to the data of one slot.
  * @param slot Undefined: the database is in memory, and so are its drafts.
  */
-async function addDrafts(
+function draftsStep(
   { options: { name, mutators, offline, encryptionKey }, opening, tell }: OpenCall,
-  db: CoreDatabase,
   core: Core,
   cluster: GivenJoin | undefined,
   slot: number | undefined,
   isShared: boolean,
-): Promise<void> {
-  if (mutators === undefined) return
-  opening.step(forScripts)
-  const { openPageDrafts } = await loadPart(() => import('./drafts.ts'), 'openPageDrafts')
-  const room = roomOfDrafts(cluster)
-  const path = room === undefined ? `${slot}/outbox` : `outbox/${room.normalize()}`
-  const host = { core, mutators, offline, room, onEvent: tell, opening, isShared }
-  await openPageDrafts(db, host, slot === undefined ? undefined : `harmonydb/${name}/${path}`, encryptionKey)
+): Assembly['openDrafts'] {
+  if (mutators === undefined) return undefined
+  return async db => {
+    opening.step(forScripts)
+    const { openPageDrafts } = await loadPart(() => import('./drafts.ts'), 'openPageDrafts')
+    const room = roomOfDrafts(cluster)
+    const path = room === undefined ? `${slot}/outbox` : `outbox/${room.normalize()}`
+    const host = { core, mutators, offline, room, onEvent: tell, opening, isShared }
+    await openPageDrafts(db, host, slot === undefined ? undefined : `harmonydb/${name}/${path}`, encryptionKey)
+  }
 }
 
-async function addTimers(call: OpenCall, db: CoreDatabase, core: Core, handleRank: (() => number) | undefined) {
+function timersStep(call: OpenCall, core: Core, handleRank: (() => number) | undefined): Assembly['openTimers'] {
   const { options, opening, tell } = call
-  if (!hasTimerCode(options)) return
-  opening.step(forScripts)
-  const { openTimers } = await loadPart(() => import('../../../src/timers/open-timers.ts'), 'openTimers')
-  const { jobs, actions } = options
-  openTimers(db, { core, jobs, actions, handleRank, newAborter: () => new AbortController(), onFailure: tell })
-}
-
-/**
- * Runs the last steps of an opening. If they fail, the database has closed before `open` rejects.
- */
-async function closingOnError(db: CoreDatabase, opening: Opening, steps: () => Promise<void>) {
-  try {
-    await steps()
-  } catch (error) {
-    opening.progress({ ...forClosing, problem: `${messageOf(error)}; and then the database did not close` })
-    await db.close().catch(() => {})
-    throw error
+  if (!hasTimerCode(options)) return undefined
+  return async db => {
+    opening.step(forScripts)
+    const { openTimers } = await loadPart(() => import('../../../src/timers/open-timers.ts'), 'openTimers')
+    const { jobs, actions } = options
+    openTimers(db, { core, jobs, actions, handleRank, newAborter: () => new AbortController(), onFailure: tell })
   }
 }
 

@@ -6,14 +6,7 @@
  */
 import { text } from 'node:stream/consumers'
 import { WebSocket } from 'ws'
-import {
-  type Core,
-  connectCore,
-  type DeclaredCollection,
-  type ErrorCode,
-  HarmonyError,
-  rememberHost,
-} from '../../../src/index.ts'
+import { type Core, connectCore, type DeclaredCollection, type ErrorCode, HarmonyError } from '../../../src/index.ts'
 import { nodeClock } from '../host.ts'
 import { decodeRefusal, frameBytesMax, portOf, refusedStatus, unknownFrameCode } from './port.ts'
 
@@ -56,9 +49,9 @@ export async function connectControl(
   onSilence(socket, silent)
   const { core, about } = await connecting.finally(() => clearTimeout(late))
   if (Array.isArray(about)) onDeclared?.(about)
-  rememberHost(core, () => {
+  core.context.guests = () => {
     throw new HarmonyError('VALIDATION', 'commands cannot list the guests of a running peer')
-  })
+  }
   return core
 }
 

@@ -7,12 +7,13 @@ import type { Database, MergeConflict, Merged } from '../../api/types.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { isLevelRefusal } from '../../base/levels.ts'
 import { readOptions } from '../../core/options.ts'
-import type { Core, CoreMirror } from '../../core/ports.ts'
+import type { CoreMirror, DatabaseCore, HostedMerging } from '../../core/ports.ts'
 import type { Cancel } from '../../platform.ts'
 import type { LayersAbove } from '../layers-above.ts'
 import { untilShown } from '../lives.ts'
 import { partOf } from '../load-part.ts'
-import { type HostedMerging, isHosted } from './hosted.ts'
+import { asMember } from '../members-only.ts'
+import type { MergeWork } from './hosted.ts'
 
 export const loadMerge = partOf(() => import('../../collections/merge.ts'), 'addPiece')
 
@@ -26,7 +27,9 @@ const returnedMax = { conflicts: 1000, bytes: 16 * 1024 * 1024 } as const
 
 export class Merges {
   private readonly db: Database
-  private readonly core: Core | HostedMerging
+  private readonly core: DatabaseCore
+  /** Has the data that wait, and the conflicts. */
+  private readonly staging: Omit<HostedMerging, 'addOwn'>
   private readonly layers: LayersAbove
   private readonly stop: () => void
   private running: Promise<void> | undefined
@@ -34,9 +37,10 @@ export class Merges {
   private cancelPause: Cancel | undefined
   private progressMs = 0
 
-  constructor(db: Database, core: Core | HostedMerging, layers: LayersAbove) {
+  constructor(db: Database, core: DatabaseCore, layers: LayersAbove) {
     this.db = db
     this.core = core
+    this.staging = core.merging ?? asMember(core, 'merge data')
     this.layers = layers
     const look = (mirror: CoreMirror): void => {
       if (this.state !== 'idle' || !this.isDue(mirror)) return
@@ -62,20 +66,20 @@ export class Merges {
   async finished(): Promise<Merged> {
     const { core } = this
     this.progressMs = core.clock.now()
-    while ((await core.merge()) !== undefined) {
+    while ((await this.staging.merge()) !== undefined) {
       await this.run().catch(error => {
         if (isHarmonyError(error) && isLevelRefusal(error))
           throw new HarmonyError(error.code, `${error.message}. Nothing is lost: the merge then goes on by itself`)
         if (!mayPass(error)) throw error
       })
-      if ((await core.merge()) === undefined) break
+      if ((await this.staging.merge()) === undefined) break
       if (core.clock.now() - this.progressMs > patienceMs) {
         const message = 'the room takes no writes, so the merge is not complete. Nothing is lost: it goes on by itself'
         throw new HarmonyError('NO_QUORUM', message)
       }
       await new Promise<void>(resolve => void core.clock.after(pauseMs.min, resolve))
     }
-    if (!isHosted(core)) await untilOnScreen(core)
+    if (core.isPeer) await untilOnScreen(core)
     const conflicts: MergeConflict[] = []
     let bytes = 0
     for await (const [conflict, size] of this.sized()) {
@@ -124,11 +128,10 @@ export class Merges {
   }
 
   private async *sized(): AsyncGenerator<readonly [MergeConflict, bytes: number]> {
-    const { core } = this
-    for (let piece = await core.conflicts(undefined); piece !== undefined; ) {
+    for (let piece = await this.staging.conflicts(undefined); piece !== undefined; ) {
       const { conflictOf } = await loadMerge()
-      for (const item of piece.items) yield [conflictOf(core, piece, item), item.value.length]
-      piece = await core.conflicts({ id: piece.id, next: piece.next })
+      for (const item of piece.items) yield [conflictOf(this.staging, piece, item), item.value.length]
+      piece = await this.staging.conflicts({ id: piece.id, next: piece.next })
     }
   }
 
@@ -162,9 +165,10 @@ export class Merges {
       this.progressMs = core.clock.now()
     }
     const adding = async (): Promise<void> => {
-      for (let id = (await core.merge())?.id; id !== undefined; id = (await core.merge())?.id) {
-        if (isHosted(core)) await core.addOwn({ db, declared, onProgress, onEvent: layers.merges?.onEvent })
-        else await (await loadMerge()).addPiece({ db, core, id, declared })
+      for (let id = (await this.staging.merge())?.id; id !== undefined; id = (await this.staging.merge())?.id) {
+        if (core.merging !== undefined)
+          await core.merging.addOwn({ db, declared, onProgress, onEvent: layers.merges?.onEvent } satisfies MergeWork)
+        else await (await loadMerge()).addPiece({ db, core: asMember(core, 'merge data'), id, declared })
         onProgress()
       }
     }
@@ -176,7 +180,7 @@ export class Merges {
 }
 
 /** Live results have shown the former state during the merge (ASIDE7). */
-async function untilOnScreen(core: Core): Promise<void> {
+async function untilOnScreen(core: DatabaseCore): Promise<void> {
   const local = readOptions({ consistency: 'local' })
   const { name, version } = await core.snapshot(local)
   core.release(name)

@@ -5,17 +5,7 @@
 
 import type { DatabaseEvent, HostedOptions, Who } from '../../api/types.ts'
 import type { HarmonyError } from '../../base/errors.ts'
-import type {
-  CallingCore,
-  CoreConflicts,
-  CoreMerge,
-  CoreMirror,
-  CoreWrite,
-  CoreWritten,
-  DatabaseCore,
-} from '../../core/ports.ts'
-import { forbiddenToGuests } from '../../database/members-only.ts'
-import type { HostedMerging, MergeWork } from '../../database/merge/hosted.ts'
+import type { CoreContext, CoreMirror, CoreWrite, CoreWritten, DatabaseCore, HostCalls } from '../../core/ports.ts'
 import { makeIdentity } from '../../mesh/identity.ts'
 import { hostedAddress, parseGuestAddress } from '../protocol/guest-address.ts'
 import { historyIn } from '../protocol/history-mark.ts'
@@ -29,6 +19,7 @@ import { HostLink, type HostLinkOptions } from './host-link.ts'
 import { HostSource } from './host-source.ts'
 import { callMs, HostWrites } from './host-writes.ts'
 import { accessOf, exclusionOf } from './machine.ts'
+import { MemberMerging } from './member-merging.ts'
 import { type Device, Replica } from './replica.ts'
 import { RoutedSource } from './routed-source.ts'
 import { Subscribers } from './subscribers.ts'
@@ -44,7 +35,8 @@ export interface GuestCoreOptions extends HostLinkOptions {
   readonly onNetwork?: (connectNow: () => void) => void
 }
 
-export class GuestCore implements CallingCore, HostedMerging {
+export class GuestCore implements DatabaseCore {
+  readonly context: CoreContext = {}
   readonly clock: DatabaseCore['clock']
   /**
    * Joined ranges may contain keys that are closed to this guest, so the host would refuse them. A
@@ -58,7 +50,13 @@ export class GuestCore implements CallingCore, HostedMerging {
   /** The URL of the room. */
   readonly address: string
   readonly declaration = new Declaration()
-  readonly hostCalls = directCalls(this, (call, timeoutMs) => this.writes.invoke(call, timeoutMs))
+  readonly calls: HostCalls = {
+    functions: directCalls(this, (call, timeoutMs) => this.writes.invoke(call, timeoutMs)),
+    declare: fields => {
+      this.declaration.source = fields
+    },
+  }
+  readonly merging: MemberMerging
   private readonly options: GuestCoreOptions
   private readonly link: HostLink
   private readonly host: HostSource
@@ -98,6 +96,7 @@ export class GuestCore implements CallingCore, HostedMerging {
       onError,
       onReplaced: () => subscribers.shown('former'),
     })
+    this.merging = new MemberMerging(this, this.replica, device)
     this.source = new RoutedSource(link, clock, this.host, this.replica)
     this.writes = new HostWrites(link, this)
   }
@@ -208,28 +207,6 @@ export class GuestCore implements CallingCore, HostedMerging {
     if (accessOf(state) === false) missed.push({ type: 'access', access: false })
     else if (problem?.retryable === false) missed.push({ type: 'error', error: problem })
     return this.subscribers.events(listener, missed)
-  }
-
-  async merge(): Promise<CoreMerge | undefined> {
-    const { merge } = this.mirror().cluster
-    return merge && { id: merge === 'adding' ? this.room : undefined }
-  }
-
-  addOwn(work: MergeWork): Promise<void> {
-    const onProgress = (): void => {
-      work.onProgress()
-      this.options.device?.onProgress?.()
-    }
-    return this.replica.copy!.merge(this, { ...work, onProgress })
-  }
-
-  async conflicts(after: Pick<CoreConflicts, 'id'> | undefined): Promise<CoreConflicts | undefined> {
-    if (this.replica.own === undefined) throw forbiddenToGuests('merge data')
-    return this.replica.own.conflictAfter(after?.id)
-  }
-
-  dismissConflict(name: string): Promise<void> {
-    return this.replica.copy!.dismissConflict(name)
   }
 
   close(): Promise<void> {

@@ -11,7 +11,6 @@ import { hexEncode } from '../../base/hex.ts'
 import { isGeneratedSecret } from '../../base/secret.ts'
 import { invalid } from '../../core/options.ts'
 import type { Data } from '../../core/ports.ts'
-import { rememberHost } from '../../database/connected-guests.ts'
 import type { ReadableSource } from '../../database/reader.ts'
 import { requireLevelIn } from '../../database/require-level.ts'
 import { spaceRefOf } from '../../database/space-ref.ts'
@@ -147,7 +146,7 @@ export class GuestHost implements OpenRoom {
       writing,
     }
     this.oldRows = new OldRows(core, report)
-    rememberHost(core, () => [...this.sessions].flatMap(({ who }) => who ?? []))
+    core.context.guests = () => [...this.sessions].flatMap(({ who }) => who ?? [])
     this.guard = new RulesGuard({
       core,
       own: inForce,

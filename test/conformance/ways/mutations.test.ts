@@ -52,7 +52,12 @@ const faults: readonly Fault[] = [
   },
   {
     title: 'a write overtakes one whose Blob is being read (BLOB3)',
-    mutations: [{ file: 'src/database/blob-writes.ts', edits: [['(waiting === 0 || !lines', '(true || !lines']] }],
+    mutations: [
+      {
+        file: 'src/database/blob-writes.ts',
+        edits: [['databaseOf(core).context.lastDelayedWrite === undefined', 'true']],
+      },
+    ],
     way: 'Node',
     foundBy: ['WAY1 Blobs'],
   },

@@ -10,18 +10,18 @@ import { secret } from '../../room-secret.ts'
 const room = { room: 'r', secret }
 
 class SlowCore extends MemoryCore {
-  readonly calls: string[] = []
+  readonly called: string[] = []
   private refuse: (error: Error) => void = () => {}
 
   override join(): Promise<void> {
-    this.calls.push('join')
+    this.called.push('join')
     return new Promise((_, reject) => {
       this.refuse = reject
     })
   }
 
   override async leave(): Promise<void> {
-    this.calls.push('leave')
+    this.called.push('leave')
     this.refuse(new Error('left'))
   }
 }
@@ -57,17 +57,17 @@ test.each<[string, (stop: AbortController) => Partial<JoinOptions>]>([
   const joining = cluster.join({ ...room, ...options(stop) })
   stop.abort()
   await expect(joining).rejects.toMatchObject({ code })
-  expect(core.calls).toEqual(['join', 'leave'])
+  expect(core.called).toEqual(['join', 'leave'])
   const again = cluster.join({ ...room, timeoutMs: 5 })
   await expect(again).rejects.toMatchObject({ code: 'TIMEOUT' })
-  expect(core.calls).toEqual(['join', 'leave', 'join', 'leave'])
+  expect(core.called).toEqual(['join', 'leave', 'join', 'leave'])
 })
 
 test('a signal that has fired already ends it before it begins', async () => {
   const core = new SlowCore()
   const joining = createDatabase(core).cluster.join({ ...room, signal: AbortSignal.abort() })
   await expect(joining).rejects.toMatchObject({ code: 'ABORTED' })
-  expect(core.calls).toEqual([])
+  expect(core.called).toEqual([])
 })
 
 test('a peer that cannot leave after a join that took too long can join again', async () => {

@@ -42,13 +42,16 @@ const items = collection({
 const layers = { collections: collectionLayer({ items }), live: createLivePage }
 const open = async () => createDatabase(await openLoneCore(), undefined, layers)
 
-const withChanges = (core: Core, changed: Partial<Core>): Core =>
-  new Proxy(core, {
+function withChanges(core: Core, changed: Partial<Core>): Core {
+  const context = {}
+  return new Proxy(core, {
     get(target, name) {
+      if (name === 'context') return context
       const value = changed[name as keyof Core] ?? target[name as keyof Core]
       return typeof value === 'function' ? value.bind(target) : value
     },
   })
+}
 
 /** Drafts stay undecided, as if another tab was about to send them. */
 async function openUnsent<M>(mutators: Mutators<M, { items: typeof items }>, changed: Partial<Core> = {}) {

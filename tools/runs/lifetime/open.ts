@@ -1,4 +1,4 @@
-/** `openDatabase` for a simulated page: assembles the layers as `platform/node/open.ts` does. */
+/** `openDatabase` for a simulated page. */
 
 import { newAborter } from '../../../platform/simulation/cluster.ts'
 import type { SimulatedProcess } from '../../../platform/simulation/process.ts'
@@ -7,15 +7,12 @@ import { randomBytes } from '../../../src/base/random.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
 import { openDrafts } from '../../../src/drafts/open-drafts.ts'
 import {
+  assemble,
   type Core,
-  createDatabase,
   createLivePage,
   type DatabaseEvent,
-  joinOnOpen,
   openLocalCore,
   outsideCore,
-  whileMerging,
-  whileRestoring,
 } from '../../../src/index.ts'
 import type { Random } from '../../../src/platform.ts'
 import { type Device, type GuestCoreOptions, openGuestCore } from '../../../src/sync/client/guest-core.ts'
@@ -65,12 +62,16 @@ export async function openPeer(opening: Opening, link: string | undefined): Prom
   const core = await opening.store()
   core.events(onEvent)
   const collections = collectionLayer(collectionsOf(release), onEvent)
-  const db = createDatabase(core, undefined, { collections, live: createLivePage, merges: { onEvent }, random })
-  if (link !== undefined) await joinOnOpen(core, { link, onConflict }, true)
-  await whileRestoring(db)
-  const outbox = await profile.openOutbox('outbox', opening)
-  await openDrafts(db, { core, outbox, mutators, offline: true, random, onEvent })
-  openTimers(db, { core, jobs, actions: undefined, newAborter, onFailure: onEvent })
+  const db = await assemble(core, {
+    layers: { collections, live: createLivePage, random },
+    onEvent,
+    cluster: link === undefined ? undefined : { link, onConflict },
+    async openDrafts(db) {
+      const outbox = await profile.openOutbox('outbox', opening)
+      await openDrafts(db, { core, outbox, mutators, offline: true, random, onEvent })
+    },
+    openTimers: db => openTimers(db, { core, jobs, actions: undefined, newAborter, onFailure: onEvent }),
+  })
   return db as unknown as AppDatabase
 }
 
@@ -97,17 +98,21 @@ export async function openMember(
   const core = await openGuestCore(where, seed, { clock, random, device, ...network })
   core.events(onEvent)
   const collections = collectionLayer(collectionsOf(release), onEvent, false)
-  const db = createDatabase(core, undefined, { collections, live: createLivePage, merges: { onEvent } })
-  await whileMerging(db)
   const nameOf = (room: string) => `outbox-${room.slice(0, 12)}-${core.who().id.replace(/\W/g, '').slice(0, 16)}`
   const noteOf = (name: string) => ({
     read: () => texts.get(name) ?? null,
     write: (text: string) => void texts.set(name, text),
   })
   const openOutbox = (room: string) => profile.openOutbox(nameOf(room), opening)
-  const outbox = await openOutbox(core.room)
-  const former = await formerDraftsOf(core, noteOf(nameOf('rooms')), openOutbox, onEvent)
-  const elsewhere = draftsOf(core, noteOf(nameOf(core.room)))
-  await openDrafts(db, { core, outbox, former, mutators, offline: true, random, onEvent, elsewhere })
+  const db = await assemble(core, {
+    layers: { collections, live: createLivePage },
+    onEvent,
+    async openDrafts(db) {
+      const outbox = await openOutbox(core.room)
+      const former = await formerDraftsOf(core, noteOf(nameOf('rooms')), openOutbox, onEvent)
+      const elsewhere = draftsOf(core, noteOf(nameOf(core.room)))
+      await openDrafts(db, { core, outbox, former, mutators, offline: true, random, onEvent, elsewhere })
+    },
+  })
   return db as unknown as AppDatabase
 }

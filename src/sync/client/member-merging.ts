@@ -1,0 +1,41 @@
+/** The capability of a member to merge the data of its device into the room. */
+import type { CoreConflicts, CoreMerge, DatabaseCore, HostedMerging } from '../../core/ports.ts'
+import { forbiddenToGuests } from '../../database/members-only.ts'
+import type { MergeWork } from '../../database/merge/hosted.ts'
+import type { Device, Replica } from './replica.ts'
+
+type RoomClient = DatabaseCore & { readonly room: string }
+
+export class MemberMerging implements HostedMerging<MergeWork> {
+  private readonly core: RoomClient
+  private readonly replica: Replica
+  private readonly device: Device | undefined
+
+  constructor(core: RoomClient, replica: Replica, device: Device | undefined) {
+    this.core = core
+    this.replica = replica
+    this.device = device
+  }
+
+  async merge(): Promise<CoreMerge | undefined> {
+    const { merge } = this.core.mirror().cluster
+    return merge && { id: merge === 'adding' ? this.core.room : undefined }
+  }
+
+  addOwn(work: MergeWork): Promise<void> {
+    const onProgress = (): void => {
+      work.onProgress()
+      this.device?.onProgress?.()
+    }
+    return this.replica.copy!.merge(this.core, { ...work, onProgress })
+  }
+
+  async conflicts(after: Pick<CoreConflicts, 'id'> | undefined): Promise<CoreConflicts | undefined> {
+    if (this.replica.own === undefined) throw forbiddenToGuests('merge data')
+    return this.replica.own.conflictAfter(after?.id)
+  }
+
+  dismissConflict(name: string): Promise<void> {
+    return this.replica.copy!.dismissConflict(name)
+  }
+}
