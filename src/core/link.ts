@@ -40,7 +40,7 @@ export function encodeLink({ room, secret, signaling }: LinkedRoom): string {
 export function decodeLink(given: string): LinkedRoom {
   const link = given.slice(given.lastIndexOf('#') + 1).trim()
   if (!link.startsWith(prefix)) {
-    const message = `this is no link of a room: those begin with "${prefix}", and come from cluster.share() on a member`
+    const message = `this is no link of a room: those begin with "${prefix}", and come from cluster.share() on a peer`
     throw new HarmonyError('VALIDATION', message)
   }
   const bytes = link.length > lengthMax ? undefined : base64UrlDecode(link.slice(prefix.length))

@@ -1,6 +1,6 @@
 /**
  * The interface between `database.ts` (keys, values, options, iteration) and a peer, in bytes.
- * A member has a `Core`: in the same realm (`local/local-core.ts`), or behind a port
+ * A peer has a `Core`: in the same realm (`local/local-core.ts`), or behind a port
  * (`rpc/`). A guest has only a `DatabaseCore`.
  *
  * Everything except an application's own Signaling can be structured-cloned. Errors are
@@ -398,7 +398,7 @@ export interface Data extends Source {
 }
 
 /**
- * One space, as a member has it: also past versions, prepared transactions and locks. The caller of
+ * One space, as a peer has it: also past versions, prepared transactions and locks. The caller of
  * a lock numbers its transactions across all spaces.
  */
 export interface SpaceCore extends Data {
@@ -445,7 +445,7 @@ export interface SpaceCore extends Data {
   unlock(transaction: number): void
 }
 
-/** The named spaces of a member, and transactions across them. */
+/** The named spaces of a peer, and transactions across them. */
 export interface Spaces {
   /** The data of the space with this encoded name, which need not exist yet. */
   space(name: Uint8Array): SpaceCore
@@ -476,7 +476,7 @@ export interface Spaces {
   moment(spaces: readonly Uint8Array[] | undefined, timeoutMs: number): Promise<readonly SpaceState[]>
 }
 
-/** The room and the store of a member. */
+/** The room and the store of a peer. */
 export interface Admin {
   join(options: CoreJoin): Promise<void>
   /** Returns the link of the room, which it founds if the peer is in none. */
@@ -507,7 +507,7 @@ export interface Admin {
   compact(): Promise<{ readonly bytesBefore: number; readonly bytesAfter: number }>
 }
 
-/** The data that a member has put aside for a merge (`merge/staging.ts`). */
+/** The data that a peer has put aside for a merge (`merge/staging.ts`). */
 export interface Merging {
   merge(): Promise<CoreMerge | undefined>
   /** The next piece from this offset on. Undefined: the merge with this id has ended. */
@@ -571,7 +571,7 @@ export interface DatabaseCore extends Data, Presences {
   close(): Promise<void>
 }
 
-/** The core of a member. Its `SpaceCore` is that of the database itself. */
+/** The core of a peer. Its `SpaceCore` is that of the database itself. */
 export interface Core extends DatabaseCore, SpaceCore, Spaces, Admin, Merging {
   readonly isPeer: true
   /** The same data, for calls that must not keep the process running. Only in Node. */

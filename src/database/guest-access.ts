@@ -56,7 +56,7 @@ export async function inviteGuest(core: DatabaseCore, given: GuestInvitation): P
   // The peer may have returned to the room of its link, or another tab may have joined.
   const isUnknown = name !== undefined && name !== known?.room
   const room = isUnknown ? decodeLink(await member.share(coreShare(undefined))) : known
-  if (room === undefined) throw invalid('only members of a room can invite guests; join it first')
+  if (room === undefined) throw invalid('only peers of a room can invite guests; join it first')
   return signedInvitation(room, { sub: newName(core), ...given }, core.clock.wall())
 }
 

@@ -1,19 +1,22 @@
-/** Gives the database the calls that only a member's core has, and refuses them to a guest. */
+/** Gives the database the calls that only a peer's core has, and refuses them to others. */
 import { HarmonyError } from '../base/errors.ts'
 import type { Core, Data, DatabaseCore, SpaceCore } from '../core/ports.ts'
 
-type MemberCore<C extends Data> = C extends DatabaseCore ? Core : SpaceCore
+type PeerCore<C extends Data> = C extends DatabaseCore ? Core : SpaceCore
 
 export const forbiddenToGuests = (what: string): HarmonyError =>
-  new HarmonyError('FORBIDDEN', `guests cannot ${what}; only members of the room can, who know its secret`)
+  new HarmonyError(
+    'FORBIDDEN',
+    `guests cannot ${what}, nor can members of a host; only peers can, which have the room's secret`,
+  )
 
-export const isMember = <C extends Data>(core: C): core is C & MemberCore<C> => core.isPeer === true
+export const isMember = <C extends Data>(core: C): core is C & PeerCore<C> => core.isPeer === true
 
 /**
  * @param what Completes the message "guests cannot …".
  * @throws HarmonyError FORBIDDEN
  */
-export function asMember<C extends Data>(core: C, what: string): MemberCore<C> {
+export function asMember<C extends Data>(core: C, what: string): PeerCore<C> {
   if (isMember(core)) return core
   throw forbiddenToGuests(what)
 }

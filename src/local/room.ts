@@ -231,7 +231,7 @@ export class Room {
     const { platform } = this.host
     if (this.hasOtherMembers) {
       throw invalid(
-        'these data belong to a room with other members, so they cannot start another one. Join that room and share it, or call cluster.recover() to go on without it',
+        'these data belong to a room with other peers, so they cannot start another one. Join that room and share it, or call cluster.recover() to go on without it',
       )
     }
     if (signaling === undefined)

@@ -134,7 +134,7 @@ test('a visitor without the secret is refused what the rules do not allow', asyn
     }
     expect(await attempt('Take Ada’s ticket')).toContain('rule "tickets": it is Ada’s')
     expect(await attempt('Read her phone number')).toContain('do not let guests')
-    expect(await attempt('Remove the server')).toContain('only members')
+    expect(await attempt('Remove the server')).toContain('only peers')
     expect(await attempt('Write 10,000 times')).toContain('limit writesPerSecond')
     // The tills do not need the server, and go on.
     await ready(page, 3)

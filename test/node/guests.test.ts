@@ -70,7 +70,7 @@ describe('a guest', () => {
     await changed
   })
 
-  it('has no call that only members have, and sends nothing for it', async () => {
+  it('has no call that only peers have, and sends nothing for it', async () => {
     const db = await host.guest()
     const calls = [
       () => db.transaction(tx => tx.get(['seat', 1], { forUpdate: true })),
@@ -84,7 +84,11 @@ describe('a guest', () => {
       () => db.compact(),
       () => db.at('00000000000001'),
     ]
-    for (const call of calls) await expect(call(), `${call}`).rejects.toMatchObject({ code: 'FORBIDDEN' })
+    for (const call of calls)
+      await expect(call(), `${call}`).rejects.toMatchObject({
+        code: 'FORBIDDEN',
+        message: expect.stringContaining('only peers'),
+      })
     expect(await host.db.get(['seat', 1])).toBe('Ada')
   })
 

@@ -21,7 +21,7 @@ const signalingAddressesMax = 8
 
 const roles = ['auto', 'server', 'voter', 'learner'] as const
 
-/** What `join` takes, and the option `cluster` of a member. */
+/** What `join` takes, and the option `cluster` of a peer. */
 export type GivenJoin = string | LinkJoinOptions | JoinOptions
 
 export const isByLink = (given: GivenJoin): given is string | LinkJoinOptions =>
@@ -62,7 +62,7 @@ function roomJoin(given: JoinOptions): CoreJoin {
   }
   if (typeof secret !== 'string' || secret.length < secretLengthMin || secret.length > secretLengthMax) {
     throw invalid(
-      `secret must be a string of at least ${secretLengthMin} characters; generateSecret() makes one, once for all members`,
+      `secret must be a string of at least ${secretLengthMin} characters; generateSecret() makes one, once for all peers`,
     )
   }
   flag(tcp, 'tcp')

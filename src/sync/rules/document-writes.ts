@@ -231,7 +231,7 @@ export class DocumentWrites {
       if (isHarmonyError(error, 'INVALID_KEY') || isHarmonyError(error, 'TOO_LARGE')) throw new ForGuest(error)
       if (!isHarmonyError(error, 'VALIDATION')) throw error
       // The message of the error has values of the document, which may be closed to the guest.
-      const message = `the document of "${definition.name}" with this id is of an older version that the host cannot migrate; only members can replace or delete it`
+      const message = `the document of "${definition.name}" with this id is of an older version that the host cannot migrate; only peers can replace or delete it`
       throw refusal('VALIDATION', message)
     }
   }
