@@ -13,6 +13,7 @@ export { collection } from './collections/define.ts'
 export { shareDecodedBlobs } from './core/encoding/blobs.ts'
 export { decodeValue } from './core/encoding/value-decode.ts'
 export { encodeValue } from './core/encoding/value-encode.ts'
+export { coreJoin, isDirectOnly } from './core/join-options.ts'
 export { batchBytesMax, batchOpsMax, getManyKeysMax, keyBytesMax, valueBytesMax } from './core/limits.ts'
 export { decodeLink } from './core/link.ts'
 export {
@@ -23,7 +24,8 @@ export {
   peerMethods,
   spaceMethods,
 } from './core/methods.ts'
-export type { Core, CoreJoin, DatabaseCore, SpaceCore } from './core/ports.ts'
+export { optionsOf } from './core/option-names.ts'
+export type { Backend, Core, CoreJoin, SpaceCore } from './core/ports.ts'
 export { type Assembly, assemble } from './database/assemble.ts'
 export { loadBackup } from './database/backup/calls.ts'
 export { checkExport, type ExportReport } from './database/backup/check.ts'
@@ -36,7 +38,6 @@ export { signedInvitation } from './database/guest-access.ts'
 export { joinOnOpen, roomOfDrafts } from './database/joins.ts'
 export type { LayersAbove } from './database/layers-above.ts'
 export { loadMerge } from './database/merge/merges.ts'
-export { coreJoin, isDirectOnly } from './database/options/join-options.ts'
 export {
   deleteOptions,
   hasTimerCode,
@@ -47,7 +48,6 @@ export {
   listOptions,
   openOptions,
 } from './database/options/open-options.ts'
-export { optionsOf } from './database/options/option-names.ts'
 export { rendezvousOf } from './database/own-signaling.ts'
 export { loadPresence } from './database/presence/facade.ts'
 export { hasInexactNumber, parseJson } from './database/text/exact-json.ts'

@@ -21,6 +21,7 @@ import type { Encryption } from '../../src/base/encryption.ts'
 import {
   type Assembly,
   assemble,
+  type Backend,
   type CacheBudget,
   type CheckServer,
   type CollectionDefinitions,
@@ -30,7 +31,6 @@ import {
   closeDeleted,
   createLivePage,
   type Database,
-  type DatabaseCore,
   type DatabaseOf,
   type Diagnosis,
   diagnoseAsVisitor,
@@ -151,7 +151,7 @@ export async function runTimers(
 /** Assembles the database, and lets `deleteDatabase` end it. */
 function assembleIn(
   use: DirectoryUse,
-  core: DatabaseCore,
+  core: Backend,
   { name }: Pick<OpenOptions, 'name'>,
   assembly: Assembly,
 ): Promise<Database> {

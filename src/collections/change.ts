@@ -11,8 +11,8 @@ import { equalBytes } from '../base/bytes.ts'
 import { HarmonyError, type Issue, isHarmonyError } from '../base/errors.ts'
 import { type Timestamp, timestamp } from '../base/ids.ts'
 import { KeyMap } from '../base/key-map.ts'
+import { importRow, underImport } from '../core/backup-rows.ts'
 import type { CoreOp } from '../core/ports.ts'
-import { importRow, underImport } from '../database/backup/rows.ts'
 import type { WriteCheck } from '../shard/state-machine/command.ts'
 import {
   type Catalog,

@@ -1,10 +1,10 @@
 /** Creates collections that have no documents yet. Hosts do so before they admit guests. */
 import { isHarmonyError } from '../base/errors.ts'
 import { timestamp } from '../base/ids.ts'
+import { importRow, underImport } from '../core/backup-rows.ts'
 import { EntryReader } from '../core/entries.ts'
+import { readDefaults } from '../core/options.ts'
 import type { Data } from '../core/ports.ts'
-import { importRow, underImport } from '../database/backup/rows.ts'
-import { readDefaults } from '../database/reader.ts'
 import { requireLevelIn } from '../database/require-level.ts'
 import { collectionIn, encodeCatalog, levelOf, withCollection } from './catalog.ts'
 import { heldPauseMs } from './change.ts'

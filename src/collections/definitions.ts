@@ -1,8 +1,8 @@
 /** The collections that an app declares, as `open` checks them. */
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import type { CollectionDefinitions } from '../api/collection-types.ts'
+import { optionsOf } from '../core/option-names.ts'
 import { invalid, isArray, record, shown } from '../core/options.ts'
-import { optionsOf } from '../database/options/option-names.ts'
 import type { MigrationMemory } from './migration-memory.ts'
 import type { RecentDocuments } from './recent-documents.ts'
 import { type DeclaredTotal, totalsOf } from './totals/declared.ts'

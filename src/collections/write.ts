@@ -8,10 +8,10 @@
  */
 import { concatBytes, equalBytes } from '../base/bytes.ts'
 import { KeyMap, keyText } from '../base/key-map.ts'
+import { importRow, underImport } from '../core/backup-rows.ts'
 import { EntryReader, type PackedEntries } from '../core/entries.ts'
+import { onlyOf } from '../core/own-row.ts'
 import type { CoreOp } from '../core/ports.ts'
-import { importRow, underImport } from '../database/backup/rows.ts'
-import { onlyOf } from '../database/reader.ts'
 import type { RangeCheck } from '../shard/state-machine/command.ts'
 import { versionOf } from '../shard/versioned.ts'
 import { collectionIn, emptyCatalog } from './catalog.ts'

@@ -3,7 +3,7 @@
  * rely on complete options of the right type.
  */
 
-import type { AbortSignalLike, Consistency, ReadOptions, ScanOptions, WriteOptions } from '../api/types.ts'
+import type { AbortSignalLike, Consistency, KeyPart, ReadOptions, ScanOptions, WriteOptions } from '../api/types.ts'
 import { HarmonyError, messageOf } from '../base/errors.ts'
 import type { CoreOp, CoreReadOptions } from './ports.ts'
 
@@ -149,4 +149,19 @@ export function idempotencyKeyOf({ idempotencyKey }: WriteOptions): string | und
     return idempotencyKey
   }
   throw invalid(`idempotencyKey must be a string of 1 to ${idempotencyKeyLengthMax} characters`)
+}
+
+/** Used if the caller gives no options. */
+export const readDefaults = readOptions({})
+
+export function shownKey(parts: readonly KeyPart[]): string {
+  return `[${parts.map(part => (part instanceof Uint8Array ? `${part.length} bytes` : shown(part))).join(', ')}]`
+}
+
+const idLengthMax = 256
+
+/** Guards the log: an entry with an invalid id would be unreadable. @throws VALIDATION */
+export function idOf(id: string): string {
+  if (typeof id === 'string' && id.length > 0 && id.length <= idLengthMax) return id
+  throw invalid(`the id of a prepared transaction must be a string of 1 to ${idLengthMax} characters, not ${shown(id)}`)
 }

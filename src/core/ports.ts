@@ -1,7 +1,7 @@
 /**
  * The interface between `database.ts` (keys, values, options, iteration) and a peer, in bytes.
  * A peer has a `Core`: in the same realm (`local/local-core.ts`), or behind a port
- * (`rpc/`). A guest has only a `DatabaseCore`.
+ * (`rpc/`). A guest has only a `Backend`.
  *
  * Everything except an application's own Signaling can be structured-cloned. Errors are
  * HarmonyErrors. Neither side changes bytes after passing them.
@@ -557,7 +557,7 @@ export interface HostedMerging<Work = unknown> extends Pick<Merging, 'merge' | '
  * What every database runs on. It declares what else it can do: `isPeer`, `calls`, `merging`,
  * `presence`. The database refuses a call whose capability is missing.
  */
-export interface DatabaseCore extends Data, Presences {
+export interface Backend extends Data, Presences {
   readonly calls?: HostCalls
   readonly merging?: HostedMerging
   asGuest?(): GuestTab
@@ -572,8 +572,8 @@ export interface DatabaseCore extends Data, Presences {
 }
 
 /** The core of a peer. Its `SpaceCore` is that of the database itself. */
-export interface Core extends DatabaseCore, SpaceCore, Spaces, Admin, Merging {
+export interface Core extends Backend, SpaceCore, Spaces, Admin, Merging {
   readonly isPeer: true
   /** The same data, for calls that must not keep the process running. Only in Node. */
-  readonly background?: DatabaseCore
+  readonly background?: Backend
 }

@@ -1,11 +1,13 @@
-/** Additions as users give them, and as they are refused. `shard/additions/` has their rules. */
+/** Additions as users give them. `shard/additions/` has their rules. */
 
 import type { Bounds } from '../api/addition-types.ts'
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { KeyMap, keyText } from '../base/key-map.ts'
-import { decodeKey } from '../core/encoding/key.ts'
+import { AdditionError } from '../core/addition-error.ts'
 import { EntryReader, type PackedEntries } from '../core/entries.ts'
-import { invalid, shown } from '../core/options.ts'
+import { invalid, readDefaults, shown } from '../core/options.ts'
+import { onlyOf } from '../core/own-row.ts'
+import { isPeer } from '../core/peers-only.ts'
 import type { CoreOp, CoreWrite, CoreWritten, Data } from '../core/ports.ts'
 import {
   type Addition,
@@ -17,11 +19,8 @@ import {
   type KeyAdditions,
   numberAfter,
   opOfSum,
-  type RefusedAddition,
   sumOf,
 } from '../shard/additions/addition.ts'
-import { isMember } from './members-only.ts'
-import { onlyOf, readDefaults, shownKey } from './reader.ts'
 
 /**
  * @param place Stands before the names of arguments in messages.
@@ -46,28 +45,6 @@ function integerOf(given: unknown, place: string, name: string): Integer {
     )
   if (BigInt.asIntN(bigintBitsMax, given) === given) return given
   throw new HarmonyError('TOO_LARGE', `${place}${name} may have at most ${bigintBitsMax} bits`)
-}
-
-/** It never tells the number, which a guest may have no right to read. */
-export class AdditionError extends HarmonyError {
-  constructor({ addition, reason }: RefusedAddition) {
-    super(reason === 'min' || reason === 'max' ? 'BOUND' : 'INVALID_VALUE', messageOf(addition, reason))
-  }
-}
-
-function messageOf({ key, delta, min, max, total }: Addition, reason: RefusedAddition['reason']): string {
-  const parts = decodeKey(key)
-  const what = total ?? (parts.ok ? shownKey(parts.value) : 'a number')
-  switch (reason) {
-    case 'min':
-      return `${what} would fall below its min of ${min} by adding ${delta}; nothing was written`
-    case 'max':
-      return `${what} would rise above its max of ${max} by adding ${delta}; nothing was written`
-    case 'noInteger':
-      return `${what} holds neither a safe integer nor a bigint, so nothing can be added; put one there, or delete the key`
-    case 'unsafe':
-      return `${what} would be no safe integer after adding ${delta}; nothing was written. Use bigints for such numbers`
-  }
 }
 
 /** @throws AdditionError */
@@ -147,7 +124,7 @@ async function storedSum(core: Data, key: Uint8Array, version: string): Promise<
   }
   try {
     const present = await numberIn(undefined)
-    const past = present === undefined && isMember(core) ? await core.at(version, pastMs) : undefined
+    const past = present === undefined && isPeer(core) ? await core.at(version, pastMs) : undefined
     return past === undefined ? present : await numberIn(past.name)
   } catch (error) {
     // The addition is committed, so its call must not fail.

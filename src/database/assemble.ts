@@ -10,11 +10,11 @@
  * Drafts and timers lie above this layer and are loaded on demand, so the platform passes them in.
  */
 import type { DatabaseEvent } from '../api/types.ts'
-import type { DatabaseCore } from '../core/ports.ts'
+import type { GivenJoin } from '../core/join-options.ts'
+import type { Backend } from '../core/ports.ts'
 import { CoreDatabase } from './core-database.ts'
 import { joinOnOpen } from './joins.ts'
 import type { LayersAbove } from './layers-above.ts'
-import type { GivenJoin } from './options/join-options.ts'
 
 export interface Assembly {
   readonly layers: Omit<LayersAbove, 'merges'>
@@ -34,7 +34,7 @@ export interface Assembly {
 }
 
 /** @throws The error of a step. The database and its backend are closed by then. */
-export async function assemble(backend: DatabaseCore, assembly: Assembly): Promise<CoreDatabase> {
+export async function assemble(backend: Backend, assembly: Assembly): Promise<CoreDatabase> {
   const { layers, onEvent, cluster, openDrafts, openTimers } = assembly
   const db = new CoreDatabase(backend, assembly.onClosed, { ...layers, merges: { onEvent } })
   try {

@@ -17,32 +17,27 @@ import type {
 } from '../api/types.ts'
 import { isId128 } from '../base/ids.ts'
 import { partsOf } from '../core/encoding/key.ts'
+import { coreShare, type GivenJoin } from '../core/join-options.ts'
+import { linkNames, optionsOf } from '../core/option-names.ts'
 import { invalid, oneOf, shown } from '../core/options.ts'
-import type { Admin, CoreMirror, CoreOrder, DatabaseCore } from '../core/ports.ts'
+import { asPeer, forbiddenToGuests } from '../core/peers-only.ts'
+import type { Admin, Backend, CoreMirror, CoreOrder } from '../core/ports.ts'
 import { outsideCore } from './callbacks.ts'
 import { guestsOf } from './connected-guests.ts'
 import { inviteGuest, revokeGuest } from './guest-access.ts'
 import { Joins } from './joins.ts'
 import type { LayersAbove } from './layers-above.ts'
-import { asMember, forbiddenToGuests } from './members-only.ts'
 import type { Merges } from './merge/merges.ts'
-import { coreShare, type GivenJoin } from './options/join-options.ts'
-import { linkNames, optionsOf } from './options/option-names.ts'
 
 export class ClusterFacade implements Cluster {
-  private readonly core: DatabaseCore
+  private readonly core: Backend
   private readonly assertOpen: () => void
   private readonly joins: Joins
   /** Undefined for a guest. */
   private readonly merges: Merges | undefined
   private readonly addressOf: LayersAbove['addressOf']
 
-  constructor(
-    core: DatabaseCore,
-    assertOpen: () => void,
-    merges: Merges | undefined,
-    addressOf?: LayersAbove['addressOf'],
-  ) {
+  constructor(core: Backend, assertOpen: () => void, merges: Merges | undefined, addressOf?: LayersAbove['addressOf']) {
     this.addressOf = addressOf
     this.core = core
     this.merges = merges
@@ -53,7 +48,7 @@ export class ClusterFacade implements Cluster {
   /** @throws VALIDATION, TOO_LARGE (for a link), CLOSED, and the errors of the storage. */
   async share(options?: ShareOptions): Promise<string> {
     this.assertOpen()
-    return asMember(this.core, 'share the database').share(coreShare(options, this.addressOf))
+    return asPeer(this.core, 'share the database').share(coreShare(options, this.addressOf))
   }
 
   /**
@@ -67,7 +62,7 @@ export class ClusterFacade implements Cluster {
   join(options: JoinOptions | LinkJoinOptions): Promise<void>
   async join(first: GivenJoin, second?: LinkOptions): Promise<unknown> {
     this.assertOpen()
-    asMember(this.core, 'join a room')
+    asPeer(this.core, 'join a room')
     const given = typeof first === 'string' ? { ...optionsOf(second, linkNames), link: first } : first
     await this.joins.join(given, false)
     return given.onConflict === 'merge' ? this.merges?.finished() : undefined
@@ -87,7 +82,7 @@ export class ClusterFacade implements Cluster {
    */
   async leave(): Promise<void> {
     this.assertOpen()
-    await asMember(this.core, 'leave a room').leave()
+    await asPeer(this.core, 'leave a room').leave()
   }
 
   /**
@@ -104,7 +99,7 @@ export class ClusterFacade implements Cluster {
     this.assertOpen()
     if (!isId128(id))
       throw invalid(`a peer's id has 32 hexadecimal digits (see cluster.status().self), not ${shown(id)}`)
-    await asMember(this.core, 'connect to peers').adopt(id, connection)
+    await asPeer(this.core, 'connect to peers').adopt(id, connection)
   }
 
   /** The health of the cluster and this peer's role, as far as this peer knows. @throws CLOSED. */
@@ -122,7 +117,7 @@ export class ClusterFacade implements Cluster {
   /** @throws FORBIDDEN (a guest), CLOSED. */
   async diagnose(): Promise<Diagnosis> {
     this.assertOpen()
-    return asMember(this.core, 'diagnose the links of a room').diagnose()
+    return asPeer(this.core, 'diagnose the links of a room').diagnose()
   }
 
   /**
@@ -187,7 +182,7 @@ export class ClusterFacade implements Cluster {
   }
 
   private get admin(): Admin {
-    return asMember(this.core, 'administer the room')
+    return asPeer(this.core, 'administer the room')
   }
 
   private async order(order: CoreOrder, id: string): Promise<void> {

@@ -1,9 +1,9 @@
 /** The guests that this peer serves, for `db.cluster.guests()`. */
 
 import type { ConnectedGuest } from '../api/types.ts'
-import type { DatabaseCore } from '../core/ports.ts'
+import type { Backend } from '../core/ports.ts'
 
-export function guestsOf(core: DatabaseCore): ConnectedGuest[] {
+export function guestsOf(core: Backend): ConnectedGuest[] {
   const found = new Map<string, ConnectedGuest>()
   for (const { id, claims } of core.context.guests?.() ?? [])
     found.set(id, { id, claims, connections: (found.get(id)?.connections ?? 0) + 1 })

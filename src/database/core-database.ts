@@ -20,8 +20,10 @@ import type {
 import { deletionError } from '../base/deleted.ts'
 import { HarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
+import { callNames, optionsOf } from '../core/option-names.ts'
 import { invalid, signalOf, timeoutOf } from '../core/options.ts'
-import type { DatabaseCore } from '../core/ports.ts'
+import { asPeer, isPeer } from '../core/peers-only.ts'
+import type { Backend } from '../core/ports.ts'
 import { unlessAborted } from './abort.ts'
 import { untilDelayedWritesEnd } from './blob-writes.ts'
 import { ClusterFacade } from './cluster.ts'
@@ -29,9 +31,7 @@ import { type Inside, insideKey } from './inside.ts'
 import { CoreKeySpace } from './key-space.ts'
 import type { LayersAbove } from './layers-above.ts'
 import { tracing } from './live-result.ts'
-import { asMember, isMember } from './members-only.ts'
 import { Merges } from './merge/merges.ts'
-import { callNames, optionsOf } from './options/option-names.ts'
 import { PresenceFacade } from './presence/facade.ts'
 import { CoreSpace, encodeSpaceName } from './space.ts'
 import { rememberSpaceRef } from './space-ref.ts'
@@ -81,7 +81,7 @@ export function addRunner(db: object, runner: DatabaseRunner): void {
 export const closeDeleted = (db: object, message: string): Promise<void> =>
   (db as CoreDatabase).closeDeleted(deletionError(message), { leave: true })
 
-export class CoreDatabase extends CoreKeySpace<DatabaseCore> implements Database {
+export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
   readonly timers: Timers
   private readonly facade: ClusterFacade
   readonly merges: Merges | undefined
@@ -99,7 +99,7 @@ export class CoreDatabase extends CoreKeySpace<DatabaseCore> implements Database
   private runner: DatabaseRunner | undefined
   private ownPresence: PresenceFacade | undefined
 
-  constructor(core: DatabaseCore, onClosed: (() => void) | undefined, layers: LayersAbove) {
+  constructor(core: Backend, onClosed: (() => void) | undefined, layers: LayersAbove) {
     const numbers = new TransactionNumbers()
     super(core, numbers, layers, new Set())
     this.numbers = numbers
@@ -195,7 +195,7 @@ export class CoreDatabase extends CoreKeySpace<DatabaseCore> implements Database
     this.assertOpen()
     const given = optionsOf(options, callNames)
     const signal = signalOf(given)
-    const names = await unlessAborted(asMember(this.core, 'list spaces').spaces(timeoutOf(given)), signal, false)
+    const names = await unlessAborted(asPeer(this.core, 'list spaces').spaces(timeoutOf(given)), signal, false)
     return names.map(name => this.spaceOf(name))
   }
 
@@ -207,7 +207,7 @@ export class CoreDatabase extends CoreKeySpace<DatabaseCore> implements Database
 
   private spaceOf(name: Uint8Array): Space {
     const { numbers, layers, livesInUse, named } = this
-    const core = asMember(this.core, 'use spaces')
+    const core = asPeer(this.core, 'use spaces')
     const text = keyText(name)
     const space =
       named.get(text) ?? new CoreSpace({ core, name, numbers, layers, livesInUse, ended: () => this.ended() })
@@ -234,7 +234,7 @@ export class CoreDatabase extends CoreKeySpace<DatabaseCore> implements Database
    */
   async compact(): Promise<{ bytesBefore: number; bytesAfter: number }> {
     this.assertOpen()
-    const { bytesBefore, bytesAfter } = await asMember(this.core, 'compact the data').compact()
+    const { bytesBefore, bytesAfter } = await asPeer(this.core, 'compact the data').compact()
     return { bytesBefore, bytesAfter }
   }
 
@@ -267,7 +267,7 @@ export class CoreDatabase extends CoreKeySpace<DatabaseCore> implements Database
       const close = (): Promise<void> =>
         (isKept ? untilDelayedWritesEnd(core) : undefined)?.then(() => core.close()) ?? core.close()
       // A peer that cannot leave closes all the same.
-      const closeCore = (): Promise<void> => (leave && isMember(core) ? core.leave().then(close, close) : close())
+      const closeCore = (): Promise<void> => (leave && isPeer(core) ? core.leave().then(close, close) : close())
       const before = [
         this.ownPresence?.close(),
         this.runner?.stop(),
@@ -288,7 +288,7 @@ export class CoreDatabase extends CoreKeySpace<DatabaseCore> implements Database
     await this.close()
   }
 
-  protected get whole(): DatabaseCore {
+  protected get whole(): Backend {
     return this.core
   }
 

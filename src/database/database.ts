@@ -1,7 +1,7 @@
 /** Creates the public `Database` over a core, with the types of its collections and mutators. */
 import type { NoNames } from '../api/collection-types.ts'
 import type { Database } from '../api/types.ts'
-import type { DatabaseCore } from '../core/ports.ts'
+import type { Backend } from '../core/ports.ts'
 import { CoreDatabase } from './core-database.ts'
 import type { LayersAbove } from './layers-above.ts'
 
@@ -10,7 +10,7 @@ import type { LayersAbove } from './layers-above.ts'
  * @param onClosed Called once, after the core has closed or failed to close.
  */
 export function createDatabase<C = NoNames, M = NoNames>(
-  core: DatabaseCore,
+  core: Backend,
   onClosed: () => void = () => {},
   layers: LayersAbove<C> = {},
 ): Database<C, M> {

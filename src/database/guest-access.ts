@@ -8,14 +8,13 @@ import { encodeText } from '../base/text.ts'
 import { decodeValue } from '../core/encoding/value-decode.ts'
 import { encodeValue } from '../core/encoding/value-encode.ts'
 import { EntryReader } from '../core/entries.ts'
+import { coreShare } from '../core/join-options.ts'
 import { decodeLink } from '../core/link.ts'
-import { invalid, record, shown, timeoutMsDefault } from '../core/options.ts'
-import type { Data, DatabaseCore } from '../core/ports.ts'
+import { optionsOf } from '../core/option-names.ts'
+import { invalid, readDefaults, record, shown, timeoutMsDefault } from '../core/options.ts'
+import { asPeer } from '../core/peers-only.ts'
+import type { Backend, Data } from '../core/ports.ts'
 import { loadPart } from './load-part.ts'
-import { asMember } from './members-only.ts'
-import { coreShare } from './options/join-options.ts'
-import { optionsOf } from './options/option-names.ts'
-import { readDefaults } from './reader.ts'
 
 const idLengthMax = 512
 const expiresInMsDefault = 24 * 60 * 60 * 1000
@@ -45,12 +44,12 @@ const attemptsMax = 20
 
 let unnamed = 0
 /** Different for each invitation of a room. It need not be secret, because the token is signed. */
-const newName = (core: DatabaseCore): string =>
+const newName = (core: Backend): string =>
   `${core.mirror().cluster.self.slice(0, 12)}-${core.clock.wall().toString(36)}-${unnamed++}`
 
 /** @throws VALIDATION */
-export async function inviteGuest(core: DatabaseCore, given: GuestInvitation): Promise<string> {
-  const member = asMember(core, 'invite guests')
+export async function inviteGuest(core: Backend, given: GuestInvitation): Promise<string> {
+  const member = asPeer(core, 'invite guests')
   const known = core.context.room
   const { room: name } = core.mirror().cluster
   // The peer may have returned to the room of its link, or another tab may have joined.
@@ -83,8 +82,8 @@ export async function signedInvitation(
 }
 
 /** @throws VALIDATION, and as a write. */
-export async function revokeGuest(core: DatabaseCore, id: string): Promise<void> {
-  asMember(core, 'block guests')
+export async function revokeGuest(core: Backend, id: string): Promise<void> {
+  asPeer(core, 'block guests')
   if (typeof id !== 'string' || !isGuestId(id))
     throw invalid(`a guest's id looks like "visitor:…" or "shop:ada" (cluster.status().guest.id), not ${shown(id)}`)
   await changeRow(core, blockedRow(id), [leadRow(id)], ([before, value]) => {

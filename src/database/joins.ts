@@ -5,19 +5,19 @@
 import type { AbortSignalLike, LinkOptions } from '../api/types.ts'
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { pairForms } from '../base/text-forms.ts'
+import { coreJoin, type GivenJoin, isByLink } from '../core/join-options.ts'
 import { aborted, signalOf, timeoutOf } from '../core/options.ts'
-import type { Admin, CoreJoin, DatabaseCore } from '../core/ports.ts'
-import { asMember } from './members-only.ts'
-import { coreJoin, type GivenJoin, isByLink } from './options/join-options.ts'
+import { asPeer } from '../core/peers-only.ts'
+import type { Admin, Backend, CoreJoin } from '../core/ports.ts'
 
 const leaveAgainMs = 50
 
 export class Joins {
-  private readonly core: DatabaseCore
+  private readonly core: Backend
   /** Ends once a join that was aborted has left the room. */
   private leaving: Promise<void> | undefined
 
-  constructor(core: DatabaseCore) {
+  constructor(core: Backend) {
     this.core = core
   }
 
@@ -33,7 +33,7 @@ export class Joins {
     if (this.leaving !== undefined) await this.leaving
     // Only now, because it may have fired meanwhile.
     const signal = signalOf(options)
-    const admin = asMember(this.core, 'join a room')
+    const admin = asPeer(this.core, 'join a room')
     await this.bounded(admin, this.joinInAnyForm(admin, request), signal, timeoutMs)
   }
 
@@ -105,7 +105,7 @@ export class Joins {
  * drafts. If it created a room instead, its data could never join the real one.
  * @throws As `Cluster.join`.
  */
-export function joinOnOpen(core: DatabaseCore, cluster: GivenJoin, hasMutators: boolean): Promise<void> {
+export function joinOnOpen(core: Backend, cluster: GivenJoin, hasMutators: boolean): Promise<void> {
   if (isByLink(cluster)) return new Joins(core).join(cluster, true)
   const waits = hasMutators && cluster.bootstrap !== true
   return new Joins(core).join(waits ? { ...cluster, bootstrap: false } : cluster, true)

@@ -41,11 +41,13 @@ import { encodeKey, encodeKeyBriefly } from '../core/encoding/key.ts'
 import { decodeValue } from '../core/encoding/value-decode.ts'
 import { encodeWithGaps, lentBytesMin } from '../core/encoding/value-encode.ts'
 import { batchBytesMax, batchOpsMax } from '../core/limits.ts'
+import { addNames, batchNames, optionsOf, writeNames } from '../core/option-names.ts'
 import {
   idempotencyKeyOf,
   invalid,
   isArray,
   oneOf,
+  readDefaults,
   record,
   shown,
   signalOf,
@@ -53,7 +55,10 @@ import {
   timeoutOf,
   transferMs,
 } from '../core/options.ts'
+import { onlyOf } from '../core/own-row.ts'
+import { asPeer } from '../core/peers-only.ts'
 import type {
+  Backend,
   CoreOp,
   CoreReadOptions,
   CoreScan,
@@ -61,7 +66,6 @@ import type {
   CoreWrite,
   CoreWritten,
   Data,
-  DatabaseCore,
 } from '../core/ports.ts'
 import type { Addition, Integer } from '../shard/additions/addition.ts'
 import { headBytes } from '../shard/versioned.ts'
@@ -72,11 +76,9 @@ import { exportFrom, importInto } from './backup/calls.ts'
 import type { SpaceDocuments } from './collection-layer.ts'
 import type { LayersAbove } from './layers-above.ts'
 import { Lives, writeVisibly } from './lives.ts'
-import { asMember } from './members-only.ts'
-import { addNames, batchNames, optionsOf, writeNames } from './options/option-names.ts'
 import { changesOf } from './past.ts'
 import { PreparedFacade } from './prepared.ts'
-import { decodeEntry, onlyOf, ReadableSource, type ReadFallback, readDefaults, readFrom, tooMany } from './reader.ts'
+import { decodeEntry, ReadableSource, type ReadFallback, readFrom, tooMany } from './reader.ts'
 import { type RequireLevel, requireLevelIn } from './require-level.ts'
 import { CoreStateReader } from './snapshot.ts'
 import { spaceRefOf } from './space-ref.ts'
@@ -133,7 +135,7 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
     return this.inSpace
   }
   /** The database, if this is it and not one of its spaces. */
-  protected abstract get whole(): DatabaseCore | undefined
+  protected abstract get whole(): Backend | undefined
 
   override get<V = unknown>(key: Key, options?: ReadOptions): Promise<V | undefined> {
     if (options !== undefined || this.core.find === undefined) return this.reader.get(key, options)
@@ -310,7 +312,7 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
    */
   async at(version: string): Promise<LiveState> {
     this.assertOpen()
-    return this.stateOf(await asMember(this.core, 'read past versions').at(version, timeoutMsDefault))
+    return this.stateOf(await asPeer(this.core, 'read past versions').at(version, timeoutMsDefault))
   }
 
   private stateFor(read: CoreReadOptions): CoreSnapshot | Promise<CoreSnapshot> {

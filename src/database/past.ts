@@ -4,9 +4,9 @@ import type { Key, PastVersion, ReadOptions } from '../api/types.ts'
 import { encodeKey } from '../core/encoding/key.ts'
 import { EntryReader } from '../core/entries.ts'
 import { aborted } from '../core/options.ts'
+import { asPeer } from '../core/peers-only.ts'
 import type { CoreVersions, Data } from '../core/ports.ts'
 import { unlessAborted } from './abort.ts'
-import { asMember } from './members-only.ts'
 import { decodeEntry, type EntriesReader } from './reader.ts'
 
 export async function* changesOf<V>(
@@ -18,7 +18,7 @@ export async function* changesOf<V>(
   const { read, signal } = reader.reading(options)
   const { maxStalenessMs, timeoutMs } = read
   const encoded = encodeKey(key)
-  const member = asMember(core, 'read past versions')
+  const member = asPeer(core, 'read past versions')
   let { consistency } = read
   let before: string | undefined
   for (let done = false; !done; ) {

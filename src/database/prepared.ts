@@ -7,15 +7,14 @@ import type {
   PreparedTransactions,
   PrepareOptions,
 } from '../api/types.ts'
-import { invalid, shown, signalOf, timeoutOf } from '../core/options.ts'
+import { decideNames, optionsOf, prepareNames } from '../core/option-names.ts'
+import { idOf, invalid, shown, signalOf, timeoutOf } from '../core/options.ts'
+import { asPeer } from '../core/peers-only.ts'
 import type { CorePrepare, Data } from '../core/ports.ts'
 import { unlessAborted } from './abort.ts'
-import { asMember } from './members-only.ts'
-import { decideNames, optionsOf, prepareNames } from './options/option-names.ts'
 
 const holdMsDefault = 60_000
 const holdMsMax = 24 * 60 * 60_000
-const idLengthMax = 256
 
 /** @throws VALIDATION */
 export function prepareOptions(options: PrepareOptions | undefined): CorePrepare {
@@ -23,12 +22,6 @@ export function prepareOptions(options: PrepareOptions | undefined): CorePrepare
   if (typeof holdMs !== 'number' || !(holdMs >= 1 && holdMs <= holdMsMax))
     throw invalid(`holdMs must be 1 to ${holdMsMax} milliseconds (a day), not ${shown(holdMs)}`)
   return { id: id === undefined ? undefined : idOf(id), holdMs: Math.ceil(holdMs) }
-}
-
-/** Guards the log: an entry with an invalid id would be unreadable. @throws VALIDATION */
-export function idOf(id: string): string {
-  if (typeof id === 'string' && id.length > 0 && id.length <= idLengthMax) return id
-  throw invalid(`the id of a prepared transaction must be a string of 1 to ${idLengthMax} characters, not ${shown(id)}`)
 }
 
 export class PreparedFacade implements PreparedTransactions {
@@ -49,7 +42,7 @@ export class PreparedFacade implements PreparedTransactions {
     const given = optionsOf(options, decideNames)
     const timeoutMs = timeoutOf(given)
     const signal = signalOf(given)
-    const core = asMember(this.core, 'list prepared transactions')
+    const core = asPeer(this.core, 'list prepared transactions')
     const found = await unlessAborted(core.prepared(timeoutMs), signal, false)
     return found.map(({ id, keys, preparedAtMs, holdMs }) => ({ id, keys, preparedAtMs, holdMs }))
   }
@@ -77,7 +70,7 @@ export class PreparedFacade implements PreparedTransactions {
     const given = optionsOf(options, decideNames)
     const request = { id: idOf(id), commit, timeoutMs: timeoutOf(given) }
     const signal = signalOf(given)
-    const core = asMember(this.core, 'decide prepared transactions')
+    const core = asPeer(this.core, 'decide prepared transactions')
     return (await unlessAborted(core.decide(request), signal, true)).version
   }
 }

@@ -17,21 +17,28 @@ import type {
   ScanOptions,
 } from '../api/types.ts'
 import { HarmonyError, unwrap } from '../base/errors.ts'
-import { type Timestamp, timestamp } from '../base/ids.ts'
 import { decodeKey, encodeKey } from '../core/encoding/key.ts'
 import { encodeRange } from '../core/encoding/range.ts'
 import { decodeValue } from '../core/encoding/value-decode.ts'
 import { EntryReader, mayShare, ownEntries, type PackedEntries } from '../core/entries.ts'
 import { getManyKeysMax } from '../core/limits.ts'
-import { flag, invalid, isArray, limitOf, readOptions, shown, signalOf } from '../core/options.ts'
+import { optionsOf, readNames, scanNames } from '../core/option-names.ts'
+import {
+  flag,
+  invalid,
+  isArray,
+  limitOf,
+  readDefaults,
+  readOptions,
+  shown,
+  shownKey,
+  signalOf,
+} from '../core/options.ts'
+import { onlyOf } from '../core/own-row.ts'
 import type { CorePage, CoreReadOptions, CoreScan } from '../core/ports.ts'
 import type { LockMode } from '../locks/lock-kinds.ts'
 import { unlessAborted } from './abort.ts'
-import { optionsOf, readNames, scanNames } from './options/option-names.ts'
 import { PagedScan, type ScanRequest } from './scan.ts'
-
-/** Used if the caller gives no options. */
-export const readDefaults = readOptions({})
 
 /** Lets reads use the data of this device while there is no quorum (`OpenOptions.offline`). */
 export interface ReadFallback {
@@ -270,24 +277,6 @@ function encodedKeys(keys: readonly Key[]): Uint8Array[] {
   return encoded
 }
 
-export function onlyOf(entries: PackedEntries): EntryReader | undefined {
-  const reader = new EntryReader(entries)
-  return reader.next() && reader.present ? reader : undefined
-}
-
-/** One of the database's own rows, such as those about guests. */
-export interface OwnRow {
-  /** 0 if the row is absent. */
-  readonly at: Timestamp
-  readonly value: unknown
-}
-
-/** Reads the next entry as such a row. @throws CORRUPT, VERSION_MISMATCH */
-export function nextRow(reader: EntryReader): OwnRow {
-  if (!reader.next() || !reader.present) return { at: timestamp(0), value: undefined }
-  return { at: reader.timestamp(), value: unwrap(decodeValue(reader.bytes, reader.valueFrom, reader.valueTo)) }
-}
-
 /** With `keysOnly`, the value is undefined. */
 export function decodeEntry<V>(reader: EntryReader, shared = false): Entry<V> {
   return { key: decodedKey(reader, shared), value: decodedValue<V>(reader, shared), version: reader.version() }
@@ -304,10 +293,6 @@ function decodedValue<V>(reader: EntryReader, shared = false): V {
   if (decoded.ok) return decoded.value as V
   const { code, message } = decoded.error
   throw new HarmonyError(code, `the value stored under ${shownKey(decodedKey(reader))}: ${message}`)
-}
-
-export function shownKey(parts: readonly KeyPart[]): string {
-  return `[${parts.map(part => (part instanceof Uint8Array ? `${part.length} bytes` : shown(part))).join(', ')}]`
 }
 
 export function tooMany(who: string, limit: number, what: string): HarmonyError {

@@ -1,7 +1,7 @@
 /** Finds the core of a space that a user passes to `Transaction.in`. */
 
 import { invalid, shown } from '../core/options.ts'
-import type { Data, DatabaseCore } from '../core/ports.ts'
+import type { Backend, Data } from '../core/ports.ts'
 import type { SpaceDocuments } from './collection-layer.ts'
 import type { Scheduler } from './timers/schedule.ts'
 
@@ -9,7 +9,7 @@ export interface SpaceRef {
   /** The encoded name, as text; '' for the database itself. */
   readonly name: string
   readonly core: Data
-  readonly database: DatabaseCore
+  readonly database: Backend
   /** Undefined if the database was opened without collections. */
   readonly documents?: () => SpaceDocuments<unknown> | undefined
   /** Only the database itself has timers. */

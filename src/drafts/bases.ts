@@ -11,7 +11,7 @@
 import { gapsIn } from '../core/encoding/blobs.ts'
 import { readOptions } from '../core/options.ts'
 import { pause } from '../core/pause.ts'
-import type { DatabaseCore } from '../core/ports.ts'
+import type { Backend } from '../core/ports.ts'
 import type { DraftTarget, DraftTargets, Fields } from '../database/collection-layer.ts'
 import { decodeArgument } from './arguments.ts'
 import { hasBase, parseBuiltIn } from './built-in.ts'
@@ -32,7 +32,7 @@ const unknown = (): undefined => undefined
 const hasUnreadBlob = (call: Call): boolean => gapsIn(call.bytes) !== undefined
 
 export class Bases {
-  private readonly core: DatabaseCore
+  private readonly core: Backend
   private readonly targetOf: DraftTargets | undefined
   private readonly host: PreviewHost
   private readonly targets = new WeakMap<Call, DraftTarget | undefined>()
@@ -44,7 +44,7 @@ export class Bases {
   /** Resolves when the bases of the drafts so far are stored. Never rejects. */
   settled: Promise<void> = Promise.resolve()
 
-  constructor(core: DatabaseCore, targetOf: DraftTargets | undefined, host: PreviewHost) {
+  constructor(core: Backend, targetOf: DraftTargets | undefined, host: PreviewHost) {
     this.core = core
     this.targetOf = targetOf
     this.host = host

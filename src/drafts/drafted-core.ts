@@ -13,7 +13,7 @@ import { KeyMap } from '../base/key-map.ts'
 import { collectionsTag } from '../core/encoding/range.ts'
 import { encodeValue } from '../core/encoding/value-encode.ts'
 import { EntryReader } from '../core/entries.ts'
-import { inState, readOptions } from '../core/options.ts'
+import { inState, readDefaults, readOptions } from '../core/options.ts'
 import type {
   CoreContext,
   CoreOp,
@@ -28,7 +28,6 @@ import type {
 import { RangeSet } from '../core/range-set.ts'
 import { type CoreBatch, packBatches, unpackBatches } from '../core/watch-batches.ts'
 import { originOf } from '../database/equal-results.ts'
-import { readDefaults } from '../database/reader.ts'
 import type { Cancel } from '../platform.ts'
 import { parseVersion, versionOf } from '../shard/versioned.ts'
 import type { Call } from './draft.ts'

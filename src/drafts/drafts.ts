@@ -10,7 +10,7 @@ import { randomBytes } from '../base/random.ts'
 import { filled } from '../core/encoding/blobs.ts'
 import { invalid, shown } from '../core/options.ts'
 import { endsWithin } from '../core/pause.ts'
-import type { Core, DatabaseCore } from '../core/ports.ts'
+import type { Backend, Core } from '../core/ports.ts'
 import { outsideCore } from '../database/callbacks.ts'
 import type { SpaceAccess } from '../database/collection-layer.ts'
 import { createDatabase } from '../database/database.ts'
@@ -33,7 +33,7 @@ import { type AnyMutator, type DraftsElsewhere, Sender, type SenderEvents, type 
 
 export interface DraftsOptions {
   readonly db: Pick<Database, 'transaction' | 'live'>
-  readonly core: DatabaseCore
+  readonly core: Backend
   /** The database closes it. */
   readonly outbox: Outbox
   readonly mutators: Readonly<Record<string, AnyMutator>>

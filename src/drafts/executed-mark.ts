@@ -10,9 +10,9 @@ import { HarmonyError } from '../base/errors.ts'
 import { hexEncode } from '../base/hex.ts'
 import { encodeValue } from '../core/encoding/value-encode.ts'
 import { EntryReader, type PackedEntries } from '../core/entries.ts'
-import { inState } from '../core/options.ts'
-import type { CoreReadOptions, CoreSnapshot, DatabaseCore } from '../core/ports.ts'
-import { nextRow, onlyOf, readDefaults } from '../database/reader.ts'
+import { inState, readDefaults } from '../core/options.ts'
+import { nextRow, onlyOf } from '../core/own-row.ts'
+import type { Backend, CoreReadOptions, CoreSnapshot } from '../core/ports.ts'
 import type { CoreTransaction } from '../database/transaction/transaction.ts'
 import { versionOf } from '../shard/versioned.ts'
 
@@ -24,12 +24,12 @@ export const outboxOf = (key: Uint8Array): string | undefined =>
   prefix.every((byte, i) => key[i] === byte) ? hexEncode(key, prefix.length) : undefined
 
 export class ExecutedMark {
-  private readonly core: Pick<DatabaseCore, 'getMany'>
+  private readonly core: Pick<Backend, 'getMany'>
   private readonly key: Uint8Array
   /** The greatest serial that a read of the newest state has found. Undefined: none was made. */
   reached: number | undefined
 
-  constructor(core: Pick<DatabaseCore, 'getMany'>, outbox: Uint8Array) {
+  constructor(core: Pick<Backend, 'getMany'>, outbox: Uint8Array) {
     this.core = core
     this.key = Uint8Array.from([...prefix, ...outbox])
   }
@@ -62,7 +62,7 @@ export class ExecutedMark {
   }
 
   /** The serial of the last draft that is part of a state; 0 if none is. */
-  async lastIn(core: Pick<DatabaseCore, 'getMany'>, state: CoreSnapshot): Promise<number> {
+  async lastIn(core: Pick<Backend, 'getMany'>, state: CoreSnapshot): Promise<number> {
     return markIn(await core.getMany([this.key], inState(locally, state.name)))
   }
 

@@ -5,7 +5,7 @@
  *      there is none. Only the first read waits to find out that a quorum has fallen silent.
  */
 import { isHarmonyError } from '../base/errors.ts'
-import type { CoreMirror, CoreReadOptions, DatabaseCore } from '../core/ports.ts'
+import type { Backend, CoreMirror, CoreReadOptions } from '../core/ports.ts'
 import type { ReadFallback } from '../database/reader.ts'
 
 /** A quorum that has not answered in this time counts as lost, until it does. */
@@ -16,14 +16,14 @@ const hasNoQuorum = ({ cluster: { health } }: CoreMirror): boolean => health ===
 const locally = <O extends CoreReadOptions>(read: O): O => ({ ...read, consistency: 'local' })
 
 export class OfflineReads implements ReadFallback {
-  private readonly core: DatabaseCore
+  private readonly core: Backend
   /** What the reads that wait for a quorum do when it is lost. */
   private readonly waiting = new Set<() => void>()
   /** Reads that are unanswered after `silentMs`. */
   private overdue = 0
   private isLost = false
 
-  constructor(core: DatabaseCore) {
+  constructor(core: Backend) {
     this.core = core
     core.subscribe(mirror => {
       this.isLost = hasNoQuorum(mirror)

@@ -16,7 +16,7 @@
 
 import type { Database, Transaction, Who } from '../api/types.ts'
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../base/errors.ts'
-import type { DatabaseCore } from '../core/ports.ts'
+import type { Backend } from '../core/ports.ts'
 import { timerKeys } from '../database/timers/receipts.ts'
 import type { TransactionDefaults } from '../database/transaction/defaults.ts'
 import type { CoreTransaction } from '../database/transaction/transaction.ts'
@@ -114,7 +114,7 @@ export const duringMerge = (): HarmonyError =>
 
 export interface SenderOptions {
   readonly db: Pick<Database, 'transaction'>
-  readonly core: Pick<DatabaseCore, 'clock' | 'subscribe' | 'getMany' | 'mirror'>
+  readonly core: Pick<Backend, 'clock' | 'subscribe' | 'getMany' | 'mirror'>
   readonly outbox: Outbox
   readonly mutators: ReadonlyMap<string, AnyMutator>
   readonly events: SenderEvents

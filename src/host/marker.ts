@@ -9,8 +9,9 @@ import { HarmonyError } from '../base/errors.ts'
 import { collectionsTag } from '../core/encoding/range.ts'
 import { encodeValue } from '../core/encoding/value-encode.ts'
 import { EntryReader } from '../core/entries.ts'
+import { readDefaults } from '../core/options.ts'
+import { nextRow } from '../core/own-row.ts'
 import type { CoreOp, Data } from '../core/ports.ts'
-import { nextRow, readDefaults } from '../database/reader.ts'
 import type { HostDisk, RoomPlace } from './ports.ts'
 
 export const markerRow = Uint8Array.of(collectionsTag, 0, 0x0c)

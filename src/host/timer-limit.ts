@@ -6,7 +6,7 @@ import { KeyMap } from '../base/key-map.ts'
 import { EntryReader, lastKey } from '../core/entries.ts'
 import { inState } from '../core/options.ts'
 import type { CoreOp } from '../core/ports.ts'
-import { decodeTimer, scheduledRows, timerIdOf } from '../database/timers/rows.ts'
+import { decodeTimer, scheduledRows, timerIdOf } from '../core/timer-rows.ts'
 import type { LocalCore } from '../local/local-core.ts'
 import { locally } from '../timers/agenda.ts'
 

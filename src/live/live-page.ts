@@ -8,6 +8,7 @@
  */
 
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
+import { formerAt } from '../core/merge-mark.ts'
 import { readOptions } from '../core/options.ts'
 import type { CoreSnapshot, CoreWrite } from '../core/ports.ts'
 import { RangeSet } from '../core/range-set.ts'
@@ -22,7 +23,6 @@ import {
   tracing,
 } from '../database/live-result.ts'
 import type { LiveHost, LivePage } from '../database/lives.ts'
-import { formerAt } from '../database/merge/mark.ts'
 import { parseVersion } from '../shard/versioned.ts'
 import { AwaitedWrites } from './awaited-writes.ts'
 import { Feed } from './feed.ts'

@@ -4,10 +4,11 @@
  * COPY5  A store that has a copy joins no room and founds none. Its peers would get all its rows.
  */
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
+import { copyRow } from '../core/backup-rows.ts'
 import type { PackedEntries } from '../core/entries.ts'
+import { readDefaults } from '../core/options.ts'
+import { onlyOf } from '../core/own-row.ts'
 import type { Data } from '../core/ports.ts'
-import { copyRow } from '../database/backup/rows.ts'
-import { onlyOf, readDefaults } from '../database/reader.ts'
 
 /** Undefined: the store cannot be read. An error: the storage has failed, and may have a copy. */
 type Found = PackedEntries | HarmonyError | undefined

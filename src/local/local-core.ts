@@ -15,7 +15,9 @@ import { fatalError, withOutages } from '../cluster/refusals.ts'
 import type { DataClients } from '../cluster/spaces/space-clients.ts'
 import { decodeKey } from '../core/encoding/key.ts'
 import { encodeValue } from '../core/encoding/value-encode.ts'
+import { isDirectOnly } from '../core/join-options.ts'
 import type { PlacedPiece, Setback } from '../core/merge-batch.ts'
+import { shownKey } from '../core/options.ts'
 import type {
   Core,
   CoreAcross,
@@ -31,8 +33,6 @@ import type {
   Cursor,
   SpaceState,
 } from '../core/ports.ts'
-import { isDirectOnly } from '../database/options/join-options.ts'
-import { shownKey } from '../database/reader.ts'
 import type { Epoch } from '../shard/state-machine/epochs.ts'
 import type { SharedPool } from '../storage/buffer-pool/pool-memory.ts'
 import type { Compacted } from '../storage/engine.ts'

@@ -14,6 +14,8 @@ import type { ReadLevel } from '../cluster/peer-types.ts'
 import type { DataClients } from '../cluster/spaces/space-clients.ts'
 import { conflict, historyOf } from '../core/conflicts.ts'
 import { EntryPacker, type PackedEntries } from '../core/entries.ts'
+import { formerAt } from '../core/merge-mark.ts'
+import { readDefaults } from '../core/options.ts'
 import type {
   CoreContext,
   CoreDecide,
@@ -35,9 +37,6 @@ import type {
   PeekedRange,
   SpaceCore,
 } from '../core/ports.ts'
-import type { FormerState } from '../database/merge/former-state.ts'
-import { formerAt } from '../database/merge/mark.ts'
-import { readDefaults } from '../database/reader.ts'
 import type { Platform } from '../platform.ts'
 import { noRanges } from '../shard/state-machine/command.ts'
 import { checkStored, hasFound, versionOf } from '../shard/versioned.ts'
@@ -45,6 +44,7 @@ import type { EngineSnapshot, Row, View } from '../storage/engine.ts'
 import { randomId } from '../store/store.ts'
 import { HeldSnapshots, type HeldState } from './held-snapshots.ts'
 import { decideAcrossIn, type HeldSpacesHost, prepareAcrossIn } from './held-spaces.ts'
+import type { FormerState } from './merge/former-state.ts'
 import type { Aside } from './merge/staging.ts'
 import { outcome, readFrom } from './outcome.ts'
 import { entriesOf, type Page, pageOf } from './page-read.ts'

@@ -5,14 +5,14 @@ import type { Watching } from '../cluster/clients/clients.ts'
 import { type MergedSource, MergedWatch } from '../cluster/spaces/merged-watch.ts'
 import type { DataClients } from '../cluster/spaces/space-clients.ts'
 import { watchEnded } from '../core/cursor.ts'
+import { formerAt } from '../core/merge-mark.ts'
 import { invalid, shown } from '../core/options.ts'
 import type { CoreWatch, Cursor, WatchedSpace } from '../core/ports.ts'
 import { packBatches } from '../core/watch-batches.ts'
-import type { FormerState } from '../database/merge/former-state.ts'
-import { FormerWatch } from '../database/merge/former-watch.ts'
-import { formerAt } from '../database/merge/mark.ts'
 import type { Clock } from '../platform.ts'
 import { parseVersion, versionOf } from '../shard/versioned.ts'
+import type { FormerState } from './merge/former-state.ts'
+import { FormerWatch } from './merge/former-watch.ts'
 
 export interface WatchesHost {
   /** Of the present peer. */

@@ -5,11 +5,11 @@
 
 import { compareBytes, equalBytes, keySuccessor } from '../base/bytes.ts'
 import { partitionPoint } from '../base/search.ts'
+import { importRow } from '../core/backup-rows.ts'
 import { EntryReader } from '../core/entries.ts'
 import { follow } from '../core/follow.ts'
+import { readDefaults } from '../core/options.ts'
 import type { CoreOp, CoreReadOptions, Data } from '../core/ports.ts'
-import { importRow } from '../database/backup/rows.ts'
-import { readDefaults } from '../database/reader.ts'
 import {
   decodeTimer,
   isStoppedBy,
@@ -21,7 +21,7 @@ import {
   scheduledRows,
   type TimerRow,
   timerIdOf,
-} from '../database/timers/rows.ts'
+} from '../core/timer-rows.ts'
 import type { Cancel } from '../platform.ts'
 
 /** Nothing begins while one of these rows exists. An import brings timers before all their data. */

@@ -7,8 +7,8 @@
  *       code of the application.
  */
 import type { Database, TimerFailure, Who } from '../api/types.ts'
-import type { DatabaseCore } from '../core/ports.ts'
-import type { Stop } from '../database/timers/rows.ts'
+import type { Backend } from '../core/ports.ts'
+import type { Stop } from '../core/timer-rows.ts'
 import type { Cancel } from '../platform.ts'
 import { type Aborter, type ActionHost, ActionTry, type AnyAction, claimMs } from './action.ts'
 import { Agenda, type Listed, ownStops } from './agenda.ts'
@@ -53,7 +53,7 @@ interface Held {
 export interface RunnerOptions {
   readonly db: Database
   /** Below `db`. */
-  readonly core: DatabaseCore
+  readonly core: Backend
   /** Both are validated. Only the application knows their types. */
   readonly jobs: object | undefined
   readonly actions: object | undefined
@@ -72,7 +72,7 @@ export interface RunnerOptions {
   /** Keeps a hosted room awake. Undefined: it is going to sleep. */
   readonly hold?: () => Held | undefined
   /** Follows the rows. Default: `core`. */
-  readonly watching?: DatabaseCore | undefined
+  readonly watching?: Backend | undefined
 }
 
 /** What belongs to one name. */

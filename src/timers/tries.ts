@@ -5,7 +5,7 @@
  */
 import type { TimerFailure } from '../api/timer-types.ts'
 import { shown } from '../core/options.ts'
-import type { TimerRow } from '../database/timers/rows.ts'
+import type { TimerRow } from '../core/timer-rows.ts'
 
 export const triesMax = 10
 const firstPauseMs = 1000

@@ -17,10 +17,10 @@ import { collectionLayer } from '../../src/collections/layer.ts'
 import { behindAll, catalogKey, entryKeys, type Fields, prefixOf } from '../../src/collections/layout.ts'
 import { decodeValue } from '../../src/core/encoding/value-decode.ts'
 import { EntryReader } from '../../src/core/entries.ts'
+import { readDefaults } from '../../src/core/options.ts'
 import type { Cursor, SpaceCore } from '../../src/core/ports.ts'
 import { unpackBatches } from '../../src/core/watch-batches.ts'
 import { createDatabase } from '../../src/database/database.ts'
-import { readDefaults } from '../../src/database/reader.ts'
 
 const fields = { id: z.number(), mail: z.string().optional(), done: z.boolean(), seat: z.number() }
 const key = 'id'

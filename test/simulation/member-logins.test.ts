@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { coreOf, simulate } from '../../platform/simulation/cluster.ts'
 import type { Database, Transaction } from '../../src/api/types.ts'
 import { pause } from '../../src/core/pause.ts'
-import type { DatabaseCore } from '../../src/core/ports.ts'
+import type { Backend } from '../../src/core/ports.ts'
 import type { Device, GuestCoreOptions } from '../../src/sync/client/guest-core.ts'
 import { decodeHostMessage } from '../../src/sync/protocol/answers.ts'
 import { Copy } from '../../src/sync/replica/copy.ts'
@@ -45,7 +45,7 @@ async function scene() {
   }
   const enter = async (token: GuestCoreOptions['token']): Promise<Database> => {
     const db = await world.member(device, clock, () => false, token)
-    const { core } = db as unknown as { readonly core: DatabaseCore }
+    const { core } = db as unknown as { readonly core: Backend }
     core.events(event => void (event.type === 'health' && seen.healths.push(event.health)))
     return db
   }

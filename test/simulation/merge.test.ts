@@ -6,7 +6,7 @@ import { coreOf } from '../../platform/simulation/cluster.ts'
 import { type SimulatedCluster, simulate } from '../../platform/simulation/entry.ts'
 import type { Life } from '../../src/cluster/life/driver.ts'
 import { encodeKey } from '../../src/core/encoding/key.ts'
-import { readDefaults } from '../../src/database/reader.ts'
+import { readDefaults } from '../../src/core/options.ts'
 import { collection, type Database, type MergeConflict, type Transaction } from '../../src/index.ts'
 import { isDeep, seedsOf } from '../seeds.ts'
 

@@ -66,7 +66,7 @@ const allowed: Readonly<Record<Area, readonly Area[]>> = {
   'src/cluster': peer,
   'src/api': ['src/base', 'src/locks'],
   'src/core': [...peer, 'src/cluster', 'src/api'],
-  'src/local': [...peer, 'src/cluster', ...database],
+  'src/local': [...peer, 'src/cluster', 'src/api', 'src/core'],
   'src/database': [...peer, 'src/cluster', 'src/api', 'src/core'],
   'src/collections': [...peer, 'src/cluster', ...database],
   'src/live': [...peer, 'src/cluster', ...database],

@@ -25,7 +25,8 @@ import type {
 } from '../../../src/api/types.ts'
 import { HarmonyError, messageOf } from '../../../src/base/errors.ts'
 import { shareDecodedBlobs } from '../../../src/core/encoding/blobs.ts'
-import type { Core, DatabaseCore } from '../../../src/core/ports.ts'
+import type { GivenJoin } from '../../../src/core/join-options.ts'
+import type { Backend, Core } from '../../../src/core/ports.ts'
 import { type Assembly, assemble } from '../../../src/database/assemble.ts'
 import { outsideCore } from '../../../src/database/callbacks.ts'
 import type { CoreDatabase } from '../../../src/database/core-database.ts'
@@ -33,7 +34,6 @@ import { roomOfDrafts } from '../../../src/database/joins.ts'
 import type { LayersAbove } from '../../../src/database/layers-above.ts'
 import type { StartLive } from '../../../src/database/lives.ts'
 import { loadPart } from '../../../src/database/load-part.ts'
-import type { GivenJoin } from '../../../src/database/options/join-options.ts'
 import {
   hasTimerCode,
   historyBytesOf,
@@ -250,11 +250,7 @@ interface PageAssembly extends Omit<Assembly, 'layers' | 'onEvent' | 'onFailed'>
 }
 
 /** The database and the opening end together. */
-function assembleInPage(
-  call: OpenCall,
-  core: DatabaseCore,
-  { runsPeer, ...assembly }: PageAssembly,
-): Promise<CoreDatabase> {
+function assembleInPage(call: OpenCall, core: Backend, { runsPeer, ...assembly }: PageAssembly): Promise<CoreDatabase> {
   const { options, opening, collections, tell } = call
   // A spool may end up on the disk, where it would not be encrypted.
   const layers = {

@@ -1,8 +1,8 @@
 /** What a host answers below its path: its rooms, `/health` and `/ready` (HOST7). */
 import type http from 'node:http'
 import type { Duplex } from 'node:stream'
+import { optionsOf } from '../../../src/core/option-names.ts'
 import { invalid, shown } from '../../../src/core/options.ts'
-import { optionsOf } from '../../../src/database/options/option-names.ts'
 import type { HostCore } from '../../../src/host/host.ts'
 import { RoomGuests } from '../../../src/host/room-guests.ts'
 import { Gate } from '../guests/gate.ts'

@@ -2,8 +2,8 @@
  * What a host offers to its operator, from its start to its end: metrics and the control channel.
  */
 
+import { optionsOf } from '../../../src/core/option-names.ts'
 import { invalid, shown } from '../../../src/core/options.ts'
-import { optionsOf } from '../../../src/database/options/option-names.ts'
 import type { HostCore } from '../../../src/host/host.ts'
 import type { HostStats } from '../../../src/host/types.ts'
 import {

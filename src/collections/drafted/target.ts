@@ -1,6 +1,7 @@
 /** The document that a draft of `db.draft` writes, as this device has it (`drafts/bases.ts`). */
+
+import { onlyOf } from '../../core/own-row.ts'
 import type { DraftedWrite, DraftTarget } from '../../database/collection-layer.ts'
-import { onlyOf } from '../../database/reader.ts'
 import { collectionIn, decodeCatalog } from '../catalog.ts'
 import type { Definition } from '../definitions.ts'
 import { replacedOf, updateOf } from '../edits.ts'

@@ -1,7 +1,7 @@
 /** The totals that an app declares, as `open` checks them, and which bounds a write has to keep. */
 
+import { optionsOf } from '../../core/option-names.ts'
 import { invalid, isArray, record, shown } from '../../core/options.ts'
-import { optionsOf } from '../../database/options/option-names.ts'
 import { bigintBitsMax, type Integer } from '../../shard/additions/addition.ts'
 
 const columnsMax = 16

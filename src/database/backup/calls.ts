@@ -4,11 +4,11 @@
  */
 
 import type { ExportOptions, ExportStream, ImportOptions } from '../../api/types.ts'
+import { exportNames, importNames, optionsOf } from '../../core/option-names.ts'
 import { flag, invalid, oneOf, readOptions, shown, signalOf } from '../../core/options.ts'
-import type { Data, DatabaseCore } from '../../core/ports.ts'
+import { asPeer } from '../../core/peers-only.ts'
+import type { Backend, Data } from '../../core/ports.ts'
 import { partOf } from '../load-part.ts'
-import { asMember } from '../members-only.ts'
-import { exportNames, importNames, optionsOf } from '../options/option-names.ts'
 import type { ReadFallback } from '../reader.ts'
 import type { Importing } from './import.ts'
 import { streamOf } from './stream-of.ts'
@@ -26,7 +26,7 @@ export const loadBackup = (): Promise<unknown> => Promise.all([loadExport(), loa
  */
 export function exportFrom(
   core: Data,
-  whole: DatabaseCore | undefined,
+  whole: Backend | undefined,
   options: ExportOptions | undefined,
   fallback?: ReadFallback,
 ): ExportStream {
@@ -47,13 +47,13 @@ export function exportFrom(
 export async function importInto(
   target: Pick<Importing, 'ended' | 'spool' | 'declared' | 'requireLevel'> & {
     readonly core: Data
-    readonly whole: DatabaseCore | undefined
+    readonly whole: Backend | undefined
   },
   stream: unknown,
   options: ImportOptions | undefined,
 ): Promise<void> {
-  const core = asMember(target.core, 'import data')
-  const whole = target.whole && asMember(target.whole, 'import data')
+  const core = asPeer(target.core, 'import data')
+  const whole = target.whole && asPeer(target.whole, 'import data')
   const given = optionsOf(options, importNames)
   const replace = flag(given.replace, 'replace')
   const { onProgress } = given

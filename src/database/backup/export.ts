@@ -4,13 +4,13 @@ import type { AbortSignalLike, ExportOptions } from '../../api/types.ts'
 import type { ByteRange } from '../../base/bytes.ts'
 import { clusterId, timestamp } from '../../base/ids.ts'
 import { encodeText } from '../../base/text.ts'
+import { documents, importRow, savedRanges, underImport } from '../../core/backup-rows.ts'
 import { EntryReader, lastKey } from '../../core/entries.ts'
 import { aborted } from '../../core/options.ts'
-import type { CorePage, CoreReadOptions, CoreSnapshot, Data, DatabaseCore } from '../../core/ports.ts'
+import type { Backend, CorePage, CoreReadOptions, CoreSnapshot, Data } from '../../core/ports.ts'
+import { releaseStates, type SavedState, takeStates } from '../../core/space-snapshots.ts'
 import { parseVersion } from '../../shard/versioned.ts'
 import { PieceWriter } from './format.ts'
-import { documents, importRow, savedRanges, underImport } from './rows.ts'
-import { releaseStates, type SavedState, takeStates } from './states.ts'
 import type { Chunked } from './stream-of.ts'
 import { emptyLine, LineWriter } from './text.ts'
 
@@ -22,7 +22,7 @@ const touchMs = 60_000
 export interface Exporting {
   readonly core: Data
   /** The database, if all its spaces are exported. */
-  readonly whole: DatabaseCore | undefined
+  readonly whole: Backend | undefined
   /** The state of `core`. */
   readonly snapshot: CoreSnapshot
   readonly read: CoreReadOptions

@@ -2,11 +2,11 @@
  * `Database.import()`: writes the entries of a file in batches. If it replaces other data, it first
  * reads the whole file, because a wrong file must not cost the data that was there (`check.ts`).
  *
- * Each space has a row (`rows.ts`) with the progress of the import there, which changes in the same
- * write as the data. So an interrupted import can continue, a write whose outcome is unknown can be
- * looked up, and a second import at the same time fails. The row of the database itself is the
- * first to be created and the last to be deleted. Before the others are deleted, it says that the
- * whole file was written: from then on, a space without a row is complete.
+ * Each space has a row (`backup-rows.ts`) with the progress of the import there, which changes in
+ * the same write as the data. So an interrupted import can continue, a write whose outcome is
+ * unknown can be looked up, and a second import at the same time fails. The row of the database
+ * itself is the first to be created and the last to be deleted. Before the others are deleted, it
+ * says that the whole file was written: from then on, a space without a row is complete.
  *
  * The catalog of the collections is written last, in place of that row. Until then there are no
  * collections, so no app builds an index of a part of the documents.
@@ -18,22 +18,21 @@ import type { ByteRange } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { type Timestamp, timestamp } from '../../base/ids.ts'
 import { keyText } from '../../base/key-map.ts'
+import { catalogRow, dataRanges, importRow, isCatalog, replacedRanges } from '../../core/backup-rows.ts'
 import { partsOf } from '../../core/encoding/key.ts'
 import { EntryReader, keysOf } from '../../core/entries.ts'
-import { transferMs } from '../../core/options.ts'
+import { readDefaults, shownKey, transferMs } from '../../core/options.ts'
 import type { Core, CoreOp, SpaceCore } from '../../core/ports.ts'
+import { spaceNames } from '../../core/space-snapshots.ts'
 import { parseVersion } from '../../shard/versioned.ts'
 import { unlessAborted } from '../abort.ts'
 import { untilShown } from '../lives.ts'
-import { readDefaults, shownKey } from '../reader.ts'
 import type { RequireLevel } from '../require-level.ts'
 import { withoutOlderBlocks } from './blocks.ts'
 import { assertFits, assertSpace, checkFor, type Destination, levelOfBatch, sameValues } from './check.ts'
 import { openSource } from './open-source.ts'
-import { catalogRow, dataRanges, importRow, isCatalog, replacedRanges } from './rows.ts'
 import type { Batch, Source } from './source.ts'
 import { memorySpool, type OpenSpool, type Spool } from './spool.ts'
-import { spaceNames } from './states.ts'
 import { chunksOf } from './streams.ts'
 import { blankFile } from './text.ts'
 

@@ -7,12 +7,12 @@ import type { Database, MergeConflict, Merged } from '../../api/types.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { isLevelRefusal } from '../../base/levels.ts'
 import { readOptions } from '../../core/options.ts'
-import type { CoreMirror, DatabaseCore, HostedMerging } from '../../core/ports.ts'
+import { asPeer } from '../../core/peers-only.ts'
+import type { Backend, CoreMirror, HostedMerging } from '../../core/ports.ts'
 import type { Cancel } from '../../platform.ts'
 import type { LayersAbove } from '../layers-above.ts'
 import { untilShown } from '../lives.ts'
 import { partOf } from '../load-part.ts'
-import { asMember } from '../members-only.ts'
 import type { MergeWork } from './hosted.ts'
 
 export const loadMerge = partOf(() => import('../../collections/merge.ts'), 'addPiece')
@@ -27,7 +27,7 @@ const returnedMax = { conflicts: 1000, bytes: 16 * 1024 * 1024 } as const
 
 export class Merges {
   private readonly db: Database
-  private readonly core: DatabaseCore
+  private readonly core: Backend
   /** Has the data that wait, and the conflicts. */
   private readonly staging: Omit<HostedMerging, 'addOwn'>
   private readonly layers: LayersAbove
@@ -37,10 +37,10 @@ export class Merges {
   private cancelPause: Cancel | undefined
   private progressMs = 0
 
-  constructor(db: Database, core: DatabaseCore, layers: LayersAbove) {
+  constructor(db: Database, core: Backend, layers: LayersAbove) {
     this.db = db
     this.core = core
-    this.staging = core.merging ?? asMember(core, 'merge data')
+    this.staging = core.merging ?? asPeer(core, 'merge data')
     this.layers = layers
     const look = (mirror: CoreMirror): void => {
       if (this.state !== 'idle' || !this.isDue(mirror)) return
@@ -168,7 +168,7 @@ export class Merges {
       for (let id = (await this.staging.merge())?.id; id !== undefined; id = (await this.staging.merge())?.id) {
         if (core.merging !== undefined)
           await core.merging.addOwn({ db, declared, onProgress, onEvent: layers.merges?.onEvent } satisfies MergeWork)
-        else await (await loadMerge()).addPiece({ db, core: asMember(core, 'merge data'), id, declared })
+        else await (await loadMerge()).addPiece({ db, core: asPeer(core, 'merge data'), id, declared })
         onProgress()
       }
     }
@@ -180,7 +180,7 @@ export class Merges {
 }
 
 /** Live results have shown the former state during the merge (ASIDE7). */
-async function untilOnScreen(core: DatabaseCore): Promise<void> {
+async function untilOnScreen(core: Backend): Promise<void> {
   const local = readOptions({ consistency: 'local' })
   const { name, version } = await core.snapshot(local)
   core.release(name)

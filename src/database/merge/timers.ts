@@ -11,11 +11,12 @@ import { decodeValue } from '../../core/encoding/value-decode.ts'
 import { encodeValue } from '../../core/encoding/value-encode.ts'
 import { EntryReader } from '../../core/entries.ts'
 import type { Item } from '../../core/merge-batch.ts'
-import { nextRow, readDefaults } from '../reader.ts'
+import { markRow } from '../../core/merge-mark.ts'
+import { readDefaults } from '../../core/options.ts'
+import { nextRow } from '../../core/own-row.ts'
+import { decodeTimer, receiptRows, type TimerRow, timerRow } from '../../core/timer-rows.ts'
 import { digestOf, type Receipt, receiptRow } from '../timers/receipts.ts'
-import { decodeTimer, receiptRows, type TimerRow, timerRow } from '../timers/rows.ts'
 import type { TransactionPart } from '../transaction/space-part.ts'
-import { markRow } from './mark.ts'
 
 type Part = Pick<TransactionPart, 'entriesOf' | 'change'>
 type Row = Pick<Item, 'key' | 'value' | 'written'>

@@ -13,9 +13,9 @@ import type {
   Mutators,
   OpenOptions,
 } from '../../api/types.ts'
+import { coreJoin, levelMaxOf } from '../../core/join-options.ts'
+import { guestNames, hostedNames, openNames, optionsOf } from '../../core/option-names.ts'
 import { flag, invalid, oneOf, record, shown } from '../../core/options.ts'
-import { coreJoin, levelMaxOf } from './join-options.ts'
-import { guestNames, hostedNames, openNames, optionsOf } from './option-names.ts'
 
 /**
  * Names become parts of directory and database names: 1 to 64 characters that every file system

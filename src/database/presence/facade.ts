@@ -13,7 +13,7 @@ import { encodeText } from '../../base/text.ts'
 import { hasBlob } from '../../core/encoding/blobs.ts'
 import { encodeValue } from '../../core/encoding/value-encode.ts'
 import { invalid, shown } from '../../core/options.ts'
-import type { DatabaseCore } from '../../core/ports.ts'
+import type { Backend } from '../../core/ports.ts'
 import type { Random } from '../../platform.ts'
 import {
   messagesBurst,
@@ -38,7 +38,7 @@ export class PresenceFacade implements Presence {
   private tab: PresenceTab | undefined
 
   /** @param ended Why the database takes no calls any more. */
-  constructor(core: DatabaseCore, random: Random | undefined, ended: () => HarmonyError | undefined) {
+  constructor(core: Backend, random: Random | undefined, ended: () => HarmonyError | undefined) {
     this.ended = ended
     this.budget = new Budget(messagesBurst, messagesPerSecond, core.clock.now())
     this.own = {
@@ -137,7 +137,7 @@ export class PresenceFacade implements Presence {
   }
 }
 
-function newId(core: DatabaseCore, random: Random | undefined): string {
+function newId(core: Backend, random: Random | undefined): string {
   const bytes = new Uint8Array(16)
   random?.fill(bytes)
   if (random !== undefined) return hexEncode(bytes)

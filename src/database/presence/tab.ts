@@ -12,7 +12,7 @@ import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { encodeText } from '../../base/text.ts'
 import { decodeValue } from '../../core/encoding/value-decode.ts'
 import { encodeValue } from '../../core/encoding/value-encode.ts'
-import type { DatabaseCore } from '../../core/ports.ts'
+import type { Backend } from '../../core/ports.ts'
 import type { Cancel } from '../../platform.ts'
 import { graceMs, presenceBytesMax, requestBytes, sayEveryMs, silentTicks, tickMs } from '../../presence/limits.ts'
 import { Roster } from '../../presence/roster.ts'
@@ -38,7 +38,7 @@ export interface MessageListener {
 
 /** What the facade has before this file is loaded. */
 export interface TabOwner {
-  readonly core: DatabaseCore
+  readonly core: Backend
   readonly id: string
   readonly result: LiveResult
   readonly listeners: Set<MessageListener>

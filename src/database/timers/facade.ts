@@ -1,12 +1,12 @@
 /** `Database.timers`: lists, retries, deletes and pauses timers. It needs no code of jobs. */
 import type { Timer, TimerFilter, Timers } from '../../api/timer-types.ts'
 import { encodeValue } from '../../core/encoding/value-encode.ts'
-import { limitOf, oneOf, timeoutMsDefault } from '../../core/options.ts'
+import { optionsOf } from '../../core/option-names.ts'
+import { limitOf, oneOf, readDefaults, timeoutMsDefault } from '../../core/options.ts'
+import { onlyOf } from '../../core/own-row.ts'
+import { asPeer } from '../../core/peers-only.ts'
 import type { CoreOp, Data } from '../../core/ports.ts'
-import { asMember } from '../members-only.ts'
-import { optionsOf } from '../options/option-names.ts'
-import { onlyOf, readDefaults } from '../reader.ts'
-import { changeTimer, pausedRow, scanTimers, type TimerRow, timerAt, timerRow } from './rows.ts'
+import { changeTimer, pausedRow, scanTimers, type TimerRow, timerAt, timerRow } from '../../core/timer-rows.ts'
 import { checkedText } from './schedule.ts'
 
 const filterNames: { readonly [Name in keyof Required<TimerFilter>]: 1 } = { state: 1, name: 1, limit: 1 }
@@ -23,7 +23,7 @@ export class TimersFacade implements Timers {
   /** @throws CLOSED, FORBIDDEN */
   private core(): Data {
     this.assertOpen()
-    return asMember(this.data, 'use timers')
+    return asPeer(this.data, 'use timers')
   }
 
   async list(filter?: TimerFilter): Promise<Timer[]> {

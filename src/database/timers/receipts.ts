@@ -12,7 +12,7 @@ import { hexEncode } from '../../base/hex.ts'
 import { encodeText } from '../../base/text.ts'
 import { encodeValue } from '../../core/encoding/value-encode.ts'
 import type { CoreOp } from '../../core/ports.ts'
-import { receiptRows } from './rows.ts'
+import { receiptRows } from '../../core/timer-rows.ts'
 
 export interface Receipt {
   /** Identifies what has run. For a timer, it is `TimerRow.key`. */

@@ -9,13 +9,13 @@ import type { ScheduleOptions } from '../../api/timer-types.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
 import { encodeWithGaps } from '../../core/encoding/value-encode.ts'
+import { optionsOf } from '../../core/option-names.ts'
 import { invalid, shown } from '../../core/options.ts'
+import { asPeer } from '../../core/peers-only.ts'
 import type { CoreOp, Data } from '../../core/ports.ts'
+import { type TimerRow, timerRow } from '../../core/timer-rows.ts'
 import type { Random } from '../../platform.ts'
-import { asMember } from '../members-only.ts'
-import { optionsOf } from '../options/option-names.ts'
 import type { TransactionDefaults } from '../transaction/defaults.ts'
-import { type TimerRow, timerRow } from './rows.ts'
 
 const textLengthMax = 256
 /** A runner reads all timers when it starts. */
@@ -51,7 +51,7 @@ export class Scheduler {
     args: unknown,
     given?: ScheduleOptions,
   ): string {
-    asMember(this.core, 'schedule timers')
+    asPeer(this.core, 'schedule timers')
     const options = optionsOf(given, scheduleNames)
     const key = defaults.timerKey?.(encodeWithGaps({ name: checkedText(name, 'name'), args }, 'timer')) ?? this.newKey()
     const { id = key } = options
@@ -67,7 +67,7 @@ export class Scheduler {
 
   /** @throws VALIDATION, FORBIDDEN */
   unschedule(write: (op: CoreOp) => void, id: string): void {
-    asMember(this.core, 'unschedule timers')
+    asPeer(this.core, 'unschedule timers')
     const key = timerRow(checkedText(id, 'id'))
     if (!this.isPreview) write({ type: 'delete', key })
   }

@@ -15,12 +15,12 @@ import type { AbortSignalLike, Committed, Isolation } from '../../api/types.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { timestamp } from '../../base/ids.ts'
 import { keyOfText, keyText } from '../../base/key-map.ts'
+import { asPeer } from '../../core/peers-only.ts'
 import type { CorePart, CorePrepare, CoreWrite, Data } from '../../core/ports.ts'
 import { hasChanges } from '../../shard/additions/addition.ts'
 import { versionOf } from '../../shard/versioned.ts'
 import { unlessAborted } from '../abort.ts'
 import { inOrder, writeInOrder } from '../blob-writes.ts'
-import { asMember } from '../members-only.ts'
 import type { SpaceRef } from '../space-ref.ts'
 import type { SpaceSnapshot } from './attempt.ts'
 import type { OwnWrites } from './own-writes.ts'
@@ -62,7 +62,7 @@ export async function commitAcross(
   const [first] = touched as [CorePart]
   if (touched.length > 1 || (first !== own && idempotencyKey !== undefined))
     return inOrder(database, opsOf(touched), timeoutMs, ({ timeoutMs }) =>
-      asMember(database, 'use spaces').commitAcross({ home: own, others: parts, idempotencyKey, timeoutMs }),
+      asPeer(database, 'use spaces').commitAcross({ home: own, others: parts, idempotencyKey, timeoutMs }),
     )
   const { core } = (first === own ? home : others[all.indexOf(first)]!).ref
   const committed = await writeInOrder(core, { ...first, idempotencyKey, timeoutMs })
@@ -81,7 +81,7 @@ export async function assertOneMoment(
   // One space alone showed one state, unless a newer one has replaced it.
   const isOneState = read.length < 2 && !done.some(({ reads }) => reads.isRenewed)
   if (isOneState || isolation === 'read-committed' || done.every(({ reads }) => reads.isOfMoment)) return
-  if (await asMember(done[0]!.ref.database, 'use spaces').areCurrent(read, timeoutMs)) return
+  if (await asPeer(done[0]!.ref.database, 'use spaces').areCurrent(read, timeoutMs)) return
   const message = 'data that was read in several spaces has changed meanwhile; read it again'
   throw new HarmonyError('CONFLICT', message, { retryable: true })
 }
@@ -108,7 +108,7 @@ export async function prepareAcross(
 }
 
 export function prepareInOrder(core: Data, write: CoreWrite, as: CorePrepare): Promise<{ readonly id: string }> {
-  const member = asMember(core, 'prepare transactions')
+  const member = asPeer(core, 'prepare transactions')
   return inOrder(core, opsOf([write, ...(as.others ?? [])]), write.timeoutMs, ({ timeoutMs, lineage }) =>
     member.prepare({ ...write, timeoutMs, lineage: write.lineage ?? lineage }, as),
   )
@@ -138,7 +138,7 @@ export async function momentOf(
 async function takeMoment(refs: readonly SpaceRef[], deadlineMs: number): Promise<readonly SpaceSnapshot[]> {
   const [{ database }] = refs as [SpaceRef]
   const names = refs.flatMap(({ name }) => (name === '' ? [] : keyOfText(name)))
-  const found = await asMember(database, 'use spaces').moment(names, Math.max(1, deadlineMs - database.clock.now()))
+  const found = await asPeer(database, 'use spaces').moment(names, Math.max(1, deadlineMs - database.clock.now()))
   return found.flatMap(({ space, state }) => {
     const ref = refs.find(({ name }) => name === (space === undefined ? '' : keyText(space)))
     if (ref !== undefined) return { ref, state }

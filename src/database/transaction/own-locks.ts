@@ -5,10 +5,10 @@
  * the first one, which then prevents deadlocks that no single table can see (LOCK6).
  */
 
+import { asPeer } from '../../core/peers-only.ts'
 import type { Data, SpaceCore } from '../../core/ports.ts'
 import type { DeadlockPolicy, LockMode } from '../../locks/lock-kinds.ts'
 import { covers, isEmpty, isOneKey, type Span } from '../../locks/spans.ts'
-import { asMember } from '../members-only.ts'
 import type { ReadingTransaction } from './transaction-reads.ts'
 
 export class OwnLocks {
@@ -80,7 +80,7 @@ export class SpaceLocks {
 
   /** @throws As `Data.lock`. */
   async lock(spans: readonly Span[], mode: LockMode, timeoutMs: number): Promise<void> {
-    const core = asMember(this.core, 'lock')
+    const core = asPeer(this.core, 'lock')
     this.entering ??= this.all.enter(core, timeoutMs)
     await this.entering
     await this.all.request(core, spans, mode, timeoutMs)

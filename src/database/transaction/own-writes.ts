@@ -2,11 +2,12 @@
 
 import { compareBytes } from '../../base/bytes.ts'
 import { KeyMap } from '../../base/key-map.ts'
+import { AdditionError } from '../../core/addition-error.ts'
 import { hasBlob } from '../../core/encoding/blobs.ts'
 import { batchBytesMax, batchOpsMax } from '../../core/limits.ts'
 import type { CoreOp } from '../../core/ports.ts'
 import { type Addition, append, type KeyAdditions, numberAfter } from '../../shard/additions/addition.ts'
-import { AdditionError, opAfter } from '../additions.ts'
+import { opAfter } from '../additions.ts'
 import { tooMany } from '../reader.ts'
 
 export interface OwnChange {

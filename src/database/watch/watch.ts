@@ -9,12 +9,12 @@ import { timestamp } from '../../base/ids.ts'
 import { encodeKey, partsOf } from '../../core/encoding/key.ts'
 import { encodeRange } from '../../core/encoding/range.ts'
 import { decodeValue } from '../../core/encoding/value-decode.ts'
+import { optionsOf, watchNames } from '../../core/option-names.ts'
 import { aborted, invalid, isArray, shown, signalOf, timeoutMsDefault } from '../../core/options.ts'
 import type { CoreWatch, Cursor, Data } from '../../core/ports.ts'
 import { type CoreBatch, unpackBatches } from '../../core/watch-batches.ts'
 import { versionOf } from '../../shard/versioned.ts'
 import { unlessAborted } from '../abort.ts'
-import { optionsOf, watchNames } from '../options/option-names.ts'
 import { tooMany } from '../reader.ts'
 
 /** The most keys that one watch accepts. */

@@ -1,11 +1,11 @@
 /** A base: an export of a room (`database/backup/format.ts`), cut into objects. */
 import { concatBytes } from '../../base/bytes.ts'
 import { EntryReader } from '../../core/entries.ts'
+import { readDefaults } from '../../core/options.ts'
 import type { CoreOp, CoreSnapshot, Data } from '../../core/ports.ts'
 import { chunksOfExport } from '../../database/backup/export.ts'
 import { PieceReader } from '../../database/backup/format.ts'
 import { Input } from '../../database/backup/streams.ts'
-import { readDefaults } from '../../database/reader.ts'
 import { roomRanges } from './changes.ts'
 import type { Line } from './line.ts'
 import type { Base } from './names.ts'

@@ -1,13 +1,12 @@
 /** Writes a replay into a room that no client uses yet, in batches. */
 
+import { isCatalog } from '../../core/backup-rows.ts'
 import { collectionsTag } from '../../core/encoding/range.ts'
 import { encodeValue } from '../../core/encoding/value-encode.ts'
 import { keysOf } from '../../core/entries.ts'
-import { transferMs } from '../../core/options.ts'
+import { readDefaults, transferMs } from '../../core/options.ts'
 import type { CoreOp, Data } from '../../core/ports.ts'
 import { levelOfBatch } from '../../database/backup/check.ts'
-import { isCatalog } from '../../database/backup/rows.ts'
-import { readDefaults } from '../../database/reader.ts'
 import { requireLevelIn } from '../../database/require-level.ts'
 import { inNewHistory } from '../../sync/server/guest-rows.ts'
 import { bytesOf, roomRanges } from './changes.ts'

@@ -26,10 +26,10 @@ import {
   type Setback,
   writePiece,
 } from '../../core/merge-batch.ts'
-import type { FormerPage } from '../../database/merge/former-state.ts'
 import type { Directory } from '../../platform.ts'
 import { mergeFile } from '../../store/files.ts'
 import { RecordFile, removeFile, type StoredRecord } from '../record-file.ts'
+import type { FormerPage } from './former-state.ts'
 
 const types = { head: 1, piece: 2, seal: 3, dismissal: 4, provenance: 5, page: 6, expiry: 7 } as const
 /** Bounds what the host buffers. */

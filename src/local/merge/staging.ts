@@ -5,7 +5,8 @@
  * ASIDE1  The peer gives up its data only after a durable copy of all acknowledged writes exists.
  * ASIDE2  A file counts once the peer has another cluster than the file's origin. So the one write
  *       that drops the data also makes their copy count, and no crash comes between the two.
- * ASIDE3  A piece is added in one transaction with the mark (`mark.ts`). A key that is deleted in
+ * ASIDE3  A piece is added in one transaction with the mark (`merge-mark.ts`). A key that is
+ * deleted in
  *       the room afterwards stays deleted.
  * ASIDE4  What the room refuses is durable in the file before that transaction commits.
  * ASIDE5  One file counts at a time. A new one takes over what is left in the one before: items
@@ -23,17 +24,17 @@ import type { Life } from '../../cluster/life/driver.ts'
 import { roomPhaseIn } from '../../cluster/life/machine.ts'
 import { seatOf } from '../../cluster/peer-types.ts'
 import type { Piece, PlacedPiece, Setback } from '../../core/merge-batch.ts'
+import { markIn, markRow } from '../../core/merge-mark.ts'
+import { readDefaults } from '../../core/options.ts'
+import { formerPages, type OwnState, ownPieces } from '../../core/own-pieces.ts'
 import type { Core, CoreMerge, CoreReadOptions, SpaceCore } from '../../core/ports.ts'
-import { releaseStates, takeStates } from '../../database/backup/states.ts'
-import { FormerState } from '../../database/merge/former-state.ts'
-import { markIn, markRow } from '../../database/merge/mark.ts'
-import { formerPages, type OwnState, ownPieces } from '../../database/merge/own-pieces.ts'
-import { readDefaults } from '../../database/reader.ts'
+import { releaseStates, takeStates } from '../../core/space-snapshots.ts'
 import type { Cancel, Directory, Random } from '../../platform.ts'
 import { mergeNumberOf } from '../../store/files.ts'
 import { randomId } from '../../store/store.ts'
 import { TaskQueue } from '../record-file.ts'
 import type { WriteGate } from '../write-gate.ts'
+import { FormerState } from './former-state.ts'
 import { provenanceIn, unknownTo } from './provenance.ts'
 import { AsideFile } from './staging-file.ts'
 

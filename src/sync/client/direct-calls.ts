@@ -1,11 +1,11 @@
 /** `db.call`: the host runs a function of its rules now, or never. */
 
 import type { DirectCallOptions, UntypedCalls } from '../../api/types.ts'
+import { optionsOf } from '../../core/option-names.ts'
 import { aborted, idempotencyKeyOf, invalid, signalOf, timeoutOf } from '../../core/options.ts'
 import type { Data } from '../../core/ports.ts'
 import { unlessAborted } from '../../database/abort.ts'
 import { inOrder } from '../../database/blob-writes.ts'
-import { optionsOf } from '../../database/options/option-names.ts'
 import { decodeArgument, encodeArgument } from '../../drafts/arguments.ts'
 import { byName } from '../../drafts/by-name.ts'
 import { callNameLengthMax, type InvokeRequest } from '../protocol/requests.ts'

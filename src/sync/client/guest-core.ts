@@ -5,7 +5,7 @@
 
 import type { DatabaseEvent, HostedOptions, Who } from '../../api/types.ts'
 import type { HarmonyError } from '../../base/errors.ts'
-import type { CoreContext, CoreMirror, CoreWrite, CoreWritten, DatabaseCore, HostCalls } from '../../core/ports.ts'
+import type { Backend, CoreContext, CoreMirror, CoreWrite, CoreWritten, HostCalls } from '../../core/ports.ts'
 import { makeIdentity } from '../../mesh/identity.ts'
 import { hostedAddress, parseGuestAddress } from '../protocol/guest-address.ts'
 import { historyIn } from '../protocol/history-mark.ts'
@@ -28,16 +28,16 @@ export type { GuestSocket, SocketEvents } from './connection.ts'
 export type { Device } from './replica.ts'
 
 export interface GuestCoreOptions extends HostLinkOptions {
-  readonly clock: DatabaseCore['clock']
+  readonly clock: Backend['clock']
   /** Without one, a member reads from the host, as a guest does. */
   readonly device?: Device | undefined
   /** Registers what to call when the device gets a network. Attempts may be many seconds apart. */
   readonly onNetwork?: (connectNow: () => void) => void
 }
 
-export class GuestCore implements DatabaseCore {
+export class GuestCore implements Backend {
   readonly context: CoreContext = {}
-  readonly clock: DatabaseCore['clock']
+  readonly clock: Backend['clock']
   /**
    * Joined ranges may contain keys that are closed to this guest, so the host would refuse them. A
    * new watch starts before the old one ends.

@@ -4,18 +4,18 @@ import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.
 import { keyText } from '../../base/key-map.ts'
 import { ResumingCursor, withResync } from '../../core/cursor.ts'
 import { EntryReader, isPacked, type PackedEntries } from '../../core/entries.ts'
+import { readDefaults } from '../../core/options.ts'
 import type {
+  Backend,
   CorePage,
   CoreReadOptions,
   CoreScan,
   CoreSnapshot,
   CoreWatch,
   Cursor,
-  DatabaseCore,
   Source,
 } from '../../core/ports.ts'
 import { unpackBatches } from '../../core/watch-batches.ts'
-import { readDefaults } from '../../database/reader.ts'
 import { outboxOf } from '../../drafts/executed-mark.ts'
 import { parseVersion, versionOf } from '../../shard/versioned.ts'
 import { wrongAnswer } from '../protocol/answers.ts'
@@ -43,7 +43,7 @@ const againMs = 500
 
 export class HostSource implements Source {
   private readonly link: HostLink
-  private readonly clock: DatabaseCore['clock']
+  private readonly clock: Backend['clock']
   private readonly onRead: () => void
   private readonly reads: StateReads
   /** The newest version that the app has been shown, and its lineage. */
@@ -54,7 +54,7 @@ export class HostSource implements Source {
   private rightsAt = -1
 
   /** @param onRead Called when an answer has shown data. */
-  constructor(link: HostLink, clock: DatabaseCore['clock'], onRead: () => void) {
+  constructor(link: HostLink, clock: Backend['clock'], onRead: () => void) {
     this.link = link
     this.clock = clock
     this.onRead = onRead

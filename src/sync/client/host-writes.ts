@@ -3,7 +3,7 @@
 import type { Who } from '../../api/types.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { historyOf } from '../../core/conflicts.ts'
-import type { CoreWrite, CoreWritten, DatabaseCore } from '../../core/ports.ts'
+import type { Backend, CoreWrite, CoreWritten } from '../../core/ports.ts'
 import { decodeInteger } from '../../shard/additions/addition.ts'
 import { hasFound, versionOf } from '../../shard/versioned.ts'
 import type { CallRequest, GuestRequest } from '../protocol/requests.ts'
@@ -23,7 +23,7 @@ type Numbered = (head: {
 export const callMs = 15_000
 
 export interface Writer {
-  readonly clock: DatabaseCore['clock']
+  readonly clock: Backend['clock']
   readonly declaration: Declaration
   who(): Who
   /** Resolves when all reads see this write. @throws TIMEOUT, CLOSED */

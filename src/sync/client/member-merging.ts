@@ -1,10 +1,11 @@
 /** The capability of a member to merge the data of its device into the room. */
-import type { CoreConflicts, CoreMerge, DatabaseCore, HostedMerging } from '../../core/ports.ts'
-import { forbiddenToGuests } from '../../database/members-only.ts'
+
+import { forbiddenToGuests } from '../../core/peers-only.ts'
+import type { Backend, CoreConflicts, CoreMerge, HostedMerging } from '../../core/ports.ts'
 import type { MergeWork } from '../../database/merge/hosted.ts'
 import type { Device, Replica } from './replica.ts'
 
-type RoomClient = DatabaseCore & { readonly room: string }
+type RoomClient = Backend & { readonly room: string }
 
 export class MemberMerging implements HostedMerging<MergeWork> {
   private readonly core: RoomClient

@@ -8,17 +8,17 @@ import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { ResumingCursor, withResync } from '../../core/cursor.ts'
 import type { PackedEntries } from '../../core/entries.ts'
 import { pause } from '../../core/pause.ts'
+import { forbiddenToGuests } from '../../core/peers-only.ts'
 import type {
+  Backend,
   CorePage,
   CoreReadOptions,
   CoreScan,
   CoreSnapshot,
   CoreWatch,
   Cursor,
-  DatabaseCore,
   Source,
 } from '../../core/ports.ts'
-import { forbiddenToGuests } from '../../database/members-only.ts'
 import { limitOf } from '../../drafts/refusal.ts'
 import { parseVersion } from '../../shard/versioned.ts'
 import type { CopyView } from '../replica/copy-view.ts'
@@ -34,7 +34,7 @@ const isOfCopy = (snapshot: string): boolean => /^\w+\.c\d/.test(snapshot)
 
 export class RoutedSource implements Source {
   private readonly link: HostLink
-  private readonly clock: DatabaseCore['clock']
+  private readonly clock: Backend['clock']
   private readonly host: HostSource
   private readonly replica: Replica
   private readonly cursors = new Set<ResumingCursor>()
@@ -43,7 +43,7 @@ export class RoutedSource implements Source {
   /** The copy has all that was committed before this time. */
   private confirmedMs = Number.NEGATIVE_INFINITY
 
-  constructor(link: HostLink, clock: DatabaseCore['clock'], host: HostSource, replica: Replica) {
+  constructor(link: HostLink, clock: Backend['clock'], host: HostSource, replica: Replica) {
     this.link = link
     this.clock = clock
     this.host = host

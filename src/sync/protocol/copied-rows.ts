@@ -1,7 +1,7 @@
 /** Which rows the copy of a member has. Both ends know them. */
 import type { ByteRange } from '../../base/bytes.ts'
+import { dataRanges } from '../../core/backup-rows.ts'
 import { collectionsTag } from '../../core/encoding/range.ts'
-import { dataRanges } from '../../database/backup/rows.ts'
 
 /** Keys, the catalog, documents and index entries. A member may read all of them. */
 export const copiedRanges: readonly ByteRange[] = dataRanges

@@ -6,7 +6,7 @@
 import type { DatabaseEvent } from '../../api/types.ts'
 import { type HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { follow } from '../../core/follow.ts'
-import type { Core, CoreConflicts, DatabaseCore } from '../../core/ports.ts'
+import type { Backend, Core, CoreConflicts } from '../../core/ports.ts'
 import { partOf } from '../../database/load-part.ts'
 import type { MergeWork } from '../../database/merge/hosted.ts'
 import type { Cancel } from '../../platform.ts'
@@ -136,7 +136,7 @@ export class Copy {
   }
 
   /** @throws As `mergeOwnData`. */
-  async merge(core: DatabaseCore, work: MergeWork): Promise<void> {
+  async merge(core: Backend, work: MergeWork): Promise<void> {
     const { mergeOwnData } = await loadOwnMerge()
     await mergeOwnData({ ...work, core, local: this.local, stored: this.stored })
     await this.lookAtMerge(this.ownData === 'unchecked' ? 'unchecked' : 'settled')

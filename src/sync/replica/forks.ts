@@ -7,10 +7,10 @@
  */
 import { concatBytes, equalBytes, keySuccessor } from '../../base/bytes.ts'
 import { HarmonyError, unwrap } from '../../base/errors.ts'
+import { isCatalog } from '../../core/backup-rows.ts'
 import { decodeValue } from '../../core/encoding/value-decode.ts'
 import { EntryReader } from '../../core/entries.ts'
 import type { CoreOp } from '../../core/ports.ts'
-import { isCatalog } from '../../database/backup/rows.ts'
 import type { Verdict } from '../protocol/ancestry.ts'
 import { type Executed, executedRow } from '../protocol/copied-rows.ts'
 import { type Fork, forkOf, type Head, headOp, rowPrefixBytes, sideOf, versionAt, versionBytes } from './copy-layout.ts'

@@ -12,9 +12,9 @@ import { storedFields } from '../../collections/stored-document.ts'
 import { entryKeyOf, noShare, type Share, shareOf, stepsOf } from '../../collections/totals/shares.ts'
 import { loadTextRules } from '../../collections/words/loaded.ts'
 import { EntryReader } from '../../core/entries.ts'
+import { readDefaults } from '../../core/options.ts'
 import type { CorePart } from '../../core/ports.ts'
-import type { SavedState } from '../../database/backup/states.ts'
-import { readDefaults } from '../../database/reader.ts'
+import type { SavedState } from '../../core/space-snapshots.ts'
 import type { WriteCheck } from '../../shard/state-machine/command.ts'
 
 type Store = SavedState['core']

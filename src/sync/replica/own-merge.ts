@@ -15,19 +15,19 @@ import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.
 import { timestamp } from '../../base/ids.ts'
 import { keyText } from '../../base/key-map.ts'
 import { addItems, deferring, isRefusal, type Part } from '../../collections/merge.ts'
+import { isUsers } from '../../core/backup-rows.ts'
 import { encodeKey } from '../../core/encoding/key.ts'
 import { encodeValue } from '../../core/encoding/value-encode.ts'
 import { EntryReader } from '../../core/entries.ts'
 import { type Item, type Piece, type Refusal, writePiece } from '../../core/merge-batch.ts'
-import { timeoutMsDefault } from '../../core/options.ts'
+import { readDefaults, timeoutMsDefault } from '../../core/options.ts'
+import { type OwnState, ownPieces, prefixOfRows } from '../../core/own-pieces.ts'
+import { nextRow } from '../../core/own-row.ts'
 import { pause } from '../../core/pause.ts'
-import type { Core, CoreOp, DatabaseCore } from '../../core/ports.ts'
-import { isUsers } from '../../database/backup/rows.ts'
-import { releaseStates, type SavedState, takeStates } from '../../database/backup/states.ts'
+import type { Backend, Core, CoreOp } from '../../core/ports.ts'
+import { releaseStates, type SavedState, takeStates } from '../../core/space-snapshots.ts'
+import { timerIdOf } from '../../core/timer-rows.ts'
 import type { MergeWork } from '../../database/merge/hosted.ts'
-import { type OwnState, ownPieces, prefixOfRows } from '../../database/merge/own-pieces.ts'
-import { nextRow, readDefaults } from '../../database/reader.ts'
-import { timerIdOf } from '../../database/timers/rows.ts'
 import { limitOf } from '../../drafts/refusal.ts'
 import { parseVersion } from '../../shard/versioned.ts'
 import { returnCall, returnedRowsMax, sealedReceipts, sealedTimers } from '../protocol/copied-rows.ts'
@@ -52,7 +52,7 @@ export interface OwnMergeHost extends MergeWork {
   readonly local: Core
   readonly stored: StoredCopy
   /** Below `db`. */
-  readonly core: DatabaseCore
+  readonly core: Backend
 }
 
 /** An item, and why the room has not taken it. Undefined: the room has it, or has no use for it. */

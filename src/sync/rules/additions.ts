@@ -8,8 +8,9 @@
  */
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
-import { AdditionError, opsOfAdditions } from '../../database/additions.ts'
-import { readDefaults } from '../../database/reader.ts'
+import { AdditionError } from '../../core/addition-error.ts'
+import { readDefaults } from '../../core/options.ts'
+import { opsOfAdditions } from '../../database/additions.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { type Addition, encodeInteger } from '../../shard/additions/addition.ts'
 import { ForGuest } from '../protocol/errors.ts'

@@ -5,7 +5,7 @@
  */
 import { type ByteRange, compareBytes, isInRange } from '../../base/bytes.ts'
 import type { HarmonyError } from '../../base/errors.ts'
-import { dataRanges } from '../../database/backup/rows.ts'
+import { dataRanges } from '../../core/backup-rows.ts'
 import { isRow } from '../protocol/rows.ts'
 import { DocumentRights, forbidden, restoring } from './document-rights.ts'
 import type { HostDocuments } from './host-documents.ts'

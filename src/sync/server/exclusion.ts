@@ -6,9 +6,9 @@
 
 import { EntryReader, type PackedEntries } from '../../core/entries.ts'
 import { readOptions } from '../../core/options.ts'
+import { nextRow } from '../../core/own-row.ts'
 import type { Data } from '../../core/ports.ts'
 import { blockedRow } from '../../database/guest-access.ts'
-import { nextRow } from '../../database/reader.ts'
 import { type Admitted, isBlockedBy } from './blocked-guests.ts'
 import { type RulesInForce, rulesRow } from './guest-rows.ts'
 

@@ -20,7 +20,7 @@ import { collectionsTag } from '../../core/encoding/range.ts'
 import { decodeValue } from '../../core/encoding/value-decode.ts'
 import { encodeValue } from '../../core/encoding/value-encode.ts'
 import type { CoreOp } from '../../core/ports.ts'
-import type { Stop } from '../../database/timers/rows.ts'
+import type { Stop } from '../../core/timer-rows.ts'
 
 const rowKey = (number: number, ...parts: readonly Uint8Array[]): Uint8Array =>
   concatBytes(Uint8Array.of(collectionsTag, 0, number), ...parts)

@@ -19,7 +19,7 @@
 import type { Who } from '../../api/types.ts'
 import { assert } from '../../base/assert.ts'
 import { HarmonyError } from '../../base/errors.ts'
-import { readDefaults } from '../../database/reader.ts'
+import { readDefaults } from '../../core/options.ts'
 import type { Cancel } from '../../platform.ts'
 import { parseVersion } from '../../shard/versioned.ts'
 import { noAccess } from '../protocol/access.ts'

@@ -9,8 +9,8 @@ import { collection } from '../../../src/collections/define.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
 import { catalogKey, rowsOf } from '../../../src/collections/layout.ts'
 import { EntryReader } from '../../../src/core/entries.ts'
+import { readDefaults } from '../../../src/core/options.ts'
 import { createDatabase } from '../../../src/database/database.ts'
-import { readDefaults } from '../../../src/database/reader.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'
 
 const schema = z.object({ id: z.number(), sku: z.string(), count: z.number() })

@@ -5,9 +5,9 @@ import { timestamp } from '../../../src/base/ids.ts'
 import { definitionsOf } from '../../../src/collections/definitions.ts'
 import { encodeKey } from '../../../src/core/encoding/key.ts'
 import { encodeValue } from '../../../src/core/encoding/value-encode.ts'
+import { refusalOf } from '../../../src/core/refusals.ts'
 import { chunksOf } from '../../../src/database/backup/streams.ts'
 import { openOptions } from '../../../src/database/options/open-options.ts'
-import { refusalOf } from '../../../src/database/refusals.ts'
 
 const any = (wrong: unknown): never => wrong as never
 const schema = z.object({ id: z.string(), name: z.string() })

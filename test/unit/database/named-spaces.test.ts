@@ -2,9 +2,8 @@
 import { expect, it } from 'vitest'
 import type { KeySpace } from '../../../src/api/types.ts'
 import { encodeKey } from '../../../src/core/encoding/key.ts'
-import { inState } from '../../../src/core/options.ts'
+import { inState, readDefaults } from '../../../src/core/options.ts'
 import { createDatabase } from '../../../src/database/database.ts'
-import { readDefaults } from '../../../src/database/reader.ts'
 import { spaceRefOf } from '../../../src/database/space-ref.ts'
 import { openLoneCore } from '../../lone-core.ts'
 

@@ -1,4 +1,4 @@
-/** `openDatabase` for a simulated page. */
+/** `openDatabase` for a simulated page, which is a peer or the member of a host. */
 
 import { newAborter } from '../../../platform/simulation/cluster.ts'
 import type { SimulatedProcess } from '../../../platform/simulation/process.ts'

@@ -1,8 +1,8 @@
 /** Turns the option `backup` into a bucket. Keys come from the option or the environment only. */
 import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { optionsOf } from '../../../../src/core/option-names.ts'
 import { invalid, shown } from '../../../../src/core/options.ts'
-import { optionsOf } from '../../../../src/database/options/option-names.ts'
 import type { Bucket } from '../../../../src/host/backup/bucket.ts'
 import { FolderBucket } from './folder-bucket.ts'
 import { S3Bucket, type S3Settings } from './s3-bucket.ts'

@@ -1,8 +1,8 @@
 /** Gives the database the calls that only a peer's core has, and refuses them to others. */
 import { HarmonyError } from '../base/errors.ts'
-import type { Core, Data, DatabaseCore, SpaceCore } from '../core/ports.ts'
+import type { Backend, Core, Data, SpaceCore } from './ports.ts'
 
-type PeerCore<C extends Data> = C extends DatabaseCore ? Core : SpaceCore
+type PeerCore<C extends Data> = C extends Backend ? Core : SpaceCore
 
 export const forbiddenToGuests = (what: string): HarmonyError =>
   new HarmonyError(
@@ -10,13 +10,13 @@ export const forbiddenToGuests = (what: string): HarmonyError =>
     `guests cannot ${what}, nor can members of a host; only peers can, which have the room's secret`,
   )
 
-export const isMember = <C extends Data>(core: C): core is C & PeerCore<C> => core.isPeer === true
+export const isPeer = <C extends Data>(core: C): core is C & PeerCore<C> => core.isPeer === true
 
 /**
  * @param what Completes the message "guests cannot …".
  * @throws HarmonyError FORBIDDEN
  */
-export function asMember<C extends Data>(core: C, what: string): PeerCore<C> {
-  if (isMember(core)) return core
+export function asPeer<C extends Data>(core: C, what: string): PeerCore<C> {
+  if (isPeer(core)) return core
   throw forbiddenToGuests(what)
 }

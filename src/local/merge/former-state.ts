@@ -6,10 +6,10 @@ import { compareBytes, keySuccessor } from '../../base/bytes.ts'
 import { index } from '../../base/ids.ts'
 import { partitionPoint } from '../../base/search.ts'
 import type { Item } from '../../core/merge-batch.ts'
+import { formerAt } from '../../core/merge-mark.ts'
 import type { Completion } from '../../platform.ts'
 import { StoredValues } from '../../shard/versioned.ts'
 import type { EngineSnapshot, Row, View } from '../../storage/engine.ts'
-import { formerAt } from './mark.ts'
 
 export interface FormerPage {
   /** Its offset in the file. */

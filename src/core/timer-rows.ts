@@ -5,15 +5,14 @@
  *   60 000b 01 | id   a `TimerRow`, as an encoded value
  *   60 000b 02 | …    see `receipts.ts`
  */
-import { type ByteRange, concatBytes, startsWith } from '../../base/bytes.ts'
-import { isHarmonyError } from '../../base/errors.ts'
-import { decodeText, encodeText } from '../../base/text.ts'
-import { decodeValue } from '../../core/encoding/value-decode.ts'
-import { encodeValue } from '../../core/encoding/value-encode.ts'
-import { EntryReader, lastKey } from '../../core/entries.ts'
-import { timeoutMsDefault } from '../../core/options.ts'
-import type { CoreOp, CoreReadOptions, CoreScan, Data } from '../../core/ports.ts'
-import { readDefaults } from '../reader.ts'
+import { type ByteRange, concatBytes, startsWith } from '../base/bytes.ts'
+import { isHarmonyError } from '../base/errors.ts'
+import { decodeText, encodeText } from '../base/text.ts'
+import { decodeValue } from './encoding/value-decode.ts'
+import { encodeValue } from './encoding/value-encode.ts'
+import { EntryReader, lastKey } from './entries.ts'
+import { readDefaults, timeoutMsDefault } from './options.ts'
+import type { CoreOp, CoreReadOptions, CoreScan, Data } from './ports.ts'
 
 export interface TimerRow {
   readonly name: string

@@ -5,11 +5,11 @@
  * such a row, under the digest of its key.
  */
 
-import { hexDecode } from '../../base/hex.ts'
-import { timestamp } from '../../base/ids.ts'
-import { encodeValue } from '../../core/encoding/value-encode.ts'
-import { EntryReader, type PackedEntries } from '../../core/entries.ts'
-import { nextRow } from '../reader.ts'
+import { hexDecode } from '../base/hex.ts'
+import { timestamp } from '../base/ids.ts'
+import { encodeValue } from './encoding/value-encode.ts'
+import { EntryReader, type PackedEntries } from './entries.ts'
+import { nextRow } from './own-row.ts'
 
 export interface Mark {
   /** All pieces before this offset are done. */

@@ -2,8 +2,6 @@
 
 import { HarmonyError } from '../base/errors.ts'
 import type { WriteOutcome } from '../cluster/clients/writes.ts'
-import { conflict } from '../core/conflicts.ts'
-import { decodeKey } from '../core/encoding/key.ts'
 import type { WriteCheck } from '../shard/state-machine/command.ts'
 import {
   decidedMax,
@@ -14,8 +12,10 @@ import {
 } from '../shard/state-machine/prepared-limits.ts'
 import type { Outcome } from '../shard/state-machine/sessions.ts'
 import { versionOf } from '../shard/versioned.ts'
-import { AdditionError } from './additions.ts'
-import { shownKey } from './reader.ts'
+import { AdditionError } from './addition-error.ts'
+import { conflict } from './conflicts.ts'
+import { decodeKey } from './encoding/key.ts'
+import { shownKey } from './options.ts'
 
 type Checks = readonly Pick<WriteCheck, 'key'>[]
 

@@ -7,12 +7,12 @@ import type {
   NostrRelays,
   ShareOptions,
   Signaling,
-} from '../../api/types.ts'
-import { anyLevel } from '../../base/levels.ts'
-import { decodeLink, encodeLink } from '../../core/link.ts'
-import { flag, invalid, oneOf, record, shown } from '../../core/options.ts'
-import type { CoreJoin, CoreShare } from '../../core/ports.ts'
+} from '../api/types.ts'
+import { anyLevel } from '../base/levels.ts'
+import { decodeLink, encodeLink } from './link.ts'
 import { joinNames, linkNames, optionsOf, shareNames } from './option-names.ts'
+import { flag, invalid, oneOf, record, shown } from './options.ts'
+import type { CoreJoin, CoreShare } from './ports.ts'
 
 const roomLengthMax = 128
 const secretLengthMin = 8

@@ -5,10 +5,10 @@
  * only the blocked guests (60 0004) and the timers (60 000b 01) are saved. Higher tags are
  * reserved.
  */
-import { type ByteRange, equalBytes, isInRange } from '../../base/bytes.ts'
-import { HarmonyError } from '../../base/errors.ts'
-import { collectionsTag as tag } from '../../core/encoding/range.ts'
-import { receiptRows, scheduledRows } from '../timers/rows.ts'
+import { type ByteRange, equalBytes, isInRange } from '../base/bytes.ts'
+import { HarmonyError } from '../base/errors.ts'
+import { collectionsTag as tag } from './encoding/range.ts'
+import { receiptRows, scheduledRows } from './timer-rows.ts'
 
 const keysAndCatalog: ByteRange = { from: Uint8Array.of(0x10), to: Uint8Array.of(tag, 0, 1) }
 const blocks: ByteRange = { from: Uint8Array.of(tag, 0, 4), to: Uint8Array.of(tag, 0, 5) }

@@ -1,9 +1,9 @@
 /** What an export reads: one state of each space, all of the same moment if there is a quorum. */
 
-import { keysOf } from '../../core/entries.ts'
-import type { CoreReadOptions, CoreSnapshot, Data, DatabaseCore } from '../../core/ports.ts'
-import { spaceRows } from '../../shard/space-rows.ts'
-import { asMember } from '../members-only.ts'
+import { spaceRows } from '../shard/space-rows.ts'
+import { keysOf } from './entries.ts'
+import { asPeer } from './peers-only.ts'
+import type { Backend, CoreReadOptions, CoreSnapshot, Data } from './ports.ts'
 
 export interface SavedState {
   /** Encoded. Empty: the database itself, or the only space that is exported. */
@@ -20,7 +20,7 @@ export interface SavedState {
  */
 export async function takeStates(
   main: SavedState,
-  whole: DatabaseCore | undefined,
+  whole: Backend | undefined,
   read: CoreReadOptions,
 ): Promise<readonly SavedState[]> {
   if (whole === undefined) return [main]
@@ -28,7 +28,7 @@ export async function takeStates(
   try {
     const names = await spaceNames(whole, { ...read, snapshot: main.snapshot.name })
     if (names.length === 0) return taken
-    const member = asMember(whole, 'export data')
+    const member = asPeer(whole, 'export data')
     if (read.consistency === 'linearizable') {
       const states = await member.moment(undefined, read.timeoutMs)
       releaseStates(taken)
@@ -58,7 +58,7 @@ export function releaseStates(states: readonly SavedState[]): void {
  * The encoded names of all spaces, in order. Unlike `Core.spaces`, this can read any state, also
  * without a quorum.
  */
-export async function spaceNames(core: DatabaseCore, read: CoreReadOptions): Promise<readonly Uint8Array[]> {
+export async function spaceNames(core: Backend, read: CoreReadOptions): Promise<readonly Uint8Array[]> {
   const { entries } = await core.scan({
     ...read,
     ...spaceRows,

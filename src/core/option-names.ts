@@ -24,9 +24,9 @@ import type {
   WatchAllOptions,
   WatchOptions,
   WriteOptions,
-} from '../../api/types.ts'
-import { HarmonyError } from '../../base/errors.ts'
-import { invalid, record } from '../../core/options.ts'
+} from '../api/types.ts'
+import { HarmonyError } from '../base/errors.ts'
+import { invalid, record } from './options.ts'
 
 type Names<T> = { readonly [Name in keyof Required<T>]: 1 }
 

@@ -1,18 +1,18 @@
 /** Reads a peer's own data as pieces, page by page, for the file or the writes of a merge. */
 
-import { type ByteRange, concatBytes } from '../../base/bytes.ts'
-import { unwrap } from '../../base/errors.ts'
-import { collectionsTag as tag } from '../../core/encoding/range.ts'
-import { decodeValue } from '../../core/encoding/value-decode.ts'
-import { encodeValue } from '../../core/encoding/value-encode.ts'
-import { EntryReader, lastKey } from '../../core/entries.ts'
-import type { Item, Piece, Provenance } from '../../core/merge-batch.ts'
-import type { CoreReadOptions } from '../../core/ports.ts'
-import { spaceRows } from '../../shard/space-rows.ts'
-import { catalogRow } from '../backup/rows.ts'
-import type { SavedState } from '../backup/states.ts'
-import { nextRow } from '../reader.ts'
-import { receiptRows, scheduledRows } from '../timers/rows.ts'
+import { type ByteRange, concatBytes } from '../base/bytes.ts'
+import { unwrap } from '../base/errors.ts'
+import { spaceRows } from '../shard/space-rows.ts'
+import { catalogRow } from './backup-rows.ts'
+import { collectionsTag as tag } from './encoding/range.ts'
+import { decodeValue } from './encoding/value-decode.ts'
+import { encodeValue } from './encoding/value-encode.ts'
+import { EntryReader, lastKey } from './entries.ts'
+import type { Item, Piece, Provenance } from './merge-batch.ts'
+import { nextRow } from './own-row.ts'
+import type { CoreReadOptions } from './ports.ts'
+import type { SavedState } from './space-snapshots.ts'
+import { receiptRows, scheduledRows } from './timer-rows.ts'
 
 /** A piece has to fit a transaction with all its index entries, and that must end in time. */
 const pieceItemsMax = 100
