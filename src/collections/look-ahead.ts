@@ -3,7 +3,7 @@
  * they are likely to read, so that a thousand writes do not need a thousand round trips.
  *
  * K14 Reading ahead changes no outcome. A write reads for itself what was not fetched, also if
- *     the fetch has failed, and uses nothing that was fetched before its call.
+ *     the fetch has failed, and uses nothing that was fetched before it was called or announced.
  */
 import { isHarmonyError } from '../base/errors.ts'
 import type { TransactionAccess } from '../database/collection-layer.ts'
@@ -33,6 +33,8 @@ const bytesWanted = 1024 * 1024
 export class LookAhead {
   /** What was fetched for the write that runs. */
   fetched: ReadAhead | undefined
+  /** Writes that will be called one after the other, such as a batch of drafts. */
+  readonly expected: WaitingEdit[] = []
   private readonly access: TransactionAccess
   private readonly catalogs: CatalogMemory
   /** How many of the next writes the last fetch was for. */
@@ -46,11 +48,12 @@ export class LookAhead {
 
   /** Called before each write, in their order. Undefined: there is nothing to wait for. */
   before(first: WaitingEdit, following: Iterable<WaitingEdit>): Promise<void> | undefined {
+    this.expected.shift()
     if (this.left > 0) return void this.left--
     this.fetched = undefined
     const keys: Uint8Array[] = [catalogKey]
     if (!this.addKeys(first, keys)) return undefined
-    for (const waiting of following) {
+    for (const waiting of this.expected.length > 0 ? this.expected : following) {
       if (keys.length > this.keysWanted || !this.addKeys(waiting, keys)) break
       this.left++
     }

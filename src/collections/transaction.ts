@@ -69,7 +69,7 @@ export function documentsIn<C>(
       throw error
     }
   })
-  const part: Part = { access, catalogs, queue, onFailed }
+  const part: Part = { access, catalogs, queue, ahead, onFailed }
   const made = definitions.map(definition => [definition.name, new DocumentsInTransaction(part, definition)] as const)
   return {
     collections: Object.freeze(Object.fromEntries(made)) as unknown as TransactionCollections<C>,
@@ -108,6 +108,7 @@ export function readersIn<C>(
 interface Part {
   readonly access: TransactionAccess
   readonly catalogs: CatalogMemory
+  readonly ahead: LookAhead
   readonly queue: WriteQueue<WaitingEdit>
   readonly onFailed: OnFailed
 }
@@ -171,6 +172,15 @@ class DocumentsInTransaction implements TransactionCollection<Fields, Fields, un
    */
   store(document: Fields): Promise<Fields> {
     return this.write(() => storeOf(this.definition, document))
+  }
+
+  /** As `DraftedWriter.expectDraft`. @throws INVALID_KEY */
+  expectDraft(argument: unknown): void {
+    const { definition } = this
+    const { id, document } = argument as { readonly id?: unknown; readonly document?: Fields }
+    // Only the keys of the edit are used, so no schema has to run.
+    const edit = document === undefined ? deleteOf(definition, id) : storeOf(definition, document)
+    this.part.ahead.expected.push({ definition, edit })
   }
 
   /** Runs a draft of `db.draft`. @throws As the call that it stands for. */

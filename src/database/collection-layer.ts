@@ -61,6 +61,8 @@ export type DraftTargets = (collection: string, write: DraftedWrite, argument: u
 
 /** What each collection of a transaction has for it. */
 export interface DraftedWriter {
+  /** Announces a later call of `drafted`, in a transaction that reads one state. */
+  expectDraft(argument: unknown): void
   drafted(write: DraftedWrite, argument: unknown): Promise<unknown>
 }
 

@@ -16,6 +16,7 @@ import type { DraftTarget, DraftTargets, Fields } from '../database/collection-l
 import { decodeArgument } from './arguments.ts'
 import { hasBase, parseBuiltIn } from './built-in.ts'
 import type { Call } from './draft.ts'
+import { OrderedCalls } from './ordered-calls.ts'
 import type { Outbox } from './outbox.ts'
 import { Preview, type PreviewHost } from './preview.ts'
 
@@ -36,6 +37,10 @@ export class Bases {
   private readonly targetOf: DraftTargets | undefined
   private readonly host: PreviewHost
   private readonly targets = new WeakMap<Call, DraftTarget | undefined>()
+  /** The undecided drafts of each document. */
+  private readonly byDocument = new Map<string, OrderedCalls>()
+  /** The undecided drafts of the app's own mutators. */
+  private readonly ofApp = new Set<Call>()
   /** The drafts for the next pass. */
   private readonly queued = new Set<Call>()
   /** The drafts of other tabs whose bases are not read yet, with the time when they are stored. */
@@ -48,6 +53,25 @@ export class Bases {
     this.core = core
     this.targetOf = targetOf
     this.host = host
+  }
+
+  /** Call it for an undecided draft, and again when it has got its serial. */
+  add(call: Call): void {
+    if (this.isOfApp(call.mutator)) this.ofApp.add(call)
+    const document = this.target(call)?.document
+    if (document === undefined) return
+    if (!this.byDocument.has(document)) this.byDocument.set(document, new OrderedCalls())
+    this.byDocument.get(document)!.add(call)
+  }
+
+  /** Call it when a draft is decided. */
+  delete(call: Call): void {
+    this.ofApp.delete(call)
+    const document = this.target(call)?.document
+    if (document === undefined) return
+    const run = this.byDocument.get(document)
+    run?.delete(call)
+    if (run?.size === 0) this.byDocument.delete(document)
   }
 
   /** Reads and stores the base of a draft. Undefined if it needs none. */
@@ -97,8 +121,15 @@ export class Bases {
     return { ...(decodeArgument(call.bytes) as object), base, made: call.defaults.base.made }
   }
 
-  /** Call it before a draft is committed or refused. Its successor was made on its result. */
-  passOn(call: Call): Promise<void> | undefined {
+  /**
+   * Call it before drafts are committed or refused. Their successors were made on their results.
+   */
+  passOn(calls: readonly Call[]): Promise<unknown> {
+    const lasts = new Map(calls.map(call => [this.target(call)?.document, call]))
+    return Promise.all([...lasts.values()].flatMap(call => this.passOnFrom(call) ?? []))
+  }
+
+  private passOnFrom(call: Call): Promise<void> | undefined {
     const run = this.runOf(call)
     const at = run.indexOf(call)
     const result = at < 0 ? undefined : this.after(call, this.basesOf(run.slice(0, at + 1))[at])
@@ -143,15 +174,14 @@ export class Bases {
     const wanted = new Set(this.queued)
     this.queued.clear()
     // Before the reads: a draft committed meanwhile may count twice, but must not be missed.
-    const waiting = this.host.undecided()
-    const previewed = await this.previewed(waiting, wanted).catch(unknown)
-    const runs = this.runs(waiting).filter(run => run.some(call => wanted.has(call)))
+    const runs = this.runs([...wanted])
+    const previewed = await this.previewed(this.ofApp.size > 0 ? this.host.undecided() : [], wanted).catch(unknown)
     const found = new Map<Call, { readonly document: Fields; readonly made: Fields | undefined }>()
     const reading = runs.map(async run => {
       const [shown] = run.filter(call => wanted.has(call)).map(call => this.target(call)!.takeShown())
       const entriesOf = (keys: readonly Uint8Array[]) => this.core.getMany(keys, local)
       const stored = this.hasData ? await this.target(run[0]!)!.read(entriesOf).catch(unknown) : undefined
-      let document = stored ?? run[0]!.defaults.base.document ?? (await shown!().catch(unknown))
+      let document = stored ?? run[0]!.defaults.base.document ?? (await shown?.().catch(unknown))
       for (const call of run) {
         if (hasUnreadBlob(call)) await call.added.catch(unknown)
         if (hasUnreadBlob(call)) continue
@@ -214,19 +244,14 @@ export class Bases {
     return this.targets.get(call)
   }
 
-  /** The drafts of each document, in order. */
-  private runs(calls: readonly Call[]): Call[][] {
-    const runs = new Map<string, Call[]>()
-    for (const call of calls) {
-      const document = this.target(call)?.document
-      if (document !== undefined && runs.get(document)?.push(call) === undefined) runs.set(document, [call])
-    }
-    return [...runs.values()]
+  /** All undecided drafts of the documents that these write, in order. */
+  private runs(calls: readonly Call[]): (readonly Call[])[] {
+    return [...new Set(calls.map(call => this.runOf(call)))].filter(run => run.length > 0)
   }
 
-  private runOf(call: Call): Call[] {
+  private runOf(call: Call): readonly Call[] {
     const document = this.target(call)?.document
-    return document === undefined ? [] : this.host.undecided().filter(one => this.target(one)?.document === document)
+    return (document !== undefined && this.byDocument.get(document)?.all) || []
   }
 
   private basesOf(run: readonly Call[]): (Fields | undefined)[] {

@@ -5,6 +5,8 @@
  */
 import type { Transaction } from '../api/types.ts'
 import type { DraftedArgument, DraftedWrite, DraftedWriter } from '../database/collection-layer.ts'
+import { decodeArgument } from './arguments.ts'
+import type { NewDraft } from './outbox.ts'
 
 export const draftedWrites: readonly DraftedWrite[] = ['insert', 'put', 'update', 'delete']
 
@@ -30,6 +32,18 @@ export function builtInMutators(collections: readonly string[]) {
       return [builtInName(collection, write), mutator] as const
     }),
   )
+}
+
+/** Lets the transaction of a batch fetch the documents of many drafts with one message. */
+export function expectBuiltIn(tx: Transaction, { mutator, args }: NewDraft): void {
+  const builtIn = parseBuiltIn(mutator)
+  if (builtIn === undefined) return
+  try {
+    const writers = tx.collections as Readonly<Record<string, DraftedWriter>>
+    writers[builtIn.collection]?.expectDraft(decodeArgument(args))
+  } catch {
+    // The draft reports its invalid argument when it runs.
+  }
 }
 
 /**

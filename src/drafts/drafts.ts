@@ -21,15 +21,18 @@ import { decodeArgument, encodeArgument } from './arguments.ts'
 import { Bases } from './bases.ts'
 import { builtInMutators, draftCollections } from './built-in.ts'
 import { byName } from './by-name.ts'
+import type { DraftsElsewhere } from './channel.ts'
 import { Call, type CallHost } from './draft.ts'
 import { DraftedCore } from './drafted-core.ts'
 import type { FormerDrafts } from './former-drafts.ts'
 import { KeptDefaults } from './kept-defaults.ts'
 import { OfflineReads } from './offline-reads.ts'
+import { OrderedCalls } from './ordered-calls.ts'
 import { hiddenName, type NewDraft, type Outbox, type OutboxChange, type StoredDraft } from './outbox.ts'
+import type { Decision } from './pipeline.ts'
 import type { PreviewHost } from './preview.ts'
 import { codeOf, limitOf } from './refusal.ts'
-import { type AnyMutator, type DraftsElsewhere, Sender, type SenderEvents, type SenderOptions } from './sender.ts'
+import { type AnyMutator, Sender, type SenderEvents, type SenderOptions } from './sender.ts'
 
 export interface DraftsOptions {
   readonly db: Pick<Database, 'transaction' | 'live'>
@@ -59,6 +62,12 @@ const shownMs = 3_000
 /** `close` gives up sending if no draft is decided in this time. */
 const closingMs = 2_000
 
+interface Commit {
+  readonly call: Call
+  readonly version: string
+  readonly result?: Uint8Array | undefined
+}
+
 export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   readonly mutate: Readonly<Record<string, (args?: unknown) => Draft>>
   readonly draft: object
@@ -67,9 +76,14 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   private readonly options: DraftsOptions
   private readonly sender: Sender
   private readonly calls = new Map<string, Call>()
+  /** All of `calls`, and the undecided ones. */
+  private readonly listed = new OrderedCalls()
+  private readonly waiting = new OrderedCalls()
+  /** Commits that another tab has reported in this turn. They are shown together. */
+  private readonly reported: Commit[] = []
   /** Ids of drafts that were removed before they were seen here. */
   private readonly removed = new Set<string>()
-  /** The serial of the last draft that was sent here. All before it are decided. */
+  /** The serial of the last draft that was sent here. All before it were seen here. */
   private sentUpTo = 0
   private readonly listeners = new Set<() => void>()
   /** Undefined if it may have changed. It is `former` again if it has not. */
@@ -102,9 +116,6 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       (...given) => collections!.draftedArgument(...given),
       (mutator, argument) => this.call(mutator, argument),
     )
-    for (const draft of stored) this.calls.set(draft.id, this.callOf(draft))
-    if (options.former !== undefined) options.former.onChange = () => this.tell()
-    this.ready = Promise.resolve(this.current)
     this.sender = new Sender({ db, core, outbox, mutators, events: this, elsewhere, room })
     const previewed = collections && {
       ...collections,
@@ -123,6 +134,9 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       over: state => createDatabase(state as Core, undefined, { collections: previewed, isPreview: true }),
     }
     this.bases = new Bases(core, collections?.draftTargets(), this.previewHost)
+    for (const draft of stored) this.index(this.callOf(draft))
+    if (options.former !== undefined) options.former.onChange = () => this.tell()
+    this.ready = Promise.resolve(this.current)
     this.bases.keepMissing()
   }
 
@@ -140,7 +154,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
 
   get current(): readonly Draft[] {
     if (this.list !== undefined) return this.list
-    const now = [...this.calls.values()].sort(bySerial).map(({ shown }) => shown)
+    const now = this.listed.all.map(({ shown }) => shown)
     now.unshift(...(this.options.former?.current ?? []))
     const { former } = this
     this.list = now.length === former.length && now.every((draft, i) => draft === former[i]) ? former : now
@@ -183,7 +197,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     })()
   }
 
-  private readonly hasDrafts = (): boolean => [...this.calls.values()].some(({ isDecided }) => !isDecided)
+  private readonly hasDrafts = (): boolean => this.waiting.size > 0
 
   /** Lets live results of the database, but not of its spaces, show what the drafts would write. */
   below(given: LayersAbove): LayersAbove {
@@ -232,14 +246,15 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
 
   clear(why: HarmonyError): void {
     for (const call of this.calls.values()) call.leave(why)
-    this.calls.clear()
+    for (const call of this.listed.all) this.forget(call)
     this.options.former?.clear()
     this.tell()
   }
 
-  async dismiss({ id, stored }: Call): Promise<void> {
+  async dismiss(call: Call): Promise<void> {
+    const { stored } = call
     if (stored !== undefined) await this.options.outbox.remove(stored, undefined)
-    this.calls.delete(id)
+    this.forget(call)
     this.changed()
   }
 
@@ -250,7 +265,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       const { outbox } = this.options
       const drafts = await outbox.drafts()
       const stored = drafts.find(({ id, reason }) => id === call.id && reason === undefined)
-      if (stored === undefined || call.isDecided || (await outbox.attempted()) === stored.serial)
+      if (stored === undefined || call.isDecided || (await outbox.attempted()) >= stored.serial)
         throw new HarmonyError('CONFLICT', `${call.mutator} was sent already, so it cannot be withdrawn`)
       // Other tabs do not announce the bases that they store.
       for (const draft of drafts) this.calls.get(draft.id)?.defaults.read(draft.defaults)
@@ -264,11 +279,13 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     await this.bases.readAgainAfter(call)
   }
 
-  onSending(draft: StoredDraft, isSending: boolean): void {
-    // The tab that has added it may be too busy to say so.
-    if (isSending) this.add(draft)
-    this.sentUpTo = draft.serial
-    this.calls.get(draft.id)?.sending(isSending)
+  onSending(drafts: readonly StoredDraft[], isSending: boolean): void {
+    for (const draft of drafts) {
+      // The tab that has added it may be too busy to say so.
+      if (isSending) this.add(draft)
+      this.sentUpTo = Math.max(this.sentUpTo, draft.serial)
+      this.calls.get(draft.id)?.sending(isSending)
+    }
     this.tell()
   }
 
@@ -287,17 +304,23 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     return this.bases.withBase(call)
   }
 
-  onLeaving({ id }: StoredDraft): Promise<void> | undefined {
-    const call = this.calls.get(id)
-    return call && this.bases.passOn(call)
+  onLeaving(drafts: readonly StoredDraft[]): Promise<unknown> {
+    return this.bases.passOn(drafts.flatMap(({ id }) => this.calls.get(id) ?? []))
   }
 
-  onCommitted(id: string, version: string, result?: Uint8Array): void {
-    const call = this.calls.get(id)
-    if (call !== undefined) void this.commit(call, version, result, 'here')
+  onDecided(decisions: readonly Decision[]): void {
+    const commits: Commit[] = []
+    for (const { draft, outcome } of decisions) {
+      const call = this.calls.get(draft.id)
+      if ('reason' in outcome) {
+        void this.commit(commits.splice(0), 'here')
+        this.onRefused(draft.id, outcome.reason, outcome.cause)
+      } else if (call !== undefined) commits.push({ call, ...outcome })
+    }
+    void this.commit(commits, 'here')
   }
 
-  onRefused(id: string, reason: string, cause?: unknown): void {
+  private onRefused(id: string, reason: string, cause?: unknown): void {
     this.refuse(id, reason, codeOf(cause), cause)
     this.changed()
   }
@@ -305,8 +328,9 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   private refuse(id: string, reason: string, code: string | undefined, cause?: unknown): void {
     const call = this.calls.get(id)
     if (call === undefined || call.isDecided) return
-    void this.bases.passOn(call)
+    void this.bases.passOn([call])
     call.refuse(reason, code, cause)
+    this.stopWaiting(call)
     this.options.onEvent?.({ type: 'refused', draft: call.shown })
   }
 
@@ -340,19 +364,19 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     return () => cancel()
   }
 
-  /** The draft stays listed until live results show its commit. The sender does not wait. */
-  private async commit(
-    call: Call,
-    version: string,
-    result: Uint8Array | undefined,
-    sent: 'here' | 'by another tab',
-  ): Promise<void> {
+  /** The drafts stay listed until live results show their commits. The sender does not wait. */
+  private async commit(commits: readonly Commit[], sent: 'here' | 'by another tab'): Promise<void> {
+    if (commits.length === 0) return
     const { core } = this.options
-    // Its successor may be newer than its sending, or its sender a tab of release 0.3.
-    void this.bases.passOn(call)
-    call.commit(version, result)
+    // A successor may be newer than their sending, or their sender a tab of release 0.3.
+    void this.bases.passOn(commits.map(({ call }) => call))
+    for (const { call, version, result } of commits) {
+      call.commit(version, result)
+      this.stopWaiting(call)
+    }
+    const { version } = commits.reduce((a, b) => (a.version > b.version ? a : b))
     // Without drafts, a preview costs nothing, so there is no reason to put it off.
-    this.drafted?.renew(this.undecided().length === 0)
+    this.drafted?.renew(this.waiting.size === 0)
     const untilMs = core.clock.now() + shownMs
     let shown = untilShown(core, version, untilMs)
     if (shown !== undefined && sent === 'by another tab')
@@ -362,8 +386,10 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
         return untilShown(core, version, untilMs)
       })
     if (shown !== undefined) await shown
-    call.announce()
-    this.calls.delete(call.id)
+    for (const { call } of commits) {
+      call.announce()
+      this.forget(call)
+    }
     this.tell()
   }
 
@@ -382,9 +408,36 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     return saving
   }
 
-  private undecided(asOf?: string): Call[] {
-    const isUndecided = (call: Call): boolean => !call.isDecided || (asOf !== undefined && call.isCommittedAfter(asOf))
-    return [...this.calls.values()].filter(isUndecided).sort(bySerial)
+  private undecided(asOf?: string): readonly Call[] {
+    if (asOf === undefined || this.listed.size === this.waiting.size) return this.waiting.all
+    return this.listed.all.filter(call => !call.isDecided || call.isCommittedAfter(asOf))
+  }
+
+  /** Lists a draft, or moves it to its place when it has got its serial. */
+  private index(call: Call): void {
+    this.calls.set(call.id, call)
+    this.listed.add(call)
+    if (call.isDecided) return
+    this.waiting.add(call)
+    this.bases.add(call)
+  }
+
+  private onStored(call: Call, stored: StoredDraft): void {
+    // The sender may find a draft before `add` of the outbox has returned it.
+    if (call.stored !== undefined) return
+    call.stored = stored
+    if (this.calls.has(call.id)) this.index(call)
+  }
+
+  private stopWaiting(call: Call): void {
+    this.waiting.delete(call)
+    this.bases.delete(call)
+  }
+
+  private forget(call: Call): void {
+    this.stopWaiting(call)
+    this.listed.delete(call)
+    this.calls.delete(call.id)
   }
 
   /** @throws INVALID_VALUE, TOO_LARGE, CLOSED, UNAUTHORIZED. */
@@ -398,11 +451,11 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     // Its argument may be an id that an earlier draft has drawn.
     const added = Promise.all([adding, this.saved]).then(() => {})
     const call = new Call(this, { id, mutator, args: bytes }, added)
-    this.calls.set(id, call)
+    this.index(call)
     this.changed(true)
     adding.then(
       stored => {
-        call.stored = stored
+        this.onStored(call, stored)
         this.tell()
         this.sender.wake()
       },
@@ -427,13 +480,15 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   /** Another tab has changed the outbox. */
   private onChange(change: OutboxChange): void {
     if (change.type === 'missed') return void this.readAgain().catch(() => {})
+    if (change.type !== 'removed' || change.version === undefined) this.commitReported()
     if (change.type === 'removed') {
       const { id, version } = change
       const call = this.calls.get(id)
       // The tab that sent the draft may be heard before the one that added it.
       if (call === undefined) this.removed.add(id)
       else if (version === undefined) this.onWithdrawn(call)
-      else void this.commit(call, version, change.result, 'by another tab')
+      else if (this.reported.push({ call, version, result: change.result }) === 1)
+        void Promise.resolve().then(() => this.commitReported())
     } else {
       const { id, serial, reason, code } = change.draft
       const isKnown = change.type === 'added' && serial <= this.sentUpTo
@@ -444,6 +499,10 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     this.sender.wake()
   }
 
+  private commitReported(): void {
+    void this.commit(this.reported.splice(0), 'by another tab')
+  }
+
   /**
    * Finds out what other tabs have done while this one could not hear them. A draft that is gone
    * counts as committed if the mark has passed it. One that was refused and dismissed meanwhile
@@ -452,11 +511,13 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   private async readAgain(): Promise<void> {
     const known = [...this.calls.values()].filter(({ stored }) => stored !== undefined)
     const found = await this.options.outbox.drafts()
+    const knownIds = new Set(known.map(({ id }) => id))
+    const foundIds = new Set(found.map(({ id }) => id))
     for (const draft of found) {
-      const wasRemovedSince = known.some(({ id }) => id === draft.id) && !this.calls.has(draft.id)
+      const wasRemovedSince = knownIds.has(draft.id) && !this.calls.has(draft.id)
       if (!wasRemovedSince) this.onChange({ type: draft.reason === undefined ? 'added' : 'refused', draft })
     }
-    const gone = known.filter(({ id }) => !found.some(draft => draft.id === id))
+    const gone = known.filter(({ id }) => !foundIds.has(id))
     if (gone.length === 0) return
     const { serial, version } = await this.sender.mark.last()
     for (const { id, stored, reason } of gone.filter(({ id }) => this.calls.has(id))) {
@@ -469,19 +530,18 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   private onWithdrawn(call: Call): void {
     void this.bases.takeOut(call)
     call.refuse('it was withdrawn', 'ABORTED')
-    this.calls.delete(call.id)
+    this.forget(call)
   }
 
   private add(stored: StoredDraft): void {
     if (this.isOver) return
     const known = this.calls.get(stored.id)
     if (known !== undefined) {
-      // The sender may find a draft before `add` of the outbox has returned it.
-      known.stored ??= stored
+      this.onStored(known, stored)
       return known.defaults.read(stored.defaults)
     }
     const call = this.callOf(stored)
-    this.calls.set(stored.id, call)
+    this.index(call)
     this.bases.expect(call)
   }
 
@@ -500,8 +560,9 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   }
 
   private tell(): void {
+    // Listeners read the list when they are called, so until then they need no second call.
+    if (this.list !== undefined) for (const tell of this.listeners) tell()
     this.list = undefined
-    for (const tell of this.listeners) tell()
     this.keepPreviews()
   }
 }
@@ -520,9 +581,3 @@ function heldUp(mutator: string, why: HarmonyError | undefined): HarmonyError {
       )
     : new HarmonyError('VERSION_MISMATCH', `a draft calls "${mutator}", which is not in mutators here; ${all}`)
 }
-
-/** Drafts that are not stored yet come last. */
-const bySerial = (a: Call, b: Call): number =>
-  a.stored === undefined || b.stored === undefined
-    ? Number(a.stored === undefined) - Number(b.stored === undefined)
-    : a.stored.serial - b.stored.serial

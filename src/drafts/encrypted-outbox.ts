@@ -42,8 +42,8 @@ export class EncryptedOutbox implements Outbox {
     return { ...draft, serial, reason: undefined }
   }
 
-  async drafts(): Promise<readonly StoredDraft[]> {
-    return (await this.outbox.drafts()).map(draft => this.decrypted(draft))
+  async drafts(after?: number): Promise<readonly StoredDraft[]> {
+    return (await this.outbox.drafts(after)).map(draft => this.decrypted(draft))
   }
 
   async keepDefaults(draft: StoredDraft, { revision, bytes }: StoredDefaults): Promise<StoredDefaults | undefined> {
@@ -69,8 +69,12 @@ export class EncryptedOutbox implements Outbox {
     return this.outbox.attempted()
   }
 
-  noteAttempt(serial: number): Promise<void> {
-    return this.outbox.noteAttempt(serial)
+  noteAttempt(serial: number, first?: number): Promise<void> {
+    return this.outbox.noteAttempt(serial, first)
+  }
+
+  async hasOlderUser(): Promise<boolean> {
+    return (await this.outbox.hasOlderUser?.()) === true
   }
 
   exclusively(work: () => Promise<void>): Promise<void> {

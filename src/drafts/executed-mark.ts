@@ -2,9 +2,12 @@
  * The mark that makes a draft take effect once: the serial number of the last draft of an outbox
  * that was committed. It is data of the database, under the key 60 0001 and the id of the outbox,
  * so that a draft and its mark are committed together.
+ *
+ * The same key followed by 00 and 01 has the first and the last serial of the latest transaction
+ * with several drafts. Releases up to 0.3 ignore these rows, which stay true when the mark moves
+ * on.
  */
 
-import type { Transaction } from '../api/types.ts'
 import { type ByteRange, keySuccessor } from '../base/bytes.ts'
 import { HarmonyError } from '../base/errors.ts'
 import { hexEncode } from '../base/hex.ts'
@@ -26,25 +29,35 @@ export const outboxOf = (key: Uint8Array): string | undefined =>
 export class ExecutedMark {
   private readonly core: Pick<Backend, 'getMany'>
   private readonly key: Uint8Array
+  private readonly batchKeys: readonly [Uint8Array, Uint8Array]
   /** The greatest serial that a read of the newest state has found. Undefined: none was made. */
   reached: number | undefined
 
   constructor(core: Pick<Backend, 'getMany'>, outbox: Uint8Array) {
     this.core = core
     this.key = Uint8Array.from([...prefix, ...outbox])
+    this.batchKeys = [Uint8Array.of(...this.key, 0), Uint8Array.of(...this.key, 1)]
   }
 
   /**
-   * Moves the mark to this draft when the transaction commits.
-   * @returns Where the mark was. Unless that is below `serial`, the draft must not run.
+   * The first read of a transaction. No draft up to `last` may run in it.
+   * @param isLocal The transaction takes this peer's state, which may be behind.
    */
-  async pass(tx: Transaction, serial: number): Promise<number> {
-    // Transactions of the database are of this class.
-    const bytes = tx as CoreTransaction
-    const last = markIn(await bytes.entriesOf([this.key], readDefaults, undefined))
+  async readIn(tx: CoreTransaction, isLocal: boolean) {
+    const keys = [this.key, ...this.batchKeys]
+    const rows = new EntryReader(await tx.entriesOf(keys, isLocal ? locally : readDefaults, undefined))
+    const [last, from, to] = [nextSerial(rows), nextSerial(rows), nextSerial(rows)]
     this.saw(last)
-    if (last < serial) bytes.change({ type: 'put', key: this.key, value: encodeValue(serial) })
-    return last
+    return { last, isCommitted: (serial: number) => serial === last || (from <= serial && serial <= to) }
+  }
+
+  /** Records that the transaction commits all drafts from `first` to `last`. */
+  pass(tx: CoreTransaction, first: number, last: number): void {
+    const put = (key: Uint8Array, serial: number) => tx.change({ type: 'put', key, value: encodeValue(serial) })
+    put(this.key, last)
+    if (first === last) return
+    put(this.batchKeys[0], first)
+    put(this.batchKeys[1], last)
   }
 
   /** Reads the newest state, and returns `reached`. */
@@ -90,8 +103,10 @@ export class ExecutedMark {
   }
 }
 
+const markIn = (entries: PackedEntries): number => nextSerial(new EntryReader(entries))
+
 /** @throws CORRUPT, VERSION_MISMATCH */
-function markIn(entries: PackedEntries): number {
-  const { value } = nextRow(new EntryReader(entries))
+function nextSerial(rows: EntryReader): number {
+  const { value } = nextRow(rows)
   return typeof value === 'number' ? value : 0
 }

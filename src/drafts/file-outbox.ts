@@ -159,6 +159,8 @@ class FileOutbox implements Outbox {
   /** What is queued during one sync is written with the next. */
   private async writeAll(): Promise<void> {
     this.isWriting = true
+    // The other calls of this turn share the first sync.
+    await undefined
     while (this.queue.length > 0) {
       const batch = this.queue.splice(0)
       const records: OutboxRecord[] = []

@@ -34,8 +34,7 @@ export class FormerDrafts {
       // A tab that has its key lists it.
       if (stored.mutator === hiddenName) continue
       const isNew = stored.reason === undefined
-      const reason =
-        stored.reason ?? (stored.serial === attempted ? `${deleted}; it may have been done there` : deleted)
+      const reason = stored.reason ?? (stored.serial <= attempted ? `${deleted}; it may have been done there` : deleted)
       // The room may be restored, and must not get a draft that was shown as refused.
       if (isNew) await outbox.refuse(stored, reason, 'ABSENT')
       const dismiss = () => outbox.remove(stored, undefined).then(() => this.forget(stored.id))

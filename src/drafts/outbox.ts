@@ -13,7 +13,7 @@
  *       with its holder, or when its shared tab is frozen. Such work must decide no draft any more.
  * OUT5  `onChange` reports what other users of the outbox have changed, each change once. Changes
  *       of different users may come in another order.
- * OUT6  `noteAttempt` resolves once the note survives a crash. A draft with it may have been
+ * OUT6  `noteAttempt` resolves once the note survives a crash. A draft up to it may have been
  *       committed although the answer was lost, so it cannot be withdrawn. Drafts are sent in
  *       order, so one note is enough.
  * OUT7  Errors are HarmonyErrors. `close` completes the calls that were made before it. Every later
@@ -68,14 +68,18 @@ export interface Outbox {
   /** The owner sets it before its first call of `drafts`. */
   onChange: (change: OutboxChange) => void
   add(draft: NewDraft, after?: number): Promise<StoredDraft>
-  drafts(): Promise<readonly StoredDraft[]>
+  /** @param after Drafts up to this serial may be left out. */
+  drafts(after?: number): Promise<readonly StoredDraft[]>
   keepDefaults(draft: StoredDraft, defaults: StoredDefaults): Promise<StoredDefaults | undefined>
   refuse(draft: StoredDraft, reason: string, code?: string): Promise<void>
   /** @param version Undefined: it is dismissed. @param result For other users of the outbox. */
   remove(draft: StoredDraft, version: string | undefined, result?: Uint8Array): Promise<void>
-  /** The serial of the draft that may have taken effect; 0: none. */
+  /** The serial of the last draft that may have taken effect; 0: none. */
   attempted(): Promise<number>
-  noteAttempt(serial: number): Promise<void>
+  /** @param first The first undecided draft, which is all that a tab of 0.3 can be told. */
+  noteAttempt(serial: number, first?: number): Promise<void>
+  /** Whether a tab of 0.3 is open, which would withdraw any draft but one. Default: none is. */
+  hasOlderUser?(): Promise<boolean>
   exclusively(work: () => Promise<void>): Promise<void>
   /** @throws TIMEOUT if the `work` that runs has lost its lock (OUT4). Default: it never does. */
   assertTurn?(): void

@@ -17,11 +17,12 @@ import type { CoreOp, CoreSnapshot, Data } from '../core/ports.ts'
 import { RangeSet } from '../core/range-set.ts'
 import { calledBy } from '../database/transaction/callers.ts'
 import type { CoreTransaction } from '../database/transaction/transaction.ts'
+import type { DraftsElsewhere } from './channel.ts'
 import type { Call } from './draft.ts'
 import { DraftedState, type TransactionCore } from './drafted-state.ts'
 import type { ExecutedMark } from './executed-mark.ts'
 import { codeOf, refusalOf } from './refusal.ts'
-import type { AnyMutator, DraftsElsewhere } from './sender.ts'
+import type { AnyMutator } from './sender.ts'
 import { Trace } from './trace.ts'
 
 export interface PreviewHost {

@@ -1,86 +1,51 @@
 /**
- * Sends the drafts of the outbox, in order and one at a time. Each runs as a transaction on the
- * newest state, which also writes the draft's serial number under a key of the outbox. If that key
- * has this number, the draft was executed before, and its answer was lost.
+ * Decides when drafts are sent. `pipeline.ts` sends them during one hold of the outbox lock.
+ *
+ *   state     meaning                                          next
+ *   idle      nothing to send, or the cluster cannot write     locking, when woken
+ *   locking   another tab may have the outbox lock             sending, backoff
+ *   sending   a pipeline runs                                  idle, locking, backoff
+ *   backoff   a draft has failed although the cluster is well  locking, after a delay or when woken
+ *   stopped   the database is closed
+ *
+ * Nothing is polled. The sender is woken when a draft was added, when another user of the outbox
+ * has changed something, and when the cluster can write again.
  *
  * D15  An outbox may be an older copy of itself, and cannot tell. So the serials of each opening
  *      begin above the wall clock, and above the mark once that is read. A new draft then has no
  *      serial that the lost outbox has used.
- * D16  A draft counts as executed before only if this outbox has sent it, and the mark is exactly
- *      its serial. Any other draft that the mark has reached is refused.
- *
- * Nothing is polled. The sender starts when a draft was added, when another user of the outbox has
- * changed something, and when the cluster can write again. Only if a draft fails although the
- * cluster is well does it try again after a pause.
  */
 
-import type { Database, Transaction, Who } from '../api/types.ts'
+import type { Database, Transaction } from '../api/types.ts'
+import { backoffMs } from '../base/backoff.ts'
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../base/errors.ts'
 import type { Backend } from '../core/ports.ts'
-import { timerKeys } from '../database/timers/receipts.ts'
-import type { TransactionDefaults } from '../database/transaction/defaults.ts'
-import type { CoreTransaction } from '../database/transaction/transaction.ts'
 import type { Cancel } from '../platform.ts'
-import { hasBase } from './built-in.ts'
+import type { DraftChannel, DraftsElsewhere } from './channel.ts'
 import { ExecutedMark } from './executed-mark.ts'
-import { hangs } from './hanging.ts'
 import type { KeptDefaults } from './kept-defaults.ts'
 import { hiddenName, type Outbox, type StoredDraft } from './outbox.ts'
-import { codeOf, limitOf, refusalOf } from './refusal.ts'
+import { PeerChannel } from './peer-channel.ts'
+import { Pipeline, type PipelineEvents } from './pipeline.ts'
+import { limitOf } from './refusal.ts'
 
-const pauseMs = { min: 100, max: 30_000 } as const
+const backoff = { minMs: 100, maxMs: 30_000 } as const
 /** More than an outbox can store in that time, so that serials do not overtake the clock. */
 const serialsPerMs = 100
 /** Leaves room for safe integers, whatever the clock says. */
 const clockSerialMax = 2 ** 52
 /** Another attempt would most likely meet these again, for as long as this tab is open. */
-const lasting: readonly ErrorCode[] = ['CORRUPT', 'QUOTA', 'UNAUTHORIZED', 'VERSION_MISMATCH']
+const permanent: readonly ErrorCode[] = ['CORRUPT', 'QUOTA', 'UNAUTHORIZED', 'VERSION_MISMATCH']
+/** Any other error is reported only after this many retries. */
+const silentRetries = 5
 
 /** What the application gave; only it knows the type of the argument. */
 export type AnyMutator = (tx: Transaction, args: unknown) => unknown
 
-/**
- * What became of a draft: the version of its commit and its encoded result, or why it was refused.
- */
-export type Outcome =
-  | { readonly version: string; readonly result?: Uint8Array | undefined }
-  | { readonly reason: string; readonly cause: unknown }
-
-/** What the outbox knows of a draft that is its turn. */
-export interface Delivery {
-  /** `Outbox.id` */
-  readonly outbox: Uint8Array
-  /** It may have been sent before. */
-  readonly isRepeated: boolean
-  /** Has to be called before the draft is sent: this process may end before the answer. */
-  note(): Promise<void>
-  /** Returns the argument with the draft's base. Undefined: drafts of this mutator have none. */
-  readonly withBase?: (() => Promise<unknown>) | undefined
-}
-
-/** The drafts of a guest are executed by its host. */
-export interface DraftsElsewhere {
-  /** The caller, as the host knows it. */
-  readonly who: () => Who
-  /** @throws UNAUTHORIZED if the outbox belongs to another user than the present one. */
-  assertOwner(): void
-  /** Lets a run for the screen draw the ids that the host will draw. */
-  shareIds?(defaults: TransactionDefaults, outbox: Uint8Array, serial: number): void
-  /** @throws What keeps the draft from being decided now. */
-  execute(draft: StoredDraft, attempt: Delivery): Promise<Outcome>
-}
-
 /** Hears what becomes of the drafts that are sent here. */
-export interface SenderEvents {
-  onSending(draft: StoredDraft, isSending: boolean): void
+export interface SenderEvents extends PipelineEvents {
   /** Called after `onSending`. */
   defaultsOf(draft: StoredDraft): KeptDefaults
-  /** The argument for a run here, or for a host with a newer schema version. */
-  argumentOf(draft: StoredDraft, receiver: 'here' | 'newer'): Promise<unknown>
-  /** Stores what later drafts need of this one. Never rejects. */
-  onLeaving(draft: StoredDraft): Promise<void> | undefined
-  onCommitted(id: string, version: string, result?: Uint8Array): void
-  onRefused(id: string, reason: string, cause: unknown): void
   /**
    * This draft is next, and all others wait until it can be sent, perhaps by another tab.
    * @param why Undefined: its mutator is not known here.
@@ -92,25 +57,6 @@ export interface SenderEvents {
   /** `Sender.isCutOff` has changed. */
   onReach(): void
 }
-
-/**
- * The room has got a draft that this outbox has not sent. So the outbox is an older copy, for
- * example from a backup of the device. The lost outbox may have committed this draft, or not.
- */
-export function untraceable(): Outcome {
-  const reason =
-    'the storage of this device was restored or cleared in part, so it is not known whether this was done; look, and repeat it if not'
-  return { reason, cause: new HarmonyError('COMMIT_UNKNOWN', reason) }
-}
-
-/** Ends a run of the sender if a preview has shown other defaults meanwhile. */
-const overtaken = Symbol('overtaken')
-
-const away = (room: string | undefined): HarmonyError =>
-  new HarmonyError('NOT_MEMBER', `it waits until this database is a member of the room "${room}"`)
-
-export const duringMerge = (): HarmonyError =>
-  new HarmonyError('TIMEOUT', 'it waits until the merge is complete', { retryable: true })
 
 export interface SenderOptions {
   readonly db: Pick<Database, 'transaction'>
@@ -124,54 +70,60 @@ export interface SenderOptions {
   readonly room: string | undefined
 }
 
+type State =
+  | { readonly type: 'idle' | 'locking' | 'stopped' }
+  | { readonly type: 'sending'; readonly pipeline: Pipeline }
+  | { readonly type: 'backoff'; readonly cancel: Cancel }
+
+/**
+ * Where a draft would be committed now. `away`: outside of the room of the drafts. `alone`: in this
+ * database, which needs nobody else.
+ */
+type Reach = 'nowhere' | 'away' | 'alone' | 'room'
+
+const away = (room: string | undefined): HarmonyError =>
+  new HarmonyError('NOT_MEMBER', `it waits until this database is a member of the room "${room}"`)
+
 export class Sender {
-  private readonly options: SenderOptions
+  private options: SenderOptions
   readonly mark: ExecutedMark
   private readonly unsubscribe: () => void
-  private db: SenderOptions['db']
-  private canWrite = false
-  /** The drafts are for this database, and it can commit them without anybody else. */
-  isAlone = false
-  /** The database is no member of the room of the drafts. */
-  private isAway = false
-  /** There may be something to send. */
-  private due = false
-  private isRunning = false
-  private waitMs: number = pauseMs.min
-  private cancelRetry: Cancel = () => {}
-  private isOver = false
-  /** How many calls of `between` wait for the draft that is being sent. */
+  private state: State = { type: 'idle' }
+  private reach: Reach = 'nowhere'
+  /** The channel of the last pipeline. It stays valid while `Outbox.attempted` has this value. */
+  private kept: { readonly channel: DraftChannel; attempted: number } | undefined
+  /** Since a draft was last decided, or the cluster came back. */
+  private retries = 0
+  /** The limit or the code of the last failure. */
+  private obstacle: string | undefined
+  /** How many calls of `between` wait for the drafts in flight. */
   private waiting = 0
-  /** The limit of a host that the last attempt has met. */
-  private limit: string | undefined
   /** By the clock, when the first draft was made here. */
   private clockSerial: number | undefined
 
   constructor(options: SenderOptions) {
     this.options = options
-    this.db = options.db
     this.mark = new ExecutedMark(options.core, options.outbox.id)
-    const home = options.room?.normalize()
-    this.unsubscribe = options.core.subscribe(({ cluster: { health, room, merge, access } }) => {
-      const { canWrite: could, isAway: wasAway, isCutOff: wasCutOff } = this
-      // A draft may need data that a merge has not added yet, and the mark is among those.
-      // The drafts of a guest without access, or whose room is gone, are refused at once.
-      const isExcluded = health === 'left' && access !== undefined
-      this.canWrite = isExcluded || ((health === 'ok' || health === 'solo') && merge === undefined)
-      // Alone in its room, it still looks for the others, and what it writes may not be theirs.
-      this.isAway = home !== undefined && (health === 'solo' || home !== room?.normalize())
-      this.isAlone = this.canWrite && health === 'solo' && home === undefined
+    this.unsubscribe = options.core.subscribe(({ cluster }) => {
+      const { reach: before, isCutOff: wasCutOff } = this
+      this.reach = reachOf(cluster, options.room)
+      if (this.reach === before) return
+      this.kept = undefined
       if (this.isCutOff !== wasCutOff) options.events.onReach()
-      if (!this.canWrite || (could && wasAway === this.isAway)) return
-      if (health === 'ok' && this.mark.reached === undefined) void this.mark.catchUp()
-      this.waitMs = pauseMs.min
+      if (this.reach === 'nowhere') return
+      if (cluster.health === 'ok' && this.mark.reached === undefined) void this.mark.catchUp()
+      this.retries = 0
       this.wake()
     })
   }
 
   /** No draft can be sent until the cluster changes. */
   get isCutOff(): boolean {
-    return !this.canWrite || this.isAway
+    return this.reach === 'nowhere' || this.reach === 'away'
+  }
+
+  get isAlone(): boolean {
+    return this.reach === 'alone'
   }
 
   /** A new draft needs a greater serial (D15). */
@@ -181,8 +133,9 @@ export class Sender {
   }
 
   wake(): void {
-    this.due = true
-    if (!this.isRunning) void this.run()
+    const { state } = this
+    if (state.type === 'sending') state.pipeline.wake()
+    else if ((state.type === 'idle' || state.type === 'backoff') && this.reach !== 'nowhere') void this.run()
   }
 
   /** Runs `work` while no draft is being sent, here or in another tab. */
@@ -198,149 +151,101 @@ export class Sender {
 
   /** Sends the drafts that are left through `db`. @throws What keeps one from being decided now. */
   finish(db: SenderOptions['db']): Promise<void> {
-    this.db = db
-    return this.options.outbox.exclusively(() => this.sendAll())
+    this.options = { ...this.options, db }
+    this.kept = undefined
+    return this.options.outbox.exclusively(() => this.send(this.newPipeline()))
   }
 
   /** What is being sent may still be committed, but is sent again after the next start. */
   stop(): void {
-    this.isOver = true
-    this.cancelRetry()
+    this.enter({ type: 'stopped' })
     this.unsubscribe()
   }
 
+  private enter(next: State): void {
+    if (this.state.type === 'backoff') this.state.cancel()
+    if (this.state.type !== 'stopped') this.state = next
+  }
+
   private async run(): Promise<void> {
-    this.isRunning = true
-    while (this.due && this.canWrite && !this.isOver) {
-      this.due = false
-      const hasTurn = this.options.events.onWaiting()
-      try {
-        await this.options.outbox.exclusively(() => {
-          hasTurn()
-          return this.sendAll()
-        })
-      } catch {
-        hasTurn()
-        this.tryLater()
-      }
-    }
-    // At once after the last look at `due`: a call of `wake` in between would be lost.
-    this.isRunning = false
-  }
-
-  /** After CLOSED, too: another peer may replace the one that was closed. */
-  private tryLater(): void {
-    if (this.isOver) return
-    this.cancelRetry()
-    this.cancelRetry = this.options.core.clock.after(this.waitMs, () => this.wake())
-    this.waitMs = Math.min(pauseMs.max, this.waitMs * 2)
-  }
-
-  /** @throws What keeps a draft from being decided now. */
-  private async sendAll(): Promise<void> {
-    const { outbox, mutators, elsewhere } = this.options
-    for (;;) {
-      const undecided = (await outbox.drafts()).filter(({ reason }) => reason === undefined)
-      if (undecided.length === 0) return
-      for (const draft of undecided) {
-        const mutator = mutators.get(draft.mutator)
-        if (this.isAway) return this.options.events.onHeld(draft.id, away(this.options.room), () => this.isAway)
-        // Another tab may run the code that knows this name. A change that it makes wakes this one.
-        const isSendable = elsewhere === undefined ? mutator !== undefined : draft.mutator !== hiddenName
-        if (!isSendable) return this.options.events.onHeld(draft.id)
-        if (this.isOver || this.waiting > 0) return
-        await this.send(draft, mutator)
-        this.waitMs = pauseMs.min
-      }
-    }
-  }
-
-  private async send(draft: StoredDraft, mutator: AnyMutator | undefined): Promise<void> {
-    const { outbox, events, elsewhere } = this.options
-    const { id, serial } = draft
-    const wasAttempted = (await outbox.attempted()) === serial
-    let mayCommit = wasAttempted
-    let leaving: Promise<void> | undefined
-    outbox.assertTurn?.()
-    events.onSending(draft, true)
+    const { core, outbox, events } = this.options
+    this.enter({ type: 'locking' })
+    const hasTurn = events.onWaiting()
+    const pipeline = this.newPipeline()
     try {
-      const attempt: Delivery = {
-        outbox: outbox.id,
-        isRepeated: wasAttempted,
-        note: async () => {
-          if (!wasAttempted) await outbox.noteAttempt(serial)
-          // While the draft is under way, so that it takes no time of its own.
-          leaving = events.onLeaving(draft)
-        },
-        withBase: hasBase(draft.mutator) ? () => events.argumentOf(draft, 'newer') : undefined,
-      }
-      const outcome = await (elsewhere?.execute(draft, attempt) ?? this.execute(draft, mutator!, attempt))
-      mayCommit = true
-      await leaving
-      // If it was executed, its effect has to replace its preview. A member's copy may be behind.
-      if ('cause' in outcome && isHarmonyError(outcome.cause, 'COMMIT_UNKNOWN')) await this.mark.catchUp()
-      outbox.assertTurn?.()
-      if ('version' in outcome) {
-        await outbox.remove(draft, outcome.version, outcome.result)
-        events.onCommitted(id, outcome.version, outcome.result)
-      } else {
-        // Durable before the next draft is sent, because that one moves the mark past this one.
-        await outbox.refuse(draft, outcome.reason, codeOf(outcome.cause))
-        events.onRefused(id, outcome.reason, outcome.cause)
-      }
+      await outbox.exclusively(() => {
+        hasTurn()
+        this.enter({ type: 'sending', pipeline })
+        return this.send(pipeline)
+      })
+      this.enter({ type: 'idle' })
+      if (pipeline.isWoken) this.wake()
+    } catch {
+      hasTurn()
+      // Also after CLOSED: another peer may replace the one that was closed.
+      if (this.state.type === 'stopped') return
+      this.enter({ type: 'backoff', cancel: core.clock.after(backoffMs(backoff, this.retries++), () => this.wake()) })
+    }
+  }
+
+  private newPipeline(): Pipeline {
+    return new Pipeline({
+      ...this.options,
+      mark: this.mark,
+      maySend: draft => this.state.type !== 'stopped' && this.waiting === 0 && !this.isCutOff && this.knows(draft),
+      isProbing: () => this.retries > 0,
+      onProgress: () => {
+        this.retries = 0
+      },
+    })
+  }
+
+  /** Call it under the lock. @throws What keeps a draft from being decided now. */
+  private async send(pipeline: Pipeline): Promise<void> {
+    const { outbox, elsewhere, events, room } = this.options
+    try {
+      const attempted = await outbox.attempted()
+      if (this.kept?.attempted !== attempted)
+        this.kept = { channel: elsewhere?.open(outbox.id) ?? new PeerChannel(this.options, this.mark), attempted }
+      const { kept } = this
+      kept.attempted = await pipeline.run(kept.channel, attempted)
     } catch (error) {
-      mayCommit ||= isHarmonyError(error) && error.maybeCommitted
-      if (!mayCommit) await outbox.noteAttempt(0).catch(() => {})
-      events.onSending(draft, false)
-      if (isHarmonyError(error) && lasting.includes(error.code)) events.onHeld(id, error)
-      const limit = limitOf(error)
-      this.limit = limit
-      if (limit !== undefined) events.onHeld(id, error as HarmonyError, () => this.limit === limit)
+      this.kept = undefined
+      if (pipeline.next !== undefined && isHarmonyError(error)) this.report(pipeline.next, error)
       throw error
     }
+    const { next } = pipeline
+    if (next === undefined) return
+    if (this.reach === 'away') events.onHeld(next.id, away(room), () => this.reach === 'away')
+    // Another tab may run the code that knows this name. A change that it makes wakes this one.
+    else if (!this.knows(next)) events.onHeld(next.id)
   }
 
-  private async execute(draft: StoredDraft, mutator: AnyMutator, attempt: Delivery): Promise<Outcome> {
-    const { core, events, outbox } = this.options
-    const { serial, mutator: name } = draft
-    const defaults = events.defaultsOf(draft)
-    let running: Promise<unknown> | undefined
-    let executed: CoreTransaction | undefined
-    let last = this.mark.reached ?? (await this.mark.read())
-    // Before the note: with it, this draft would pass for the executed one after a crash.
-    if (last >= serial && !attempt.isRepeated) return untraceable()
-    await attempt.note()
-    try {
-      await this.db.transaction(async tx => {
-        last = await this.mark.pass(tx, serial)
-        // The merge has begun after this draft was taken up.
-        if (core.mirror().cluster.merge !== undefined) throw duringMerge()
-        if (last >= serial) return
-        const own = tx as CoreTransaction
-        executed = own
-        own.defaults.timerKey = timerKeys(draft.id)
-        const isFirst = defaults.lend(own.defaults)
-        // Decoded for each attempt, because a mutator may change what it gets.
-        running = Promise.resolve(mutator(tx, await events.argumentOf(draft, 'here')))
-        await running
-        await own.documentsWritten()
-        outbox.assertTurn?.()
-        if (!isFirst()) throw overtaken
-      })
-    } catch (cause) {
-      if (cause === overtaken) return this.execute(draft, mutator, attempt)
-      const reason = refusalOf(cause)
-      if (reason !== undefined) return { reason, cause }
-      if (running === undefined || !isHarmonyError(cause, 'TIMEOUT') || !(await hangs(core.clock, running))) throw cause
-      // All drafts after it would wait, too.
-      return { reason: `${name} does not return; a mutator may await nothing but its transaction`, cause }
-    }
-    if (last > serial || (last === serial && !attempt.isRepeated)) return untraceable()
-    try {
-      await executed?.partsApplied()
-      return { version: await this.mark.version() }
-    } catch (cause) {
-      throw new HarmonyError('COMMIT_UNKNOWN', `${name} was committed, but this peer cannot read that yet`, { cause })
-    }
+  private knows({ mutator }: StoredDraft): boolean {
+    const { elsewhere, mutators } = this.options
+    return elsewhere === undefined ? mutators.has(mutator) : mutator !== hiddenName
   }
+
+  private report({ id }: StoredDraft, error: HarmonyError): void {
+    const { events } = this.options
+    const limit = limitOf(error)
+    const obstacle = limit ?? error.code
+    this.obstacle = obstacle
+    if (permanent.includes(error.code)) events.onHeld(id, error)
+    else if (limit !== undefined || this.retries >= silentRetries)
+      events.onHeld(id, error, () => this.obstacle === obstacle && !this.isCutOff)
+  }
+}
+
+function reachOf(
+  { health, room, merge, access }: ReturnType<Backend['mirror']>['cluster'],
+  home: string | undefined,
+): Reach {
+  // The drafts of a guest without access, or whose room is gone, are refused at once.
+  const isExcluded = health === 'left' && access !== undefined
+  // A draft may need data that a merge has not added yet, and the mark is among those.
+  if (!isExcluded && ((health !== 'ok' && health !== 'solo') || merge !== undefined)) return 'nowhere'
+  if (home === undefined) return health === 'solo' ? 'alone' : 'room'
+  // Alone in its room, it still looks for the others, and what it writes may not be theirs.
+  return health === 'solo' || home.normalize() !== room?.normalize() ? 'away' : 'room'
 }

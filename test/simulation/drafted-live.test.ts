@@ -133,7 +133,7 @@ describe('live results with drafts', () => {
     await cluster.advance(100)
     expect(shown()).toEqual([
       [1, 'me', expect.stringMatching('kept|sending')],
-      [2, 'me', 'kept'],
+      [2, 'me', expect.stringMatching('kept|sending')],
     ])
     await cluster.run(other.db.put(['seat', 2], { seat: 2, by: 'ada' }))
     cluster.heal()

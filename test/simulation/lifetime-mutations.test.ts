@@ -18,8 +18,8 @@ const breaches: readonly Breach[] = [
     promise: 'Intent',
     fault: 'a draft counts as committed without its effect',
     needs: ['alone'],
-    file: 'src/drafts/sender.ts',
-    edits: [['running = Promise.resolve(', "running = Promise.resolve(name.endsWith('update') || "]],
+    file: 'src/drafts/peer-channel.ts',
+    edits: [['running = Promise.resolve(', "running = Promise.resolve(draft.mutator.endsWith('update') || "]],
   },
   {
     promise: 'Screen',
@@ -47,7 +47,7 @@ const breaches: readonly Breach[] = [
     fault: 'the return of the network does not wake the sender',
     needs: ['host', 'offline'],
     file: 'src/drafts/sender.ts',
-    edits: [['      this.waitMs = pauseMs.min\n      this.wake()', '']],
+    edits: [['      this.retries = 0\n      this.wake()', '']],
   },
   {
     promise: 'No deletion on doubt',

@@ -43,14 +43,11 @@ const mutations: readonly Mutation[] = [
     ],
   },
   {
-    file: 'src/drafts/sender.ts',
+    file: 'src/drafts/pipeline.ts',
     edits: [
-      ['of undecided) {', `of ${without('D3')} ? [...undecided].reverse() : undecided) {`],
-      ['await outbox.refuse(', `if (!(${without('D4')})) await outbox.refuse(`],
-      [
-        '({ reason }) => reason === undefined)',
-        `({ reason, mutator }) => reason === undefined && (mutators.has(mutator) || !(${without('D7')})))`,
-      ],
+      ['of found)', `of ${without('D3')} ? [...found].reverse() : found)`],
+      [': outbox.refuse(', `: ${without('D4')} || outbox.refuse(`],
+      ['draft.reason === undefined', `draft.reason === undefined && (this.host.maySend(draft) || !(${without('D7')}))`],
     ],
   },
   {

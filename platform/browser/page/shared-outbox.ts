@@ -4,7 +4,9 @@
  *
  *   store    key      value
  *   about    'id'     Uint8Array: `Outbox.id`
- *            'sent'   number: `Outbox.attempted`
+ *            'sent'   number: the one draft that tabs of 0.3 take for attempted, and overwrite
+ *            'last'   number: the last draft in flight. `Outbox.attempted` is the greater of the
+ *            two
  *   drafts   serial   { id, mutator, args, reason, code, defaults }, as `StoredDraft`; serials come
  *                     from IndexedDB, which never gives one out again
  *
@@ -38,7 +40,7 @@ import { awakeLocks, followAwake } from './awake-locks.ts'
 import { pageLocks } from './page-locks.ts'
 
 interface Schema extends DBSchema {
-  about: { key: 'id' | 'sent'; value: Uint8Array | number }
+  about: { key: 'id' | 'sent' | 'last'; value: Uint8Array | number }
   drafts: { key: number; value: Omit<StoredDraft, 'serial'> }
 }
 
@@ -47,6 +49,9 @@ interface Connection {
   /** Resolves when it is closed, and its lock is released. */
   end(): Promise<void>
 }
+
+/** With `hasMore`, the next message is of the same transaction. Tabs of 0.3 ignore that. */
+type Message = OutboxChange & { readonly hasMore?: boolean }
 
 const version = 1
 const strict = { durability: 'strict' } as const
@@ -82,7 +87,11 @@ class SharedOutbox implements Outbox {
   constructor(name: string) {
     this.name = name
     this.channel = new BroadcastChannel(name)
-    this.channel.onmessage = ({ data }: MessageEvent<OutboxChange>) => this.onChange(data)
+    const heard: OutboxChange[] = []
+    this.channel.onmessage = ({ data: { hasMore, ...change } }: MessageEvent<Message>) => {
+      heard.push(change)
+      if (!hasMore) for (const one of heard.splice(0)) this.onChange(one)
+    }
   }
 
   async open(): Promise<void> {
@@ -117,40 +126,42 @@ class SharedOutbox implements Outbox {
     })
   }
 
-  async add(given: NewDraft, after = 0): Promise<StoredDraft> {
-    const draft = { ...given, reason: undefined }
-    const serial = await this.use(db =>
-      atOnce(db.transaction('drafts', 'readwrite', strict), async store => {
-        // A key moves the key generator past it. No draft has a fraction, so none is overwritten.
-        const skip = after > this.lastSerial ? [store.put({} as never, after + 0.5), store.delete(after + 0.5)] : []
-        return (await Promise.all([store.add(draft), ...skip]))[0]
-      }),
-    )
-    this.lastSerial = serial
-    const stored = { ...draft, serial }
-    this.tell({ type: 'added', draft: stored })
+  readonly add = this.grouped(async (db, calls: [draft: NewDraft, after?: number][]) => {
+    const drafts = calls.map(([draft]) => ({ ...draft, reason: undefined }))
+    const after = calls.reduce((most, [, one = 0]) => Math.max(most, one), 0)
+    const serials = await atOnce(db.transaction('drafts', 'readwrite', strict), async store => {
+      // A key moves the key generator past it. No draft has a fraction, so none is overwritten.
+      const skip = after > this.lastSerial ? [store.put({} as never, after + 0.5), store.delete(after + 0.5)] : []
+      return (await Promise.all([Promise.all(drafts.map(draft => store.add(draft))), ...skip]))[0]
+    })
+    this.lastSerial = serials.at(-1)!
+    const stored = drafts.map((draft, i): StoredDraft => ({ ...draft, serial: serials[i]! }))
+    this.tell(stored.map(draft => ({ type: 'added', draft })))
     return stored
-  }
+  })
 
-  drafts(): Promise<readonly StoredDraft[]> {
+  drafts(after = 0): Promise<readonly StoredDraft[]> {
     return this.use(async db => {
+      const range = IDBKeyRange.lowerBound(after, true)
       const [serials, drafts] = await atOnce(db.transaction('drafts'), store =>
-        Promise.all([store.getAllKeys(), store.getAll()]),
+        Promise.all([store.getAllKeys(range), store.getAll(range)]),
       )
       return drafts.map((draft, i) => ({ ...draft, serial: serials[i]! }))
     })
   }
 
-  keepDefaults({ serial }: StoredDraft, defaults: StoredDefaults): Promise<StoredDefaults | undefined> {
-    return this.use(async db => {
-      const transaction = endingWithPage(db.transaction('drafts', 'readwrite', strict))
+  readonly keepDefaults = this.grouped(async (db, calls: [StoredDraft, StoredDefaults][]) => {
+    const transaction = endingWithPage(db.transaction('drafts', 'readwrite', strict))
+    const written = new Map<number, StoredDefaults>()
+    const keeping = calls.map(async ([{ serial }, defaults]) => {
       const draft = await transaction.store.get(serial)
-      const isNext = draft !== undefined && defaults.revision > (draft.defaults?.revision ?? 0)
-      if (isNext) await transaction.store.put({ ...draft, defaults }, serial)
-      await transaction.done
-      return isNext ? undefined : draft?.defaults
+      const present = written.get(serial) ?? draft?.defaults
+      if (draft === undefined || defaults.revision <= (present?.revision ?? 0)) return present
+      written.set(serial, defaults)
+      return void (await transaction.store.put({ ...draft, defaults }, serial))
     })
-  }
+    return (await Promise.all([Promise.all(keeping), transaction.done]))[0]
+  })
 
   async refuse(draft: StoredDraft, reason: string, code?: string): Promise<void> {
     const refused = { ...draft, reason, code }
@@ -160,21 +171,47 @@ class SharedOutbox implements Outbox {
       if ((await transaction.store.getKey(serial)) !== undefined) await transaction.store.put(rest, serial)
       await transaction.done
     })
-    this.tell({ type: 'refused', draft: refused })
+    this.tell([{ type: 'refused', draft: refused }])
   }
 
-  async remove({ serial, id }: StoredDraft, committed: string | undefined, result?: Uint8Array): Promise<void> {
-    await this.use(db => atOnce(db.transaction('drafts', 'readwrite', strict), store => store.delete(serial)))
-    this.tell({ type: 'removed', id, version: committed, ...(result && { result }) })
+  readonly remove = this.grouped(async (db, calls: Parameters<Outbox['remove']>[]) => {
+    const ranges: [number, number][] = []
+    for (const [{ serial }] of calls) {
+      const last = ranges.at(-1)
+      if (last?.[1] === serial - 1) last[1] = serial
+      else ranges.push([serial, serial])
+    }
+    await atOnce(db.transaction('drafts', 'readwrite', strict), store =>
+      Promise.all(ranges.map(range => store.delete(IDBKeyRange.bound(...range)))),
+    )
+    this.tell(calls.map(([{ id }, version, result]) => ({ type: 'removed', id, version, ...(result && { result }) })))
+    return calls.map((): void => undefined)
+  })
+
+  async attempted(): Promise<number> {
+    const [sent = 0, last = 0] = await this.use(db => Promise.all([about(db, 'sent'), about(db, 'last')]))
+    return Math.max(sent as number, last as number)
   }
 
-  attempted(): Promise<number> {
-    return this.use(async db => ((await about(db, 'sent')) as number | undefined) ?? 0)
-  }
-
-  async noteAttempt(serial: number): Promise<void> {
+  async noteAttempt(serial: number, first = serial): Promise<void> {
     this.assertTurn()
-    await this.use(db => atOnce(db.transaction('about', 'readwrite', strict), store => store.put(serial, 'sent')))
+    await this.use(db =>
+      atOnce(db.transaction('about', 'readwrite', strict), store =>
+        Promise.all([store.put(first, 'sent'), store.put(serial, 'last')]),
+      ),
+    )
+  }
+
+  async hasOlderUser(): Promise<boolean> {
+    const { held = [] } = await pageLocks().query()
+    const [batching, all] = this.lockNames.map(lock => held.filter(({ name }) => name === lock).length)
+    return all! > batching!
+  }
+
+  /** Each connection shares these locks. One of release 0.3 shares only the second. */
+  private get lockNames(): readonly string[] {
+    const database = this.name.split('/')[1] ?? this.name
+    return [`harmonydb:batches:${database}`, draftsLockName(database)]
   }
 
   async exclusively(work: () => Promise<void>): Promise<void> {
@@ -210,8 +247,31 @@ class SharedOutbox implements Outbox {
   }
 
   /** Also for the calls that `close` waits for: another tab can send those drafts. */
-  private tell(change: OutboxChange): void {
-    this.channel.postMessage(change)
+  private tell(changes: readonly OutboxChange[]): void {
+    for (const [i, change] of changes.entries())
+      this.channel.postMessage({ ...change, hasMore: i < changes.length - 1 } satisfies Message)
+  }
+
+  /** Group commit: the calls of one turn share a transaction, and so one sync of the disk. */
+  private grouped<A extends unknown[], R>(
+    run: (db: IDBPDatabase<Schema>, calls: A[]) => Promise<R[]>,
+  ): (...call: A) => Promise<R> {
+    let group: { readonly calls: A[]; readonly results: Promise<R[]> } | undefined
+    return async (...call) => {
+      if (group === undefined || this.closed) {
+        const calls: A[] = []
+        const seal = (): void => {
+          if (group?.calls === calls) group = undefined
+        }
+        const results = this.use(db => {
+          seal()
+          return run(db, calls)
+        })
+        group = { calls, results: results.finally(seal) }
+      }
+      const at = group.calls.push(call) - 1
+      return (await group.results)[at]!
+    }
   }
 
   /** Chromium still delivers messages to a frozen page, which must not lock or connect again. */
@@ -235,14 +295,17 @@ class SharedOutbox implements Outbox {
   }
 
   private connect(): Connection {
-    // Nothing waits for this lock: a later request of a deletion queues behind it all the same.
-    const lock = holdLock(draftsLockName(this.name.split('/')[1] ?? this.name), 'shared', pageLocks())
-    const stopListening = onPageCached(lock.release)
+    // Nothing waits for these locks: a later request of a deletion queues behind them all the same.
+    const locks = this.lockNames.map(name => holdLock(name, 'shared', pageLocks()))
+    const release = (): void => {
+      for (const lock of locks) lock.release()
+    }
+    const stopListening = onPageCached(release)
     const end = async (): Promise<void> => {
       if (this.connection === connection) this.connection = undefined
       await Promise.allSettled([connection.db.then(db => db.close()), ...this.pending])
       stopListening()
-      lock.release()
+      release()
     }
     const connection = { db: this.connectOnce(end), end }
     connection.db.catch(end)

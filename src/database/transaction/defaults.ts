@@ -39,6 +39,15 @@ export class TransactionDefaults {
     return [...this.notes.flatMap(note => note() ?? []), ...this.earlier.filter(one => !this.claimed.has(one))]
   }
 
+  /** Forgets all writes so far. Each draft of a batch has its own defaults. */
+  reset(): void {
+    this.earlier = []
+    this.claimed.clear()
+    this.byInput = undefined
+    this.byId = undefined
+    this.notes.length = 0
+  }
+
   note(record: () => FilledDefaults | undefined): void {
     this.notes.push(record)
   }

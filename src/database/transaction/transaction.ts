@@ -41,6 +41,7 @@ import type { CorePart, CoreWrite, CoreWritten, Data } from '../../core/ports.ts
 import type { LockMode } from '../../locks/lock-kinds.ts'
 import { versionOf } from '../../shard/versioned.ts'
 import { unlessAborted } from '../abort.ts'
+import { writeInOrder } from '../blob-writes.ts'
 import { writeVisibly } from '../lives.ts'
 import { prepareOptions } from '../prepared.ts'
 import { type SpaceRef, spaceRefOf } from '../space-ref.ts'
@@ -69,6 +70,8 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
   hadConflict = false
   /** `in` was called. A preview of a draft has no spaces, so its failure then says nothing. */
   hasNamedSpace = false
+  /** Whether the commit resolves only when live results show it. */
+  awaitsLiveResults = true
   /** If it called `abort` after it had touched several spaces. */
   readBeforeAbort: readonly CorePart[] | undefined
   /** Why the transaction ended. Undefined while it is open or committing. */
@@ -223,11 +226,12 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
     try {
       const waiting = this.ready()
       if (waiting !== undefined) await waiting
+      const write = this.awaitsLiveResults ? writeVisibly : writeInOrder
       const committed: CoreWritten = await (this.others !== undefined
         ? unlessAborted(this.commitAcross([...this.others.values()]), this.options.signal, this.hasWritten)
         : this.writes.size === 0
           ? { version: this.reads.version ?? versionOf(timestamp(0)) }
-          : unlessAborted(writeVisibly(this.core, this.written()), this.options.signal, true))
+          : unlessAborted(write(this.core, this.written()), this.options.signal, true))
       this.isCommitted = true
       this.sum = committed.value
       return this.sum === undefined ? committed : { version: committed.version }

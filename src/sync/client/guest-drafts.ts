@@ -18,10 +18,17 @@ import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
 import { decodeArgument, encodeArgument } from '../../drafts/arguments.ts'
 import { baseOnRequest, parseBuiltIn } from '../../drafts/built-in.ts'
+import {
+  type Batch,
+  type DraftsElsewhere,
+  duringMerge,
+  type Outcome,
+  untraceable,
+  windowOfOne,
+} from '../../drafts/channel.ts'
 import { FormerDrafts } from '../../drafts/former-drafts.ts'
 import type { Outbox } from '../../drafts/outbox.ts'
 import { limitOf } from '../../drafts/refusal.ts'
-import { type DraftsElsewhere, duringMerge, type Outcome, untraceable } from '../../drafts/sender.ts'
 import { versionOf } from '../../shard/versioned.ts'
 import { draftIds } from '../protocol/draft-ids.ts'
 import { visitorName } from '../protocol/requests.ts'
@@ -74,6 +81,35 @@ export function draftsOf(core: GuestCore, note: Note = noteHere()): DraftsElsewh
     if (core.who().id !== owner) throw otherUser()
   }
 
+  async function execute(outbox: Uint8Array, { deliveries, note: noteAttempt }: Batch): Promise<Outcome> {
+    const { draft, isRepeated, withBase } = deliveries[0]!
+    const { serial, mutator: name, args } = draft
+    assertOwner()
+    if (core.exclusion !== undefined) return refusedFor(core.exclusion, isRepeated)
+    const run = hexEncode(outbox)
+    const startVersion = await startVersionOf(run, serial, isRepeated)
+    if (typeof startVersion !== 'number') return startVersion
+    if (core.isMerging) throw duringMerge()
+    await noteAttempt()
+    const { connection } = core
+    const isBuiltIn = parseBuiltIn(name) !== undefined
+    try {
+      const call = (bytes: Uint8Array) => core.call({ run, serial, startVersion, name, args: bytes, isBuiltIn }, owner)
+      return await (withBase === undefined ? call(args) : offeringBase(call, args, withBase))
+    } catch (cause) {
+      // The host has refused the connection, perhaps that of another user, and not this draft.
+      const isTurnedAway = isHarmonyError(cause, 'FORBIDDEN') && core.connection === undefined
+      if (isRefusal(cause) && !isTurnedAway)
+        return { reason: cause.message, cause: cause.code === 'REFUSED' ? (cause.cause ?? cause) : cause }
+      if (!isHarmonyError(cause)) throw cause
+      // A limit has stopped this copy of the call. Another connection would have got another one.
+      if (limitOf(cause) !== undefined && connection !== undefined && connection === core.connection) throw cause
+      // The host may have executed it, and only its answer was lost.
+      const { code, message, retryable } = cause
+      throw new HarmonyError(code, message, { retryable, maybeCommitted: true, cause })
+    }
+  }
+
   return {
     who: () => core.who(),
     assertOwner,
@@ -81,33 +117,7 @@ export function draftsOf(core: GuestCore, note: Note = noteHere()): DraftsElsewh
       const taken = new Set(defaults.earlier.flatMap(({ fields }) => fields.map(([, value]) => value)))
       defaults.newId = draftIds(owner, hexEncode(outbox), serial, taken)
     },
-    async execute({ serial, mutator: name, args }, { outbox, isRepeated, note: noteAttempt, withBase }) {
-      assertOwner()
-      if (core.exclusion !== undefined) return refusedFor(core.exclusion, isRepeated)
-      const run = hexEncode(outbox)
-      const startVersion = await startVersionOf(run, serial, isRepeated)
-      if (typeof startVersion !== 'number') return startVersion
-      if (core.isMerging) throw duringMerge()
-      await noteAttempt()
-      const { connection } = core
-      const isBuiltIn = parseBuiltIn(name) !== undefined
-      try {
-        const call = (bytes: Uint8Array) =>
-          core.call({ run, serial, startVersion, name, args: bytes, isBuiltIn }, owner)
-        return await (withBase === undefined ? call(args) : offeringBase(call, args, withBase))
-      } catch (cause) {
-        // The host has refused the connection, perhaps that of another user, and not this draft.
-        const isTurnedAway = isHarmonyError(cause, 'FORBIDDEN') && core.connection === undefined
-        if (isRefusal(cause) && !isTurnedAway)
-          return { reason: cause.message, cause: cause.code === 'REFUSED' ? (cause.cause ?? cause) : cause }
-        if (!isHarmonyError(cause)) throw cause
-        // A limit has stopped this copy of the call. Another connection would have got another one.
-        if (limitOf(cause) !== undefined && connection !== undefined && connection === core.connection) throw cause
-        // The host may have executed it, and only its answer was lost.
-        const { code, message, retryable } = cause
-        throw new HarmonyError(code, message, { retryable, maybeCommitted: true, cause })
-      }
-    },
+    open: outbox => ({ window: windowOfOne, send: batch => [execute(outbox, batch)] }),
   }
 }
 

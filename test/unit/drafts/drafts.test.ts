@@ -130,8 +130,9 @@ describe('db.mutate', () => {
         },
       })
       const started = start(unanswered)
-      void started.then(({ db }) => [1, 2].map(value => db.mutate.put({ key: `${value}`, value })))
+      void started.then(({ db }) => db.mutate.put({ key: '1', value: 1 }))
     })
+    await first.db.mutate.put({ key: '2', value: 2 }).kept
     await first.outbox.close()
     const { cluster, ...mirror } = core.mirror()
     const offline = changed({

@@ -6,9 +6,9 @@ import { nodeRandom } from '../../../platform/node/host.ts'
 import type { DatabaseEvent } from '../../../src/api/types.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { createDatabase } from '../../../src/database/database.ts'
+import type { Batch } from '../../../src/drafts/channel.ts'
 import { openFileOutbox } from '../../../src/drafts/file-outbox.ts'
 import { openDrafts } from '../../../src/drafts/open-drafts.ts'
-import type { Delivery } from '../../../src/drafts/sender.ts'
 import type { GuestCore } from '../../../src/sync/client/guest-core.ts'
 import { draftsOf } from '../../../src/sync/client/guest-drafts.ts'
 import { MemoryCore } from '../../conformance/memory-core.ts'
@@ -16,13 +16,21 @@ import { holdTimers } from '../held-timers.ts'
 
 const draft = { serial: 1, id: 'a', mutator: 'book', args: new Uint8Array(0), reason: undefined }
 
-const attempt = (isRepeated: boolean): Delivery => ({ outbox: new Uint8Array(16), isRepeated, note: async () => {} })
+const outboxId = new Uint8Array(16)
+const batchOf = (one: typeof draft, isRepeated: boolean): Batch => ({
+  deliveries: [{ draft: one, isRepeated }],
+  predecessor: 0,
+  acknowledged: 0,
+  note: async () => {},
+})
 
 it('a call without an answer may have taken effect, and one that was not made has not', async () => {
   const silent = () => Promise.reject(new HarmonyError('TIMEOUT', 'no answer'))
   const executed = (core: Partial<GuestCore>) => {
     const guest = { who: () => ({ id: 'visitor:a', claims: {} }), ...core } as GuestCore
-    return draftsOf(guest, { read: () => null, write() {} }).execute(draft, attempt(false))
+    return draftsOf(guest, { read: () => null, write() {} })
+      .open(outboxId)
+      .send(batchOf(draft, false))[0]
   }
   const done = async () => ({ serial: 0, version: 1 })
   await expect(executed({ done, call: silent })).rejects.toMatchObject({ retryable: true, maybeCommitted: true })
@@ -44,7 +52,7 @@ it('a draft is not sent again if this device has lost its note, and not taken fo
       untilReadable: async () => {},
     }
     const elsewhere = draftsOf(guest as unknown as GuestCore, { read: () => null, write() {} })
-    outcomes.push(await elsewhere.execute(draft, attempt(isRepeated)))
+    outcomes.push(await elsewhere.open(outboxId).send(batchOf(draft, isRepeated))[0])
   }
   const unknown = { cause: { code: 'COMMIT_UNKNOWN' } }
   expect(outcomes).toMatchObject([unknown, unknown, { version: expect.any(String) }])
@@ -59,7 +67,9 @@ it.each([
   const done = async () => ({ serial: 1, version: 8 })
   const guest = { visitor: 'a', who: () => ({ id, claims: {} }), done, call } as unknown as GuestCore
   const read = () => (sender === undefined ? null : `${sender}/${'0'.repeat(32)} 7`)
-  const outcome = await draftsOf(guest, { read, write() {} }).execute({ ...draft, serial: 2 }, attempt(true))
+  const outcome = await draftsOf(guest, { read, write() {} })
+    .open(outboxId)
+    .send(batchOf({ ...draft, serial: 2 }, true))[0]
   expect(outcome).toMatchObject(startVersion === undefined ? { cause: { code: 'COMMIT_UNKNOWN' } } : { version: '9' })
   expect(call.mock.calls).toMatchObject(startVersion === undefined ? [] : [[{ serial: 2, startVersion }, id]])
 })
@@ -119,7 +129,9 @@ it('a draft without an answer is not done twice in another history', async () =>
   const done = async () => ({ serial: 0, version: 8 })
   const repeated = (more: Partial<GuestCore>) => {
     const guest = { visitor: 'a', who: () => ({ id: 'shop:ada', claims: {} }), done, call, ...more } as GuestCore
-    return draftsOf(guest, { read: () => `a/${run} 700 old`, write() {} }).execute(draft, attempt(true))
+    return draftsOf(guest, { read: () => `a/${run} 700 old`, write() {} })
+      .open(outboxId)
+      .send(batchOf(draft, true))[0]
   }
   const mergedDrafts = new Map([[run, 1]])
   expect(await repeated({ hostHistory: 'old', mergedDrafts })).toMatchObject({ cause: { code: 'COMMIT_UNKNOWN' } })
