@@ -19,6 +19,7 @@
  *   Every state but `closed` goes to `waiting` when its sockets have failed.
  */
 
+import { upgradeStatusIn } from '../../src/base/error-text.ts'
 import { HarmonyError } from '../../src/base/errors.ts'
 import type { PeerId } from '../../src/base/ids.ts'
 import { randomBytes } from '../../src/base/random.ts'
@@ -368,7 +369,7 @@ function discard(socket: SocketLike): void {
 
 /** `ws` tells the HTTP status of a failed upgrade. Browsers do not. */
 function describeStatus(message: unknown): string | undefined {
-  const status = /^Unexpected server response: (\d+)/.exec(String(message))?.[1]
+  const status = upgradeStatusIn(message)
   if (status === '429')
     return 'the server has too many connections from this address (HTTP 429, limit connectionsPerAddressMax, flag --connections-per-address-max)'
   if (status === '503')

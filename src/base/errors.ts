@@ -2,6 +2,8 @@
  * The one error type that users see. It is recognised by a brand, not by `instanceof`, which fails
  * across a worker boundary and between two copies of the package in one program.
  */
+import { type Details, detailsOf, withDetails } from './error-details.ts'
+import { legacyDetails } from './error-text.ts'
 
 export const errorCodes = [
   'CONFLICT',
@@ -77,6 +79,8 @@ export class HarmonyError extends Error {
     this.maybeCommitted = details.maybeCommitted ?? code === 'COMMIT_UNKNOWN'
     this.issues = details.issues ?? noIssues
     Object.defineProperty(this, brand, { value: true })
+    // With the same code, it only rewords its cause.
+    if (isHarmonyError(details.cause, code)) withDetails(this, detailsOf(details.cause))
   }
 
   /** For logs: without this, `JSON.stringify` leaves out the message. */
@@ -120,16 +124,23 @@ export interface ErrorRecord {
   readonly maybeCommitted: boolean
   readonly issues?: readonly Issue[]
   readonly stack?: string
+  /** Releases up to 0.3 send none. */
+  readonly details?: Details | undefined
 }
 
 export function errorToRecord(error: HarmonyError): ErrorRecord {
   const { code, message, retryable, maybeCommitted, issues, stack } = error
-  const record = { code, message, retryable, maybeCommitted, ...(stack === undefined ? {} : { stack }) }
+  const details = detailsOf(error)
+  const record = { code, message, retryable, maybeCommitted, details, ...(stack === undefined ? {} : { stack }) }
   return issues.length === 0 ? record : { ...record, issues }
 }
 
+/** An error that another thread, tab or host has sent. */
+export const receivedError = (sent: Pick<ErrorRecord, 'code' | 'message' | 'details'> & ErrorDetails): HarmonyError =>
+  withDetails(new HarmonyError(sent.code, sent.message, sent), sent.details ?? legacyDetails(sent))
+
 export function errorFromRecord(record: ErrorRecord): HarmonyError {
-  const error = new HarmonyError(record.code, record.message, record)
+  const error = receivedError(record)
   if (record.stack !== undefined) error.stack = record.stack
   return error
 }

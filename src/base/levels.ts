@@ -8,6 +8,8 @@
  * LEVEL3  The level rises when the application first uses a feature that needs it. It never falls.
  *       `levelMax` on the caller or on a voter holds it down.
  */
+
+import { detailsOf, withDetails } from './error-details.ts'
 import { HarmonyError } from './errors.ts'
 
 /**
@@ -61,12 +63,11 @@ export const levelTooHigh = (level: number): HarmonyError =>
     `this database is at level ${level}, but this version of HarmonyDB supports only level ${buildLevel}: use a newer one`,
   )
 
-/** How the message begins with which a call is refused if the level cannot rise. */
-export const needsLevel = 'this call needs level'
+/** Refuses a call because the level of its room cannot rise. */
+export const levelRefusal = (level: number, obstacle: string): HarmonyError =>
+  withDetails(new HarmonyError('VERSION_MISMATCH', `this call needs level ${level}, but ${obstacle}`), { level })
 
-/** By its message, because the error may have crossed a port. */
-export const isLevelRefusal = ({ code, message }: HarmonyError): boolean =>
-  code === 'VERSION_MISMATCH' && message.startsWith(needsLevel)
+export const isLevelRefusal = (error: HarmonyError): boolean => detailsOf(error).level !== undefined
 
 /** Which of two builds is the old one, seen from the peer that reports it. */
 export type OutdatedSide = 'self' | 'other'

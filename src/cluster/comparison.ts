@@ -7,6 +7,8 @@
  * The summary holds a fingerprint of everything that was applied with its results, and the number
  * of keys and bytes. A follower makes one comparison at a time.
  */
+
+import { withDetails } from '../base/error-details.ts'
 import { HarmonyError } from '../base/errors.ts'
 import type { PeerId } from '../base/ids.ts'
 import type { Replica } from '../shard/replica.ts'
@@ -45,7 +47,7 @@ export class Comparison {
       const message =
         `this replica's state after entry ${theirs.index} (${text(ours)}) differs from that of the leader ${from} (${text(theirs)}): one of the two is wrong. ` +
         'This peer has stopped. Check both stores with harmonydb verify, and give the damaged one a new directory'
-      this.diverged(new HarmonyError('CORRUPT', message))
+      this.diverged(withDetails(new HarmonyError('CORRUPT', message), { isDiverged: true }))
     })
   }
 

@@ -1,4 +1,6 @@
 /** Parts of the code that are loaded when they are first used. */
+
+import { failedModuleOf } from '../base/error-text.ts'
 import { HarmonyError } from '../base/errors.ts'
 
 /** By address. Callers share what is loaded, because modules have state. */
@@ -26,7 +28,7 @@ export async function loadPart<T extends object>(load: () => Promise<T>, name: k
  * @throws `error` if that is not possible, or if a bundler has renamed the exports, too.
  */
 async function importAnew<T extends object>(error: Error, name: keyof T & string): Promise<T> {
-  const address = /\S+:\/\/\S+$/.exec(error.message)?.[0]
+  const address = failedModuleOf(error)
   if (address === undefined) throw error
   let importing = importedAnew.get(address)
   if (importing === undefined) {

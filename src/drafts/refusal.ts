@@ -2,6 +2,8 @@
  * Which errors refuse a draft. What a mutator throws does, and so do errors that the same call
  * would meet again. After all others the draft is kept, and sent again later.
  */
+
+import { detailsOf } from '../base/error-details.ts'
 import { type ErrorCode, HarmonyError, type Issue, isHarmonyError } from '../base/errors.ts'
 import { shown } from '../core/options.ts'
 
@@ -43,9 +45,9 @@ export function refusedBy(code: ErrorCode, message: string, issues?: readonly Is
   return new HarmonyError('REFUSED', message, { issues, cause })
 }
 
-/** The limit of a host that keeps a guest waiting. Answers name it only in their message. */
+/** The limit of a host that keeps a guest waiting. */
 export const limitOf = (error: unknown): string | undefined =>
-  isHarmonyError(error, 'TIMEOUT') ? /\(limit (\w+)\)/.exec(error.message)?.[1] : undefined
+  isHarmonyError(error, 'TIMEOUT') ? detailsOf(error).limit : undefined
 
 /** The message, or the value that was thrown instead of an error. */
 function textOf(thrown: unknown): string {

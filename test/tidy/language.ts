@@ -212,6 +212,39 @@ export function barrels(tree: Tree): Violation[] {
   return found
 }
 
+/** The second file is an oracle that searches the events of a simulated run. */
+const mayParseErrors = ['src/base/error-text.ts', 'tools/runs/members.ts']
+const errorText = /(^|\.)message$|^messageOf\(|^(String\(|`\$\{)(error|cause|(\w+\.)?message)(\)|\}`)$/
+
+/** Searching a message, or comparing it with a literal, makes its wording a protocol. */
+export function parsedErrors(tree: Tree): Violation[] {
+  return inCode(
+    tree,
+    path => isProduct(path) && !mayParseErrors.includes(path),
+    (node, report, { code }) => {
+      if (errorText.test(searchedBy(node)?.getText(code) ?? ''))
+        report(node, 'decide by the code or the details of an error')
+    },
+  )
+}
+
+function searchedBy(node: ts.Node): ts.Node | undefined {
+  if (ts.isBinaryExpression(node)) {
+    const { EqualsEqualsEqualsToken: equal, ExclamationEqualsEqualsToken: unequal } = ts.SyntaxKind
+    const {
+      left,
+      operatorToken: { kind },
+      right,
+    } = node
+    const isSentence = ts.isStringLiteralLike(right) && right.text.includes(' ')
+    return isSentence && (kind === equal || kind === unequal) ? left : undefined
+  }
+  if (!ts.isCallExpression(node) || !ts.isPropertyAccessExpression(node.expression)) return undefined
+  const { name, expression } = node.expression
+  if (/^(test|exec)$/.test(name.text)) return node.arguments[0]
+  return /^(includes|startsWith|endsWith|match|matchAll|search|indexOf)$/.test(name.text) ? expression : undefined
+}
+
 const uncheckedBy = ['ignore', 'nocheck'].map(word => `@ts-${word}`)
 const unfinished = new RegExp(`\\b(${['TO' + 'DO', 'FIX' + 'ME', 'XX' + 'X', 'HA' + 'CK'].join('|')})\\b`)
 

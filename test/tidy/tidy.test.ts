@@ -12,6 +12,7 @@ import {
   emptyFileNames,
   machinePaths,
   missingHeaders,
+  parsedErrors,
   promisesBelowDatabase,
   wideComments,
 } from './language.ts'
@@ -34,6 +35,19 @@ interface Rule {
 const mark = (...parts: string[]): string => parts.join('')
 
 const rules: readonly Rule[] = [
+  {
+    title: 'one file reads the text of errors',
+    check: parsedErrors,
+    samples: [
+      '/a/.test(error.message)',
+      'message.startsWith(a)',
+      'String(error).includes(a)',
+      `e.message === 'a b'`,
+    ].map(text => ({
+      files: { 'src/a.ts': text, 'src/b.ts': 'show(error.message)', 'src/base/error-text.ts': text },
+      breaks: ['src/a.ts:1'],
+    })),
+  },
   {
     title: 'layers import only lower layers',
     check: tree => importDirection(tree),

@@ -12,6 +12,7 @@
  */
 
 import type { SimulatedDisk } from '../../platform/simulation/disk/disk.ts'
+import { detailsOf } from '../../src/base/error-details.ts'
 import { type HarmonyError, isHarmonyError } from '../../src/base/errors.ts'
 import type { PeerProgress } from '../../src/cluster/peer-types.ts'
 
@@ -61,12 +62,12 @@ export class DamageBudget {
  * Whether the faults of this disk explain the error. Nothing explains a state that differs from the
  * leader's.
  */
-export function isDisksFault({ harm }: SimulatedDisk, { code, message, cause }: HarmonyError): boolean {
+export function isDisksFault({ harm }: SimulatedDisk, error: HarmonyError): boolean {
+  const { code, cause } = error
   // The disk may have space again when a sync reports the write that found none.
   if (code === 'QUOTA') return harm.refusedWrites > 0
   // The peer was stopped by a bug.
   if (cause instanceof Error && !isHarmonyError(cause)) return false
-  if (code === 'CORRUPT')
-    return harm.rotten + harm.misdirectedWrites > 0 && !message.includes('one of the two is wrong')
+  if (code === 'CORRUPT') return harm.rotten + harm.misdirectedWrites > 0 && !detailsOf(error).isDiverged
   return code === 'STORAGE_LOST' && harm.failedSyncs + harm.failedReads > 0
 }

@@ -6,6 +6,7 @@
  */
 import { text } from 'node:stream/consumers'
 import { WebSocket } from 'ws'
+import { isHandshakeTimeout } from '../../../src/base/error-text.ts'
 import { type Core, connectCore, type DeclaredCollection, type ErrorCode, HarmonyError } from '../../../src/index.ts'
 import { nodeClock } from '../host.ts'
 import { decodeRefusal, frameBytesMax, portOf, refusedStatus, unknownFrameCode } from './port.ts'
@@ -86,7 +87,7 @@ function openSocket({ url, token }: ControlAddress): Promise<WebSocket | undefin
       socket.terminate()
     })
     socket.on('error', (error: NodeJS.ErrnoException) => {
-      if (/timed out/i.test(error.message)) {
+      if (isHandshakeTimeout(error)) {
         reject(new HarmonyError('TIMEOUT', `the peer at ${url} does not answer (${connectTimeoutMs / 1000} s)`))
       } else resolve(undefined)
     })

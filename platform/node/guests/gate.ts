@@ -32,6 +32,7 @@ export interface GateOptions {
 }
 
 interface Refusal {
+  readonly limit?: string
   readonly status: string
   readonly message: string
 }
@@ -127,7 +128,14 @@ export class Gate {
     const { door, addressOf } = this.options
     const address = addressOf(request)
     const refusal = this.refusalOf(address)
-    if (refusal !== undefined) return { type: 'error', code: 'TIMEOUT', retryable: true, message: refusal.message }
+    if (refusal !== undefined)
+      return {
+        type: 'error',
+        code: 'TIMEOUT',
+        retryable: true,
+        message: refusal.message,
+        details: { limit: refusal.limit },
+      }
     const caller = { address, token: tokenOf(request), idempotencyKey: idempotencyKeyOf(request) }
     const body = (bytesMax: number) => bodyOf(request, door, bytesMax, parsed)
     return singleCall(door, to, { ...caller, name, body }).finally(this.count(address))
@@ -153,7 +161,7 @@ export class Gate {
     const overLimit = (limit: keyof Gate['refused'], status: string, meaning: string, advice = ''): Refusal => {
       this.refused[limit]++
       this.notice(limit, `guests are refused: ${meaning} (limit ${limit})${advice}`)
-      return { status, message: `${meaning} (limit ${limit}); retry later` }
+      return { status, limit, message: `${meaning} (limit ${limit}); retry later` }
     }
     const why = whyShut()
     if (why !== undefined) return { status: busy, message: `${why}; retry later` }

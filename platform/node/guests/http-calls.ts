@@ -35,7 +35,7 @@ const statuses: { readonly [Code in ErrorCode]?: number } = {
 }
 
 /** The limits that one caller, or its room, has used up. At the others the host is busy. */
-const ownLimits = /\(limit (requests\w+|writesPerSecond|bytesPer\w+|busyMsPerSecond|linksPerAddress)\)/
+const ownLimits = /^(requests\w+|writesPerSecond|bytesPer\w+|busyMsPerSecond|linksPerAddress)$/
 const dayMs = 24 * 60 * 60 * 1000
 
 /** Answers all methods but POST. Returns whether it has. */
@@ -70,9 +70,12 @@ export function answerCall(request: http.IncomingMessage, response: http.ServerR
   request.once('close', () => clearTimeout(timer)).resume()
 }
 
-function answerFailure(response: http.ServerResponse, { code, message, retryable, issues }: CallFailure): void {
-  const limit = ownLimits.exec(message)?.[1]
-  const status = retryable ? (limit === undefined ? 503 : 429) : (statuses[code] ?? 500)
+function answerFailure(
+  response: http.ServerResponse,
+  { code, message, retryable, issues, details }: CallFailure,
+): void {
+  const limit = details?.limit ?? ''
+  const status = retryable ? (ownLimits.test(limit) ? 429 : 503) : (statuses[code] ?? 500)
   const seconds = limit === 'bytesPerDay' ? Math.ceil((dayMs - (Date.now() % dayMs)) / 1000) : 1
   const headers = {
     ...(retryable && { 'retry-after': `${seconds}` }),

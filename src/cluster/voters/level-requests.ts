@@ -4,7 +4,7 @@
  */
 import { HarmonyError } from '../../base/errors.ts'
 import type { PeerId } from '../../base/ids.ts'
-import { buildLevel, levelTooHigh, needsLevel } from '../../base/levels.ts'
+import { buildLevel, levelRefusal, levelTooHigh } from '../../base/levels.ts'
 import type { Done } from '../../platform.ts'
 import type { LevelObstacle } from '../wire.ts'
 import { leaderAt, type VotersHost } from './host.ts'
@@ -112,5 +112,5 @@ export function notRaised(level: number, peers: readonly LevelObstacle[]): Harmo
     const ids: PeerId[] = peers.flatMap(({ id, why }) => (why === reason ? id : []))
     return ids.length === 0 ? [] : remedy(ids.join(', '))
   })
-  return new HarmonyError('VERSION_MISMATCH', `${needsLevel} ${level}, but ${reasons.join('; ')}`)
+  return levelRefusal(level, reasons.join('; '))
 }

@@ -69,7 +69,9 @@ export class Merges {
     while ((await this.staging.merge()) !== undefined) {
       await this.run().catch(error => {
         if (isHarmonyError(error) && isLevelRefusal(error))
-          throw new HarmonyError(error.code, `${error.message}. Nothing is lost: the merge then goes on by itself`)
+          throw new HarmonyError(error.code, `${error.message}. Nothing is lost: the merge then goes on by itself`, {
+            cause: error,
+          })
         if (!mayPass(error)) throw error
       })
       if ((await this.staging.merge()) === undefined) break

@@ -1,6 +1,6 @@
 /** One socket to a host: its handshake, and the decoding of its messages. It is never reopened. */
 import { concatBytes } from '../../base/bytes.ts'
-import { HarmonyError } from '../../base/errors.ts'
+import { HarmonyError, receivedError } from '../../base/errors.ts'
 import { randomBytes } from '../../base/random.ts'
 import {
   commonVersion,
@@ -120,7 +120,7 @@ export class Connection {
     const { stage, events } = this
     switch (message?.type) {
       case 'refused':
-        return this.refuse(new HarmonyError(message.code, message.message))
+        return this.refuse(receivedError(message))
       case 'hello':
         return stage.type === 'hello sent' ? this.onHello(stage.hello, message.hello, message.proof) : this.lose()
       case 'ancestry':

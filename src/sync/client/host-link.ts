@@ -4,6 +4,7 @@
  */
 
 import type { HostedOptions } from '../../api/types.ts'
+import { detailsOf, withDetails } from '../../base/error-details.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
 import { randomBytes } from '../../base/random.ts'
@@ -219,7 +220,8 @@ export class HostLink implements RequestsLink {
     const why =
       (this.options.isOffline?.(url) ? offlineReason : this.problem?.message) ??
       (this.host === undefined ? unreached : 'retry')
-    return new HarmonyError('TIMEOUT', `no answer within ${timeoutMs} ms: ${why}`)
+    const { limit } = detailsOf(this.problem)
+    return withDetails(new HarmonyError('TIMEOUT', `no answer within ${timeoutMs} ms: ${why}`), { limit })
   }
 
   private perform(effect: Effect): void {
@@ -241,7 +243,7 @@ export class HostLink implements RequestsLink {
         return
       }
       case 'prove': {
-        const wishes = { create: address.create, roomId: this.roomId, ancestry: true, renewal: true }
+        const wishes = { create: address.create, roomId: this.roomId, ancestry: true, details: true, renewal: true }
         return this.connection?.prove(effect.token.bytes, wishes)
       }
       case 'renew':

@@ -1,5 +1,5 @@
 /** Why a request of a guest is not sent, or has failed (`host-link.ts`). */
-import { HarmonyError } from '../../base/errors.ts'
+import { HarmonyError, receivedError } from '../../base/errors.ts'
 import { conflict } from '../../core/conflicts.ts'
 import { refusedBy } from '../../drafts/refusal.ts'
 import type { Answer, Welcome } from '../protocol/answers.ts'
@@ -38,9 +38,7 @@ export function refusalOf(
 }
 
 export const errorOf = (answer: Answer & { readonly type: 'error' }): HarmonyError =>
-  answer.refusedBy === undefined
-    ? new HarmonyError(answer.code, answer.message, answer)
-    : refusedBy(answer.refusedBy, answer.message, answer.issues)
+  answer.refusedBy === undefined ? receivedError(answer) : refusedBy(answer.refusedBy, answer.message, answer.issues)
 
 export const otherUser = (): HarmonyError =>
   new HarmonyError(

@@ -123,7 +123,11 @@ export class Requests {
 
   failAll(error: HarmonyError): void {
     for (const pending of [...this.pending.values()])
-      pending.settle(mayCommit(pending) ? new HarmonyError(error.code, error.message, { maybeCommitted: true }) : error)
+      pending.settle(
+        mayCommit(pending)
+          ? new HarmonyError(error.code, error.message, { maybeCommitted: true, cause: error })
+          : error,
+      )
   }
 
   private send(pending: Pending): void {

@@ -6,7 +6,7 @@
  *                | varint version of the database | varint version of the rules
  *                | varint mark of its rights | varint messageBytes
  *                | from version 2 on: bytes `About`, encoded as a value
- *    3 refused   text code | text message. The host closes the connection.
+ *    3 refused   text code | text message | [details]. The host closes the connection.
  *    4 ancestry  that of the versions in the next messages (`ancestry.ts`), if the guest has asked
  *    5 expiring  nothing. The guest should `renew` its token.
  *   16 entries   number | varint version | varint count | packed entries (`core/entries.ts`)
@@ -29,11 +29,15 @@
  *   22 error     number | text code | bool retryable | text message
  *                | bytes issues (`Issue`), encoded as a value; empty if there are none
  *                | from version 2 on: [text code of the error behind a REFUSED]
+ *                | [details]; the code before them is empty if there is none
+ *
+ *   details = bytes `Details`, encoded as a value, if the guest has asked for them
  *
  * The guest checks all of it: a host may run another version.
  */
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { concatBytes } from '../../base/bytes.ts'
+import type { Details } from '../../base/error-details.ts'
 import { type ErrorCode, errorCodes, HarmonyError, type Issue } from '../../base/errors.ts'
 import { decodeValue } from '../../core/encoding/value-decode.ts'
 import { encodeValue } from '../../core/encoding/value-encode.ts'
@@ -107,6 +111,7 @@ export type Answer =
       readonly issues?: readonly Issue[] | undefined
       /** The code of the error that has refused a call, such as UNIQUE. */
       readonly refusedBy?: ErrorCode | undefined
+      readonly details?: Details | undefined
     }
 
 /** A guest leaves out the fields that it does not know, so a new one needs no new version. */
@@ -160,7 +165,12 @@ export interface Welcome {
 export type HostMessage =
   | { readonly type: 'hello'; readonly hello: Uint8Array; readonly proof: Uint8Array }
   | ({ readonly type: 'welcome' } & Welcome)
-  | { readonly type: 'refused'; readonly code: ErrorCode; readonly message: string }
+  | {
+      readonly type: 'refused'
+      readonly code: ErrorCode
+      readonly message: string
+      readonly details?: Details | undefined
+    }
   | { readonly type: 'ancestry'; readonly ancestry: Ancestry }
   | { readonly type: 'expiring' }
   | { readonly type: 'answer'; readonly number: number; readonly answer: Answer }
@@ -189,7 +199,7 @@ export function encodeHostMessage(message: HostMessage): Uint8Array {
     case 'expiring':
       return writer.finish()
     case 'refused':
-      return writer.text(message.code).text(message.message).finish()
+      return writeDetails(writer.text(message.code).text(message.message), message.details).finish()
   }
 }
 
@@ -222,7 +232,7 @@ function encodeAnswer(number: number, answer: Answer): Uint8Array {
     case 'error':
       writer.text(answer.code).bool(answer.retryable).text(answer.message)
       writer.bytes(answer.issues?.length ? encodeValue(answer.issues) : new Uint8Array(0))
-      if (answer.refusedBy !== undefined) writer.text(answer.refusedBy)
+      if (answer.refusedBy || answer.details) writeDetails(writer.text(answer.refusedBy ?? ''), answer.details)
       break
     case 'rows':
       writer.varint(answer.version).bool(answer.last !== undefined)
@@ -289,7 +299,7 @@ function readMessage(reader: ByteReader, type: keyof typeof types): HostMessage 
     case 'expiring':
       return { type }
     case 'refused':
-      return { type, code: readCode(reader), message: reader.text() }
+      return { type, code: readCode(reader), message: reader.text(), ...readDetails(reader) }
     default:
       return { type: 'answer', number: reader.varint(), answer: readAnswer(reader, type) }
   }
@@ -330,7 +340,8 @@ function readAnswer(reader: ByteReader, type: Answer['type']): Answer {
         retryable: reader.bool(),
         message: reader.text(),
         issues: readIssues(reader),
-        ...(reader.remaining > 0 && { refusedBy: readCode(reader) }),
+        ...readRefusedBy(reader),
+        ...readDetails(reader),
       }
     case 'compared':
       return { type, version: reader.varint(), ancestry: readAncestry(reader) }
@@ -399,8 +410,25 @@ function readIssues(reader: ByteReader): readonly Issue[] | undefined {
   return decoded.value as readonly Issue[]
 }
 
-function readCode(reader: ByteReader): ErrorCode {
-  const code = reader.text() as ErrorCode
+const typeOfDetail = { limit: 'string', deniedUser: 'string', level: 'number', isDiverged: 'boolean' }
+
+const writeDetails = (writer: ByteWriter, details: Details | undefined): ByteWriter =>
+  details === undefined ? writer : writer.bytes(encodeValue(details))
+
+function readDetails(reader: ByteReader): { readonly details?: Details | undefined } {
+  if (reader.remaining === 0) return {}
+  const details = fieldsOf<Details>(reader.bytes(), typeOfDetail)
+  if (details === undefined) reader.fail()
+  return { details }
+}
+
+function readRefusedBy(reader: ByteReader): { readonly refusedBy?: ErrorCode } {
+  if (reader.remaining === 0) return {}
+  const code = reader.text()
+  return code === '' && reader.remaining > 0 ? {} : { refusedBy: readCode(reader, code as ErrorCode) }
+}
+
+function readCode(reader: ByteReader, code = reader.text() as ErrorCode): ErrorCode {
   if (errorCodes.includes(code)) return code
   reader.fail()
   return 'VALIDATION'

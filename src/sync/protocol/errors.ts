@@ -1,7 +1,10 @@
 /** Turns errors into answers that tell a guest nothing of the host and of closed data. */
+
+import { detailsOf, withDetails } from '../../base/error-details.ts'
 import { HarmonyError, type Issue, isHarmonyError } from '../../base/errors.ts'
-import { isLevelRefusal, needsLevel } from '../../base/levels.ts'
-import type { Answer } from './answers.ts'
+import { levelRefusal } from '../../base/levels.ts'
+import type { Answer, HostMessage } from './answers.ts'
+import type { Wishes } from './wishes.ts'
 
 /** An error that was made for the guest, so its message can be sent. */
 export class ForGuest extends Error {
@@ -13,9 +16,14 @@ export class ForGuest extends Error {
   }
 }
 
-/** Drafts recognize a limit by the words `(limit name)`: see `limitOf`. */
+/** A request has met a limit, and may succeed later. Released pages parse `(limit name)`. */
+export function limited(limit: string, meaning: string, remedy?: string): ForGuest {
+  const message = `${meaning} (limit ${limit})${remedy === undefined ? '' : `; ${remedy}`}`
+  return new ForGuest(withDetails(new HarmonyError('TIMEOUT', message), { limit }))
+}
+
 export const overLimit = (name: string, meaning: string): ForGuest =>
-  new ForGuest(new HarmonyError('TIMEOUT', `too much at once: ${meaning} (limit ${name}); wait a moment, then retry`))
+  limited(name, `too much at once: ${meaning}`, 'wait a moment, then retry')
 
 /** A limit of a hosted room or of its host. Guests are told the same as the app. */
 export class LimitError extends HarmonyError {
@@ -25,6 +33,7 @@ export class LimitError extends HarmonyError {
     const remedy = code === 'QUOTA' ? 'delete some, or have the limit raised' : 'wait a moment, then retry'
     super(code, `${meaning} (limit ${limit}); ${remedy}`)
     this.limit = limit
+    withDetails(this, { limit })
   }
 }
 
@@ -53,9 +62,11 @@ type ErrorAnswer = Answer & { readonly type: 'error' }
  */
 export function errorAnswer(error: unknown, report: (error: unknown) => void): ErrorAnswer {
   try {
-    if (isHarmonyError(error) && isLevelRefusal(error)) {
+    const { level } = detailsOf(error)
+    if (level !== undefined) {
       report(error)
-      return levelAnswer(error)
+      // Only the operator learns which peers are in the way.
+      return disclosed(levelRefusal(level, 'the room cannot have it until its operator has updated all peers'))
     }
     const answer = answerTo(error)
     if (answer !== undefined) return answer
@@ -67,23 +78,33 @@ export function errorAnswer(error: unknown, report: (error: unknown) => void): E
 }
 
 function answerTo(error: unknown): ErrorAnswer | undefined {
-  if (error instanceof LimitError) return answerTo(new ForGuest(error))
-  if (error instanceof ForGuest) {
-    const { code, retryable, message, issues, cause } = error.error
-    const behind = code === 'REFUSED' && isHarmonyError(cause) && { refusedBy: cause.code }
-    return { type: 'error', code, retryable, message: cut(message, messageMax), issues: firstIssues(issues), ...behind }
-  }
+  if (error instanceof LimitError) return disclosed(error)
+  if (error instanceof ForGuest) return disclosed(error.error)
   const code = !isHarmonyError(error) ? 'TIMEOUT' : error.maybeCommitted ? 'COMMIT_UNKNOWN' : error.code
   const message = isHarmonyError(error) ? messagesForGuests[code] : undefined
   if (message === undefined) return undefined
   return { type: 'error', code, retryable: code === 'NO_QUORUM' || code === 'TIMEOUT', message }
 }
 
-/** Only the operator learns which peers are in the way. */
-function levelAnswer({ code, message }: HarmonyError): ErrorAnswer {
-  const level = Number.parseInt(message.slice(needsLevel.length), 10)
-  const told = `${needsLevel} ${level}, but the room cannot have it until its operator has updated all peers`
-  return { type: 'error', code, retryable: false, message: told }
+function disclosed(error: HarmonyError): ErrorAnswer {
+  const { code, retryable, issues, cause } = error
+  const message = cut(error.message, messageMax)
+  const behind = code === 'REFUSED' && isHarmonyError(cause) && { refusedBy: cause.code }
+  return { type: 'error', code, retryable, message, issues: firstIssues(issues), details: detailsOf(error), ...behind }
+}
+
+/** As `errorAnswer`, for an error that ends the connection. */
+export function refusedMessage(error: unknown, report: (error: unknown) => void): HostMessage {
+  const { code, message, details } = errorAnswer(error, report)
+  return { type: 'refused', code, message, details }
+}
+
+/** Only a guest that has asked for the details of errors can decode them. */
+export function negotiated(message: HostMessage, wishes: Wishes): HostMessage {
+  const sent = ({ details = {} }: Pick<ErrorAnswer, 'details'>) => (wishes.details ? details : undefined)
+  if (message.type === 'refused') return { ...message, details: sent(message) }
+  if (message.type !== 'answer' || message.answer.type !== 'error') return message
+  return { ...message, answer: { ...message.answer, details: sent(message.answer) } }
 }
 
 const cut = (text: string, max: number): string => (text.length <= max ? text : `${text.slice(0, max)}…`)

@@ -14,6 +14,8 @@ import { wishesBytesMax } from '../../mesh/guest-handshake.ts'
 export interface Wishes {
   /** Create the room if it does not exist. */
   readonly create?: boolean | undefined
+  /** Send errors with their details. */
+  readonly details?: boolean | undefined
   /** The room that this guest has been in. It enters no other one of the same name (HOST5). */
   readonly roomId?: string | undefined
   /** Send the message `ancestry` before the welcome, and when an epoch has begun. */
@@ -24,6 +26,7 @@ export interface Wishes {
 
 const typeOfWish: { readonly [Name in keyof Required<Wishes>]: 'boolean' | 'string' | 'number' } = {
   create: 'boolean',
+  details: 'boolean',
   roomId: 'string',
   ancestry: 'boolean',
   renewal: 'boolean',

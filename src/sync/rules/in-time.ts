@@ -1,7 +1,6 @@
 /** Gives up on a rule, function or schema of the app that does not return within its time limit. */
-import { HarmonyError } from '../../base/errors.ts'
 import type { Clock } from '../../platform.ts'
-import { ForGuest } from '../protocol/errors.ts'
+import { limited } from '../protocol/errors.ts'
 
 /**
  * Rejects with TIMEOUT if the code of the app takes longer.
@@ -9,8 +8,8 @@ import { ForGuest } from '../protocol/errors.ts'
  */
 export function inTime<T>(clock: Pick<Clock, 'after'>, ms: number, what: string, run: () => Promise<T>): Promise<T> {
   return new Promise((resolve, reject) => {
-    const message = `${what} has taken longer than ${ms} ms (limit ruleMs)`
-    const cancel = clock.after(ms, () => reject(new ForGuest(new HarmonyError('TIMEOUT', message))))
+    const message = `${what} has taken longer than ${ms} ms`
+    const cancel = clock.after(ms, () => reject(limited('ruleMs', message)))
     run().finally(cancel).then(resolve, reject)
   })
 }

@@ -3,19 +3,18 @@
  *
  * SUM8  Unless the guest may read the sum, the refusal has no amount, and names the group only if
  *       the guest has sent a document of it. Both may come from documents that are closed to it.
+ *       The text is built from fields. A refusal that lacks them tells only its code.
  */
 import { equalBytes } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { storedFields } from '../../collections/stored-document.ts'
-import { shareOf } from '../../collections/totals/shares.ts'
+import { shareOf, titleOf } from '../../collections/totals/shares.ts'
+import { AdditionError } from '../../core/addition-error.ts'
 import type { CoreOp } from '../../core/ports.ts'
 import type { Addition } from '../../shard/additions/addition.ts'
 import { isRow } from '../protocol/rows.ts'
 import type { HostDocuments } from './host-documents.ts'
 import type { ReadRights } from './read-rights.ts'
-
-/** By its message, because the error may have crossed a port. See `titleOfSum`. */
-const ofTotal = /^(the total ".*?" of ".*?")( for \[.*\])?( would .*?)(?: (?:by|after) adding -?\d+)?(;[^;]*)$/s
 
 export interface RefusedWrite {
   /** Of the host's transaction. */
@@ -29,13 +28,18 @@ export interface RefusedWrite {
 /** Returns the error of a commit, without what the guest may not know. */
 export function concealed(error: unknown, { additions, sent, rights, documents }: RefusedWrite): unknown {
   if (!isHarmonyError(error) || rights.access === 'member') return error
-  const [, title, group = '', cause, remedy] = ofTotal.exec(error.message) ?? []
-  if (title === undefined) return error
-  const keys = additions.filter(({ total }) => total === title + group).map(({ key }) => key)
-  const holdsForAll = (test: (key: Uint8Array) => boolean): boolean => keys.length > 0 && keys.every(test)
-  if (holdsForAll(key => rights.documents?.mayReadSum(key) === true)) return error
-  const isSent = holdsForAll(key => sent.some(op => documents !== undefined && isInGroup(op, key, documents)))
-  return new HarmonyError(error.code, `${title}${isSent ? group : ''}${cause}${remedy}`)
+  if (!(error instanceof AdditionError)) {
+    const mayBeOfTotal =
+      error.code === 'BOUND' || (error.code === 'INVALID_VALUE' && additions.some(({ total }) => total !== undefined))
+    return mayBeOfTotal ? new HarmonyError(error.code, 'a value of this write is refused; nothing was written') : error
+  }
+  const { addition, reason } = error.refused
+  const { key } = addition
+  if (addition.total === undefined || rights.documents?.mayReadSum(key) === true) return error
+  const owner = documents?.totalOf(key)
+  const title = owner === undefined ? 'a total' : titleOf(owner.collection, owner.total.name)
+  const isSent = documents !== undefined && sent.some(op => isInGroup(op, key, documents))
+  return new AdditionError({ addition: { ...addition, total: isSent ? addition.total : title }, reason }, false)
 }
 
 function isInGroup(op: CoreOp, sum: Uint8Array, documents: HostDocuments): boolean {

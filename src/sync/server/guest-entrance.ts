@@ -31,7 +31,7 @@ import {
 import { idOfKey, signatureBytes } from '../../mesh/identity.ts'
 import type { Clock, Random } from '../../platform.ts'
 import { encodeHostMessage, type HostMessage } from '../protocol/answers.ts'
-import { errorAnswer, overLimit } from '../protocol/errors.ts'
+import { negotiated, overLimit, refusedMessage } from '../protocol/errors.ts'
 import { helloType, proofBytesMax, proofType, wishingProofType } from '../protocol/requests.ts'
 import { type Wishes, wishesIn } from '../protocol/wishes.ts'
 import type { GuestLimits } from '../rules/limits.ts'
@@ -57,7 +57,8 @@ interface Hello {
 }
 
 type State =
-  | { readonly type: 'hello' | 'entering' | 'over' }
+  | { readonly type: 'hello' | 'over' }
+  | { readonly type: 'entering'; readonly wishes: Wishes }
   | { readonly type: 'proof'; readonly hello: Hello }
   | { readonly type: 'inside'; readonly session: Inside }
 
@@ -87,7 +88,7 @@ export class GuestEntrance {
     if (this.state.type === 'over') return
     // Messages come faster than they are processed.
     if (memory.bytes + bytes.length > 2 * limits.memoryBytes)
-      return this.refuse('TIMEOUT', overLimit('memoryBytes', 'the host is busy with other guests').message)
+      return this.fail(overLimit('memoryBytes', 'the host is busy with other guests'))
     memory.bytes += bytes.length
     const lane = this.state.type === 'inside' ? this.state.session.lane : queue
     lane.add(() => {
@@ -160,7 +161,7 @@ export class GuestEntrance {
     const said = signed && (hasWishes ? wishesIn(signed) : { wishes: {} as Wishes, token: signed })
     if (said === undefined) return this.end()
     if (said.token.length > tokenBytesMax) return this.refuse('UNAUTHORIZED', tokenTooLarge)
-    this.state = { type: 'entering' }
+    this.state = { type: 'entering', wishes: said.wishes }
     const token = said.token.length === 0 ? undefined : (decodeText(said.token) ?? '')
     this.enter({ visitor: idOfKey(publicKey), run, version, wishes: said.wishes }, token).catch(error =>
       this.fail(error),
@@ -184,12 +185,14 @@ export class GuestEntrance {
   }
 
   private fail(error: unknown): void {
-    const { code, message } = errorAnswer(error, this.door.report)
-    this.refuse(code, message)
+    const { state } = this
+    if (state.type === 'inside') return state.session.refuse(error)
+    // Until its proof has arrived, the guest may be of any release.
+    this.send(negotiated(refusedMessage(error, this.door.report), state.type === 'entering' ? state.wishes : {}))
+    this.end()
   }
 
   private refuse(code: ErrorCode, message: string): void {
-    if (this.state.type === 'inside') return this.state.session.refuse(code, message)
     this.send({ type: 'refused', code, message })
     this.end()
   }

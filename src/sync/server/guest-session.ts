@@ -25,7 +25,7 @@ import { parseVersion } from '../../shard/versioned.ts'
 import { noAccess } from '../protocol/access.ts'
 import { ancestryOf } from '../protocol/ancestry.ts'
 import { type Answer, encodeHostMessage, type HostMessage } from '../protocol/answers.ts'
-import { errorAnswer, ForGuest, isPassing } from '../protocol/errors.ts'
+import { ForGuest, isPassing, negotiated, refusedMessage } from '../protocol/errors.ts'
 import { accessUnknown } from '../rules/read-rule.ts'
 import { type Admitted, admission } from './blocked-guests.ts'
 import { type Exclusion, exclusionOf } from './exclusion.ts'
@@ -94,10 +94,7 @@ export class GuestSession implements Inside, Session {
 
   /** Admits the guest, or refuses it. */
   start(): void {
-    this.admit().catch(error => {
-      const { code, message } = errorAnswer(error, this.host.report)
-      this.refuse(code, message)
-    })
+    this.admit().catch(error => this.refuse(error))
   }
 
   /** Undefined while the guest may send no requests. */
@@ -142,8 +139,8 @@ export class GuestSession implements Inside, Session {
     else if (this.state.type === 'open') this.expiry.set(signed.expiresMs)
   }
 
-  refuse(code: HarmonyError['code'], message: string): void {
-    this.send({ type: 'refused', code, message })
+  refuse(error: unknown): void {
+    this.send(refusedMessage(error, this.host.report))
     this.end()
   }
 
@@ -224,8 +221,7 @@ export class GuestSession implements Inside, Session {
     this.become({ type: 'leaving', requests })
     requests.endPresence(access !== false && requests.access === 'guest')
     const leave = (): void => {
-      const { code, message } = noAccess(this.entrant.who.id)
-      if (rights.current.access === false) this.refuse(code, message)
+      if (rights.current.access === false) this.refuse(new ForGuest(noAccess(this.entrant.who.id)))
       else this.end()
     }
     this.cancelDeadline = host.clock.after(leavingMs, leave)
@@ -262,7 +258,7 @@ export class GuestSession implements Inside, Session {
     if (message.type === 'welcome' || message.type === 'answer') this.tellAncestry()
     const { requests } = this.state
     const { limits, memory, core } = requests?.host ?? this.host
-    const bytes = encodeHostMessage(message)
+    const bytes = encodeHostMessage(negotiated(message, this.entrant.wishes))
     const { length } = bytes
     requests?.allowance.sent.spend(core.clock.now(), length)
     this.unsentBytes += length

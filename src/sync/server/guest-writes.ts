@@ -24,7 +24,7 @@ import { roughOps } from '../../shard/additions/addition.ts'
 import { parseVersion } from '../../shard/versioned.ts'
 import type { Answer } from '../protocol/answers.ts'
 import { returnCall } from '../protocol/copied-rows.ts'
-import { ForGuest, overLimit } from '../protocol/errors.ts'
+import { ForGuest, limited, overLimit } from '../protocol/errors.ts'
 import { type CallRequest, visitorName, type WriteRequest } from '../protocol/requests.ts'
 import { isRow } from '../protocol/rows.ts'
 import { GuestAdditions, refusedAddition, sumOfWrite } from '../rules/additions.ts'
@@ -355,8 +355,8 @@ function merged(): ForGuest {
 }
 
 function usedUp({ bytesPerDay }: GuestLimits): ForGuest {
-  const message = `too much for today: a guest writes at most ${bytesPerDay} bytes a day (limit bytesPerDay); retry after midnight UTC`
-  return new ForGuest(new HarmonyError('TIMEOUT', message))
+  const message = `too much for today: a guest writes at most ${bytesPerDay} bytes a day`
+  return limited('bytesPerDay', message, 'retry after midnight UTC')
 }
 
 /** It would not fit on any other day either, and drafts behind it would wait for ever. */

@@ -61,7 +61,7 @@ export interface Session {
    * ForGuest
    */
   renew(token: string, rightsHold: () => Promise<boolean>): Promise<void>
-  refuse(code: HarmonyError['code'], message: string): void
+  refuse(error: ForGuest): void
   end(): void
   expel(): void
 }
@@ -165,8 +165,7 @@ export class SessionRequests {
   onMessage(bytes: Uint8Array, nowMs: number): void {
     if (bytes.length > this.host.limits.messageBytes) return this.end()
     // Requests that time out meanwhile name the limit.
-    if (!this.flood.take(nowMs))
-      return this.session.refuse('TIMEOUT', overLimit('requestsPerSecond', 'far too many requests').message)
+    if (!this.flood.take(nowMs)) return this.session.refuse(overLimit('requestsPerSecond', 'far too many requests'))
     const request = decodeRequest(bytes)
     if (request === undefined || firstVersionOf(request.type) > this.entrant.version) return this.end()
     this.onRequest(request, nowMs)

@@ -3,7 +3,7 @@
  * over a link in memory. So it meets the same rules, limits and errors, by the same code.
  */
 import { sha256 } from '@noble/hashes/sha2.js'
-import { HarmonyError } from '../../base/errors.ts'
+import { HarmonyError, receivedError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
 import { randomBytes } from '../../base/random.ts'
 import { encodeText } from '../../base/text.ts'
@@ -50,7 +50,7 @@ export async function singleCall(door: GuestDoor, to: Destination, call: SingleC
     const visitor = idempotencyKey === undefined ? run : digestOf('idempotency key', idempotencyKey)
     const { who, signed } = await door.identify(to, visitor, token)
     const account = signed === undefined ? `visitor:${digestOf('address', address)}` : who.id
-    const entrant = { who, signed, visitor, run, account, wishes: {}, version: guestProtocolVersion }
+    const entrant = { who, signed, visitor, run, account, wishes: { details: true }, version: guestProtocolVersion }
     const head = { type: 'invoke', number: 1, serial: 1, startVersion: Number.MAX_SAFE_INTEGER } as const
     // A visitor is hardly a member, so it gets no room for the larger messages of one.
     const body = await call.body(signed === undefined ? door.limits.messageBytes : door.messageBytesMax)
@@ -75,7 +75,7 @@ async function asGuest(to: Destination, entrant: Entrant, request: Uint8Array): 
     const onEnd = (): void => reject(isSent ? unknown() : refusal('TIMEOUT', 'the room has closed; retry'))
     const onMessage = (bytes: Uint8Array): void => {
       const message = decodeHostMessage(bytes)
-      if (message?.type === 'refused') reject(isSent ? unknown() : refusal(message.code, message.message))
+      if (message?.type === 'refused') reject(isSent ? unknown() : new ForGuest(receivedError(message)))
       else if (message?.type === 'answer') resolve(outcomeOf(message.answer))
       else if (message?.type !== 'welcome') return
       else if (request.length > message.messageBytes) reject(tooLarge(message.messageBytes))

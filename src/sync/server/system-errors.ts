@@ -2,6 +2,8 @@
  * Tells the errors that an app throws to refuse a call from those that happen to it. Messages of
  * the second kind name files, addresses, queries and code, which a visitor must not read.
  */
+
+import { hasNodeStack, quotes } from '../../base/error-text.ts'
 import { isHarmonyError } from '../../base/errors.ts'
 
 /** What the engine throws for bugs, and `assert` for broken assumptions. */
@@ -26,9 +28,8 @@ const causesMax = 8
 export function tellsOfSystem(error: unknown, message: string): boolean {
   let cause = error
   for (let i = 0; i < causesMax && typeof cause === 'object' && cause !== null; i++) {
-    const { message: own, cause: next } = cause as Partial<Error>
-    if (isOfSystem(cause) && (cause === error || message.includes(String(own)))) return true
-    cause = next
+    if (isOfSystem(cause) && (cause === error || quotes(message, cause))) return true
+    cause = (cause as Partial<Error>).cause
   }
   return false
 }
@@ -38,6 +39,6 @@ function isOfSystem(error: object): boolean {
   const { name, code, stack } = error as Readonly<Record<string, unknown>>
   if (bugs.has(name) || systemFields.some(field => field in error)) return true
   if (Object.prototype.toString.call(error) === '[object DOMException]') return true
-  // Apps have codes, too. Node's own errors begin with "Error [CODE]".
-  return typeof code === 'string' && (systemCodes.test(code) || String(stack).startsWith(`${name} [${code}]`))
+  // Apps have codes, too.
+  return typeof code === 'string' && (systemCodes.test(code) || hasNodeStack({ name, code, stack }))
 }

@@ -1,7 +1,6 @@
 /** What passes between the door (`guest-door.ts`) and the rooms behind it. */
 
 import type { Who } from '../../api/types.ts'
-import type { ErrorCode } from '../../base/errors.ts'
 import type { Identity } from '../../mesh/types.ts'
 import type { Wishes } from '../protocol/wishes.ts'
 import type { Lane } from './guest-queue.ts'
@@ -54,7 +53,7 @@ export interface Entrant extends Caller {
 export interface Inside {
   readonly lane: Lane
   onMessage(bytes: Uint8Array): void
-  refuse(code: ErrorCode, message: string): void
+  refuse(error: unknown): void
   end(): void
 }
 

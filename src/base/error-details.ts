@@ -1,0 +1,24 @@
+/**
+ * What code needs to know about an error beyond its code. A message is for people, and may change.
+ * Details are not public: they are a hidden property, which all copies of the package can read.
+ */
+
+/** A guest gets the details of each error whose message it gets. */
+export interface Details {
+  /** The name of the quota or rate limit that a request has met. */
+  readonly limit?: string | undefined
+  /** The user whom the rule `access` has refused. */
+  readonly deniedUser?: string | undefined
+  /** The level that a call needs, and to which its room cannot rise. */
+  readonly level?: number | undefined
+  /** The state of a replica differs from that of its leader. */
+  readonly isDiverged?: boolean | undefined
+}
+
+const property = '@harmonydb/details'
+
+export const withDetails = <E extends Error>(error: E, details: Details): E =>
+  Object.defineProperty(error, property, { value: details, configurable: true })
+
+export const detailsOf = (error: unknown): Details =>
+  (error as { readonly [property]?: Details } | undefined)?.[property] ?? {}

@@ -1,0 +1,82 @@
+/** One message of each type that guests and hosts of 0.3 exchange, and their optional fields. */
+import { timestamp } from '../../../src/base/ids.ts'
+import { encodeKey } from '../../../src/core/encoding/key.ts'
+import { encodeValue } from '../../../src/core/encoding/value-encode.ts'
+import type { Answer, HostMessage } from '../../../src/sync/protocol/answers.ts'
+import type { GuestRequest } from '../../../src/sync/protocol/requests.ts'
+
+const [key, to, value] = [encodeKey(['a']), encodeKey(['b']), encodeValue('v')]
+const [number, version, run] = [1, 300, '0123456789abcdef'.repeat(2)]
+const at = { state: 2, staleMs: 3, seen: 4 }
+const range = { from: key, to }
+const head = { number, serial: 5, startVersion: 6 }
+const write = { type: 'write', ...head, idempotencyKey: undefined, ops: [], checks: [], ranges: [] } as const
+const page = { reverse: true, keysOnly: false, limit: 7, keep: true, after: key, catalog: false, follow: false }
+
+export const requests: readonly GuestRequest[] = [
+  { type: 'get', number, at, keys: [key, to] },
+  { type: 'page', number, at, range, ...page },
+  { type: 'hold', number, at },
+  { type: 'release', state: 2 },
+  { type: 'watch', number, since: version, ranges: [range] },
+  { type: 'next', number, watch: 8 },
+  { type: 'requestProgress', watch: 8 },
+  { type: 'unwatch', watch: 8 },
+  {
+    ...write,
+    idempotencyKey: 'k',
+    ops: [
+      { type: 'put', key, value },
+      { type: 'delete', key: to },
+    ],
+    checks: [{ key, at: timestamp(9) }],
+    ranges: [{ ...range, at: timestamp(10), count: 11 }],
+  },
+  { ...write, additions: [{ key, delta: 1, max: 2 }] },
+  { type: 'call', ...head, run, name: 'f', args: value },
+  { type: 'invoke', ...head, name: 'f', args: value, idempotencyKey: 'k' },
+  { type: 'done', number, at, run },
+  { type: 'rows', number, after: key },
+  { type: 'changes', number, since: version, isUrgent: true },
+  { type: 'hurry' },
+  { type: 'latest', number },
+  { type: 'presence', number, key: run, request: Uint8Array.of(1) },
+  { type: 'ping', number },
+  { type: 'bye' },
+]
+
+const entries = { count: 0, bytes: new Uint8Array(0) }
+const batches = Uint8Array.of(0)
+const answers: readonly Answer[] = [
+  { type: 'entries', version, entries },
+  { type: 'page', version, state: 2, done: false, last: key, entries },
+  { type: 'state', version, state: 2 },
+  { type: 'watching', version, watch: 8, rights: 9 },
+  { type: 'commits', batches },
+  { type: 'written', version },
+  { type: 'written', version, result: value },
+  { type: 'done', version, serial: 5 },
+  { type: 'rows', version, last: key, entries },
+  { type: 'changes', version, batches },
+  { type: 'latest', version },
+  { type: 'presence', bytes: Uint8Array.of(1) },
+  { type: 'pong' },
+  { type: 'error', code: 'TIMEOUT', retryable: true, message: 'm' },
+  {
+    type: 'error',
+    code: 'REFUSED',
+    retryable: false,
+    message: 'm',
+    issues: [{ message: 'i', path: ['p'] }],
+    refusedBy: 'UNIQUE',
+  },
+]
+const welcome = { type: 'welcome', id: 'u', claims: { a: 1 }, version, rules: 2, rights: 3, messageBytes: 4 } as const
+
+export const hostMessages: readonly HostMessage[] = [
+  { type: 'hello', hello: Uint8Array.of(1), proof: new Uint8Array(64) },
+  welcome,
+  { ...welcome, about: { room: 'r', roomId: 'i', peer: 'p', access: 'member', history: 'h', presence: true } },
+  { type: 'refused', code: 'FORBIDDEN', message: 'm' },
+  ...answers.map(answer => ({ type: 'answer', number, answer }) as const),
+]

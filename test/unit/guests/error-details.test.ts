@@ -1,0 +1,70 @@
+/** Code decides by the details of an error, whatever its message says. */
+import { expect, test } from 'vitest'
+import { errorFromRecord, errorToRecord, HarmonyError } from '../../../src/base/errors.ts'
+import { isLevelRefusal } from '../../../src/base/levels.ts'
+import { notRaised } from '../../../src/cluster/voters/level-requests.ts'
+import { AdditionError } from '../../../src/core/addition-error.ts'
+import { limitOf } from '../../../src/drafts/refusal.ts'
+import { refusalReasons } from '../../../src/shard/additions/addition.ts'
+import { errorOf } from '../../../src/sync/client/link-errors.ts'
+import { noAccess, userWithoutAccess } from '../../../src/sync/protocol/access.ts'
+import { decodeHostMessage, encodeHostMessage } from '../../../src/sync/protocol/answers.ts'
+import { errorAnswer, ForGuest, LimitError, overLimit } from '../../../src/sync/protocol/errors.ts'
+import { isOutage } from '../../../src/sync/protocol/outage.ts'
+import { concealed, type RefusedWrite } from '../../../src/sync/rules/total-refusals.ts'
+
+const transports = {
+  rpc: (error: HarmonyError, change: object) =>
+    errorFromRecord(structuredClone({ ...errorToRecord(error), ...change })),
+  'the guest protocol'(error: HarmonyError, change: object) {
+    const answer = { ...errorAnswer(isLevelRefusal(error) ? error : new ForGuest(error), () => {}), ...change }
+    const decoded = decodeHostMessage(encodeHostMessage({ type: 'answer', number: 1, answer }))
+    return errorOf((decoded as { answer: typeof answer }).answer)
+  },
+}
+
+for (const [name, send] of Object.entries(transports)) {
+  test.each([
+    ['with another message', { message: 'non' }],
+    ['from a release without details', { details: undefined }],
+  ])(`an error keeps its meaning over ${name}, %s`, (_, change) => {
+    expect(limitOf(send(overLimit('writesPerSecond', 'many').error, change))).toBe('writesPerSecond')
+    expect(limitOf(send(new LimitError('TIMEOUT', 'awakeMax', 'many'), change))).toBe('awakeMax')
+    expect(userWithoutAccess(send(noAccess('token:a\nb'), change))).toBe('token:a\nb')
+    expect(isLevelRefusal(send(notRaised(2, []), change))).toBe(true)
+  })
+
+  test(`a message that looks like a refusal means nothing over ${name}`, () => {
+    const imitated = ({ code, message }: HarmonyError) => send(new HarmonyError(code, message), {})
+    expect(limitOf(imitated(overLimit('links', 'many').error))).toBeUndefined()
+    expect(userWithoutAccess(imitated(noAccess('token:a')))).toBeUndefined()
+    expect(isLevelRefusal(imitated(notRaised(2, [])))).toBe(false)
+  })
+}
+
+test('an error has the details of a cause with the same code, and shows none', () => {
+  const cause = noAccess('token:a')
+  expect(userWithoutAccess(new HarmonyError('FORBIDDEN', 'no', { cause }))).toBe('token:a')
+  expect(userWithoutAccess(new HarmonyError('REFUSED', 'no', { cause }))).toBeUndefined()
+  expect({ ...cause }).toEqual({ ...new HarmonyError('FORBIDDEN', 'no') })
+})
+
+const addition = { key: Uint8Array.of(1), delta: 4711, min: 0, max: 5, total: 'the total "t" of "c" for ["secret"]' }
+
+test.each([
+  ...refusalReasons.map(reason => new AdditionError({ addition, reason })),
+  new HarmonyError('BOUND', 'secret is 4711'),
+  new HarmonyError('INVALID_VALUE', 'secret is 4711'),
+])('SUM8: a guest learns neither group nor amount from: $message', error => {
+  const write = { additions: [addition], sent: [], rights: { access: 'guest' } } as unknown as RefusedWrite
+  expect(concealed(error, write)).toMatchObject({ code: error.code, message: expect.not.stringMatching(/secret|4711/) })
+})
+
+test('an outage is found among the causes, unless the app has said otherwise', () => {
+  const wrapped = new Error('login', { cause: new Error('client', { cause: new TypeError('Failed to fetch') }) })
+  expect(isOutage(wrapped)).toBe(true)
+  expect(isOutage(Object.assign(wrapped, { retryable: false }))).toBe(false)
+  const circular = new Error('wrong password')
+  circular.cause = circular
+  expect(isOutage(circular)).toBe(false)
+})
