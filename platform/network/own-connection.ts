@@ -16,6 +16,8 @@
  * Then both sides close the other slots. On the consensus lane everything after the mark is data.
  * Bulk data may arrive before the mark.
  */
+
+import { backoffMs } from '../../src/base/backoff.ts'
 import { HarmonyError } from '../../src/base/errors.ts'
 import type { Cancel, Clock } from '../../src/platform.ts'
 
@@ -84,7 +86,7 @@ export function createAdoption(options: {
 
   function scheduleNext(after: number): void {
     if (!initiator || after !== newest || timer !== undefined || newest + 1 === adoptionSlots) return
-    timer = clock.after(firstDelayMs * 2 ** newest, () => {
+    timer = clock.after(backoffMs({ minMs: firstDelayMs }, newest), () => {
       timer = undefined
       if (!stopped && chosen === undefined) make(newest + 1)
     })

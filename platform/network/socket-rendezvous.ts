@@ -19,6 +19,7 @@
  *   Every state but `closed` goes to `waiting` when its sockets have failed.
  */
 
+import { backoffMs } from '../../src/base/backoff.ts'
 import { upgradeStatusIn } from '../../src/base/error-text.ts'
 import { HarmonyError } from '../../src/base/errors.ts'
 import type { PeerId } from '../../src/base/ids.ts'
@@ -73,8 +74,7 @@ export interface SocketRendezvousOptions {
 }
 
 const readyStateOpen = 1
-const delayFirstMs = 250
-const delayMsMax = 15_000
+const retryPolicy = { minMs: 250, maxMs: 15_000 }
 const stableMs = 10_000
 const answerMs = 2_000
 const noAnswer = 'the server does not answer'
@@ -321,7 +321,7 @@ class SocketSession {
     const { clock, random, network } = this.options
     const { connection } = this
     if (connection !== undefined && clock.now() - connection.openedMs >= stableMs) this.failures = 0
-    const delayMs = Math.min(delayMsMax, delayFirstMs * 2 ** Math.min(this.failures++, 10)) * jitter(random)
+    const delayMs = backoffMs(retryPolicy, this.failures++) * jitter(random)
     const isOffline = network?.isOffline() === true && !isLoopback(this.url)
     const why = isOffline ? offlineReason : reason
     this.enter({ name: 'waiting' }, why)

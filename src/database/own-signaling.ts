@@ -12,13 +12,13 @@
  */
 
 import type { Signaling } from '../api/types.ts'
+import { Backoff } from '../base/backoff.ts'
 import { messageOf } from '../base/errors.ts'
 import type { PeerId } from '../base/ids.ts'
 import type { Cancel, Clock, Rendezvous, RendezvousEvents, RendezvousSession } from '../platform.ts'
 import { outsideCore } from './callbacks.ts'
 
-const retryMsFirst = 500
-const retryMsMax = 15_000
+const retryPolicy = { minMs: 500, maxMs: 15_000 }
 const queueMax = 256
 
 type Connection = Awaited<ReturnType<Signaling['connect']>>
@@ -37,7 +37,7 @@ class OwnSession implements RendezvousSession {
   private readonly events: RendezvousEvents
   private connection: Connection | undefined
   private readonly queue: { readonly to: string; readonly message: unknown }[] = []
-  private retryMs = retryMsFirst
+  private readonly backoff = new Backoff(retryPolicy)
   private cancelRetry: Cancel = () => {}
   private closed = false
 
@@ -78,7 +78,7 @@ class OwnSession implements RendezvousSession {
         throw new TypeError('connect() of the signaling must resolve with an object that has send() and close()')
       if (this.closed) return closeQuietly(connection)
       this.connection = connection
-      this.retryMs = retryMsFirst
+      this.backoff.reset()
       this.events.onState('open', '')
       this.flush()
     } catch (error) {
@@ -104,8 +104,7 @@ class OwnSession implements RendezvousSession {
   private fail(error: unknown): void {
     if (this.closed) return
     this.events.onState('down', messageOf(error))
-    this.cancelRetry = this.clock.after(this.retryMs, () => void this.open())
-    this.retryMs = Math.min(this.retryMs * 2, retryMsMax)
+    this.cancelRetry = this.clock.after(this.backoff.nextMs(), () => void this.open())
   }
 
   private drop(): void {

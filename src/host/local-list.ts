@@ -14,6 +14,7 @@
  */
 
 import type { Database, Op } from '../api/types.ts'
+import { backoffMs } from '../base/backoff.ts'
 import { isHarmonyError } from '../base/errors.ts'
 import { createDatabase } from '../database/database.ts'
 import type { LocalCore } from '../local/local-core.ts'
@@ -224,7 +225,7 @@ export class LocalList {
   }
 
   private postpone(room: Listed, failures: number, maxMs: number): void {
-    this.set(room, this.clock.wall() + Math.min(maxMs, pauseMs.min * 2 ** failures), failures + 1)
+    this.set(room, this.clock.wall() + backoffMs({ minMs: pauseMs.min, maxMs }, failures), failures + 1)
   }
 
   private remove(id: string): boolean {

@@ -2,12 +2,13 @@
  * Decides when results that have failed with a retryable error are read again. No commit may ever
  * make them due.
  */
+
+import { backoffMs } from '../base/backoff.ts'
 import { isHarmonyError } from '../base/errors.ts'
 import type { LiveQuery } from '../database/live-result.ts'
 import type { Cancel, Clock } from '../platform.ts'
 
-const delayMsMin = 1_000
-const delayMsMax = 30_000
+const retryPolicy = { minMs: 1_000, maxMs: 30_000 }
 /** Many results at once may be the reason why they have failed. */
 const portion = 20
 
@@ -16,7 +17,7 @@ export class Retries {
   private readonly onDue: (queries: readonly LiveQuery[]) => void
   /** In the order of their turns. */
   private readonly failed = new Set<LiveQuery>()
-  private delayMs = delayMsMin
+  private retries = 0
   private cancel: Cancel | undefined
 
   constructor(clock: Pick<Clock, 'after'>, onDue: (queries: readonly LiveQuery[]) => void) {
@@ -29,7 +30,7 @@ export class Retries {
     for (const query of queries) {
       const { error } = query.result
       if (isHarmonyError(error) && error.retryable) this.failed.add(query)
-      else if (this.failed.delete(query)) this.delayMs = delayMsMin
+      else if (this.failed.delete(query)) this.retries = 0
     }
     this.plan()
   }
@@ -39,17 +40,17 @@ export class Retries {
   }
 
   private plan(): void {
-    if (this.failed.size > 0) this.cancel ??= this.clock.after(this.delayMs, () => this.retry())
+    if (this.failed.size > 0) this.cancel ??= this.clock.after(backoffMs(retryPolicy, this.retries), () => this.retry())
     else {
       this.cancel?.()
       this.cancel = undefined
-      this.delayMs = delayMsMin
+      this.retries = 0
     }
   }
 
   private retry(): void {
     this.cancel = undefined
-    this.delayMs = Math.min(delayMsMax, 2 * this.delayMs)
+    this.retries++
     const queries = [...this.failed].slice(0, portion)
     for (const query of queries) {
       this.failed.delete(query)

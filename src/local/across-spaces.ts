@@ -1,5 +1,6 @@
 /** Transactions across spaces on a peer in this realm. */
 
+import { backoffMs } from '../base/backoff.ts'
 import { type HarmonyError, withoutStack } from '../base/errors.ts'
 import { timestamp } from '../base/ids.ts'
 import type { TakenSnapshot } from '../cluster/clients/clients.ts'
@@ -51,7 +52,7 @@ export async function commitAcrossIn(
     if (found.type === 'refusedAddition') await assertCurrent(spaces, all, leftMs())
     // Callers that add do not conflict: they take turns at the lock that a part has on its number.
     const mayPass = found.type === 'outdated' || (found.type === 'busy' && part.additions !== undefined)
-    const pauseMs = (randomUint32(spaces.random) / 2 ** 32) * Math.min(pauseMsMax, 2 ** attempt)
+    const pauseMs = (randomUint32(spaces.random) / 2 ** 32) * backoffMs({ minMs: 1, maxMs: pauseMsMax }, attempt)
     if (!mayPass || leftMs() <= pauseMs + pauseMsMax) throw withoutStack(() => refusalAcross(found, part.checks))
     await pause(clock, pauseMs)
     if (spaces.cluster() !== cluster) throw discardedError()

@@ -11,6 +11,7 @@
  * the two are tabs of one browser. Otherwise, and when pipes keep failing, it starts directly.
  */
 
+import { backoffMs } from '../base/backoff.ts'
 import { Budget } from '../base/budget.ts'
 import type { PeerId } from '../base/ids.ts'
 import type { Clock, Endpoint, Introduction, Transport } from '../platform.ts'
@@ -221,9 +222,9 @@ export class Dialer {
     remote.pipeFailures = attempt.kind === 'pipe' && !remote.refused ? remote.pipeFailures + 1 : 0
     recordOf(remote, attempt.kind).fail(reason)
     const { clock, timing, unit } = this.options
-    const growing = timing.retryMs * 2 ** Math.min(remote.failures, 16)
+    const growing = backoffMs({ minMs: timing.retryMs, maxMs: timing.retryMsMax }, remote.failures)
     // A refusal lasts until a user changes a secret or updates a peer.
-    const delayMs = remote.refused ? refusedFactor * timing.retryMsMax : Math.min(timing.retryMsMax, growing)
+    const delayMs = remote.refused ? refusedFactor * timing.retryMsMax : growing
     remote.onFailure(clock.now(), delayMs * (0.5 + 0.5 * unit()), reason)
   }
 

@@ -9,6 +9,7 @@
  */
 
 import type { ActionContext, ActionSignal, Database } from '../api/types.ts'
+import { backoffMs } from '../base/backoff.ts'
 import { HarmonyError } from '../base/errors.ts'
 import type { CoreOp, Data } from '../core/ports.ts'
 import { changeTimer, type Stop, type TimerRow } from '../core/timer-rows.ts'
@@ -21,7 +22,7 @@ import { afterFailure, failureOf, type Outcome, triesMax } from './tries.ts'
 export const claimMs = 10_000
 const beatMs = 3000
 const runMsMax = 10 * 60_000
-const pauseMs = { min: 100, max: 5000 } as const
+const retryPolicy = { minMs: 100, maxMs: 5000 }
 
 /** Only the application knows the type of the arguments. */
 export type AnyAction = (args: unknown, context: ActionContext) => unknown
@@ -142,13 +143,13 @@ export class ActionTry {
   /** Repeats until it works. Otherwise each outage would make a finished action run again. */
   private async record(change: Parameters<typeof changeTimer>[2], also?: readonly CoreOp[]): Promise<boolean> {
     const { core } = this.host
-    for (let waitMs: number = pauseMs.min; ; waitMs = Math.min(pauseMs.max, 2 * waitMs)) {
+    for (let retries = 0; ; retries++) {
       try {
         return await changeTimer(core, this.timer.id, change, [], also)
       } catch (error) {
         if (this.isStopped) throw error
         await new Promise<void>((resolve, reject) => {
-          const cancel = core.clock.after(waitMs, resolve)
+          const cancel = core.clock.after(backoffMs(retryPolicy, retries), resolve)
           this.giveUp = () => {
             cancel()
             reject(error)

@@ -7,6 +7,7 @@
  *       code of the application.
  */
 import type { Database, TimerFailure, Who } from '../api/types.ts'
+import { Backoff } from '../base/backoff.ts'
 import type { Backend } from '../core/ports.ts'
 import type { Stop } from '../core/timer-rows.ts'
 import type { Cancel } from '../platform.ts'
@@ -21,7 +22,7 @@ const runningMax: Readonly<Record<Kind, number>> = { jobs: 8, actions: 16 }
 const standByMs = { first: 400, step: 200, ranksMax: 8 } as const
 /** The wall clock may jump, or the machine sleep. A timeout notices neither. */
 const alarmMsMax = 30_000
-const pauseMs = { min: 100, max: 30_000 } as const
+const retryPolicy = { minMs: 100, maxMs: 30_000 }
 /** How long a closing database waits for its actions to heed their signals. */
 const graceMs = 1000
 
@@ -83,7 +84,7 @@ interface Code {
   othersMs: number
   /** After a try was postponed. */
   pausedUntilMs: number
-  pauseMs: number
+  readonly backoff: Backoff
 }
 
 interface Running {
@@ -135,7 +136,7 @@ export class TimerRunner {
     const never = Number.NEGATIVE_INFINITY
     for (const kind of ['jobs', 'actions'] as const)
       for (const [name, run] of Object.entries(options[kind] ?? {}))
-        this.codes.set(name, { kind, run, othersMs: never, pausedUntilMs: never, pauseMs: pauseMs.min })
+        this.codes.set(name, { kind, run, othersMs: never, pausedUntilMs: never, backoff: new Backoff(retryPolicy) })
     this.agenda = new Agenda(watching, this.codes.keys(), stops, {
       onChange: () => this.lookSoon(),
       onGone: timer => this.noteOthers(timer),
@@ -299,11 +300,10 @@ export class TimerRunner {
       this.agenda.putBack(timer)
       // Tries that ran side by side double the pause once.
       if (code.pausedUntilMs > nowMs) return
-      code.pausedUntilMs = nowMs + code.pauseMs
-      code.pauseMs = Math.min(pauseMs.max, 2 * code.pauseMs)
+      code.pausedUntilMs = nowMs + code.backoff.nextMs()
       return
     }
-    code.pauseMs = pauseMs.min
+    code.backoff.reset()
     if (outcome === 'changed') this.noteOthers(timer)
     else if (outcome === 'done') counts[code.kind]++
     else {

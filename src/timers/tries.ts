@@ -4,6 +4,7 @@
  * TIME5  What throws is tried again with growing pauses. After ten tries it is kept as failed.
  */
 import type { TimerFailure } from '../api/timer-types.ts'
+import { backoffMs } from '../base/backoff.ts'
 import { shown } from '../core/options.ts'
 import type { TimerRow } from '../core/timer-rows.ts'
 
@@ -24,7 +25,7 @@ export function afterFailure({ claim: _, ...row }: TimerRow, tries: number, caus
   const failed = { ...row, tries, error: textOf(cause) }
   return tries >= triesMax
     ? { ...failed, isFailed: true }
-    : { ...failed, atMs: nowMs + firstPauseMs * 2 ** (tries - 1) }
+    : { ...failed, atMs: nowMs + backoffMs({ minMs: firstPauseMs }, tries - 1) }
 }
 
 export function failureOf(

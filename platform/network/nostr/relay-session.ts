@@ -11,6 +11,8 @@
  * NOSTR4  A silent peer must still hear newcomers. So it renews its subscription now and then, and
  *       connects again if the relay does not confirm that.
  */
+
+import { backoffMs } from '../../../src/base/backoff.ts'
 import { messageOf } from '../../../src/base/errors.ts'
 import type { PeerId } from '../../../src/base/ids.ts'
 import { randomBytes } from '../../../src/base/random.ts'
@@ -35,8 +37,7 @@ const connectMsMax = 10_000
 const confirmationMsMax = 2_000
 const testEveryMs = 50_000
 const answerMsMax = 5_000
-const delayFirstMs = 500
-const delayMsMax = 60_000
+const retryPolicy = { minMs: 500, maxMs: 60_000 }
 const stableMs = 30_000
 const subscription = 'room'
 
@@ -172,7 +173,7 @@ export class RelaySession implements RendezvousSession {
     const { state, host } = this
     if ('sinceMs' in state && host.clock.now() - state.sinceMs >= stableMs) this.failures = 0
     this.leave()
-    const delayMs = Math.min(delayMsMax, delayFirstMs * 2 ** Math.min(this.failures++, 16))
+    const delayMs = backoffMs(retryPolicy, this.failures++)
     // The clients of a relay that restarts do not all return at once.
     const jitter = 0.5 + randomBytes(host.random, 1)[0]! / 512
     this.go({ name: 'waiting' }, delayMs * jitter, () => this.connect())

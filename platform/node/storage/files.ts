@@ -8,6 +8,7 @@
 
 import fs from 'node:fs'
 import { AssertionError } from '../../../src/base/assert.ts'
+import { backoffMs } from '../../../src/base/backoff.ts'
 import { HarmonyError, messageOf } from '../../../src/base/errors.ts'
 import { nowMs, setImmediate, soon } from '../timers.ts'
 import { SyncPace } from './sync-pace.ts'
@@ -114,13 +115,13 @@ const patienceMs = 2_000
  */
 function patiently(run: () => void): void {
   const untilMs = performance.now() + patienceMs
-  for (let pauseMs = 5; ; pauseMs *= 2) {
+  for (let retries = 0; ; retries++) {
     try {
       return run()
     } catch (error) {
       if (process.platform !== 'win32' || !inUse.has(systemCode(error)) || performance.now() > untilMs) throw error
     }
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, pauseMs)
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, backoffMs({ minMs: 5 }, retries))
   }
 }
 

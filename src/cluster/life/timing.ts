@@ -1,4 +1,5 @@
 /** Every time in the life of a peer (`machine.ts`), in milliseconds. */
+import { backoffMs } from '../../base/backoff.ts'
 
 /** How long a peer looks at a room before a verdict falls (`choose.ts`). */
 export const waitMs = {
@@ -52,4 +53,4 @@ export const barrierMs = 5000
 export const seatingMsMax = 1500
 
 /** The pause before a full disk is tried again. It doubles with each failure. */
-export const retryMs = (failures: number): number => Math.min(30_000, 1000 * 2 ** failures)
+export const retryMs = (failures: number): number => backoffMs({ minMs: 1000, maxMs: 30_000 }, failures)

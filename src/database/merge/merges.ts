@@ -4,6 +4,7 @@
  */
 
 import type { Database, MergeConflict, Merged } from '../../api/types.ts'
+import { Backoff } from '../../base/backoff.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { isLevelRefusal } from '../../base/levels.ts'
 import { readOptions } from '../../core/options.ts'
@@ -17,7 +18,7 @@ import type { MergeWork } from './hosted.ts'
 
 export const loadMerge = partOf(() => import('../../collections/merge.ts'), 'addPiece')
 
-const pauseMs = { min: 200, max: 30_000 } as const
+const retryPolicy = { minMs: 200, maxMs: 30_000 }
 /** How long the caller of a join waits while no piece can be added. */
 const patienceMs = 60_000
 /** The same for `open`, which does not fail. */
@@ -79,7 +80,7 @@ export class Merges {
         const message = 'the room takes no writes, so the merge is not complete. Nothing is lost: it goes on by itself'
         throw new HarmonyError('NO_QUORUM', message)
       }
-      await new Promise<void>(resolve => void core.clock.after(pauseMs.min, resolve))
+      await new Promise<void>(resolve => void core.clock.after(retryPolicy.minMs, resolve))
     }
     if (core.isPeer) await untilOnScreen(core)
     const conflicts: MergeConflict[] = []
@@ -107,7 +108,7 @@ export class Merges {
       } catch (error) {
         // A host with an older schema answers NO_QUORUM, too, until its next release.
         if (!mayPass(error) || isHarmonyError(error, 'NO_QUORUM')) return
-        await new Promise<void>(resolve => void core.clock.after(pauseMs.min, resolve))
+        await new Promise<void>(resolve => void core.clock.after(retryPolicy.minMs, resolve))
       }
     }
   }
@@ -140,16 +141,17 @@ export class Merges {
   /** Goes on without a caller, for as long as the peer can add pieces. */
   private async goOn(): Promise<void> {
     const { core, layers } = this
-    for (let waitMs: number = pauseMs.min; this.isDue(core.mirror()); waitMs = Math.min(pauseMs.max, waitMs * 2)) {
+    const backoff = new Backoff(retryPolicy)
+    while (this.isDue(core.mirror())) {
       const before = this.progressMs
       await this.run().catch(error => {
         if (!isHarmonyError(error)) throw error
         if (!mayPass(error) && error.code !== 'CLOSED') layers.merges?.onEvent?.({ type: 'error', error })
       })
-      if (this.progressMs !== before) waitMs = pauseMs.min
+      if (this.progressMs !== before) backoff.reset()
       if (!this.isDue(core.mirror())) break
       await new Promise<void>(resolve => {
-        this.cancelPause = core.clock.after(waitMs, resolve)
+        this.cancelPause = core.clock.after(backoff.nextMs(), resolve)
       })
     }
     this.state = this.state === 'closed' ? 'closed' : 'idle'

@@ -7,6 +7,7 @@
  */
 
 import type { PresenceEntry } from '../../api/presence-types.ts'
+import { Backoff } from '../../base/backoff.ts'
 import { equalBytes } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { encodeText } from '../../base/text.ts'
@@ -47,8 +48,7 @@ export interface TabOwner {
   readonly unsent: (Omit<OwnMessage, 'serial'> & { readonly atMs: number })[]
 }
 
-const againMsMin = 100
-const againMsMax = 3_000
+const retryPolicy = { minMs: 100, maxMs: 3_000 }
 /** A message that could not leave within this time is no news any more. */
 const staleMs = 5_000
 const sayBytesMax = 4 * presenceBytesMax
@@ -73,7 +73,7 @@ export class PresenceTab {
   /** `busy` lasts from a request until its answer, and `sayEveryMs` at least. */
   private saying: 'idle' | 'busy' = 'idle'
   private isStateDue: boolean
-  private againMs = againMsMin
+  private readonly backoff = new Backoff(retryPolicy)
 
   constructor(own: TabOwner) {
     this.own = own
@@ -137,7 +137,7 @@ export class PresenceTab {
         // Whole news follow a failure of the link, and repeat the state. A limit causes none.
         if (say.serial === 0 || !isHarmonyError(error, 'TIMEOUT')) return rest()
         this.isStateDue = true
-        this.after('say', againMsMin, rest)
+        this.after('say', retryPolicy.minMs, rest)
       })
     })
   }
@@ -182,7 +182,7 @@ export class PresenceTab {
 
   private onHeard(number: number, { who, news }: Heard): void {
     const messages = this.roster.learn(news, this.own.core.clock.now())
-    this.againMs = againMsMin
+    this.backoff.reset()
     this.refusal = undefined
     if (news.isWhole || this.heard > 0) this.heard = number
     if (news.isWhole) {
@@ -208,8 +208,7 @@ export class PresenceTab {
   private onFailure(error: unknown): void {
     const { result, core } = this.own
     this.timers.get('silence')?.()
-    this.after('listen', this.againMs, () => this.listen())
-    this.againMs = Math.min(againMsMax, 2 * this.againMs)
+    this.after('listen', this.backoff.nextMs(), () => this.listen())
     const isPassing = isHarmonyError(error) && (error.retryable || ['CLOSED', 'SNAPSHOT_TOO_OLD'].includes(error.code))
     if (isPassing || !isHarmonyError(error)) return this.onSilence()
     this.heard = 0

@@ -4,6 +4,7 @@
  */
 
 import type { Isolation, Transaction, TransactionOptions } from '../../api/types.ts'
+import { backoffMs } from '../../base/backoff.ts'
 import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
 import { retryableConflict } from '../../core/conflicts.ts'
 import { optionsOf, transactionNames } from '../../core/option-names.ts'
@@ -245,7 +246,7 @@ export class Transactions {
   private pause(attempt: number, leftMs: number): Promise<void> {
     if (this.pauses === 0) this.pauses = 1 + Number.parseInt(this.core.mirror().cluster.self.slice(0, 8), 16)
     const fraction = (Math.imul(++this.pauses, 0x9e3779b1) >>> 0) / 2 ** 32
-    const ms = Math.min(leftMs, fraction * Math.min(pauseMsMax, 2 ** attempt))
+    const ms = Math.min(leftMs, fraction * backoffMs({ minMs: 1, maxMs: pauseMsMax }, attempt))
     return new Promise(resolve => void this.core.clock.after(ms, resolve))
   }
 }

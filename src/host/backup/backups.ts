@@ -6,6 +6,8 @@
  * SAVE8  A host that misses one chain in the bucket trusts no other. It reports that, and marks all
  *       rooms, before that chain is saved again and hides the loss.
  */
+
+import { backoffMs } from '../../base/backoff.ts'
 import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
 import type { LocalCore } from '../../local/local-core.ts'
 import type { Cancel, Clock } from '../../platform.ts'
@@ -35,7 +37,7 @@ import { admit, restoreAll } from './whole-restore.ts'
 
 /** How long the last upload may take. Callers wait while a room goes to sleep, so that is short. */
 const tailMs = { sleep: 1000, delete: 5000, close: 5000, register: 2000, restore: 30_000 } as const
-const retryMs = { min: 1000, max: 8000 } as const
+const retryPolicy = { minMs: 1000, maxMs: 8000 }
 const retriesAtOnce = 8
 /** A follower leaves a room to its leader for this long. That host may never return. */
 const standByMs = 30_000
@@ -135,7 +137,7 @@ export class Backups {
     list.noteUnsent(id, true)
     const sinceMs = uploader.unsentSinceMs ?? this.clock.wall()
     this.waiting.set(id, { id, name, sinceMs, dueMs: this.clock.now() + (leads ? 0 : standByMs) })
-    this.retryLater(retryMs.min)
+    this.retryLater(0)
   }
 
   stats(): BackupStats {
@@ -308,13 +310,13 @@ export class Backups {
     return [...this.waiting.values()].filter(({ dueMs }) => dueMs <= nowMs)
   }
 
-  private retryLater(delayMs: number): void {
+  private retryLater(retries: number): void {
     if (this.waiting.size > 0 && this.host.isOpen)
-      this.cancelRetry ??= this.clock.after(delayMs, () => void this.retry(delayMs))
+      this.cancelRetry ??= this.clock.after(backoffMs(retryPolicy, retries), () => void this.retry(retries))
   }
 
   /** Wakes one waiting room, and the others only if that one gets through. */
-  private async retry(delayMs: number): Promise<void> {
+  private async retry(retries: number): Promise<void> {
     const send = async (room: Waiting): Promise<void> => {
       if (!this.waiting.delete(room.id)) return
       this.waiting.set(room.id, room)
@@ -324,16 +326,16 @@ export class Backups {
       })
     }
     const rooms = this.due()
-    let nextMs: number = retryMs.min
+    let failures = 0
     try {
       await forEachOf(rooms.splice(0, 1), 1, send)
       await forEachOf(rooms, retriesAtOnce, send)
     } catch {
       // The uploader, or the wake, has reported it.
-      nextMs = Math.min(retryMs.max, 2 * delayMs)
+      failures = retries + 1
     }
     this.cancelRetry = undefined
-    this.retryLater(nextMs)
+    this.retryLater(failures)
   }
 
   /** The room that had this name at the moment, or else the nearest one. @throws ABSENT */
@@ -364,7 +366,7 @@ export class Backups {
 
   private expireLater(): void {
     if (!this.host.isOpen) return
-    const everyMs = Math.min(hourMs, Math.max(retryMs.min, this.settings.keepMs))
+    const everyMs = Math.min(hourMs, Math.max(retryPolicy.minMs, this.settings.keepMs))
     this.cancelExpiry = this.clock.after(everyMs, () => {
       this.expire()
         .catch(error => this.report('the backup of a deleted room was not erased', error, undefined))

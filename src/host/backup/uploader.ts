@@ -12,6 +12,8 @@
  * It works in steps, one at a time: the leader's timer takes them, or `flush` on any host. A base
  * goes on beside the steps, so that a large one does not hold the changes up.
  */
+
+import { backoffMs } from '../../base/backoff.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
 import { type Index, index, type Timestamp, timestamp } from '../../base/ids.ts'
@@ -426,7 +428,8 @@ export class Uploader {
   }
 
   private failed(error: unknown): void {
-    this.notBeforeMs = this.host.core.clock.now() + Math.min(retryMsMax, objectEveryMs * 2 ** this.failures++)
+    this.notBeforeMs =
+      this.host.core.clock.now() + backoffMs({ minMs: objectEveryMs, maxMs: retryMsMax }, this.failures++)
     if (this.stopped === undefined && !isHarmonyError(error, 'CLOSED')) this.host.onError(error)
   }
 

@@ -4,6 +4,7 @@
  * `awakeMax` is no failure of the room: all rooms then wait, and the host is not ready.
  */
 
+import { backoffMs } from '../../base/backoff.ts'
 import type { Cancel, Clock } from '../../platform.ts'
 import { LimitError } from '../../sync/protocol/errors.ts'
 
@@ -26,7 +27,7 @@ const runningMax = 16
 const fullPauseMs = 250
 /** After these, a room no longer keeps its host from being ready: the other rooms need it. */
 const failuresMax = 3
-const pauseMs = (failures: number): number => Math.min(60_000, 250 * 4 ** failures)
+const pauseMs = (failures: number): number => backoffMs({ minMs: 250, maxMs: 60_000, factor: 4 }, failures)
 
 export class CatchUp {
   private readonly host: CatchUpHost

@@ -11,6 +11,8 @@
  *       itself, when another host dials it, or when all others have answered. After that, the lower
  *       address dials the higher one. A newer trunk replaces an older one.
  */
+
+import { backoffMs } from '../../base/backoff.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { randomBytes } from '../../base/random.ts'
 import { encodeText } from '../../base/text.ts'
@@ -39,7 +41,7 @@ const prologue = encodeText('harmonydb cell')
 const nothing = new Uint8Array(0)
 const strangersMax = 64
 const handshakeMsMax = 5000
-const retryMs = (failures: number): number => Math.min(1000, 50 * 2 ** failures)
+const retryMs = (failures: number): number => backoffMs({ minMs: 50, maxMs: 1000 }, failures)
 /** Hosts start one after the other, so the first failures are no news. */
 const failuresUntold = 12
 

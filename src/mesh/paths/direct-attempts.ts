@@ -11,14 +11,15 @@
  * The pause before the next attempt starts at a second, and grows fourfold up to half an hour. A
  * connection that lasts resets it.
  */
+
+import { backoffMs } from '../../base/backoff.ts'
 import type { PeerId } from '../../base/ids.ts'
 import { decodeText, encodeText } from '../../base/text.ts'
 import type { Cancel, Clock, Connection, Endpoint, Introduction, Transport } from '../../platform.ts'
 import type { TrialRecord } from '../trials.ts'
 import { linkMessageBytesMax, pathMessageBytesMax } from './wire.ts'
 
-const pauseMsFirst = 1000
-const pauseMsMax = 30 * 60_000
+const retryPolicy = { minMs: 1000, maxMs: 30 * 60_000, factor: 4 }
 const lastingMs = 30_000
 /** Keeps two ends that disagree about resting from connecting all the time. */
 const suspendAfterMs = 20_000
@@ -159,7 +160,7 @@ export class DirectAttempts {
     if (attempt.openedMs !== undefined && clock.now() - attempt.openedMs >= lastingMs) this.failures = 0
     if (!this.isSuspended) {
       record.fail(reason)
-      const pauseMs = Math.min(pauseMsMax, pauseMsFirst * 4 ** this.failures++)
+      const pauseMs = backoffMs(retryPolicy, this.failures++)
       if (initiator) this.pause = clock.after(pauseMs, () => this.start())
     }
     this.options.onEnded(reason)

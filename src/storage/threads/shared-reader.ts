@@ -37,6 +37,7 @@
  * `busy`.
  */
 import { assert } from '../../base/assert.ts'
+import { backoffMs } from '../../base/backoff.ts'
 import { compareBytes } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { sharedError } from '../../base/shared-error.ts'
@@ -293,7 +294,8 @@ export class SharedTreeReader implements View, RestOrder {
 
   /** Gives writers time to finish. */
   private pause(tried: number): void {
-    if (this.options.maySleep && tried > 3) Atomics.wait(this.sleeper, 0, 0, Math.min(2, 0.01 * 2 ** tried))
+    if (this.options.maySleep && tried > 3)
+      Atomics.wait(this.sleeper, 0, 0, backoffMs({ minMs: 0.01, maxMs: 2 }, tried))
   }
 
   /** Adds the page to the read set and returns its offset in the arena. */

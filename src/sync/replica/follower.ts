@@ -11,6 +11,8 @@
  *
  * Each tab has a follower. One that finds its work done by another lets that one go first.
  */
+
+import { Backoff } from '../../base/backoff.ts'
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { EntryReader, type PackedEntries } from '../../core/entries.ts'
 import type { CoreOp } from '../../core/ports.ts'
@@ -24,7 +26,7 @@ import type { Owned, StoredCopy } from './stored-copy.ts'
 
 /** How long another tab has for the same commits, and for the next page. */
 const courtesyMs = { commits: 100, page: 1_000 } as const
-const pauseMs = { min: 50, max: 2_000 } as const
+const retryPolicy = { minMs: 50, maxMs: 2_000 }
 const trimmedAfterSteps = 256
 /** They pass by themselves, and the app hears of them through its calls. */
 const interruptions: readonly ErrorCode[] = ['SNAPSHOT_TOO_OLD', 'TIMEOUT', 'NO_QUORUM', 'CLOSED', 'COMMIT_UNKNOWN']
@@ -104,18 +106,17 @@ export class Follower {
 
   private async run(): Promise<void> {
     this.isRunning = true
-    let waitMs: number = pauseMs.min
+    const backoff = new Backoff(retryPolicy)
     for (let line = this.line; line !== undefined; line = this.line) {
       try {
         await this.step(line, this.stored.state as Owned)
         this.problem = undefined
-        waitMs = pauseMs.min
+        backoff.reset()
       } catch (cause) {
         // What has ended the former connection says nothing of this one.
         if (this.line?.epoch === line.epoch)
           this.fail(isHarmonyError(cause) ? cause : new HarmonyError('CORRUPT', `${cause}`, { cause }))
-        await this.pause(waitMs)
-        waitMs = Math.min(pauseMs.max, 2 * waitMs)
+        await this.pause(backoff.nextMs())
         await this.stored.refresh().catch(() => {})
       }
     }
@@ -162,7 +163,7 @@ export class Follower {
       if (now.version === state.version) this.isSecond = !(await this.begin(line, now))
     } else if (changes.version > now.version) this.isSecond = !(await stored.apply(now, changes.commits, changes))
     // Without progress, asking again at once would not bring what a caller waits for.
-    else if (changes.version === state.version && this.isBehind) await this.pause(pauseMs.min)
+    else if (changes.version === state.version && this.isBehind) await this.pause(retryPolicy.minMs)
   }
 
   /** @param version One that the host has reached. @throws As `HostLink.ask`. */

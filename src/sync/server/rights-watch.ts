@@ -13,6 +13,7 @@
 import { hmac } from '@noble/hashes/hmac.js'
 import { sha256 } from '@noble/hashes/sha2.js'
 import type { Reader, Who } from '../../api/types.ts'
+import { Backoff } from '../../base/backoff.ts'
 import { type ByteRange, keySuccessor } from '../../base/bytes.ts'
 import { isHarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
@@ -45,8 +46,7 @@ export interface RightsHost {
 const local = readOptions({ consistency: 'local' })
 const forever = Number.POSITIVE_INFINITY
 /** Until a rule that has failed or was too slow is asked again. */
-const againMsMin = 1_000
-const againMsMax = 30_000
+const retryPolicy = { minMs: 1_000, maxMs: 30_000 }
 /** After a failure of the database, for example while its peer is replaced. */
 const pauseMs = 200
 
@@ -77,7 +77,7 @@ export class RightsWatch {
   private waiters: readonly Waiter[] = []
   /** On what the rule has read. */
   private watch: Cursor | undefined
-  private againMs = againMsMin
+  private readonly backoff = new Backoff(retryPolicy)
   private isOver = false
   private changes = 0
   private known: { readonly rights: ReadRights; readonly mark: number } | undefined
@@ -235,8 +235,8 @@ export class RightsWatch {
       watch.flush()
     }
     // Why a rule has failed or was too slow may have nothing to do with what it has read.
-    const cancel = isSettled(rights) ? undefined : core.clock.after(this.againMs, again)
-    this.againMs = isSettled(rights) ? againMsMin : Math.min(againMsMax, 2 * this.againMs)
+    const cancel = isSettled(rights) ? undefined : core.clock.after(this.backoff.nextMs(), again)
+    if (isSettled(rights)) this.backoff.reset()
     try {
       while (!this.isOver && !isDue) {
         const wanted = Math.max(0, ...this.waiters.map(waiter => waiter.version))

@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { AwsV4Signer } from 'aws4fetch'
+import { backoffMs } from '../../../../src/base/backoff.ts'
 import { HarmonyError, messageOf } from '../../../../src/base/errors.ts'
 import type { Bucket, ListPage } from '../../../../src/host/backup/bucket.ts'
 
@@ -104,7 +105,7 @@ export class S3Bucket implements Bucket {
         const message = `the bucket ${this.place} at ${this.settings.address} fails (${method}: ${cause}); check the endpoint and the network`
         throw new HarmonyError('TIMEOUT', message)
       }
-      await sleep(firstPauseMs * 2 ** (attempt - 1) * (0.5 + Math.random()))
+      await sleep(backoffMs({ minMs: firstPauseMs }, attempt - 1) * (0.5 + Math.random()))
     }
   }
 
