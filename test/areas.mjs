@@ -22,7 +22,7 @@ export const areas = {
   integrations: 'bindings devtools vite node/level keyv hot-update',
   live: 'live\\b watch bindings first-results conformance/queries',
   members: 'members\\b member- simulation/copies golden/copy households',
-  network: 'mesh rtc webrtc signaling nostr tcp relay routers endpoint meeting frames messages slow-lines',
+  network: 'mesh rtc webrtc signaling nostr tcp relay routers endpoint meeting frames messages slow-lines slow-clients',
   package: 'package built-worker runtimes',
   presence: 'presence',
   raft: 'raft shard snapshot pitfalls membership simulation/cluster simulation/mutations quiescence',

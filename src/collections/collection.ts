@@ -7,6 +7,7 @@ import { keyText } from '../base/key-map.ts'
 import { documentWriteNames, optionsOf } from '../core/option-names.ts'
 import { idempotencyKeyOf, invalid, signalOf, timeoutOf } from '../core/options.ts'
 import type { CoreReadOptions } from '../core/ports.ts'
+import { timeoutClock } from '../core/timeout-clock.ts'
 import { unlessAborted } from '../database/abort.ts'
 import { EntriesReader, readFrom } from '../database/reader.ts'
 import { CoreStateReader } from '../database/snapshot.ts'
@@ -209,7 +210,7 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
     read: (state: State) => Promise<T>,
   ): Promise<T> {
     const { core, source, catalogs, isGuest } = this.space
-    const untilMs = core.clock.now() + options.timeoutMs
+    const untilMs = timeoutClock(core.clock).now() + options.timeoutMs
     for (let left = lostSnapshotsMax; ; left--) {
       const state = new CoreStateReader(core, await core.snapshot(options), () => source.ended())
       try {
@@ -217,7 +218,8 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
       } catch (error) {
         // It ends with the tab that holds the database, or with a guest's connection. The caller
         // has asked for no snapshot, so any other state will do.
-        if (!isHarmonyError(error, 'SNAPSHOT_TOO_OLD') || left === 0 || core.clock.now() >= untilMs) throw error
+        if (!isHarmonyError(error, 'SNAPSHOT_TOO_OLD') || left === 0 || timeoutClock(core.clock).now() >= untilMs)
+          throw error
       } finally {
         await state.close()
       }

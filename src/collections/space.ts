@@ -5,6 +5,7 @@ import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { isLevelRefusal } from '../base/levels.ts'
 import { keysOf, newestIn } from '../core/entries.ts'
 import { readOptions, timeoutMsDefault, transferMs } from '../core/options.ts'
+import { timeoutClock } from '../core/timeout-clock.ts'
 import type { SpaceAccess } from '../database/collection-layer.ts'
 import { writeVisibly } from '../database/lives.ts'
 import { TransactionDefaults } from '../database/transaction/defaults.ts'
@@ -163,9 +164,9 @@ export class CollectionSpace {
   /** The way of one write, within its time. */
   writing({ idempotencyKey, timeoutMs, allowsForSize = false }: Writing): WriteTarget {
     const { core, catalogs } = this
-    const beganMs = core.clock.now()
+    const beganMs = timeoutClock(core.clock).now()
     let untilMs = beganMs + timeoutMs
-    const leftMs = (): number => Math.max(1, untilMs - core.clock.now())
+    const leftMs = (): number => Math.max(1, untilMs - timeoutClock(core.clock).now())
     /** The lineage of the data on which the write is planned. */
     let lineage = catalogs.lineage()
     const send = async (
@@ -183,7 +184,7 @@ export class CollectionSpace {
         return (await writeVisibly(core, additions.length === 0 ? request : { ...request, additions })).version
       } catch (error) {
         if (!isHarmonyError(error, 'CONFLICT')) throw error
-        const isLate = core.clock.now() >= untilMs
+        const isLate = timeoutClock(core.clock).now() >= untilMs
         // A retryable one names a prepared transaction. One that has read the catalog keeps others
         // from creating a collection.
         if (error.retryable && (isLate || !creates)) throw error
@@ -202,7 +203,7 @@ export class CollectionSpace {
       claims: this.claims,
       totals: this.totals,
       assertWaiting(total) {
-        if (core.clock.now() < untilMs) return
+        if (timeoutClock(core.clock).now() < untilMs) return
         const message = `this write moves the total "${total}" towards its bound, and waited in vain until that is built, or its documents are migrated; it was not sent. Try again`
         throw new HarmonyError('TIMEOUT', message)
       },
@@ -230,7 +231,7 @@ export class CollectionSpace {
     if (creating !== undefined) {
       let cancel = (): void => {}
       const late = new Promise<'late'>(resolve => {
-        cancel = this.core.clock.after(leftMs(), () => resolve('late'))
+        cancel = timeoutClock(this.core.clock).after(leftMs(), () => resolve('late'))
       })
       const first = await Promise.race([creating, late]).finally(cancel)
       if (first !== 'late') return undefined

@@ -14,6 +14,7 @@ import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
 import { aborted } from '../core/options.ts'
 import type { Data } from '../core/ports.ts'
+import { timeoutClock } from '../core/timeout-clock.ts'
 import type { Definition } from './definitions.ts'
 import type { Edit } from './edits.ts'
 import type { Fields } from './layout.ts'
@@ -60,7 +61,7 @@ class Call {
   constructor(handle: Handle, limits: Limits) {
     this.handle = handle
     this.limits = limits
-    this.untilMs = handle.core.clock.now() + limits.timeoutMs
+    this.untilMs = timeoutClock(handle.core.clock).now() + limits.timeoutMs
     this.result = new Promise((resolve, reject) => {
       this.resolve = resolve
       this.reject = reject
@@ -74,7 +75,7 @@ class Call {
   /** Needed while it waits for anything but a write that has its own time limit. */
   startTimer(): void {
     if (this.state === 'over') return
-    const { clock } = this.handle.core
+    const clock = timeoutClock(this.handle.core.clock)
     this.cancelTimer ??= clock.after(Math.max(0, this.untilMs - clock.now()), () => {
       const maybeCommitted = this.state === 'sent'
       const message = maybeCommitted
@@ -207,7 +208,7 @@ async function written(definition: Definition, calls: readonly Call[]): Promise<
   try {
     const target = handle.writing({
       idempotencyKey: limits.idempotencyKey,
-      timeoutMs: untilMs - handle.core.clock.now(),
+      timeoutMs: untilMs - timeoutClock(handle.core.clock).now(),
       allowsForSize: calls.some(call => call.limits.allowsForSize),
     })
     const { version, outcomes } = await applyEdits(target, definition, batch)

@@ -359,7 +359,10 @@ export interface Data extends Source {
   /** It also has the calls of `SpaceCore`, or for a database those of `Core`. */
   readonly isPeer?: true
   /** The clock of the realm that this object is in. */
-  readonly clock: Pick<Clock, 'now' | 'wall' | 'after' | 'soon'>
+  readonly clock: Pick<Clock, 'now' | 'wall' | 'after' | 'soon'> & {
+    /** Stands still during a transfer to or from a host. Use it through `timeoutClock`. */
+    readonly timeouts?: Pick<Clock, 'now' | 'after'>
+  }
   /** How many ranges live results may watch. More are joined. Default: 100. */
   readonly liveRangesMax?: number | undefined
   /** Whether a watch may leave out a change of this key. Default: it reports all in its ranges. */

@@ -11,6 +11,7 @@ import { formatLevels } from '../base/levels.ts'
 import { filled, hasBlob } from '../core/encoding/blobs.ts'
 import { endsWithin } from '../core/pause.ts'
 import type { CoreWrite, Data } from '../core/ports.ts'
+import { timeoutClock } from '../core/timeout-clock.ts'
 import { requireLevelIn } from './require-level.ts'
 
 type Ops = readonly { readonly key?: Uint8Array; readonly value?: Uint8Array }[]
@@ -63,7 +64,7 @@ export function inOrder<T>(
   if (after === undefined && isFreeToGo(core, ops)) return send({ timeoutMs, lineage: undefined })
   const database = databaseOf(core)
   const { context } = database
-  const { clock } = core
+  const clock = timeoutClock(core.clock)
   const untilMs = clock.now() + timeoutMs
   const leftMs = (): number => Math.max(1, untilMs - clock.now())
   const before = context.lastDelayedWrite

@@ -8,6 +8,7 @@ import { keyText } from '../base/key-map.ts'
 import { encodeValue } from '../core/encoding/value-encode.ts'
 import { invalid, isArray, shown } from '../core/options.ts'
 import type { CoreWrite, Data, Screen } from '../core/ports.ts'
+import { timeoutClock } from '../core/timeout-clock.ts'
 import { roughOps } from '../shard/additions/addition.ts'
 import { writeInOrder } from './blob-writes.ts'
 import type { SpaceDocuments } from './collection-layer.ts'
@@ -41,7 +42,7 @@ export function writeVisibly(core: Data, request: CoreWrite, after?: Promise<unk
   const writing = writeInOrder(core, request, after)
   const page = core.context.screen
   if (page === undefined) return writing
-  const untilMs = core.clock.now() + request.timeoutMs
+  const untilMs = timeoutClock(core.clock).now() + request.timeoutMs
   return writing.then(committed => {
     const shown = page.shows(
       request.additions === undefined ? request : { ...request, ops: roughOps(request) },
@@ -52,7 +53,7 @@ export function writeVisibly(core: Data, request: CoreWrite, after?: Promise<unk
   })
 }
 
-/** As `LivePage.shows`, for a commit whose changes are not known here. */
+/** As `LivePage.shows`, for a commit with unknown changes. `untilMs` is by `timeoutClock`. */
 export const untilShown = (core: Data, version: string, untilMs: number): Promise<void> | undefined =>
   core.context.screen?.shows(undefined, version, untilMs)
 
@@ -130,7 +131,7 @@ export class Lives {
     core.context.screen = {
       shows: (written, version, untilMs) =>
         new Promise(resolve => {
-          const cancel = core.clock.after(Math.max(0, untilMs - core.clock.now()), resolve)
+          const cancel = timeoutClock(core.clock).after(Math.max(0, untilMs - timeoutClock(core.clock).now()), resolve)
           loaded.then(() => resolve(this.page?.shows(written, version, untilMs))).then(cancel)
         }),
     }

@@ -11,6 +11,7 @@ import { filled } from '../core/encoding/blobs.ts'
 import { invalid, shown } from '../core/options.ts'
 import { endsWithin } from '../core/pause.ts'
 import type { Backend, Core } from '../core/ports.ts'
+import { timeoutClock } from '../core/timeout-clock.ts'
 import { outsideCore } from '../database/callbacks.ts'
 import type { SpaceAccess } from '../database/collection-layer.ts'
 import { createDatabase } from '../database/database.ts'
@@ -377,7 +378,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     const { version } = commits.reduce((a, b) => (a.version > b.version ? a : b))
     // Without drafts, a preview costs nothing, so there is no reason to put it off.
     this.drafted?.renew(this.waiting.size === 0)
-    const untilMs = core.clock.now() + shownMs
+    const untilMs = timeoutClock(core.clock).now() + shownMs
     let shown = untilShown(core, version, untilMs)
     if (shown !== undefined && sent === 'by another tab')
       shown = this.sender.mark.catchUp(shownMs).then(() => {

@@ -16,13 +16,13 @@ interface AwaitedWrite {
 }
 
 export class AwaitedWrites {
-  private readonly clock: Data['clock']
+  private readonly clock: Pick<Data['clock'], 'now' | 'after'>
   private writes: AwaitedWrite[] = []
   private serial = 0
   /** One timer serves all: setting one for each write would cost more than showing it. */
   private timer: { readonly atMs: number; readonly cancel: () => void } | undefined
 
-  constructor(clock: Data['clock']) {
+  constructor(clock: Pick<Data['clock'], 'now' | 'after'>) {
     this.clock = clock
   }
 

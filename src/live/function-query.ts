@@ -7,6 +7,7 @@ import { HarmonyError } from '../base/errors.ts'
 import { timeoutMsDefault } from '../core/options.ts'
 import type { CoreSnapshot } from '../core/ports.ts'
 import { RangeSet } from '../core/range-set.ts'
+import { timeoutClock } from '../core/timeout-clock.ts'
 import { type Originals, originalsOf, sharedWith } from '../database/equal-results.ts'
 import type { LiveEffect, LiveQuery, LiveRead, LiveResult, RangesGroup } from '../database/live-result.ts'
 import type { LiveHost } from '../database/lives.ts'
@@ -64,7 +65,7 @@ export class FunctionQuery implements LiveQuery {
   /** The whole page waits for it, so a function that does not return is given up. */
   private outcomeOf(state: RecordedState): Promise<Outcome> {
     return new Promise(resolve => {
-      const cancel = this.host.core.clock.after(timeoutMsDefault, () => {
+      const cancel = timeoutClock(this.host.core.clock).after(timeoutMsDefault, () => {
         const message = `a live function has not returned after ${timeoutMsDefault / 1000} s; read less, or await nothing else in it`
         // If it waits for something else, another run would only hold up the page again.
         resolve({ error: new HarmonyError('TIMEOUT', message, { retryable: state.unanswered > 0 }) })

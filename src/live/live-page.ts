@@ -12,6 +12,7 @@ import { formerAt } from '../core/merge-mark.ts'
 import { readOptions } from '../core/options.ts'
 import type { CoreSnapshot, CoreWrite } from '../core/ports.ts'
 import { RangeSet } from '../core/range-set.ts'
+import { timeoutClock } from '../core/timeout-clock.ts'
 import type { CoreBatch } from '../core/watch-batches.ts'
 import {
   isDenial,
@@ -72,7 +73,7 @@ class Page implements LivePage {
   constructor(host: LiveHost) {
     this.host = host
     this.feed = new Feed(host.core)
-    this.writes = new AwaitedWrites(host.core.clock)
+    this.writes = new AwaitedWrites(timeoutClock(host.core.clock))
     this.retries = new Retries(host.core.clock, queries => this.readSoon(queries))
   }
 

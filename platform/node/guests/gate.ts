@@ -52,7 +52,7 @@ export class Gate {
 
   constructor(options: GateOptions) {
     const { door } = options
-    const maxPayload = Math.max(door.messageBytesMax, proofBytesMax)
+    const maxPayload = Math.max(door.frameBytesMax, proofBytesMax)
     this.options = options
     this.acceptor = new WebSocketServer({ noServer: true, maxPayload, perMessageDeflate: false })
     this.notice = limitNotices(message => door.report(new HarmonyError('TIMEOUT', message)))

@@ -24,6 +24,7 @@ import { EntryReader, keysOf } from '../../core/entries.ts'
 import { readDefaults, shownKey, transferMs } from '../../core/options.ts'
 import type { Core, CoreOp, SpaceCore } from '../../core/ports.ts'
 import { spaceNames } from '../../core/space-snapshots.ts'
+import { timeoutClock } from '../../core/timeout-clock.ts'
 import { parseVersion } from '../../shard/versioned.ts'
 import { unlessAborted } from '../abort.ts'
 import { untilShown } from '../lives.ts'
@@ -256,7 +257,7 @@ class Import {
       if (target.row !== undefined)
         await this.put(target, target.catalog === undefined ? [] : [target.catalog], undefined)
     const { core, written } = main as Target
-    if (written !== undefined) await untilShown(core, written, core.clock.now() + writeTimeoutMs)
+    if (written !== undefined) await untilShown(core, written, timeoutClock(core.clock).now() + writeTimeoutMs)
   }
 
   /** Whether an import with this row can be continued with the file. Text shows it only later. */

@@ -10,6 +10,7 @@ import { isLevelRefusal } from '../../base/levels.ts'
 import { readOptions } from '../../core/options.ts'
 import { asPeer } from '../../core/peers-only.ts'
 import type { Backend, CoreMirror, HostedMerging } from '../../core/ports.ts'
+import { timeoutClock } from '../../core/timeout-clock.ts'
 import type { Cancel } from '../../platform.ts'
 import type { LayersAbove } from '../layers-above.ts'
 import { untilShown } from '../lives.ts'
@@ -66,7 +67,7 @@ export class Merges {
    */
   async finished(): Promise<Merged> {
     const { core } = this
-    this.progressMs = core.clock.now()
+    this.progressMs = timeoutClock(core.clock).now()
     while ((await this.staging.merge()) !== undefined) {
       await this.run().catch(error => {
         if (isHarmonyError(error) && isLevelRefusal(error))
@@ -76,7 +77,7 @@ export class Merges {
         if (!mayPass(error)) throw error
       })
       if ((await this.staging.merge()) === undefined) break
-      if (core.clock.now() - this.progressMs > patienceMs) {
+      if (timeoutClock(core.clock).now() - this.progressMs > patienceMs) {
         const message = 'the room takes no writes, so the merge is not complete. Nothing is lost: it goes on by itself'
         throw new HarmonyError('NO_QUORUM', message)
       }
@@ -96,8 +97,8 @@ export class Merges {
   /** Waits for as long as the merge makes progress. What is left then goes on by itself. */
   async whileAdding(): Promise<void> {
     const { core } = this
-    this.progressMs = core.clock.now()
-    while (this.isDue(core.mirror()) && core.clock.now() - this.progressMs < openPatienceMs) {
+    this.progressMs = timeoutClock(core.clock).now()
+    while (this.isDue(core.mirror()) && timeoutClock(core.clock).now() - this.progressMs < openPatienceMs) {
       let stop: Cancel = () => {}
       // A write waits long for a connection to come back.
       const interrupted = new Promise<void>(resolve => {
@@ -166,7 +167,7 @@ export class Merges {
     const { db, core, layers } = this
     const declared = layers.collections?.declared ?? []
     const onProgress = (): void => {
-      this.progressMs = core.clock.now()
+      this.progressMs = timeoutClock(core.clock).now()
     }
     const adding = async (): Promise<void> => {
       for (let id = (await this.staging.merge())?.id; id !== undefined; id = (await this.staging.merge())?.id) {
@@ -188,7 +189,7 @@ async function untilOnScreen(core: Backend): Promise<void> {
   const local = readOptions({ consistency: 'local' })
   const { name, version } = await core.snapshot(local)
   core.release(name)
-  await untilShown(core, version, core.clock.now() + local.timeoutMs)
+  await untilShown(core, version, timeoutClock(core.clock).now() + local.timeoutMs)
 }
 
 /** The mark tells what became of a commit, so any attempt may be repeated. */

@@ -31,7 +31,7 @@ export interface Attempt {
   readonly number: number
   /** From the previous attempt; 0 in the first one. */
   readonly startOrder: number
-  /** For all attempts of a transaction together, in the time of `core.clock`. */
+  /** For all attempts of a transaction together, in the time of `timeoutClock`. */
   readonly deadlineMs: number
   /** States of one moment, which the transaction reads (`across-spaces.ts`). */
   readonly moment?: readonly SpaceSnapshot[] | undefined

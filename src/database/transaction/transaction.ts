@@ -38,6 +38,7 @@ import { sharedError } from '../../base/shared-error.ts'
 import { retryableConflict } from '../../core/conflicts.ts'
 import { aborted, flag, invalid, readDefaults, transferMs } from '../../core/options.ts'
 import type { CorePart, CoreWrite, CoreWritten, Data } from '../../core/ports.ts'
+import { timeoutClock } from '../../core/timeout-clock.ts'
 import type { LockMode } from '../../locks/lock-kinds.ts'
 import { versionOf } from '../../shard/versioned.ts'
 import { unlessAborted } from '../abort.ts'
@@ -458,7 +459,7 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
   }
 
   leftMs(): number {
-    return Math.max(1, this.deadlineMs - this.core.clock.now())
+    return Math.max(1, this.deadlineMs - timeoutClock(this.core.clock).now())
   }
 
   private finish(why: HarmonyError): void {

@@ -10,6 +10,7 @@ import { retryableConflict } from '../../core/conflicts.ts'
 import { optionsOf, transactionNames } from '../../core/option-names.ts'
 import { flag, idempotencyKeyOf, invalid, oneOf, shown, signalOf, timeoutOf } from '../../core/options.ts'
 import type { Data } from '../../core/ports.ts'
+import { timeoutClock } from '../../core/timeout-clock.ts'
 import { deadlockPolicies } from '../../locks/lock-kinds.ts'
 import { unlessAborted } from '../abort.ts'
 import type { SpaceRef } from '../space-ref.ts'
@@ -97,7 +98,7 @@ export class Transactions {
       else counts.aborted++
       if (!gaveWay) this.conflicts += ((isCommitted ? 0 : 1) - this.conflicts) * conflictsWeight
     }
-    this.host = { core, deadlines: new Deadlines(core.clock), home, ended, onOver }
+    this.host = { core, deadlines: new Deadlines(timeoutClock(core.clock)), home, ended, onOver }
     this.contended = new ContendedKeys(core.clock)
     this.pauses = 0
   }
@@ -204,7 +205,7 @@ export class Transactions {
     if (tx.isAcross && !call.run.isTracked) call.run = { ...call.run, isTracked: true }
     const { run, deadlineMs } = call
     const { hadConflict } = tx
-    const leftMs = deadlineMs - this.core.clock.now()
+    const leftMs = deadlineMs - timeoutClock(this.core.clock).now()
     if (call.retries >= run.retries || leftMs <= 0 || !(hadConflict || mayRetry(error, run)))
       throw hadConflict ? retryableConflict(error) : error
     const waits = !call.isSlow || call.retries % slowTurnEvery === 0
@@ -239,7 +240,7 @@ export class Transactions {
   }
 
   private deadlineMs({ timeoutMs }: RunOptions): number {
-    return this.core.clock.now() + timeoutMs
+    return timeoutClock(this.core.clock).now() + timeoutMs
   }
 
   /** Waits for a random time, with a limit that grows with each attempt. */

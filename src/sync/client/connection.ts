@@ -16,11 +16,12 @@ import {
 import type { Identity } from '../../mesh/types.ts'
 import type { Random } from '../../platform.ts'
 import type { Ancestry } from '../protocol/ancestry.ts'
-import { type Answer, decodeHostMessage, type HostMessage } from '../protocol/answers.ts'
+import { type Answer, decodeHostMessage, type HostMessage, type Welcome } from '../protocol/answers.ts'
 import type { GuestAddress } from '../protocol/guest-address.ts'
 import { helloType, proofType, wishingProofType } from '../protocol/requests.ts'
 import { type Wishes, withWishes } from '../protocol/wishes.ts'
 import type { Input } from './machine.ts'
+import type { Transport } from './transport.ts'
 
 /** What a WebSocket has in browsers and in Node. */
 export interface GuestSocket {
@@ -47,12 +48,14 @@ export interface ConnectionEvents {
   onInput(input: Input): void
   onAncestry(ancestry: Ancestry): void
   onAnswer(number: number, answer: Answer): void
-  /** Called after each message. */
-  onHeard(): void
+  /** Called after each frame. @param isPart It is a part of a transfer, and no message. */
+  onHeard(isPart: boolean): void
+  transportFor(welcome: Welcome, write: (frame: Uint8Array) => void): Transport
 }
 
 type Stage =
-  | { readonly type: 'opening' | 'welcomed' | 'closed' }
+  | { readonly type: 'opening' | 'closed' }
+  | { readonly type: 'welcomed'; readonly transport: Transport }
   | { readonly type: 'hello sent'; readonly hello: Uint8Array }
   | { readonly type: 'greeted'; readonly transcript: Uint8Array; readonly peer: string; readonly protocol: number }
 
@@ -68,10 +71,7 @@ export class Connection {
     this.events = events
     this.socket = options.openSocket(options.address.url, {
       onOpen: () => this.greet(run),
-      onMessage: bytes => {
-        if (!this.isClosed) this.onMessage(decodeHostMessage(bytes))
-        if (!this.isClosed) events.onHeard()
-      },
+      onMessage: frame => this.onFrame(frame),
       onClose: () => this.lose(),
     })
   }
@@ -84,8 +84,9 @@ export class Connection {
     return this.stage.type === 'closed'
   }
 
-  send(bytes: Uint8Array): void {
-    this.socket.send(bytes)
+  /** Undefined unless it is welcomed. */
+  get transport(): Transport | undefined {
+    return this.stage.type === 'welcomed' ? this.stage.transport : undefined
   }
 
   /** U1: without the host's proof, this client says nothing more. */
@@ -98,6 +99,7 @@ export class Connection {
   }
 
   close(): void {
+    this.transport?.close()
     this.stage = { type: 'closed' }
     this.socket.close()
   }
@@ -115,6 +117,14 @@ export class Connection {
     this.socket.send(concatBytes(Uint8Array.of(helloType), hello))
   }
 
+  private onFrame(frame: Uint8Array): void {
+    if (this.isClosed) return
+    const received = this.transport === undefined ? frame : this.transport.receive(frame)
+    if (received === 'malformed') return this.lose()
+    if (received !== undefined) this.onMessage(decodeHostMessage(received))
+    if (!this.isClosed) this.events.onHeard(received === undefined)
+  }
+
   /** A message that does not belong to the stage ends the connection. */
   private onMessage(message: HostMessage | undefined): void {
     const { stage, events } = this
@@ -128,7 +138,7 @@ export class Connection {
       case 'welcome': {
         if (stage.type !== 'greeted') return this.lose()
         const { type: _, ...welcome } = message
-        this.stage = { type: 'welcomed' }
+        this.stage = { type: 'welcomed', transport: events.transportFor(welcome, frame => this.socket.send(frame)) }
         const host = { ...welcome, protocol: stage.protocol, peer: welcome.about?.peer ?? stage.peer }
         return events.onInput({ type: 'welcomed', host })
       }

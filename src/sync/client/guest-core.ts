@@ -6,6 +6,7 @@
 import type { DatabaseEvent, HostedOptions, Who } from '../../api/types.ts'
 import type { HarmonyError } from '../../base/errors.ts'
 import type { Backend, CoreContext, CoreMirror, CoreWrite, CoreWritten, HostCalls } from '../../core/ports.ts'
+import { withTimeouts } from '../../core/timeout-clock.ts'
 import { makeIdentity } from '../../mesh/identity.ts'
 import { hostedAddress, parseGuestAddress } from '../protocol/guest-address.ts'
 import { historyIn } from '../protocol/history-mark.ts'
@@ -70,7 +71,6 @@ export class GuestCore implements Backend {
     const { clock, device } = options
     const { subscribers, onError } = this
     this.options = options
-    this.clock = clock
     this.visitor = options.visitor.id
     this.address = options.address.url
     const link: HostLink = new HostLink(options, {
@@ -80,11 +80,13 @@ export class GuestCore implements Backend {
         this.declaration.send(link)
       },
       onError,
+      onProgress: () => device?.onProgress?.(),
       onReplica: effect => this.replica.perform(effect),
       check: host => this.replica.check(host),
     })
     this.link = link
-    this.host = new HostSource(link, clock, () => subscribers.shown(this.lineage()))
+    this.clock = withTimeouts(clock, link.timeouts)
+    this.host = new HostSource(link, this.clock, () => subscribers.shown(this.lineage()))
     this.replica = new Replica({
       device,
       link,

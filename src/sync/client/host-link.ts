@@ -11,6 +11,7 @@ import { randomBytes } from '../../base/random.ts'
 import { type Cancel, type Clock, offlineReason, type Random } from '../../platform.ts'
 import type { Answer } from '../protocol/answers.ts'
 import { historyIn } from '../protocol/history-mark.ts'
+import { PausableClock } from '../protocol/pausable-clock.ts'
 import { encodeRequest, type GuestRequest } from '../protocol/requests.ts'
 import { Connection, type ConnectionOptions } from './connection.ts'
 import { closed, lost } from './link-errors.ts'
@@ -30,7 +31,9 @@ import { type Asking, Requests, type RequestsLink } from './pending-requests.ts'
 import { SeenHistory } from './seen-history.ts'
 import { Silence } from './silence.ts'
 import { tokenSource } from './token.ts'
+import { ChunkedTransport, streamOf } from './transport.ts'
 import { Waiters } from './waiters.ts'
+import { FailedUploads, WholeMessages } from './whole-messages.ts'
 
 export interface HostLinkOptions extends ConnectionOptions {
   readonly clock: Pick<Clock, 'now' | 'after'>
@@ -49,6 +52,8 @@ export interface LinkEvents {
   onChange(): void
   /** Called before a new connection gets the waiting requests. */
   onOnline(host: Host): void
+  /** A part of a transfer has arrived, at either end. */
+  onProgress?(): void
   onError(error: HarmonyError): void
   onReplica(effect: ReplicaEffect): void
   /** Compares the replica with the history of this host. */
@@ -67,6 +72,9 @@ const newRun = (random: Random): Run => ({ id: hexEncode(randomBytes(random, 16)
 export class HostLink implements RequestsLink {
   state: State = initial
   readonly seen = new SeenHistory(request => this.probe(request))
+  /** CHUNK3: the clock for everything that waits for the host. */
+  readonly timeouts: PausableClock
+  readonly failedUploads: FailedUploads
   private readonly options: HostLinkOptions
   private readonly events: LinkEvents
   private readonly requests: Requests
@@ -84,11 +92,13 @@ export class HostLink implements RequestsLink {
     this.options = options
     this.events = events
     this.run = newRun(options.random)
-    this.requests = new Requests(clock, this)
+    this.timeouts = new PausableClock(clock)
+    this.failedUploads = new FailedUploads(clock)
+    this.requests = new Requests(this.timeouts, this)
     this.waiters = new Waiters(clock)
     this.askToken = tokenSource(options.token, input => this.dispatch(input))
     this.silence = new Silence(clock, {
-      unansweredBytes: () => this.requests.unansweredBytes,
+      blockedMs: () => this.connection?.transport?.blockedMs ?? 0,
       ping: () => void this.ask('pong', number => ({ type: 'ping', number }), { epoch: this.epoch }).catch(() => {}),
       onSilence: isSilent => this.dispatch({ type: 'silence', isSilent }),
       onDead: () => this.reconnect(),
@@ -112,6 +122,10 @@ export class HostLink implements RequestsLink {
 
   get problem(): HarmonyError | undefined {
     return this.state.problem
+  }
+
+  get isSending(): boolean {
+    return this.connection?.transport?.isSending === true
   }
 
   get isClosed(): boolean {
@@ -186,12 +200,12 @@ export class HostLink implements RequestsLink {
 
   /** Sends a request without an answer, if its connection is still online. */
   tell(request: GuestRequest, epoch: number): void {
-    if (this.isOnline(epoch)) this.send(encodeRequest(request), false)
+    if (this.isOnline(epoch)) this.send(encodeRequest(request), streamOf(request), false)
   }
 
-  send(bytes: Uint8Array, isPrompt: boolean): void {
+  send(bytes: Uint8Array, stream: string | undefined, isPrompt: boolean): void {
     if (isPrompt) this.silence.expect()
-    this.connection?.send(bytes)
+    this.connection?.transport?.send(bytes, stream)
   }
 
   /** Ends the connection. The next one is checked anew. */
@@ -243,7 +257,14 @@ export class HostLink implements RequestsLink {
         return
       }
       case 'prove': {
-        const wishes = { create: address.create, roomId: this.roomId, ancestry: true, details: true, renewal: true }
+        const wishes = {
+          create: address.create,
+          roomId: this.roomId,
+          ancestry: true,
+          details: true,
+          renewal: true,
+          chunks: true,
+        }
         return this.connection?.prove(effect.token.bytes, wishes)
       }
       case 'renew':
@@ -270,7 +291,16 @@ export class HostLink implements RequestsLink {
         this.seen.ancestry = ancestry
       },
       onAnswer: (number, answer) => this.requests.answer(number, answer) || this.giveBack(answer),
-      onHeard: () => this.silence.heard(this.requests.isAnswerDue),
+      onHeard: isPart => {
+        this.silence.heard(this.requests.isAnswerDue)
+        if (isPart) this.events.onProgress?.()
+      },
+      transportFor: ({ about }, write) => {
+        const options = { clock: this.options.clock, timeouts: this.timeouts, write }
+        if (!about?.chunks) return new WholeMessages(options, this.failedUploads)
+        this.failedUploads.forget()
+        return new ChunkedTransport(options)
+      },
     })
   }
 

@@ -1,6 +1,7 @@
 /** The states that a guest reads at its host: their names, and reads that wait for a limit. */
 import { isHarmonyError } from '../../base/errors.ts'
 import type { CoreReadOptions, Data } from '../../core/ports.ts'
+import { timeoutClock } from '../../core/timeout-clock.ts'
 import type { StateWish } from '../protocol/requests.ts'
 import type { HostLink } from './host-link.ts'
 
@@ -49,9 +50,12 @@ export class StateReads {
    * @param epoch Undefined: the read names no state, and its caller hears of the limit.
    */
   async read<T>(epoch: number | undefined, ask: () => Promise<T>): Promise<T> {
-    const endMs = this.clock.now() + patienceMs
+    const endMs = timeoutClock(this.clock).now() + patienceMs
     const isRefused = (error: unknown): boolean =>
-      epoch !== undefined && isHarmonyError(error, 'TIMEOUT') && error.retryable && this.clock.now() < endMs
+      epoch !== undefined &&
+      isHarmonyError(error, 'TIMEOUT') &&
+      error.retryable &&
+      timeoutClock(this.clock).now() < endMs
     try {
       return await ask()
     } catch (error) {

@@ -85,19 +85,19 @@ export class HostWrites {
    * @param readIn The history in which the conditions were read, if there are any.
    */
   private async inTurn(timeoutMs: number, readIn: (() => string) | undefined, request: Numbered): Promise<Written> {
-    const endMs = this.writer.clock.now() + timeoutMs
+    const endMs = this.link.timeouts.now() + timeoutMs
     const { id } = this.writer.who()
     const writing = this.lastWrite.then(() => this.writeNow(request, readIn?.(), endMs, id))
     this.lastWrite = writing.catch(() => {})
     const { version, result } = await writing
     // The write stands, whatever becomes of the copy.
-    await this.writer.untilReadable(version, endMs - this.writer.clock.now()).catch(() => {})
+    await this.writer.untilReadable(version, endMs - this.link.timeouts.now()).catch(() => {})
     return { version: versionOf(version as never), result }
   }
 
   private async writeNow(request: Numbered, history: string | undefined, endMs: number, user: string) {
     const serial = ++this.writes
-    const timeoutMs = endMs - this.writer.clock.now()
+    const timeoutMs = endMs - this.link.timeouts.now()
     if (timeoutMs <= 0) throw new HarmonyError('TIMEOUT', 'earlier writes took all the time; this one was not sent')
     // A new run has to be admitted first.
     if (this.link.startVersion === undefined) await this.link.ready(timeoutMs)

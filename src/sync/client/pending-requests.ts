@@ -3,11 +3,13 @@
  * a snapshot or a watch of the former one.
  */
 import { HarmonyError } from '../../base/errors.ts'
-import type { Clock } from '../../platform.ts'
+import type { Cancel, Clock } from '../../platform.ts'
 import { type Answer, wrongAnswer } from '../protocol/answers.ts'
 import { encodeRequest, type GuestRequest, versionFor } from '../protocol/requests.ts'
 import { errorOf, lost, type Outgoing, refusalOf, unknown } from './link-errors.ts'
 import type { Host } from './machine.ts'
+import { streamOf } from './transport.ts'
+import type { FailedUploads } from './whole-messages.ts'
 
 export interface Asking {
   /** The number of the connection whose snapshot or watch the request names. */
@@ -22,6 +24,7 @@ export interface Asking {
 }
 
 interface Pending extends Outgoing {
+  readonly stream: string | undefined
   /** It ends with its connection. */
   readonly isBound: boolean
   readonly isWrite: boolean
@@ -35,7 +38,10 @@ interface Pending extends Outgoing {
 export interface RequestsLink {
   readonly host: Host | undefined
   readonly history: string
-  send(bytes: Uint8Array, isPrompt: boolean): void
+  /** As `Transport.isSending`. */
+  readonly isSending: boolean
+  readonly failedUploads: FailedUploads
+  send(bytes: Uint8Array, stream: string | undefined, isPrompt: boolean): void
   /** The error for a request that has got no answer in this time. */
   late(timeoutMs: number): HarmonyError
   /** Called when the host no longer knows the writes of this tab. */
@@ -55,13 +61,6 @@ export class Requests {
     this.link = link
   }
 
-  /** The size of the requests whose answers are due. */
-  get unansweredBytes(): number {
-    let sum = 0
-    for (const { isPrompt, bytes } of this.pending.values()) if (isPrompt) sum += bytes.length
-    return sum
-  }
-
   get isAnswerDue(): boolean {
     for (const { isPrompt } of this.pending.values()) if (isPrompt) return true
     return false
@@ -73,10 +72,15 @@ export class Requests {
     const { epoch, timeoutMs, isWrite = false, history, user } = asking
     const number = this.nextNumber++
     const asked = request(number)
+    const isDraft = user !== undefined && !isWrite
     return new Promise((resolve, reject) => {
-      const expire = (ms: number): void =>
-        settle(mayCommit(pending) ? unknown(`no answer within ${ms} ms`) : link.late(ms))
-      const cancel = timeoutMs === undefined ? undefined : this.clock.after(timeoutMs, () => expire(timeoutMs))
+      const expireIn = (ms: number): Cancel =>
+        this.clock.after(ms, () => {
+          // The outbox would send the draft again, behind the upload that has only stalled.
+          if (isDraft && link.isSending) cancel = expireIn(ms)
+          else settle(mayCommit(pending) ? unknown(`no answer within ${ms} ms`) : link.late(ms))
+        })
+      let cancel = timeoutMs === undefined ? undefined : expireIn(timeoutMs)
       const settle = (result: Answer | HarmonyError): void => {
         cancel?.()
         this.pending.delete(number)
@@ -90,6 +94,7 @@ export class Requests {
       }
       const pending: Pending = {
         bytes: encodeRequest(asked),
+        stream: streamOf(asked),
         protocol: versionFor(asked),
         history,
         user,
@@ -131,9 +136,9 @@ export class Requests {
   }
 
   private send(pending: Pending): void {
-    const refusal = refusalOf(pending, this.link)
+    const refusal = refusalOf(pending, this.link) ?? this.link.failedUploads.refusalOf(pending.bytes.length)
     if (refusal !== undefined) return pending.settle(mayCommit(pending) ? unknown(refusal.message) : refusal)
     pending.sent++
-    this.link.send(pending.bytes, pending.isPrompt)
+    this.link.send(pending.bytes, pending.stream, pending.isPrompt)
   }
 }

@@ -33,7 +33,7 @@ export interface Device {
   hasCopy(): Promise<boolean>
   noteCopy(): Promise<void>
   open(host: CopyHost): Promise<Copy>
-  /** Called while `open` waits for the first state or for a merge, when a part is done. */
+  /** Called when a part of the first state, of a merge or of a transfer is done. */
   onProgress?(): void
 }
 
@@ -76,7 +76,7 @@ export class Replica {
     this.options = options
     this.link = options.link
     this.onConflict = options.device?.onConflict ?? 'fail'
-    this.waiters = new Waiters(options.clock)
+    this.waiters = new Waiters(options.link.timeouts)
   }
 
   /** What is read. Undefined: the host. */

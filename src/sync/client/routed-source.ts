@@ -158,24 +158,25 @@ export class RoutedSource implements Source {
 
   private async catchUp(timeoutMs: number): Promise<void> {
     const startMs = this.clock.now()
+    const endMs = this.link.timeouts.now() + timeoutMs
     const version = await this.latest(timeoutMs)
-    await this.replica.reach(version, startMs + timeoutMs - this.clock.now())
+    await this.replica.reach(version, endMs - this.link.timeouts.now())
     if (accessOf(this.link.state) === false) throw exclusionOf(this.link.state)
     this.confirmedMs = Math.max(this.confirmedMs, startMs)
   }
 
   private latest(timeoutMs: number): Promise<number> {
     if (this.asking?.timeoutMs === timeoutMs) return this.asking.version
-    const endMs = this.clock.now() + timeoutMs
+    const endMs = this.link.timeouts.now() + timeoutMs
     const ask = async (): Promise<number> => {
       await undefined
       this.asking = undefined
-      for (let leftMs = timeoutMs; ; leftMs = Math.ceil(endMs - this.clock.now())) {
+      for (let leftMs = timeoutMs; ; leftMs = Math.ceil(endMs - this.link.timeouts.now())) {
         try {
           return (await this.link.ask('latest', number => ({ type: 'latest', number }), { timeoutMs: leftMs })).version
         } catch (error) {
           // A loop of reads is slowed down, as it would be by a slower line.
-          if (limitOf(error) === undefined || this.clock.now() + limitedMs >= endMs) throw error
+          if (limitOf(error) === undefined || this.link.timeouts.now() + limitedMs >= endMs) throw error
           await pause(this.clock, limitedMs)
         }
       }

@@ -1,7 +1,7 @@
 /**
  * Notices that a connection has fallen silent. A host answers a ping at once, also during a slow
- * call, so only an unanswered ping counts. The connection is ended much later than that: it may be
- * carrying a large message, of which a WebSocket shows nothing until it is whole.
+ * call, so only an unanswered ping counts. The connection is ended much later than that: a host
+ * before 0.4 may be sending a large message, of which a WebSocket shows nothing until it is whole.
  *
  *   off       no connection is online
  *   idle      no answer is due
@@ -15,12 +15,10 @@ const quietMs = 3_000
 const pongMs = 5_000
 const keepAliveMs = 20_000
 const deadMs = 45_000
-/** A ping waits behind earlier requests. They get the time that a slow network needs for them. */
-const slowBytesPerMs = 20
 
 export interface SilentLink {
-  /** The size of the requests whose answers are due. */
-  unansweredBytes(): number
+  /** As `Transport.blockedMs`. */
+  blockedMs(): number
   ping(): void
   onSilence(isSilent: boolean): void
   onDead(): void
@@ -51,7 +49,7 @@ export class Silence {
     this.cancel = this.clock.after(quietMs, () => this.ping())
   }
 
-  /** A message has arrived. @param isAnswerDue Other requests still wait. */
+  /** A frame has arrived. @param isAnswerDue Other requests still wait. */
   heard(isAnswerDue: boolean): void {
     const { state } = this
     this.heardMs = this.clock.now()
@@ -70,7 +68,7 @@ export class Silence {
 
   private ping(): void {
     this.state = 'pinged'
-    this.cancel = this.clock.after(pongMs + this.link.unansweredBytes() / slowBytesPerMs, () => {
+    this.cancel = this.clock.after(pongMs + this.link.blockedMs(), () => {
       this.state = 'silent'
       this.link.onSilence(true)
     })
@@ -80,7 +78,7 @@ export class Silence {
   /** Hosts and proxies close a connection that sends nothing. */
   private keepAlive(): void {
     this.cancelKeepAlive = this.clock.after(keepAliveMs, () => {
-      if (this.clock.now() - this.heardMs > deadMs) return this.link.onDead()
+      if (this.clock.now() - this.heardMs > deadMs && this.link.blockedMs() === 0) return this.link.onDead()
       this.keepAlive()
       this.link.ping()
     })

@@ -9,6 +9,7 @@
  *    3 refused   text code | text message | [details]. The host closes the connection.
  *    4 ancestry  that of the versions in the next messages (`ancestry.ts`), if the guest has asked
  *    5 expiring  nothing. The guest should `renew` its token.
+ *    6 to 9      see `chunks.ts` and `value-table.ts`
  *   16 entries   number | varint version | varint count | packed entries (`core/entries.ts`)
  *   17 page      number | varint version | varint state | bool done | bool has last | [bytes last]
  *                | varint count | packed entries
@@ -130,6 +131,8 @@ export interface About {
   readonly registration?: string | undefined
   /** The host takes the request `renew`. */
   readonly renewal?: boolean | undefined
+  /** Both ends use `chunks.ts` and `value-table.ts` from now on. */
+  readonly chunks?: boolean | undefined
   /** The rules may let guests take part in presence. */
   readonly presence?: boolean | undefined
   /** The host takes the request `declare`, which 0.3 lacks. */
@@ -144,6 +147,7 @@ const typeOfAbout: { readonly [Name in keyof Required<About>]: 'boolean' | 'stri
   history: 'string',
   registration: 'string',
   renewal: 'boolean',
+  chunks: 'boolean',
   presence: 'boolean',
   fields: 'boolean',
 }
@@ -174,6 +178,9 @@ export type HostMessage =
   | { readonly type: 'ancestry'; readonly ancestry: Ancestry }
   | { readonly type: 'expiring' }
   | { readonly type: 'answer'; readonly number: number; readonly answer: Answer }
+
+/** The answer to a ping with the number 0, which no other request has (`whole-messages.ts`). */
+export const uploadPong = Uint8Array.of(types.pong, 0)
 
 export const wrongAnswer = (): HarmonyError =>
   new HarmonyError('VERSION_MISMATCH', 'the host has answered something else; reload the page')

@@ -22,6 +22,8 @@ export interface Wishes {
   readonly ancestry?: boolean | undefined
   /** Send the message `expiring` before the token expires. */
   readonly renewal?: boolean | undefined
+  /** Use `chunks.ts` and `value-table.ts` after the welcome. */
+  readonly chunks?: boolean | undefined
 }
 
 const typeOfWish: { readonly [Name in keyof Required<Wishes>]: 'boolean' | 'string' | 'number' } = {
@@ -30,6 +32,7 @@ const typeOfWish: { readonly [Name in keyof Required<Wishes>]: 'boolean' | 'stri
   roomId: 'string',
   ancestry: 'boolean',
   renewal: 'boolean',
+  chunks: 'boolean',
 }
 
 export const withWishes = (wishes: Wishes, token: Uint8Array): Uint8Array =>

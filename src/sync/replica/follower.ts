@@ -184,8 +184,11 @@ export class Follower {
   private async begin(line: Line, state: Owned): Promise<boolean> {
     if (!(await this.stored.clearSpare(state))) return this.stored.refresh().then(() => false)
     const { version, ancestry, last, entries } = await this.page(line, undefined)
+    const now = this.stored.readmitted(state)
+    // Another tab may have begun and given up meanwhile.
+    if (now !== state && !(await this.stored.clearSpare(now))) return false
     return this.stored.fill(
-      state,
+      now,
       { history: line.history, after: last, version, until: version, ancestry },
       rowsOf(entries),
     )
@@ -199,12 +202,20 @@ export class Follower {
     if (filling.after !== undefined) {
       const { version, ancestry, last, entries } = await this.page(line, filling.after)
       if (version < filling.until || !(await isContinued(version))) return stored.abandon(state)
-      return stored.fill(state, { ...filling, after: last, until: version, ancestry }, rowsOf(entries))
+      return stored.fill(
+        stored.readmitted(state),
+        { ...filling, after: last, until: version, ancestry },
+        rowsOf(entries),
+      )
     }
     const changes = await this.changes(line, filling.version, true)
     if (changes === undefined || changes.version === filling.version || !(await isContinued(changes.version)))
       return stored.abandon(state)
-    return stored.fill(state, { ...filling, version: changes.version, ancestry: changes.ancestry }, changes.commits)
+    return stored.fill(
+      stored.readmitted(state),
+      { ...filling, version: changes.version, ancestry: changes.ancestry },
+      changes.commits,
+    )
   }
 
   private async page({ epoch }: Line, after: Uint8Array | undefined) {

@@ -6,9 +6,10 @@
  *        is applied once and in order, whichever tab brings it.
  * COPY2  A new state is stored beside the one that is shown. One write of the head swaps them.
  */
-import { type ByteRange, keySuccessor } from '../../base/bytes.ts'
+import { type ByteRange, equalBytes, keySuccessor } from '../../base/bytes.ts'
 import { isHarmonyError } from '../../base/errors.ts'
 import { type Timestamp, timestamp } from '../../base/ids.ts'
+import { encodeValue } from '../../core/encoding/value-encode.ts'
 import { EntryReader, keysOf, lastKey, type PackedEntries } from '../../core/entries.ts'
 import { readOptions } from '../../core/options.ts'
 import type { CoreOp, CoreScan, CoreWrite, Data } from '../../core/ports.ts'
@@ -138,6 +139,17 @@ export class StoredCopy {
     return this.amend(head =>
       isSameOwner(owner, head.owner) ? { admission: { ...head.admission, ...change } } : undefined,
     )
+  }
+
+  /**
+   * The newest state if its head differs only in the admission, and otherwise `state`. Each renewal
+   * of a token changes the head, which must not void a download that was under way.
+   */
+  readmitted(state: Owned): Owned {
+    const { head, at } = this.state
+    if (head === undefined || at === state.at) return state
+    const isSame = equalBytes(encodeValue({ ...head, admission: 0 }), encodeValue({ ...state.head, admission: 0 }))
+    return isSame ? (this.state as Owned) : state
   }
 
   /** Changes the newest head, unless `fieldsOf` returns undefined. */

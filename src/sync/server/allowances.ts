@@ -40,7 +40,7 @@ export class Allowance {
     this.writes = new Budget(limits.writesBurst, limits.writesPerSecond, nowMs)
     this.sent = new Budget(limits.bytesBurst, limits.bytesPerSecond, nowMs)
     this.busy = new Budget(limits.busyMsBurst, limits.busyMsPerSecond, nowMs)
-    this.snapshots = new SnapshotPlaces(clock, limits)
+    this.snapshots = new SnapshotPlaces(limits)
   }
 
   /** Counts over all connections of this guest. */

@@ -5,6 +5,7 @@
  */
 import { Budget } from '../../base/budget.ts'
 import type { Clock, Random } from '../../platform.ts'
+import { frameHeadBytesMax } from '../protocol/chunks.ts'
 import { overLimit } from '../protocol/errors.ts'
 import { visitorName } from '../protocol/requests.ts'
 import { type GuestLimits, limitsOf, memberLimitsOf } from '../rules/limits.ts'
@@ -51,6 +52,7 @@ export class GuestDoor {
   readonly turns: OwnTurns
   /** The largest message that any guest may send. */
   readonly messageBytesMax: number
+  readonly frameBytesMax: number
   /** Memory for the messages of all guests. */
   readonly memory = { bytes: 0 }
   /** Writes of all guests that are being executed. */
@@ -71,6 +73,7 @@ export class GuestDoor {
     this.limits = limitsOf({ ...defaults, ...rules.guests?.limits })
     this.memberLimits = rules.access === undefined ? this.limits : memberLimitsOf(this.limits, rules.members?.limits)
     this.messageBytesMax = Math.max(this.limits.messageBytes, this.memberLimits.messageBytes)
+    this.frameBytesMax = this.messageBytesMax + frameHeadBytesMax
     const { turnMs, handshakesPerSecond } = this.limits
     this.queue = new GuestQueue(clock, nextTurn, turnMs)
     this.bodies = this.queue.lane()

@@ -31,6 +31,7 @@ import {
 import { idOfKey, signatureBytes } from '../../mesh/identity.ts'
 import type { Clock, Random } from '../../platform.ts'
 import { encodeHostMessage, type HostMessage } from '../protocol/answers.ts'
+import { isAck } from '../protocol/chunks.ts'
 import { negotiated, overLimit, refusedMessage } from '../protocol/errors.ts'
 import { helloType, proofBytesMax, proofType, wishingProofType } from '../protocol/requests.ts'
 import { type Wishes, wishesIn } from '../protocol/wishes.ts'
@@ -86,8 +87,8 @@ export class GuestEntrance {
   receive(bytes: Uint8Array): void {
     const { memory, limits, queue, report } = this.door
     if (this.state.type === 'over') return
-    // Messages come faster than they are processed.
-    if (memory.bytes + bytes.length > 2 * limits.memoryBytes)
+    // Messages come faster than they are processed. An `ack` frees memory.
+    if (memory.bytes + bytes.length > 2 * limits.memoryBytes && !isAck(bytes))
       return this.fail(overLimit('memoryBytes', 'the host is busy with other guests'))
     memory.bytes += bytes.length
     const lane = this.state.type === 'inside' ? this.state.session.lane : queue

@@ -3,6 +3,7 @@ import { concatBytes } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { catalogKey, prefixOf } from '../../collections/layout.ts'
 import { EntryReader } from '../../core/entries.ts'
+import { valueBytesMax } from '../../core/limits.ts'
 import { inState } from '../../core/options.ts'
 import { nextRow } from '../../core/own-row.ts'
 import type { CorePage, CoreReadOptions, CoreSnapshot, Data } from '../../core/ports.ts'
@@ -25,7 +26,8 @@ const readMs = 5_000
 const staleMsMax = 10_000
 /** A guest may ask for the same large value many times, so only a few are read at once. */
 const keysAtOnce = 16
-const answerBytesMax = 16 * 1024 * 1024
+/** The largest value fits, with its key and the catalog. */
+const answerBytesMax = valueBytesMax + 64 * 1024
 
 type Request<T extends GuestRequest['type']> = GuestRequest & { readonly type: T }
 

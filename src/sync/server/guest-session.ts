@@ -6,6 +6,7 @@
  *   admitting   the rules are asked what the guest may read. It has to wait.
  *   open        it sends requests (`session-requests.ts`)
  *   leaving     its access has changed. It still gets the answers and commits that are due.
+ *   draining    it gets the rest of a transfer. Its requests are left to its next connection.
  *   closed
  *
  * A connection is that of a guest or of a member, with the limits of one of them. When the rule
@@ -24,7 +25,7 @@ import type { Cancel } from '../../platform.ts'
 import { parseVersion } from '../../shard/versioned.ts'
 import { noAccess } from '../protocol/access.ts'
 import { ancestryOf } from '../protocol/ancestry.ts'
-import { type Answer, encodeHostMessage, type HostMessage } from '../protocol/answers.ts'
+import type { Answer, HostMessage } from '../protocol/answers.ts'
 import { ForGuest, isPassing, negotiated, refusedMessage } from '../protocol/errors.ts'
 import { accessUnknown } from '../rules/read-rule.ts'
 import { type Admitted, admission } from './blocked-guests.ts'
@@ -33,6 +34,7 @@ import type { Lane } from './guest-queue.ts'
 import { blockedGuest } from './guest-writes.ts'
 import { RightsWatch } from './rights-watch.ts'
 import { type Session, type SessionHost, SessionRequests } from './session-requests.ts'
+import { SessionTransport } from './session-transport.ts'
 import { TokenExpiry } from './token-expiry.ts'
 import type { Entrant, GuestLink, Inside } from './way-in.ts'
 import { turnOfReadRule } from './work-time.ts'
@@ -43,21 +45,22 @@ const leavingMs = 2_000
 
 type State =
   | { readonly type: 'admitting' | 'closed'; readonly requests?: undefined }
-  | { readonly type: 'open' | 'leaving'; readonly requests: SessionRequests }
+  | { readonly type: 'open' | 'leaving' | 'draining'; readonly requests: SessionRequests }
 
 const successors: Readonly<Record<State['type'], readonly State['type'][]>> = {
   admitting: ['open', 'closed'],
   open: ['leaving', 'closed'],
-  leaving: ['closed'],
+  leaving: ['draining', 'closed'],
+  draining: ['closed'],
   closed: [],
 }
 
 export class GuestSession implements Inside, Session {
   readonly lane: Lane
+  readonly transport: SessionTransport
   admitted: Admitted
   private readonly entrant: Entrant
   private readonly host: SessionHost
-  private readonly link: GuestLink
   private readonly onEnd: () => void
   /** The lineage of the data that this guest reads. */
   private readonly lineage: string | undefined
@@ -68,19 +71,16 @@ export class GuestSession implements Inside, Session {
   private cancelDeadline: Cancel
   /** The newest epoch that the guest knows; empty if there is none. */
   private toldEpoch: string | undefined
-  private unsentBytes = 0
-  private heardMs: number
 
   /** @param onEnd Called once. */
   constructor(host: SessionHost, link: GuestLink, entrant: Entrant, onEnd: () => void) {
     const { core, clock } = host
     this.host = host
-    this.link = link
+    this.transport = new SessionTransport(link, clock, host.memory)
     this.lane = host.queue
     this.entrant = entrant
     this.onEnd = onEnd
     this.lineage = core.lineage?.()
-    this.heardMs = core.clock.now()
     this.admitted = { id: entrant.who.id, issuedMs: entrant.signed?.issuedMs ?? 0 }
     const turn = () => {
       const { requests } = this.state
@@ -111,11 +111,13 @@ export class GuestSession implements Inside, Session {
     return this.host.core.lineage?.() !== this.lineage
   }
 
-  onMessage(bytes: Uint8Array): void {
-    const { requests } = this.state
-    this.heardMs = this.host.core.clock.now()
-    if (requests === undefined || this.isFormer) this.end()
-    else requests.onMessage(bytes, this.heardMs)
+  onMessage(frame: Uint8Array): void {
+    const { type, requests } = this.state
+    if (requests === undefined || this.isFormer) return this.end()
+    const message = this.transport.receive(frame)
+    if (message === 'malformed') this.end()
+    else if (type === 'draining') this.endIfDrained()
+    else if (message !== undefined) requests.onMessage(message, this.host.clock.now())
   }
 
   answer(number: number, answer: () => Answer, hasData: boolean): void {
@@ -152,7 +154,7 @@ export class GuestSession implements Inside, Session {
     this.expiry.stop()
     this.rights.close()
     requests?.close()
-    this.link.close()
+    this.transport.close()
     this.onEnd()
   }
 
@@ -205,6 +207,7 @@ export class GuestSession implements Inside, Session {
               roomId,
               fields: true,
               renewal: entrant.wishes.renewal,
+              ...(entrant.wishes.chunks && { chunks: true }),
               ...(access === 'member' && { access, history: rights.dataHistory, registration }),
             }
           : undefined,
@@ -221,12 +224,20 @@ export class GuestSession implements Inside, Session {
     this.become({ type: 'leaving', requests })
     requests.endPresence(access !== false && requests.access === 'guest')
     const leave = (): void => {
-      if (rights.current.access === false) this.refuse(new ForGuest(noAccess(this.entrant.who.id)))
-      else this.end()
+      if (this.state.type !== 'leaving') return
+      this.become({ type: 'draining', requests })
+      this.endWhenIdle()
+      this.endIfDrained()
     }
     this.cancelDeadline = host.clock.after(leavingMs, leave)
     // Its own write may have changed it, and the commits before that one are still its due.
     void requests.drained().then(() => host.clock.after(0, leave))
+  }
+
+  private endIfDrained(): void {
+    if (this.transport.isSending) return
+    if (this.rights.current.access === false) this.refuse(new ForGuest(noAccess(this.entrant.who.id)))
+    else this.end()
   }
 
   private unlessExcluded(send: () => void): void {
@@ -257,18 +268,10 @@ export class GuestSession implements Inside, Session {
     if (this.isFormer) return this.end()
     if (message.type === 'welcome' || message.type === 'answer') this.tellAncestry()
     const { requests } = this.state
-    const { limits, memory, core } = requests?.host ?? this.host
-    const bytes = encodeHostMessage(negotiated(message, this.entrant.wishes))
-    const { length } = bytes
-    requests?.allowance.sent.spend(core.clock.now(), length)
-    this.unsentBytes += length
-    memory.bytes += length
-    this.link.send(bytes, () => {
-      this.unsentBytes -= length
-      memory.bytes -= length
-    })
-    // It reads too slowly, or not at all.
-    if (this.unsentBytes > 2 * limits.bytesBurst) this.end()
+    const { limits, clock } = requests?.host ?? this.host
+    const bytes = this.transport.send(negotiated(message, this.entrant.wishes))
+    requests?.allowance.sent.spend(clock.now(), bytes)
+    if (this.transport.isOverrun(limits.bytesBurst)) this.end()
   }
 
   private tellAncestry(): void {
@@ -280,8 +283,8 @@ export class GuestSession implements Inside, Session {
   }
 
   private endWhenIdle(): void {
-    const { core, clock } = this.host
-    const silentMs = core.clock.now() - this.heardMs
+    const { clock } = this.host
+    const { silentMs } = this.transport
     if (silentMs >= idleMs) return this.end()
     this.cancelDeadline = clock.after(idleMs - silentMs, () => this.endWhenIdle())
   }

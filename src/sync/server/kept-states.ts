@@ -4,6 +4,7 @@
  */
 import { HarmonyError } from '../../base/errors.ts'
 import type { CoreSnapshot, Data } from '../../core/ports.ts'
+import type { Clock } from '../../platform.ts'
 import { ForGuest } from '../protocol/errors.ts'
 import type { GuestLimits } from '../rules/limits.ts'
 import { SnapshotPlaces } from './snapshot-places.ts'
@@ -22,17 +23,20 @@ export class KeptStates {
   private readonly limits: GuestLimits
   private readonly kept = new Map<number, Kept>()
   private places: SnapshotPlaces
+  private timeouts: Pick<Clock, 'after'>
   private next = 1
   private isOver = false
 
   constructor(core: Data, limits: GuestLimits) {
     this.core = core
     this.limits = limits
-    this.places = new SnapshotPlaces(core.clock, limits)
+    this.places = new SnapshotPlaces(limits)
+    this.timeouts = core.clock
   }
 
   /** Shares the limit with the guest's other connections. Call it before the first `hold`. */
-  countIn(places: SnapshotPlaces): void {
+  countIn(places: SnapshotPlaces, timeouts: Pick<Clock, 'after'>): void {
+    this.timeouts = timeouts
     this.places = places
   }
 
@@ -53,7 +57,7 @@ export class KeptStates {
    * @throws TIMEOUT, and the errors of `take`.
    */
   async hold(take: () => Promise<CoreSnapshot>): Promise<{ readonly state: CoreSnapshot; readonly number: number }> {
-    await this.places.take()
+    await this.places.take(this.timeouts)
     const state = await take().catch(error => {
       this.places.free()
       throw error
@@ -69,7 +73,7 @@ export class KeptStates {
       if (!isScan) this.places.free()
       return number
     }
-    const expire = this.core.clock.after(this.limits.snapshotMs, () => this.release(number))
+    const expire = this.timeouts.after(this.limits.snapshotMs, () => this.release(number))
     this.kept.set(number, { state, isScan, expire })
     const scans = [...this.kept].filter(([, one]) => one.isScan)
     if (scans.length > scansMax) this.release(scans[0]![0])

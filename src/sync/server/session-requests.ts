@@ -25,6 +25,7 @@ import { GuestWatches } from './guest-watches.ts'
 import { GuestWrites, type WritesHost } from './guest-writes.ts'
 import { CopyFeed, latestVersion } from './replica-feed.ts'
 import type { RightsHost, RightsWatch } from './rights-watch.ts'
+import type { SessionTransport } from './session-transport.ts'
 import type { SharedWatches } from './shared-watches.ts'
 import type { Entrant, Registration } from './way-in.ts'
 import { turnOfReadRule } from './work-time.ts'
@@ -54,6 +55,7 @@ export interface SessionHost
 /** The connection, as its requests see it. */
 export interface Session {
   readonly isLeaving: boolean
+  readonly transport: Pick<SessionTransport, 'timeouts' | 'isCongested'>
   /** @param answer Called when it is sent. */
   answer(number: number, answer: () => Answer, hasData: boolean): void
   /**
@@ -136,7 +138,7 @@ export class SessionRequests {
     this.reads = new GuestReads(core, limits, host.memory, host.documents)
     this.watches = new GuestWatches(host, () => this.commitsWaitMs())
     this.allowance = host.allowances.join(account ?? who.id, this)
-    this.reads.states.countIn(this.allowance.snapshots)
+    this.reads.states.countIn(this.allowance.snapshots, session.transport.timeouts)
     this.writes = new GuestWrites(host, {
       ...admitted,
       who,
@@ -307,9 +309,13 @@ export class SessionRequests {
     return { type: 'watching', ...(await this.watches.start(ranges, since, rights)) }
   }
 
+  private get isCongested(): boolean {
+    return this.session.transport.isCongested(this.host.limits.bytesBurst)
+  }
+
   private bytesOverload(): ForGuest | undefined {
     const { core, limits } = this.host
-    if (this.allowance.sent.waitMs(core.clock.now()) === 0) return undefined
+    if (this.allowance.sent.waitMs(core.clock.now()) === 0 && !this.isCongested) return undefined
     return overLimit('bytesPerSecond', `a guest receives ${limits.bytesPerSecond} bytes a second`)
   }
 
@@ -380,6 +386,6 @@ export class SessionRequests {
   private commitsWaitMs(): number {
     const { core, memory, limits } = this.host
     const waitMs = this.allowance.sent.waitMs(core.clock.now())
-    return memory.bytes > limits.memoryBytes ? Math.max(waitMs, crowdedMs) : waitMs
+    return memory.bytes > limits.memoryBytes || this.isCongested ? Math.max(waitMs, crowdedMs) : waitMs
   }
 }

@@ -7,18 +7,16 @@ import type { GuestLimits } from '../rules/limits.ts'
 const waitMs = 5_000
 
 export class SnapshotPlaces {
-  private readonly clock: Pick<Clock, 'after'>
   private readonly limits: GuestLimits
   private readonly waiting = new Set<() => void>()
   private taken = 0
 
-  constructor(clock: Pick<Clock, 'after'>, limits: GuestLimits) {
-    this.clock = clock
+  constructor(limits: GuestLimits) {
     this.limits = limits
   }
 
   /** @throws ForGuest with TIMEOUT. */
-  async take(): Promise<void> {
+  async take(timeouts: Pick<Clock, 'after'>): Promise<void> {
     const { snapshots, requestsBurst } = this.limits
     if (this.taken < snapshots) {
       this.taken++
@@ -27,7 +25,7 @@ export class SnapshotPlaces {
     const refusal = overLimit('snapshots', `a guest has at most ${snapshots} snapshots at a time`)
     if (this.waiting.size >= requestsBurst) throw refusal
     await new Promise<void>((resolve, reject) => {
-      const cancel = this.clock.after(waitMs, () => {
+      const cancel = timeouts.after(waitMs, () => {
         this.waiting.delete(grant)
         reject(refusal)
       })

@@ -1,0 +1,53 @@
+/** How the messages of a connection travel after the welcome. */
+import { Chunks, type ChunksOptions, control, type Received } from '../protocol/chunks.ts'
+import type { GuestRequest } from '../protocol/requests.ts'
+import { expanded, hostMessageBytesMax, ValueTable } from '../protocol/value-table.ts'
+
+export interface Transport {
+  /** The host has not confirmed the end of an upload. */
+  readonly isSending: boolean
+  /** For how long an upload may still keep the host from answering a ping. */
+  readonly blockedMs: number
+  send(message: Uint8Array, stream: string | undefined): void
+  receive(frame: Uint8Array): Received
+  close(): void
+}
+
+export type TransportOptions = Omit<ChunksOptions, 'messageBytesMax'>
+
+export class ChunkedTransport extends Chunks implements Transport {
+  readonly blockedMs = 0
+  private readonly values = new ValueTable<number, Uint8Array>()
+
+  constructor(options: TransportOptions) {
+    super({ ...options, messageBytesMax: hostMessageBytesMax })
+  }
+
+  override receive(frame: Uint8Array): Received {
+    const received = super.receive(frame)
+    return typeof received === 'object' ? (expanded(received, this.values) ?? 'malformed') : received
+  }
+}
+
+/** CHUNK1: the requests whose order matters share a stream. */
+export function streamOf(request: GuestRequest): string | undefined {
+  switch (request.type) {
+    case 'ping':
+    case 'renew':
+    case 'declare':
+      return control
+    case 'presence':
+      return request.type
+    case 'release':
+      return `snapshot ${request.state}`
+    case 'get':
+    case 'page':
+    case 'done':
+      return request.at.state === 0 ? undefined : `snapshot ${request.at.state}`
+    case 'write':
+    case 'invoke':
+      return 'writes'
+    default:
+      return 'run' in request ? `writes ${request.run}` : undefined
+  }
+}

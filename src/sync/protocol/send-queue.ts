@@ -1,0 +1,72 @@
+/**
+ * The messages that wait for the window of `chunks.ts`.
+ *
+ * CHUNK1  Messages of one stream keep their order. Otherwise a small message overtakes large ones.
+ *         While both kinds wait, each gets half of the line.
+ */
+export const chunkBytes = 16 * 1024
+
+interface Queued {
+  readonly bytes: Uint8Array
+  readonly stream: string | undefined
+}
+
+export interface Part {
+  readonly bytes: Uint8Array
+  /** How many bytes of its message follow. Undefined: it is a whole message. */
+  readonly rest?: number
+}
+
+export class SendQueue {
+  /** The memory that it holds. */
+  bytes = 0
+  /** The largest message since the queue was empty. */
+  largest = 0
+  private readonly small: Queued[] = []
+  /** Large messages, and the small ones that follow them in their streams. */
+  private readonly bulk: Queued[] = []
+  /** In the first message of `bulk`. */
+  private offset = 0
+  /** The bytes of `small` that were taken since the last turn of `bulk`. */
+  private overtaken = 0
+
+  add(bytes: Uint8Array, stream: string | undefined): void {
+    const isBulk = bytes.length > chunkBytes || hasStream(this.bulk, stream)
+    ;(isBulk ? this.bulk : this.small).push({ bytes, stream })
+    this.bytes += bytes.length
+    this.largest = Math.max(this.largest, bytes.length)
+  }
+
+  /** The queue must not be empty. */
+  take(): Part {
+    const { small, bulk } = this
+    const [first] = bulk
+    if (first === undefined || (small.length > 0 && this.overtaken < chunkBytes) || hasStream(small, first.stream)) {
+      this.overtaken += first === undefined ? 0 : small[0]!.bytes.length
+      return this.shift(small)
+    }
+    this.overtaken = 0
+    if (first.bytes.length <= chunkBytes) return this.shift(bulk)
+    const bytes = first.bytes.subarray(this.offset, this.offset + chunkBytes)
+    const rest = first.bytes.length - this.offset - bytes.length
+    this.offset = rest === 0 ? 0 : this.offset + chunkBytes
+    if (rest === 0) this.shift(bulk)
+    return { bytes, rest }
+  }
+
+  /** Drops the large messages, and what follows them in their streams. */
+  dropBulk(): void {
+    while (this.bulk.length > 0) this.shift(this.bulk)
+    this.offset = 0
+  }
+
+  private shift(from: Queued[]): Part {
+    const first = from.shift()!
+    this.bytes -= first.bytes.length
+    if (this.bytes === 0) this.largest = 0
+    return first
+  }
+}
+
+const hasStream = (queue: readonly Queued[], stream: string | undefined): boolean =>
+  stream !== undefined && queue.some(queued => queued.stream === stream)
