@@ -177,9 +177,16 @@ export class Bases {
     const runs = this.runs([...wanted])
     const previewed = await this.previewed(this.ofApp.size > 0 ? this.host.undecided() : [], wanted).catch(unknown)
     const found = new Map<Call, { readonly document: Fields; readonly made: Fields | undefined }>()
+    // The read of each document begins with the catalog, which one message fetches for all.
+    const fetched = new Map<Uint8Array, ReturnType<Backend['getMany']>>()
+    const entriesOf = (keys: readonly Uint8Array[]) => {
+      if (keys.length > 1) return this.core.getMany(keys, local)
+      const entries = fetched.get(keys[0]!) ?? this.core.getMany(keys, local)
+      if (entries instanceof Promise) fetched.set(keys[0]!, entries)
+      return entries
+    }
     const reading = runs.map(async run => {
       const [shown] = run.filter(call => wanted.has(call)).map(call => this.target(call)!.takeShown())
-      const entriesOf = (keys: readonly Uint8Array[]) => this.core.getMany(keys, local)
       const stored = this.hasData ? await this.target(run[0]!)!.read(entriesOf).catch(unknown) : undefined
       let document = stored ?? run[0]!.defaults.base.document ?? (await shown?.().catch(unknown))
       for (const call of run) {

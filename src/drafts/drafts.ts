@@ -56,7 +56,7 @@ export interface DraftsOptions {
 
 /** Another tab that can send a draft has done so long before. */
 const heldMs = 10_000
-/** One that has its turn answers for a draft in this time, or lets the others try. */
+/** The tab with the outbox lock must settle a draft, or answer a ping, within this time. */
 const turnMs = 15_000
 /** How long a committed draft waits for live results: one of their functions may never return. */
 const shownMs = 3_000
@@ -352,14 +352,21 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   }
 
   onWaiting(): Cancel {
-    const { core, onEvent } = this.options
+    const { core, onEvent, outbox } = this.options
     let next: string | undefined
+    let hasAnswered = false
     const look = (): void => {
       const before = next
       next = this.undecided()[0]?.id
       if (this.isOver) return
-      if (next === undefined || next !== before) cancel = core.clock.after(turnMs, look)
-      else onEvent?.({ type: 'error', error: new HarmonyError('TIMEOUT', silent) })
+      if (next !== undefined && next === before && !hasAnswered)
+        return onEvent?.({ type: 'error', error: new HarmonyError('TIMEOUT', silent) })
+      // One upload may take minutes.
+      hasAnswered = false
+      void outbox.isHolderAlive?.(turnMs).then(isAlive => {
+        hasAnswered ||= isAlive
+      })
+      cancel = core.clock.after(turnMs, look)
     }
     let cancel = core.clock.after(turnMs, look)
     return () => cancel()

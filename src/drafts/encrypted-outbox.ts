@@ -81,6 +81,10 @@ export class EncryptedOutbox implements Outbox {
     return this.outbox.exclusively(work)
   }
 
+  async isHolderAlive(timeoutMs: number): Promise<boolean> {
+    return (await this.outbox.isHolderAlive?.(timeoutMs)) === true
+  }
+
   assertTurn(): void {
     this.outbox.assertTurn?.()
   }

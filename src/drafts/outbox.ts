@@ -81,6 +81,8 @@ export interface Outbox {
   /** Whether a tab of 0.3 is open, which would withdraw any draft but one. Default: none is. */
   hasOlderUser?(): Promise<boolean>
   exclusively(work: () => Promise<void>): Promise<void>
+  /** Whether the user that has the lock answers in this time. Default: it does not. */
+  isHolderAlive?(timeoutMs: number): Promise<boolean>
   /** @throws TIMEOUT if the `work` that runs has lost its lock (OUT4). Default: it never does. */
   assertTurn?(): void
   close(): Promise<void>

@@ -27,8 +27,11 @@ const batchMax = { drafts: 512, bytes: 512 * 1024, keys: 4000, ms: 200 } as cons
 /** A long transaction may lose against other writers for ever, so it is soon made shorter. */
 const ofSeveral = { retries: 2 } as const
 
-/** Ends a run if a preview has shown other defaults meanwhile. */
-const overtaken = Symbol('overtaken')
+/**
+ * Ends a run that must be repeated as the first of a transaction: a preview has shown other
+ * defaults meanwhile, or the run may have needed the versions of the drafts before it.
+ */
+const rerun = Symbol('rerun')
 
 interface PeerOptions {
   readonly db: Pick<Database, 'transaction'>
@@ -144,6 +147,7 @@ export class PeerChannel implements DraftChannel {
   private async run(attempt: Attempt, draft: StoredDraft): Promise<void> {
     const { events, mutators, outbox } = this.options
     const { tx } = attempt
+    tx.hasReadVersions = false
     tx.defaults.reset()
     tx.defaults.timerKey = timerKeys(draft.id)
     const isFirst = events.defaultsOf(draft).lend(tx.defaults)
@@ -156,7 +160,7 @@ export class PeerChannel implements DraftChannel {
     tx.assertOpen()
     tx.writes.assertNotRefused()
     outbox.assertTurn?.()
-    if (!isFirst()) throw overtaken
+    if (!isFirst() || (tx.hasReadVersions && attempt.count > 0)) throw rerun
   }
 
   /** After a transaction that has not committed: narrows its error down to one draft. */
@@ -167,7 +171,7 @@ export class PeerChannel implements DraftChannel {
   ): Promise<readonly Outcome[]> {
     const { phase, count, isLocal, running } = attempt
     if (phase === 'running' && count > 0) return this.execute(deliveries.slice(0, count), isLocal)
-    if (cause === overtaken) return this.execute(deliveries, isLocal)
+    if (cause === rerun) return this.execute(deliveries, isLocal)
     const reason = refusalOf(cause)
     const isOfContent = reason !== undefined || isHarmonyError(cause, 'CONFLICT') || isHarmonyError(cause, 'QUOTA')
     if (isOfContent && count > 1) return this.execute(deliveries.slice(0, count >> 1), isLocal)

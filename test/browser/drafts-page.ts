@@ -72,3 +72,11 @@ export async function serialsAfter(bounds: readonly number[]): Promise<readonly 
     given.push((await users[i % 2]!.add({ id: `${i}`, mutator: 'book', args: new Uint8Array(1) }, after)).serial)
   return [given, (await users[0]!.drafts()).map(({ serial }) => serial)]
 }
+
+/** What one user of an outbox learns while another has the lock, and afterwards. */
+export async function pingHolder(): Promise<boolean[]> {
+  const [holder, other] = [await openSharedOutbox('pinged'), await openSharedOutbox('pinged')]
+  const answers: boolean[] = []
+  await holder.exclusively(async () => void answers.push(await other.isHolderAlive!(20_000)))
+  return [...answers, await other.isHolderAlive!(100)]
+}

@@ -80,3 +80,7 @@ test('all tabs show the id that a draft has drawn, and hear of a draft made just
   await tasks(a, 'start', true)
   await expect.poll(() => tasks(a, 'stored')).toEqual([{ id, done: true }])
 })
+
+test('the holder of the outbox lock answers pings', async ({ context }) => {
+  expect(await call(await tab(context), 'pingHolder')).toEqual([true, false])
+})

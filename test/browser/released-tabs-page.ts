@@ -1,5 +1,6 @@
 /** Runs in the page: a shared tab with this build, or with the release that the site serves. */
 import * as current from '../../platform/browser/page/entry.ts'
+import { openSharedOutbox } from '../../platform/browser/page/shared-outbox.ts'
 import { openBoard, type TabOptions } from '../released/board-tab.ts'
 
 export { close, run, self, share } from '../released/board-tab.ts'
@@ -9,4 +10,9 @@ export type Build = 'released' | 'current'
 
 export async function start(build: Build, options: TabOptions): Promise<void> {
   await openBoard(build === 'current' ? current : await import(`${location.origin}/released/index.js`), options)
+}
+
+export async function hasOlderUser(name: string): Promise<boolean> {
+  const outbox = await openSharedOutbox(`harmonydb/${name}/outbox/other`)
+  return outbox.hasOlderUser!().finally(() => outbox.close())
 }

@@ -76,6 +76,15 @@ for (const release of releasesWith('opfs-tabs')) {
       })
     }
 
+    test('an outbox knows whether a tab without batches is open', async ({ context }) => {
+      const page = await start(context, 'current', { name: 'own', storage: 'opfs' })
+      expect(await call(page, 'hasOlderUser', 'own')).toBe(false)
+      const other = await start(context, 'released', { name: 'own', storage: 'opfs' })
+      expect(await call(page, 'hasOlderUser', 'own')).toBe(release === '0.3')
+      await other.close()
+      await expect.poll(() => call(page, 'hasOlderUser', 'own')).toBe(false)
+    })
+
     for (const [first, second] of [
       ['released', 'current'],
       ['current', 'released'],

@@ -29,7 +29,7 @@
  * delete the outbox would then wait, and could not be withdrawn. So each connection shares a Web
  * Lock, which `deleteDatabase` takes before it removes anything.
  */
-import { type DBSchema, type IDBPDatabase, openDB } from 'idb'
+import { type DBSchema, type IDBPDatabase, type IDBPObjectStore, openDB, unwrap } from 'idb'
 import { equalBytes } from '../../../src/base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import type { NewDraft, Outbox, OutboxChange, StoredDefaults, StoredDraft } from '../../../src/drafts/outbox.ts'
@@ -141,26 +141,27 @@ class SharedOutbox implements Outbox {
   })
 
   drafts(after = 0): Promise<readonly StoredDraft[]> {
-    return this.use(async db => {
-      const range = IDBKeyRange.lowerBound(after, true)
-      const [serials, drafts] = await atOnce(db.transaction('drafts'), store =>
-        Promise.all([store.getAllKeys(range), store.getAll(range)]),
-      )
-      return drafts.map((draft, i) => ({ ...draft, serial: serials[i]! }))
-    })
+    const range = IDBKeyRange.lowerBound(after, true)
+    return this.use(db => atOnce(db.transaction('drafts'), store => draftsIn(store, range)))
   }
 
   readonly keepDefaults = this.grouped(async (db, calls: [StoredDraft, StoredDefaults][]) => {
     const transaction = endingWithPage(db.transaction('drafts', 'readwrite', strict))
-    const written = new Map<number, StoredDefaults>()
-    const keeping = calls.map(async ([{ serial }, defaults]) => {
-      const draft = await transaction.store.get(serial)
-      const present = written.get(serial) ?? draft?.defaults
-      if (draft === undefined || defaults.revision <= (present?.revision ?? 0)) return present
-      written.set(serial, defaults)
-      return void (await transaction.store.put({ ...draft, defaults }, serial))
-    })
-    return (await Promise.all([Promise.all(keeping), transaction.done]))[0]
+    const keeping = async () => {
+      const serials = [...new Set(calls.map(([{ serial }]) => serial))]
+      const reading = rangesOf(serials).map(range => draftsIn(transaction.store, range))
+      const found = new Map((await Promise.all(reading)).flat().map(({ serial, ...draft }) => [serial, draft]))
+      // The transaction reports errors, so no request needs a promise.
+      const store = unwrap(transaction.store)
+      return calls.map(([{ serial }, defaults]) => {
+        const draft = found.get(serial)
+        if (draft === undefined || defaults.revision <= (draft.defaults?.revision ?? 0)) return draft?.defaults
+        found.set(serial, { ...draft, defaults })
+        store.put(found.get(serial), serial)
+        return undefined
+      })
+    }
+    return (await Promise.all([keeping(), transaction.done]))[0]
   })
 
   async refuse(draft: StoredDraft, reason: string, code?: string): Promise<void> {
@@ -175,14 +176,9 @@ class SharedOutbox implements Outbox {
   }
 
   readonly remove = this.grouped(async (db, calls: Parameters<Outbox['remove']>[]) => {
-    const ranges: [number, number][] = []
-    for (const [{ serial }] of calls) {
-      const last = ranges.at(-1)
-      if (last?.[1] === serial - 1) last[1] = serial
-      else ranges.push([serial, serial])
-    }
+    const ranges = rangesOf(calls.map(([{ serial }]) => serial))
     await atOnce(db.transaction('drafts', 'readwrite', strict), store =>
-      Promise.all(ranges.map(range => store.delete(IDBKeyRange.bound(...range)))),
+      Promise.all(ranges.map(range => store.delete(range))),
     )
     this.tell(calls.map(([{ id }, version, result]) => ({ type: 'removed', id, version, ...(result && { result }) })))
     return calls.map((): void => undefined)
@@ -225,13 +221,32 @@ class SharedOutbox implements Outbox {
     })
     const hold = (): Promise<void> => {
       lost.throwIfAborted()
-      const done = work().finally(() => {
+      const pings = this.pingChannel()
+      // From a timer, because Chromium delivers messages to a frozen page, too.
+      pings.onmessage = ({ data }) =>
+        data === 'ping' && setTimeout(() => this.turn?.done === done && pings.postMessage('pong'))
+      const done: Promise<void> = work().finally(() => {
+        pings.close()
         this.turn = undefined
       })
       this.turn = { lost, done }
       return Promise.race([done, taken])
     }
     await Promise.race([this.turnLocks().request(this.name, { signal: lost }, hold), taken]).finally(() => over.abort())
+  }
+
+  isHolderAlive(timeoutMs: number): Promise<boolean> {
+    const pings = this.pingChannel()
+    return new Promise<boolean>(resolve => {
+      pings.onmessage = ({ data }) => data === 'pong' && resolve(true)
+      pings.postMessage('ping')
+      setTimeout(resolve, timeoutMs, false)
+    }).finally(() => pings.close())
+  }
+
+  /** Tabs of 0.3 take each message on the other channel for a change. */
+  private pingChannel(): BroadcastChannel {
+    return new BroadcastChannel(`${this.name}/ping`)
   }
 
   assertTurn(): void {
@@ -352,6 +367,25 @@ async function atOnce<Store, T>(
   const answer = request(transaction.store)
   transaction.commit()
   return (await Promise.all([answer, transaction.done]))[0]
+}
+
+/** Consecutive serials need only one request. */
+function rangesOf(serials: readonly number[]): IDBKeyRange[] {
+  const ranges: [number, number][] = []
+  for (const serial of serials) {
+    const last = ranges.at(-1)
+    if (last?.[1] === serial - 1) last[1] = serial
+    else ranges.push([serial, serial])
+  }
+  return ranges.map(range => IDBKeyRange.bound(...range))
+}
+
+async function draftsIn(
+  store: Pick<IDBPObjectStore<Schema, ['drafts'], 'drafts'>, 'getAll' | 'getAllKeys'>,
+  range: IDBKeyRange,
+): Promise<StoredDraft[]> {
+  const [serials, drafts] = await Promise.all([store.getAllKeys(range), store.getAll(range)])
+  return drafts.map((draft, i) => ({ ...draft, serial: serials[i]! }))
 }
 
 const about = (db: IDBPDatabase<Schema>, key: Schema['about']['key']) =>

@@ -71,6 +71,8 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
   hadConflict = false
   /** `in` was called. A preview of a draft has no spaces, so its failure then says nothing. */
   hasNamedSpace = false
+  /** Its function has asked for entries. Those of its own writes have no version yet. */
+  hasReadVersions = false
   /** Whether the commit resolves only when live results show it. */
   awaitsLiveResults = true
   /** If it called `abort` after it had touched several spaces. */
@@ -108,6 +110,16 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
 
   protected get whole(): this {
     return this
+  }
+
+  override getEntry<V = unknown>(...given: Parameters<TransactionPart['getEntry']>) {
+    this.hasReadVersions = true
+    return super.getEntry<V>(...given)
+  }
+
+  override scan<V = unknown>(...given: Parameters<TransactionPart['scan']>) {
+    this.hasReadVersions = true
+    return super.scan<V>(...given)
   }
 
   private startAt(moment: readonly SpaceSnapshot[]): void {
