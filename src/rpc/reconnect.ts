@@ -22,6 +22,7 @@ import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
 import { SerialWindow } from '../base/serial-window.ts'
 import { AwakeClock } from '../cluster/awake-clock.ts'
+import { watchEnded } from '../core/cursor.ts'
 import type { Result } from '../core/methods.ts'
 import { type Args, type MethodName, methods } from '../core/methods.ts'
 import { timeoutMsDefault } from '../core/options.ts'
@@ -501,8 +502,6 @@ function isLocalRead({ method, args }: TabCall): boolean {
 
 const needsSeparate = (what: string): Promise<never> =>
   Promise.reject(new HarmonyError('VALIDATION', `${what} needs a peer of this tab's own: open with tabs: 'separate'`))
-
-const watchEnded = (): HarmonyError => new HarmonyError('CLOSED', 'this watch has ended')
 
 const waitedTooLong = (): HarmonyError =>
   new HarmonyError('TIMEOUT', 'the call did not reach a leader in time; try again, or set a longer timeoutMs')

@@ -5,12 +5,13 @@
  *       not possible, its next batch is a `resync`.
  */
 
-import { HarmonyError, isHarmonyError } from '../base/errors.ts'
+import { isHarmonyError } from '../base/errors.ts'
 import { timestamp } from '../base/ids.ts'
+import { resyncAt, watchEnded } from '../core/cursor.ts'
 import type { Result } from '../core/methods.ts'
 import type { CoreWatch } from '../core/ports.ts'
 import { packBatches, unpackBatches } from '../core/watch-batches.ts'
-import { parseVersion, versionOf } from '../shard/versioned.ts'
+import { versionOf } from '../shard/versioned.ts'
 import type { Connection, SpaceName } from './client.ts'
 
 export interface TabWatchHost {
@@ -75,7 +76,7 @@ export class TabWatch {
       if (this.isProgressRequested && isHarmonyError(error, 'NO_QUORUM')) return packBatches([])
       throw error
     }
-    if (this.isClosed || this.current === undefined) throw new HarmonyError('CLOSED', 'this watch has ended')
+    if (this.isClosed || this.current === undefined) throw watchEnded()
     if (this.owesResync) return this.resync()
     const asking = connection.ask(this.space, 'watched', this.current.name)
     if (this.isProgressRequested) this.requestProgress()
@@ -111,14 +112,7 @@ export class TabWatch {
 
   private resync(): Uint8Array {
     this.owesResync = false
-    const isMerged = this.request.spaces !== undefined
-    return packBatches(
-      this.versions.map((text, source) => ({
-        version: parseVersion(text) ?? 0,
-        resync: true,
-        ops: [],
-        source: isMerged ? source : undefined,
-      })),
-    )
+    const { versions, request } = this
+    return resyncAt({ version: versions[0]!, versions: request.spaces && versions })
   }
 }

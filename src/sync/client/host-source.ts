@@ -2,7 +2,7 @@
 
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
-import { ResumingCursor, withResync } from '../../core/cursor.ts'
+import { withResync } from '../../core/cursor.ts'
 import { EntryReader, isPacked, type PackedEntries } from '../../core/entries.ts'
 import { readDefaults } from '../../core/options.ts'
 import type {
@@ -15,6 +15,7 @@ import type {
   Cursor,
   Source,
 } from '../../core/ports.ts'
+import { ResumingCursor } from '../../core/resuming-cursor.ts'
 import { unpackBatches } from '../../core/watch-batches.ts'
 import { outboxOf } from '../../drafts/executed-mark.ts'
 import { parseVersion, versionOf } from '../../shard/versioned.ts'

@@ -5,7 +5,7 @@
  */
 
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import { ResumingCursor, withResync } from '../../core/cursor.ts'
+import { withResync } from '../../core/cursor.ts'
 import type { PackedEntries } from '../../core/entries.ts'
 import { pause } from '../../core/pause.ts'
 import { forbiddenToGuests } from '../../core/peers-only.ts'
@@ -19,6 +19,7 @@ import type {
   Cursor,
   Source,
 } from '../../core/ports.ts'
+import { ResumingCursor } from '../../core/resuming-cursor.ts'
 import { limitOf } from '../../drafts/refusal.ts'
 import { parseVersion } from '../../shard/versioned.ts'
 import type { CopyView } from '../replica/copy-view.ts'
