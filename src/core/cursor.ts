@@ -1,3 +1,4 @@
+/** What the cursors of peers, tabs and hosts share: their end, and the report of lost commits. */
 import { HarmonyError } from '../base/errors.ts'
 import { parseVersion } from '../shard/versioned.ts'
 import type { Cursor } from './ports.ts'

@@ -3,8 +3,8 @@
  * A peer has a `Core`: in the same realm (`local/local-core.ts`), or behind a port
  * (`rpc/`). A guest has only a `Backend`.
  *
- * Arguments and results can be structured-cloned, except cursors and an app's own Signaling. Errors are
- * HarmonyErrors. Neither side changes bytes after passing them.
+ * Arguments and results can be structured-cloned, except cursors and an app's own Signaling. Errors
+ * are HarmonyErrors. Neither side changes bytes after passing them.
  */
 
 import type {

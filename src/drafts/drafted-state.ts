@@ -10,6 +10,7 @@ import { KeyMap, keyText } from '../base/key-map.ts'
 import { EntryPacker, EntryReader, lastKey, type PackedEntries } from '../core/entries.ts'
 import { inState, readOptions } from '../core/options.ts'
 import type {
+  Core,
   CoreContext,
   CoreOp,
   CorePage,
@@ -18,7 +19,6 @@ import type {
   CoreSnapshot,
   CoreWrite,
   Data,
-  SpaceCore,
 } from '../core/ports.ts'
 import { opsOfAdditions } from '../database/additions.ts'
 import { coveredBy, mergedEntries, mergedPage } from '../database/transaction/merged-page.ts'
@@ -28,8 +28,19 @@ import { digestOf, type ReadKey, Trace, valueAt } from './trace.ts'
 
 /** What transactions use of a core. */
 export type TransactionCore = Pick<
-  SpaceCore,
-  'context' | 'clock' | 'getMany' | 'scan' | 'snapshot' | 'release' | 'write' | 'lock' | 'unlock' | 'mirror'
+  Core,
+  | 'context'
+  | 'isPeer'
+  | 'requireLevel'
+  | 'clock'
+  | 'getMany'
+  | 'scan'
+  | 'snapshot'
+  | 'release'
+  | 'write'
+  | 'lock'
+  | 'unlock'
+  | 'mirror'
 >
 
 const local = readOptions({ consistency: 'local' })
@@ -37,6 +48,8 @@ const keysAtOnce = 500
 
 export class DraftedState implements TransactionCore {
   readonly context: CoreContext = {}
+  /** A mutator may lock and schedule, also a guest's: a peer will run it. */
+  readonly isPeer = true
   readonly writes = new OwnWrites(false)
   /** Records the reads of the draft that runs. Those of live results are not recorded. */
   trace: Trace | undefined
@@ -183,6 +196,9 @@ export class DraftedState implements TransactionCore {
   async lock(): Promise<{ readonly startOrder: number }> {
     return { startOrder: 1 }
   }
+
+  /** A preview stores nothing. */
+  async requireLevel(): Promise<void> {}
 
   unlock(): void {}
   release(): void {}

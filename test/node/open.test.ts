@@ -413,6 +413,15 @@ describe('processes', () => {
     expect(await runText(script)).toEqual({ status: 0, out: 'CLOSED\n', err: '' })
   })
 
+  test('a watch that waits keeps the process running', async () => {
+    const script = `
+      const { open } = await import(${JSON.stringify(built.index)})
+      const db = await open({ name: 'x', storage: 'memory' })
+      setTimeout(() => db.put('late', 7), 300).unref()
+      console.log((await db.watch({}).next()).value.events[0].value + '')`
+    expect(await runText(script)).toEqual({ status: 0, out: '7\n', err: '' })
+  })
+
   test('a directory that another process has open is LOCKED until that process is killed', async () => {
     const child = new Watched(built.childPuts, [folder.in('db'), '1000000', '1'])
     await child.line(line => (line === 'open' ? true : undefined), 'open')
