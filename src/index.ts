@@ -42,7 +42,6 @@ export {
   deleteOptions,
   hasTimerCode,
   historyBytesOf,
-  isDatabaseName,
   isGuest,
   leaseDriftMaxOf,
   listOptions,

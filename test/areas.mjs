@@ -21,7 +21,7 @@ export const areas = {
   hosts: 'host(?!ile) cell room-changes deploy key-server',
   integrations: 'bindings devtools vite node/level keyv hot-update',
   live: 'live\\b watch bindings first-results conformance/queries',
-  members: 'members\\b member- simulation/copies golden/copy households',
+  members: 'members\\b member- engines/device database-names simulation/copies golden/copy households',
   network: 'mesh rtc webrtc signaling nostr tcp relay routers endpoint meeting frames messages slow-lines slow-clients',
   package: 'package built-worker runtimes',
   presence: 'presence',

@@ -1,15 +1,9 @@
 /** `deleteDatabase` and `listDatabases` in Node. They find a directory as `open` does. */
 import { basename, join, resolve } from 'node:path'
-import {
-  type DatabaseInfo,
-  type DeleteOptions,
-  deleteOptions,
-  isDatabaseName,
-  type ListOptions,
-  listOptions,
-} from '../../src/index.ts'
+import { type DatabaseInfo, type DeleteOptions, deleteOptions, type ListOptions, listOptions } from '../../src/index.ts'
 import { afterUses } from './directory-use.ts'
-import { directoryOf, directorySuffix } from './open.ts'
+import { directoryOf } from './open.ts'
+import { directorySuffix, nameOfDirectory } from './storage/name-file.ts'
 import { deleteStored, namesIn, storedBytes } from './storage/stored-database.ts'
 
 /**
@@ -40,15 +34,14 @@ export async function listDatabases(options?: ListOptions): Promise<DatabaseInfo
   const isGiven = typeof storage === 'object'
   const parent = resolve(isGiven ? storage.dir : '.')
   const folders = namesIn(parent)
-    .filter(folder => isGiven || (folder.endsWith(directorySuffix) && isDatabaseName(nameOf(folder))))
+    .filter(folder => isGiven || folder.endsWith(directorySuffix))
     .map(folder => join(parent, folder))
   return (isGiven ? [parent, ...folders] : folders)
     .flatMap(dir => {
       const bytes = storedBytes(dir)
-      return bytes === undefined ? [] : [{ name: nameOf(basename(dir)), bytes, dir }]
+      if (bytes === undefined) return []
+      const name = nameOfDirectory(dir) ?? (isGiven ? basename(dir, directorySuffix) : undefined)
+      return name === undefined ? [] : [{ name, bytes, dir }]
     })
     .sort((a, b) => Number(a.name > b.name) - Number(a.name < b.name))
 }
-
-const nameOf = (folder: string): string =>
-  folder.endsWith(directorySuffix) ? folder.slice(0, -directorySuffix.length) : folder

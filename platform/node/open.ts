@@ -17,6 +17,7 @@ import { webcrypto } from 'node:crypto'
 import { resolve } from 'node:path'
 import { inspect } from 'node:util'
 import { isMainThread } from 'node:worker_threads'
+import { folderOf } from '../../src/base/database-folder.ts'
 import type { Encryption } from '../../src/base/encryption.ts'
 import {
   type Assembly,
@@ -76,6 +77,7 @@ import type { UdpOptions } from './rtc/public-address.ts'
 import type { createNodeRendezvous, NodeRendezvousOptions } from './signaling/client.ts'
 import { createNostrRendezvous } from './signaling/nostr.ts'
 import { openDirectory } from './storage/directory.ts'
+import { directorySuffix, recordName } from './storage/name-file.ts'
 import { openFileSpool } from './storage/spool.ts'
 
 /**
@@ -347,8 +349,6 @@ export async function diagnoseInNode(join: CoreJoin, hasRoom: boolean): Promise<
   }
 }
 
-export const directorySuffix = '.harmony'
-
 /**
  * The directory for these options; undefined for memory.
  * @throws HarmonyError VALIDATION
@@ -358,7 +358,7 @@ export function directoryOf({ name, storage = 'auto' }: Pick<OpenOptions, 'name'
   if (typeof storage === 'object') return resolve(storage.dir)
   if (storage !== 'auto')
     throw invalid(`storage "${storage}" works only in browsers; in Node use "auto", "memory" or { dir }`)
-  return resolve(name + directorySuffix)
+  return resolve(folderOf(name) + directorySuffix)
 }
 
 /** @throws HarmonyError LOCKED, CORRUPT, VERSION_MISMATCH, QUOTA, STORAGE_LOST, VALIDATION. */
@@ -366,9 +366,16 @@ async function openStorageOf(options: NodeOpenOptions): Promise<Directory> {
   const dir = directoryOf(options)
   if (dir === undefined) return createMemoryDirectory()
   const encrypt = await encryptionOf(options.encryptionKey)
-  return new Promise((done, fail) => {
+  const directory = await new Promise<Directory>((done, fail) => {
     openDirectory(dir, result => (result.ok ? done(encrypt(result.value)) : fail(result.error)))
   })
+  try {
+    recordName(dir, options.name)
+  } catch (error) {
+    await new Promise(done => directory.close(done))
+    throw error
+  }
+  return directory
 }
 
 /**

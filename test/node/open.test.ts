@@ -329,7 +329,7 @@ describe('options', () => {
   })
 
   test('names that no file can have are refused with VALIDATION', async () => {
-    for (const name of ['', '..', '../up', 'a/b', 'a\0b', 'x'.repeat(65), 7 as unknown as string]) {
+    for (const name of ['', '..', '../up', 'a\0b', 'x'.repeat(513), 7 as unknown as string]) {
       expect((await refusal(open(name))).code, JSON.stringify(name)).toBe('VALIDATION')
     }
   })

@@ -113,7 +113,7 @@ const allowed: Readonly<Record<Area, readonly Area[]>> = {
   ],
   'platform/browser/page': [...ports, 'platform/network', 'platform/memory', 'platform/browser/tabs'],
   'platform/browser/tabs': [...ports, 'platform/network', 'platform/browser/worker'],
-  'platform/browser/worker': [...ports, 'platform/network', 'platform/memory', 'platform/browser/tabs'],
+  'platform/browser/worker': [...ports, 'src/rpc', 'platform/network', 'platform/memory', 'platform/browser/tabs'],
   'integrations/bindings': [],
   // They decode keys, and the catalog, to say what has woken a live result.
   'integrations/devtools': [...ports, ...database, 'src/collections'],
@@ -250,6 +250,11 @@ const exceptions: readonly Exception[] = [
     from: 'platform/browser/page/stored-databases.ts',
     to: /^platform\/browser\/worker\/storage\//,
     why: 'a page deletes and lists stores without starting a worker',
+  },
+  {
+    from: 'platform/browser/page/device-note.ts',
+    to: /^platform\/browser\/worker\/storage\/indexeddb\/database-names\.ts$/,
+    why: 'a guest looks for its notes without starting a worker',
   },
 ]
 

@@ -2,14 +2,17 @@
  * Finds the database for a command: the running `serve` that holds the directory, or else the
  * directory itself, opened in this process. With `--room` it is a room of a running host.
  */
+
 import { webcrypto } from 'node:crypto'
-import { statSync } from 'node:fs'
+import { existsSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { readAddressFile, serveFile } from '../../platform/node/control/address-file.ts'
 import type { ControlAddress } from '../../platform/node/control/client.ts'
 import { nodeRandom } from '../../platform/node/host.ts'
 import { directoryOf, encryptionOf, openNodeCore } from '../../platform/node/open.ts'
 import { openDirectory } from '../../platform/node/storage/directory.ts'
+import { directorySuffix } from '../../platform/node/storage/name-file.ts'
+import { isDatabaseName, nameLengthMax } from '../../src/base/database-name.ts'
 import {
   type Core,
   createDatabase,
@@ -59,8 +62,16 @@ const keyBytesMin = 32
 const cacheBytesOfCommand = 64 * 1024 * 1024
 
 export function dirOf({ name, dir }: StoreLocation): string {
-  // never memory
-  return directoryOf(dir === undefined ? { name } : { name, storage: { dir } }) as string
+  if (dir !== undefined) return resolve(dir)
+  const own = directoryOf({ name }) as string
+  // Up to 0.3, commands took any name as a path. What they have stored there is still found.
+  const former = resolve(name + directorySuffix)
+  const mayBePath = !isDatabaseName(name) || !name.split(/[/\\]/).some(part => /^\.\.?$/.test(part))
+  if (mayBePath && !existsSync(own) && existsSync(former)) return former
+  if (isDatabaseName(name)) return own
+  throw usage(
+    `--name must be 1 to ${nameLengthMax} characters, without control characters and without a leading dot; for a path, use --dir`,
+  )
 }
 
 /** @throws CommandExit, HarmonyError */

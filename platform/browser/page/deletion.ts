@@ -11,11 +11,11 @@
 import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import { loadPart } from '../../../src/database/load-part.ts'
 import { deletionNames } from '../tabs/names.ts'
-import { removeNotes } from './device-note.ts'
 import { typed } from './host-checks.ts'
 import { forScripts, type Opening } from './opening.ts'
 import { pageLocks } from './page-locks.ts'
 import { forDeletion, ofCore } from './waits.ts'
+import { removeNotes } from './web-storage.ts'
 
 /**
  * Resolves when the database may open. From then until the opening ends, a deletion calls back.

@@ -2,8 +2,10 @@
 import type { EncryptionKey } from '../../../src/api/types.ts'
 import type { GuestCore } from '../../../src/sync/client/guest-core.ts'
 import { draftsOf, formerDraftsOf } from '../../../src/sync/client/guest-drafts.ts'
-import { noteIn } from './device-note.ts'
+import { prefixOf } from '../tabs/names.ts'
+import { openNote } from './device-note.ts'
 import { loadOutbox, openPageDrafts, type PageDraftsHost } from './drafts.ts'
+import { forOutbox } from './waits.ts'
 
 /**
  * Each user of this browser profile has an outbox of their own for each room. All tabs share it.
@@ -20,12 +22,18 @@ export async function openGuestDrafts(
 ): Promise<void> {
   const { locks } = navigator as { readonly locks?: unknown }
   if (locks === undefined) return openPageDrafts(db, { ...given, core, elsewhere: draftsOf(core) }, undefined, key)
+  given.opening?.step(forOutbox)
   const user = core.who().id
-  const pathOf = (room: string): string => `harmonydb/${name}/guest/${room}/${user}`
+  const pathOf = (room: string): string => `${prefixOf(name)}guest/${room}/${user}`
   const outbox = pathOf(core.room)
-  const elsewhere = draftsOf(core, noteIn(`${outbox}/sent`))
+  const elsewhere = draftsOf(core, await openNote(name, `${outbox}/sent`))
   const openOutbox = async (room: string) => (await loadOutbox(pathOf(room), key, false))()
-  const former = await formerDraftsOf(core, noteIn(`${pathOf(core.address)}/rooms`), openOutbox, given.onEvent)
+  const former = await formerDraftsOf(
+    core,
+    await openNote(name, `${pathOf(core.address)}/rooms`),
+    openOutbox,
+    given.onEvent,
+  )
   await openPageDrafts(db, { ...given, core, elsewhere, former }, outbox, key).catch(async error => {
     await former.close()
     throw error

@@ -3,8 +3,6 @@
  */
 
 import type { GuestOptions, HostedOptions } from '../../../src/api/types.ts'
-import { base64UrlDecode, base64UrlEncode } from '../../../src/base/base64.ts'
-import { randomBytes } from '../../../src/base/random.ts'
 import {
   type GuestCore,
   type GuestSocket,
@@ -14,8 +12,16 @@ import {
 import { isLoopback } from '../../network/loopback.ts'
 import type { CopyStoreOptions } from './copy-store.ts'
 import { pageDevice } from './device.ts'
+import { visitorSeed } from './visitor.ts'
+import { forHost } from './waits.ts'
 
-export function openPageGuest(cluster: GuestOptions | HostedOptions, store: CopyStoreOptions): Promise<GuestCore> {
+export async function openPageGuest(
+  cluster: GuestOptions | HostedOptions,
+  store: CopyStoreOptions,
+  hasDrafts: boolean,
+): Promise<GuestCore> {
+  const seed = await visitorSeed(store, hasDrafts)
+  store.opening.step(forHost)
   const { clock } = store
   const random = { fill: (bytes: Uint8Array) => void crypto.getRandomValues(bytes as Uint8Array<ArrayBuffer>) }
   const isOffline = (url: string): boolean => navigator.onLine === false && !isLoopback(url)
@@ -26,28 +32,11 @@ export function openPageGuest(cluster: GuestOptions | HostedOptions, store: Copy
     globalThis.addEventListener?.('online', connectNow)
     store.opening.onEnd(() => globalThis.removeEventListener?.('online', connectNow))
   }
-  return openGuestCore(address, visitorSeed(random), { ...options, device, onNetwork })
+  return openGuestCore(address, seed, { ...options, device, onNetwork })
 }
 
-const absolute = (host: string): string => (host.startsWith('/') ? new URL(host, location.href).href : host)
-
-const visitorKey = 'harmonydb/visitor'
-
-/**
- * The same visitor for all tabs of this origin in one browser profile, until its site data is
- * deleted.
- */
-function visitorSeed(random: { fill(bytes: Uint8Array): void }): Uint8Array {
-  const made = randomBytes(random, 32)
-  try {
-    const known = base64UrlDecode(localStorage.getItem(visitorKey) ?? '')
-    if (known?.length === made.length) return known
-    localStorage.setItem(visitorKey, base64UrlEncode(made))
-  } catch {
-    // If local storage is blocked, each tab is another visitor.
-  }
-  return made
-}
+/** The address of a worker may be a `blob:` URL, against which no path resolves. */
+const absolute = (host: string): string => (host.startsWith('/') ? new URL(host, location.origin).href : host)
 
 function openSocket(url: string, events: SocketEvents): GuestSocket {
   const socket = new WebSocket(url)

@@ -43,7 +43,7 @@ import {
 } from '../../../src/database/options/open-options.ts'
 import { connectCore } from '../../../src/rpc/client.ts'
 import { createWeakValues } from '../../memory/weak-values.ts'
-import { deletedError } from '../tabs/names.ts'
+import { deletedError, prefixOf } from '../tabs/names.ts'
 import { hearOfDeletion } from './deletion.ts'
 import { assertNoServer, assertStorage, assertWorker, typed } from './host-checks.ts'
 import type { EarlyWorker } from './launch.ts'
@@ -54,7 +54,7 @@ import { profileId } from './profile.ts'
 import { pageRandom } from './random.ts'
 import { SharedTab } from './shared-tab.ts'
 import { type CoreRequest, loadOnPage, startInWorker } from './start-core.ts'
-import { forClosing, forHost, forOthers } from './waits.ts'
+import { forClosing, forOthers } from './waits.ts'
 
 /** What all kinds of opening have in common. */
 interface OpenCall {
@@ -129,9 +129,8 @@ async function openGuest(
     hearOfDeletion(name, opening, () => endDeleted(call)).finally(onDeletable),
   ])
   if (storageFailure !== undefined && mutators !== undefined) throw storageFailure
-  opening.step(forHost)
   const storage = assertStorage(options.storage)
-  const core = await openPageGuest(cluster, {
+  const store = {
     request: requestOf(options, storage, storage === 'memory' ? 'separate' : 'shared'),
     worker: options.worker ?? 'auto',
     clock: pageClock,
@@ -141,7 +140,8 @@ async function openGuest(
     onDeleted: () => endDeleted(call),
     storageFailure,
     onStored: () => askToPersist(options),
-  })
+  }
+  const core = await openPageGuest(cluster, store, mutators !== undefined)
   if (tell !== undefined) core.events(tell)
   return assembleInPage(call, core, {
     runsPeer: () => false,
@@ -301,7 +301,7 @@ function draftsStep(
     const room = roomOfDrafts(cluster)
     const path = room === undefined ? `${slot}/outbox` : `outbox/${room.normalize()}`
     const host = { core, mutators, offline, room, onEvent: tell, opening, isShared }
-    await openPageDrafts(db, host, slot === undefined ? undefined : `harmonydb/${name}/${path}`, encryptionKey)
+    await openPageDrafts(db, host, slot === undefined ? undefined : prefixOf(name) + path, encryptionKey)
   }
 }
 

@@ -14,6 +14,7 @@
 import { isHarmonyError } from '../../../src/base/errors.ts'
 import type { CoreDatabase } from '../../../src/database/core-database.ts'
 import { nextTurn } from '../../network/next-turn.ts'
+import { prefixOf } from '../tabs/names.ts'
 import type { Opening } from './opening.ts'
 import { forClosing, forOthers } from './waits.ts'
 
@@ -92,7 +93,7 @@ function hasFailed(db: Holder): Promise<boolean> {
   })
 }
 
-const keyOf = (name: string): string => `harmonydb/${name}/slots`
+const keyOf = (name: string): string => `${prefixOf(name)}slots`
 
 /** The place of this document among the frames of its tab; empty for the page itself. */
 function placeInTab(): string {

@@ -34,7 +34,7 @@ import { equalBytes } from '../../../src/base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import type { NewDraft, Outbox, OutboxChange, StoredDefaults, StoredDraft } from '../../../src/drafts/outbox.ts'
 import { endingWithPage, giveUpDatabase, onPageCached } from '../../network/page-cached.ts'
-import { draftsLockName } from '../tabs/names.ts'
+import { draftsLockName, nameIn } from '../tabs/names.ts'
 import { holdLock } from '../tabs/presence.ts'
 import { awakeLocks, followAwake } from './awake-locks.ts'
 import { pageLocks } from './page-locks.ts'
@@ -206,7 +206,7 @@ class SharedOutbox implements Outbox {
 
   /** Each connection shares these locks. One of release 0.3 shares only the second. */
   private get lockNames(): readonly string[] {
-    const database = this.name.split('/')[1] ?? this.name
+    const database = nameIn(this.name) ?? this.name
     return [`harmonydb:batches:${database}`, draftsLockName(database)]
   }
 

@@ -5,10 +5,11 @@
  */
 
 import type { DatabaseInfo, DeleteOptions, ListOptions } from '../../../src/api/types.ts'
+import { folderOf } from '../../../src/base/database-folder.ts'
 import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import { deleteOptions, listOptions } from '../../../src/database/options/open-options.ts'
 import { readMain } from '../tabs/list.ts'
-import { deletionNames, draftsLockName, holderLockName } from '../tabs/names.ts'
+import { deletionNames, draftsLockName, holderLockName, nameIn, prefixOf } from '../tabs/names.ts'
 import { browserSite } from '../worker/storage/browser-site.ts'
 import type { FileRecord } from '../worker/storage/indexeddb/connection.ts'
 import { databaseNames } from '../worker/storage/indexeddb/database-names.ts'
@@ -21,9 +22,9 @@ import {
 } from '../worker/storage/inventory.ts'
 import { directoryAt } from '../worker/storage/opfs/handles.ts'
 import type { Opfs } from '../worker/storage/site.ts'
-import { removeNotes } from './device-note.ts'
 import { assertNoServer, assertStorage } from './host-checks.ts'
 import { pageLocks } from './page-locks.ts'
+import { removeNotes } from './web-storage.ts'
 
 /** Time for the tabs to leave their room and to close. */
 const closeMsMax = 8000
@@ -76,7 +77,7 @@ async function erase(name: string): Promise<void> {
 
 /** Of slots that have a store, and of those that a tab has taken and is creating. */
 async function slotLocksOf(name: string): Promise<string[]> {
-  const prefix = `harmonydb/${name}/`
+  const prefix = prefixOf(name)
   const { held = [] } = await pageLocks().query()
   const stores = (await reachableInventory(browserSite, name)).slots.map(slot => storeNameOf(name, slot))
   const names = new Set([...held.map(lock => lock.name ?? ''), ...stores])
@@ -135,14 +136,17 @@ export async function listStored(options?: ListOptions): Promise<DatabaseInfo[]>
   if (assertStorage(listOptions(options).storage) === 'memory' || !canStore()) return []
   try {
     const stored = await databaseNames()
-    const isKept = (name = ''): boolean => !stored.includes(deletionNames(name).mark)
-    const live = stored.filter(database => database.startsWith('harmonydb/') && isKept(database.split('/')[1]))
+    const isKept = (name: string | undefined): boolean =>
+      name !== undefined && !stored.includes(deletionNames(name).mark)
+    const live = stored.filter(database => isKept(nameIn(database)))
     const opfs = await browserSite.opfs()
     if (opfs === undefined) {
-      for (const name of new Set(live.map(database => database.split('/')[1]!)))
+      for (const name of namesIn(live))
         if ((await expectedInOpfs(browserSite, name, live)).length > 0) throw unreachable(name)
     }
-    const parts = (await Promise.all([opfs ? partsInOpfs(opfs) : [], ...live.map(partInIndexedDb)])).flat()
+    const parts = (
+      await Promise.all([opfs ? partsInOpfs(opfs, namesIn(stored)) : [], ...live.map(partInIndexedDb)])
+    ).flat()
     const names = new Set(parts.map(({ name }) => name).filter(isKept))
     const described = [...names].sort().map(name => describe(name, parts))
     return (await Promise.all(described)).flat()
@@ -164,7 +168,11 @@ async function describe(name: string, all: readonly Part[]): Promise<DatabaseInf
     .map(([slot, bytes]) => (slot === undefined ? { name, bytes } : { name, bytes, slot }))
 }
 
-async function partsInOpfs(opfs: Opfs): Promise<Part[]> {
+const namesIn = (databases: readonly string[]): string[] => [...new Set(databases.flatMap(one => nameIn(one) ?? []))]
+
+/** @param known Has the name of each folder with a digest, because that has a pointer (PLACE1). */
+async function partsInOpfs(opfs: Opfs, known: readonly string[]): Promise<Part[]> {
+  const byFolder = new Map(known.map(name => [folderOf(name), name]))
   const namesAt = async (path: readonly string[]) => (await opfs.find(path))?.names ?? []
   const parts: Part[] = []
   for (const folder of await namesAt(['harmonydb'])) {
@@ -174,14 +182,15 @@ async function partsInOpfs(opfs: Opfs): Promise<Part[]> {
       // An open store removes parts of its log at any time.
       const sizeOf = async (file: string) => (await (await directory!.getFileHandle(file)).getFile()).size
       const sizes = await Promise.all((await namesAt(path)).map(file => sizeOf(file).catch(() => 0)))
-      parts.push({ name: decodeURIComponent(folder), slot: Number(slot), bytes: sum(sizes) })
+      parts.push({ name: byFolder.get(folder) ?? decodeURIComponent(folder), slot: Number(slot), bytes: sum(sizes) })
     }
   }
   return parts
 }
 
 async function partInIndexedDb(database: string): Promise<Part[]> {
-  const [, name, slot, isOutbox] = /^harmonydb\/([^/]+)\/(?:(\d+)(?:\/|$))?(outbox|guest)?/.exec(database) ?? []
+  const name = nameIn(database)
+  const [, slot, isOutbox] = /^harmonydb\/[^/]+\/(?:(\d+)(?:\/|$))?(outbox|guest)?/.exec(database) ?? []
   if (name === undefined || (slot === undefined && isOutbox === undefined)) return []
   const bytes = isOutbox
     ? sum((await recordsOf<{ args: Uint8Array }>(database, 'drafts')).map(({ args }) => args.length))

@@ -17,7 +17,7 @@ import type { EncryptionKey } from '../../../src/api/types.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { hexEncode } from '../../../src/base/hex.ts'
 import type { RpcPort } from '../../../src/rpc/protocol.ts'
-import { deletedError } from './names.ts'
+import { deletedError, prefixOf } from './names.ts'
 import { type Notice, openNotices, type Refusal } from './notices.ts'
 import { holdLock, randomName } from './presence.ts'
 
@@ -32,8 +32,8 @@ export interface Shared {
 }
 
 /** The lock which says that a holder serves clients. */
-const servingLock = (name: string, holder: string): string => `harmonydb/${name}/serving/${holder}`
-const clientLock = (name: string, client: string): string => `harmonydb/${name}/client/${client}`
+const servingLock = (name: string, holder: string): string => `${prefixOf(name)}serving/${holder}`
+const clientLock = (name: string, client: string): string => `${prefixOf(name)}client/${client}`
 
 /**
  * The holder's end: admits tabs, until the returned function is called.

@@ -8,13 +8,12 @@
  * Each call has a connection of its own, so none stays open to block a deletion. An entry that is
  * missing or malformed is made again from its store.
  */
-import { HarmonyError } from '../../../src/base/errors.ts'
 import { isId128 } from '../../../src/base/ids.ts'
 import type { SlotEntry } from '../../../src/platform.ts'
 import { connecting } from '../worker/storage/indexeddb/connecting.ts'
 import { databaseNames } from '../worker/storage/indexeddb/database-names.ts'
 import { listNameOf } from '../worker/storage/inventory.ts'
-import { opfsError } from '../worker/storage/opfs/handles.ts'
+import { transact } from './transact.ts'
 
 /** The slot that the shared tabs of a database use. */
 export interface Main {
@@ -59,7 +58,7 @@ export async function saveLeaves(name: string, leaves: number): Promise<void> {
 export async function hasDrafts(storeName: string): Promise<boolean> {
   const outbox = `${storeName}/outbox`
   if (!(await databaseNames([outbox])).includes(outbox)) return false
-  const count = () => transact(indexedDB.open(outbox), 'drafts', 'readonly', store => store.count())
+  const count = () => transact('the outbox', indexedDB.open(outbox), 'drafts', 'readonly', store => store.count())
   return (await connecting(count)).result > 0
 }
 
@@ -77,35 +76,6 @@ function inList<T>(name: string, store: string, mode: IDBTransactionMode, ask: (
     opening.onupgradeneeded = () => {
       for (const created of ['slots', 'about']) opening.result.createObjectStore(created)
     }
-    return transact(opening, store, mode, ask)
-  })
-}
-
-/** Resolves to the requests that `ask` has made, once their transaction is complete. */
-function transact<T>(
-  opening: IDBOpenDBRequest,
-  store: string,
-  mode: IDBTransactionMode,
-  ask: (store: IDBObjectStore) => T,
-): Promise<T> {
-  return new Promise<T>((resolve, reject) => {
-    opening.onerror = () => reject(opening.error)
-    opening.onsuccess = () => {
-      try {
-        const transaction = opening.result.transaction(store, mode, { durability: 'strict' })
-        const requests = ask(transaction.objectStore(store))
-        transaction.oncomplete = () => resolve(requests)
-        transaction.onabort = () => reject(transaction.error)
-        // It now ends without its page, which may be frozen or cached next.
-        transaction.commit()
-      } catch (error) {
-        reject(error)
-      }
-      opening.result.close()
-    }
-  }).catch(cause => {
-    if (cause?.name !== 'VersionError') throw opfsError(cause, 'using the list of storage slots')
-    const message = 'the list of storage slots was written by a newer version of HarmonyDB; reload the page'
-    throw new HarmonyError('VERSION_MISMATCH', message, { cause })
+    return transact('the list of storage slots', opening, store, mode, ask)
   })
 }

@@ -3,20 +3,30 @@
 import { deletionError } from '../../../src/base/deleted.ts'
 import type { HarmonyError } from '../../../src/base/errors.ts'
 
+/** Escapes the separators of keys and lock names. No plain name has one of these characters. */
+export const escaped = (name: string): string => name.replace(/[*/:]/g, one => `*${one.charCodeAt(0).toString(16)}`)
+
+/** Of all that a database stores, and of its locks. No prefix begins with another one. */
+export const prefixOf = (name: string): string => `harmonydb/${escaped(name)}/`
+
+/** The name of the database that a key belongs to. */
+export const nameIn = (key: string): string | undefined =>
+  /^harmonydb\/([^/]+)\//.exec(key)?.[1]?.replace(/\*(2a|2f|3a)/g, (_, hex) => decodeURIComponent(`%${hex}`))
+
 /** The tab that has this lock runs the peer of all shared tabs. */
-export const holderLockName = (name: string): string => `harmonydb/${name}/holder`
+export const holderLockName = (name: string): string => `${prefixOf(name)}holder`
 
 /** Each connection to an outbox of the database shares this lock. */
-export const draftsLockName = (name: string): string => `harmonydb/${name}/drafts`
+export const draftsLockName = (name: string): string => `${prefixOf(name)}drafts`
 
 /** An empty IndexedDB database, which exists if the store has the copy of a member. */
-export const copyNoteName = (name: string): string => `harmonydb/${name}/copy`
+export const copyNoteName = (name: string): string => `${prefixOf(name)}copy`
 
 export const deletionNames = (name: string) => ({
-  lock: `harmonydb/${name}/deletion`,
+  lock: `${prefixOf(name)}deletion`,
   channel: `harmonydb:deletion:${name}`,
   /** An IndexedDB database, which exists from the first removal to the last. */
-  mark: `harmonydb/${name}/deleted`,
+  mark: `${prefixOf(name)}deleted`,
 })
 
 export const deletedError = (name: string): HarmonyError =>

@@ -37,6 +37,7 @@ import { waitingFor } from '../worker/progress.ts'
 import { browserSite } from '../worker/storage/browser-site.ts'
 import { inventoryOf, slotsMax, storeNameOf } from '../worker/storage/inventory.ts'
 import { type Main, readEntries, readMain, writeEntry, writeMain } from './list.ts'
+import { escaped } from './names.ts'
 import { type HeldLock, holdLock, randomName } from './presence.ts'
 
 const ownSlotWaitMs = 500
@@ -69,7 +70,7 @@ const channelNameOf = (name: string): string => `harmonydb:slots:${name}`
 const adoptedNameOf = (name: string, index: number): string => `${storeNameOf(name, index)}/adopted`
 const markNameOf = (room: string): string => `harmonydb:has:${room}`
 /** TAB6. A random name follows. */
-const tenurePrefixOf = (name: string, index: number): string => `harmonydb:tenure:${index}:${name}:`
+const tenurePrefixOf = (name: string, index: number): string => `harmonydb:tenure:${index}:${escaped(name)}:`
 
 /** What the browser says about the locks of a database's slots at one moment. */
 export async function slotLocks(name: string) {

@@ -122,7 +122,7 @@ function removeOwnFiles(path: string, files: Files): void {
  */
 const ownLogOrPages =
   /^((pages|log|incoming)(-\d+)?|probe|link|merge-\d+|outbox(-[0-9a-f]{24})?)\.(pages|\d{8,15}\.(log|ahead))(\.new)?$/
-const ownNote = /^((visitor|copy|outbox-[0-9a-f]{24}\.sent)(\.new)?|harmonydb\.new|\.serve\.json(\.\d+)?)$/
+const ownNote = /^((visitor|copy|outbox-[0-9a-f]{24}\.sent)(\.new)?|harmonydb\.(new|name)|\.serve\.json(\.\d+)?)$/
 
 /** All that a database writes, except its mark and its lock. */
 export const isOwnFile = (name: string): boolean => ownLogOrPages.test(name) || ownNote.test(name)
@@ -172,7 +172,7 @@ const othersMax = 2
 /** Whether a file in the directory of a database belongs to it. Hidden files do: `.serve.json`. */
 export const isOfDatabase = (name: string): boolean =>
   /^\.|\.new$/.test(name) ||
-  [markName, deletedName, lockName].includes(name) ||
+  [markName, `${markName}.name`, deletedName, lockName].includes(name) ||
   pagesForm.test(name) ||
   parseSegmentName(name) !== undefined
 

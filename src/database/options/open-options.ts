@@ -13,18 +13,10 @@ import type {
   Mutators,
   OpenOptions,
 } from '../../api/types.ts'
+import { isDatabaseName, nameLengthMax } from '../../base/database-name.ts'
 import { coreJoin, levelMaxOf } from '../../core/join-options.ts'
 import { guestNames, hostedNames, openNames, optionsOf } from '../../core/option-names.ts'
 import { flag, invalid, oneOf, record, shown } from '../../core/options.ts'
-
-/**
- * Names become parts of directory and database names: 1 to 64 characters that every file system
- * accepts.
- */
-// biome-ignore lint/suspicious/noControlCharactersInRegex: they are what must not be there
-const nameForm = /^(?!\.)[^\u0000-\u001f\u007f/\\:*?"<>|]{1,64}$/
-
-export const isDatabaseName = (name: unknown): boolean => typeof name === 'string' && nameForm.test(name)
 
 const storages: readonly unknown[] = ['auto', 'opfs', 'indexeddb', 'memory']
 const cacheBytesMin = 1024 * 1024
@@ -137,7 +129,7 @@ function named<O extends DeleteOptions>(nameOrOptions: string | O, call: string)
   const { name, storage } = options
   if (!isDatabaseName(name)) {
     throw invalid(
-      `name must be 1 to 64 characters without / \\ : * ? " < > | and without a leading dot, not ${shown(name)}; for a path in Node, use storage: { dir }`,
+      `name must be 1 to ${nameLengthMax} characters, without control characters and without a leading dot, not ${shown(name)}; for a path in Node, use storage: { dir }`,
     )
   }
   assertStorage(storage)

@@ -37,7 +37,7 @@ import { otherUser } from './link-errors.ts'
 
 /** One text that survives the page, and that all its tabs share. */
 export interface Note {
-  read(): string | null
+  read(): string | null | Promise<string | null>
   write(text: string): void | Promise<void>
 }
 
@@ -63,7 +63,7 @@ export function draftsOf(core: GuestCore, note: Note = noteHere()): DraftsElsewh
     if (done.serial > serial) return untraceable()
     if (isRepeated) {
       if (done.serial < serial && core.mergedDrafts?.get(run) === serial) return merged()
-      const [noted, at, history] = (note.read() ?? '').split(' ')
+      const [noted, at, history] = ((await note.read()) ?? '').split(' ')
       // After a restore, versions count anew.
       if (noted === sender) return history === undefined || history === core.hostHistory ? Number(at) : 0
       // The outbox of a user who has not signed in belongs to one visitor. So the host can tell,
@@ -157,7 +157,8 @@ export async function formerDraftsOf(
     onEvent({ type: 'error', error })
   }
   // 0.3 kept no such note, but the copy of a member knows its last room.
-  const noted = (note.read() ?? core.formerRoom)?.split(' ') ?? []
+  const stored = await note.read()
+  const noted = (stored ?? core.formerRoom)?.split(' ') ?? []
   const rooms = [...noted.filter(room => room !== core.room), core.room]
   const empty = new Set<string>()
   for (const room of rooms.slice(0, -1)) {
@@ -166,7 +167,7 @@ export async function formerDraftsOf(
       .then(hasDrafts => hasDrafts || empty.add(room), report)
   }
   const text = rooms.filter(room => !empty.has(room)).join(' ')
-  if (text !== note.read()) await Promise.resolve(note.write(text)).catch(report)
+  if (text !== stored) await Promise.resolve(note.write(text)).catch(report)
   return former
 }
 

@@ -9,20 +9,21 @@
  * PLACE2  While OPFS is refused, a slot with a pointer is neither opened nor deleted. 0.3 made no
  *       pointers, so an entry in the list without a store in IndexedDB counts as one.
  */
+
+import { folderOf } from '../../../../src/base/database-folder.ts'
 import { HarmonyError } from '../../../../src/base/errors.ts'
-import { deletionNames } from '../../tabs/names.ts'
+import { deletionNames, prefixOf } from '../../tabs/names.ts'
 import type { Opfs, Path, Site } from './site.ts'
 
 /** No tab claims or adopts a slot from this number on. */
 export const slotsMax = 256
 
-const prefixOf = (name: string): string => `harmonydb/${name}/`
 export const storeNameOf = (name: string, slot: number | ''): string => prefixOf(name) + slot
 export const pointerNameOf = (name: string, slot: number | ''): string => `${prefixOf(name)}opfs-${slot}`
 export const listNameOf = (name: string): string => `${prefixOf(name)}list`
 
 /** The directory of a database's slots; each slot appends its number. */
-export const opfsPathOf = (name: string): Path => ['harmonydb', encodeURIComponent(name)]
+export const opfsPathOf = (name: string): Path => ['harmonydb', encodeURIComponent(folderOf(name))]
 
 export const unreachable = (name: string): HarmonyError =>
   new HarmonyError(

@@ -1,0 +1,15 @@
+/** Which names a database can have, and which of them every file system accepts. */
+
+/** Room for the subject of a token (255), the name of a hosted room (128), and a prefix. */
+export const nameLengthMax = 512
+
+// biome-ignore lint/suspicious/noControlCharactersInRegex: they are what must not be there
+const plainForm = /^(?!\.)[^\u0000-\u001f\u007f/\\:*?"<>|]{1,64}$/
+
+/** Every file system accepts such a name. Releases up to 0.3 know no others. */
+export const isPlainName = (name: string): boolean => plainForm.test(name)
+
+/** A leading dot is refused because it is most likely a relative path. */
+export const isDatabaseName = (name: unknown): boolean =>
+  typeof name === 'string' &&
+  (isPlainName(name) || (name.length <= nameLengthMax && /^(?!\.)[^\p{Cc}\p{Cs}]+$/u.test(name)))
