@@ -1,19 +1,36 @@
-/** What a core that opens tells its page, over a port of their own. */
+/** The calls between a page and a core that opens or ends (`src/rpc/bridge.ts`). */
+import { HarmonyError } from '../../src/base/errors.ts'
+
+/** Of all bridges between a page and its worker. Tabs need not agree on it. 0.3 has none. */
+export const bridgeVersion = 1
+
+export const otherBuild = (): HarmonyError =>
+  new HarmonyError(
+    'VERSION_MISMATCH',
+    'the worker and the page have different versions of HarmonyDB; clear caches, and build both again',
+  )
 
 /** `slot`: another holder, which keeps the main slot. `core`: nothing outside of it. */
 export type CoreWait = 'locks' | 'indexeddb' | 'opfs' | 'slot' | 'core'
 
-export type OpeningReport =
+/** What the page offers on `BrowserRequest.reports`. */
+export interface ReportListener {
   /** The core has made progress, and this is what it waits for now. */
-  | { readonly waitsFor: CoreWait }
+  progress(report: { readonly waitsFor: CoreWait }): void
   /** The reason of a rejection that nothing in the worker has handled. */
-  | { readonly unhandled: string }
+  rejected(report: { readonly unhandled: string }): void
   /** The worker holds `BrowserRequest.lifeLock`. */
-  | { readonly holdsLifeLock: true }
+  holdsLifeLock(): void
+}
 
-/** The core's end. The page's only message says that it needs no more reports. */
-export interface ReportPort {
-  postMessage(report: OpeningReport): void
-  onmessage: ((event: never) => void) | null
-  close(): void
+/** What the core offers there. */
+export interface Reporter {
+  /** The page needs no more reports. */
+  stop(): void
+}
+
+/** What the worker offers on `BrowserRequest.endPort`. */
+export interface Terminable {
+  /** Resolves when the worker may be terminated. */
+  end(): Promise<void>
 }

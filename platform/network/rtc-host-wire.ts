@@ -1,5 +1,5 @@
 /**
- * The messages over a MessagePort between the transport in a worker and the page that hosts its
+ * The calls over a MessagePort between the transport in a worker and the page that hosts its
  * WebRTC connections. RTCPeerConnection exists only on pages, but the core runs in a worker. So the
  * page owns the connections and only executes commands. All decisions (checks, timeouts, the rules
  * of the Endpoint) are made in the worker, whose timers are not throttled.
@@ -12,86 +12,92 @@
  * The page must call `host.close()` before it terminates the worker, whose channels would stay
  * open.
  *
- * A core on the page itself uses the same messages within one realm. With `createLocalPorts()` in
+ * A core on the page itself uses the same calls within one realm. With `createLocalPorts()` in
  * place of the MessageChannel, its channels need no bridge.
  *
- * Messages of one attempt, which they name by its id:
- *   worker → connect | adopt    The page creates the connection. Unless that is an adopted one, it
- *                               creates both channels in the same task. `takesChannels`: the worker
- *                               is a dedicated one; channels can be transferred only to those.
- *   page   → channels           The channels: transferred, bridged (an empty list), or the objects
- *                               themselves if the core runs on the page.
- *   both   ↔ introduction       One session description or candidate.
- *   page   → described          Both descriptions are set.
- *   page   → refused            The browser refused an introduction; the worker decides what to do.
- *   page   → ended              The connection failed or closed. The last message for this id.
- *   worker → slot               Adopted connections only: create the channels of this slot
- *                               (`own-connection.ts`). The page answers with `channels` or
- *                               `closed`.
- *   worker → closeSlot          Adopted and bridged only: close the channels of this slot.
- *   worker → close              Release the connection. The last message for this id.
- * For bridged channels also:
- *   worker → send               Bytes for a lane.
- *   page   → opened, message, closed
- *   page   → left               Total number of sent bytes that have left the channel so far.
- *
- * Both ends come from one build and the port is private to them, so only introductions are checked,
- * in the worker.
+ * The port is private to both ends, so only introductions are checked, in the worker. Pages of 0.3
+ * know the names of these functions and fields (`worker/released-page.ts`).
  */
 import type { Lane } from '../../src/platform.ts'
 import type { RtcIntroduction } from './introduction.ts'
 import type { NostrRequest } from './nostr/wire.ts'
 import type { RtcOptions } from './rtc-transport.ts'
 
-export type ToHost =
-  | NostrRequest
-  | {
-      readonly op: 'connect'
-      readonly id: number
-      readonly initiator: boolean
-      readonly rtc: RtcOptions | undefined
-      readonly takesChannels: boolean
-    }
-  | { readonly op: 'adopt'; readonly id: number; readonly lent: number; readonly takesChannels: boolean }
-  | { readonly op: 'introduction'; readonly id: number; readonly message: RtcIntroduction }
-  | {
-      readonly op: 'send'
-      readonly id: number
-      readonly slot: number
-      readonly lane: Lane
-      readonly bytes: Uint8Array
-    }
-  | { readonly op: 'slot' | 'closeSlot'; readonly id: number; readonly slot: number }
-  | { readonly op: 'close'; readonly id: number }
+/** Names one attempt. */
+interface OfLink {
+  readonly id: number
+}
 
-export type FromHost =
-  | {
-      readonly op: 'channels'
-      readonly id: number
-      readonly slot: number
-      /** RTCDataChannels in the order of `lanes`; empty if they are bridged. */
-      readonly channels: readonly object[]
-    }
-  | { readonly op: 'introduction'; readonly id: number; readonly message: RtcIntroduction }
-  | { readonly op: 'described'; readonly id: number; readonly local: string; readonly remote: string }
-  | { readonly op: 'opened' | 'closed'; readonly id: number; readonly slot: number; readonly lane: Lane }
-  | {
-      readonly op: 'message'
-      readonly id: number
-      readonly slot: number
-      readonly lane: Lane
-      readonly data: unknown
-    }
-  | { readonly op: 'left'; readonly id: number; readonly slot: number; readonly lane: Lane; readonly bytes: number }
-  | { readonly op: 'refused'; readonly id: number; readonly reason: string }
-  | { readonly op: 'ended'; readonly id: number; readonly reason: string }
+interface OfSlot extends OfLink {
+  readonly slot: number
+}
+
+interface OfLane extends OfSlot {
+  readonly lane: Lane
+}
+
+export interface NewLink extends OfLink {
+  /** The worker is a dedicated one; channels can be transferred only to those. */
+  readonly takesChannels: boolean
+}
+
+/** What the page offers. */
+export interface RtcCalls {
+  /** Creates the connection, and both channels in the same task. */
+  connect(link: NewLink & { readonly initiator: boolean; readonly rtc: RtcOptions | undefined }): void
+  adopt(link: NewLink & { readonly lent: number }): void
+  /** One session description or candidate. */
+  introduction(link: OfLink & { readonly message: RtcIntroduction }): void
+  /**
+   * Creates channels on an adopted connection (`own-connection.ts`). `channels` or `closed`
+   * follows.
+   */
+  slot(slot: OfSlot): void
+  /** Closes bridged channels. */
+  closeSlot(slot: OfSlot): void
+  /** Releases the connection. The last call for this id. */
+  close(link: OfLink): void
+  nostr(request: NostrRequest): void
+}
+
+/** What the worker offers. */
+export interface RtcEvents {
+  /** RTCDataChannels in the order of `lanes`; none if they are bridged. */
+  channels(slot: OfSlot & { readonly channels: readonly object[] }): void
+  introduction(link: OfLink & { readonly message: RtcIntroduction }): void
+  /** Both descriptions are set. */
+  described(link: OfLink & { readonly local: string; readonly remote: string }): void
+  /** Of a bridged channel, as is `closed`. */
+  opened(lane: OfLane): void
+  closed(lane: OfLane): void
+  /** The browser has refused an introduction; the worker decides what to do. */
+  refused(link: OfLink & { readonly reason: string }): void
+  /** The connection has failed or closed. The last call for this id. */
+  ended(link: OfLink & { readonly reason: string }): void
+}
+
+/**
+ * The traffic of a bridged channel. It goes in plain messages, because each call costs an answer.
+ */
+export type Traffic = OfLane &
+  (
+    | { readonly op: 'send'; readonly bytes: Uint8Array }
+    | { readonly op: 'message'; readonly data: unknown }
+    /** The total of the bytes that have left the channel. */
+    | { readonly op: 'left'; readonly bytes: number }
+  )
+
+export type PostTraffic = (message: Traffic, transfer?: object[]) => void
 
 /** The part of MessagePort that is used. */
 export interface HostPort {
   /** Both ends are in one realm, so objects are passed without cloning. */
   readonly local?: true
+  /** For `Traffic`. It also gets the calls. */
   onmessage: ((event: never) => void) | null
-  postMessage(message: ToHost | FromHost, transfer: object[]): void
+  addEventListener(type: string, listener: (event: object) => void): void
+  removeEventListener(type: string, listener: (event: object) => void): void
+  postMessage(message: unknown, transfer: object[]): void
   close(): void
 }
 

@@ -3,34 +3,24 @@
  * calls it over the port. Messages that cannot be delivered are lost, which a rendezvous allows.
  */
 import type { Signaling } from '../api/types.ts'
+import { openBridge } from './bridge.ts'
 import type { RpcPort } from './protocol.ts'
 
 type Session = Awaited<ReturnType<Signaling['connect']>>
 
-/** To the page. Sessions are numbered by the worker. */
-interface ToPage {
-  readonly signaling: number
-  readonly session: number
-  readonly connect?: readonly [room: string, self: string]
-  readonly send?: readonly [to: string, message: unknown]
-  readonly close?: true
+/** Sessions are numbered by the worker. */
+interface PageCalls {
+  connect(session: number, room: string, self: string): Promise<void>
+  send(session: number, to: string, message: unknown): void
+  close(session: number): void
 }
 
-/** To the worker. */
-interface ToWorker {
-  readonly heardIn: number
-  readonly heard?: readonly [from: string, message: unknown]
-  readonly opened?: true
-  readonly failed?: string
+interface WorkerCalls {
+  heard(session: number, from: string, message: unknown): void
 }
 
-function post(port: RpcPort, message: ToPage | ToWorker): void {
-  try {
-    port.postMessage(message, [])
-  } catch {
-    // It cannot be cloned, so it is lost.
-  }
-}
+/** The application's code has failed, or its message cannot be cloned. The mesh sends again. */
+const lost = (): void => {}
 
 /**
  * The page's end. @param id Names this Signaling on the port.
@@ -39,61 +29,68 @@ function post(port: RpcPort, message: ToPage | ToWorker): void {
 export function offerSignaling(port: RpcPort, id: number, own: Signaling): () => void {
   const sessions = new Map<number, Session>()
   let isOver = false
-  const connect = async (session: number, [room, self]: readonly [string, string]): Promise<void> => {
-    try {
-      const heard = (from: string, message: unknown): void => post(port, { heardIn: session, heard: [from, message] })
-      const opened = await own.connect(room, self, heard)
-      if (isOver) return opened.close()
-      sessions.set(session, opened)
-      post(port, { heardIn: session, opened: true })
-    } catch (error) {
-      post(port, { heardIn: session, failed: error instanceof Error ? error.message : String(error) })
-    }
+  const close = async (session: number): Promise<void> => {
+    const opened = sessions.get(session)
+    sessions.delete(session)
+    opened?.close()
   }
-  const onMessage = ({ data }: { readonly data?: unknown }): void => {
-    const { signaling, session, connect: asked, send, close } = Object(data) as ToPage
-    if (signaling !== id) return
-    if (asked !== undefined) return void connect(session, asked)
-    try {
-      if (send !== undefined) sessions.get(session)?.send(...send)
-      if (close !== undefined) sessions.get(session)?.close()
-    } catch {
-      // The application's code has failed. The mesh sends what matters again.
-    }
-    if (close !== undefined) sessions.delete(session)
-  }
-  port.addEventListener('message', onMessage)
+  const worker = openBridge<PageCalls, WorkerCalls>(channelOn(port, id), {
+    async connect(session, room, self) {
+      const heard = (from: string, message: unknown): void =>
+        void worker.remote.heard(session, from, message).catch(lost)
+      sessions.set(session, await own.connect(room, self, heard))
+      if (isOver) await close(session)
+    },
+    send: (session, to, message) => void sessions.get(session)?.send(to, message),
+    close,
+  })
   return () => {
-    for (const session of sessions.keys()) onMessage({ data: { signaling: id, session, close: true } satisfies ToPage })
-    port.removeEventListener('message', onMessage)
     isOver = true
+    worker.close()
+    for (const session of sessions.keys()) close(session).catch(lost)
   }
 }
 
-let lastSession = 0
-
 /** The worker's end. */
-export function signalingBehind(port: RpcPort, signaling: number): Signaling {
+export function signalingBehind(port: RpcPort, id: number): Signaling {
+  const listeners = new Map<number, Parameters<Signaling['connect']>[2]>()
+  let lastSession = 0
+  const { remote: page } = openBridge<WorkerCalls, PageCalls>(channelOn(port, id), {
+    heard: (session, from, message) => void listeners.get(session)?.(from, message),
+  })
   return {
-    connect: (room, self, on) =>
-      new Promise((resolve, reject) => {
-        const session = ++lastSession
-        const ask = (what: Partial<ToPage>): void => post(port, { signaling, session, ...what })
-        const listener = ({ data }: { readonly data?: unknown }): void => {
-          const { heardIn, heard, opened, failed } = Object(data) as ToWorker
-          if (heardIn !== session) return
-          if (heard !== undefined) on(...heard)
-          if (opened !== undefined) resolve({ send: (to, message) => ask({ send: [to, message] }), close })
-          if (failed === undefined) return
-          port.removeEventListener('message', listener)
-          reject(new Error(failed))
-        }
-        const close = (): void => {
-          port.removeEventListener('message', listener)
-          ask({ close: true })
-        }
-        port.addEventListener('message', listener)
-        ask({ connect: [room, self] })
-      }),
+    async connect(room, self, listener) {
+      const session = ++lastSession
+      listeners.set(session, listener)
+      await page.connect(session, room, self).catch(error => {
+        listeners.delete(session)
+        throw error
+      })
+      return {
+        send: (to, message) => void page.send(session, to, message).catch(lost),
+        close() {
+          listeners.delete(session)
+          page.close(session).catch(lost)
+        },
+      }
+    },
+  }
+}
+
+/**
+ * Shares the port of the data calls, so that a last signal arrives before the answer to `close`.
+ */
+function channelOn(port: RpcPort, id: number): RpcPort {
+  const listeners = new Set<Parameters<RpcPort['addEventListener']>[1]>()
+  const onMessage = ({ data }: { readonly data?: unknown }): void => {
+    const { signaling, message } = Object(data)
+    if (signaling === id) for (const listener of listeners) listener({ data: message })
+  }
+  return {
+    postMessage: message => port.postMessage({ signaling: id, message }, []),
+    addEventListener: (_, listener) => void listeners.add(listener),
+    removeEventListener: (_, listener) => void listeners.delete(listener),
+    start: () => port.addEventListener('message', onMessage),
+    close: () => port.removeEventListener('message', onMessage),
   }
 }

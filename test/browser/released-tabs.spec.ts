@@ -101,6 +101,19 @@ for (const release of releasesWith('opfs-tabs')) {
         expect(await call(client, 'run', 'continueBoard')).toEqual([])
       })
 
+      test(`a ${second} tab takes over from a ${first} one without its site, and has WebRTC`, async ({ context }) => {
+        const holder = await start(context, first, { name: 'own', storage: 'opfs' })
+        const client = await start(context, second, { name: 'own', storage: 'opfs' })
+        const link = await call(client, 'share', site.signal(await site.listen()))
+        const hasScript = () => performance.getEntriesByType('resource').some(({ name }) => name.includes('inlined-w'))
+        await expect.poll(() => client.evaluate(hasScript)).toBe(second === 'current')
+        await client.route('**/inlined-worker*', route => route.abort())
+        await holder.close()
+        const laptop = await site.peer(await built<NodeBuild>('index'), 'laptop')
+        await laptop.cluster.join(link as string, { role: 'learner' })
+        await expect.poll(() => laptop.cluster.members().map(member => member.link)).toContain('webrtc')
+      })
+
       test(`a member's ${second} tab shows and sends the drafts of a ${first} one`, async ({ context }) => {
         const listener = await site.listen()
         const hosting = await built<HostBuild>('host')

@@ -1,19 +1,41 @@
 /** Loads `nostr.ts` when a core first names a Nostr relay. */
 import { messageOf } from '../../../src/base/errors.ts'
 import { loadPart } from '../../../src/database/load-part.ts'
-import type { FromRelaySession, NostrRequest } from '../../network/nostr/wire.ts'
+import { openBridge } from '../../../src/rpc/bridge.ts'
+import type { RpcPort } from '../../../src/rpc/protocol.ts'
+import type { NostrRequest, RelayCalls, RelayEvents } from '../../network/nostr/wire.ts'
 
 const retryMs = 5000
 
-/** The port keeps what the core posts until the session listens. */
-export function startRelaySession(request: NostrRequest, ended: AbortSignal): void {
-  if (ended.aborted) return
-  loadPart(() => import('./nostr.ts'), 'runRelaySession').then(
-    ({ runRelaySession }) => runRelaySession(request, ended),
-    error => {
-      const down: FromRelaySession = { op: 'state', state: 'down', reason: messageOf(error) }
-      ;(request.port as MessagePort).postMessage(down)
-      setTimeout(startRelaySession, retryMs, request, ended)
-    },
-  )
+/**
+ * The core's calls wait, in their order, until the session runs.
+ * @param coreEnded A worker that dies closes no session.
+ */
+export function startRelaySession(request: NostrRequest, coreEnded: AbortSignal): void {
+  const ending = new AbortController()
+  const close = (): void => {
+    ending.abort()
+    core.close()
+  }
+  const core = openBridge<RelayCalls, RelayEvents>(request.port as RpcPort, {
+    send: ({ to, signal }) => loading.then(session => session?.send(to, signal)),
+    probe: () => loading.then(session => session?.probe()),
+    close,
+  })
+  coreEnded.addEventListener('abort', close, { signal: ending.signal })
+  const loading = load(request, core.remote, ending.signal)
+}
+
+/** Undefined: the session has ended before its script arrived. */
+async function load(request: NostrRequest, core: RelayEvents, ended: AbortSignal) {
+  while (!ended.aborted) {
+    try {
+      const { runRelaySession } = await loadPart(() => import('./nostr.ts'), 'runRelaySession')
+      if (!ended.aborted) return runRelaySession(request, core, ended)
+    } catch (error) {
+      core.state({ state: 'down', reason: messageOf(error) })
+      await new Promise(resolve => setTimeout(resolve, retryMs))
+    }
+  }
+  return undefined
 }

@@ -13,12 +13,22 @@
  * - If `send` throws on an open channel, its buffer is full (Chromium: 16 MiB). The channel still
  *   works.
  */
+import { transfer } from 'comlink'
 import { HarmonyError, messageOf } from '../../../src/base/errors.ts'
 import type { Lane } from '../../../src/platform.ts'
+import { openBridge } from '../../../src/rpc/bridge.ts'
 import { channelIds } from '../../network/channel-ids.ts'
 import type { RtcIntroduction } from '../../network/introduction.ts'
 import { claimForAdoption } from '../../network/own-connection.ts'
-import type { FromHost, HostPort, LentConnection, ToHost } from '../../network/rtc-host-wire.ts'
+import type {
+  HostPort,
+  LentConnection,
+  NewLink,
+  PostTraffic,
+  RtcCalls,
+  RtcEvents,
+  Traffic,
+} from '../../network/rtc-host-wire.ts'
 import type { RtcOptions } from '../../network/rtc-transport.ts'
 import { unwrapped } from '../../network/unwrapped.ts'
 import { startRelaySession } from './nostr-on-demand.ts'
@@ -67,24 +77,45 @@ export function createRtcHost(port: HostPort, { handover = 'auto' }: RtcHostOpti
   // Turns false when a first transfer fails.
   let transferable = handover === 'auto'
 
-  const post = (message: FromHost, transfer: object[] = []): void => port.postMessage(message, transfer)
+  const post: PostTraffic = (message, buffers = []) => port.postMessage(message, buffers)
+  const calls = openBridge<RtcCalls, RtcEvents>(port, {
+    connect: link => start(link, () => new RTCPeerConnection(configuration(link.rtc)), link.initiator, false),
+    adopt(link) {
+      const connection = lent.get(link.lent)
+      lent.delete(link.lent)
+      if (connection === undefined) core.ended({ id: link.id, reason: 'no such connection was lent' })
+      else start(link, () => connection, false, true)
+    },
+    introduction: ({ id, message }) => links.get(id)?.introduce(message),
+    slot: ({ id, slot }) => links.get(id)?.openSlot(slot),
+    closeSlot: ({ id, slot }) => links.get(id)?.closeSlot(slot),
+    close({ id }) {
+      links.get(id)?.drop()
+      links.delete(id)
+    },
+    nostr: request => startRelaySession(request, ending.signal),
+  })
+  const core: RtcEvents = calls.remote
 
-  /** Returns false if the channels must be bridged. */
-  function handOver(id: number, slot: number, channels: readonly RTCDataChannel[], takesChannels: boolean): boolean {
-    if (port.local === true && handover !== 'bridge') {
-      post({ op: 'channels', id, slot, channels })
-      return true
+  /** @param onKept Called, still in this task, if the channels must be bridged. */
+  function handOver(
+    { id, takesChannels }: NewLink,
+    slot: number,
+    channels: RTCDataChannel[],
+    onKept: () => void,
+  ): void {
+    const keep = (): void => {
+      core.channels({ id, slot, channels: [] })
+      onKept()
     }
-    if (transferable && takesChannels) {
-      try {
-        post({ op: 'channels', id, slot, channels }, [...channels])
-        return true
-      } catch {
-        transferable = false
-      }
-    }
-    post({ op: 'channels', id, slot, channels: [] })
-    return false
+    if (port.local === true && handover !== 'bridge') return core.channels({ id, slot, channels })
+    if (!transferable || !takesChannels) return keep()
+    calls.remote.channels(transfer({ id, slot, channels }, channels)).catch(error => {
+      // comlink gives an error of the worker as a plain `Error`. The worker has the channels then.
+      if (!(error instanceof DOMException || error instanceof TypeError)) throw error
+      transferable = false
+      keep()
+    })
   }
 
   function end(id: number, reason: string): void {
@@ -92,12 +123,12 @@ export function createRtcHost(port: HostPort, { handover = 'auto' }: RtcHostOpti
     if (link === undefined) return
     links.delete(id)
     // Posted before the channels close, so that the worker learns this reason first.
-    post({ op: 'ended', id, reason })
+    core.ended({ id, reason })
     link.drop()
   }
 
   function start(
-    { id, takesChannels }: { readonly id: number; readonly takesChannels: boolean },
+    { id, takesChannels }: NewLink,
     make: () => RTCPeerConnection,
     initiator: boolean,
     adopted: boolean,
@@ -108,41 +139,14 @@ export function createRtcHost(port: HostPort, { handover = 'auto' }: RtcHostOpti
         connection: make(),
         initiator,
         adopted,
+        core,
         post,
-        handOver: (slot, channels) => handOver(id, slot, channels, takesChannels),
+        handOver: (slot, channels, onKept) => handOver({ id, takesChannels }, slot, channels, onKept),
         end: reason => end(id, reason),
       })
       links.set(id, link)
     } catch (error) {
-      post({ op: 'ended', id, reason: messageOf(error) })
-    }
-  }
-
-  function onMessage(message: ToHost): void {
-    if (ending.signal.aborted) return
-    switch (message.op) {
-      case 'nostr':
-        return startRelaySession(message, ending.signal)
-      case 'connect':
-        return start(message, () => new RTCPeerConnection(configuration(message.rtc)), message.initiator, false)
-      case 'adopt': {
-        const connection = lent.get(message.lent)
-        lent.delete(message.lent)
-        if (connection === undefined)
-          return post({ op: 'ended', id: message.id, reason: 'no such connection was lent' })
-        return start(message, () => connection, false, true)
-      }
-      case 'introduction':
-        return links.get(message.id)?.introduce(message.message)
-      case 'send':
-        return links.get(message.id)?.send(message.slot, message.lane, message.bytes as Uint8Array<ArrayBuffer>)
-      case 'slot':
-        return links.get(message.id)?.openSlot(message.slot)
-      case 'closeSlot':
-        return links.get(message.id)?.closeSlot(message.slot)
-      case 'close':
-        links.get(message.id)?.drop()
-        links.delete(message.id)
+      core.ended({ id, reason: messageOf(error) })
     }
   }
 
@@ -152,7 +156,9 @@ export function createRtcHost(port: HostPort, { handover = 'auto' }: RtcHostOpti
 
   const onPageHide = (): void => endAll('the page was left')
   addEventListener('pagehide', onPageHide)
-  port.onmessage = (event: { readonly data: ToHost }) => onMessage(event.data)
+  port.onmessage = ({ data }: { readonly data: Traffic }) => {
+    if (data.op === 'send') links.get(data.id)?.send(data.slot, data.lane, data.bytes as Uint8Array<ArrayBuffer>)
+  }
 
   return {
     lend(given) {
@@ -172,7 +178,7 @@ export function createRtcHost(port: HostPort, { handover = 'auto' }: RtcHostOpti
       lent.clear()
       removeEventListener('pagehide', onPageHide)
       port.onmessage = null
-      port.close()
+      calls.close()
     },
   }
 }
@@ -192,6 +198,7 @@ function createLink({
   connection,
   initiator,
   adopted,
+  core,
   post,
   handOver,
   end,
@@ -200,8 +207,9 @@ function createLink({
   readonly connection: RTCPeerConnection
   readonly initiator: boolean
   readonly adopted: boolean
-  readonly post: (message: FromHost, transfer?: object[]) => void
-  readonly handOver: (slot: number, channels: readonly RTCDataChannel[]) => boolean
+  readonly core: RtcEvents
+  readonly post: PostTraffic
+  readonly handOver: (slot: number, channels: RTCDataChannel[], onKept: () => void) => void
   readonly end: (reason: string) => void
 }): Link {
   /** By slot, in the order of `lanes`. */
@@ -218,11 +226,10 @@ function createLink({
     const channels = lanes.map(lane =>
       connection.createDataChannel(lane, { negotiated: true, id: ids[lane], ordered: true }),
     )
-    if (handOver(slot, channels)) return
-    bridges.set(
-      slot,
-      channels.map((channel, i) => bridge(id, slot, lanes[i]!, channel, post)),
-    )
+    handOver(slot, channels, () => {
+      const bridged = channels.map((channel, i) => bridge(id, slot, lanes[i]!, channel, core, post))
+      bridges.set(slot, bridged)
+    })
   }
 
   function closeSlot(slot: number): void {
@@ -233,7 +240,7 @@ function createLink({
   function sendDescriptions(): void {
     const local = connection.localDescription?.sdp
     const remote = connection.remoteDescription?.sdp
-    if (local && remote) post({ op: 'described', id, local, remote })
+    if (local && remote) core.described({ id, local, remote })
   }
 
   /** Creates the offer or answer that the signaling state requires. */
@@ -241,7 +248,7 @@ function createLink({
     await connection.setLocalDescription()
     const { type, sdp } = connection.localDescription ?? {}
     if ((type === 'offer' || type === 'answer') && sdp !== undefined) {
-      post({ op: 'introduction', id, message: { type, sdp } })
+      core.introduction({ id, message: { type, sdp } })
     }
   }
 
@@ -262,7 +269,7 @@ function createLink({
 
   function enqueue(task: () => Promise<void>): void {
     applying = applying.then(task).catch((error: unknown) => {
-      if (!signal.aborted) post({ op: 'refused', id, reason: messageOf(error) })
+      if (!signal.aborted) core.refused({ id, reason: messageOf(error) })
     })
   }
 
@@ -285,11 +292,7 @@ function createLink({
       'icecandidate',
       ({ candidate }) => {
         if (candidate === null || candidate.candidate === '' || candidate.sdpMid === null) return
-        post({
-          op: 'introduction',
-          id,
-          message: { type: 'candidate', candidate: candidate.candidate, mid: candidate.sdpMid },
-        })
+        core.introduction({ id, message: { type: 'candidate', candidate: candidate.candidate, mid: candidate.sdpMid } })
       },
       { signal },
     )
@@ -307,7 +310,7 @@ function createLink({
         createChannels(slot)
       } catch {
         // The application uses the channel's id itself, or has closed the connection.
-        post({ op: 'closed', id, slot, lane: 'consensus' })
+        core.closed({ id, slot, lane: 'consensus' })
       }
     },
     closeSlot,
@@ -333,7 +336,8 @@ function bridge(
   slot: number,
   lane: Lane,
   channel: RTCDataChannel,
-  post: (message: FromHost, transfer?: object[]) => void,
+  core: RtcEvents,
+  post: PostTraffic,
 ): Bridge {
   let queued: Uint8Array<ArrayBuffer>[] = []
   let queuedBytes = 0
@@ -375,12 +379,12 @@ function bridge(
   }
 
   channel.binaryType = 'arraybuffer'
-  channel.onopen = () => post({ op: 'opened', id, slot, lane })
+  channel.onopen = () => core.opened({ id, slot, lane })
   channel.onmessage = ({ data }: MessageEvent<unknown>) => {
     post({ op: 'message', id, slot, lane, data }, data instanceof ArrayBuffer ? [data] : [])
   }
   channel.onbufferedamountlow = relieve
-  channel.onclose = () => post({ op: 'closed', id, slot, lane })
+  channel.onclose = () => core.closed({ id, slot, lane })
   if (channel.readyState === 'open') channel.onopen(new Event('open'))
 
   return {
@@ -406,20 +410,24 @@ function bridge(
  */
 export function createLocalPorts(): [HostPort, HostPort] {
   const ends: HostPort[] = []
-  let open = true
+  const listeners = [new Set<(event: object) => void>(), new Set<(event: object) => void>()]
   for (const other of [1, 0]) {
     ends.push({
       local: true,
       onmessage: null,
+      addEventListener: (_, listener) => void listeners[1 - other]!.add(listener),
+      removeEventListener: (_, listener) => void listeners[1 - other]!.delete(listener),
       postMessage(message) {
         queueMicrotask(() => {
-          if (open) ends[other]!.onmessage?.({ data: message } as never)
+          for (const listener of listeners[other]!) listener({ data: message })
+          ends[other]!.onmessage?.({ data: message } as never)
         })
       },
       close() {
         // Messages posted earlier still arrive.
         queueMicrotask(() => {
-          open = false
+          for (const ofEnd of listeners) ofEnd.clear()
+          for (const end of ends) end.onmessage = null
         })
       },
     })

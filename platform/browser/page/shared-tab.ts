@@ -25,6 +25,7 @@ import {
   type CoreRequest,
   loadOnPage,
   type SharedAbout,
+  spareScript,
   startInWorker,
   type WorkerChoice,
 } from './start-core.ts'
@@ -210,7 +211,8 @@ export class SharedTab {
   }
 
   private connect(about: SharedAbout, type: 'linked' | 'started'): void {
-    this.about = { slot: about.slot, generation: about.generation, script: about.script ?? this.about?.script }
+    const script = spareScript(about, this.options.worker) ?? this.about?.script
+    this.about = { slot: about.slot, generation: about.generation, script }
     this.send({ type })
     this.onConnected(about)
   }

@@ -10,6 +10,7 @@ import { invalid } from '../../../src/core/options.ts'
 import { loadPart } from '../../../src/database/load-part.ts'
 import type { ConnectOptions, Peek } from '../../../src/rpc/client.ts'
 import type { RpcPort } from '../../../src/rpc/protocol.ts'
+import { bridgeVersion, otherBuild } from '../../network/opening-wire.ts'
 import type { BrowserAbout, BrowserRequest, OnPage, OpenedBrowserCore } from '../worker/open-core.ts'
 import { type EarlyWorker, launch } from './launch.ts'
 import { forScripts, type Opening } from './opening.ts'
@@ -25,7 +26,7 @@ export type WorkerChoice = 'auto' | (() => unknown)
 export type CoreRequest = Omit<BrowserRequest, 'rtcPort' | 'endPort' | 'lifeLock' | 'reports'>
 
 /** What a shared tab learns from each holder. */
-export type SharedAbout = Pick<BrowserAbout, 'slot' | 'generation'> & Pick<BrowserRequest, 'script'>
+export type SharedAbout = Pick<BrowserAbout, 'slot' | 'generation' | 'bridgeVersion'> & Pick<BrowserRequest, 'script'>
 
 /** The reports of the core go on until they are stopped: a join may be part of the opening. */
 type Started<T> = T & { readonly reports: Reports }
@@ -45,7 +46,10 @@ export async function loadOnPage(opening: Opening) {
     const rtc = createRtcHost(hostPort)
     opening.onEnd(() => rtc.close())
     const reports = hearReports(opening)
-    const opened = await openBrowserCore({ ...request, rtcPort, reports: reports.port }, { ...shared, lend: rtc.lend })
+    const opened = await openBrowserCore(
+      { ...request, bridgeVersion, rtcPort, reports: reports.port },
+      { ...shared, lend: rtc.lend },
+    )
     return { ...opened, reports, expose: () => portTo(opened) }
   }
 }
@@ -98,6 +102,7 @@ export async function startInWorker<T extends { readonly about: unknown }>(
       request: {
         ...request,
         script: request.tabs === 'shared' && typeof script === 'string' ? script : request.script,
+        bridgeVersion,
         rtcPort,
         endPort,
         lifeLock,
@@ -111,6 +116,7 @@ export async function startInWorker<T extends { readonly about: unknown }>(
       lend: rtc.lend,
     })
     const about = connected.about as BrowserAbout
+    if (about.bridgeVersion !== bridgeVersion) throw otherBuild()
     opening.step(ofCore.locks)
     await watchLife()
     endWith(about.lockName)
@@ -122,6 +128,16 @@ export async function startInWorker<T extends { readonly about: unknown }>(
 
 /** Time for the browser's cache. A network that is gone may fail only much later. */
 const scriptWaitMs = 150
+
+/**
+ * The script of a holder, with which this tab can take over without a network. If this page cannot
+ * talk to that script, it loads its own now.
+ */
+export function spareScript(holder: SharedAbout, choice: WorkerChoice | false): string | undefined {
+  if (holder.bridgeVersion === bridgeVersion) return holder.script
+  if (choice === 'auto') loadScript(undefined).catch(() => {})
+  return undefined
+}
 
 /** @param spare A script from an earlier holder. It may be of another build, so it comes second. */
 async function loadScript(spare: string | undefined): Promise<string | (() => Worker)> {

@@ -1,5 +1,8 @@
 /** What `open` can wait for, how long, and what it says then (`opening.ts`). */
-import type { CoreWait, OpeningReport, ReportPort } from '../../network/opening-wire.ts'
+
+import { openBridge } from '../../../src/rpc/bridge.ts'
+import type { RpcPort } from '../../../src/rpc/protocol.ts'
+import type { CoreWait, Reporter, ReportListener } from '../../network/opening-wire.ts'
 import type { Opening, Wait } from './opening.ts'
 
 /** For one request to the browser, which takes milliseconds as a rule. */
@@ -49,22 +52,24 @@ export const ofCore: Readonly<Record<CoreWait, Wait>> = {
 
 export interface Reports {
   /** For the core. */
-  readonly port: ReportPort
+  readonly port: RpcPort
   stop(): void
 }
 
 /** Lets the reports of a core count as progress, until they are stopped or the opening ends. */
 export function hearReports(opening: Opening, onLifeLock = (): void => {}): Reports {
   const { port1, port2 } = new MessageChannel()
-  port1.onmessage = ({ data }: MessageEvent<OpeningReport>) => {
-    if ('waitsFor' in data) opening.progress(ofCore[data.waitsFor])
-    else if ('unhandled' in data) opening.unhandled = data.unhandled
-    else onLifeLock()
-  }
+  const core = openBridge<ReportListener, Reporter>(port1 as RpcPort, {
+    progress: ({ waitsFor }) => opening.progress(ofCore[waitsFor]),
+    rejected({ unhandled }) {
+      opening.unhandled = unhandled
+    },
+    holdsLifeLock: onLifeLock,
+  })
   const stop = (): void => {
-    port1.onmessage = null
-    port1.postMessage(undefined)
+    void core.remote.stop()
+    core.close()
   }
   opening.onEnd(stop)
-  return { port: port2, stop }
+  return { port: port2 as RpcPort, stop }
 }

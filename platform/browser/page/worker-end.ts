@@ -1,24 +1,29 @@
 /** Terminates a worker at a moment that leaves IndexedDB usable (`indexeddb/connecting.ts`). */
+
+import { openBridge } from '../../../src/rpc/bridge.ts'
+import type { RpcPort } from '../../../src/rpc/protocol.ts'
+import type { Terminable } from '../../network/opening-wire.ts'
 import { followPage } from './page-life.ts'
 
 /** A worker that is stuck does not answer. */
 const answerMsMax = 3000
 
 export interface WorkerEnd {
-  /** For the worker, which answers a message on it once it may be terminated. */
-  readonly port: MessagePort
+  /** For the worker. */
+  readonly port: RpcPort
   end(): void
 }
 
 export function endOf(worker: Worker): WorkerEnd {
   const { port1, port2 } = new MessageChannel()
+  const bridge = openBridge<object, Terminable>(port1 as RpcPort, {})
   let state: 'running' | 'frozen' | 'asked' | 'ended' = 'running'
   let timer: ReturnType<typeof setTimeout> | undefined
   const terminate = (): void => {
     state = 'ended'
     clearTimeout(timer)
     stopFollowing()
-    port1.close()
+    bridge.close()
     worker.terminate()
   }
   // A frozen page hears no answer, and its worker would keep the slot.
@@ -32,8 +37,7 @@ export function endOf(worker: Worker): WorkerEnd {
     if (state !== 'running') return
     state = 'asked'
     timer = setTimeout(terminate, answerMsMax)
-    port1.onmessage = terminate
-    port1.postMessage('end')
+    void bridge.remote.end().then(terminate)
   }
-  return { port: port2, end }
+  return { port: port2 as RpcPort, end }
 }

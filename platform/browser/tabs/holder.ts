@@ -4,6 +4,7 @@
 import type { Core } from '../../../src/core/ports.ts'
 import { endClients, type OpenedCore, serveClient } from '../../../src/rpc/service.ts'
 import { SharedRoom } from '../../../src/rpc/shared-room.ts'
+import { bridgeVersion } from '../../network/opening-wire.ts'
 import { admitTabs, type Shared } from './client-link.ts'
 import { type Main, saveLeaves } from './list.ts'
 
@@ -17,7 +18,7 @@ export function serveTabs(
   script: string | undefined,
 ): Required<Pick<OpenedCore, 'room' | 'onClosing'>> {
   const room = new SharedRoom(core, { leaves, saveLeaves: count => saveLeaves(name, count) })
-  const about = { slot, generation, script }
+  const about = { slot, generation, script, bridgeVersion }
   const stopAdmitting = admitTabs({ name, key, generation }, port => serveClient(core, port, { about, room }))
   const onClosing = (): void => {
     // First, so that the answers that are ready still leave.

@@ -9,11 +9,13 @@
  *   })
  */
 import { exposeCore, type RpcPort } from '../../../src/index.ts'
+import type { Terminable } from '../../network/opening-wire.ts'
 import { type BrowserRequest, openBrowserCore } from './open-core.ts'
+import { bridgeFor } from './released-page.ts'
 import { endConnecting } from './storage/indexeddb/connecting.ts'
 
-exposeCore(self as unknown as RpcPort, request => {
-  const { endPort } = request as BrowserRequest
-  if (endPort !== undefined) endPort.onmessage = () => endConnecting().then(() => endPort.postMessage('ready'))
-  return openBrowserCore(request as BrowserRequest)
+exposeCore(self as unknown as RpcPort, async given => {
+  const request = given as BrowserRequest
+  if (request.endPort !== undefined) bridgeFor(request)<Terminable, object>(request.endPort, { end: endConnecting })
+  return openBrowserCore(request)
 })

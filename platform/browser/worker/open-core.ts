@@ -19,10 +19,10 @@ import {
   type SharedPool,
   storeFileKind,
 } from '../../../src/index.ts'
-import type { Directory, Platform, Rendezvous, SlotEntry } from '../../../src/platform.ts'
+import type { Directory, NostrRelay, Platform, Rendezvous, SlotEntry } from '../../../src/platform.ts'
 import { createMemoryDirectory } from '../../memory/directory.ts'
 import { nextTurn } from '../../network/next-turn.ts'
-import type { ReportPort } from '../../network/opening-wire.ts'
+import { bridgeVersion } from '../../network/opening-wire.ts'
 import { giveUpDatabase } from '../../network/page-cached.ts'
 import type { HostPort } from '../../network/rtc-host-wire.ts'
 import { serveTabs } from '../tabs/holder.ts'
@@ -33,6 +33,7 @@ import { releasing, TabSlots } from '../tabs/slots-port.ts'
 import { createTabTransport } from '../tabs/transport.ts'
 import { browserClock, browserRandom, cacheBytesOf } from './host.ts'
 import { Progress, waitingFor } from './progress.ts'
+import { bridgeFor } from './released-page.ts'
 import { createRtcTransport, type RtcTransportOptions } from './rtc-transport.ts'
 import { createBroadcastRendezvous } from './signaling/broadcast.ts'
 import { checkServer } from './signaling/check.ts'
@@ -68,17 +69,20 @@ export interface BrowserRequest {
   readonly ownSlots: readonly number[]
   /** See `Platform.domain`. */
   readonly profile?: string | undefined
+  /** Of the calls on the following ports. */
+  readonly bridgeVersion?: number
   /** Leads to the page's part of WebRTC (`network/rtc-host-wire.ts`). */
   readonly rtcPort: HostPort
   /** On it, the page asks whether it may terminate the worker (`page/worker-end.ts`). */
-  readonly endPort?: MessagePort
+  readonly endPort?: RpcPort
   /** A Web Lock that the worker holds while it lives. The page learns that of the slot later. */
   readonly lifeLock?: string | undefined
   /** Leads to the page, which waits as long as it hears of progress. */
-  readonly reports?: ReportPort
+  readonly reports?: RpcPort
 }
 
 export interface BrowserAbout {
+  readonly bridgeVersion?: number
   readonly slot: number | undefined
   /** For shared tabs: see `Main.generation`. */
   readonly generation: string | undefined
@@ -110,7 +114,7 @@ export interface OpenedBrowserCore extends OpenedCore {
  *   if the database of `request.generation` was deleted.
  */
 export function openBrowserCore(request: BrowserRequest, onPage: OnPage = {}): Promise<OpenedBrowserCore> {
-  const progress = new Progress(request.reports)
+  const progress = new Progress(own => request.reports && bridgeFor(request)(request.reports, own))
   return progress.whileOpening(() => assemble(request, onPage, progress))
 }
 
@@ -136,7 +140,9 @@ async function assemble(
     throw signal.reason
   }
   const clock = browserClock
-  const transport = createTabTransport(createRtcTransport(request.rtcPort, { clock, ...(lend && { lend }) }), { clock })
+  const bridge = bridgeFor(request)
+  const rtc = createRtcTransport(request.rtcPort, { clock, bridge, ...(lend && { lend }) })
+  const transport = createTabTransport(rtc, { clock })
   const platform: Platform = {
     kind: 'tab',
     clock,
@@ -168,7 +174,7 @@ async function assemble(
     rendezvous: join => {
       progress.joins()
       transport.configure(join.rtc)
-      return rendezvousFor(join, request.rtcPort).map(announcedHere)
+      return rendezvousFor(join, relay => nostrBehind(rtc.page, relay, bridge)).map(announcedHere)
     },
   })
   if (slot !== undefined) {
@@ -176,7 +182,13 @@ async function assemble(
     slot.onLost = () => core.lose(new HarmonyError('STORAGE_LOST', message))
   }
   core.rejoin()
-  const about = { slot: slot?.index, generation: main?.generation, lockName: lock?.storeName, pool: core.sharedPool }
+  const about = {
+    bridgeVersion,
+    slot: slot?.index,
+    generation: main?.generation,
+    lockName: lock?.storeName,
+    pool: core.sharedPool,
+  }
   if (main === undefined) return { core, about }
   const served = serveTabs(core, { name: request.name, key: request.encryptionKey }, main, request.script)
   onAbort(signal, () => {
@@ -264,12 +276,12 @@ async function openStorage(
  * Tabs of one browser always find each other without a server. An application's own signaling
  * replaces everything else.
  */
-function rendezvousFor(join: CoreJoin, page: HostPort): readonly Rendezvous[] {
+function rendezvousFor(join: CoreJoin, nostr: (relay: NostrRelay) => Rendezvous): readonly Rendezvous[] {
   const { ownSignaling, signaling = [] } = join
   if (ownSignaling !== undefined) return [rendezvousOf(ownSignaling, browserClock)]
   const sockets = signaling.flatMap(url => {
     const relay = nostrRelayAt(url, join)
-    if (relay !== undefined) return nostrBehind(page, relay)
+    if (relay !== undefined) return nostr(relay)
     return meetingsOn(createWebSocketRendezvous({ url, clock: browserClock, random: browserRandom }), join)
   })
   return [createBroadcastRendezvous(), ...sockets]

@@ -5,7 +5,9 @@
  * Only an answer to the oldest request is progress. Otherwise a busy database in the same realm
  * would hide that this one is stuck.
  */
-import type { CoreWait, ReportPort } from '../../network/opening-wire.ts'
+
+import type { Bridge } from '../../../src/rpc/bridge.ts'
+import type { CoreWait, Reporter, ReportListener } from '../../network/opening-wire.ts'
 
 const reportEveryMs = 1000
 
@@ -25,26 +27,26 @@ export function noteWork(): void {
 
 export class Progress {
   /** Undefined once the page needs no more reports. */
-  private port: ReportPort | undefined
+  private page: Bridge<ReportListener> | undefined
   /** In the order in which they were made. */
   private readonly requests = new Set<{ what: CoreWait }>()
   private reportedMs = 0
   private pulse: ReturnType<typeof setInterval> | undefined
 
-  constructor(port: ReportPort | undefined) {
-    this.port = port
-    if (port === undefined) return
-    port.onmessage = () => {
-      this.pause()
-      this.port = undefined
-      port.close()
-    }
+  constructor(connect: (own: Reporter) => Bridge<ReportListener> | undefined) {
+    this.page = connect({
+      stop: () => {
+        this.pause()
+        this.page?.close()
+        this.page = undefined
+      },
+    })
   }
 
   /** Reports until `open` has settled. */
   async whileOpening<T>(open: () => Promise<T>): Promise<T> {
     // An error in a callback of the storage ends the opening without an answer.
-    const onUnhandled = ({ reason }: PromiseRejectionEvent) => this.port?.postMessage({ unhandled: String(reason) })
+    const onUnhandled = ({ reason }: PromiseRejectionEvent) => this.page?.remote.rejected({ unhandled: String(reason) })
     if (!('document' in globalThis)) addEventListener('unhandledrejection', onUnhandled)
     this.resume()
     try {
@@ -59,7 +61,7 @@ export class Progress {
    * A join has time limits of its own. So a core that waits for no request only says that it lives.
    */
   joins(): void {
-    if (this.port === undefined || reporting.has(this)) return
+    if (this.page === undefined || reporting.has(this)) return
     this.resume()
     this.pulse = setInterval(() => this.requests.size === 0 && this.report(), reportEveryMs)
   }
@@ -71,7 +73,7 @@ export class Progress {
   }
 
   holdsLifeLock(): void {
-    this.port?.postMessage({ holdsLifeLock: true })
+    void this.page?.remote.holdsLifeLock()
   }
 
   follow(what: CoreWait, answer: Promise<unknown>): void {
@@ -104,6 +106,6 @@ export class Progress {
   private report(): void {
     const [oldest] = this.requests
     this.reportedMs = performance.now()
-    this.port?.postMessage({ waitsFor: oldest?.what ?? 'core' })
+    void this.page?.remote.progress({ waitsFor: oldest?.what ?? 'core' })
   }
 }

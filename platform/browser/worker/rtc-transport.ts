@@ -9,15 +9,18 @@
  */
 import { HarmonyError } from '../../../src/base/errors.ts'
 import type { Clock, Connection, ConnectionEvents, Lane } from '../../../src/platform.ts'
+import { type OpenBridge, openBridge } from '../../../src/rpc/bridge.ts'
 import { connectTimeoutMs, createAttempt, type RtcAttempt } from '../../network/attempt.ts'
 import { type HostChannel, lanes, lowWaterBytes } from '../../network/channel-endpoint.ts'
 import { assertNotAdopted } from '../../network/own-connection.ts'
 import {
-  type FromHost,
   type HostPort,
   isLentConnection,
   type LentConnection,
-  type ToHost,
+  type PostTraffic,
+  type RtcCalls,
+  type RtcEvents,
+  type Traffic,
 } from '../../network/rtc-host-wire.ts'
 import type { RtcOptions, RtcTransport } from '../../network/rtc-transport.ts'
 import { unwrapped } from '../../network/unwrapped.ts'
@@ -25,6 +28,8 @@ import { unwrapped } from '../../network/unwrapped.ts'
 export interface RtcTransportOptions {
   readonly clock: Clock
   readonly rtc?: RtcOptions
+  /** For a page of another build. */
+  readonly bridge?: OpenBridge
   /**
    * For a core on the page: the host's `lend`, so that `adopt` accepts an RTCPeerConnection itself.
    */
@@ -43,24 +48,52 @@ export interface BrowserTransport extends RtcTransport {
   readonly handedOver: HandedOver | undefined
 }
 
-export function createRtcTransport(port: HostPort, options: RtcTransportOptions): BrowserTransport {
-  const { clock, lend, timeoutMs = connectTimeoutMs } = options
+export function createRtcTransport(
+  port: HostPort,
+  options: RtcTransportOptions,
+): BrowserTransport & { readonly page: RtcCalls } {
+  const { clock, lend, bridge = openBridge, timeoutMs = connectTimeoutMs } = options
   const links = new Map<number, Link>()
   let rtc = options.rtc
   let count = 0
   let closed = false
   let handedOver: HandedOver | undefined
 
-  const post = (message: ToHost, transfer: object[] = []): void => port.postMessage(message, transfer)
+  const post: PostTraffic = (message, buffers = []) => port.postMessage(message, buffers)
+  const attemptOf = (id: number) => links.get(id)?.attempt
+  const calls = bridge<RtcEvents, RtcCalls>(port, {
+    channels({ id, slot, channels }) {
+      const link = links.get(id)
+      if (link === undefined) {
+        // The attempt was abandoned while its channels were in transit.
+        for (const channel of channels as RTCDataChannel[]) channel.close()
+        return
+      }
+      handedOver = channels.length > 0 ? 'channels' : 'bridge'
+      link.take(slot, channels as RTCDataChannel[])
+    },
+    introduction: ({ id, message }) => attemptOf(id)?.introduction(message),
+    described: ({ id, local, remote }) => attemptOf(id)?.described(local, remote),
+    opened: ({ id, slot, lane }) => attemptOf(id)?.channelOpened(slot, lane),
+    closed: ({ id, slot }) => attemptOf(id)?.channelClosed(slot),
+    refused: ({ id, reason }) => attemptOf(id)?.refused(reason),
+    ended({ id, reason }) {
+      const attempt = attemptOf(id)
+      // The page has already released it, so there is nothing to close.
+      links.delete(id)
+      attempt?.ended(reason)
+    },
+  })
+  const page: RtcCalls = calls.remote
 
   function start(
     initiator: boolean,
     adopted: boolean,
     events: ConnectionEvents,
-    request: (id: number) => ToHost,
+    request: (id: number) => void,
   ): Connection {
     const id = ++count
-    const link = createLink(id, post)
+    const link = createLink(id, page, post)
     const attempt = createAttempt({
       initiator,
       adopted,
@@ -68,10 +101,10 @@ export function createRtcTransport(port: HostPort, options: RtcTransportOptions)
       clock,
       channels: link.channels,
       timeoutMs,
-      introduceToHost: message => post({ op: 'introduction', id, message }),
-      openSlot: slot => post({ op: 'slot', id, slot }),
+      introduceToHost: message => page.introduction({ id, message }),
+      openSlot: slot => page.slot({ id, slot }),
       dispose: () => {
-        if (links.delete(id)) post({ op: 'close', id })
+        if (links.delete(id)) page.close({ id })
       },
     })
     if (closed) {
@@ -80,26 +113,23 @@ export function createRtcTransport(port: HostPort, options: RtcTransportOptions)
     }
     link.attempt = attempt
     links.set(id, link)
-    post(request(id))
+    request(id)
     attempt.begin()
     return attempt
   }
 
-  port.onmessage = (event: { readonly data: FromHost }) => {
-    const message = event.data
-    const link = links.get(message.id)
-    if (link === undefined) {
-      // These channels belong to an attempt that was abandoned while they were in transit.
-      if (message.op === 'channels') for (const channel of message.channels) (channel as RTCDataChannel).close()
-      return
-    }
-    if (message.op === 'channels') handedOver = message.channels.length > 0 ? 'channels' : 'bridge'
-    // The page has already released it, so there is nothing to close.
-    if (message.op === 'ended') links.delete(message.id)
-    link.take(message)
+  port.onmessage = ({ data }: { readonly data: Traffic }) => {
+    const { id, slot, lane } = data
+    const link = links.get(id)
+    if (link?.attempt === undefined) return
+    if (data.op === 'message') receive(data.data, slot, lane, link.attempt)
+    if (data.op !== 'left') return
+    link.channels(slot)[lane].left(data.bytes)
+    link.attempt.low(slot, lane)
   }
 
   return {
+    page,
     get handedOver() {
       return handedOver
     },
@@ -107,7 +137,7 @@ export function createRtcTransport(port: HostPort, options: RtcTransportOptions)
       rtc = next
     },
     connect: (_remote, initiator, events) =>
-      start(initiator, false, events, id => ({ op: 'connect', id, initiator, rtc, takesChannels })),
+      start(initiator, false, events, id => page.connect({ id, initiator, rtc, takesChannels })),
     adopt(connection, initiator, events) {
       const lent = isLentConnection(connection)
         ? connection
@@ -115,7 +145,7 @@ export function createRtcTransport(port: HostPort, options: RtcTransportOptions)
           ? lend(asLendable(connection))
           : undefined
       if (lent === undefined) throw notLent()
-      return start(initiator, true, events, id => ({ op: 'adopt', id, lent: lent.harmonydbLent, takesChannels }))
+      return start(initiator, true, events, id => page.adopt({ id, lent: lent.harmonydbLent, takesChannels }))
     },
     assertAdoptable(connection) {
       if (isLentConnection(connection)) return
@@ -148,17 +178,17 @@ function asLendable(value: unknown): never {
 }
 
 interface Link {
-  channels(slot: number): Readonly<Record<Lane, HostChannel>>
+  channels(slot: number): Readonly<Record<Lane, LaneChannel>>
   attempt: RtcAttempt | undefined
-  take(message: FromHost): void
+  take(slot: number, handed: readonly RTCDataChannel[]): void
 }
 
-function createLink(id: number, post: (message: ToHost, transfer?: object[]) => void): Link {
+function createLink(id: number, page: RtcCalls, post: PostTraffic): Link {
   const slots = new Map<number, Record<Lane, LaneChannel>>()
   function channels(slot: number): Record<Lane, LaneChannel> {
     const known = slots.get(slot)
     if (known !== undefined) return known
-    const closeBridged = (): void => post({ op: 'closeSlot', id, slot })
+    const closeBridged = (): void => page.closeSlot({ id, slot })
     const made = { consensus: createLaneChannel(closeBridged), bulk: createLaneChannel(closeBridged) }
     slots.set(slot, made)
     return made
@@ -171,34 +201,12 @@ function createLink(id: number, post: (message: ToHost, transfer?: object[]) => 
   const link: Link = {
     channels,
     attempt: undefined,
-    take(message) {
-      const attempt = link.attempt!
-      switch (message.op) {
-        case 'channels':
-          for (const [i, lane] of lanes.entries()) {
-            const channel = message.channels[i] as RTCDataChannel | undefined
-            const own = channels(message.slot)[lane]
-            if (channel === undefined) own.bridge(bytes => sendCopy(bytes, message.slot, lane))
-            else own.use(channel, message.slot, lane, attempt)
-          }
-          return
-        case 'introduction':
-          return attempt.introduction(message.message)
-        case 'described':
-          return attempt.described(message.local, message.remote)
-        case 'opened':
-          return attempt.channelOpened(message.slot, message.lane)
-        case 'message':
-          return receive(message.data, message.slot, message.lane, attempt)
-        case 'closed':
-          return attempt.channelClosed(message.slot)
-        case 'left':
-          channels(message.slot)[message.lane].left(message.bytes)
-          return attempt.low(message.slot, message.lane)
-        case 'refused':
-          return attempt.refused(message.reason)
-        case 'ended':
-          return attempt.ended(message.reason)
+    take(slot, handed) {
+      for (const [i, lane] of lanes.entries()) {
+        const channel = handed[i]
+        const own = channels(slot)[lane]
+        if (channel === undefined) own.bridge(bytes => sendCopy(bytes, slot, lane))
+        else own.use(channel, slot, lane, link.attempt!)
       }
     },
   }

@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { Opening } from '../../../platform/browser/page/opening.ts'
 import { noteWork, Progress, waitingFor } from '../../../platform/browser/worker/progress.ts'
-import type { OpeningReport, ReportPort } from '../../../platform/network/opening-wire.ts'
+import type { Reporter } from '../../../platform/network/opening-wire.ts'
 
 beforeEach(() => {
   vi.useFakeTimers()
@@ -48,12 +48,16 @@ it('OPEN5: one that stalls is undone before it rejects, and what its late step m
 })
 
 function reporting() {
-  const reports: OpeningReport[] = []
-  const port: ReportPort = { postMessage: report => reports.push(report), onmessage: null, close() {} }
+  const reports: unknown[] = []
+  const take = async (report?: unknown) => void reports.push(report)
+  let reporter: Reporter
   return {
-    progress: new Progress(port),
+    progress: new Progress(own => {
+      reporter = own
+      return { remote: { progress: take, rejected: take, holdsLifeLock: take }, close() {} }
+    }),
     taken: () => reports.splice(0),
-    stop: () => port.onmessage!(undefined as never),
+    stop: () => reporter.stop(),
   }
 }
 

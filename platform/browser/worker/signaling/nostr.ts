@@ -1,22 +1,26 @@
 /** A Nostr relay as a Rendezvous, whose sessions the page runs (`network/nostr/wire.ts`). */
+import { transfer } from 'comlink'
 import type { NostrRelay, Rendezvous } from '../../../../src/platform.ts'
-import type { FromRelaySession, ToRelaySession } from '../../../network/nostr/wire.ts'
-import type { HostPort } from '../../../network/rtc-host-wire.ts'
+import type { OpenBridge } from '../../../../src/rpc/bridge.ts'
+import type { RpcPort } from '../../../../src/rpc/protocol.ts'
+import type { RelayCalls, RelayEvents } from '../../../network/nostr/wire.ts'
+import type { RtcCalls } from '../../../network/rtc-host-wire.ts'
 
-export const nostrBehind = (page: HostPort, relay: NostrRelay): Rendezvous => ({
+export const nostrBehind = (page: RtcCalls, relay: NostrRelay, bridge: OpenBridge): Rendezvous => ({
   isSparing: true,
   connect(_room, self, events) {
     const { port1: own, port2: port } = new MessageChannel()
-    const post = (message: ToRelaySession): void => own.postMessage(message)
-    own.onmessage = ({ data }: MessageEvent<FromRelaySession>) =>
-      data.op === 'signal' ? events.onMessage(data.from, data.signal) : events.onState(data.state, data.reason)
-    page.postMessage({ op: 'nostr', relay, self, port }, [port])
+    const { remote, close } = bridge<RelayEvents, RelayCalls>(own as RpcPort, {
+      signal: ({ from, signal }) => events.onMessage(from, signal),
+      state: ({ state, reason }) => events.onState(state, reason),
+    })
+    page.nostr(transfer({ relay, self, port }, [port]))
     return {
-      send: (to, signal) => post({ op: 'send', to, signal }),
-      probe: () => post({ op: 'probe' }),
+      send: (to, signal) => void remote.send({ to, signal }),
+      probe: () => void remote.probe(),
       close() {
-        own.onmessage = null
-        post({ op: 'close' })
+        void remote.close()
+        close()
       },
     }
   },
