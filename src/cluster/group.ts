@@ -155,6 +155,7 @@ export class Group {
       refusal: () => host.refusal(),
       seeks: () => host.seeks(),
       post: (session, serial, command) => this.post(session, serial, command),
+      progressMs: () => this.forwarding.progressMs(),
       resendAfterMs: bytes => this.forwarding.resendAfterMs(bytes),
       graceMs: () => stretchedMs(links, links.adverts.keys(), 0),
       writeIn: (...write) => host.writeIn(...write),

@@ -276,6 +276,9 @@ export class Links {
   bulkBytesFrom(peer: PeerId): number {
     return this.mesh?.bulkBytesFrom(peer) ?? 0
   }
+  unsentBulkBytes(peer: PeerId): number {
+    return this.mesh?.unsentBulkBytes?.(peer) ?? 0
+  }
   counters(): MeshCounters {
     const counters = this.mesh?.counters() ?? noFrames
     return { ...counters, bytesInFlight: counters.bytesInFlight + this.bulk.bytes }

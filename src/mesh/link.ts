@@ -169,6 +169,9 @@ export class Link {
   get bufferedBytes(): number {
     return this.isClosed ? 0 : this.outbox.bufferedBytes
   }
+  get unsentBulkBytes(): number {
+    return this.isClosed ? 0 : this.outbox.held('bulk')
+  }
   /** All memory that this link holds. */
   get heldBytes(): number {
     return this.isClosed ? 0 : this.outbox.bufferedBytes + this.inbox.bytes + this.earlyBulkBytes

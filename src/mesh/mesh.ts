@@ -206,6 +206,10 @@ class RunningMesh implements Mesh, LinkHost {
     if (!this.cut) for (const { link } of this.remotes.linked()) link!.keepPace()
   }
 
+  unsentBulkBytes(peer: PeerId): number {
+    return this.remotes.get(peer)?.link?.unsentBulkBytes ?? 0
+  }
+
   bulkBytesFrom(peer: PeerId): number {
     return this.remotes.get(peer)?.link?.bulkBytesReceived ?? 0
   }

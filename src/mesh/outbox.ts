@@ -160,7 +160,7 @@ export class Outbox {
     this.queues.bulk.clear()
   }
 
-  private held(lane: Lane): number {
+  held(lane: Lane): number {
     return this.queues[lane].bytes + this.endpoint.bufferedBytes(lane)
   }
 

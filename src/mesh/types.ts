@@ -209,6 +209,8 @@ export interface Mesh {
    * of an unfinished message count, so the number grows while a large one crosses a slow link.
    */
   bulkBytesFrom(peer: PeerId): number
+  /** Bytes that wait for this peer on the lane `bulk`. Absent between the hosts of a cell. */
+  unsentBulkBytes?(peer: PeerId): number
   /**
    * Number of announced or connecting peers without a link or a failure so far. The founding of a
    * room waits for them.

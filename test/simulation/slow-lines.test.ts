@@ -138,6 +138,31 @@ describe('on narrow lines', () => {
     expect(copies).toEqual(peers.map(peer => expect.closeTo(peer === leader ? 2 : peer === writer ? 1 : 0, 0.5)))
   })
 
+  it.each([
+    ['server', 500_000, 30],
+    ['phone', 500_000, 30],
+    ['phone', 500_000, 15],
+    ['phone', 2_000_000, 30],
+    ['phone', isDeep ? 16_000_000 : 3_000_000, 62.5],
+  ])('a draft of the %s with %i bytes crosses a line of %i kB/s once', async (writer, bytes, bytesPerMs) => {
+    const cluster = simulate(7)
+    const options = { collections, offline: true }
+    const peers = [cluster.peer('server', options), cluster.peer('phone', options)] as const
+    for (const peer of peers) await peer.open()
+    await peers[0].join({ role: 'server' })
+    await peers[1].join()
+    cluster.shape('phone', { bytesPerMs, roundTripMs: 100 })
+    const { draft } = peers.find(({ name }) => name === writer)!.db
+    draft.photos.insert({ id: 1, value: photo(bytes) })
+    await cluster.run(draft.photos.insert({ id: 2 }).committed, 20_000 + (3 * bytes) / bytesPerMs)
+    await cluster.advance((2 * bytes) / bytesPerMs)
+    for (const peer of peers) {
+      expect(await cluster.run(peer.db.collections.photos.count())).toBe(2)
+      // Heartbeats add to it, more so on a slower line.
+      expect(Math.round(peer.db.status().frames.bytesSent / bytes)).toBeLessThanOrEqual(1)
+    }
+  })
+
   const value = photo(400_000)
   const calls = {
     put: (db: Photos, options = {}) => db.put('photo', value, options),

@@ -67,6 +67,7 @@ export interface ClientsHost {
   /** This replica belongs to no room yet: nothing is written or confirmed here. */
   seeks(): boolean
   post(session: SessionId, serial: number, command: Command): PostResult
+  readonly progressMs: WritesHost['progressMs']
   readonly resendAfterMs: WritesHost['resendAfterMs']
   /** The time for a few round trips to the farthest member; next to nothing on fast lines. */
   graceMs(): number
@@ -114,6 +115,7 @@ export class Clients {
       clock,
       random,
       post: (session, serial, command) => (host.seeks() ? 'later' : host.post(session, serial, command)),
+      progressMs: () => host.progressMs(),
       resendAfterMs: bytes => host.resendAfterMs(bytes),
       whenDecided: (id, limitMs, run) => this.undecided.within(clock, id, limitMs, run),
       obstacleTo: id => this.obstacleTo(id),

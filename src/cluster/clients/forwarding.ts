@@ -86,7 +86,7 @@ export interface ForwardingHost {
   readonly self: PeerId
   readonly group: GroupId
   readonly clock: Pick<Clock, 'now'>
-  readonly links: Pick<Links, 'send' | 'lineTo' | 'bulkBytesFrom' | 'adverts'>
+  readonly links: Pick<Links, 'send' | 'lineTo' | 'bulkBytesFrom' | 'unsentBulkBytes' | 'adverts'>
   replica(): Replica | undefined
   /** A command of this peer had to wait, and was then not accepted. */
   returned(session: SessionId, serial: number, reason: ReturnReason): void
@@ -94,8 +94,8 @@ export interface ForwardingHost {
 
 export class Forwarding {
   private readonly host: ForwardingHost
-  /** `bulkBytesFrom` the leader, and when that last changed. */
-  private arrived = { bytes: 0, atMs: Number.NEGATIVE_INFINITY }
+  /** The counters of large messages at the last look, and when they last showed progress. */
+  private transfer = { arrived: 0, unsent: 0, atMs: Number.NEGATIVE_INFINITY }
   /** Present while numbers are being read (ADD8). */
   private waiting: { readonly replica: Replica; readonly behind: Passing[] } | undefined
 
@@ -163,17 +163,29 @@ export class Forwarding {
     else links.send(forwarded.from, { type: 'returned', group, session, serial, reason })
   }
 
+  /** See `WritesHost.progressMs`. */
+  progressMs(): number {
+    const { self, clock, links } = this.host
+    const leader = this.host.replica()?.leader
+    const before = this.transfer
+    if (leader === undefined) return before.atMs
+    const arrived = links.bulkBytesFrom(leader)
+    let unsent = 0
+    for (const peer of leader === self ? links.adverts.keys() : [leader]) unsent += links.unsentBulkBytes(peer)
+    const atMs = arrived !== before.arrived || unsent < before.unsent ? clock.now() : before.atMs
+    this.transfer = { arrived, unsent, atMs }
+    return atMs
+  }
+
   /** See `WritesHost.resendAfterMs`. */
   resendAfterMs(bytes: number): number {
     const { self, clock, links } = this.host
     const leader = this.host.replica()?.leader
     // What this peer has proposed stays in its log for as long as it leads.
     if (leader === undefined || leader === self) return Number.POSITIVE_INFINITY
-    const arrivedBytes = links.bulkBytesFrom(leader)
-    if (arrivedBytes !== this.arrived.bytes) this.arrived = { bytes: arrivedBytes, atMs: clock.now() }
     const ms = stretchedMs(links, [leader], resendMs) + bytes / slowBytesPerMs
-    // The answer may be waiting behind a large entry.
-    return clock.now() - this.arrived.atMs < ms ? Number.POSITIVE_INFINITY : ms
+    // The command may still be leaving, or its answer may wait behind a large entry.
+    return clock.now() - this.progressMs() < ms ? Number.POSITIVE_INFINITY : ms
   }
 
   /** A command from a peer that takes this one for the leader. */

@@ -51,6 +51,10 @@ const returnedPauseMs = 5
 const busyPauseMs = 100
 /** A batch closes after this many microtasks without another write. */
 const quietStepsMax = 6
+/** A limit up to this one is never extended. The default limit of a large write is above it. */
+const strictTimeoutMsMax = 10_000
+/** To the leader and back at 32 kbit/s. */
+const slowestBytesPerMs = 2
 
 export type WriteOutcome = Outcome | AdditionOutcome
 
@@ -79,6 +83,7 @@ export interface WriteRequest extends Omit<Write, 'serial'> {
 
 interface Pending extends Write, WriteRequest {
   readonly bytes: number
+  readonly timeoutMs: number
   readonly deadlineMs: number
   done: (result: WriteResult) => void
   /** The latest command with this write; undefined while it waits to be sent. */
@@ -110,6 +115,8 @@ export interface WritesHost {
   post(session: SessionId, serial: number, command: Command): PostResult
   /** Time without an answer after which a command is sent again, with so many bytes under way. */
   resendAfterMs(bytes: number): number
+  /** When a large message to or from the leader last made progress. */
+  progressMs(): number
   /**
    * Calls `run` when the undecided transaction is decided, if that happens within `limitMs`, or
    * else after that time.
@@ -185,6 +192,7 @@ export class Writes {
       additions,
       isBound,
       bytes,
+      timeoutMs,
       deadlineMs,
       done,
       sent: undefined,
@@ -225,11 +233,12 @@ export class Writes {
     if (this.count === 0 && this.sessionOpen) return
     const now = this.host.clock.now()
     const resendAfterMs = this.host.resendAfterMs(this.pendingBytes)
-    const late = [...this.pending, ...this.queue].filter(write => write.deadlineMs <= now)
+    const progressMs = this.host.progressMs()
+    const late = [...this.pending, ...this.queue].filter(write => deadlineOf(write, progressMs) <= now)
     this.failEach(late, write => timeoutError(write.everSent))
     for (const write of this.busy) if (write.deadlineMs <= now) this.fail(write, busyError())
     for (const write of this.pending) {
-      if (write.sent !== undefined && now - write.sent.atMs > resendAfterMs) this.unsend(write)
+      if (write.sent !== undefined && now - write.sent.atMs > resendAfterMs + hiddenMs(write.bytes)) this.unsend(write)
     }
     if (this.sessionSentAtMs !== undefined && now - this.sessionSentAtMs > resendAfterMs)
       this.sessionSentAtMs = undefined
@@ -496,6 +505,18 @@ export class Writes {
 /** Whether the write means nothing in another history. */
 export const needsHistory = (write: Pick<WriteRequest, 'checks' | 'ranges' | 'isBound'>): boolean =>
   write.isBound === true || hasFound(write)
+
+/** The window of a relay hides the progress of 512 KiB. This is their time at 128 kbit/s. */
+const hiddenMs = (bytes: number): number => (bytes < commandBytesMax ? 0 : Math.min(bytes, 512 * 1024) / 16)
+
+/** The limit of a large write counts from the last progress. That may be of other traffic, too. */
+function deadlineOf({ deadlineMs, timeoutMs, bytes, everSent }: Pending, progressMs: number): number {
+  if (!everSent || bytes < commandBytesMax || timeoutMs <= strictTimeoutMsMax) return deadlineMs
+  return Math.min(
+    Math.max(deadlineMs, progressMs + timeoutMs) + hiddenMs(bytes),
+    deadlineMs + bytes / slowestBytesPerMs,
+  )
+}
 
 /** The end of the command that starts with writes[from]. */
 function commandEnd(writes: readonly Pending[], from: number): number {

@@ -23,6 +23,7 @@ function clientsOver<R extends { readonly applied: Index }>(replica: R) {
     unusable: () => undefined,
     refusal: () => undefined,
     seeks: () => false,
+    progressMs: () => Number.NEGATIVE_INFINITY,
     resendAfterMs: () => 2000,
     obstacleIn: () => undefined,
   } as unknown as ClientsHost)

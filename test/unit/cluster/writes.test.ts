@@ -25,6 +25,7 @@ function client(): { writes: Writes; posted: Command[]; session(): string } {
       posted.push(command)
       return 'sent'
     },
+    progressMs: () => Number.NEGATIVE_INFINITY,
     resendAfterMs: () => 2000,
     whenDecided: () => {},
     obstacleTo: () => undefined,
