@@ -3,7 +3,7 @@ import * as current from '../../platform/browser/page/entry.ts'
 import { openSharedOutbox } from '../../platform/browser/page/shared-outbox.ts'
 import { openBoard, type TabOptions } from '../released/board-tab.ts'
 
-export { close, run, self, share } from '../released/board-tab.ts'
+export { burst, close, kept, logOf, run, self, share } from '../released/board-tab.ts'
 export { putBackProfile } from '../released/browser-stores.ts'
 
 export type Build = 'released' | 'current'

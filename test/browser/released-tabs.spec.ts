@@ -10,8 +10,11 @@ import { Site, storedPorts } from '../released/board-site.ts'
 import type { TabOptions } from '../released/board-tab.ts'
 import { serveReleasedTab } from '../released/browser-build.ts'
 import type { HostBuild } from '../released/builds.ts'
+import { hostBuildOf } from '../released/builds.ts'
+import { linesOfBurst, outcomesOfBurst } from '../released/bursts.ts'
 import { putFiles, readFixture, releasesWith } from '../released/fixture.ts'
 import type { StoredTabs } from '../released/make-tabs.ts'
+import { startProxy } from '../tcp-proxy.ts'
 import { callsTo } from './page-calls.ts'
 import type { PageServer } from './page-server.ts'
 import type { Build } from './released-tabs-page.ts'
@@ -113,6 +116,37 @@ for (const release of releasesWith('opfs-tabs')) {
         await laptop.cluster.join(link as string, { role: 'learner' })
         await expect.poll(() => laptop.cluster.members().map(member => member.link)).toContain('webrtc')
       })
+
+      for (const ofHost of ['released', 'current']) {
+        test(`a ${first} and a ${second} tab send bursts from one outbox to a ${ofHost} host`, async ({ context }) => {
+          const listener = await site.listen()
+          const hosting = await (ofHost === 'current' ? built<HostBuild>('host') : hostBuildOf(release))
+          await (await site.host(hosting, 'host', {}, listener)).rooms.create('home')
+          const proxy = await startProxy(Number(new URL(listener.url).port), 20)
+          listener.server.once('close', proxy.close)
+          const options = { name: 'ada', storage: 'opfs', host: `http://${proxy.address}/db` } as const
+          const [holder, client] = [await start(context, first, options), await start(context, second, options)]
+          proxy.cutAfter(3)
+          expect(await Promise.all([call(holder, 'burst', 'a'), call(client, 'burst', 'b')])).toEqual([
+            outcomesOfBurst,
+            outcomesOfBurst,
+          ])
+          expect([await call(holder, 'logOf', 'b'), await call(client, 'logOf', 'a')]).toEqual([
+            linesOfBurst,
+            linesOfBurst,
+          ])
+
+          // What the holder has sent reaches the host only after that tab has closed.
+          proxy.hold()
+          call(holder, 'burst', 'c').catch(() => {})
+          await call(holder, 'kept', 'c')
+          await holder.close()
+          proxy.release()
+          expect(await call(client, 'burst', 'd')).toEqual(outcomesOfBurst)
+          expect(await call(client, 'logOf', 'c')).toEqual([...linesOfBurst, 'last'])
+          expect(site.errors).toEqual([])
+        })
+      }
 
       test(`a member's ${second} tab shows and sends the drafts of a ${first} one`, async ({ context }) => {
         const listener = await site.listen()

@@ -2,6 +2,7 @@
 import type * as browser from '../../platform/browser/page/entry.ts'
 import { type Board, board, timerCode } from './board.ts'
 import * as content from './board-content.ts'
+import { burstOfDrafts } from './bursts.ts'
 
 export interface TabOptions {
   readonly name: string
@@ -23,6 +24,9 @@ export async function openBoard(
 }
 
 export const run = (step: Step, list: string) => ({ ...content })[step](db, list)
+export const burst = (list: string) => burstOfDrafts(db, list)
+export const logOf = (list: string) => db.get(['log', list])
+export const kept = (list: string) => db.mutate.log({ list, text: 'last' }).kept
 export const share = (via?: string) => db.cluster.share(via === undefined ? {} : { via })
 export const self = () => db.cluster.status().self
 export const close = () => db.close()

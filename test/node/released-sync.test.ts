@@ -1,0 +1,134 @@
+/** Pages and hosts of the releases from 0.3 on and of this build, in all pairs, under load. */
+import { randomBytes } from 'node:crypto'
+import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { open } from '../../platform/node/entry.ts'
+import { createHost } from '../../platform/node/hosting/entry.ts'
+import { limitOf } from '../../src/drafts/refusal.ts'
+import type { Rules } from '../../src/sync/rules/rules.ts'
+import { rules } from '../released/board.ts'
+import { until } from '../released/board-content.ts'
+import { Site } from '../released/board-site.ts'
+import { buildOf, hostBuildOf } from '../released/builds.ts'
+import { burstOfDrafts, linesOfBurst, outcomesOfBurst } from '../released/bursts.ts'
+import { releasesWith } from '../released/fixture.ts'
+import { startProxy, type TcpProxy } from '../tcp-proxy.ts'
+import { type TemporaryFolder, temporaryFolder } from './cli-kit.ts'
+
+const current = 'this build'
+const builds = [...releasesWith('board'), current]
+
+describe.each(builds.flatMap(page => builds.map(host => [page, host])))(
+  'a page of %s, a host of %s',
+  (ofPage, ofHost) => {
+    let folder: TemporaryFolder
+    let site: Site
+    let proxy: TcpProxy
+
+    beforeEach(() => {
+      folder = temporaryFolder()
+      site = new Site(folder.path)
+    })
+
+    afterEach(async () => {
+      await site.close()
+      proxy.close()
+      folder.remove()
+      expect(site.errors).toEqual([])
+    })
+
+    async function start(changes: Partial<Rules> = {}) {
+      const listener = await site.listen()
+      const hosting = ofHost === current ? { createHost } : await hostBuildOf(ofHost)
+      const host = await site.host(hosting, 'host', { rules: { ...rules, ...changes } }, listener)
+      await host.rooms.create('home')
+      proxy = await startProxy(Number(new URL(listener.url).port))
+      const build = ofPage === current ? { open } : await buildOf(ofPage)
+      const user = (name: string, token = () => name) =>
+        site.user(build, name, listener, { cluster: { host: `http://${proxy.address}/db`, room: 'home', token } })
+      return { host, user }
+    }
+
+    test.each(['member', 'guest'])('the drafts of a %s take effect once and in order, also over a cut', async name => {
+      const { user } = await start({ guests: { limits: { writesBurst: 1000, requestsBurst: 1000 } } })
+      const db = await user(name)
+      for (const answers of [Infinity, 0, 1, 3]) {
+        proxy.cutAfter(answers)
+        expect(await burstOfDrafts(db, `${answers}`)).toEqual(outcomesOfBurst)
+        expect(await db.get(['log', `${answers}`])).toEqual(linesOfBurst)
+      }
+      expect(proxy.connections()).toBeGreaterThan(2)
+    })
+
+    test('writes at once take effect once and in order around a refusal, also over a cut', async () => {
+      const db = await (await start()).user('ada')
+      for (const answers of [Infinity, 0, 1, 4]) {
+        const key = `sum ${answers}`
+        proxy.cutAfter(answers)
+        // Each bound holds only if exactly the writes before it have taken effect.
+        const add = (sum: number) =>
+          db.add(key, 1, { min: sum, max: sum }).then(
+            () => sum,
+            ({ code }) => code,
+          )
+        expect(await Promise.all([1, 2, 3, 0, 4, 5, 6].map(add))).toEqual([1, 2, 3, 'BOUND', 4, 5, 6])
+        expect(await db.get(key)).toBe(6)
+      }
+      expect(proxy.connections()).toBeGreaterThan(1)
+    })
+
+    test('a large value goes up, comes down over a cut, and is part of a first opening', async () => {
+      const { user } = await start({ members: { limits: { valueBytes: 2 ** 21, messageBytes: 2 ** 22 } } })
+      const [ada, bob] = [await user('ada'), await user('bob')]
+      const bytes = randomBytes(1_500_000)
+      proxy.cutAfter(5)
+      ada.draft.cards.insert({ id: 'a', title: 'a', list: 'a', price: 1, photo: new Blob([bytes]) })
+      await ada.draft.cards.update('a', { price: 2 }).committed
+      for (const db of [bob, await user('cyd')]) {
+        const { price, photo } = (await db.collections.cards.get('a'))!
+        expect([price, bytes.equals(new Uint8Array(await photo!.arrayBuffer()))]).toEqual([2, true])
+      }
+      expect(proxy.connections()).toBeGreaterThan(3)
+    })
+
+    test('drafts go on while a token is renewed', async () => {
+      const accepted = new Set<string>()
+      const { user } = await start({
+        authenticate: async token => ({
+          sub: 'ada',
+          expiresMs: Date.now() + (accepted.add(token).size === 1 ? 2500 : 3_600_000),
+        }),
+      })
+      let tokens = 0
+      const db = await user('ada', () => `ada ${tokens++}`)
+      const lines: string[] = []
+      await until('a second token is in use', async () => {
+        const isRenewed = accepted.size > 1
+        await db.mutate.log({ list: 'ada', text: `${lines.length}` }).committed
+        lines.push(`${lines.length}`)
+        return isRenewed
+      })
+      expect(await db.get(['log', 'ada'])).toEqual(lines)
+      expect(proxy.connections()).toBe(ofPage === current && ofHost === current ? 1 : 2)
+    })
+
+    test('a guest learns which limit it has met', async () => {
+      const db = await (await start({ guests: { limits: { bytesPerDay: 3000 } } })).user('guest')
+      const insert = (id: string) =>
+        db.collections.cards.insert(
+          { id, title: id, list: id, price: 1, photo: new Blob([randomBytes(1800)]) },
+          { timeoutMs: 3000 },
+        )
+      await insert('a')
+      const error = await insert('b').catch(error => error)
+      expect(error).toMatchObject({ code: 'TIMEOUT', message: expect.stringContaining('(limit bytesPerDay)') })
+      if (ofPage === current) expect(limitOf(error)).toBe('bytesPerDay')
+    })
+
+    test('a member learns of its removal', async () => {
+      const { host, user } = await start({ access: async (_, db) => ((await db.get('closed')) ? false : 'member') })
+      const db = await user('ada')
+      await host.use('home', own => own.put('closed', true))
+      await expect.poll(() => db.cluster.status().access).toBe(false)
+    })
+  },
+)

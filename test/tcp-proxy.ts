@@ -1,0 +1,60 @@
+/** A proxy on loopback that delays, holds or cuts the connections to a server. */
+import { once } from 'node:events'
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
+
+export type TcpProxy = Awaited<ReturnType<typeof startProxy>>
+
+export async function startProxy(port: number, roundTripMs = 0) {
+  const sockets = new Set<Socket>()
+  let held: (() => void)[] | undefined
+  let connections = 0
+  /** Until the cut. */
+  let answersLeft = Infinity
+
+  const pass = (deliver: () => void): void => {
+    if (held !== undefined) held.push(deliver)
+    else if (roundTripMs === 0) deliver()
+    else setTimeout(deliver, roundTripMs / 2)
+  }
+  const cut = (): void => {
+    answersLeft = Infinity
+    for (const socket of sockets) socket.destroy()
+  }
+  const forward = (from: Socket, to: Socket, isAnswer: boolean): void => {
+    sockets.add(from)
+    from.on('data', bytes => (isAnswer && answersLeft-- === 0 ? cut() : pass(() => to.write(bytes))))
+    from.on('error', () => {})
+    from.on('close', () => {
+      sockets.delete(from)
+      pass(() => to.end())
+    })
+  }
+  const server = createServer({ noDelay: true }, client => {
+    connections++
+    const upstream = connect({ host: '127.0.0.1', port, noDelay: true })
+    forward(client, upstream, false)
+    forward(upstream, client, true)
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  return {
+    address: `127.0.0.1:${(server.address() as AddressInfo).port}`,
+    /** How many it has accepted so far. */
+    connections: () => connections,
+    /** Lets so many packets of the server pass. It drops the next one, and all connections. */
+    cutAfter(answers: number): void {
+      answersLeft = answers
+    },
+    hold(): void {
+      held ??= []
+    },
+    release(): void {
+      const waiting = held ?? []
+      held = undefined
+      for (const deliver of waiting) pass(deliver)
+    },
+    close(): void {
+      server.close()
+      cut()
+    },
+  }
+}
