@@ -20,6 +20,7 @@ import { browserCaseNames, browserEngineNames, endBrowser, runStorageBrowser } f
 import { caseNames } from './storage-cases.ts'
 import { engineNames } from './storage-child.ts'
 import type { Outcome, Report, SuiteOptions } from './suite-options.ts'
+import { reportSync, syncCaseNames, syncEngineNames } from './sync.ts'
 import { endThreads, runThreads, threadCaseNames, threadEngineNames } from './threads.ts'
 import { endTransactions, runTransactions, transactionsCaseNames, transactionsEngineNames } from './transactions.ts'
 
@@ -148,6 +149,16 @@ const suites: Readonly<Record<string, Suite>> = {
     report: reportHost,
     end: endHost,
   },
+  sync: {
+    caseNames: syncCaseNames,
+    engineNames: syncEngineNames,
+    records: 2_000,
+    seconds: 1,
+    modulePath: 'dist/node/index.js',
+    sizes: [2_000, 20_000],
+    report: reportSync,
+    end() {},
+  },
   queries: {
     caseNames: queryCaseNames,
     engineNames: ['harmonydb'],
@@ -191,6 +202,7 @@ const help = `npm run bench -- SUITE [options]
   replication       three nodes of HarmonyDB over WebRTC, and three of etcd: reads, writes, failover
   guests            writes on a peer that also serves 1,000 guests (needs no build)
   host              a host with 1,000 and with 10,000 rooms, and Durable Objects in workerd
+  sync              round trips until another device shows an edit, beside Yjs; waiting drafts
   queries           searches and pages by anyOf, with 20,000 and with 200,000 documents
   endurance         three nodes of HarmonyDB: a follower returns after a long time, or never.
                     Fails if a guarantee is broken
@@ -300,6 +312,13 @@ host (Linux only)
   Cases: ${hostCaseNames.join(', ')}
     --records N is the number of rooms; by default 1000 and 10000. A quick run:
     --records 100 --rounds 1 --seconds 1. Lines of --json have value and unit instead of rates.
+
+sync
+  Engines: ${syncEngineNames.join(', ')}
+  Cases: ${syncCaseNames.join(', ')}
+    backlog           the processor time of --records waiting drafts (link-draft), and of the same
+                      writes in transactions of 100 (link-collections)
+    --seconds has no effect. Lines of --json have roundTrips or processorMs instead of rates.
 
 queries
   Cases: ${queryCaseNames.join(', ')}

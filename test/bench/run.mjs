@@ -36,6 +36,7 @@ try {
       'replication-child.ts',
       'guests-child.ts',
       'host-child.ts',
+      'sync/leader.ts',
     ].map(name => fileURLToPath(new URL(name, import.meta.url))),
     outdir: scratchDir,
     outExtension: { '.js': '.mjs' },

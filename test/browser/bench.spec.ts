@@ -82,3 +82,28 @@ test('app: visits, reloads and calls are measured from the page', async () => {
   expect(status, err).toBe(0)
   expect(Array.from(out.matchAll(/^\| (\S+) +\| [\d.]+ ms/gm), row => row[1])).toEqual(names)
 })
+
+test('sync measures members, peers and Yjs, in Node and in a page', async () => {
+  const engines = ['member-draft-chromium', 'link-draft', 'yjs']
+  const { status, out, err } = await bench(
+    'sync',
+    '--json',
+    ...tiny,
+    '--engines',
+    engines.join(),
+    '--cases',
+    'burst,backlog',
+  )
+  expect(status, err).toBe(0)
+  const lines = out
+    .trimEnd()
+    .split('\n')
+    .map(line => JSON.parse(line) as Record<string, unknown>)
+  expect(lines.map(line => `${line.case} ${line.engine}`)).toEqual([
+    ...engines.map(engine => `burst ${engine}`),
+    'backlog-200 link-draft',
+  ])
+  expect(lines.pop()!.processorMs).toBeGreaterThan(0)
+  // Less would mean that an edit has gone around the proxy.
+  for (const line of lines) expect(line.roundTrips).toBeGreaterThan(0.9)
+})
