@@ -9,6 +9,8 @@ import { inRealTime, type Way, type WayName } from '../conformance/ways/ways.ts'
 declare global {
   /** Provided by the test: starts an empty room, and returns an address for each kind of rights. */
   var newHost: () => Promise<{ readonly narrow: string; readonly wide: string }>
+  /** The same for a member. */
+  var newMembersHost: () => Promise<{ readonly guest: string; readonly token: string }>
 }
 
 let opened = 0
@@ -41,10 +43,29 @@ async function guest(name: WayName, { scopes: _, ...app } = tasksApp): Promise<W
   }
 }
 
-export async function suiteOver(name: WayName, seeds: number[]): Promise<{ rules: number; failures: string[] }> {
+/** The first handle holds the copy. Both have one outbox. */
+async function memberClient(name: WayName, { scopes: _, ...app } = tasksApp): Promise<Way> {
+  const { guest, token } = await globalThis.newMembersHost()
+  const options = { name: `way ${opened++}`, cluster: { guest, token: () => token }, offline: true, ...app }
+  const elsewhere = await openDatabase(options)
+  const db = await openDatabase(options)
+  return { name, db, elsewhere, ...inRealTime, close: () => db.close().then(() => elsewhere.close()) }
+}
+
+const starts = {
+  worker: alone,
+  page: alone,
+  'another tab': client,
+  'guest with narrow rights': guest,
+  'member in a second tab': memberClient,
+}
+
+export async function suiteOver(
+  name: keyof typeof starts,
+  seeds: number[],
+): Promise<{ rules: number; failures: string[] }> {
   const rules = rulesOf(name, seeds)
-  const start = name === 'worker' || name === 'page' ? alone : name === 'another tab' ? client : guest
-  const failures = await failuresOver(() => start(name), rules)
+  const failures = await failuresOver(() => starts[name](name), rules)
   return { rules: rules.length, failures }
 }
 

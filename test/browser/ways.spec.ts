@@ -1,5 +1,6 @@
 /**
- * The suite of the public `Database` in Chromium: in worker and page, as a client and as a guest.
+ * The suite of the public `Database` in Chromium: in worker and page, as a client, guest and
+ * member.
  */
 import { expect, test } from '@playwright/test'
 import { appRules, startAppHost } from '../conformance/ways/app-host.ts'
@@ -22,13 +23,18 @@ type Here = typeof import('./ways-page.ts')
 
 const call = callsTo<Here>('./ways-page.ts')
 
-for (const way of ['worker', 'page', 'another tab', 'guest with narrow rights'] as const) {
+for (const way of ['worker', 'page', 'another tab', 'guest with narrow rights', 'member in a second tab'] as const) {
   test(`the public Database keeps its rules: ${way}`, async ({ page }) => {
     await page.exposeFunction('newHost', async () => {
       const host = await startAppHost('narrow')
       const wide = await host.also(appRules('wide'))
       hosts.push(wide, host)
       return { narrow: host.address, wide: wide.address }
+    })
+    await page.exposeFunction('newMembersHost', async () => {
+      const host = await startAppHost('member')
+      hosts.push(host)
+      return { guest: host.address, token: await host.invite({ sub: 'ada' }) }
     })
     await page.goto(server.url)
     const { rules, failures } = (await call(page, 'suiteOver', way, [...seedsOf(1)])) as Awaited<

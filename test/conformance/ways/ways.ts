@@ -57,6 +57,7 @@ export const ways = {
   guest,
   'guest of a host': guest,
   'member with a login': member,
+  'member in a second tab': member,
   'guest with narrow rights': { ...guest, 'all keys': 'FORBIDDEN', 'all documents': 'FORBIDDEN' },
 } as const satisfies Record<string, Lacks>
 
