@@ -1,8 +1,10 @@
 /** The collections that an app declares, as `open` checks them. */
+
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import type { CollectionDefinitions } from '../api/collection-types.ts'
 import { optionsOf } from '../core/option-names.ts'
 import { invalid, isArray, record, shown } from '../core/options.ts'
+import type { EditedCollection } from '../database/equal-results.ts'
 import type { MigrationMemory } from './migration-memory.ts'
 import type { RecentDocuments } from './recent-documents.ts'
 import { type DeclaredTotal, totalsOf } from './totals/declared.ts'
@@ -24,6 +26,8 @@ export interface Definition {
   readonly migrated?: MigrationMemory
   /** Undefined in previews, and in the spaces that `db.draft` cannot write. */
   readonly recent?: RecentDocuments | undefined
+  /** What is noted of each document that a page with drafts reads. */
+  readonly edited?: EditedCollection
   /** Finds another collection of this space, for `include`. */
   readonly beside?: (name: string) => Definition | undefined
   /** A host limits the requests of its queries. */

@@ -7,7 +7,7 @@ import { DocumentCollection } from './collection.ts'
 import { encodeFields } from './declared-fields.ts'
 import { type Definition, definitionsOf } from './definitions.ts'
 import { draftedArgument } from './drafted/argument.ts'
-import { targetOf } from './drafted/target.ts'
+import { targetOf, updatedAtOnce } from './drafted/target.ts'
 import { MigrationMemories } from './migration-memory.ts'
 import { RecentDocuments } from './recent-documents.ts'
 import { CollectionSpace } from './space.ts'
@@ -58,6 +58,7 @@ export function layerOf<C extends CollectionDefinitions>(
         migrated: memories.of(access.name, one.name),
         beside: name => definitions.find(other => other.name === name),
         isOfGuest: !builds,
+        edited: { name: one.name, key: one.key, updated: (document, change) => updatedAtOnce(one, document, change) },
         recent: access.name === '' && !access.isPreview ? recent : undefined,
       }))
       const nameOf = (collection: string): string => `${access.name.length} ${access.name}${collection}`

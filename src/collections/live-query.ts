@@ -4,9 +4,11 @@
  * L2  The bytes that order an index also place each changed document in the result. A result with a
  *     limit holds twice as many documents, and is read again only when it runs short.
  */
+
 import { type ByteRange, compareBytes, keySuccessor, startsWith } from '../base/bytes.ts'
 import { isHarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
+import { isCacheMiss } from '../core/cache-miss.ts'
 import type { EntryReader } from '../core/entries.ts'
 import { readOptions } from '../core/options.ts'
 import type { CoreOp, CoreSnapshot, Data } from '../core/ports.ts'
@@ -93,7 +95,8 @@ export class LiveDocuments implements LiveQuery {
       this.failure = undefined
     } catch (error) {
       if (isHarmonyError(error, 'SNAPSHOT_TOO_OLD') || isHarmonyError(error, 'CLOSED')) return false
-      this.failure = { error }
+      // An offline guest goes on with the rows that it holds.
+      if (!isCacheMiss(error) || this.plan === undefined) this.failure = { error }
       // What a guest may not read, it cannot watch.
       if (isHarmonyError(error, 'FORBIDDEN')) this.ranges = new RangeSet([ofCatalog])
     }

@@ -12,6 +12,7 @@ import { decodeValue } from '../core/encoding/value-decode.ts'
 import { encodeWithGaps } from '../core/encoding/value-encode.ts'
 import type { EntryReader } from '../core/entries.ts'
 import { shown } from '../core/options.ts'
+import { noteCollection } from '../database/equal-results.ts'
 import type { Definition } from './definitions.ts'
 import { encodeId, type Fields } from './layout.ts'
 import { upgraded } from './revision.ts'
@@ -60,10 +61,13 @@ export function documentOf(stored: StoredBytes, definition: Definition): Fields 
     definition.recent.remember(definition.name, fields[definition.key], () =>
       copyBytes(stored.bytes, stored.valueFrom, stored.valueTo),
     )
-  if (!isOutdated(stored, definition)) return fields
+  const edited = definition.recent?.isStarted ? definition.edited : undefined
+  if (!isOutdated(stored, definition)) return noteCollection(fields, edited)
   const from = headIn(stored).version
   const migrate = (): Promise<Fields> => migrated(fields, from, definition)
-  return definition.migrated?.recall(stored, fields, migrate) ?? migrate()
+  const found = definition.migrated?.recall(stored, fields, migrate) ?? migrate()
+  if (edited === undefined) return found
+  return found instanceof Promise ? found.then(one => noteCollection(one, edited)) : noteCollection(found, edited)
 }
 
 /** The message names the document: there may be millions, and one that fails makes queries fail. */

@@ -16,6 +16,7 @@ type Local =
   | 'liveRangesMax'
   | 'mayHide'
   | 'isDrafted'
+  | 'overlay'
   | 'find'
   | 'peek'
   | 'peekPage'

@@ -29,6 +29,8 @@ import type { PackedEntries } from './entries.ts'
 import type { PlacedPiece, Setback } from './merge-batch.ts'
 
 export interface CoreReadOptions {
+  /** It is for live results, which wait for the limits of a host. */
+  readonly isLive?: boolean
   readonly consistency: Exclude<Consistency, 'session'>
   readonly maxStalenessMs: number
   readonly timeoutMs: number
@@ -187,6 +189,8 @@ interface Watched {
 }
 
 export interface CoreWatch extends Watched {
+  /** It is for live results, which wait for the limits of a host. */
+  readonly isLive?: boolean
   readonly timeoutMs: number
   /** For the database itself: watches all of these instead. */
   readonly spaces?: readonly WatchedSpace[] | undefined
@@ -369,6 +373,7 @@ export interface Data extends Source {
   mayHide?(key: Uint8Array): boolean
   /** For live results: whether a draft has written this value. */
   readonly isDrafted?: (value: object) => boolean
+  readonly overlay?: LiveOverlay
   /**
    * Finds one key without a wait and without a copy: the row is valid until the next call, `null`
    * means absent, and undefined means that `getMany` has to answer. Only cores in the realm of the
@@ -572,6 +577,16 @@ export interface Backend extends Data, Presences {
   events(listener: (event: DatabaseEvent) => void): () => void
   /** Idempotent. Pending and later calls reject with CLOSED. */
   close(): Promise<void>
+}
+
+/** Edits that components render before live results have them (`drafts/optimistic-edits.ts`). */
+export interface LiveOverlay {
+  /** The components that render results. The page of the results sets it. */
+  views: { exist(): boolean; tell(): void } | undefined
+  /** Returns the same object until the value or the edits change. */
+  apply(value: unknown): unknown
+  /** Drops edits, by default those that the feed has passed on. False if there were none. */
+  retire(upTo?: number): boolean
 }
 
 /** The core of a peer. Its `SpaceCore` is that of the database itself. */

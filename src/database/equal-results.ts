@@ -36,6 +36,42 @@ export function noteOrigin(row: object, document: object): void {
 /** The document that a row was made of. Any other value is its own origin. */
 export const originOf = <T>(value: T): T => (isObject(value) ? ((origins.get(value) as T) ?? value) : value)
 
+/** What optimistic edits need to know of a document's collection. */
+export interface EditedCollection {
+  readonly name: string
+  readonly key: string
+  /** Returns a new document, or undefined if the schema refuses the change. */
+  updated(document: Fields, change: Fields): Fields | undefined
+}
+
+const collections = new WeakMap<object, EditedCollection>()
+
+export function noteCollection<T extends object>(document: T, collection: EditedCollection | undefined): T {
+  if (collection !== undefined) collections.set(document, collection)
+  return document
+}
+
+export const collectionOf = (document: object): EditedCollection | undefined => collections.get(document)
+
+/** Replaces the documents and rows in a result. Parts without a change stay the same objects. */
+export function mapDocuments(result: unknown, replace: (row: Fields) => Fields): unknown {
+  const done = new Map<object, object>()
+  const map = (value: unknown): unknown => {
+    if (!isObject(value)) return value
+    if (collections.has(value)) return replace(value as Fields)
+    if (!done.has(value)) {
+      done.set(value, value) // It may contain itself.
+      done.set(value, withParts(origins.has(value) ? replace(value as Fields) : value, map))
+    }
+    return done.get(value)
+  }
+  try {
+    return map(result)
+  } catch {
+    return result // One of its getters has thrown.
+  }
+}
+
 /** One of the two must be without cycles. */
 function isEqual(a: unknown, b: unknown): boolean {
   if (Object.is(a, b)) return true
@@ -148,7 +184,7 @@ class Sharing {
     if (!isObject(now)) return now
     let result = this.results.get(now)
     if (result === undefined) {
-      result = this.equalTo(there, now) ?? this.withSharedParts(there, now)
+      result = this.equalTo(there, now) ?? withParts(now, (part, name) => this.of(partAt(there, name), part))
       this.used.add(result)
       this.results.set(now, result)
     }
@@ -174,19 +210,21 @@ class Sharing {
     }
     return this.bySignature.get(signatureOf(now)) ?? []
   }
+}
 
-  private withSharedParts(there: unknown, now: object): object {
-    const parts = partsOf(now)
-    const shared = parts.map(([name, part]) => [name, this.of(partAt(there, name), part)] as const)
-    if (shared.every(([, part], i) => Object.is(part, parts[i]?.[1]))) return now
-    let copy: object
-    if (now instanceof Map) copy = new Map(shared)
-    else if (Array.isArray(now)) copy = shared.map(([, part]) => part)
-    else copy = Object.setPrototypeOf(Object.fromEntries(shared), Object.getPrototypeOf(now))
-    if (drafted.has(now)) drafted.add(copy)
-    if (origins.has(now)) origins.set(copy, originOf(now))
-    return Object.isFrozen(now) ? Object.freeze(copy) : copy
-  }
+/** Returns a copy with other parts, or the container itself if they are the same. */
+function withParts(now: object, map: (part: unknown, name: unknown) => unknown): object {
+  const parts = partsOf(now)
+  const shared = parts.map(([name, part]) => [name, map(part, name)] as const)
+  if (shared.every(([, part], i) => Object.is(part, parts[i]?.[1]))) return now
+  let copy: object
+  if (now instanceof Map) copy = new Map(shared)
+  else if (Array.isArray(now)) copy = shared.map(([, part]) => part)
+  else copy = Object.setPrototypeOf(Object.fromEntries(shared), Object.getPrototypeOf(now))
+  if (drafted.has(now)) drafted.add(copy)
+  if (origins.has(now)) origins.set(copy, originOf(now))
+  noteCollection(copy, collectionOf(now))
+  return Object.isFrozen(now) ? Object.freeze(copy) : copy
 }
 
 /** Visits each plain object once. False if the value is nested too deeply. */

@@ -4,8 +4,9 @@ import type { Live } from '../api/live-types.ts'
 import type { LiveState } from '../api/types.ts'
 import { isDeletion } from '../base/deleted.ts'
 import { isHarmonyError } from '../base/errors.ts'
+import { isCacheMiss } from '../core/cache-miss.ts'
 import { invalid, shown } from '../core/options.ts'
-import type { CoreOp, CoreSnapshot, Data } from '../core/ports.ts'
+import type { CoreOp, CoreSnapshot, Data, LiveOverlay } from '../core/ports.ts'
 import type { RangeSet } from '../core/range-set.ts'
 
 export type LiveRead = (state: LiveState) => unknown
@@ -73,6 +74,9 @@ export class LiveResult implements Live<unknown> {
   readonly id: string
   readonly source: LiveSource
   readonly listeners = new Set<() => void>()
+  /** The listeners of components. */
+  readonly views = new Set<() => void>()
+  overlay: LiveOverlay | undefined
   value: unknown
   error: unknown
   private readonly use: (result: LiveResult) => void
@@ -107,6 +111,19 @@ export class LiveResult implements Live<unknown> {
     }
   }
 
+  /** For the bindings: the result with the optimistic edits. */
+  readonly view = {
+    current: (): unknown => (this.overlay === undefined ? this.current : this.overlay.apply(this.current)),
+    subscribe: (listener: () => void): (() => void) => {
+      const stop = this.subscribe(listener)
+      this.views.add(listener)
+      return () => {
+        this.views.delete(listener)
+        stop()
+      }
+    },
+  }
+
   get isReady(): boolean {
     return this.first.state === 'resolved'
   }
@@ -125,7 +142,8 @@ export class LiveResult implements Live<unknown> {
 
   /** Returns false if it has failed in this way already. The first error then stays. */
   fail(error: unknown): boolean {
-    if (isRepeated(this.error, error)) return false
+    // After a cache miss, the result waits for the host.
+    if (isCacheMiss(error) || isRepeated(this.error, error)) return false
     if (isDenial(error)) this.reset()
     this.error = error
     this.first.reject(error)
@@ -145,7 +163,7 @@ export const isDenial = (error: unknown): boolean =>
   isHarmonyError(error, 'FORBIDDEN') || isHarmonyError(error, 'UNAUTHORIZED') || isDeletion(error)
 
 /** Calls all listeners, also if some throw. */
-export function tellListeners(results: readonly LiveResult[], clock: Data['clock']): void {
+export function tellListeners(results: readonly Pick<LiveResult, 'listeners'>[], clock: Data['clock']): void {
   for (const { listeners } of results) {
     for (const call of [...listeners]) {
       try {

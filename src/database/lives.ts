@@ -57,6 +57,8 @@ export function writeVisibly(core: Data, request: CoreWrite, after?: Promise<unk
 export const untilShown = (core: Data, version: string, untilMs: number): Promise<void> | undefined =>
   core.context.screen?.shows(undefined, version, untilMs)
 
+const loadAgainMs = 5000
+
 export class Lives {
   private readonly start: StartLive
   readonly host: LiveHost
@@ -144,13 +146,16 @@ export class Lives {
     this.early.clear()
   }
 
-  /** A script could not be loaded. The next use of a result tries again. */
+  /** A script could not be loaded. The next use of a result tries again, and so does a timer. */
   private readonly giveUp = (error: unknown): void => {
     this.isLoading = false
     for (const result of this.early) {
-      result.fail(error)
-      for (const call of result.listeners) call()
+      if (result.fail(error)) for (const call of result.listeners) call()
     }
+    const failed = [...this.early]
     this.early.clear()
+    this.host.core.clock.after(loadAgainMs, () => {
+      for (const result of failed) if (result.listeners.size > 0 && this.host.ended() === undefined) this.use(result)
+    })
   }
 }

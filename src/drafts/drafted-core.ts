@@ -10,6 +10,7 @@
 import { equalBytes } from '../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { KeyMap } from '../base/key-map.ts'
+import { isCacheMiss } from '../core/cache-miss.ts'
 import { collectionsTag } from '../core/encoding/range.ts'
 import { encodeValue } from '../core/encoding/value-encode.ts'
 import { EntryReader } from '../core/entries.ts'
@@ -31,9 +32,10 @@ import { originOf } from '../database/equal-results.ts'
 import type { Cancel } from '../platform.ts'
 import { parseVersion, versionOf } from '../shard/versioned.ts'
 import type { Call } from './draft.ts'
+import { OptimisticEdits } from './optimistic-edits.ts'
 import { Preview, type PreviewHost } from './preview.ts'
 
-const local = readOptions({ consistency: 'local' })
+const local = { ...readOptions({ consistency: 'local' }), isLive: true }
 /** As in `collections/layout.ts`, which drafts do not load. */
 const catalogKey = Uint8Array.of(collectionsTag, 0, 0)
 /** Many drafts that take longer than this to run are not run after each commit. */
@@ -45,6 +47,8 @@ const restFactor = 3
 interface Coming {
   readonly preview: Preview
   readonly version: number
+  /** The newest optimistic edit that it contains. */
+  readonly sequence: number
   /** What it changes in the one that is shown. */
   readonly ops: readonly CoreOp[]
 }
@@ -60,6 +64,7 @@ interface Feed {
 
 export class DraftedCore implements Data {
   readonly context: CoreContext = {}
+  readonly overlay: OptimisticEdits
   private readonly core: Data
   private readonly host: PreviewHost
   /** By the names of the snapshots. */
@@ -81,6 +86,7 @@ export class DraftedCore implements Data {
   constructor(core: Data, host: PreviewHost) {
     this.core = core
     this.host = host
+    this.overlay = new OptimisticEdits(core.clock)
   }
 
   get clock(): Data['clock'] {
@@ -123,6 +129,7 @@ export class DraftedCore implements Data {
       return state
     } catch (error) {
       this.core.release(state.name)
+      if (this.isCutOff(error)) return this.snapshot(options)
       throw error
     }
   }
@@ -203,7 +210,7 @@ export class DraftedCore implements Data {
       if (catalog !== undefined) found.unshift({ version: found[0]!.version, resync: false, ops: [catalog] })
       // Continues after the preview, with what its drafts have read.
       const since = versionOf(Math.max(coming.version, feed.version) as Parameters<typeof versionOf>[0])
-      const request = { ranges: feed.ranges, since, timeoutMs: readDefaults.timeoutMs }
+      const request = { ranges: feed.ranges, since, timeoutMs: readDefaults.timeoutMs, isLive: true }
       const inner = await this.watchWithDrafts(request)
       feed.inner.close()
       feed.inner = inner
@@ -242,8 +249,10 @@ export class DraftedCore implements Data {
   }
 
   private take(coming: Coming | undefined): void {
-    if (coming !== undefined) this.shown = coming.preview
     this.coming = undefined
+    if (coming === undefined) return
+    this.shown = coming.preview
+    this.overlay.previewed = coming.sequence
   }
 
   /**
@@ -263,7 +272,19 @@ export class DraftedCore implements Data {
 
   private async takePreview(): Promise<void> {
     const state = await this.stateForPreview(local)
-    await this.previewOf(state).finally(() => this.core.release(state.name))
+    try {
+      await this.previewOf(state).finally(() => this.core.release(state.name))
+    } catch (error) {
+      if (!this.isCutOff(error)) throw error
+      await this.takePreview()
+    }
+  }
+
+  /** A guest has lost its snapshot with its connection. The next one is of its cache. */
+  private isCutOff(error: unknown): boolean {
+    if (!isHarmonyError(error, 'SNAPSHOT_TOO_OLD')) return false
+    const { access, health } = this.core.mirror().cluster
+    return access === 'guest' && health === 'no-quorum'
   }
 
   /** A draft that is committed while the snapshot is on its way needs yet another preview. */
@@ -275,14 +296,21 @@ export class DraftedCore implements Data {
 
   private async previewOf(state: CoreSnapshot): Promise<Preview> {
     const startMs = this.clock.now()
+    const { sequence } = this.overlay
     const preview = await Preview.of(this.core, state, this.host, this.latest)
-    this.latest = preview
     const endMs = this.clock.now()
     this.restUntil = endMs - startMs > quickMs ? endMs + (endMs - startMs) * restFactor : 0
     const ops = await this.difference(this.shown, preview, state)
+    this.latest = preview
     // The usual case: there are no drafts, and have not been any.
-    if (ops.length === 0 && preview.ranges.ranges.length === 0 && !this.shown?.ranges.ranges.length) return preview
-    this.coming = { preview, version: parseVersion(state.version) ?? 0, ops }
+    if (
+      this.overlay.isEmpty &&
+      ops.length === 0 &&
+      preview.ranges.ranges.length === 0 &&
+      !this.shown?.ranges.ranges.length
+    )
+      return preview
+    this.coming = { preview, version: parseVersion(state.version) ?? 0, sequence, ops }
     return preview
   }
 
@@ -319,7 +347,7 @@ export class DraftedCore implements Data {
         return reader.present ? { type: 'put', key, value: bytes.slice(valueFrom, valueTo) } : { type: 'delete', key }
       })
     } catch (error) {
-      if (!isHarmonyError(error, 'FORBIDDEN')) throw error
+      if (!isHarmonyError(error, 'FORBIDDEN') && !isCacheMiss(error)) throw error
       if (keys.length === 1) return keys.map(key => ({ type: 'delete', key }))
       const half = keys.length >> 1
       return [...(await this.stored(keys.slice(0, half), state)), ...(await this.stored(keys.slice(half), state))]

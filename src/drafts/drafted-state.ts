@@ -4,9 +4,10 @@
  */
 
 import { assert } from '../base/assert.ts'
-import { equalBytes, keySuccessor } from '../base/bytes.ts'
+import { concatBytes, equalBytes, keySuccessor } from '../base/bytes.ts'
 import { isHarmonyError } from '../base/errors.ts'
 import { KeyMap, keyText } from '../base/key-map.ts'
+import { isCacheMiss } from '../core/cache-miss.ts'
 import { EntryPacker, EntryReader, lastKey, type PackedEntries } from '../core/entries.ts'
 import { inState, readOptions } from '../core/options.ts'
 import type {
@@ -24,6 +25,7 @@ import { opsOfAdditions } from '../database/additions.ts'
 import { coveredBy, mergedEntries, mergedPage } from '../database/transaction/merged-page.ts'
 import { OwnWrites } from '../database/transaction/own-writes.ts'
 import { byKey } from '../shard/additions/addition.ts'
+import { cachedName, endOfRow } from './read-cache.ts'
 import { digestOf, type ReadKey, Trace, valueAt } from './trace.ts'
 
 /** What transactions use of a core. */
@@ -76,6 +78,23 @@ export class DraftedState implements TransactionCore {
 
   async getMany(keys: readonly Uint8Array[], options: CoreReadOptions): Promise<PackedEntries> {
     const { trace } = this
+    try {
+      return await this.knownEntries(keys, options)
+    } catch (error) {
+      if (trace === undefined || !isCacheMiss(error)) throw error
+    }
+    if (keys.length > 1) {
+      const each = await Promise.all(keys.map(key => this.getMany([key], options)))
+      return { count: keys.length, bytes: concatBytes(...each.map(({ bytes }) => bytes)) }
+    }
+    // An insert reads its id and its unique entries, which no result has read before.
+    trace.assumed.push(keys[0]!.slice())
+    this.packer.absent()
+    return this.packer.finish()
+  }
+
+  private async knownEntries(keys: readonly Uint8Array[], options: CoreReadOptions): Promise<PackedEntries> {
+    const { trace } = this
     const own = keys.map(key => this.writes.get(key))
     const others = keys.filter((_, i) => own[i] === undefined)
     const stored =
@@ -113,7 +132,7 @@ export class DraftedState implements TransactionCore {
     const keys = wanted.values
     // What a guest may not read any more fails again in `repeat`, for its draft alone.
     for (let at = 0; at < keys.length; at += keysAtOnce)
-      await this.fetch(keys.slice(at, at + keysAtOnce)).catch(unlessForbidden)
+      await this.fetch(keys.slice(at, at + keysAtOnce)).catch(unlessUnreadable)
   }
 
   /** Returns the trace that the same reads leave in this state; undefined if an answer differs. */
@@ -136,7 +155,7 @@ export class DraftedState implements TransactionCore {
       }
       return trace
     } catch (error) {
-      return unlessForbidden(error)
+      return unlessUnreadable(error)
     }
   }
 
@@ -166,7 +185,7 @@ export class DraftedState implements TransactionCore {
     let after = request.continuation?.after
     for (;;) {
       const asked = { ...request, snapshot, continuation: after && { snapshot, after }, apart: false }
-      const page = await read(asked)
+      const page = this.isOwnRow(asked) ? { entries: this.packer.finish(), done: true, snapshot } : await read(asked)
       const covered = coveredBy(asked, page)
       trace?.ranges.push(covered)
       const own = this.writes.within(covered.from, covered.to)
@@ -179,13 +198,19 @@ export class DraftedState implements TransactionCore {
     }
   }
 
+  /** An offline guest can show a document of its drafts without knowing what is stored there. */
+  private isOwnRow({ from, to }: CoreScan): boolean {
+    if (this.name !== cachedName || from === undefined || to === undefined) return false
+    return this.writes.get(from) !== undefined && equalBytes(to, endOfRow(from))
+  }
+
   /** The numbers are read as by the draft itself, so it runs again when one of them changes. */
   async write({ ops, additions = [] }: CoreWrite): Promise<{ readonly version: string }> {
     const { onWrite } = this
     const sums: CoreOp[] = []
     for (const ofKey of byKey(additions)) {
       // A guest's call may add to a number that is closed to the guest.
-      const found = await opsOfAdditions(ofKey, keys => this.getMany(keys, local)).catch(unlessForbidden)
+      const found = await opsOfAdditions(ofKey, keys => this.knownEntries(keys, local)).catch(unlessUnreadable)
       sums.push(...(found ?? []))
     }
     onWrite([...sums, ...ops])
@@ -213,14 +238,15 @@ async function traced<T>(trace: Trace | undefined, read: () => T | Promise<T>): 
   try {
     return await read()
   } catch (error) {
-    if (trace !== undefined)
-      trace.reach = isHarmonyError(error, 'FORBIDDEN') && trace.reach !== 'none' ? 'this state' : 'none'
+    if (trace !== undefined) trace.reach = isUnreadable(error) && trace.reach !== 'none' ? 'this state' : 'none'
     throw error
   }
 }
 
-function unlessForbidden(error: unknown): undefined {
-  if (!isHarmonyError(error, 'FORBIDDEN')) throw error
+const isUnreadable = (error: unknown): boolean => isHarmonyError(error, 'FORBIDDEN') || isCacheMiss(error)
+
+function unlessUnreadable(error: unknown): undefined {
+  if (!isUnreadable(error)) throw error
 }
 
 const writtenBy = (op: CoreOp): Uint8Array | undefined => (op.type === 'put' ? op.value : undefined)

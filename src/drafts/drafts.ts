@@ -25,9 +25,11 @@ import { byName } from './by-name.ts'
 import type { DraftsElsewhere } from './channel.ts'
 import { Call, type CallHost } from './draft.ts'
 import { DraftedCore } from './drafted-core.ts'
+import { firstEdits } from './first-edits.ts'
 import type { FormerDrafts } from './former-drafts.ts'
 import { KeptDefaults } from './kept-defaults.ts'
 import { OfflineReads } from './offline-reads.ts'
+import { OfflineSource } from './offline-source.ts'
 import { OrderedCalls } from './ordered-calls.ts'
 import { hiddenName, type NewDraft, type Outbox, type OutboxChange, type StoredDraft } from './outbox.ts'
 import type { Decision } from './pipeline.ts'
@@ -206,14 +208,17 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     const layers = offline === true ? { ...given, fallback: new OfflineReads(core) } : given
     const { live } = layers
     if (live === undefined) return layers
-    const drafted = new DraftedCore(core, this.previewHost)
+    const drafted = new DraftedCore(
+      this.options.elsewhere === undefined ? core : new OfflineSource(core),
+      this.previewHost,
+    )
     this.drafted = drafted
     const { hasDrafts } = this
     return { ...layers, hasDrafts, live: host => live(host.core === core ? { ...host, core: drafted } : host) }
   }
 
   draftOf(document: unknown): Draft | undefined {
-    const call = this.drafted?.authorOf(document)
+    const call = this.drafted?.overlay.authorOf(document) ?? this.drafted?.authorOf(document)
     return call === undefined || call.isDecided ? undefined : call.shown
   }
 
@@ -469,6 +474,10 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       },
       error => this.onRefused(id, `it could not be stored: ${error.message}`, error),
     )
+    const run = this.previewHost.mutators.get(mutator)
+    const declared = this.options.collections?.declared
+    if (run && declared)
+      this.drafted?.overlay.add(call, () => firstEdits(run, call.argument(), declared, elsewhere?.who()))
     return call
   }
 

@@ -9,6 +9,7 @@
  */
 
 import type { Database, DraftRefusal } from '../api/types.ts'
+import { equalBytes } from '../base/bytes.ts'
 import { isHarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
 import { headOf } from '../core/encoding/document-head.ts'
@@ -17,10 +18,12 @@ import type { CoreOp, CoreSnapshot, Data } from '../core/ports.ts'
 import { RangeSet } from '../core/range-set.ts'
 import { calledBy } from '../database/transaction/callers.ts'
 import type { CoreTransaction } from '../database/transaction/transaction.ts'
+import { parseBuiltIn } from './built-in.ts'
 import type { DraftsElsewhere } from './channel.ts'
 import type { Call } from './draft.ts'
 import { DraftedState, type TransactionCore } from './drafted-state.ts'
 import type { ExecutedMark } from './executed-mark.ts'
+import { cachedName } from './read-cache.ts'
 import { codeOf, refusalOf } from './refusal.ts'
 import type { AnyMutator } from './sender.ts'
 import { Trace } from './trace.ts'
@@ -82,7 +85,7 @@ export class Preview {
 
   private constructor(core: Data, snapshot: CoreSnapshot) {
     this.state = new DraftedState(core, snapshot)
-    this.base = `${core.lineage?.()} ${snapshot.version}`
+    this.base = `${core.lineage?.()} ${snapshot.version} ${snapshot.name === cachedName}`
   }
 
   /**
@@ -91,9 +94,16 @@ export class Preview {
    */
   static async of(core: Data, snapshot: CoreSnapshot, host: PreviewHost, former?: Preview): Promise<Preview> {
     const preview = new Preview(core, snapshot)
-    const calls = host.undecided(snapshot.version)
+    let calls = host.undecided(snapshot.version)
+    // A connection may end between the answer for a draft and its commit in the feed, in either
+    // order. So an offline guest keeps the writes that it shows, which cannot count twice.
+    const keepsFormer = snapshot.name === cachedName && former !== undefined
+    if (keepsFormer) {
+      const committed = former.steps.map(({ call }) => call).filter(call => call.isCommittedAfter(''))
+      calls = [...new Set([...committed, ...calls])]
+    }
     if (calls.length === 0) return preview
-    const isSameBase = former?.base === preview.base
+    const isSameBase = keepsFormer || former?.base === preview.base
     // The state may have drafts already whose sender does not know that yet.
     const executed = (isSameBase ? former.executed : undefined) ?? (await host.mark.lastIn(core, snapshot))
     preview.executed = executed
@@ -202,6 +212,9 @@ export class Preview {
     } finally {
       this.state.trace = undefined
     }
+    // What a mutator makes of other data that this device lacks cannot be known.
+    const isGuess = trace.assumed.some(key => !ops.some(op => equalBytes(op.key, key)))
+    if (isGuess && parseBuiltIn(call.mutator) === undefined) ops = []
     if (!isFirst()) return this.run(call, host)
     if (!call.defaults.isSaved) {
       const saving = host.saveDefaults(call)

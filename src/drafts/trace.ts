@@ -22,6 +22,8 @@ export interface ReadPage {
 }
 
 export class Trace {
+  /** Keys that an offline guest does not know, and that the run took for absent. */
+  readonly assumed: Uint8Array[] = []
   readonly keys: ReadKey[] = []
   readonly pages: ReadPage[] = []
   /** The parts of the database that it depends on. */

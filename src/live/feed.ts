@@ -31,7 +31,7 @@ export class Feed {
   async open(ranges: RangeSet, version: number): Promise<void> {
     const joined = ranges.joinedFor(this.core)
     const since = versionOf(version as never)
-    const watch = await this.core.watch({ ranges: joined.ranges, since, timeoutMs: timeoutMsDefault })
+    const watch = await this.core.watch({ ranges: joined.ranges, since, timeoutMs: timeoutMsDefault, isLive: true })
     this.close()
     this.watch = watch
     this.ranges = joined

@@ -41,7 +41,7 @@ export class FunctionQuery implements LiveQuery {
     const outcome = await this.outcomeOf(state)
     state.end()
     if (state.isLost) return false
-    this.outcome = outcome
+    this.outcome = state.hasMissed ? undefined : outcome
     this.ranges = new RangeSet(state.ranges)
     return true
   }
@@ -65,11 +65,18 @@ export class FunctionQuery implements LiveQuery {
   /** The whole page waits for it, so a function that does not return is given up. */
   private outcomeOf(state: RecordedState): Promise<Outcome> {
     return new Promise(resolve => {
-      const cancel = timeoutClock(this.host.core.clock).after(timeoutMsDefault, () => {
+      const clock = timeoutClock(this.host.core.clock)
+      const expire = (): void => {
+        // The reads of a guest wait for its limits, and have their own timeouts.
+        if (state.unanswered > 0 && this.host.core.mirror().cluster.guest !== undefined) {
+          cancel = clock.after(timeoutMsDefault, expire)
+          return
+        }
         const message = `a live function has not returned after ${timeoutMsDefault / 1000} s; read less, or await nothing else in it`
         // If it waits for something else, another run would only hold up the page again.
         resolve({ error: new HarmonyError('TIMEOUT', message, { retryable: state.unanswered > 0 }) })
-      })
+      }
+      let cancel = clock.after(timeoutMsDefault, expire)
       const end = (outcome: Outcome): void => {
         cancel()
         resolve(outcome)

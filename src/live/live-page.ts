@@ -7,7 +7,7 @@
  * L6  Reads are `local`: they continue without a quorum.
  */
 
-import { HarmonyError, isHarmonyError } from '../base/errors.ts'
+import { isHarmonyError } from '../base/errors.ts'
 import { formerAt } from '../core/merge-mark.ts'
 import { readOptions } from '../core/options.ts'
 import type { CoreSnapshot, CoreWrite } from '../core/ports.ts'
@@ -36,7 +36,7 @@ const keptMs = 5000
 const pauseMs = 200
 /** How long a snapshot or a watch is asked for again. */
 const patienceMs = 1000
-const local = readOptions({ consistency: 'local' })
+const local = { ...readOptions({ consistency: 'local' }), isLive: true }
 const numberOf = ({ version }: CoreSnapshot): number => parseVersion(version) ?? 0
 
 export const createLivePage = (host: LiveHost): LivePage => new Page(host)
@@ -75,6 +75,11 @@ class Page implements LivePage {
     this.feed = new Feed(host.core)
     this.writes = new AwaitedWrites(timeoutClock(host.core.clock))
     this.retries = new Retries(host.core.clock, queries => this.readSoon(queries))
+    if (host.core.overlay === undefined) return
+    host.core.overlay.views = {
+      exist: () => [...this.queries.keys()].some(({ views }) => views.size > 0),
+      tell: () => this.tellViews(),
+    }
   }
 
   use(result: LiveResult): void {
@@ -84,6 +89,7 @@ class Page implements LivePage {
       this.sweepLater(keptMs)
     }
     if (this.queries.has(result)) return
+    result.overlay = this.host.core.overlay
     const { source } = result
     const query =
       'read' in source
@@ -140,6 +146,7 @@ class Page implements LivePage {
     }
     this.feed.close()
     this.writes.shown(Number.POSITIVE_INFINITY)
+    this.host.core.overlay?.retire(Number.POSITIVE_INFINITY)
     this.isWorking = false
   }
 
@@ -199,8 +206,12 @@ class Page implements LivePage {
       // Reads that are under way must not overtake those of the next round.
       const isSameHistory = await this.catchUp(state, reading).finally(() => first)
       if (!isSameHistory) return this.renew()
-      if (!(await first) || !(await this.read(state, reading)))
-        throw new HarmonyError('SNAPSHOT_TOO_OLD', 'the state has expired while live results were read')
+      if (!(await first) || !(await this.read(state, reading))) {
+        // The snapshot has expired. The feed has kept the other results up to date.
+        for (const query of reading) if (this.queries.get(query.result) === query) this.due.add(query)
+        if (this.host.ended() !== undefined) throw this.host.ended()
+        return await this.pause()
+      }
       this.version = numberOf(state)
       for (const query of reading) this.changed.add(query)
       this.show()
@@ -285,8 +296,17 @@ class Page implements LivePage {
     this.retries.shown(changed)
     this.changed.clear()
     this.shown = this.version
+    const hasRetired = this.host.core.overlay?.retire()
     this.tell(shown.map(({ result }) => result))
+    if (hasRetired) this.tellViews()
     this.writes.shown(this.awaitsMerge ? Number.POSITIVE_INFINITY : this.version)
+  }
+
+  private tellViews(): void {
+    tellListeners(
+      [...this.queries.keys()].map(({ views }) => ({ listeners: views })),
+      this.host.core.clock,
+    )
   }
 
   private tell(results: readonly LiveResult[]): void {

@@ -4,6 +4,7 @@ import type { CollectionReaders, NoNames } from '../api/collection-types.ts'
 import type { LiveState } from '../api/types.ts'
 import { type ByteRange, keySuccessor } from '../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
+import { isCacheMiss } from '../core/cache-miss.ts'
 import type { PackedEntries } from '../core/entries.ts'
 import { inState } from '../core/options.ts'
 import type { CorePage, CoreReadOptions, CoreScan, Data } from '../core/ports.ts'
@@ -17,6 +18,8 @@ export class RecordedState extends ReadableSource implements LiveState {
   readonly ranges: ByteRange[] = []
   /** The state has expired, so what was read is incomplete. */
   isLost = false
+  /** An offline guest lacks something that was read. */
+  hasMissed = false
   /** Reads that have no answer yet. */
   unanswered = 0
   private readonly core: Data
@@ -78,6 +81,7 @@ export class RecordedState extends ReadableSource implements LiveState {
     try {
       return await read()
     } catch (error) {
+      this.hasMissed ||= isCacheMiss(error)
       this.isLost ||= isHarmonyError(error, 'SNAPSHOT_TOO_OLD') || isHarmonyError(error, 'CLOSED')
       throw error
     } finally {

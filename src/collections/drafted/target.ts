@@ -68,3 +68,23 @@ export function targetOf(
     isSame,
   }
 }
+
+/** As `EditedCollection.updated`. */
+export function updatedAtOnce(definition: Definition, document: Fields, change: Fields): Fields | undefined {
+  try {
+    const made = updateOf(definition, document[definition.key], change).decide(document)
+    // Other fields keep their objects, such as the Blob of a picture on the screen.
+    if (!(made instanceof Promise))
+      return Object.fromEntries(
+        Object.entries(made!).map(([name, value]) => [name, isSame(value, document[name]) ? document[name] : value]),
+      )
+    made.catch(() => {})
+    // An asynchronous schema may convert a value, and components rely on its type.
+    const plain = Object.entries(change).filter(
+      ([name, value]) => typeof value !== 'object' && typeof value === typeof document[name],
+    )
+    return { ...document, ...Object.fromEntries(plain) }
+  } catch {
+    return undefined
+  }
+}

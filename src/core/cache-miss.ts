@@ -1,0 +1,9 @@
+/** The error for data that an offline guest has not read before (`drafts/offline-source.ts`). */
+import { HarmonyError, isHarmonyError } from '../base/errors.ts'
+
+const cause = 'cache miss'
+
+export const cacheMiss = (): HarmonyError =>
+  new HarmonyError('NO_QUORUM', 'only the host has these data, and it cannot be reached', { cause })
+
+export const isCacheMiss = (error: unknown): boolean => isHarmonyError(error) && error.cause === cause
