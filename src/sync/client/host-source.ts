@@ -18,11 +18,15 @@ import type {
 import { ResumingCursor } from '../../core/resuming-cursor.ts'
 import { unpackBatches } from '../../core/watch-batches.ts'
 import { outboxOf } from '../../drafts/executed-mark.ts'
+import { limitOf } from '../../drafts/refusal.ts'
 import { parseVersion, versionOf } from '../../shard/versioned.ts'
 import { wrongAnswer } from '../protocol/answers.ts'
 import { markEntry } from './draft-mark.ts'
 import type { HostLink } from './host-link.ts'
-import { nameOf, StateReads, staleMsMax, stateOf, wishOf } from './host-states.ts'
+import { nameOf, staleMsMax, stateOf, wishOf } from './host-states.ts'
+import { ReadLimiter } from './read-limiter.ts'
+import { SnapshotReads } from './snapshot-reads.ts'
+import { isTokenFailure } from './token.ts'
 
 /**
  * What a watch outlasts: a lost connection, other rights, and a host that is busy, has no leader,
@@ -41,12 +45,18 @@ interface Position {
 }
 
 const againMs = 500
+/** How long other reads of a snapshot wait for a limit. By default, hosts keep one for 10 s. */
+const patienceMs = 5_000
 
 export class HostSource implements Source {
   private readonly link: HostLink
   private readonly clock: Backend['clock']
   private readonly onRead: () => void
-  private readonly reads: StateReads
+  private readonly limiter: ReadLimiter
+  /** The snapshots of live results, by name. */
+  private readonly snapshots = new Map<string | undefined, SnapshotReads>()
+  /** The last of them, if it has expired before its reads were done. */
+  private unfinished: SnapshotReads | undefined
   /** The newest version that the app has been shown, and its lineage. */
   private shown = { version: 0, lineage: '' }
   /** The fingerprint of what the rules let this guest read (`rights-watch.ts`). */
@@ -59,7 +69,7 @@ export class HostSource implements Source {
     this.link = link
     this.clock = clock
     this.onRead = onRead
-    this.reads = new StateReads(clock)
+    this.limiter = new ReadLimiter(clock)
   }
 
   /** No later read may be older than this version. */
@@ -103,41 +113,70 @@ export class HostSource implements Source {
 
   async getMany(keys: readonly Uint8Array[], options: CoreReadOptions): Promise<PackedEntries> {
     const outbox = keys.length === 1 ? outboxOf(keys[0]!) : undefined
-    if (outbox !== undefined) return markEntry(keys[0]!, (await this.done(outbox, options)).serial)
+    const { snapshot } = options
+    if (outbox !== undefined)
+      return markEntry(keys[0]!, (await this.paced(snapshot, () => this.done(outbox, options))).serial)
+    const ask = (some: readonly Uint8Array[]) => this.askForKeys(some, options)
+    return this.snapshots.get(snapshot)?.getMany(keys, ask) ?? this.paced(snapshot, () => ask(keys))
+  }
+
+  scan(request: CoreScan): Promise<CorePage> {
+    const snapshot = request.snapshot ?? request.continuation?.snapshot
+    const ask = () => this.askForPage(request)
+    return this.snapshots.get(snapshot)?.scan(request, ask) ?? this.paced(snapshot, ask)
+  }
+
+  /** The caller of a read without a snapshot hears of a limit at once. */
+  private paced<T>(snapshot: string | undefined, ask: () => Promise<T>): Promise<T> {
+    if (snapshot === undefined) return ask()
+    const endMs = this.link.timeouts.now() + patienceMs
+    return this.snapshots.get(snapshot)?.paced(ask) ?? this.limiter.read(ask, () => this.link.timeouts.now() < endMs)
+  }
+
+  /** A request of live results waits for rate limits. For it, a failure of `token` is transient. */
+  private async forLive<T>(ask: () => Promise<T>): Promise<T> {
+    try {
+      // The watch that is to be replaced may take the last place itself.
+      return await this.limiter.repeat(
+        ask,
+        refusal => this.link.host !== undefined && (limitOf(refusal) ?? 'watches') !== 'watches',
+      )
+    } catch (cause) {
+      throw isTokenFailure(cause) ? new HarmonyError('TIMEOUT', (cause as Error).message, { cause }) : cause
+    }
+  }
+
+  private async askForKeys(keys: readonly Uint8Array[], options: CoreReadOptions): Promise<PackedEntries> {
     const { at, epoch } = wishOf(options, this.seen)
     const { timeoutMs } = options
-    const answer = await this.reads.read(epoch, () =>
-      this.link.ask('entries', number => ({ type: 'get', number, at, keys }), { epoch, timeoutMs }),
-    )
+    const answer = await this.link.ask('entries', number => ({ type: 'get', number, at, keys }), { epoch, timeoutMs })
     this.see(answer.version)
     if (answer.entries.count !== keys.length) throw wrongAnswer()
     return answer.entries
   }
 
-  async scan(request: CoreScan): Promise<CorePage> {
+  private async askForPage(request: CoreScan): Promise<CorePage> {
     const { from, to, reverse, limit, continuation, timeoutMs, count } = request
     const [catalog, follow] = [request.with !== undefined, request.follow !== undefined]
     const keysOnly = count === undefined ? request.keysOnly : count === 'entries'
     const snapshot = request.snapshot ?? continuation?.snapshot
     const { at, epoch } = wishOf(snapshot === undefined ? request : { ...request, snapshot }, this.seen)
-    const answer = await this.reads.read(epoch, () =>
-      this.link.ask(
-        'page',
-        number => ({
-          type: 'page',
-          number,
-          at,
-          range: { from, to },
-          reverse,
-          keysOnly,
-          limit,
-          keep: request.stepwise === true,
-          after: continuation?.after,
-          catalog,
-          follow,
-        }),
-        { epoch, timeoutMs },
-      ),
+    const answer = await this.link.ask(
+      'page',
+      number => ({
+        type: 'page',
+        number,
+        at,
+        range: { from, to },
+        reverse,
+        keysOnly,
+        limit,
+        keep: request.stepwise === true,
+        after: continuation?.after,
+        catalog,
+        follow,
+      }),
+      { epoch, timeoutMs },
     )
     this.see(answer.version)
     const { entries, done, last } = answer
@@ -150,6 +189,20 @@ export class HostSource implements Source {
   }
 
   async snapshot(options: CoreReadOptions): Promise<CoreSnapshot> {
+    if (options.isLive !== true) return this.hold(options)
+    const snapshot = await this.forLive(() => this.hold(options))
+    const reads = new SnapshotReads(snapshot, this.lineage, this.limiter)
+    this.snapshots.set(snapshot.name, reads)
+    const former = this.unfinished
+    this.unfinished = undefined
+    if (former?.lineage !== reads.lineage) return snapshot
+    const request = { since: former.snapshot.version, timeoutMs: options.timeoutMs, isLive: true }
+    // An answer that cannot be checked is read again.
+    await reads.inherit(former, ranges => this.watch({ ...request, ranges })).catch(() => {})
+    return snapshot
+  }
+
+  private async hold(options: CoreReadOptions): Promise<CoreSnapshot> {
     const { at } = wishOf(options, this.seen)
     const { timeoutMs } = options
     const { state, version } = await this.link.ask('state', number => ({ type: 'hold', number, at }), { timeoutMs })
@@ -158,11 +211,15 @@ export class HostSource implements Source {
   }
 
   release(snapshot: string): void {
+    const reads = this.snapshots.get(snapshot)
+    this.snapshots.delete(snapshot)
+    if (reads?.state === 'expired') this.unfinished = reads
+    if (reads !== undefined) reads.state = 'released'
     const { state, epoch } = stateOf(snapshot)
     this.link.tell({ type: 'release', state }, epoch)
   }
 
-  async watch({ ranges: asked, since, timeoutMs }: CoreWatch): Promise<Cursor> {
+  async watch({ ranges: asked, since, timeoutMs, isLive }: CoreWatch): Promise<Cursor> {
     // Guests may not watch the keys that record the last applied draft. The outbox tells the page.
     const ranges = asked.filter(({ from }) => from === undefined || outboxOf(from) === undefined)
     const after = since === undefined ? undefined : parseVersion(since)
@@ -170,12 +227,14 @@ export class HostSource implements Source {
       throw new HarmonyError('VALIDATION', `since must be a version of this database, not "${since.slice(0, 40)}"`)
     const { link } = this
     const position: Position = { since: after, history: link.history, rights: undefined }
-    const first = await this.openWatch(ranges, position, timeoutMs)
+    const patiently = (open: () => Promise<Cursor>) => (isLive ? this.forLive(open) : open())
+    const first = await patiently(() => this.openWatch(ranges, position, timeoutMs))
     return new ResumingCursor(after !== undefined && after <= this.rightsAt ? withResync(first) : first, {
       clock: this.clock,
       reopen: () => this.reopenWatch(ranges, position),
       isStale: () => position.history !== link.history,
       retryAfterMs(error) {
+        if (isLive && isTokenFailure(error)) return againMs
         if (link.isClosed || !isHarmonyError(error) || !interruptions.has(error.code)) return undefined
         // The host refuses for a moment: asking again at once would only take longer.
         return error.code === 'SNAPSHOT_TOO_OLD' ? 0 : againMs

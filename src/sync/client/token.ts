@@ -1,12 +1,16 @@
 /** Gets the token for a connection from the app, and checks what the app has returned. */
 
 import type { HostedOptions } from '../../api/types.ts'
-import { HarmonyError } from '../../base/errors.ts'
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { decodeText, encodeText } from '../../base/text.ts'
 import { tokenBytesMax, tokenTooLarge } from '../../mesh/guest-handshake.ts'
 import { isOutage } from '../protocol/outage.ts'
 import type { Input } from './machine.ts'
 import { hintOf, isOpaque } from './token-hint.ts'
+
+/** Whether the function `token` has thrown. A refusal by the host has no cause. */
+export const isTokenFailure = (error: unknown): boolean =>
+  isHarmonyError(error, 'UNAUTHORIZED') && error.cause !== undefined
 
 /** Returns a function that asks for a token. An answer is dropped if a later question has one. */
 export function tokenSource(token: HostedOptions['token'], dispatch: (input: Input) => void): () => void {

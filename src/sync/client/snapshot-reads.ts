@@ -1,0 +1,180 @@
+/**
+ * The reads of live results in one snapshot at the host. Keys that are wanted together share a
+ * request, and nothing is asked for twice. If the snapshot expires first, its successor inherits
+ * the answers that still hold. So results arrive however low the limits are.
+ */
+import { type ByteRange, concatBytes, keySuccessor } from '../../base/bytes.ts'
+import { isHarmonyError } from '../../base/errors.ts'
+import { keyText } from '../../base/key-map.ts'
+import { EntryReader, type PackedEntries } from '../../core/entries.ts'
+import type { CorePage, CoreScan, CoreSnapshot, Cursor } from '../../core/ports.ts'
+import { RangeSet } from '../../core/range-set.ts'
+import { unpackBatches } from '../../core/watch-batches.ts'
+import { coveredBy } from '../../database/transaction/merged-page.ts'
+import { limitOf } from '../../drafts/refusal.ts'
+import { parseVersion } from '../../shard/versioned.ts'
+import { watchRangesMax } from '../protocol/requests.ts'
+import { lost } from './link-errors.ts'
+import type { ReadLimiter } from './read-limiter.ts'
+
+type GetMany = (keys: readonly Uint8Array[]) => Promise<PackedEntries>
+
+interface Read {
+  /** A page, or the packed entry of a key. */
+  readonly answer: Promise<unknown>
+  /** What the answer depends on, once it is there. */
+  range?: ByteRange
+}
+
+interface WantedKey {
+  readonly key: Uint8Array
+  readonly resolve: (entry: Uint8Array) => void
+  readonly reject: (error: unknown) => void
+}
+
+const keysPerRequest = 1000
+/** The feed of the live results may take half of the ranges that a guest can watch. */
+const rangesPerWatch = watchRangesMax / 4
+
+export class SnapshotReads {
+  state: 'open' | 'expired' | 'released' = 'open'
+  readonly snapshot: CoreSnapshot
+  readonly lineage: string
+  private readonly limiter: ReadLimiter
+  private readonly reads = new Map<string, Read>()
+  private readonly wanted: WantedKey[] = []
+
+  constructor(snapshot: CoreSnapshot, lineage: string, limiter: ReadLimiter) {
+    this.snapshot = snapshot
+    this.lineage = lineage
+    this.limiter = limiter
+  }
+
+  async getMany(keys: readonly Uint8Array[], ask: GetMany): Promise<PackedEntries> {
+    const want = (key: Uint8Array) =>
+      new Promise<Uint8Array>((resolve, reject) => {
+        if (this.wanted.push({ key, resolve, reject }) === 1) void Promise.resolve().then(() => this.askForWanted(ask))
+      })
+    const entryOf = (key: Uint8Array) =>
+      this.once(
+        `key ${keyText(key)}`,
+        () => want(key),
+        () => ({ from: key, to: keySuccessor(key) }),
+      )
+    try {
+      return { count: keys.length, bytes: concatBytes(...(await Promise.all(keys.map(entryOf)))) }
+    } catch (error) {
+      // The keys of another caller may be the reason.
+      if (!isHarmonyError(error, 'FORBIDDEN') && !isHarmonyError(error, 'TOO_LARGE')) throw error
+      const entries = await this.paced(() => ask(keys))
+      for (const [i, entry] of split(entries).entries()) {
+        const key = keys[i]!
+        this.reads.set(`key ${keyText(key)}`, {
+          answer: Promise.resolve(entry),
+          range: { from: key, to: keySuccessor(key) },
+        })
+      }
+      return entries
+    }
+  }
+
+  async scan(request: CoreScan, ask: () => Promise<CorePage>): Promise<CorePage> {
+    const { from, to, continuation, reverse, keysOnly, limit } = request
+    if ((request.with ?? request.follow ?? request.count) !== undefined) return this.paced(ask)
+    const name = JSON.stringify([
+      [from, to, continuation?.after].map(key => key && keyText(key)),
+      reverse,
+      keysOnly,
+      limit,
+    ])
+    const page = await this.once(
+      name,
+      () => this.paced(ask),
+      found => coveredBy(request, found),
+    )
+    // Decoded values may be views of these bytes.
+    return {
+      ...page,
+      entries: { ...page.entries, bytes: concatBytes(page.entries.bytes) },
+      snapshot: this.snapshot.name,
+    }
+  }
+
+  /** Takes over the answers that no commit between the two snapshots has changed. */
+  async inherit(former: SnapshotReads, watch: (ranges: readonly ByteRange[]) => Promise<Cursor>): Promise<void> {
+    const answered = [...former.reads].filter(([, { range }]) => range !== undefined)
+    const version = parseVersion(this.snapshot.version) ?? 0
+    while (answered.length > 0) {
+      let valid = answered
+        .splice(0, rangesPerWatch)
+        .map(([name, read]) => ({ name, read, keys: new RangeSet([read.range!]) }))
+      const cursor = await watch(new RangeSet(valid.map(({ read }) => read.range!)).ranges)
+      try {
+        for (let reached = -1; reached < version; ) {
+          const next = cursor.next()
+          cursor.flush()
+          const commits = unpackBatches(await next)
+          for (const { resync, ops } of commits)
+            valid = valid.filter(({ keys }) => !resync && !ops.some(({ key }) => keys.has(key)))
+          reached = commits.at(-1)?.version ?? version
+        }
+      } finally {
+        cursor.close()
+      }
+      for (const { name, read } of valid) this.reads.set(name, read)
+    }
+  }
+
+  /** Waits for the limits as long as the snapshot lasts. */
+  paced<T>(ask: () => Promise<T>): Promise<T> {
+    const askIfOpen = async (): Promise<T> => {
+      if (this.state !== 'open') throw lost()
+      return ask().catch(error => {
+        if (this.state === 'open' && isHarmonyError(error, 'SNAPSHOT_TOO_OLD')) this.state = 'expired'
+        throw error
+      })
+    }
+    return this.limiter.read(askIfOpen, refusal => limitOf(refusal) !== undefined)
+  }
+
+  private once<T>(name: string, ask: () => Promise<T>, rangeOf: (answer: T) => ByteRange): Promise<T> {
+    const known = this.reads.get(name)
+    if (known !== undefined) return known.answer as Promise<T>
+    const answer = ask()
+    const read: Read = { answer }
+    this.reads.set(name, read)
+    answer.then(
+      found => {
+        read.range = rangeOf(found)
+      },
+      () => this.reads.delete(name),
+    )
+    return answer
+  }
+
+  private askForWanted(ask: GetMany): void {
+    while (this.wanted.length > 0) {
+      const batch = this.wanted.splice(0, keysPerRequest)
+      this.paced(() => ask(batch.map(({ key }) => key)).then(split)).then(
+        entries => {
+          for (const [i, { resolve }] of batch.entries()) resolve(entries[i]!)
+        },
+        error => {
+          for (const { reject } of batch) reject(error)
+        },
+      )
+    }
+  }
+}
+
+/** Returns a copy of the bytes of each entry. */
+function split(entries: PackedEntries): Uint8Array[] {
+  const parts: Uint8Array[] = []
+  let from = 0
+  for (const reader = new EntryReader(entries); reader.next(); ) {
+    const to = reader.present ? reader.valueTo : from + 1
+    parts.push(concatBytes(entries.bytes.subarray(from, to)))
+    from = to
+  }
+  return parts
+}
