@@ -18,10 +18,48 @@ export function liveValue<V>(db: LiveSource, given: Key): Live<V | undefined> {
 export const liveValueIfAny = <V>(db: LiveSource, key: Key | undefined | null): Live<V | undefined> | undefined =>
   key === undefined || key === null ? undefined : liveValue(db, key)
 
+export interface View<T> {
+  readonly current: () => T | undefined
+  readonly subscribe: (listener: () => void) => () => void
+}
+
+/** What components render. Results of queries have a view of their own, with optimistic edits. */
+export const viewOf = <T>(live: Omit<Live<T>, 'ready'> & { readonly view?: View<T> }): View<T> =>
+  live.view ?? { current: () => live.current, subscribe: live.subscribe }
+
+/** After such an error, a result is read again by itself. */
+const isTransient = (error: unknown): boolean => Object(error).name === 'HarmonyError' && Object(error).retryable
+
+/** The error of a result, unless it is transient. */
+export const permanentErrorOf = (live: Pick<Live<unknown>, 'error'> | undefined): unknown =>
+  isTransient(live?.error) ? undefined : live?.error
+
+const arrivals = new WeakMap<Promise<unknown>, Promise<unknown>>()
+
+/** As `live.ready`, but it outlasts transient errors. The same promise as long as that is. */
+export function arrivalOf<T>(live: Live<T>): Promise<T> {
+  const { ready } = live
+  if (!arrivals.has(ready)) {
+    const arrival = ready.catch(async error => {
+      if (!isTransient(error)) throw error
+      let stop = (): void => {}
+      await new Promise<void>(resolve => {
+        stop = live.subscribe(() => isTransient(live.error) || resolve())
+      })
+      stop()
+      if (live.error !== undefined) throw live.error
+      return live.current
+    })
+    arrival.catch(() => {})
+    arrivals.set(ready, arrival)
+  }
+  return arrivals.get(ready) as Promise<T>
+}
+
 /** What a component throws. A deletion, as at a log-out, is no failure: the result is only gone. */
 export function failureOf(live: Pick<Live<unknown>, 'error'> | undefined): unknown {
   const { code, cause } = Object(live?.error)
-  return code === 'CLOSED' && cause === 'deleted' ? undefined : live?.error
+  return code === 'CLOSED' && cause === 'deleted' ? undefined : permanentErrorOf(live)
 }
 
 /**
@@ -33,7 +71,7 @@ export function whenSettled(live: Live<unknown>, then: () => void): () => void {
   const settled = (): void => {
     if (isWanted) then()
   }
-  live.ready.then(settled, settled)
+  arrivalOf(live).then(settled, settled)
   return () => {
     isWanted = false
   }

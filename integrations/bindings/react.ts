@@ -7,7 +7,16 @@
 import React from 'react'
 import type { Key, Live, PresenceEntry, PresenceState } from '../../src/api/types.ts'
 import { type ClusterView, clusterStoreOf, type ViewedCluster } from './cluster-view.ts'
-import { failureOf, type LiveSource, liveValueIfAny, type Skipped, whenSettled } from './live-value.ts'
+import {
+  arrivalOf,
+  failureOf,
+  type LiveSource,
+  liveValueIfAny,
+  permanentErrorOf,
+  type Skipped,
+  viewOf,
+  whenSettled,
+} from './live-value.ts'
 import { type Closable, type Opener, type Opening, openingOf } from './opening.ts'
 import { noEntries, type PresenceSource, showState } from './presence-state.ts'
 
@@ -44,21 +53,22 @@ const onServer = Symbol('on the server')
 
 /**
  * Returns the result, and renders the component again when it changes. `undefined` until there is
- * one, and for a query that is skipped. Errors of a live function go to the next error boundary.
+ * one, and for a query that is skipped. Permanent errors go to the next error boundary.
  */
 export function useLive<T>(live: Live<T>, options: LiveOptions & { readonly suspend: true }): T
 export function useLive<T>(live: Live<T> | Skipped, options?: LiveOptions): T | undefined
 export function useLive<T>(given: Live<T> | Skipped, options: LiveOptions = {}): T | undefined {
   const { suspend = false, keepPrevious = false } = options
   const live: Omit<Live<T>, 'ready'> = given || skipped
+  const view = viewOf(live)
   const shown = React.useSyncExternalStore<T | typeof onServer | undefined>(
-    live.subscribe,
+    view.subscribe,
     // An error is a change, too.
-    () => (failureOf(live) === undefined ? live.current : (live.error as T)),
+    () => (failureOf(live) === undefined ? view.current() : (live.error as T)),
     () => onServer,
   )
   const previous = React.useRef<T | undefined>(undefined)
-  const isWaiting = keepPrevious && given && shown === undefined && live.error === undefined
+  const isWaiting = keepPrevious && given && shown === undefined && permanentErrorOf(live) === undefined
   const kept = isWaiting ? previous.current : undefined
   let first: T | undefined
   // React wants `use` in every rendering of a component that suspends.
@@ -147,7 +157,7 @@ export function useObjectUrl(blob: Blob | undefined | null): string | undefined 
 
 /** With these fields, React reads a result that is there at once, without showing a fallback. */
 function fulfilled<T>(live: Live<T>, isThere = live.current !== undefined): Promise<T> {
-  const { ready, current } = live
+  const [ready, { current }] = [arrivalOf(live), live]
   if (isThere && !('status' in ready)) Object.assign(ready, { status: 'fulfilled', value: current })
   return ready
 }

@@ -12,7 +12,15 @@ import {
 } from 'vue'
 import type { Key, Live, PresenceEntry, PresenceState } from '../../src/api/types.ts'
 import { type ClusterView, clusterStoreOf, type ViewedCluster } from './cluster-view.ts'
-import { failureOf, type LiveSource, liveValueIfAny, type Skipped, whenSettled } from './live-value.ts'
+import {
+  failureOf,
+  type LiveSource,
+  liveValueIfAny,
+  permanentErrorOf,
+  type Skipped,
+  viewOf,
+  whenSettled,
+} from './live-value.ts'
 import { type Closable, type Opener, type Opening, openingOf } from './opening.ts'
 import { noEntries, type PresenceSource, showState } from './presence-state.ts'
 
@@ -31,7 +39,7 @@ export interface LiveOptions {
 /**
  * Returns a ref of the result, until the component or effect scope ends. `undefined` until there is
  * one, and for a query that is skipped. Pass a function for a query that depends on props or refs.
- * Errors of the result go to `onErrorCaptured` and `app.config.errorHandler`.
+ * Permanent errors go to `onErrorCaptured` and `app.config.errorHandler`.
  */
 export function useLive<T>(
   live: MaybeRefOrGetter<Live<T> | Skipped>,
@@ -53,15 +61,16 @@ export function useLive<T>(
     (now, _, onCleanup) => {
       let isWaiting = keepPrevious && now !== undefined
       const show = (current: T | undefined): void => {
-        isWaiting &&= current === undefined && now?.error === undefined
+        isWaiting &&= current === undefined && permanentErrorOf(now) === undefined
         if (!isWaiting) value.value = current
         error.value = failureOf(now)
       }
       if (now === undefined) return show(undefined)
-      const stop = now.subscribe(show)
+      const view = viewOf(now)
+      const stop = view.subscribe(() => show(view.current()))
       const settle = (): void => {
         isWaiting = false
-        show(now.current)
+        show(view.current())
       }
       const cancel = isWaiting ? whenSettled(now, settle) : undefined
       // Before Vue 3.5, only the last cleanup is called.

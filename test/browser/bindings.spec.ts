@@ -41,3 +41,14 @@ test('keepPrevious shows the former result, and no fallback, until the next one 
   }
   expect(problems).toEqual([])
 })
+
+test('a controlled input over a live document keeps its caret and every key', async ({ page }) => {
+  await page.goto(server.url)
+  for (const id of (await callsTo<typeof import('./inputs-page.ts')>('./inputs-page.ts')(page, 'mount')) as string[]) {
+    await page.press(`#${id}`, 'End')
+    await page.keyboard.press('ArrowLeft')
+    await page.keyboard.type('as fast as it can, ')
+    await page.keyboard.type('slowly', { delay: 40 })
+    expect.soft(await page.inputValue(`#${id}`), id).toBe('<as fast as it can, slowly>')
+  }
+})

@@ -94,13 +94,17 @@ export class GuestWorld {
   }
 
   /** Does not advance time. */
-  async guest<C extends CollectionDefinitions = NoNames>(collections?: C): Promise<SimulatedGuest<C>> {
+  async guest<C extends CollectionDefinitions = NoNames>(
+    collections?: C,
+    token?: GuestCoreOptions['token'],
+  ): Promise<SimulatedGuest<C>> {
     const seed = new Uint8Array(32)
     this.random.fill(seed)
     const id = `visitor:${makeIdentity(seed).id}`
     const core = await openGuestCore(`ws://localhost/guest#${this.key}`, seed, {
       clock: this.clock,
       random: this.random.fork(),
+      token,
       openSocket: (_url, events) => this.connect(id, events),
     })
     const layers = { collections: collections && collectionLayer(collections, () => {}, false), live: createLivePage }
