@@ -195,6 +195,10 @@ export class CollectionSpace {
         throw new HarmonyError('CONFLICT', message, { retryable: true })
       }
     }
+    const look = async (keys: readonly Uint8Array[], consistency: 'linearizable' | 'local') => {
+      lineage = catalogs.lineage()
+      return core.getMany(keys, readOptions({ consistency, timeoutMs: leftMs() }))
+    }
     return {
       catalogs,
       peek: key => core.peek(key),
@@ -207,10 +211,9 @@ export class CollectionSpace {
         const message = `this write moves the total "${total}" towards its bound, and waited in vain until that is built, or its documents are migrated; it was not sent. Try again`
         throw new HarmonyError('TIMEOUT', message)
       },
-      look: async keys => {
-        lineage = catalogs.lineage()
-        return core.getMany(keys, readOptions({ timeoutMs: leftMs() }))
-      },
+      look: keys => look(keys, 'linearizable'),
+      replica: () =>
+        this.isGuest && core.mirror().cluster.access === 'member' ? keys => look(keys, 'local') : undefined,
       async lookAt(from, to) {
         const options = readOptions({ timeoutMs: leftMs() })
         const request = { ...options, from, to, limit: 2, reverse: false, keysOnly: true, continuation: undefined }

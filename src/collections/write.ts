@@ -36,6 +36,8 @@ export interface WriteTarget extends RangeTarget {
   write(planned: Planned, ranges: readonly RangeCheck[]): Soon<string | undefined>
   /** Reads a key from memory, possibly outdated. Undefined: not in memory. */
   peek?(key: Uint8Array): PackedEntries | undefined
+  /** Returns `look` for a member's replica, which may be outdated. Undefined: there is none. */
+  replica?(): WriteTarget['look'] | undefined
   /** All conditions have to be read before `write`. */
   readonly looksFirst: boolean
   /** The write goes to a host, whose rules have to see the result of each edit. */
@@ -103,6 +105,12 @@ export async function applyEdits(target: WriteTarget, definition: Definition, ba
   const isUnknown = newest === undefined || (target.isGuest === true && !collectionIn(newest.catalog, definition.name))
   if (isNew && target.peek !== undefined && isUnknown) await lookAtCatalog(target, definition)
   let seen = assumed(target, definition, id, isNew)
+  const replica = seen === undefined ? target.replica?.() : undefined
+  if (replica !== undefined) {
+    // The host confirms an error, too.
+    const local = await look({ ...target, look: replica }, definition, id, []).catch(() => undefined)
+    if (local !== undefined && collectionIn(local.known.catalog, definition.name) !== undefined) seen = local
+  }
   /** The document may be outdated, so what is wrong with it has to be found again. */
   let isAssumed = seen !== undefined
   seen ??= await look(target, definition, id, [])
