@@ -17,7 +17,7 @@ export const areas = {
   drafts: 'lifetime draft offline simulation/rules apps/notes engines/shared-tabs node/members',
   encryption: 'encrypt',
   examples: 'apps/ examples guide manual booking',
-  guests: 'guest rules call-',
+  guests: 'guest rules call- pipelined',
   hosts: 'host(?!ile) cell room-changes deploy key-server',
   integrations: 'bindings devtools vite node/level keyv hot-update',
   live: 'live\\b watch bindings first-results conformance/queries',

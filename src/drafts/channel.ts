@@ -28,6 +28,8 @@ export interface Batch {
   readonly predecessor: number
   /** The outbox has stored the outcomes of all drafts up to this serial. */
   readonly acknowledged: number
+  /** No later draft of this outbox has been sent, except in the batches that are in flight. */
+  readonly attempted: number
   /** Await it before a draft leaves, because this process may end before the answer. */
   note(): Promise<void>
 }
@@ -56,6 +58,8 @@ export interface DraftChannel {
    * promises, and starts again from this draft.
    */
   send(batch: Batch): readonly Promise<Outcome | undefined>[]
+  /** Called when `Batch.acknowledged` has risen. */
+  acknowledge?(serial: number): void
 }
 
 /** The drafts of a guest are executed by its host. */

@@ -96,7 +96,7 @@ export class Pipeline {
         if (answer === undefined) return this.reached
         if (answer.type === 'failed') throw answer.error
         if (answer.type === 'pending') await changed
-        else await (answer.type === 'decided' ? this.store() : this.drain())
+        else await (answer.type === 'decided' ? this.store(channel) : this.drain())
       }
     } finally {
       await this.drain()
@@ -163,6 +163,7 @@ export class Pipeline {
       })),
       predecessor: before?.draft.serial ?? 0,
       acknowledged: this.next!.serial - 1,
+      attempted: this.reached,
       note: () => this.noteUpTo(drafts.at(-1)!.serial),
     })
     assert(answers.length === drafts.length, 'a channel answers each draft')
@@ -193,7 +194,7 @@ export class Pipeline {
   }
 
   /** Stores the outcomes of the first flights, which frees their part of the window. */
-  private async store(): Promise<void> {
+  private async store(channel: DraftChannel): Promise<void> {
     const { outbox, events, mark } = this.host
     const decisions: Decision[] = []
     for (const { draft, answer } of this.flights) {
@@ -218,6 +219,7 @@ export class Pipeline {
     this.flights.splice(0, count)
     this.queue.splice(0, count)
     if (failure !== undefined) throw failure.reason
+    channel.acknowledge?.(decisions.at(-1)!.draft.serial)
     this.host.onProgress()
     // The tab that has added a draft may have ended before it could say so.
     if (this.queue.length === 0) this.isWoken = true

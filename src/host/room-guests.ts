@@ -105,6 +105,7 @@ export class RoomGuests {
       room: name,
       roomId: idForDevices(room.row),
       registration,
+      mayShareCommits: () => room.limits.writesPerSecond === Number.POSITIVE_INFINITY,
       secret,
       report,
     })

@@ -155,7 +155,8 @@ describe('a call', () => {
     await call(hosted, 'who')
     await call(hosted, 'who', undefined, { 'idempotency-key': 'k' })
     const { room, release } = await coreOfHost(hosted.host).enter('hall')
-    expect(await countOfResults(room.core)).toBe(8 + 1)
+    // Each tab also has the outcome that it has not acknowledged.
+    expect(await countOfResults(room.core)).toBe(2 * 8 + 1)
     const clock = Object.create(room.core.clock, { wall: { value: () => Date.now() + 32 * 24 * 3_600_000 } })
     const later = new OldRows(Object.create(room.core, { clock: { value: clock } }), error =>
       hosted.reports.push(error),

@@ -1,5 +1,6 @@
 /** Guests who write: rules, races, logins, invitations, and blocked guests. */
-import { afterEach, describe, expect, it } from 'vitest'
+
+import { afterEach, describe, expect, it, vi } from 'vitest'
 import { defineRules, open, testRules } from '../../platform/node/entry.ts'
 import { openNodeSocket } from '../../platform/node/guests/socket.ts'
 import { nodeClock, nodeRandom } from '../../platform/node/host.ts'
@@ -8,6 +9,7 @@ import { type ErrorCode, errorCodes, HarmonyError } from '../../src/base/errors.
 import { readDefaults } from '../../src/core/options.ts'
 import { createDatabase } from '../../src/database/database.ts'
 import { openGuestCore } from '../../src/sync/client/guest-core.ts'
+import type { HostLink } from '../../src/sync/client/host-link.ts'
 import { errorAnswer, ForGuest } from '../../src/sync/protocol/errors.ts'
 import type { Rules } from '../../src/sync/rules/rules.ts'
 import { usedKeyRows, visitorRows } from '../../src/sync/server/guest-rows.ts'
@@ -154,7 +156,14 @@ describe('writes of guests', () => {
     expect(await host.db.get(['own', idOf(db)])).toBe(1)
   })
 
-  it('U8 of a tab that the host has forgotten fail once, and then go on', async () => {
+  /** The next write of this guest is lost with its connection, so the host gets it as repeated. */
+  function losingNext(db: Database): Database {
+    const { link } = (db as unknown as { readonly core: { readonly link: HostLink } }).core
+    vi.spyOn(link, 'send').mockImplementationOnce(() => queueMicrotask(() => link.reconnect()))
+    return db
+  }
+
+  it('U8 of a tab that the host has forgotten fail only if they are repeated', async () => {
     host = await startHost(shop)
     const seed = new Uint8Array(32).fill(5)
     const options = { clock: nodeClock, random: nodeRandom, openSocket: openNodeSocket }
@@ -162,7 +171,7 @@ describe('writes of guests', () => {
     const tabs = await Promise.all(Array.from({ length: 9 }, tab))
     const key = ['own', idOf(tabs[0]!)]
     for (const db of tabs) await db.put(key, 1)
-    await expect(tabs[0]!.put(key, 2)).rejects.toMatchObject({ code: 'COMMIT_UNKNOWN' })
+    await expect(losingNext(tabs[0]!).put(key, 2)).rejects.toMatchObject({ code: 'COMMIT_UNKNOWN' })
     await tabs[0]!.put(key, 3)
     expect(await host.db.get(key)).toBe(3)
     await Promise.all(tabs.map(db => db.close()))
@@ -184,11 +193,11 @@ describe('writes of guests', () => {
     // The visitor, the rules, and the key.
     expect(await sweep(29)).toBe(3)
     expect(await sweep(32)).toBe(1)
-    await expect(write(old, 2)).rejects.toMatchObject({ code: 'COMMIT_UNKNOWN' })
+    await expect(write(losingNext(old), 2)).rejects.toMatchObject({ code: 'COMMIT_UNKNOWN' })
     await write(old, 3)
     expect(await host.db.get(['own', idOf(old)])).toBe(3)
     // This page began before the rows were deleted, too, and has written nothing.
-    await expect(write(next, 1)).rejects.toMatchObject({ code: 'COMMIT_UNKNOWN' })
+    await expect(write(losingNext(next), 1)).rejects.toMatchObject({ code: 'COMMIT_UNKNOWN' })
     await write(next, 1)
   })
 

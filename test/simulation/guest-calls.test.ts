@@ -29,7 +29,10 @@ async function served(seed: string) {
   let serial = 0
   const call = (name: string, again = false) => {
     if (!again) serial++
-    return core.call({ run: '1'.repeat(32), serial, startVersion: 1, name, args: encodeArgument(undefined) }, guest.id)
+    return core.writes.call(
+      { run: '1'.repeat(32), serial, startVersion: 1, name, args: encodeArgument(undefined) },
+      guest.id,
+    )
   }
   return { cluster, other, call, host: host.name }
 }

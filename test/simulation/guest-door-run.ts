@@ -143,7 +143,10 @@ export async function runDoor(seed: number): Promise<{ violations: string[]; out
     }
     const name = random.pick(['wild', 'put'])
     const argument = random.chance(0.6) ? [random.pick(names.slice(0, -1)), documentOf(serial)] : valueFrom(random)
-    return core.call({ run: '1'.repeat(32), serial, startVersion: 1, name, args: encodeArgument(argument) }, guest.id)
+    return core.writes.call(
+      { run: '1'.repeat(32), serial, startVersion: 1, name, args: encodeArgument(argument) },
+      guest.id,
+    )
   }
 
   const outcomes = new Set<string>()

@@ -140,9 +140,7 @@ export const guestMutations: readonly GuestMutation[] = [
   {
     name: 'the host waits for a schema for ever',
     file: 'src/sync/server/guest-writes.ts',
-    edits: [
-      ['[this.committed(tx, request), late]', '[this.committed(tx, request), ...[late.catch(() => {})].slice(1)]'],
-    ],
+    edits: [['[work(tx), late]', '[work(tx), ...[late.catch(() => {})].slice(1)]']],
     run: 'door',
   },
   {
@@ -153,17 +151,17 @@ export const guestMutations: readonly GuestMutation[] = [
   },
   {
     name: 'the rules in force are not checked',
-    file: 'src/sync/server/guest-writes.ts',
+    file: 'src/sync/server/write-ledger.ts',
     edits: [['if (now?.version !== inForce.version || now.hash !== inForce.hash)', 'if (now === undefined)']],
     run: 'rules',
   },
   {
     name: 'the row of the visitor is a write of its own',
-    file: 'src/sync/server/guest-writes.ts',
+    file: 'src/sync/server/write-ledger.ts',
     edits: [
       [
         "tx.change({ type: 'put', key: visitorRow(visitor), value: encodeValue(next) })",
-        `void this.host.db.begin({}).then((own: any) => {
+        `void (this.host as any).db.begin({}).then((own: any) => {
           own.change({ type: 'put', key: visitorRow(visitor), value: encodeValue(next) })
           return own.commit()
         }).catch(() => {})`,
@@ -179,8 +177,8 @@ export const guestMutations: readonly GuestMutation[] = [
   },
   {
     name: 'revoke only closes connections',
-    file: 'src/sync/server/guest-writes.ts',
-    edits: [['if (isBlockedBy(blocked?.value, this.writer)) throw blockedGuest()', 'void blocked']],
+    file: 'src/sync/server/write-ledger.ts',
+    edits: [['if (this.isBlocked) throw blockedGuest()', '']],
     run: 'rules',
   },
 ]

@@ -41,6 +41,10 @@ export class GuestWorld {
   readonly reports: unknown[] = []
   /** Called with each message to a guest. */
   onBytes: (guest: string, bytes: Uint8Array) => void = () => {}
+  /** Called after each message has arrived, in either direction. */
+  onDelivered = (): void => {}
+  /** One way. Default: a few random milliseconds. */
+  latencyMs: number | undefined
   private readonly clock: Clock
   private readonly random: SeededRandom
   private readonly serving = new Map<string, Serving>()
@@ -49,6 +53,10 @@ export class GuestWorld {
   constructor(cluster: SimulatedCluster, seed: string) {
     this.clock = cluster.world.process('guests').platform.clock
     this.random = seededRandom(`guests ${seed}`)
+  }
+
+  get address(): string {
+    return `ws://localhost/guest#${this.key}`
   }
 
   /** Makes the peer a host. Resolves when it is known whether it may admit guests. */
@@ -144,7 +152,7 @@ export class GuestWorld {
     const underWay: (() => void)[] = []
     const later = (run: () => void): void => {
       underWay.push(run)
-      lastMs = Math.max(lastMs, this.clock.now() + 1 + this.random.below(10))
+      lastMs = Math.max(lastMs, this.clock.now() + (this.latencyMs ?? 1 + this.random.below(10)))
       this.clock.after(lastMs - this.clock.now(), () => underWay.shift()!())
     }
     const serving = hosts.length === 0 ? undefined : this.random.pick(hosts)
@@ -165,6 +173,7 @@ export class GuestWorld {
           if (isOver) return
           this.onBytes(guest, copy)
           events.onMessage(copy)
+          this.onDelivered()
         })
       },
       close: () => later(end),
@@ -180,7 +189,9 @@ export class GuestWorld {
       send: bytes => {
         const copy = bytes.slice()
         later(() => {
-          if (!isOver) connection?.onMessage(copy)
+          if (isOver) return
+          connection?.onMessage(copy)
+          this.onDelivered()
         })
       },
       close: end,

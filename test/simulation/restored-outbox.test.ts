@@ -113,9 +113,8 @@ describe.each(['peer', 'member', 'guest'] as const)('a restored %s', kind => {
     restore()
     const { db: restored } = await reload()
     await cluster.advance(5000)
-    // A peer has sent both in one batch, so it recognizes the commit of the second.
-    const unknown = kind === 'peer' ? ['!'] : ['!', 'a']
-    expect([await text(), ...listed(restored)]).toEqual(['a', ...unknown.map(one => [one, 'COMMIT_UNKNOWN'])])
+    // Both were sent in one batch, so the commit of the last one is recognized.
+    expect([await text(), ...listed(restored)]).toEqual(['a', ['!', 'COMMIT_UNKNOWN']])
   })
 })
 

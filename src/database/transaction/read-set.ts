@@ -92,7 +92,11 @@ export class ReadSet {
   }
 
   /** Whether everything that was read is unchanged in this state. */
-  async holdsIn(core: Data, { name }: CoreSnapshot, options: CoreReadOptions): Promise<boolean> {
+  async holdsIn(
+    core: Pick<Data, 'getMany' | 'scan'>,
+    { name }: CoreSnapshot,
+    options: CoreReadOptions,
+  ): Promise<boolean> {
     const { checks } = this
     for (let at = 0; at < checks.length; at += keysAtOnce) {
       const some = checks.slice(at, at + keysAtOnce)
@@ -118,7 +122,11 @@ export class ReadSet {
 }
 
 /** Whether the range is unchanged in the state that the options name. */
-async function isSame(core: Data, { from, to, count, at }: RangeCheck, options: CoreReadOptions): Promise<boolean> {
+async function isSame(
+  core: Pick<Data, 'scan'>,
+  { from, to, count, at }: RangeCheck,
+  options: CoreReadOptions,
+): Promise<boolean> {
   let left = count
   let continuation: CoreScan['continuation']
   for (;;) {

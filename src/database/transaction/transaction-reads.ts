@@ -51,7 +51,7 @@ interface RecordedScan extends CoreScan {
 }
 
 export class TransactionReads {
-  private readonly core: Data
+  private core: Pick<Data, 'getMany' | 'scan' | 'snapshot' | 'release'>
   private readonly options: AttemptOptions
   private readonly writes: OwnWrites
   private readonly transaction: ReadingTransaction
@@ -70,6 +70,8 @@ export class TransactionReads {
   isRenewed = false
   /** The state belongs to a moment that several spaces share. */
   isOfMoment = false
+  /** After `nestIn`: a read has failed, perhaps only at a limit of the outer transaction. */
+  hasOuterFailed = false
   /** Reads in flight, which still need the state. The application may not have awaited them. */
   private underWayCount = 0
   /** A read that has waited also waits for this. Hosts of guests measure what follows it. */
@@ -88,6 +90,30 @@ export class TransactionReads {
   startAt(state: CoreSnapshot): void {
     this.state = state
     this.isOfMoment = true
+  }
+
+  /** Reads the state and the writes of another transaction, whose commit checks these reads. */
+  nestIn(outer: TransactionReads): void {
+    const fail = (error: unknown): never => {
+      this.hasOuterFailed = true
+      throw error
+    }
+    const through = <T>(read: () => T | Promise<T>): T | Promise<T> => {
+      try {
+        const found = read()
+        return found instanceof Promise ? found.catch(fail) : found
+      } catch (error) {
+        return fail(error)
+      }
+    }
+    const state = outer.state!
+    this.state = state
+    this.core = {
+      getMany: (keys, options) => through(() => outer.entriesOf(keys, options, false)),
+      scan: request => through(() => outer.pageOf(request)),
+      snapshot: () => state,
+      release() {},
+    }
   }
 
   /** The keys that were read and recorded. */

@@ -175,6 +175,10 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
     return this.others !== undefined
   }
 
+  get hasLocks(): boolean {
+    return this.locks !== undefined
+  }
+
   /** What it did in each space that it has touched. */
   get parts(): readonly DonePart[] {
     return [this, ...(this.others?.values() ?? [])]

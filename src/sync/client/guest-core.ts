@@ -63,7 +63,7 @@ export class GuestCore implements Backend {
   private readonly host: HostSource
   private readonly replica: Replica
   private readonly source: RoutedSource
-  private readonly writes: HostWrites
+  readonly writes: HostWrites
   private readonly subscribers = new Subscribers(this)
   private seat: GuestPresence | undefined
 
@@ -169,7 +169,6 @@ export class GuestCore implements Backend {
   readonly release: RoutedSource['release'] = (...given) => this.source.release(...given)
   readonly watch: RoutedSource['watch'] = (...given) => this.source.watch(...given)
   readonly done: HostSource['done'] = (...given) => this.host.done(...given)
-  readonly call: HostWrites['call'] = (...given) => this.writes.call(...given)
 
   /** Its conditions are versions of the replica, which may be of another history than the host. */
   write(request: CoreWrite): Promise<CoreWritten> {

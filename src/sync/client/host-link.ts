@@ -261,6 +261,7 @@ export class HostLink implements RequestsLink {
           create: address.create,
           roomId: this.roomId,
           ancestry: true,
+          pipelining: true,
           details: true,
           renewal: true,
           chunks: true,

@@ -6,11 +6,13 @@ import { historyOf } from '../../core/conflicts.ts'
 import type { Backend, CoreWrite, CoreWritten } from '../../core/ports.ts'
 import { decodeInteger } from '../../shard/additions/addition.ts'
 import { hasFound, versionOf } from '../../shard/versioned.ts'
+import type { Sequence } from '../protocol/pipelining.ts'
 import type { CallRequest, GuestRequest } from '../protocol/requests.ts'
 import type { Declaration } from './declaration.ts'
 import type { DirectCall } from './direct-calls.ts'
 import { assertTakesBlobs } from './former-host.ts'
 import type { HostLink } from './host-link.ts'
+import { WriteWindow } from './write-window.ts'
 
 /** `result` is what a call has returned, encoded. */
 export type Written = { readonly version: string; readonly result: Uint8Array | undefined }
@@ -34,32 +36,47 @@ export class HostWrites {
   private readonly link: HostLink
   private readonly writer: Writer
   private writes = 0
-  private lastWrite: Promise<unknown> = Promise.resolve()
+  private readonly direct = new WriteWindow(() => this.window ?? 1)
+  /** The serials of the direct writes that may be sent again, in order. */
+  private readonly unanswered = new Set<number>()
 
   constructor(link: HostLink, writer: Writer) {
     this.link = link
     this.writer = writer
   }
 
+  /** Undefined while offline, and at a host of 0.3, which takes one write at a time. */
+  get window(): number | undefined {
+    return this.link.host?.about?.writeWindow
+  }
+
+  get messageBytes(): number {
+    return this.link.last?.messageBytes ?? 0
+  }
+
   /** Returns the encoded result. */
   async invoke(call: DirectCall, timeoutMs: number): Promise<Uint8Array> {
     this.writer.declaration.start(this.link)
-    const { result } = await this.inTurn(timeoutMs, undefined, head => ({ ...head, ...call, type: 'invoke' }))
+    const { result } = await this.inTurn(timeoutMs, call.args.length, undefined, head => ({
+      ...head,
+      ...call,
+      type: 'invoke',
+    }))
     return result ?? new Uint8Array(0)
   }
 
-  /** Executes a draft of this user. */
-  async call(call: Omit<CallRequest, 'type' | 'number'> & { isBuiltIn?: boolean }, user: string): Promise<Written> {
-    assertTakesBlobs(this.link, [{ value: call.args }])
-    if (!call.isBuiltIn) this.writer.declaration.start(this.link)
-    // It takes effect once, so it can be repeated like a read.
-    const { version, result } = await this.link.ask('written', number => ({ ...call, type: 'call', number }), {
-      timeoutMs: callMs,
-      history: this.link.history,
-      user,
-    })
-    await this.writer.untilReadable(version)
-    return { version: versionOf(version as never), result }
+  /** Sends a draft of this user over the present connection. */
+  async call(call: Omit<CallRequest, 'type' | 'number'> & { isBuiltIn?: boolean }, user: string, sequence?: Sequence) {
+    const { link } = this
+    assertTakesBlobs(link, [{ value: call.args }])
+    if (!call.isBuiltIn) this.writer.declaration.start(link)
+    // A pipelined draft waits at the host for as long as the rate limit takes.
+    const asking = { epoch: link.epoch, user, sequence, ...(this.window === undefined && { timeoutMs: callMs }) }
+    return link.ask('written', number => ({ ...call, type: 'call', number }), asking)
+  }
+
+  acknowledge(outbox: string, serial: number): void {
+    if (this.window !== undefined) this.link.tell({ type: 'acknowledge', outbox, serial }, this.link.epoch)
   }
 
   async write(request: CoreWrite): Promise<CoreWritten> {
@@ -72,6 +89,7 @@ export class HostWrites {
     const numbered: Numbered = head => ({ ...head, type: 'write', idempotencyKey, ops, additions, checks, ranges })
     const { version, result } = await this.inTurn(
       timeoutMs,
+      sizeOf(request),
       hasFound({ checks, ranges }) ? readIn : undefined,
       numbered,
     )
@@ -79,35 +97,46 @@ export class HostWrites {
     return value === undefined ? { version } : { value, version }
   }
 
-  /**
-   * The host must know the outcome of a write before it gets the next one: so it can tell whether a
-   * repeated one has taken effect.
-   * @param readIn The history in which the conditions were read, if there are any.
-   */
-  private async inTurn(timeoutMs: number, readIn: (() => string) | undefined, request: Numbered): Promise<Written> {
+  /** @param readIn The history in which the conditions were read, if there are any. */
+  private async inTurn(
+    timeoutMs: number,
+    bytes: number,
+    readIn: (() => string) | undefined,
+    request: Numbered,
+  ): Promise<Written> {
     const endMs = this.link.timeouts.now() + timeoutMs
     const { id } = this.writer.who()
-    const writing = this.lastWrite.then(() => this.writeNow(request, readIn?.(), endMs, id))
-    this.lastWrite = writing.catch(() => {})
-    const { version, result } = await writing
+    const leave = await this.direct.enter(bytes)
+    const { version, result } = await this.writeNow(request, readIn?.(), endMs, id).finally(leave)
     // The write stands, whatever becomes of the copy.
     await this.writer.untilReadable(version, endMs - this.link.timeouts.now()).catch(() => {})
     return { version: versionOf(version as never), result }
   }
 
   private async writeNow(request: Numbered, history: string | undefined, endMs: number, user: string) {
-    const serial = ++this.writes
     const timeoutMs = endMs - this.link.timeouts.now()
     if (timeoutMs <= 0) throw new HarmonyError('TIMEOUT', 'earlier writes took all the time; this one was not sent')
     // A new run has to be admitted first.
     if (this.link.startVersion === undefined) await this.link.ready(timeoutMs)
     const startVersion = this.link.startVersion ?? 0
-    const asking = { timeoutMs, isWrite: true, history, user }
-    const { version, result } = await this.link.ask(
-      'written',
-      number => request({ number, serial, startVersion }),
-      asking,
-    )
-    return { version, result }
+    const serial = ++this.writes
+    const [oldest] = this.unanswered.add(serial)
+    const sequence = { acknowledged: oldest! - 1, predecessor: 0, isRepeated: false }
+    const asking = { timeoutMs, isWrite: true, history, user, sequence }
+    return this.link
+      .ask('written', number => request({ number, serial, startVersion }), asking)
+      .finally(() => this.unanswered.delete(serial))
   }
+}
+
+/** Lengths, versions and bounds beside each key. */
+const itemBytes = 32
+
+/** About that of its message. */
+function sizeOf({ ops, checks, ranges = [], additions = [] }: CoreWrite): number {
+  let bytes = 0
+  for (const { key } of [...ops, ...checks, ...additions]) bytes += itemBytes + key.length
+  for (const op of ops) if (op.type === 'put') bytes += op.value.length
+  for (const { from, to } of ranges) bytes += itemBytes + (from?.length ?? 0) + (to?.length ?? 0)
+  return bytes
 }

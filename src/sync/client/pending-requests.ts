@@ -2,9 +2,11 @@
  * The requests that wait for a host's answer. Each new connection gets them again, unless they name
  * a snapshot or a watch of the former one.
  */
+
 import { HarmonyError } from '../../base/errors.ts'
 import type { Cancel, Clock } from '../../platform.ts'
 import { type Answer, wrongAnswer } from '../protocol/answers.ts'
+import { type Sequence, withSequence } from '../protocol/pipelining.ts'
 import { encodeRequest, type GuestRequest, versionFor } from '../protocol/requests.ts'
 import { errorOf, lost, type Outgoing, refusalOf, unknown } from './link-errors.ts'
 import type { Host } from './machine.ts'
@@ -17,6 +19,8 @@ export interface Asking {
   /** Undefined: it waits as long as the connection lasts. */
   readonly timeoutMs?: number
   readonly isWrite?: boolean
+  /** For a host that takes pipelined writes. A second connection gets the write as repeated. */
+  readonly sequence?: Sequence | undefined
   /** The request means nothing in another history (`history-mark.ts`). */
   readonly history?: string | undefined
   /** Who asks. It must not take effect in the name of another user, who has signed in since. */
@@ -28,6 +32,7 @@ interface Pending extends Outgoing {
   /** It ends with its connection. */
   readonly isBound: boolean
   readonly isWrite: boolean
+  readonly sequence: Sequence | undefined
   /** It does not wait for something to happen, as a watch does. */
   readonly isPrompt: boolean
   /** How many connections have got it. */
@@ -69,7 +74,7 @@ export class Requests {
   /** @param type Of the answer. Undefined: any. */
   add(type: Answer['type'] | undefined, request: (number: number) => GuestRequest, asking: Asking): Promise<Answer> {
     const { link } = this
-    const { epoch, timeoutMs, isWrite = false, history, user } = asking
+    const { epoch, timeoutMs, isWrite = false, sequence, history, user } = asking
     const number = this.nextNumber++
     const asked = request(number)
     const isDraft = user !== undefined && !isWrite
@@ -90,7 +95,7 @@ export class Requests {
         // The host has not looked at a repeated write, so it does not know what became of the
         // first.
         reject(isWrite && pending.sent > 1 && result.retryable ? unknown(result.message) : errorOf(result))
-        if (isWrite && result.code === 'COMMIT_UNKNOWN') link.startRun()
+        if (isWrite && result.code === 'COMMIT_UNKNOWN' && !this.isPipelined) this.startRun()
       }
       const pending: Pending = {
         bytes: encodeRequest(asked),
@@ -100,7 +105,8 @@ export class Requests {
         user,
         isBound: epoch !== undefined,
         isWrite,
-        isPrompt: timeoutMs !== undefined || type === 'pong',
+        sequence,
+        isPrompt: timeoutMs !== undefined || type === 'pong' || type === 'written',
         sent: 0,
         settle,
       }
@@ -135,10 +141,24 @@ export class Requests {
       )
   }
 
+  private get isPipelined(): boolean {
+    return this.link.host?.about?.writeWindow !== undefined
+  }
+
+  /** Under the new run, a host would take the writes that were sent for new ones. */
+  private startRun(): void {
+    for (const pending of [...this.pending.values()])
+      if (mayCommit(pending)) pending.settle(unknown('the host no longer knows the writes of this tab'))
+    this.link.startRun()
+  }
+
   private send(pending: Pending): void {
-    const refusal = refusalOf(pending, this.link) ?? this.link.failedUploads.refusalOf(pending.bytes.length)
+    const { sequence, sent } = pending
+    const head = this.isPipelined && sequence && { ...sequence, isRepeated: sequence.isRepeated || sent > 0 }
+    const bytes = head ? withSequence(head, pending.bytes) : pending.bytes
+    const refusal = refusalOf({ ...pending, bytes }, this.link) ?? this.link.failedUploads.refusalOf(bytes.length)
     if (refusal !== undefined) return pending.settle(mayCommit(pending) ? unknown(refusal.message) : refusal)
     pending.sent++
-    this.link.send(pending.bytes, pending.stream, pending.isPrompt)
+    this.link.send(bytes, pending.stream, pending.isPrompt)
   }
 }

@@ -129,6 +129,8 @@ export interface About {
   readonly history?: string | undefined
   /** For a member of a hosted room (`host/registration.ts`). Only hosts read it. */
   readonly registration?: string | undefined
+  /** How many writes may be unanswered (`pipelining.ts`). Such a host also takes `moreChanges`. */
+  readonly writeWindow?: number | undefined
   /** The host takes the request `renew`. */
   readonly renewal?: boolean | undefined
   /** Both ends use `chunks.ts` and `value-table.ts` from now on. */
@@ -145,6 +147,7 @@ const typeOfAbout: { readonly [Name in keyof Required<About>]: 'boolean' | 'stri
   peer: 'string',
   access: 'string',
   history: 'string',
+  writeWindow: 'number',
   registration: 'string',
   renewal: 'boolean',
   chunks: 'boolean',

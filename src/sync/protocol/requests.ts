@@ -6,8 +6,8 @@
  * U5  Keys are decoded and checked here, so that no malformed one comes further.
  *
  * A message is a u8 type and its fields. Every request except `release`, `requestProgress`,
- * `unwatch`, `hurry` and `bye` has a number, and gets one answer with it. Answers may overtake each
- * other.
+ * `unwatch`, `hurry`, `declare`, `acknowledge` and `bye` has a number, and gets one answer with it.
+ * Answers may overtake each other.
  *
  *   state  = varint state (0: the newest) | varint allowed staleness in ms (0: linearizable)
  *            | varint newest version that the guest has seen
@@ -35,6 +35,9 @@
  *   done           number | state | id128 outbox
  *   rows           number | bool continues | [bytes key after which it continues]
  *   changes        number | varint since | bool urgent (it does not wait for a commit)
+ *   moreChanges    number
+ *   pipelined      a head (`pipelining.ts`) | a whole write, invoke or call
+ *   acknowledge    id128 outbox | varint serial
  *   hurry          nothing
  *   latest         number
  *   compare        number | an ancestry (`ancestry.ts`)
@@ -58,6 +61,7 @@ import { signatureBytes } from '../../mesh/identity.ts'
 import { type Addition, bigintBitsMax, readAdditions, writeAdditions } from '../../shard/additions/addition.ts'
 import type { RangeCheck, WriteCheck } from '../../shard/state-machine/command.ts'
 import { type Ancestry, readAncestry, writeAncestry } from './ancestry.ts'
+import { pipelinedType, readSequence, type Sequence, withSequence } from './pipelining.ts'
 import { isCatalog, isRow } from './rows.ts'
 
 /**
@@ -97,6 +101,9 @@ export const requests = {
   wasLost: { type: 37, needs: 'none', cost: 1, since: 2 },
   declare: { type: 38, needs: 'none', cost: 0, since: 2 },
   renew: { type: 40, needs: 'none', cost: 1, since: 2 },
+  pipelined: { type: pipelinedType, needs: 'write', cost: 1, since: 2 },
+  acknowledge: { type: 42, needs: 'none', cost: 0, since: 2 },
+  moreChanges: { type: 43, needs: 'member', cost: 1, since: 2 },
   presence: { type: 70, needs: 'presence', cost: 0, since: 2 },
   ping: { type: 24, needs: 'none', cost: 0 },
   bye: { type: 25, needs: 'none', cost: 0 },
@@ -130,6 +137,14 @@ export interface StateWish {
 }
 
 export type GuestRequest =
+  | PlainRequest
+  | {
+      readonly type: 'pipelined'
+      readonly sequence: Sequence
+      readonly write: PlainRequest & { readonly type: 'write' | 'invoke' | 'call' }
+    }
+
+type PlainRequest =
   | { readonly type: 'get'; readonly number: number; readonly at: StateWish; readonly keys: readonly Uint8Array[] }
   | {
       readonly type: 'page'
@@ -198,7 +213,11 @@ export type GuestRequest =
   /** The next page of a state, and the next commits, for a copy (`server/replica-feed.ts`). */
   | { readonly type: 'rows'; readonly number: number; readonly after: Uint8Array | undefined }
   | { readonly type: 'changes'; readonly number: number; readonly since: number; readonly isUrgent: boolean }
+  /** The commits after those of the request before, which may still be unanswered. */
+  | { readonly type: 'moreChanges'; readonly number: number }
   | { readonly type: 'hurry' }
+  /** The outbox has stored the outcomes of its drafts up to this one. */
+  | { readonly type: 'acknowledge'; readonly outbox: string; readonly serial: number }
   /** Asks for the version of a linearizable read. */
   | { readonly type: 'latest'; readonly number: number }
   /** The same, with the host's ends of these epochs. Only for a host that has sent an ancestry. */
@@ -218,7 +237,7 @@ export const firstVersionOf = (type: RequestType): number => (requests[type] as 
 export const versionFor = (request: GuestRequest): number =>
   request.type === 'write' && request.additions !== undefined ? 2 : firstVersionOf(request.type)
 export type ReadRequest = GuestRequest & { readonly type: 'get' | 'page' | 'watch' }
-export type CopyRequest = GuestRequest & { readonly type: 'rows' | 'changes' }
+export type CopyRequest = GuestRequest & { readonly type: 'rows' | 'changes' | 'moreChanges' }
 export type WriteRequest = GuestRequest & { readonly type: 'write' }
 export type InvokeRequest = GuestRequest & { readonly type: 'invoke' }
 /** A draft, or with `direct` what `invoke` asks for. */
@@ -233,6 +252,12 @@ export const directCall = ({ idempotencyKey, ...request }: InvokeRequest, run: s
   run,
   direct: { idempotencyKey },
 })
+
+export const isDraft = (request: WriteRequest | CallRequest): boolean =>
+  request.type === 'call' && request.direct === undefined
+
+export const idempotencyKeyIn = (request: WriteRequest | CallRequest): string | undefined =>
+  (request.type === 'write' ? request : request.direct)?.idempotencyKey
 
 /** How many keys and ranges the host looks up for it, about. */
 export function lookupsOf(request: GuestRequest): number {
@@ -262,6 +287,7 @@ const callNameBytesMax = 3 * callNameLengthMax
 const boundBytesMax = keyBytesMax + 1
 
 export function encodeRequest(request: GuestRequest): Uint8Array {
+  if (request.type === 'pipelined') return withSequence(request.sequence, encodeRequest(request.write))
   const writer = new ByteWriter(256).u8(requests[request.type].type)
   if ('number' in request) writer.varint(request.number)
   switch (request.type) {
@@ -338,6 +364,10 @@ export function encodeRequest(request: GuestRequest): Uint8Array {
     case 'declare':
       writer.bytes(request.fields)
       break
+    case 'acknowledge':
+      writer.id128(request.outbox).varint(request.serial)
+      break
+    case 'moreChanges':
     case 'hurry':
     case 'latest':
     case 'ping':
@@ -354,11 +384,22 @@ const typeOf = new Map<number, RequestType>(
 export function decodeRequest(bytes: Uint8Array): GuestRequest | undefined {
   const reader = new ByteReader(bytes)
   const type = typeOf.get(reader.u8())
-  const request = type && readRequest(reader, type)
+  const request = type === 'pipelined' ? readPipelined(reader) : type && readRequest(reader, type)
   return reader.done() ? request : undefined
 }
 
-function readRequest(reader: ByteReader, type: RequestType): GuestRequest {
+function readPipelined(reader: ByteReader): GuestRequest | undefined {
+  const sequence = readSequence(reader)
+  const type = typeOf.get(reader.u8())
+  if (type !== 'write' && type !== 'invoke' && type !== 'call') return undefined
+  return {
+    type: 'pipelined',
+    sequence,
+    write: readRequest(reader, type) as PlainRequest & { readonly type: typeof type },
+  }
+}
+
+function readRequest(reader: ByteReader, type: PlainRequest['type']): PlainRequest {
   switch (type) {
     case 'get':
       return { type, number: reader.varint(), at: readWish(reader), keys: readMany(reader, keysMax, readKey) }
@@ -442,6 +483,9 @@ function readRequest(reader: ByteReader, type: RequestType): GuestRequest {
       return { type, number: reader.varint(), token: reader.bytes(tokenBytesMax) }
     case 'presence':
       return { type, number: reader.varint(), key: reader.id128(), request: reader.rest() }
+    case 'acknowledge':
+      return { type, outbox: reader.id128(), serial: reader.varint() }
+    case 'moreChanges':
     case 'latest':
     case 'ping':
       return { type, number: reader.varint() }

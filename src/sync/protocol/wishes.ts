@@ -18,6 +18,8 @@ export interface Wishes {
   readonly details?: boolean | undefined
   /** The room that this guest has been in. It enters no other one of the same name (HOST5). */
   readonly roomId?: string | undefined
+  /** Offer `About.writeWindow`. */
+  readonly pipelining?: boolean | undefined
   /** Send the message `ancestry` before the welcome, and when an epoch has begun. */
   readonly ancestry?: boolean | undefined
   /** Send the message `expiring` before the token expires. */
@@ -30,6 +32,7 @@ const typeOfWish: { readonly [Name in keyof Required<Wishes>]: 'boolean' | 'stri
   create: 'boolean',
   details: 'boolean',
   roomId: 'string',
+  pipelining: 'boolean',
   ancestry: 'boolean',
   renewal: 'boolean',
   chunks: 'boolean',

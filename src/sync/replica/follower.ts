@@ -16,10 +16,11 @@ import { Backoff } from '../../base/backoff.ts'
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { EntryReader, type PackedEntries } from '../../core/entries.ts'
 import type { CoreOp } from '../../core/ports.ts'
-import { type CoreBatch, unpackBatches } from '../../core/watch-batches.ts'
+import type { CoreBatch } from '../../core/watch-batches.ts'
 import type { HostLink } from '../client/host-link.ts'
 import { isFollowing } from '../client/machine.ts'
 import type { Position } from '../protocol/ancestry.ts'
+import { ChangeRequests, requestsAhead } from './change-requests.ts'
 import { type Filling, forkOf, isSameOwner, type Owner } from './copy-layout.ts'
 import { stage } from './forks.ts'
 import type { Owned, StoredCopy } from './stored-copy.ts'
@@ -46,19 +47,15 @@ interface Line {
   readonly version: number
 }
 
-/** All commits up to this position. */
-interface Changes extends Position {
-  readonly commits: readonly CoreBatch[]
-}
-
 export class Follower {
   /** Why the last step has failed. */
   problem: HarmonyError | undefined
   private readonly stored: StoredCopy
   private readonly owner: Owner
   private readonly host: FollowerHost
-  /** The connection on which a request waits for commits. */
-  private waitsOn: number | undefined
+  private readonly requests: ChangeRequests
+  /** Answers in a row that have not brought what a caller waits for. */
+  private emptyAnswers = 0
   private endPause: () => void = () => {}
   /** Another tab has done the last step. */
   private isSecond = false
@@ -70,14 +67,13 @@ export class Follower {
     this.stored = stored
     this.owner = owner
     this.host = host
+    this.requests = new ChangeRequests(host.link)
   }
 
   /** Call it when the connection has changed, or what callers wait for. */
   wake(): void {
     if (!this.isRunning) return void this.run()
-    if (this.waitsOn === undefined || !this.isBehind) return
-    this.host.link.tell({ type: 'hurry' }, this.waitsOn)
-    this.waitsOn = undefined
+    if (this.isBehind) this.requests.flush()
   }
 
   stop(): void {
@@ -149,7 +145,8 @@ export class Follower {
     if (state.ancestry === undefined && ancestry !== undefined && state.version <= line.version)
       await stored.addAncestry(state, ancestry)
     await this.tidy(state)
-    const changes = await this.changes(line, state.version, this.isBehind)
+    const changes = await this.requests.next(line.epoch, state.version, this.isBehind)
+    this.emptyAnswers = changes?.version === state.version && this.isBehind ? this.emptyAnswers + 1 : 0
     if (this.isSecond && !this.isBehind) await this.pause(courtesyMs.commits)
     const now = stored.state as Owned
     const isSameCopy = now.head.generation === state.head.generation && now.head.filling === undefined
@@ -163,7 +160,7 @@ export class Follower {
       if (now.version === state.version) this.isSecond = !(await this.begin(line, now))
     } else if (changes.version > now.version) this.isSecond = !(await stored.apply(now, changes.commits, changes))
     // Without progress, asking again at once would not bring what a caller waits for.
-    else if (changes.version === state.version && this.isBehind) await this.pause(retryPolicy.minMs)
+    else if (this.emptyAnswers > requestsAhead) await this.pause(retryPolicy.minMs)
   }
 
   /** @param version One that the host has reached. @throws As `HostLink.ask`. */
@@ -208,7 +205,8 @@ export class Follower {
         rowsOf(entries),
       )
     }
-    const changes = await this.changes(line, filling.version, true)
+    this.requests.reset()
+    const changes = await this.requests.next(line.epoch, filling.version, true)
     if (changes === undefined || changes.version === filling.version || !(await isContinued(changes.version)))
       return stored.abandon(state)
     return stored.fill(
@@ -220,22 +218,9 @@ export class Follower {
 
   private async page({ epoch }: Line, after: Uint8Array | undefined) {
     const { link } = this.host
+    this.requests.reset()
     const page = await link.ask('rows', number => ({ type: 'rows', number, after }), { epoch })
     return { ...page, ancestry: link.seen.ancestry }
-  }
-
-  /** Undefined: there is a gap after this version. */
-  private async changes({ epoch }: Line, since: number, isUrgent: boolean): Promise<Changes | undefined> {
-    this.waitsOn = isUrgent ? undefined : epoch
-    const { version, batches } = await this.host.link
-      .ask('changes', number => ({ type: 'changes', number, since, isUrgent }), { epoch })
-      .finally(() => {
-        this.waitsOn = undefined
-      })
-    const commits = unpackBatches(batches)
-    return commits.some(({ resync }) => resync)
-      ? undefined
-      : { commits, version, ancestry: this.host.link.seen.ancestry }
   }
 
   private pause(ms: number): Promise<void> {

@@ -38,6 +38,8 @@ export class DecodedLoad {
   }
 }
 
+export const isLight = (request: WriteRequest | CallRequest): boolean => objectsIn(request) < objectsMin
+
 /** At most this many: each object begins with its tag. */
 function objectsIn(request: WriteRequest | CallRequest): number {
   const values =

@@ -60,6 +60,7 @@ export interface GuestRoomOptions {
   /** Default: one that follows from the name and the secret. */
   readonly roomId?: string
   readonly registration?: Registration
+  readonly mayShareCommits?: SessionHost['mayShareCommits']
   /** A generated one. */
   readonly secret: string
   /** Receives what guests are not told: errors of rules, and of the database. */
@@ -133,6 +134,7 @@ export class GuestHost implements OpenRoom {
       room: { seed },
       sealed: new SealedRows(core, seed),
       registration: options.registration,
+      mayShareCommits: options.mayShareCommits,
       about: () => ({ room, roomId, peer: self(), ...(rules.presence && { presence: true }) }),
       allowances: new Allowances(core.clock, limits),
       members: { limits: door.memberLimits, allowances: new Allowances(core.clock, door.memberLimits) },

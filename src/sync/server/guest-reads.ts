@@ -145,11 +145,22 @@ export class GuestReads {
   }
 
   /** Which draft of an outbox took effect last, in this state. */
-  done({ at, run }: Request<'done'>, visitor: string): Promise<Answer> {
+  /**
+   * @param knowsPipelining A tab of 0.3 gives up a draft that the watermark has passed. So its
+   * sender
+   *   is told a lower one, repeats the drafts of a dead tab, and gets their stored outcomes.
+   */
+  done({ at, run }: Request<'done'>, visitor: string, knowsPipelining = false): Promise<Answer> {
     return this.reading(at, async state => {
       const rows = await this.core.getMany([visitorRow(visitor)], inState(newest, state.name))
       const tab = (nextRow(new EntryReader(rows)).value as VisitorRecord | undefined)?.tabs.find(one => one.run === run)
-      return { type: 'done', version: numberOf(state), serial: tab?.serial ?? 0 }
+      const { serial = 0, acknowledged = serial } = tab ?? {}
+      const isForOldSender = !knowsPipelining && at.state === 0 && at.staleMs === 0
+      return {
+        type: 'done',
+        version: numberOf(state),
+        serial: isForOldSender ? Math.min(serial, acknowledged) : serial,
+      }
     })
   }
 

@@ -67,7 +67,13 @@ export interface VisitorTab {
   readonly at: number
   /** The host has lost that write, and a member has merged what the rules allow of it. */
   readonly isMerged?: true
+  /** Only after a pipelined write: the client needs no outcome up to this serial. */
+  readonly acknowledged?: number
+  /** The rows with the later outcomes (`stored-outcomes.ts`), the oldest first. */
+  readonly outcomes?: readonly OutcomeSpan[]
 }
+
+export type OutcomeSpan = readonly [firstSerial: number, lastSerial: number, count: number]
 
 export interface VisitorRecord {
   /** The last one to write comes last. */

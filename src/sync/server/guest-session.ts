@@ -27,17 +27,18 @@ import { noAccess } from '../protocol/access.ts'
 import { ancestryOf } from '../protocol/ancestry.ts'
 import type { Answer, HostMessage } from '../protocol/answers.ts'
 import { ForGuest, isPassing, negotiated, refusedMessage } from '../protocol/errors.ts'
+import { writeWindowOf } from '../protocol/pipelining.ts'
 import { accessUnknown } from '../rules/read-rule.ts'
 import { type Admitted, admission } from './blocked-guests.ts'
 import { type Exclusion, exclusionOf } from './exclusion.ts'
 import type { Lane } from './guest-queue.ts'
-import { blockedGuest } from './guest-writes.ts'
 import { RightsWatch } from './rights-watch.ts'
 import { type Session, type SessionHost, SessionRequests } from './session-requests.ts'
 import { SessionTransport } from './session-transport.ts'
 import { TokenExpiry } from './token-expiry.ts'
 import type { Entrant, GuestLink, Inside } from './way-in.ts'
 import { turnOfReadRule } from './work-time.ts'
+import { blockedGuest } from './write-ledger.ts'
 
 const admissionMs = 10_000
 const idleMs = 60_000
@@ -206,6 +207,7 @@ export class GuestSession implements Inside, Session {
               ...about,
               roomId,
               fields: true,
+              ...(entrant.wishes.pipelining && { writeWindow: writeWindowOf(requests.host.limits) }),
               renewal: entrant.wishes.renewal,
               ...(entrant.wishes.chunks && { chunks: true }),
               ...(access === 'member' && { access, history: rights.dataHistory, registration }),

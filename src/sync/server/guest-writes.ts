@@ -1,5 +1,6 @@
 /**
  * Executes the writes and calls of one guest on its host, each as a transaction of the host.
+ * Pipelined writes that wait together share a commit (`commit-group.ts`).
  *
  * U8   The record of the visitor changes in the same write. A guest whose host died repeats the
  *      write, with the same number, at another host, and is told what happened.
@@ -7,25 +8,21 @@
  * U10  Each write checks which rules are in force, so a host with older ones can commit none.
  */
 
-import type { Database, Who } from '../../api/types.ts'
+import type { Database } from '../../api/types.ts'
+import { backoffMs } from '../../base/backoff.ts'
 import type { Budget } from '../../base/budget.ts'
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import { encodeValue } from '../../core/encoding/value-encode.ts'
-import { EntryReader } from '../../core/entries.ts'
 import { readDefaults } from '../../core/options.ts'
-import { nextRow } from '../../core/own-row.ts'
+import { pause } from '../../core/pause.ts'
 import type { Data } from '../../core/ports.ts'
-import { blockedRow } from '../../database/guest-access.ts'
-import { bytesOf } from '../../database/transaction/own-writes.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { parseBuiltIn } from '../../drafts/built-in.ts'
 import type { Clock } from '../../platform.ts'
-import { roughOps } from '../../shard/additions/addition.ts'
 import { parseVersion } from '../../shard/versioned.ts'
-import type { Answer } from '../protocol/answers.ts'
 import { returnCall } from '../protocol/copied-rows.ts'
-import { ForGuest, limited, overLimit } from '../protocol/errors.ts'
-import { type CallRequest, visitorName, type WriteRequest } from '../protocol/requests.ts'
+import { errorAnswer, ForGuest, overLimit } from '../protocol/errors.ts'
+import { refusesDraft } from '../protocol/pipelining.ts'
+import { type CallRequest, idempotencyKeyIn, isDraft, type WriteRequest } from '../protocol/requests.ts'
 import { isRow } from '../protocol/rows.ts'
 import { GuestAdditions, refusedAddition, sumOfWrite } from '../rules/additions.ts'
 import { checkConditions } from '../rules/conditions.ts'
@@ -38,26 +35,18 @@ import type { Rules } from '../rules/rules.ts'
 import { concealed } from '../rules/total-refusals.ts'
 import type { WriteRules } from '../rules/write-rules.ts'
 import type { WriteOrder } from './allowances.ts'
-import { type Admitted, isBlockedBy } from './blocked-guests.ts'
 import { deriveIds } from './call-ids.ts'
-import { CallResult, type Outcome, tabResultRow } from './call-results.ts'
+import { CommitGroup } from './commit-group.ts'
 import type { DecodedLoad } from './decoded-load.ts'
 import type { GuestCalls } from './guest-calls.ts'
 import type { GuestQueue } from './guest-queue.ts'
-import {
-  afterWrite,
-  dayOf,
-  newVisitor,
-  type RulesInForce,
-  rulesRow,
-  usedKeyRow,
-  type VisitorRecord,
-  visitorRow,
-} from './guest-rows.ts'
+import type { RulesInForce } from './guest-rows.ts'
 import { PageFields } from './page-fields.ts'
 import type { RightsWatch } from './rights-watch.ts'
 import type { SealedRows } from './sealed-rows.ts'
+import type { WriteAnswer } from './stored-outcomes.ts'
 import { WorkTime, type WorkTimeHost } from './work-time.ts'
+import { type Author, type PendingWrite, type Unacknowledged, WriteLedger } from './write-ledger.ts'
 
 export interface WritesHost extends DocumentWritesHost, WorkTimeHost {
   readonly db: Pick<Database, 'begin'>
@@ -72,33 +61,48 @@ export interface WritesHost extends DocumentWritesHost, WorkTimeHost {
   readonly readRule: ReadRule
   /** The rules that are in force on this host. */
   readonly inForce: RulesInForce
+  /** False while the room limits its writes a second, because it counts commits. */
+  readonly mayShareCommits?: (() => boolean) | undefined
   /** Writes of all guests that are being executed. */
   readonly writing: { count: number; readonly load: DecodedLoad }
 }
 
-export interface Writer extends Admitted {
-  readonly who: Who
-  readonly visitor: string
-  readonly run: string
-  /** As `Entrant.account`. Such a writer leaves no mark. */
-  readonly account?: string | undefined
+export interface Writer extends Author {
   /** Default: one of its own. */
   readonly order?: WriteOrder | undefined
   /** The version of the protocol. Guests before version 2 are told no results. */
   readonly protocol?: number
-  readonly rights: Pick<RightsWatch, 'in' | 'reach' | 'current'>
+  readonly rights: Pick<RightsWatch, 'in' | 'reach' | 'current' | 'inputsAt'>
   /** Milliseconds of the event loop that it has left. */
   readonly busy: Budget
 }
 
-type Written = Answer & { readonly type: 'written' }
+/** The pipelined writes that wait. */
+export interface Backlog extends Unacknowledged {
+  /** The write at this position from 1 on, if it may run directly after the one before. */
+  at(position: number): PendingWrite | undefined
+  /** Counts the write against the rate limits. @throws ForGuest */
+  admit(write: PendingWrite): void
+}
 
+/** One attempt to commit the first write of a backlog, and others behind it. */
+interface Attempt {
+  readonly backlog: Backlog | undefined
+  readonly writes: [PendingWrite, ...PendingWrite[]]
+  readonly writesMax: number
+}
+
+/** A group takes no further write after this time, and waits no longer than `nestedMs` for one. */
+const groupLimits = { writes: 128, ms: 50, nestedMs: 2_000 } as const
+/**
+ * After a nested run in vain, this many writes commit alone: they are probably of the same kind.
+ */
+const aloneAfterMiss = 8
 const writeMs = 10_000
 /** The next attempt takes a new state and new locks. */
 const repeated: ReadonlySet<ErrorCode> = new Set<ErrorCode>(['CONFLICT', 'SNAPSHOT_TOO_OLD', 'DEADLOCK'])
 const attemptsMax = 30
-const pauseMsMax = 64
-/** Per connection. A page sends one write and one call at a time, and repeats late ones. */
+/** Per connection. A page of 0.3 sends one write and one call at a time, and repeats late ones. */
 const pendingMax = 8
 
 export class GuestWrites {
@@ -110,6 +114,7 @@ export class GuestWrites {
   private readonly order: WriteOrder
   private readonly additions = new GuestAdditions()
   private pending = 0
+  private aloneLeft = 0
   private page: PageFields | undefined
 
   constructor(host: WritesHost, writer: Writer) {
@@ -125,72 +130,131 @@ export class GuestWrites {
     return this.order.last
   }
 
-  /** Writes of a tab are executed one after the other. */
-  write(request: WriteRequest | CallRequest): Promise<Written> {
+  /** For a client that sends one write at a time. */
+  async write(request: WriteRequest | CallRequest): Promise<WriteAnswer> {
+    const answer = (await this.execute({ request, mayBeCommitted: false }))[0]!
+    return answer.type === 'written' && (this.writer.protocol ?? 1) < 2 ? { ...answer, result: undefined } : answer
+  }
+
+  /**
+   * Returns the answers for `first`, and for the writes of the backlog that share its commit.
+   * @throws The error of `first`.
+   */
+  execute(first: PendingWrite, backlog?: Backlog): Promise<readonly WriteAnswer[]> {
+    return this.inOrder(() => this.host.writing.load.during(first.request, () => this.withRetries(first, backlog)))
+  }
+
+  /**
+   * An earlier attempt of a repeated write may still wait on a broken connection, and succeed
+   * later. The stored refusal prevents that. Returns the outcome that holds. Never rejects.
+   */
+  storeRefusal(write: PendingWrite, refusal: WriteAnswer, backlog: Backlog): Promise<WriteAnswer> {
+    const store = async (tx: CoreTransaction): Promise<WriteAnswer> => {
+      const ledger = await this.ledgerOf(tx, write)
+      // A stranger without any allowed write must not cause rows.
+      if (ledger.tab === undefined) return refusal
+      const earlier = await ledger.earlier(write)
+      if (earlier !== undefined) return earlier
+      ledger.assertMayRun(write)
+      ledger.addOutcome(write.request, refusal)
+      ledger.store(backlog)
+      await tx.commit()
+      return refusal
+    }
+    return this.inOrder(() => this.inTransaction(writeMs, store)).catch(error =>
+      errorAnswer(error instanceof ForGuest ? error : undecided(), this.host.report),
+    )
+  }
+
+  /** The commits of a connection change the same row, so they run one after the other. */
+  private inOrder<T>(work: () => Promise<T>): Promise<T> {
     const { writing, limits } = this.host
-    if (request.type === 'write' && hasLongValue(request, limits)) return Promise.reject(tooLong(limits))
     if (writing.count >= limits.writesInFlight)
       return Promise.reject(overLimit('writesInFlight', 'the host is busy with writes of other guests'))
     if (this.pending >= pendingMax)
       return Promise.reject(overLimit('writesInFlight', `a connection has at most ${pendingMax} writes at a time`))
     writing.count++
     this.pending++
-    const written = this.order.last
-      .then(() => writing.load.during(request, () => this.execute(request)))
-      .finally(() => {
-        writing.count--
-        this.pending--
-      })
+    const written = this.order.last.then(work).finally(() => {
+      writing.count--
+      this.pending--
+    })
     this.order.last = written.catch(() => {})
     return written
   }
 
-  private async execute(request: WriteRequest | CallRequest): Promise<Written> {
-    const { clock } = this.host
+  private async withRetries(first: PendingWrite, backlog: Backlog | undefined): Promise<readonly WriteAnswer[]> {
+    const { clock, writing, queue, mayShareCommits } = this.host
+    const { request } = first
     const endMs = clock.now() + writeMs
-    await this.host.queue.together()
-    const leavesTrace =
-      this.writer.account === undefined || (request.type === 'call' && !!request.direct?.idempotencyKey)
-    let mayCommit = false
-    for (let attempt = 0; ; attempt++) {
+    // The delay pays only if other connections write, too.
+    if (writing.count > this.pending && backlog?.at(1) === undefined) await queue.together()
+    const leavesTrace = this.writer.account === undefined || idempotencyKeyIn(request) !== undefined
+    let writesMax: number = this.aloneLeft > 0 || mayShareCommits?.() === false ? 1 : groupLimits.writes
+    this.aloneLeft = Math.max(0, this.aloneLeft - 1)
+    for (let retries = 0; ; retries++) {
+      const attempt: Attempt = { backlog, writes: [first], writesMax }
       try {
         await this.time.available()
-        return await this.attempt(request, Math.max(1, endMs - clock.now()))
+        return await this.inTransaction(Math.max(1, endMs - clock.now()), tx => this.commit(tx, attempt))
       } catch (error) {
-        const refusal =
-          (isDraft(request) ? undefined : refusedAddition(error, this.writer.protocol ?? 1)) ??
-          (request.type === 'call' ? this.host.calls.refusalOf(error, request.name) : undefined)
+        if (isHarmonyError(error) && error.maybeCommitted)
+          for (const write of attempt.writes) write.mayBeCommitted = true
+        // Any write of a group may have caused the error. A smaller group also conflicts less.
+        writesMax = Math.ceil(attempt.writes.length / 4)
+        if (attempt.writes.length > 1) continue
+        const refusal = this.refusalOf(error, request)
         if (refusal !== undefined) throw refusal
         // After an unknown outcome, the next attempt finds out.
         const isRepeated = isHarmonyError(error) && (error.maybeCommitted ? leavesTrace : repeated.has(error.code))
-        mayCommit ||= isHarmonyError(error) && error.maybeCommitted
-        if (!isRepeated || attempt >= attemptsMax || clock.now() >= endMs) {
+        if (!isRepeated || retries >= attemptsMax || clock.now() >= endMs) {
           // If it could not, the guest must not take the write for undone.
           const isUndecided = isHarmonyError(error) || (error instanceof ForGuest && error.error.retryable)
-          if (!mayCommit || !isUndecided) throw error
+          if (!first.mayBeCommitted || !isUndecided) throw error
           // An outbox repeats its call until a host knows. Other writes have callers who wait.
           throw isDraft(request) ? undecided() : new HarmonyError('COMMIT_UNKNOWN', error.message, { cause: error })
         }
-        await new Promise<void>(resolve => void clock.after(Math.min(pauseMsMax, 2 ** attempt), resolve))
+        await pause(clock, backoffMs({ minMs: 1, maxMs: 64 }, retries))
       }
     }
   }
 
-  private async attempt(request: WriteRequest | CallRequest, timeoutMs: number): Promise<Written> {
+  private refusalOf(error: unknown, request: WriteRequest | CallRequest): ForGuest | undefined {
+    return (
+      (isDraft(request) ? undefined : refusedAddition(error, this.writer.protocol ?? 1)) ??
+      (request.type === 'call' ? this.host.calls.refusalOf(error, request.name) : undefined)
+    )
+  }
+
+  private async inTransaction<T>(timeoutMs: number, work: (tx: CoreTransaction) => Promise<T>): Promise<T> {
     const tx = (await this.host.db.begin({ timeoutMs })) as unknown as CoreTransaction
     try {
       // A schema that never returns must not keep its place among the writes of all guests.
       const late = new Promise<never>((_, reject) => tx.whenEnded(why => why.code === 'TIMEOUT' && reject(why)))
-      const { version, result } = await Promise.race([this.committed(tx, request), late])
-      return { type: 'written', version, ...((this.writer.protocol ?? 1) >= 2 && { result }) }
+      return await Promise.race([work(tx), late])
     } finally {
       await tx.rollback()
     }
   }
 
-  private async committed(tx: CoreTransaction, request: WriteRequest | CallRequest): Promise<Outcome> {
-    const { version: before, result } = await this.fill(tx, request)
-    if (before !== undefined) return { version: before, result }
+  private async ledgerOf(tx: CoreTransaction, write: PendingWrite): Promise<WriteLedger> {
+    const ledger = await WriteLedger.read(tx, this.host, this.writer, write)
+    // Its conditions mean nothing in the room that the peer has joined. The guest comes back there.
+    if (this.host.core.lineage?.() !== this.lineage) throw new ForGuest(restoring())
+    return ledger
+  }
+
+  private async commit(tx: CoreTransaction, attempt: Attempt): Promise<readonly WriteAnswer[]> {
+    const [first] = attempt.writes
+    const { request } = first
+    const endMs = this.host.clock.now() + groupLimits.ms
+    const ledger = await this.ledgerOf(tx, first)
+    const earlier = await ledger.earlier(first)
+    if (earlier !== undefined) return [earlier]
+    const own = ledger.addWrite(first, tx, await this.run(tx, first, ledger, attempt))
+    const others = attempt.backlog?.at(1) === undefined ? [] : await this.fillGroup(tx, ledger, attempt, endMs)
+    await this.host.turns.together()
+    ledger.store(attempt.backlog)
     const { additions = [] } = tx.writes
     const committed = await tx.commit().catch(error => {
       const sent = request.type === 'write' ? request.ops : []
@@ -199,66 +263,61 @@ export class GuestWrites {
     const version = parseVersion(committed.version) ?? 0
     // Its live results are to show what it may read after its own write. That stands in any case.
     await this.writer.rights.reach(version).catch(() => {})
-    return { version, result: (request.type === 'write' ? sumOfWrite(tx, request) : undefined) ?? result }
+    const sum = request.type === 'write' && others.length === 0 ? sumOfWrite(tx, request) : undefined
+    return [own, ...others].map(one => (one.type === 'written' ? { ...one, version, result: sum ?? one.result } : one))
   }
 
-  /** The result has a version if the write has been executed before. */
-  private async fill(tx: CoreTransaction, request: WriteRequest | CallRequest): Promise<Partial<Outcome>> {
-    const { who, visitor, account } = this.writer
-    const { limits, inForce, clock } = this.host
-    const { serial, startVersion } = request
-    const run = request.type === 'call' ? request.run : this.writer.run
-    const idempotencyKey = request.type === 'call' ? undefined : request.idempotencyKey
-    const used = idempotencyKey === undefined ? undefined : usedKeyRow(who.id, idempotencyKey)
-    const isVisitor = account === undefined && who.id === visitorName(visitor)
-    // A user who has signed in has one quota for all devices.
-    const quotaRow = visitorRow(isVisitor ? visitor : (account ?? who.id))
-    const keys = [rulesRow, blockedRow(who.id), visitorRow(visitor), quotaRow, ...(used === undefined ? [] : [used])]
-    const rows = new EntryReader(await tx.entriesOf(keys, readDefaults, undefined))
-    const [rules, blocked, own, quota, use] = keys.map(() => nextRow(rows))
-    // Its conditions mean nothing in the room that the peer has joined. The guest comes back there.
-    if (this.host.core.lineage?.() !== this.lineage) throw new ForGuest(restoring())
-    const record = (own?.value as VisitorRecord | undefined) ?? newVisitor
-    const tab = record.tabs.find(one => one.run === run)
-    // First what has happened: new rules do not undo it. An outbox sends a draft only when all
-    // earlier ones are decided, and a refused one leaves no mark.
-    const isDone = tab !== undefined && (isDraft(request) ? tab.serial >= serial : tab.serial === serial)
-    if (isDone && tab.isMerged) throw merged()
-    const doneAt = isDone ? tab.at || own!.at : undefined
-    const stored = request.type === 'call' ? new CallResult(request, who.id, visitor) : undefined
-    const earlier = stored && (await stored.earlier(tx, doneAt))
-    if (earlier !== undefined) return earlier
-    if (doneAt !== undefined) return { version: doneAt }
-    if (use !== undefined && use.at !== 0) return { version: use.at }
-
-    const now = rules?.value as RulesInForce | undefined
-    if (now?.version !== inForce.version || now.hash !== inForce.hash)
-      throw new ForGuest(new HarmonyError('NO_QUORUM', 'this host has other rules than the room; retry at another one'))
-    if (isBlockedBy(blocked?.value, this.writer)) throw blockedGuest()
-    const forgotten = Math.max(record.forgotten, now.forgotten ?? 0)
-    if (tab === undefined ? startVersion < forgotten : tab.serial > serial) {
-      const message = 'the host no longer knows whether this write took effect; read the keys'
-      throw new ForGuest(new HarmonyError('COMMIT_UNKNOWN', message))
+  /** Adds writes of the backlog to the attempt. Their answers hold only if `tx` commits. */
+  private async fillGroup(tx: CoreTransaction, ledger: WriteLedger, attempt: Attempt, endMs: number) {
+    const { clock, report } = this.host
+    const { rights, busy } = this.writer
+    const { writes, writesMax, backlog } = attempt
+    const answers: WriteAnswer[] = []
+    await rights.reach(parseVersion(tx.reads.version!) ?? 0)
+    const group = new CommitGroup(tx, writes[0].request, rights)
+    while (writes.length < writesMax && clock.now() < endMs && busy.waitMs(clock.now()) === 0) {
+      const write = backlog?.at(writes.length)
+      if (write === undefined || write.mayBeCommitted || !group.admits(write.request)) break
+      const { request } = write
+      const runNested = async (nested: CoreTransaction): Promise<WriteAnswer | undefined> => {
+        nested.reads.nestIn(tx.reads)
+        if ((await ledger.earlier(write)) !== undefined) return undefined
+        const ran = await this.run(nested, write, ledger, attempt).catch((error: unknown) => ({ error }))
+        // After a timeout, the group has gone on without this write.
+        if (nested.end?.code === 'TIMEOUT' || !group.accepts(nested, request)) return undefined
+        if (ran instanceof Uint8Array) {
+          const written = ledger.addWrite(write, nested, ran)
+          group.add(nested, request)
+          return written
+        }
+        const error = this.refusalOf(ran.error, request) ?? ran.error
+        if (!(error instanceof ForGuest)) return undefined
+        const answer = errorAnswer(error, report)
+        return isDraft(request) && !refusesDraft(answer) ? answer : ledger.addOutcome(request, answer)
+      }
+      // The write meets any such error again, as the first of the next group.
+      const answer = await this.inTransaction(groupLimits.nestedMs, runNested).catch(() => undefined)
+      if (answer === undefined && answers.length === 0) this.aloneLeft = aloneAfterMiss
+      if (answer === undefined) break
+      writes.push(write)
+      answers.push(answer)
+      if (answer.type === 'error' && isDraft(request)) break
     }
+    return answers
+  }
 
-    const result = (await this.time.measured(tx, () => this.apply(tx, request))) ?? new Uint8Array(0)
-    const day = dayOf(clock.wall())
-    const bytes = roughOps(tx.writes).reduce(
-      (sum, op) => sum + bytesOf(op),
-      used?.length ?? stored?.bytesOf(result) ?? 0,
-    )
-    if (bytes > limits.bytesPerDay) throw tooLarge(limits)
-    const spent = (quota?.value as VisitorRecord | undefined) ?? newVisitor
-    const today = (spent.day === day ? spent.bytes : 0) + bytes
-    if (today > limits.bytesPerDay) throw usedUp(limits)
-    const next = afterWrite(record, own?.at ?? 0, { run, serial, at: 0 }, day, isVisitor ? bytes : 0)
-    if (account === undefined) tx.change({ type: 'put', key: visitorRow(visitor), value: encodeValue(next) })
-    for (const { run } of record.tabs)
-      if (!next.tabs.some(one => one.run === run)) tx.change({ type: 'delete', key: tabResultRow(visitor, run) })
-    stored?.store(tx, result, day, account === undefined)
-    if (!isVisitor) tx.change({ type: 'put', key: quotaRow, value: encodeValue({ ...newVisitor, day, bytes: today }) })
-    if (used !== undefined) tx.change({ type: 'put', key: used, value: encodeValue(day) })
-    return { result }
+  /** Runs a write with all its checks. Returns the encoded result. */
+  private async run(tx: CoreTransaction, write: PendingWrite, ledger: WriteLedger, { backlog }: Attempt) {
+    const { request } = write
+    ledger.assertMayRun(write)
+    backlog?.admit(write)
+    if (request.type === 'write' && hasLongValue(request, this.host.limits)) throw tooLong(this.host.limits)
+    const result = await this.time.measured(tx, () => this.apply(tx, request))
+    // The commit would report these errors, but for the whole group.
+    await tx.finishDocuments()
+    tx.assertOpen()
+    tx.writes.assertNotRefused()
+    return result ?? new Uint8Array(0)
   }
 
   /** @param fields Those of the page's schemas, for all later calls. */
@@ -331,9 +390,6 @@ export class GuestWrites {
   }
 }
 
-const isDraft = (request: WriteRequest | CallRequest): boolean =>
-  request.type === 'call' && request.direct === undefined
-
 const hasLongValue = ({ ops }: WriteRequest, { valueBytes }: GuestLimits): boolean =>
   ops.some(op => op.type === 'put' && op.value.length > valueBytes)
 
@@ -348,20 +404,3 @@ const concernsRows = ({ ops, checks, ranges }: WriteRequest): boolean =>
 
 const undecided = (): ForGuest =>
   new ForGuest(new HarmonyError('TIMEOUT', 'the host does not know yet whether this call took effect; repeat it'))
-
-function merged(): ForGuest {
-  const message = 'the host did this and then lost it, and a member has merged its result; repeat it if it is missing'
-  return new ForGuest(new HarmonyError('COMMIT_UNKNOWN', message))
-}
-
-function usedUp({ bytesPerDay }: GuestLimits): ForGuest {
-  const message = `too much for today: a guest writes at most ${bytesPerDay} bytes a day`
-  return limited('bytesPerDay', message, 'retry after midnight UTC')
-}
-
-/** It would not fit on any other day either, and drafts behind it would wait for ever. */
-const tooLarge = ({ bytesPerDay }: GuestLimits): ForGuest =>
-  new ForGuest(new HarmonyError('TOO_LARGE', `a guest writes at most ${bytesPerDay} bytes a day (limit bytesPerDay)`))
-
-export const blockedGuest = (): ForGuest =>
-  new ForGuest(new HarmonyError('UNAUTHORIZED', 'your access has been blocked; sign in again'))

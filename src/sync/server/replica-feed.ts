@@ -1,6 +1,6 @@
 /**
  * What a host sends to the copy of one member: the pages of a state, and then the commits. The
- * member asks for each part when it has stored the one before, so a slow member holds no memory.
+ * member asks for each part at most a few small parts ahead, so a slow member holds little memory.
  *
  * USER3  A page or a commit is sent only if the rule `access` has said `member` at its version.
  *        Commits never skip a version at which it has not: the member is told of a gap instead.
@@ -20,6 +20,7 @@ import { parseVersion, versionOf } from '../../shard/versioned.ts'
 import type { Answer } from '../protocol/answers.ts'
 import { copiedRanges, type Executed, executedRow } from '../protocol/copied-rows.ts'
 import { ForGuest } from '../protocol/errors.ts'
+import { prefetchBytesMax } from '../protocol/pipelining.ts'
 import type { CopyRequest } from '../protocol/requests.ts'
 import { type VisitorRecord, visitorRow } from './guest-rows.ts'
 import type { RightsWatch } from './rights-watch.ts'
@@ -29,6 +30,7 @@ import type { SealedRows } from './sealed-rows.ts'
 const answerBytes = 256 * 1024
 const rowsAtOnce = { first: 64, max: 4096 } as const
 const commitsMax = 512
+const queuedMax = 16
 const newest: CoreReadOptions = { consistency: 'linearizable', maxStalenessMs: 0, timeoutMs: 5_000, isWhole: true }
 const gap: Answer = { type: 'changes', version: 0, batches: packBatches([{ version: 0, resync: true, ops: [] }]) }
 
@@ -51,6 +53,14 @@ export class CopyFeed {
   private watch: { readonly cursor: Cursor; at: number } | undefined
   /** `waiting` and `urgent`: a request is under way, which may or may not wait for a commit. */
   private state: 'idle' | 'waiting' | 'urgent' | 'over' = 'idle'
+  /** How many requests wait behind the one that is under way. */
+  queued = 0
+  /**
+   * Resolves after the last request, with the version at which `moreChanges` goes on, if it may.
+   */
+  private tail = Promise.resolve<number | undefined>(undefined)
+  /** Counts the other requests. Each ends those before it. */
+  private starts = 0
   private rowsAtOnce: number = rowsAtOnce.first
   private onDrained: () => void = () => {}
   /** Resolves when the member has got all that it may get, and is no member any more. */
@@ -72,8 +82,29 @@ export class CopyFeed {
 
   /** @throws ForGuest, and the errors of reads. */
   async answer(request: CopyRequest): Promise<Answer> {
-    if (this.state !== 'idle') throw new ForGuest(new HarmonyError('TIMEOUT', 'a copy has one request at a time'))
-    this.state = request.type === 'changes' && !request.isUrgent ? 'waiting' : 'urgent'
+    if (this.queued >= queuedMax) throw superseded()
+    if (request.type !== 'moreChanges') {
+      this.starts++
+      this.hurry()
+    }
+    const { starts } = this
+    this.queued++
+    const answer = this.tail.then(since => {
+      this.queued--
+      if (starts !== this.starts || this.isOver) throw superseded()
+      if (request.type !== 'moreChanges') return this.answerNow(request)
+      if (since === undefined) throw superseded()
+      return this.answerNow({ ...request, type: 'changes', since, isUrgent: false })
+    })
+    this.tail = answer.then(
+      one => (one.type === 'changes' && one !== gap && one.batches.length < prefetchBytesMax ? one.version : undefined),
+      () => undefined,
+    )
+    return answer
+  }
+
+  private async answerNow(request: CopyRequest & { readonly type: 'rows' | 'changes' }): Promise<Answer> {
+    this.state = request.type === 'changes' && !request.isUrgent && this.state === 'idle' ? 'waiting' : 'urgent'
     try {
       return await (request.type === 'rows' ? this.page(request.after) : this.changes(request.since))
     } catch (error) {
@@ -86,7 +117,8 @@ export class CopyFeed {
 
   /** The request that waits for a commit is answered with the newest version. */
   hurry(): void {
-    if (this.state !== 'waiting') return
+    const isStarting = this.state === 'idle' && this.queued > 0
+    if (this.state !== 'waiting' && !isStarting) return
     this.state = 'urgent'
     this.watch?.cursor.flush()
   }
@@ -221,6 +253,9 @@ export class CopyFeed {
     return new ForGuest(new HarmonyError('TIMEOUT', 'the rules do not make this user a member at the moment'))
   }
 }
+
+const superseded = (): ForGuest =>
+  new ForGuest(new HarmonyError('TIMEOUT', 'a copy has one sequence of requests at a time'))
 
 /** The version that a linearizable read has to reach. */
 export async function latestVersion(core: Data): Promise<number> {

@@ -74,6 +74,7 @@ export class RightsWatch {
   private first: { readonly span: Span; readonly ranges: readonly ByteRange[] } | undefined
   /** What the last run has read. */
   private ranges: readonly ByteRange[] = []
+  private lastRunAt = 0
   private waiters: readonly Waiter[] = []
   /** On what the rule has read. */
   private watch: Cursor | undefined
@@ -129,7 +130,14 @@ export class RightsWatch {
     this.first = { span, ranges: [...run.ranges, ...rows] }
     this.history = new RightsHistory(span)
     this.ranges = run.ranges
+    this.lastRunAt = run.version
     void this.follow(run)
+  }
+
+  /** Tells whether a change of a key may change the rights of this version. `reach` it first. */
+  inputsAt(version: string): (key: Uint8Array) => boolean {
+    const ranges = new RangeSet(this.ranges)
+    return (parseVersion(version) ?? 0) < this.lastRunAt ? () => true : key => ranges.has(key)
   }
 
   /** Undefined unless the rights are known by now, and the same, in all these versions. */
@@ -263,6 +271,7 @@ export class RightsWatch {
     const from = await unchangedSince(this.host.core, run.ranges, history.newest.to, run.version)
     const { rights } = run
     this.ranges = run.ranges
+    this.lastRunAt = run.version
     const isSame = rights.text === current.text
     history.add({ from, to: endOf(run), rights: isSame ? current : rights })
     if (!isSame) {

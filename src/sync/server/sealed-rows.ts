@@ -78,8 +78,8 @@ export class SealedRows {
 
   /**
    * Call it before the function of a draft runs. Its answer may be lost with its commit, while
-   * another member has the effect, and merges it. An outbox sends one draft at a time, so it needs
-   * one receipt.
+   * another member has the effect, and merges it. The receipt of an outbox is a watermark:
+   * it also stands for the earlier drafts whose outcomes the host has lost.
    */
   recordDraft(tx: CoreTransaction, visitor: string, { run, serial, name, args }: CallRequest): void {
     const call = new ByteWriter().text(visitor).text(run).varint(serial).text(name).bytes(args).finish()
@@ -118,7 +118,8 @@ async function markAsMerged(tx: CoreTransaction, [visitor, run, serial]: DraftRe
   const key = visitorRow(visitor)
   const { at, value } = nextRow(new EntryReader(await tx.entriesOf([key], readDefaults, undefined)))
   const record = (value as VisitorRecord | undefined) ?? newVisitor
-  if (record.tabs.some(tab => tab.run === run && tab.serial >= serial)) return
-  const next = afterWrite(record, at, { run, serial, at: 0, isMerged: true }, dayOf(tx.nowMs), 0)
+  const tab = record.tabs.find(one => one.run === run)
+  if (tab !== undefined && tab.serial >= serial) return
+  const next = afterWrite(record, at, { ...tab, run, serial, at: 0, isMerged: true }, dayOf(tx.nowMs), 0)
   tx.change({ type: 'put', key, value: encodeValue(next) })
 }

@@ -1,4 +1,5 @@
 /** Executes the requests of one admitted connection, within the rate limits of its user. */
+
 import type { Database } from '../../api/types.ts'
 import { Budget } from '../../base/budget.ts'
 import { HarmonyError } from '../../base/errors.ts'
@@ -7,6 +8,7 @@ import type { Data } from '../../core/ports.ts'
 import { ancestryFor } from '../protocol/ancestry.ts'
 import type { About, Answer } from '../protocol/answers.ts'
 import { errorAnswer, ForGuest, overLimit } from '../protocol/errors.ts'
+import { windowBytes, writeWindowOf } from '../protocol/pipelining.ts'
 import {
   decodeRequest,
   directCall,
@@ -29,6 +31,7 @@ import type { SessionTransport } from './session-transport.ts'
 import type { SharedWatches } from './shared-watches.ts'
 import type { Entrant, Registration } from './way-in.ts'
 import { turnOfReadRule } from './work-time.ts'
+import { type StreamHost, WriteStream } from './write-stream.ts'
 
 export interface SessionHost
   extends Omit<RightsHost, 'rules' | 'readRule'>,
@@ -97,6 +100,7 @@ type Executed = GuestRequest & {
     | 'done'
     | 'rows'
     | 'changes'
+    | 'moreChanges'
     | 'latest'
     | 'compare'
     | 'wasLost'
@@ -114,6 +118,7 @@ export class SessionRequests {
   private readonly reads: GuestReads
   private readonly watches: GuestWatches
   private readonly writes: GuestWrites
+  private readonly streams = new Map<'direct' | 'drafts', WriteStream>()
   private readonly renewals: Budget
   private flood: Budget
   /** Undefined until a member asks for its copy. */
@@ -157,7 +162,7 @@ export class SessionRequests {
   }
 
   held(): { readonly watches: number; readonly requests: number } {
-    return { watches: this.watches.count, requests: this.inFlight }
+    return { watches: this.watches.count, requests: this.inFlight - (this.feed?.queued ?? 0) }
   }
 
   end(): void {
@@ -170,7 +175,7 @@ export class SessionRequests {
     if (!this.flood.take(nowMs)) return this.session.refuse(overLimit('requestsPerSecond', 'far too many requests'))
     const request = decodeRequest(bytes)
     if (request === undefined || firstVersionOf(request.type) > this.entrant.version) return this.end()
-    this.onRequest(request, nowMs)
+    this.onRequest(request, bytes.length, nowMs)
   }
 
   /** Call it when the rights have changed. */
@@ -190,6 +195,7 @@ export class SessionRequests {
 
   /** Releases everything that the connection holds. */
   close(): void {
+    for (const stream of this.streams.values()) stream.close()
     this.feed?.close()
     this.seat?.end(true)
     this.watches.close()
@@ -204,7 +210,7 @@ export class SessionRequests {
     return new Budget((requestsBurst + beside) * floodFactor, requestsPerSecond * floodFactor + 2 * beside, nowMs)
   }
 
-  private onRequest(request: GuestRequest, nowMs: number): void {
+  private onRequest(request: GuestRequest, bytes: number, nowMs: number): void {
     const { cost } = requests[request.type]
     switch (request.type) {
       case 'bye':
@@ -219,6 +225,14 @@ export class SessionRequests {
         return this.watches.end(request.watch)
       case 'declare':
         return this.writes.declare(request.fields)
+      case 'pipelined': {
+        const { write, sequence } = request
+        const { run } = this.entrant
+        const stream = write.type === 'call' ? this.streamOf('drafts', write.run) : this.streamOf('direct', run)
+        return stream?.add(write.type === 'invoke' ? directCall(write, run) : write, sequence, bytes)
+      }
+      case 'acknowledge':
+        return this.streamOf('drafts', request.outbox)?.acknowledge(request.serial)
       case 'hurry':
         return this.feed?.hurry()
       case 'ping':
@@ -245,6 +259,30 @@ export class SessionRequests {
         this.answerWith(request.number, refusal === undefined ? this.execute(request) : Promise.reject(refusal))
       }
     }
+  }
+
+  /** Ends the connection of a client that sends the drafts of two outboxes at a time. */
+  private streamOf(kind: 'direct' | 'drafts', run: string): WriteStream | undefined {
+    const known = this.streams.get(kind)
+    if (known?.run === run) return known
+    if (known?.isIdle === false) return void this.end()
+    const { clock, limits, memory, report } = this.host
+    const { writes, sent } = this.allowance
+    const host: StreamHost = {
+      clock,
+      memory,
+      report,
+      writes: this.writes,
+      window: { writes: writeWindowOf(limits), bytes: windowBytes + limits.messageBytes },
+      waitMs: () => Math.max(writes.waitMs(clock.now()), sent.waitMs(clock.now())),
+      overload: (request, isPaced) =>
+        isPaced && memory.bytes <= limits.memoryBytes
+          ? void writes.spend(clock.now(), 1)
+          : (this.overload(request, clock.now()) ?? this.writeOverload(clock.now())),
+      answer: (number, answer) => this.answer(number, answer),
+      end: () => this.end(),
+    }
+    return this.streams.set(kind, new WriteStream(host, run)).get(kind)
   }
 
   private onPresence({ number, key, request }: GuestRequest & { readonly type: 'presence' }): void {
@@ -277,6 +315,7 @@ export class SessionRequests {
         return this.writes.write(directCall(request, this.entrant.run))
       case 'rows':
       case 'changes':
+      case 'moreChanges':
         if (this.access !== 'member') throw new ForGuest(new HarmonyError('FORBIDDEN', 'only members have a copy'))
         this.feed ??= new CopyFeed(
           this.host.core,
@@ -297,7 +336,7 @@ export class SessionRequests {
       case 'wasLost':
         return { type: 'lost', isLost: (await this.host.registration?.isLost(request.registration)) === true }
       case 'done':
-        return this.reads.done(request, this.entrant.visitor)
+        return this.reads.done(request, this.entrant.visitor, this.entrant.wishes.pipelining)
     }
   }
 

@@ -41,12 +41,13 @@ export class WorkTime {
 
   /** Runs the work in turns of its own, also after reads of the transaction that had to wait. */
   async measured<T>({ reads }: CoreTransaction, work: () => Promise<T>): Promise<T> {
-    this.freeMs = this.host.limits.turnMs
-    await this.turn()
+    const { clock, limits } = this.host
+    // The writes of a group share a turn. Those before this one have stayed within their free time.
+    await this.pause()
+    const usedMs = this.turnEndMs === undefined ? 0 : clock.now() - this.turnEndMs + limits.turnMs
+    this.freeMs = limits.turnMs + usedMs
     reads.afterWait = () => (this.turnEndMs === undefined ? this.turn() : undefined)
-    const result = await work()
-    await this.host.turns.together()
-    return result
+    return work()
   }
 
   /** Call it between the steps of the work: others go first if the turn is used up. */

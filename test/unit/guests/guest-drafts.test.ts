@@ -21,24 +21,33 @@ const batchOf = (one: typeof draft, isRepeated: boolean): Batch => ({
   deliveries: [{ draft: one, isRepeated }],
   predecessor: 0,
   acknowledged: 0,
+  attempted: isRepeated ? one.serial : 0,
   note: async () => {},
 })
 
+/** A client at a host of 0.3. */
+const clientWith = ({ call, ...more }: Record<string, unknown>): GuestCore =>
+  ({ connection: 1, writes: { call }, untilReadable: async () => {}, ...more }) as unknown as GuestCore
+
 it('a call without an answer may have taken effect, and one that was not made has not', async () => {
   const silent = () => Promise.reject(new HarmonyError('TIMEOUT', 'no answer'))
-  const executed = (core: Partial<GuestCore>) => {
-    const guest = { who: () => ({ id: 'visitor:a', claims: {} }), ...core } as GuestCore
+  const executed = (core: object) => {
+    const guest = clientWith({ who: () => ({ id: 'visitor:a', claims: {} }), ...core })
     return draftsOf(guest, { read: () => null, write() {} })
       .open(outboxId)
       .send(batchOf(draft, false))[0]
   }
   const done = async () => ({ serial: 0, version: 1 })
   await expect(executed({ done, call: silent })).rejects.toMatchObject({ retryable: true, maybeCommitted: true })
+  for (const code of ['QUOTA', 'NO_QUORUM', 'VERSION_MISMATCH'] as const) {
+    const call = () => Promise.reject(new HarmonyError(code, 'held'))
+    await expect(executed({ done, call })).rejects.toMatchObject({ code, maybeCommitted: false })
+  }
   await expect(executed({ done: silent })).rejects.toMatchObject({ retryable: true, maybeCommitted: false })
 })
 
 it('a draft is not sent again if this device has lost its note, and not taken for an earlier one', async () => {
-  const call = () => Promise.reject(new Error('sent'))
+  const call = vi.fn(async () => ({ version: 1 }))
   const outcomes = []
   for (const [isRepeated, serial] of [
     [true, 0],
@@ -51,11 +60,13 @@ it('a draft is not sent again if this device has lost its note, and not taken fo
       call,
       untilReadable: async () => {},
     }
-    const elsewhere = draftsOf(guest as unknown as GuestCore, { read: () => null, write() {} })
+    const elsewhere = draftsOf(clientWith(guest), { read: () => null, write() {} })
     outcomes.push(await elsewhere.open(outboxId).send(batchOf(draft, isRepeated))[0])
   }
   const unknown = { cause: { code: 'COMMIT_UNKNOWN' } }
   expect(outcomes).toMatchObject([unknown, unknown, { version: expect.any(String) }])
+  // Only to fetch the result of the draft that is done. Version 0 keeps it from running.
+  expect(call.mock.calls).toMatchObject([[{ startVersion: 0 }, 'shop:ada', {}]])
 })
 
 it.each([
@@ -63,21 +74,23 @@ it.each([
   ['without a note if the outbox belongs to one visitor', 'visitor:a', undefined, 0],
   ['by no other visitor than before', 'shop:ada', 'b', undefined],
 ])('a draft is sent again %s', async (_, id, sender, startVersion) => {
-  const call = vi.fn(async () => ({ version: '9' }))
+  const call = vi.fn(async () => ({ version: 9 }))
   const done = async () => ({ serial: 1, version: 8 })
-  const guest = { visitor: 'a', who: () => ({ id, claims: {} }), done, call } as unknown as GuestCore
+  const guest = clientWith({ visitor: 'a', who: () => ({ id, claims: {} }), done, call })
   const read = () => (sender === undefined ? null : `${sender}/${'0'.repeat(32)} 7`)
   const outcome = await draftsOf(guest, { read, write() {} })
     .open(outboxId)
     .send(batchOf({ ...draft, serial: 2 }, true))[0]
-  expect(outcome).toMatchObject(startVersion === undefined ? { cause: { code: 'COMMIT_UNKNOWN' } } : { version: '9' })
-  expect(call.mock.calls).toMatchObject(startVersion === undefined ? [] : [[{ serial: 2, startVersion }, id]])
+  expect(outcome).toMatchObject(
+    startVersion === undefined ? { cause: { code: 'COMMIT_UNKNOWN' } } : { version: expect.stringMatching(/9$/) },
+  )
+  expect(call.mock.calls).toMatchObject(startVersion === undefined ? [] : [[{ serial: 2, startVersion }, id, {}]])
 })
 
 it('drafts of one user take none of another one, who has signed in since', async () => {
   const core = new MemoryCore()
   let id = 'shop:ada'
-  const guest = { who: () => ({ id, claims: {} }) } as GuestCore
+  const guest = clientWith({ who: () => ({ id, claims: {} }) })
   const elsewhere = draftsOf(guest, { read: () => null, write() {} })
   core.partition(true)
   const { late, restore } = holdTimers(10_000)
@@ -125,10 +138,10 @@ it('the drafts of a page for one room are not found by its pages for another one
 
 it('a draft without an answer is not done twice in another history', async () => {
   const run = '0'.repeat(32)
-  const call = vi.fn(async () => ({ version: '9' }))
+  const call = vi.fn(async () => ({ version: 9 }))
   const done = async () => ({ serial: 0, version: 8 })
   const repeated = (more: Partial<GuestCore>) => {
-    const guest = { visitor: 'a', who: () => ({ id: 'shop:ada', claims: {} }), done, call, ...more } as GuestCore
+    const guest = clientWith({ visitor: 'a', who: () => ({ id: 'shop:ada', claims: {} }), done, call, ...more })
     return draftsOf(guest, { read: () => `a/${run} 700 old`, write() {} })
       .open(outboxId)
       .send(batchOf(draft, true))[0]
@@ -136,5 +149,5 @@ it('a draft without an answer is not done twice in another history', async () =>
   const mergedDrafts = new Map([[run, 1]])
   expect(await repeated({ hostHistory: 'old', mergedDrafts })).toMatchObject({ cause: { code: 'COMMIT_UNKNOWN' } })
   await repeated({ hostHistory: 'restored' })
-  expect(call.mock.calls).toMatchObject([[{ startVersion: 0 }, 'shop:ada']])
+  expect(call.mock.calls).toMatchObject([[{ startVersion: 0 }, 'shop:ada', {}]])
 })

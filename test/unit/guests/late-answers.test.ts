@@ -113,10 +113,11 @@ it('what a user has sent is not repeated in the name of another one, who has sig
   })
   const call = { run: '1'.repeat(32), serial: 1, startVersion: 1, name: 'book', args: new Uint8Array(0) }
   const write = { ops: [], checks: [], idempotencyKey: undefined, timeoutMs: 10_000 }
-  const sent = [core.call(call, 'shop:ada'), core.write(write)]
+  const sent = [core.writes.call(call, 'shop:ada'), core.write(write)]
+  // A draft ends with its connection, and the outbox sends it again.
+  await expect(sent[0]).rejects.toMatchObject({ code: 'SNAPSHOT_TOO_OLD' })
   await expect(sent[1]).rejects.toMatchObject({ code: 'COMMIT_UNKNOWN' })
-  await expect(sent[0]).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
-  await expect(core.call(call, 'shop:ada')).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
+  await expect(core.writes.call(call, 'shop:ada')).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
   expect(requests).toEqual(['call', 'write'])
   await core.close()
 })
@@ -184,7 +185,9 @@ describe('the health of a guest', () => {
     }
     const call = (bytes: number) => {
       const args = new Uint8Array(bytes)
-      core.call({ run: '1'.repeat(32), serial: 1, startVersion: 1, name: 'sell', args }, visitor.id).catch(() => {})
+      core.writes
+        .call({ run: '1'.repeat(32), serial: 1, startVersion: 1, name: 'sell', args }, visitor.id)
+        .catch(() => {})
     }
     return { core, line, heard, pass, call }
   }

@@ -1,0 +1,237 @@
+/**
+ * Sends the drafts of one outbox to a host. A *pass* begins with the first undecided draft, on one
+ * connection. It ends with a draft that stays undecided, and the sender then begins the next one.
+ *
+ * The host remembers the last draft of an outbox that took effect, but not for ever. So this device
+ * notes a version of the database before it sends drafts for the first time. A draft that was sent
+ * before the host forgot this outbox may have taken effect, and is refused.
+ *
+ * The newest note may be gone, because the storage was full, or the browser has crashed. An earlier
+ * one does as well, since its version is older. But an application may clear the storage when a
+ * user signs out. The host then takes this device for another visitor, and would execute again what
+ * the former one has sent, perhaps from a tab that is still open. So that is refused.
+ */
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { decodeArgument, encodeArgument } from '../../drafts/arguments.ts'
+import { baseOnRequest, parseBuiltIn } from '../../drafts/built-in.ts'
+import {
+  type Batch,
+  type Delivery,
+  type DraftChannel,
+  duringMerge,
+  type Outcome,
+  type SendWindow,
+  untraceable,
+  windowOfOne,
+} from '../../drafts/channel.ts'
+import { limitOf } from '../../drafts/refusal.ts'
+import { versionOf } from '../../shard/versioned.ts'
+import { refusesDraft, windowBytes } from '../protocol/pipelining.ts'
+import { visitorName } from '../protocol/requests.ts'
+import type { GuestCore } from './guest-core.ts'
+import { otherUser } from './link-errors.ts'
+import { WriteWindow } from './write-window.ts'
+
+/** One text that survives the page, and that all its tabs share. */
+export interface Note {
+  read(): string | null | Promise<string | null>
+  write(text: string): void | Promise<void>
+}
+
+/** The host's answer to `done`. */
+interface Watermark {
+  readonly serial: number
+  readonly version: number
+  readonly connection: number | undefined
+}
+
+interface Pass {
+  readonly watermark: Watermark
+  /** The text of the note. */
+  readonly noted: string
+  isOver: boolean
+}
+
+/** A draft has left, or needs no host. The next one may follow before this one is answered. */
+interface Departure {
+  readonly pass: Pass
+  readonly outcome: Promise<Outcome | undefined> | Outcome | undefined
+}
+
+const batchesMax = 8
+/** All of a `call` but its argument. */
+const headBytesMax = 1024
+
+export class HostChannel implements DraftChannel {
+  private readonly core: GuestCore
+  private readonly note: Note
+  private readonly owner: string
+  private readonly run: string
+  /** The sender's window does not know the size of bases. */
+  private readonly unanswered = new WriteWindow(() => this.core.writes.window ?? 1)
+  /** The mutators and schema versions for which the host has asked for a base. */
+  private readonly migrated = new Set<string>()
+  private watermark: Promise<Watermark | undefined> | undefined
+  private last: Promise<Departure> | undefined
+  private acknowledged = 0
+  /** The serials of the outcomes whose acknowledgement the host waits for (ORDER1). */
+  private awaited: readonly number[] = []
+
+  /** @param run The id of the outbox. */
+  constructor(core: GuestCore, note: Note, owner: string, run: string) {
+    this.core = core
+    this.note = note
+    this.owner = owner
+    this.run = run
+    if (core.writes.window !== undefined) this.watermark = this.askWatermark().catch(() => undefined)
+  }
+
+  get window(): SendWindow {
+    const { window } = this.core.writes
+    if (window === undefined) return windowOfOne
+    return { batches: batchesMax, drafts: Math.max(1, Math.ceil(window / batchesMax)), bytes: windowBytes / batchesMax }
+  }
+
+  send(batch: Batch): readonly Promise<Outcome | undefined>[] {
+    const { deliveries } = batch
+    const { exclusion } = this.core
+    if (this.core.who().id !== this.owner) return deliveries.map(() => Promise.reject(otherUser()))
+    if (exclusion !== undefined) return deliveries.map(async ({ isRepeated }) => refusedFor(exclusion, isRepeated))
+    this.acknowledge(batch.acknowledged)
+    return deliveries.map((delivery, i) => {
+      const predecessor = deliveries[i - 1]?.draft.serial ?? batch.predecessor
+      const before = predecessor === 0 || this.last === undefined ? this.beginPass(delivery) : this.last
+      this.last = before.then(({ pass }) => this.depart(pass, batch, delivery, predecessor))
+      return this.last.then(({ outcome }) => outcome)
+    })
+  }
+
+  acknowledge(serial: number): void {
+    this.acknowledged = Math.max(this.acknowledged, serial)
+    if (!this.awaited.some(one => one <= serial)) return
+    this.awaited = this.awaited.filter(one => one > serial)
+    this.core.writes.acknowledge(this.run, serial)
+  }
+
+  private async askWatermark(): Promise<Watermark> {
+    return { ...(await this.core.done(this.run)), connection: this.core.connection }
+  }
+
+  private async beginPass({ isRepeated }: Delivery): Promise<{ readonly pass: Pass }> {
+    const { core, note } = this
+    const known = await this.watermark
+    // A host of 0.3 takes a draft with an old version for one that it may have forgotten.
+    const isCurrent = known !== undefined && known.connection === core.connection && core.writes.window !== undefined
+    const watermark = isCurrent ? known : await this.askWatermark()
+    this.watermark = Promise.resolve(watermark)
+    const former = (await note.read()) ?? ''
+    const noted = isRepeated ? former : this.noteFor(watermark)
+    if (noted !== former) await note.write(noted)
+    return { pass: { watermark, noted, isOver: false } }
+  }
+
+  private noteFor({ version }: Watermark): string {
+    return `${this.core.visitor}/${this.run} ${version} ${this.core.hostHistory}`
+  }
+
+  private async depart(pass: Pass, batch: Batch, delivery: Delivery, predecessor: number): Promise<Departure> {
+    const { core, run } = this
+    const { draft, isRepeated } = delivery
+    const { serial, mutator: name } = draft
+    const { connection } = pass.watermark
+    const isPipelined = core.writes.window !== undefined
+    // The note of the repeated drafts must stay until they are decided.
+    const needsNote = !isRepeated && pass.noted !== this.noteFor(pass.watermark)
+    pass.isOver ||= needsNote || connection !== core.connection || (predecessor !== 0 && !isPipelined)
+    if (pass.isOver) return { pass, outcome: undefined }
+    const startVersion = this.startVersionOf(pass, delivery, batch.attempted)
+    if (typeof startVersion !== 'number') {
+      this.awaited = [...this.awaited, serial]
+      return { pass, outcome: startVersion }
+    }
+    if (core.isMerging) throw duringMerge()
+    const [{ args, offer }] = await Promise.all([this.argumentOf(delivery), batch.note()])
+    const leave = await this.unanswered.enter(args.length)
+    pass.isOver ||= connection === undefined || connection !== core.connection
+    if (pass.isOver) return { pass, outcome: void leave() }
+    const call = { run, serial, startVersion, name, args, isBuiltIn: parseBuiltIn(name) !== undefined }
+    const answer = core.writes.call(call, this.owner, { acknowledged: this.acknowledged, predecessor, isRepeated })
+    const onError = (error: unknown): Outcome | undefined => {
+      if (!isHarmonyError(error)) throw error
+      // The host has refused the connection, perhaps that of another user, and not this draft.
+      const isTurnedAway = error.code === 'FORBIDDEN' && core.connection === undefined
+      if (refusesDraft(error) && !isTurnedAway) {
+        this.awaited = [...this.awaited, serial]
+        return { reason: error.message, cause: error.code === 'REFUSED' ? (error.cause ?? error) : error }
+      }
+      pass.isOver = true
+      // ORDER2. A host of 0.3 answers a plain TIMEOUT if it cannot tell.
+      const isVague = !isPipelined && error.code === 'TIMEOUT' && limitOf(error) === undefined
+      if (isVague || connection !== core.connection) throw maybeRun(error)
+      if (offer === undefined || error.code !== 'VERSION_MISMATCH') throw error
+      return void this.migrated.add(offer)
+    }
+    answer.then(leave, leave)
+    return { pass, outcome: answer.then(({ version, result }) => this.committed(version, result), onError) }
+  }
+
+  /** Returns the outcome if the watermark decides the draft. */
+  private startVersionOf(
+    { watermark, noted }: Pass,
+    { draft: { serial }, isRepeated }: Delivery,
+    attempted: number,
+  ): number | Outcome | Promise<Outcome> {
+    const { core, run } = this
+    const isPassed = watermark.serial >= serial
+    if (!isRepeated) return isPassed ? untraceable() : watermark.version
+    // D16: the watermark may have passed a refusal that only the lost outbox has stored.
+    if (watermark.serial > attempted) return untraceable()
+    // ORDER1. A host of 0.3 has no more than the watermark, and the result of the last draft.
+    if (isPassed)
+      return core.writes.window === undefined && watermark.serial > serial ? this.committed(watermark.version) : 0
+    if ((core.mergedDrafts?.get(run) ?? 0) >= serial) return merged()
+    const [sender, at, history] = noted.split(' ')
+    // After a restore, versions count anew.
+    if (sender === `${core.visitor}/${run}`)
+      return history === undefined || history === core.hostHistory ? Number(at) : 0
+    // The outbox of a user who has not signed in belongs to one visitor. So the host can tell,
+    // unless it has forgotten something since version 0.
+    return this.owner === visitorName(core.visitor) ? 0 : untraceable()
+  }
+
+  /** Only a host that has to migrate a draft gets its base. `offer`: the host may ask for it. */
+  private async argumentOf({ draft, withBase }: Delivery): Promise<{ args: Uint8Array; offer?: string }> {
+    if (withBase === undefined) return draft
+    const argument = decodeArgument(draft.args) as { readonly version?: number }
+    const offer = `${draft.mutator} ${argument.version}`
+    if (!this.migrated.has(offer)) return { args: encodeArgument({ ...argument, base: baseOnRequest }), offer }
+    try {
+      const args = encodeArgument(await withBase())
+      if (args.length + headBytesMax <= this.core.writes.messageBytes) return { args }
+    } catch (error) {
+      if (!isHarmonyError(error, 'TOO_LARGE')) throw error
+    }
+    return draft
+  }
+
+  /** The draft stays in the outbox, and on the screen, until reads see its commit. */
+  private async committed(version: number, result?: Uint8Array): Promise<Outcome> {
+    await this.core.untilReadable(version).catch(error => Promise.reject(maybeRun(error)))
+    return { version: versionOf(version as never), result }
+  }
+}
+
+const maybeRun = (cause: HarmonyError): HarmonyError =>
+  new HarmonyError(cause.code, cause.message, { retryable: cause.retryable, maybeCommitted: true, cause })
+
+function merged(): Outcome {
+  const reason =
+    'the host did this and then lost it, and its result was merged from this device; look, and repeat it if it is missing'
+  return { reason, cause: new HarmonyError('COMMIT_UNKNOWN', reason) }
+}
+
+/** @param mayBeDone It was sent before, and no answer has come. */
+function refusedFor({ code, message }: HarmonyError, mayBeDone: boolean): Outcome {
+  const reason = mayBeDone ? `${message}; this may have been done before` : message
+  return { reason, cause: new HarmonyError(code, reason, { maybeCommitted: mayBeDone }) }
+}

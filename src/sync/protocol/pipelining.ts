@@ -1,0 +1,51 @@
+/**
+ * What both ends know of pipelined writes. A host offers them with `About.writeWindow`. A client
+ * then puts a head before each `write`, `invoke` and `call`, and sends the next one without
+ * waiting.
+ *
+ *   head   41 | varint acknowledged | varint predecessor | bool repeated
+ */
+import { type ByteReader, ByteWriter } from '../../base/byte-codec.ts'
+import type { ErrorCode } from '../../base/errors.ts'
+
+export interface Sequence {
+  /** The client needs no outcome up to this serial any more. */
+  readonly acknowledged: number
+  /** The serial of the draft before this one. 0 if that is acknowledged, and for a direct write. */
+  readonly predecessor: number
+  /** A host may have got this write before. */
+  readonly isRepeated: boolean
+}
+
+export const pipelinedType = 41
+
+/** A client sends no further write while this much is unanswered. */
+export const windowBytes = 512 * 1024
+
+/** A larger window than the burst would only wait at the host, where nothing can be withdrawn. */
+export const writeWindowOf = ({ writesBurst }: { readonly writesBurst: number }): number =>
+  Math.min(512, Math.max(8, Math.floor(writesBurst)))
+
+export const withSequence = ({ acknowledged, predecessor, isRepeated }: Sequence, request: Uint8Array): Uint8Array =>
+  new ByteWriter(request.length + 32)
+    .u8(pipelinedType)
+    .varint(acknowledged)
+    .varint(predecessor)
+    .bool(isRepeated)
+    .raw(request)
+    .finish()
+
+export const readSequence = (reader: ByteReader): Sequence => ({
+  acknowledged: reader.varint(),
+  predecessor: reader.varint(),
+  isRepeated: reader.bool(),
+})
+
+/** After any other error of a host, an outbox sends its draft again. */
+export const refusesDraft = ({ code }: { readonly code: ErrorCode }): boolean =>
+  code === 'REFUSED' || code === 'FORBIDDEN' || code === 'TOO_LARGE' || code === 'COMMIT_UNKNOWN'
+
+/**
+ * An answer with this many bytes of commits ends the requests `moreChanges` that wait behind it.
+ */
+export const prefetchBytesMax = 128 * 1024
