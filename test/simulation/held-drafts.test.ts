@@ -1,11 +1,13 @@
 /** Drafts of a guest that a limit of its host, or a live function, holds up. */
 import { expect, test } from 'vitest'
+import { z } from 'zod'
 import { createMemoryDirectory } from '../../platform/memory/directory.ts'
 import { type SimulatedPeer, simulate } from '../../platform/simulation/cluster.ts'
 import type { Database, DatabaseEvent, NoNames, Transaction } from '../../src/api/types.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import { openFileOutbox } from '../../src/drafts/file-outbox.ts'
 import { openDrafts } from '../../src/drafts/open-drafts.ts'
+import { collection } from '../../src/index.ts'
 import type { GuestCore } from '../../src/sync/client/guest-core.ts'
 import { draftsOf } from '../../src/sync/client/guest-drafts.ts'
 import type { GuestLimits } from '../../src/sync/rules/limits.ts'
@@ -130,4 +132,29 @@ test('a waiting draft that has read what its guest may not watch does not make t
   db.mutate.add(taskOf('b'))
   await cluster.advance(5_000)
   expect([list.current, runs]).toEqual([[taskOf('a'), taskOf('b')], 2])
+})
+
+test('a draft for a newer schema than that of its host says so, and can be withdrawn', async () => {
+  const cluster = simulate('older host')
+  const schema = z.object({ id: z.number() })
+  const older = { notes: collection({ key: 'id', schema }) }
+  const newer = { notes: collection({ key: 'id', schema, version: 2, migrate: note => note as never }) }
+  const [host] = (await cluster.peers(1, { collections: older })) as unknown as [SimulatedPeer]
+  const world = new GuestWorld(cluster, 'older host')
+  const write = { notes: { collection: 'notes', allow: () => true } } as const
+  await cluster.run(
+    world.serve(host, defineRules({ version: 1, collections: older, read: () => [{ notes: true }], write })),
+  )
+  const db = (await cluster.run(world.guest(newer))).db as unknown as Database<typeof newer>
+  const { core } = db as unknown as { readonly core: GuestCore }
+  const events: DatabaseEvent[] = []
+  const onEvent = (event: DatabaseEvent) => void events.push(event)
+  const random = seededRandom('outbox')
+  const outbox = await cluster.run(openFileOutbox(createMemoryDirectory(), random))
+  await cluster.run(openDrafts(db, { core, outbox, mutators: {}, random, elsewhere: draftsOf(core), onEvent }))
+  const drafts = [1, 2].map(id => db.draft.notes.insert({ id }))
+  await cluster.advance(20_000)
+  expect(events).toMatchObject([{ error: { code: 'NO_QUORUM', message: expect.stringMatching(/version|schema/) } }])
+  for (const draft of drafts) await cluster.run(draft.withdraw())
+  expect(db.drafts.current).toEqual([])
 })
