@@ -61,11 +61,11 @@ export {
   valueToText,
 } from './database/text/tagged-json.ts'
 export { createLivePage } from './live/live-page.ts'
-export { hasCopy } from './local/copy-guard.ts'
 export { type CheckServer, diagnoseAsVisitor } from './local/diagnosis/diagnose.ts'
 export { LocalCore, openLocalCore } from './local/local-core.ts'
 export type { LocalCoreOptions } from './local/options.ts'
 export { type NamedRecoveryPlan, recoveryPlanOf } from './local/recovery-plan.ts'
+export { hasCopy } from './local/replica-guard.ts'
 export { meetingsOn } from './mesh/meeting.ts'
 export { nostrRelayAt } from './mesh/nostr-meeting.ts'
 export { type Connected, type ConnectOptions, connectCore } from './rpc/client.ts'

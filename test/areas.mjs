@@ -8,7 +8,7 @@ export const areas = {
   api: 'database conformance/ways browser/ways rpc open peek blobs fuzz/keys values unit/base first-results',
   backups: 'backup import restore csv',
   bench: 'bench',
-  cells: 'cell trunk',
+  cells: 'cell mux',
   cli: 'cli\\b command-line control serve\\b',
   cluster: `cluster life/ lives membership adopt join comebacks successors survivors divergence discarded old-copies
     forks lone-peer lost-disks damaged-member quiescence reach unreachable suspended servers`,

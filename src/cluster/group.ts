@@ -23,13 +23,13 @@ import type { Applied, AppliedWrite } from '../shard/state-machine/apply.ts'
 import type { Command, SessionId } from '../shard/state-machine/command.ts'
 import type { EngineStatus, GroupEngine } from '../storage/engine.ts'
 import { randomUint32, type Store } from '../store/store.ts'
-import { allowanceMs, stretchedMs } from './allowance.ts'
 import { Ancestry, type Checked } from './ancestry.ts'
 import { Clients, type ClientsHost } from './clients/clients.ts'
 import { Forwarding } from './clients/forwarding.ts'
 import type { PostResult } from './clients/writes.ts'
 import { Comparison } from './comparison.ts'
 import type { Links } from './links.ts'
+import { allowanceMs, stretchedMs } from './margin.ts'
 import {
   type AcknowledgedCommits,
   hasNoMembers,

@@ -7,7 +7,7 @@ import type { View } from './life/view.ts'
 import type { Links } from './links.ts'
 import type { PeerHost } from './peer-host.ts'
 import { seatOf } from './peer-types.ts'
-import type { Steward } from './voters/steward.ts'
+import type { Steward } from './voters/membership-controller.ts'
 
 interface Seen
   extends Pick<

@@ -5,8 +5,8 @@
 
 import type { DeclaredCollection } from './collection-layer.ts'
 import type { LayersAbove } from './layers-above.ts'
+import type { Lives } from './live-query-registry.ts'
 import type { LiveTracer } from './live-result.ts'
-import type { Lives } from './lives.ts'
 
 export const insideKey: unique symbol = Symbol.for('harmonydb.inside')
 

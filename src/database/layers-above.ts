@@ -4,7 +4,7 @@ import type { DatabaseEvent } from '../api/types.ts'
 import type { Random } from '../platform.ts'
 import type { OpenSpool } from './backup/spool.ts'
 import type { CollectionLayer, DeclaredCollection } from './collection-layer.ts'
-import type { StartLive } from './lives.ts'
+import type { StartLive } from './live-query-registry.ts'
 import type { ReadFallback } from './reader.ts'
 
 export interface LayersAbove<C = unknown> {

@@ -12,7 +12,7 @@ import { unlessAborted } from './abort.ts'
 import { inOrder } from './blob-writes.ts'
 import { CoreKeySpace } from './key-space.ts'
 import type { LayersAbove } from './layers-above.ts'
-import type { Lives } from './lives.ts'
+import type { Lives } from './live-query-registry.ts'
 import { rememberSpaceRef } from './space-ref.ts'
 import type { TransactionNumbers } from './transaction/transactions.ts'
 

@@ -13,7 +13,7 @@ import { assert } from '../base/assert.ts'
 import { isHarmonyError } from '../base/errors.ts'
 import { hasBase } from './built-in.ts'
 import { type DraftChannel, type Outcome, type SendWindow, windowOfOne } from './channel.ts'
-import type { ExecutedMark } from './executed-mark.ts'
+import type { ExecutedMark } from './executed-watermark.ts'
 import type { Outbox, StoredDraft } from './outbox.ts'
 import { codeOf } from './refusal.ts'
 

@@ -11,7 +11,7 @@ import type { CorePage, CoreScan } from '../core/ports.ts'
 import { RangeSet } from '../core/range-set.ts'
 import type { CoreBatch } from '../core/watch-batches.ts'
 import { coveredBy } from '../database/transaction/merged-page.ts'
-import { outboxOf } from './executed-mark.ts'
+import { outboxOf } from './executed-watermark.ts'
 
 interface Entry {
   readonly key: Uint8Array

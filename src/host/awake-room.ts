@@ -10,9 +10,9 @@ import { createLivePage } from '../live/live-page.ts'
 import type { LocalCore } from '../local/local-core.ts'
 import { LimitError } from '../sync/protocol/errors.ts'
 import type { Rules } from '../sync/rules/rules.ts'
+import type { Naps } from './hibernation.ts'
 import type { HostKeys } from './host-keys.ts'
 import type { LocalList } from './local-list.ts'
-import type { Naps } from './naps.ts'
 import type {
   AwakeRoom,
   Hold,
@@ -24,7 +24,7 @@ import type {
   SleepNote,
   StopReason,
 } from './ports.ts'
-import type { RowEntry } from './register.ts'
+import type { RowEntry } from './registry.ts'
 import { RoomCore, RoomDatabase } from './room-core.ts'
 import type { RoomLimits } from './types.ts'
 import { WriteLimits } from './write-limits.ts'

@@ -10,9 +10,9 @@ import { epochAt } from '../shard/state-machine/epochs.ts'
 import { parseVersion } from '../shard/versioned.ts'
 import { latestVersion } from '../sync/server/replica-feed.ts'
 import type { Registration } from '../sync/server/way-in.ts'
-import { restoredKey } from './backup/register-rows.ts'
+import { restoredKey } from './backup/registry-rows.ts'
 import type { RoomRow } from './ports.ts'
-import type { Register } from './register.ts'
+import type { Register } from './registry.ts'
 
 export function registrationOf(register: Register, room: Pick<RoomRow, 'id' | 'name'>): Registration {
   const { core } = register

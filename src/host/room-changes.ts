@@ -25,11 +25,11 @@ import type { Cancel } from '../platform.ts'
 import { randomId } from '../store/store.ts'
 import { isPassing } from '../sync/protocol/errors.ts'
 import type { RoomHost } from './awake-room.ts'
+import { hostClosed } from './hibernation.ts'
 import type { HostKeys } from './host-keys.ts'
 import { markerOf } from './marker.ts'
-import { hostClosed } from './naps.ts'
 import type { AwakeRoom, Cell, Hold, RoomRow } from './ports.ts'
-import { isSameCreation, isUnsure, type OnReplaced, type Register } from './register.ts'
+import { isSameCreation, isUnsure, type OnReplaced, type Register } from './registry.ts'
 import type { HostLimits } from './types.ts'
 
 export interface Creation

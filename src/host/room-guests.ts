@@ -5,7 +5,7 @@
  */
 import { type ErrorCode, isHarmonyError } from '../base/errors.ts'
 import { ForGuest, LimitError } from '../sync/protocol/errors.ts'
-import { GuestDoor } from '../sync/server/guest-door.ts'
+import { GuestDoor } from '../sync/server/guest-gateway.ts'
 import { GuestHost, inviteKeysOf, otherRoom } from '../sync/server/guest-host.ts'
 import type { TokenVerifier } from '../sync/server/logins.ts'
 import { sweepPauseMs } from '../sync/server/old-rows.ts'

@@ -9,8 +9,8 @@ import type { CoreSnapshot } from '../core/ports.ts'
 import { RangeSet } from '../core/range-set.ts'
 import { timeoutClock } from '../core/timeout-clock.ts'
 import { type Originals, originalsOf, sharedWith } from '../database/equal-results.ts'
+import type { LiveHost } from '../database/live-query-registry.ts'
 import type { LiveEffect, LiveQuery, LiveRead, LiveResult, RangesGroup } from '../database/live-result.ts'
-import type { LiveHost } from '../database/lives.ts'
 import { RecordedState } from './recorded-state.ts'
 
 type Outcome = { readonly value: unknown } | { readonly error: unknown }

@@ -8,12 +8,13 @@
  */
 
 import { isHarmonyError } from '../base/errors.ts'
-import { formerAt } from '../core/merge-mark.ts'
+import { formerAt } from '../core/merge-watermark.ts'
 import { readOptions } from '../core/options.ts'
 import type { CoreSnapshot, CoreWrite } from '../core/ports.ts'
 import { RangeSet } from '../core/range-set.ts'
 import { timeoutClock } from '../core/timeout-clock.ts'
 import type { CoreBatch } from '../core/watch-batches.ts'
+import type { LiveHost, LivePage } from '../database/live-query-registry.ts'
 import {
   isDenial,
   type LiveGroup,
@@ -23,7 +24,6 @@ import {
   tellListeners,
   tracing,
 } from '../database/live-result.ts'
-import type { LiveHost, LivePage } from '../database/lives.ts'
 import { parseVersion } from '../shard/versioned.ts'
 import { AwaitedWrites } from './awaited-writes.ts'
 import { Feed } from './feed.ts'

@@ -8,7 +8,7 @@ import { isCacheMiss } from '../core/cache-miss.ts'
 import type { PackedEntries } from '../core/entries.ts'
 import { inState } from '../core/options.ts'
 import type { CorePage, CoreReadOptions, CoreScan, Data } from '../core/ports.ts'
-import type { LiveHost } from '../database/lives.ts'
+import type { LiveHost } from '../database/live-query-registry.ts'
 import { ReadableSource } from '../database/reader.ts'
 import { coveredBy } from '../database/transaction/merged-page.ts'
 

@@ -14,7 +14,7 @@ import type { ReadLevel } from '../cluster/peer-types.ts'
 import type { DataClients } from '../cluster/spaces/space-clients.ts'
 import { conflict, historyOf } from '../core/conflicts.ts'
 import { EntryPacker, type PackedEntries } from '../core/entries.ts'
-import { formerAt } from '../core/merge-mark.ts'
+import { formerAt } from '../core/merge-watermark.ts'
 import { readDefaults } from '../core/options.ts'
 import type {
   CoreContext,

@@ -18,7 +18,7 @@
  *
  * The guest of a host of many rooms has no guest key, so TLS alone authenticates that host. Its
  * peer and its proof are zeros. From version 2 on, a guest signs its wishes with its token
- * (`sync/protocol/wishes.ts`).
+ * (`sync/protocol/handshake-options.ts`).
  */
 import { sha256 } from '@noble/hashes/sha2.js'
 import { ByteReader, ByteWriter } from '../base/byte-codec.ts'

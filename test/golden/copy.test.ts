@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest'
 import { hexDecode, hexEncode } from '../../src/base/hex.ts'
 import type { CoreOp } from '../../src/core/ports.ts'
-import { decodeHead, type Head, headOp, reachedIn, sideOf } from '../../src/sync/replica/copy-layout.ts'
+import { decodeHead, type Head, headOp, reachedIn, sideOf } from '../../src/sync/replica/replica-layout.ts'
 
 const textOf = (op: CoreOp): string => `${hexEncode(op.key)} ${op.type === 'put' ? hexEncode(op.value) : ''}`
 

@@ -30,7 +30,7 @@ describe('drafts of a peer that is killed while it sends them', () => {
 
   it('would be refused after their own success without the serial number', async () => {
     const mutation: Mutation = {
-      file: 'src/drafts/executed-mark.ts',
+      file: 'src/drafts/executed-watermark.ts',
       edits: [['return { last,', 'return { last: 0,']],
     }
     const { runDrafts } = (await import(await bundle('test/simulation/drafts-run.ts', mutation))) as typeof Runs

@@ -27,13 +27,13 @@ export const guestMutations: readonly GuestMutation[] = [
   },
   {
     name: 'COPY2 pages of several versions are shown as one state',
-    file: 'src/sync/replica/stored-copy.ts',
+    file: 'src/sync/replica/stored-replica.ts',
     edits: [[' || filling.version < filling.until', '']],
     run: 'members',
   },
   {
     name: 'COPY2 a new state is stored over what an earlier one has left',
-    file: 'src/sync/replica/stored-copy.ts',
+    file: 'src/sync/replica/stored-replica.ts',
     edits: [['return this.clear(state, sideOf(state.head.generation + 1).all)', 'return Promise.resolve(true)']],
     run: 'members',
   },

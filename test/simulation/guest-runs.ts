@@ -1,6 +1,7 @@
 /** The simulations of guests, as the test of mutations bundles them. */
-import { runDoor } from './guest-door-run.ts'
+
 import { runForgeries } from './guest-forgeries-run.ts'
+import { runDoor } from './guest-gateway-run.ts'
 import { runRights } from './guest-rights-run.ts'
 import { runRules } from './guest-rules-run.ts'
 import { runSecrets } from './guest-secrets-run.ts'

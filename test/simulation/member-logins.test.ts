@@ -6,7 +6,7 @@ import { pause } from '../../src/core/pause.ts'
 import type { Backend } from '../../src/core/ports.ts'
 import type { Device, GuestCoreOptions } from '../../src/sync/client/guest-core.ts'
 import { decodeHostMessage } from '../../src/sync/protocol/answers.ts'
-import { Copy } from '../../src/sync/replica/copy.ts'
+import { Copy } from '../../src/sync/replica/replica.ts'
 import type { Rules } from '../../src/sync/rules/rules.ts'
 import { GuestWorld } from './guest-world.ts'
 

@@ -14,7 +14,7 @@ import { unpackBatches } from '../../src/core/watch-batches.ts'
 import { parseVersion } from '../../src/shard/versioned.ts'
 import type { Device } from '../../src/sync/client/guest-core.ts'
 import { decodeHostMessage } from '../../src/sync/protocol/answers.ts'
-import { Copy } from '../../src/sync/replica/copy.ts'
+import { Copy } from '../../src/sync/replica/replica.ts'
 import type { Rules } from '../../src/sync/rules/rules.ts'
 import { GuestWorld } from './guest-world.ts'
 

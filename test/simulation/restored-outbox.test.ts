@@ -7,7 +7,7 @@ import { openDrafts } from '../../src/drafts/open-drafts.ts'
 import { joinOnOpen } from '../../src/index.ts'
 import type { Device, GuestCore } from '../../src/sync/client/guest-core.ts'
 import { draftsOf } from '../../src/sync/client/guest-drafts.ts'
-import { Copy } from '../../src/sync/replica/copy.ts'
+import { Copy } from '../../src/sync/replica/replica.ts'
 import { defineRules } from '../../src/sync/rules/rules.ts'
 import { GuestWorld } from './guest-world.ts'
 

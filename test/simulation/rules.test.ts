@@ -30,7 +30,7 @@ const mutations: readonly Mutation[] = [
     edits: [['new RangeSet(state.ranges)', `new RangeSet(${without('L3')} ? [] : state.ranges)`]],
   },
   {
-    file: 'src/database/lives.ts',
+    file: 'src/database/live-query-registry.ts',
     edits: [['if (page === undefined) return writing', `if (${without('L5')} || page === undefined) return writing`]],
   },
   {

@@ -84,7 +84,7 @@ const mutations: readonly (readonly [string, Mutation])[] = [
   ['PRESENCE6 a silent', mutation('presence/limits', 'silent: 400', 'silent: 0')],
   ['PRESENCE6 a silent', mutation('cluster/links', 'reason.startsWith(silence)', 'false')],
   ['PRESENCE8', mutation('database/presence/tab', 'this.isStateDue ||= this.serial > 0', '')],
-  ['PRESENCE9 a removed', mutation('sync/server/guest-seat', 'isLost ? lost : left', 'lost')],
+  ['PRESENCE9 a removed', mutation('sync/server/presence-session', 'isLost ? lost : left', 'lost')],
   [
     'PRESENCE9 a guest has',
     mutation('sync/server/session-requests', 'floodBudget(seatRequestsPerSecond)', 'floodBudget(0)'),

@@ -203,7 +203,7 @@ const layerEntries = [
   'src/timers/runner.ts',
   'src/sync/client/guest-core.ts',
   'src/sync/client/guest-drafts.ts',
-  'src/sync/replica/copy.ts',
+  'src/sync/replica/replica.ts',
   'src/sync/server/guest-host.ts',
 ]
 

@@ -9,7 +9,7 @@ import { keyToText } from '../../../src/database/text/tagged-json.ts'
 import { formatKey, formatValue } from '../format.ts'
 import { documentsOf, type WithCollections } from './documents.ts'
 import { keysOf } from './keys.ts'
-import { livesOf } from './lives.ts'
+import { livesOf } from './live-queries.ts'
 import { type InSpace, insideOf, listedMax } from './place.ts'
 
 export type Source = ReturnType<typeof sourceOf>

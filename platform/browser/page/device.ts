@@ -6,13 +6,13 @@ import type { GuestOptions } from '../../../src/api/types.ts'
 import { loadPart } from '../../../src/database/load-part.ts'
 import type { Device } from '../../../src/sync/client/guest-core.ts'
 import { copyNoteName } from '../tabs/names.ts'
-import type { CopyStoreOptions } from './copy-store.ts'
 import { lookupError } from './deletion.ts'
+import type { CopyStoreOptions } from './replica-store.ts'
 import { forHost } from './waits.ts'
 
 export function pageDevice(options: CopyStoreOptions, onConflict: GuestOptions['onConflict']): Device {
   const { name, storage } = options.request
-  const load = () => loadPart(() => import('./copy-store.ts'), 'openCopyStore')
+  const load = () => loadPart(() => import('./replica-store.ts'), 'openCopyStore')
   return {
     onConflict,
     async hasCopy() {

@@ -10,8 +10,8 @@ import {
   type SocketEvents,
 } from '../../../src/sync/client/guest-core.ts'
 import { isLoopback } from '../../network/loopback.ts'
-import type { CopyStoreOptions } from './copy-store.ts'
 import { pageDevice } from './device.ts'
+import type { CopyStoreOptions } from './replica-store.ts'
 import { visitorSeed } from './visitor.ts'
 import { forHost } from './waits.ts'
 

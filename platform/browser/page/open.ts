@@ -32,7 +32,7 @@ import { outsideCore } from '../../../src/database/callbacks.ts'
 import type { CoreDatabase } from '../../../src/database/core-database.ts'
 import { roomOfDrafts } from '../../../src/database/joins.ts'
 import type { LayersAbove } from '../../../src/database/layers-above.ts'
-import type { StartLive } from '../../../src/database/lives.ts'
+import type { StartLive } from '../../../src/database/live-query-registry.ts'
 import { loadPart } from '../../../src/database/load-part.ts'
 import {
   hasTimerCode,

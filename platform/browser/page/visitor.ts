@@ -7,9 +7,9 @@
  */
 import { base64UrlDecode, base64UrlEncode } from '../../../src/base/base64.ts'
 import { randomBytes } from '../../../src/base/random.ts'
-import type { CopyStoreOptions } from './copy-store.ts'
 import { addNote, namesWithNotes, readNote } from './device-note.ts'
 import { pageRandom } from './random.ts'
+import type { CopyStoreOptions } from './replica-store.ts'
 import { ofCore } from './waits.ts'
 import { readLocal, writeLocal } from './web-storage.ts'
 

@@ -7,7 +7,7 @@ import { type HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import type { Core, DatabaseEvent } from '../../../src/index.ts'
 import type { Directory } from '../../../src/platform.ts'
 import type { Device } from '../../../src/sync/client/guest-core.ts'
-import type { Copy, CopyHost } from '../../../src/sync/replica/copy.ts'
+import type { Copy, CopyHost } from '../../../src/sync/replica/replica.ts'
 import type { DirectoryUse } from '../directory-use.ts'
 import { type GuestStore, hasCopyNote, newSeed, openGuestStore } from './guest-store.ts'
 
@@ -64,7 +64,7 @@ export class NodeDevice implements Device {
     // A new visitor would take the copy from the stored one.
     if (isHarmonyError(this.found)) throw this.found
     if (dir !== undefined) await use.begin(dir)
-    const { Copy, isForApp } = await import('../../../src/sync/replica/copy.ts')
+    const { Copy, isForApp } = await import('../../../src/sync/replica/replica.ts')
     return Copy.open(await openCore(event => void (isForApp(event) && onEvent?.(event))), host)
   }
 

@@ -17,7 +17,7 @@ import { pathOf } from '../listener.ts'
 import { addressesBehind } from '../proxies.ts'
 import { Routes } from '../routes.ts'
 import { refuseUpgrade } from '../signaling/server.ts'
-import { Gate } from './gate.ts'
+import { Gate } from './listener.ts'
 import { createTokenVerifier } from './tokens.ts'
 
 export const guestPath = '/guest'

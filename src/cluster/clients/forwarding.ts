@@ -32,8 +32,8 @@ import {
   type WritesCommand,
 } from '../../shard/state-machine/command.ts'
 import { firstKey } from '../../storage/engine.ts'
-import { stretchedMs } from '../allowance.ts'
 import type { Links } from '../links.ts'
+import { stretchedMs } from '../margin.ts'
 import type { PeerMessage, ReturnReason } from '../wire.ts'
 import type { PostResult } from './writes.ts'
 

@@ -13,7 +13,7 @@ import { type DepartureKind, Departures } from './departures.ts'
 import { leaderAt } from './host.ts'
 import { LevelGate } from './level-gate.ts'
 import { LevelRequests, type LevelRequestsHost, notRaised } from './level-requests.ts'
-import { Steward } from './steward.ts'
+import { Steward } from './membership-controller.ts'
 
 export interface AdministrationHost extends LevelRequestsHost {
   /** That of space 0. */

@@ -9,7 +9,7 @@ import type { Advert } from '../../mesh/types.ts'
 import type { Clock, Done } from '../../platform.ts'
 import type { Replica } from '../../shard/replica.ts'
 import { noMembers } from '../../store/group-replay.ts'
-import { stretchedMs } from '../allowance.ts'
+import { stretchedMs } from '../margin.ts'
 import { leaderOf, type Seat } from '../peer-types.ts'
 import type { VotersHost } from './host.ts'
 

@@ -13,7 +13,7 @@ import type { Backend, CoreMirror, HostedMerging } from '../../core/ports.ts'
 import { timeoutClock } from '../../core/timeout-clock.ts'
 import type { Cancel } from '../../platform.ts'
 import type { LayersAbove } from '../layers-above.ts'
-import { untilShown } from '../lives.ts'
+import { untilShown } from '../live-query-registry.ts'
 import { partOf } from '../load-part.ts'
 import type { MergeWork } from './hosted.ts'
 

@@ -21,17 +21,17 @@ import {
   type SleepNote,
   type StopReason,
 } from '../ports.ts'
-import type { OnReplaced } from '../register.ts'
+import type { OnReplaced } from '../registry.ts'
 import type { BackupStats } from '../types.ts'
 import type { BackupHost, BackupSettings } from './backup-host.ts'
+import { Vault } from './encrypted-object-store.ts'
 import { fillFrom } from './fill.ts'
-import { Line } from './line.ts'
 import { registerFolder, roomFolder } from './names.ts'
 import { erase, prune } from './prune.ts'
-import { type Deleted, deletedKey, deletedOf, deletedPrefix } from './register-rows.ts'
+import { type Deleted, deletedKey, deletedOf, deletedPrefix } from './registry-rows.ts'
 import { survey } from './survey.ts'
+import { Line } from './upload-limiter.ts'
 import { Uploader } from './uploader.ts'
-import { Vault } from './vault.ts'
 import { forEachOf, Places, within } from './waits.ts'
 import { admit, restoreAll } from './whole-restore.ts'
 

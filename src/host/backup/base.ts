@@ -7,10 +7,10 @@ import { chunksOfExport } from '../../database/backup/export.ts'
 import { PieceReader } from '../../database/backup/format.ts'
 import { Input } from '../../database/backup/streams.ts'
 import { roomRanges } from './changes.ts'
-import type { Line } from './line.ts'
+import type { Vault } from './encrypted-object-store.ts'
 import type { Base } from './names.ts'
 import { partBytes } from './survey.ts'
-import type { Vault } from './vault.ts'
+import type { Line } from './upload-limiter.ts'
 
 export interface BaseUpload {
   readonly vault: Vault

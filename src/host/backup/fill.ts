@@ -10,9 +10,9 @@ import { levelOfBatch } from '../../database/backup/check.ts'
 import { requireLevelIn } from '../../database/require-level.ts'
 import { inNewHistory } from '../../sync/server/guest-rows.ts'
 import { bytesOf, roomRanges } from './changes.ts'
+import type { Vault } from './encrypted-object-store.ts'
 import { roomFolder } from './names.ts'
 import { type Replayed, replay, type Sink } from './replay.ts'
-import type { Vault } from './vault.ts'
 
 /** Present in a room that was filled from a backup. */
 export const filledRow = Uint8Array.of(collectionsTag, 0, 0x0c, 0x62)

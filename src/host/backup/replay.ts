@@ -1,7 +1,8 @@
 /**
  * Reads the backup of one room up to a moment.
  *
- * SAVE4  Objects are encrypted (`vault.ts`) and form a chain: each one continues at a version that
+ * SAVE4  Objects are encrypted (`encrypted-object-store.ts`) and form a chain: each one continues
+ * at a version that
  *       the ones before have reached. A gap is an error that tells the last moment before it.
  * SAVE6  The state at a moment is that before the first commit with a later time. So a restore has
  *       whole commits only, and none without those before it, even where a clock has jumped.
@@ -10,8 +11,8 @@ import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import type { CoreOp } from '../../core/ports.ts'
 import { rowsOfBase } from './base.ts'
 import { decodeCommits, type SavedCommit } from './changes.ts'
+import type { Vault } from './encrypted-object-store.ts'
 import { type Base, type Changes, isSameGeneration, nameOf, newestFirst, type Stored } from './names.ts'
-import type { Vault } from './vault.ts'
 
 export interface Sink {
   /** Forgets all rows, because the replay begins again with an older base. */

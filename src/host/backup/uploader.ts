@@ -26,11 +26,11 @@ import { parseVersion } from '../../shard/versioned.ts'
 import { uploadBase } from './base.ts'
 import { bytesOf, encodeCommits, isSavedOp, type SavedCommit } from './changes.ts'
 import { CommitLog } from './commit-log.ts'
+import type { Vault } from './encrypted-object-store.ts'
 import { filledRow } from './fill.ts'
-import type { Line, Reserve } from './line.ts'
 import type { Generation, Saved } from './names.ts'
 import { isBaseDue, type Survey, survey, type Weight } from './survey.ts'
-import type { Vault } from './vault.ts'
+import type { Line, Reserve } from './upload-limiter.ts'
 import { Places } from './waits.ts'
 
 const objectEveryMs = 1000

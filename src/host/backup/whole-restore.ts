@@ -11,10 +11,11 @@
 import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
 import { pause } from '../../core/pause.ts'
 import { isPassing } from '../../sync/protocol/errors.ts'
-import { hostClosed } from '../naps.ts'
+import { hostClosed } from '../hibernation.ts'
 import type { RoomRow } from '../ports.ts'
 import type { BackupHost } from './backup-host.ts'
 import { CommitLog } from './commit-log.ts'
+import type { Vault } from './encrypted-object-store.ts'
 import { fillFrom } from './fill.ts'
 import { newestFirst, registerFolder } from './names.ts'
 import type { WholeRestore } from './options.ts'
@@ -26,9 +27,8 @@ import {
   restoringKey,
   type SavedRegister,
   savedRegister,
-} from './register-rows.ts'
+} from './registry-rows.ts'
 import { shownTime } from './replay.ts'
-import type { Vault } from './vault.ts'
 import { forEachOf } from './waits.ts'
 
 const latest = Number.POSITIVE_INFINITY

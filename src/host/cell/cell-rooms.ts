@@ -19,7 +19,7 @@ import type { Cancel, Clock } from '../../platform.ts'
 import { LimitError } from '../../sync/protocol/errors.ts'
 import type { Listed, LocalList } from '../local-list.ts'
 import type { AwakeRoom, Hold, StopReason, Use } from '../ports.ts'
-import type { Trunk } from './trunk.ts'
+import type { Trunk } from './mux-connection.ts'
 import type { Closed, News } from './wire.ts'
 
 export interface CellRoomsHost {

@@ -10,7 +10,7 @@ import type { StartMesh } from '../../cluster/peer-types.ts'
 import { linkFeatures } from '../../mesh/frame.ts'
 import type { Advert, Line, LinkInfo, Mesh, MeshCounters, MeshEvents, SendResult } from '../../mesh/types.ts'
 import type { Clock, Lane } from '../../platform.ts'
-import type { Trunk } from './trunk.ts'
+import type { Trunk } from './mux-connection.ts'
 import type { Channels as Numbers, PeerNews } from './wire.ts'
 
 interface Link {

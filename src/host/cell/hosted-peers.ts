@@ -10,7 +10,7 @@ import { pause } from '../../core/pause.ts'
 import type { LocalCore } from '../../local/local-core.ts'
 import type { LocalCoreOptions } from '../../local/options.ts'
 import { isPassing } from '../../sync/protocol/errors.ts'
-import { hostClosed } from '../naps.ts'
+import { hostClosed } from '../hibernation.ts'
 import type { HostPlatform } from '../ports.ts'
 import type { Channels } from './channels.ts'
 

@@ -5,7 +5,7 @@
  * crash has left too low belongs to a room that is woken anyway.
  */
 import type { Database } from '../../api/types.ts'
-import type { Trunk } from './trunk.ts'
+import type { Trunk } from './mux-connection.ts'
 
 const pageRooms = 2000
 

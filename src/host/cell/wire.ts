@@ -1,7 +1,7 @@
 /**
  * What two hosts of a cell send to each other, as bytes. Decoding is total.
  *
- *   hello, answer   the payloads of the Noise handshake (`trunks.ts`)
+ *   hello, answer   the payloads of the Noise handshake (`mux-connections.ts`)
  *     hello         u8 version | id128 run | text from ('': not known yet) | text to
  *     answer        u8 version | id128 run
  *   batch           frames, each: u8 type | bytes body. A host skips a type that it does not know,

@@ -5,7 +5,7 @@
  * ASIDE1  The peer gives up its data only after a durable copy of all acknowledged writes exists.
  * ASIDE2  A file counts once the peer has another cluster than the file's origin. So the one write
  *       that drops the data also makes their copy count, and no crash comes between the two.
- * ASIDE3  A piece is added in one transaction with the mark (`merge-mark.ts`). A key that is
+ * ASIDE3  A piece is added in one transaction with the mark (`merge-watermark.ts`). A key that is
  * deleted in
  *       the room afterwards stays deleted.
  * ASIDE4  What the room refuses is durable in the file before that transaction commits.
@@ -24,9 +24,9 @@ import type { Life } from '../../cluster/life/driver.ts'
 import { roomPhaseIn } from '../../cluster/life/machine.ts'
 import { seatOf } from '../../cluster/peer-types.ts'
 import type { Piece, PlacedPiece, Setback } from '../../core/merge-batch.ts'
-import { markIn, markRow } from '../../core/merge-mark.ts'
+import { markIn, markRow } from '../../core/merge-watermark.ts'
 import { readDefaults } from '../../core/options.ts'
-import { formerPages, type OwnState, ownPieces } from '../../core/own-pieces.ts'
+import { formerPages, type OwnState, ownPieces } from '../../core/own-batches.ts'
 import type { Core, CoreMerge, CoreReadOptions, SpaceCore } from '../../core/ports.ts'
 import { releaseStates, takeStates } from '../../core/space-snapshots.ts'
 import type { Cancel, Directory, Random } from '../../platform.ts'

@@ -9,24 +9,24 @@ import type { Backend, CoreContext, CoreMirror, CoreWrite, CoreWritten, HostCall
 import { withTimeouts } from '../../core/timeout-clock.ts'
 import { makeIdentity } from '../../mesh/identity.ts'
 import { hostedAddress, parseGuestAddress } from '../protocol/guest-address.ts'
-import { historyIn } from '../protocol/history-mark.ts'
+import { historyIn } from '../protocol/history-fingerprint.ts'
 import { visitorName, watchRangesMax } from '../protocol/requests.ts'
 import { isRow } from '../protocol/rows.ts'
 import { Declaration } from './declaration.ts'
 import { directCalls } from './direct-calls.ts'
-import { guestMirror } from './guest-mirror.ts'
 import { GuestPresence } from './guest-presence.ts'
+import { guestMirror } from './guest-status.ts'
 import { HostLink, type HostLinkOptions } from './host-link.ts'
 import { HostSource } from './host-source.ts'
 import { callMs, HostWrites } from './host-writes.ts'
 import { accessOf, exclusionOf } from './machine.ts'
 import { MemberMerging } from './member-merging.ts'
-import { type Device, Replica } from './replica.ts'
+import { type Device, Replica } from './replica-driver.ts'
 import { RoutedSource } from './routed-source.ts'
 import { Subscribers } from './subscribers.ts'
 
 export type { GuestSocket, SocketEvents } from './connection.ts'
-export type { Device } from './replica.ts'
+export type { Device } from './replica-driver.ts'
 
 export interface GuestCoreOptions extends HostLinkOptions {
   readonly clock: Backend['clock']

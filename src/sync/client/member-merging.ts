@@ -3,7 +3,7 @@
 import { forbiddenToGuests } from '../../core/peers-only.ts'
 import type { Backend, CoreConflicts, CoreMerge, HostedMerging } from '../../core/ports.ts'
 import type { MergeWork } from '../../database/merge/hosted.ts'
-import type { Device, Replica } from './replica.ts'
+import type { Device, Replica } from './replica-driver.ts'
 
 type RoomClient = Backend & { readonly room: string }
 

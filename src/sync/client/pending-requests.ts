@@ -21,7 +21,7 @@ export interface Asking {
   readonly isWrite?: boolean
   /** For a host that takes pipelined writes. A second connection gets the write as repeated. */
   readonly sequence?: Sequence | undefined
-  /** The request means nothing in another history (`history-mark.ts`). */
+  /** The request means nothing in another history (`history-fingerprint.ts`). */
   readonly history?: string | undefined
   /** Who asks. It must not take effect in the name of another user, who has signed in since. */
   readonly user?: string | undefined

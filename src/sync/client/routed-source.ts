@@ -22,12 +22,12 @@ import type {
 import { ResumingCursor } from '../../core/resuming-cursor.ts'
 import { limitOf } from '../../drafts/refusal.ts'
 import { parseVersion } from '../../shard/versioned.ts'
-import type { CopyView } from '../replica/copy-view.ts'
+import type { CopyView } from '../replica/replica-view.ts'
 import type { HostLink } from './host-link.ts'
 import type { HostSource } from './host-source.ts'
 import { closed } from './link-errors.ts'
 import { accessOf, exclusionOf } from './machine.ts'
-import type { Replica } from './replica.ts'
+import type { Replica } from './replica-driver.ts'
 
 const limitedMs = 50
 const reopenMs = 500

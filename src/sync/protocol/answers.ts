@@ -46,7 +46,7 @@ import { isPacked, type PackedEntries } from '../../core/entries.ts'
 import { isPackedBatches } from '../../core/watch-batches.ts'
 import { signatureBytes } from '../../mesh/identity.ts'
 import { type Ancestry, readAncestry, writeAncestry } from './ancestry.ts'
-import { fieldsOf } from './wishes.ts'
+import { fieldsOf } from './handshake-options.ts'
 
 const types = {
   hello: 1,

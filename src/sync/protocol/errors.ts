@@ -4,7 +4,7 @@ import { detailsOf, withDetails } from '../../base/error-details.ts'
 import { HarmonyError, type Issue, isHarmonyError } from '../../base/errors.ts'
 import { levelRefusal } from '../../base/levels.ts'
 import type { Answer, HostMessage } from './answers.ts'
-import type { Wishes } from './wishes.ts'
+import type { Wishes } from './handshake-options.ts'
 
 /** An error that was made for the guest, so its message can be sent. */
 export class ForGuest extends Error {

@@ -114,7 +114,7 @@ export const visitorName = (visitor: string): string => `visitor:${visitor}`
 
 export const helloType = 1
 export const proofType = 2
-/** See `wishes.ts`. */
+/** See `handshake-options.ts`. */
 export const wishingProofType = 3
 /** The limit for the message with a guest's proof, whatever `messageBytes` is. */
 export const proofBytesMax = 1 + signatureBytes + signedBytesMax

@@ -21,9 +21,9 @@ import type { HostLink } from '../client/host-link.ts'
 import { isFollowing } from '../client/machine.ts'
 import type { Position } from '../protocol/ancestry.ts'
 import { ChangeRequests, requestsAhead } from './change-requests.ts'
-import { type Filling, forkOf, isSameOwner, type Owner } from './copy-layout.ts'
 import { stage } from './forks.ts'
-import type { Owned, StoredCopy } from './stored-copy.ts'
+import { type Filling, forkOf, isSameOwner, type Owner } from './replica-layout.ts'
+import type { Owned, StoredCopy } from './stored-replica.ts'
 
 /** How long another tab has for the same commits, and for the next page. */
 const courtesyMs = { commits: 100, page: 1_000 } as const

@@ -1,6 +1,7 @@
 /**
  * A copy that the host's history does not contain, because an older directory was put back there.
- * `Fork` in `copy-layout.ts` has the states. They are in the head, so all tabs and openings agree.
+ * `Fork` in `replica-layout.ts` has the states. They are in the head, so all tabs and openings
+ * agree.
  *
  * COPY6  A copy with commits that its host lacks is neither changed nor replaced until the app has
  *        decided, or a host proves that it has them.
@@ -12,11 +13,20 @@ import { decodeValue } from '../../core/encoding/value-decode.ts'
 import { EntryReader } from '../../core/entries.ts'
 import type { CoreOp } from '../../core/ports.ts'
 import type { Verdict } from '../protocol/ancestry.ts'
-import { type Executed, executedRow } from '../protocol/copied-rows.ts'
-import { type Fork, forkOf, type Head, headOp, rowPrefixBytes, sideOf, versionAt, versionBytes } from './copy-layout.ts'
+import { type Executed, executedRow } from '../protocol/replicated-rows.ts'
 import type { OnConflict } from './own-data.ts'
 import { stagedPrefix } from './own-rows.ts'
-import { keysIn, type Owned, type StoredCopy } from './stored-copy.ts'
+import {
+  type Fork,
+  forkOf,
+  type Head,
+  headOp,
+  rowPrefixBytes,
+  sideOf,
+  versionAt,
+  versionBytes,
+} from './replica-layout.ts'
+import { keysIn, type Owned, type StoredCopy } from './stored-replica.ts'
 
 const rowsAtOnce = 500
 const decisions = { fail: 'undecided', merge: 'staging', 'discard-local': 'replacing' } as const

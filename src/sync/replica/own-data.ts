@@ -5,9 +5,9 @@ import { keysOf } from '../../core/entries.ts'
 import { timeoutMsDefault } from '../../core/options.ts'
 import type { Core, CoreOp } from '../../core/ports.ts'
 import { scheduledRows } from '../../core/timer-rows.ts'
-import { copiedRanges } from '../protocol/copied-rows.ts'
+import { copiedRanges } from '../protocol/replicated-rows.ts'
 import { mergeRow, writeRow } from './own-rows.ts'
-import { keysIn } from './stored-copy.ts'
+import { keysIn } from './stored-replica.ts'
 
 export type OnConflict = 'fail' | 'discard-local' | 'merge'
 

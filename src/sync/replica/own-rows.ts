@@ -1,6 +1,6 @@
 /**
  * The rows in which a device keeps a merge of its own data into a hosted room. They lie beside the
- * copy (`copy-layout.ts`). The data themselves stay where they are until each is settled.
+ * copy (`replica-layout.ts`). The data themselves stay where they are until each is settled.
  *
  *   73 00          `true` while a merge is under way
  *   73 01          a `Sending`, encoded as a value
@@ -15,8 +15,8 @@ import { readPiece } from '../../core/merge-batch.ts'
 import { timeoutMsDefault } from '../../core/options.ts'
 import { onlyOf } from '../../core/own-row.ts'
 import type { CoreConflicts, CoreOp, Data } from '../../core/ports.ts'
-import { encodeVersion } from './copy-layout.ts'
-import { keysIn, locally } from './stored-copy.ts'
+import { encodeVersion } from './replica-layout.ts'
+import { keysIn, locally } from './stored-replica.ts'
 
 export const mergeRow = Uint8Array.of(0x73, 0)
 export const sendingRow = Uint8Array.of(0x73, 1)

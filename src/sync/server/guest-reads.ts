@@ -17,7 +17,7 @@ import { type DocumentRights, restoring } from '../rules/document-rights.ts'
 import type { HostDocuments } from '../rules/host-documents.ts'
 import type { GuestLimits } from '../rules/limits.ts'
 import { type VisitorRecord, visitorRow } from './guest-rows.ts'
-import { KeptStates } from './kept-states.ts'
+import { KeptStates } from './retained-snapshots.ts'
 import type { RightsWatch } from './rights-watch.ts'
 
 /** How long the host waits for a state that is new enough. */

@@ -1,5 +1,5 @@
 /**
- * One guest in its room, after the handshake (`guest-entrance.ts`). No byte of a guest comes
+ * One guest in its room, after the handshake (`server-handshake.ts`). No byte of a guest comes
  * further than to the public interface of the database: nothing here knows consensus, membership or
  * locks.
  *

@@ -30,8 +30,8 @@ import { type Receipt, receiptRow, timerKeys } from '../../database/timers/recei
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { decodeArgument } from '../../drafts/arguments.ts'
 import { epochAt } from '../../shard/state-machine/epochs.ts'
-import { returnedRowsMax, sealedReceipts, sealedTimers } from '../protocol/copied-rows.ts'
 import { ForGuest } from '../protocol/errors.ts'
+import { returnedRowsMax, sealedReceipts, sealedTimers } from '../protocol/replicated-rows.ts'
 import type { CallRequest } from '../protocol/requests.ts'
 import { afterWrite, dayOf, newVisitor, type VisitorRecord, visitorRow } from './guest-rows.ts'
 

@@ -14,7 +14,7 @@ import { versionOf } from '../../shard/versioned.ts'
 import { type Answer, decodeHostMessage } from '../protocol/answers.ts'
 import { errorAnswer, ForGuest } from '../protocol/errors.ts'
 import { callNameLengthMax, encodeRequest } from '../protocol/requests.ts'
-import type { GuestDoor } from './guest-door.ts'
+import type { GuestDoor } from './guest-gateway.ts'
 import type { Lane } from './guest-queue.ts'
 import type { Destination, Entrant, Inside } from './way-in.ts'
 

@@ -1,8 +1,8 @@
-/** What passes between the door (`guest-door.ts`) and the rooms behind it. */
+/** What passes between the door (`guest-gateway.ts`) and the rooms behind it. */
 
 import type { Who } from '../../api/types.ts'
 import type { Identity } from '../../mesh/types.ts'
-import type { Wishes } from '../protocol/wishes.ts'
+import type { Wishes } from '../protocol/handshake-options.ts'
 import type { Lane } from './guest-queue.ts'
 import type { SignedIn, TokenKeys } from './logins.ts'
 

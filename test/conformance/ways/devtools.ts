@@ -1,6 +1,6 @@
 /** The source of the devtools over a way in: it shows and changes what the app itself may. */
 import { expect } from 'vitest'
-import { tracer } from '../../../integrations/devtools/source/lives.ts'
+import { tracer } from '../../../integrations/devtools/source/live-queries.ts'
 import { insideOf } from '../../../integrations/devtools/source/place.ts'
 import { sourceOf } from '../../../integrations/devtools/source/source.ts'
 import type { Database } from '../../../src/api/types.ts'

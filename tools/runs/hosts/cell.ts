@@ -2,7 +2,7 @@
 import { type SimulatedCluster, simulate } from '../../../platform/simulation/cluster.ts'
 import type { Database } from '../../../src/api/types.ts'
 import { CellOfThree } from '../../../src/host/cell/cell.ts'
-import type { CellSocket, SocketEvents } from '../../../src/host/cell/trunk.ts'
+import type { CellSocket, SocketEvents } from '../../../src/host/cell/mux-connection.ts'
 import { HostCore } from '../../../src/host/host.ts'
 import type { HostPlatform } from '../../../src/host/ports.ts'
 import type { LocalCoreOptions } from '../../../src/local/options.ts'

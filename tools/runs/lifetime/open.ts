@@ -17,7 +17,7 @@ import {
 import type { Random } from '../../../src/platform.ts'
 import { type Device, type GuestCoreOptions, openGuestCore } from '../../../src/sync/client/guest-core.ts'
 import { draftsOf, formerDraftsOf } from '../../../src/sync/client/guest-drafts.ts'
-import { Copy, isForApp, loadOwnMerge } from '../../../src/sync/replica/copy.ts'
+import { Copy, isForApp, loadOwnMerge } from '../../../src/sync/replica/replica.ts'
 import { openTimers } from '../../../src/timers/open-timers.ts'
 import { type AppDatabase, jobs, mutators } from './app.ts'
 import type { OutboxUser, Profile } from './profile.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { defaultLimits } from '../../../src/sync/rules/limits.ts'
-import { type Allowance, Allowances } from '../../../src/sync/server/allowances.ts'
+import { type Allowance, Allowances } from '../../../src/sync/server/quotas.ts'
 
 function setUp() {
   const clock = { nowMs: 0, now: () => clock.nowMs, after: () => () => {} }

@@ -11,9 +11,9 @@ import { decodeKey } from '../../core/encoding/key.ts'
 import { decodeValue } from '../../core/encoding/value-decode.ts'
 import type { CoreOp } from '../../core/ports.ts'
 import type { RoomRow } from '../ports.ts'
+import type { Vault } from './encrypted-object-store.ts'
 import { registerFolder } from './names.ts'
 import { type Replayed, replay } from './replay.ts'
-import type { Vault } from './vault.ts'
 
 export const placeKey = ['backup', 'place']
 export const restoringKey = ['backup', 'restoring']

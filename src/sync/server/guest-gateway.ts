@@ -11,10 +11,10 @@ import { visitorName } from '../protocol/requests.ts'
 import { type GuestLimits, limitsOf, memberLimitsOf } from '../rules/limits.ts'
 import { checkedRules, type Rules } from '../rules/rules.ts'
 import { DecodedLoad } from './decoded-load.ts'
-import { GuestEntrance } from './guest-entrance.ts'
 import { GuestQueue, type Lane } from './guest-queue.ts'
 import { signedIn, type TokenVerifier } from './logins.ts'
 import { OwnTurns } from './own-turns.ts'
+import { GuestEntrance } from './server-handshake.ts'
 import type { Caller, Destination, GuestConnection, GuestLink } from './way-in.ts'
 
 export interface GuestDoorOptions {

@@ -12,14 +12,14 @@ import type { MergeWork } from '../../database/merge/hosted.ts'
 import type { Cancel } from '../../platform.ts'
 import type { Host } from '../client/machine.ts'
 import type { Verdict } from '../protocol/ancestry.ts'
-import { lineageOf } from '../protocol/history-mark.ts'
-import { type Admission, type Fork, forkOf, type Head, isSameOwner, type Owner } from './copy-layout.ts'
-import { CopyView, releaseIn } from './copy-view.ts'
+import { lineageOf } from '../protocol/history-fingerprint.ts'
 import { Follower, type FollowerHost } from './follower.ts'
 import { forkConflict, noteVerdict, settleFork } from './forks.ts'
 import { type OnConflict, settleOwnData } from './own-data.ts'
 import { conflictAfter, conflictRow, isMergingIn, writeRow } from './own-rows.ts'
-import { StoredCopy, stateRanges } from './stored-copy.ts'
+import { type Admission, type Fork, forkOf, type Head, isSameOwner, type Owner } from './replica-layout.ts'
+import { CopyView, releaseIn } from './replica-view.ts'
+import { StoredCopy, stateRanges } from './stored-replica.ts'
 
 export const loadOwnMerge = partOf(() => import('./own-merge.ts'), 'mergeOwnData')
 

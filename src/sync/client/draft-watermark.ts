@@ -1,6 +1,7 @@
 /**
  * Drafts that run for the screen look whether they have taken effect. For members, that is a row of
- * the database (`drafts/executed-mark.ts`). A guest asks its host instead, and makes up the row.
+ * the database (`drafts/executed-watermark.ts`). A guest asks its host instead, and makes up the
+ * row.
  */
 import { encodeValue } from '../../core/encoding/value-encode.ts'
 import { EntryPacker, type PackedEntries } from '../../core/entries.ts'

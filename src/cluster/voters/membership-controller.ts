@@ -6,7 +6,7 @@
 import type { PeerId } from '../../base/ids.ts'
 import type { Configuration, ConfigurationChange, RaftStatus } from '../../raft/types.ts'
 import type { Replica } from '../../shard/replica.ts'
-import { allowanceMs } from '../allowance.ts'
+import { allowanceMs } from '../margin.ts'
 import { hasCaughtUp } from '../peer-types.ts'
 import type { LevelObstacle, Order, Wish } from '../wire.ts'
 import { approach } from './approach.ts'

@@ -1,7 +1,7 @@
 /** COPY5 for a store that cannot be read. */
 import { expect, it } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
-import { CopyGuard } from '../../../src/local/copy-guard.ts'
+import { CopyGuard } from '../../../src/local/replica-guard.ts'
 
 it.each([
   ['CORRUPT', 'joined'],

@@ -11,8 +11,8 @@ import { invalid, shown } from '../../core/options.ts'
 import type { CoreOp, CoreWatch, Cursor } from '../../core/ports.ts'
 import { type CoreBatch, packBatches, unpackBatches } from '../../core/watch-batches.ts'
 import { parseVersion, versionOf } from '../../shard/versioned.ts'
-import { decodeHead, headRow, rowPrefixBytes, type Side, sideOf, versionAt, versionBytes } from './copy-layout.ts'
-import { keysIn, locally, type StoredCopy } from './stored-copy.ts'
+import { decodeHead, headRow, rowPrefixBytes, type Side, sideOf, versionAt, versionBytes } from './replica-layout.ts'
+import { keysIn, locally, type StoredCopy } from './stored-replica.ts'
 
 interface Watched {
   readonly inner: Cursor

@@ -19,7 +19,7 @@ import { encodeText } from '../../base/text.ts'
 import { initiate, noiseKeyBytes, respond } from '../../mesh/paths/noise.ts'
 import type { Cancel, Clock, Random } from '../../platform.ts'
 import { randomId } from '../../store/store.ts'
-import { type CellSocket, Seals, type SocketEvents, Trunk, type TrunkEvents } from './trunk.ts'
+import { type CellSocket, Seals, type SocketEvents, Trunk, type TrunkEvents } from './mux-connection.ts'
 import { decodeAnswer, decodeHello, encodeAnswer, encodeHello, type Hello, trunkVersion } from './wire.ts'
 
 /** Opens a connection to the host at this address. Messages wait until it is open. */

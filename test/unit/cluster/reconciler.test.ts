@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest'
 import type { PeerId } from '../../../src/base/ids.ts'
 import type { Group } from '../../../src/cluster/group.ts'
-import { Mirror } from '../../../src/cluster/voters/mirror.ts'
+import { Mirror } from '../../../src/cluster/voters/reconciler.ts'
 
 const [self, other] = ['a'.repeat(32), 'b'.repeat(32)] as [PeerId, PeerId]
 

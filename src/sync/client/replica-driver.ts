@@ -7,10 +7,10 @@
  */
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import type { Clock } from '../../platform.ts'
-import type { Copy, CopyHost } from '../replica/copy.ts'
-import type { Admission } from '../replica/copy-layout.ts'
-import type { CopyView } from '../replica/copy-view.ts'
 import type { OnConflict } from '../replica/own-data.ts'
+import type { Copy, CopyHost } from '../replica/replica.ts'
+import type { Admission } from '../replica/replica-layout.ts'
+import type { CopyView } from '../replica/replica-view.ts'
 import type { Conflict, HostLink } from './host-link.ts'
 import { closed } from './link-errors.ts'
 import {

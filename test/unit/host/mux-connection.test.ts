@@ -5,8 +5,8 @@ import { World } from '../../../platform/simulation/world.ts'
 import { ByteWriter } from '../../../src/base/byte-codec.ts'
 import { hexEncode } from '../../../src/base/hex.ts'
 import { clusterId, peerId } from '../../../src/base/ids.ts'
-import type { CellSocket, SocketEvents } from '../../../src/host/cell/trunk.ts'
-import { Trunks } from '../../../src/host/cell/trunks.ts'
+import type { CellSocket, SocketEvents } from '../../../src/host/cell/mux-connection.ts'
+import { Trunks } from '../../../src/host/cell/mux-connections.ts'
 import { decodeBatch, type Frame, writeFrame } from '../../../src/host/cell/wire.ts'
 
 const room = 'ab'.repeat(16)

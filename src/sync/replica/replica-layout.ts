@@ -21,7 +21,7 @@ import { encodeValue } from '../../core/encoding/value-encode.ts'
 import type { CoreOp } from '../../core/ports.ts'
 import type { Host } from '../client/machine.ts'
 import { type Ancestry, type Position, readAncestry, writeAncestry } from '../protocol/ancestry.ts'
-import type { Executed } from '../protocol/copied-rows.ts'
+import type { Executed } from '../protocol/replicated-rows.ts'
 
 export const headRow = copyRow
 export const versionBytes = 7

@@ -30,7 +30,7 @@ import {
   type Side,
   sideOf,
   sides,
-} from './copy-layout.ts'
+} from './replica-layout.ts'
 
 export const locally = readOptions({ consistency: 'local' })
 export const keysIn = (range: ByteRange, limit: number, reverse = false): CoreScan => ({
