@@ -65,7 +65,7 @@ export { type CheckServer, diagnoseAsVisitor } from './local/diagnosis/diagnose.
 export { LocalCore, openLocalCore } from './local/local-core.ts'
 export type { LocalCoreOptions } from './local/options.ts'
 export { type NamedRecoveryPlan, recoveryPlanOf } from './local/recovery-plan.ts'
-export { hasCopy } from './local/replica-guard.ts'
+export { hasReplica } from './local/replica-guard.ts'
 export { meetingsOn } from './mesh/meeting.ts'
 export { nostrRelayAt } from './mesh/nostr-meeting.ts'
 export { type Connected, type ConnectOptions, connectCore } from './rpc/client.ts'

@@ -70,17 +70,17 @@ export function encodeJoin(room: string, id: string): string | undefined {
 }
 
 /** The optional fields of a client's query. */
-export interface Wishes {
+export interface QueryOptions {
   readonly pipes: boolean
   readonly replaces: string | undefined
 }
 
 /** Follows what `encodeJoin` returns. */
-export const encodeWishes = ({ pipes, replaces }: Wishes): string =>
+export const encodeQueryOptions = ({ pipes, replaces }: QueryOptions): string =>
   `&v=2${pipes ? '&pipes=1' : ''}${replaces === undefined ? '' : `&replaces=${replaces}`}`
 
 /** Undefined for a client that reads no binary frames. */
-export function decodeWishes(query: string): Wishes | undefined {
+export function decodeQueryOptions(query: string): QueryOptions | undefined {
   const parts = query.split('&')
   if (!parts.includes('v=2')) return undefined
   const replaces = parts.find(part => part.startsWith('replaces='))?.slice('replaces='.length)

@@ -5,7 +5,7 @@ import { hexEncode } from '../../src/base/hex.ts'
 import { randomBytes } from '../../src/base/random.ts'
 import type { Clock, Random } from '../../src/platform.ts'
 import { decodePipeFrame, encodePipeFrame, type Offer } from './pipe-wire.ts'
-import { encodeJoin, encodeWishes, type ServerInfo } from './signal-wire.ts'
+import { encodeJoin, encodeQueryOptions, type ServerInfo } from './signal-wire.ts'
 import type { SocketLike } from './socket-rendezvous.ts'
 
 export const stepMsMax = 5_000
@@ -21,7 +21,7 @@ export type SocketTrial =
 /** An address on this server with a room in which no other peer is. */
 export function trialUrl(base: string, random: Random): string {
   const id = hexEncode(randomBytes(random, 16))
-  return `${base}?${encodeJoin(id, id)}${encodeWishes({ pipes: false, replaces: undefined })}`
+  return `${base}?${encodeJoin(id, id)}${encodeQueryOptions({ pipes: false, replaces: undefined })}`
 }
 
 /** Opens a socket, awaits the server's offer, and sends a ping. @param open May throw. */

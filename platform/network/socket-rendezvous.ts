@@ -33,7 +33,7 @@ import {
   decodeServerFrame,
   encodeClientFrame,
   encodeJoin,
-  encodeWishes,
+  encodeQueryOptions,
   silenceMsMax,
 } from './signal-wire.ts'
 import { SocketPipes } from './socket-pipes.ts'
@@ -219,8 +219,8 @@ class SocketSession {
     this.attemptedMs = clock.now()
     let attempt: SocketLike
     try {
-      const wishes = encodeWishes({ pipes: this.events.onPipe !== undefined, replaces: this.ticket })
-      attempt = openSocket(this.url + wishes, this.failures)
+      const queryOptions = encodeQueryOptions({ pipes: this.events.onPipe !== undefined, replaces: this.ticket })
+      attempt = openSocket(this.url + queryOptions, this.failures)
     } catch (error) {
       return this.lose(error instanceof Error ? error.message : 'the socket could not be made')
     }

@@ -290,7 +290,7 @@ export async function openNodeCore(options: NodeOpenOptions, opened?: Directory)
       joinsByLink: options.joinsByLink,
       nextTurn,
       refuseDamaged,
-      mayHaveCopy: dir !== undefined,
+      mayHaveReplica: dir !== undefined,
       historyBytes,
       shared: readers > 0 || writers > 0,
       ...(startReaders === undefined ? {} : { readThreads: startReaders }),
@@ -553,8 +553,8 @@ function hostedSpace(core: SpaceCore, keepAlive: KeepAlive): SpaceCore {
     find: (key, options) => core.find?.(key, options),
     peek: key => core.peek(key),
     peekPage: range => core.peekPage?.(range),
-    mirror: () => core.mirror(),
-    lineage: () => core.lineage?.() ?? '',
+    statusSnapshot: () => core.statusSnapshot(),
+    timeline: () => core.timeline?.() ?? '',
   }
 }
 

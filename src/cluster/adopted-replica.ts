@@ -140,7 +140,7 @@ class AdoptedReplica {
     const arrival = isOfAnotherRoom(store, room)
       ? ({ bootstrap: 'auto', background: true } as const)
       : ({ bootstrap: 'settled' } as const)
-    this.life.join({ ...room, wish: 'auto', onConflict: 'fail', voting: undefined, ...arrival }, ignore)
+    this.life.join({ ...room, requestedRole: 'auto', onConflict: 'fail', voting: undefined, ...arrival }, ignore)
   }
 
   get entry(): SlotEntry {

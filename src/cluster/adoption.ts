@@ -14,7 +14,7 @@ import { Life, type LifeOptions } from './life/driver.ts'
 import { decodeHome, roomHash } from './life/home.ts'
 import { barrierMs } from './life/timing.ts'
 import { type AdoptionEvent, type AdoptionMode, OtherSlots, type OwnPeer } from './other-slots.ts'
-import { type PeerJoin, seatOf, votersInAll } from './peer-types.ts'
+import { membershipOf, type PeerJoin, votersInAll } from './peer-types.ts'
 import { EntryKeeper } from './slot-list.ts'
 
 /** How long a peer that has left its room, and returns, looks for another database there. */
@@ -122,7 +122,7 @@ export class Adoption {
     const { id, cluster, room, health, hasData, raft, spaces } = status
     const join = room === undefined ? undefined : this.joins.get(room)
     if (join === undefined || health === 'left') return undefined
-    const { inConfiguration, hasOtherMembers } = seatOf(id, raft)
+    const { inConfiguration, hasOtherMembers } = membershipOf(id, raft)
     const groups = [raft, ...spaces.map(space => space.raft)]
     const isStable = health === 'ok' && inConfiguration && groups.every(group => group?.changePending === false)
     return {

@@ -42,7 +42,7 @@ export interface AncestryHost {
   readonly group: GroupId
   readonly replica: Replica
   readonly clock: Pick<Clock, 'now'>
-  readonly links: Pick<Links, 'send' | 'checksAncestry' | 'adverts' | 'lineTo'>
+  readonly links: Pick<Links, 'send' | 'checksAncestry' | 'adverts' | 'qualityOf'>
   deliver(from: PeerId, message: Checked): void
   /** @param isRedundant The other history has every write of this replica. */
   forked(isRedundant: boolean): void

@@ -12,7 +12,7 @@ import type { Configuration, RaftStatus } from '../raft/types.ts'
 import { noMembers } from '../store/group-replay.ts'
 import { type Store, writeSuperblock } from '../store/store.ts'
 import type { Group } from './group.ts'
-import { othersCanLead, seatOf } from './peer-types.ts'
+import { membershipOf, othersCanLead } from './peer-types.ts'
 
 /** A space follows a change of the voters a little later than space 0. */
 const lookEveryTicks = 20
@@ -59,7 +59,7 @@ export class ClusterNote {
     this.host.store.superblock.admitLevel(levelOf(status.configuration), error => {
       if (error !== undefined) this.host.failed(error)
     })
-    this.write(cluster, seatOf(this.self, status).inConfiguration)
+    this.write(cluster, membershipOf(this.self, status).inConfiguration)
   }
 
   tick(): void {

@@ -12,13 +12,13 @@ import { withDetails } from '../base/error-details.ts'
 import { HarmonyError } from '../base/errors.ts'
 import type { PeerId } from '../base/ids.ts'
 import type { Replica } from '../shard/replica.ts'
-import type { StateMark } from '../shard/replica-host.ts'
+import type { StateFingerprint } from '../shard/replica-host.ts'
 
 const everyTicks = 20
 
 export class Comparison {
   private ticks = 0
-  private sent: StateMark | undefined
+  private sent: StateFingerprint | undefined
   private waiting = false
   private readonly diverged: (error: HarmonyError) => void
 
@@ -27,7 +27,7 @@ export class Comparison {
   }
 
   /** On the leader: sends a summary, unless the state is the same as at the last one. */
-  tick(replica: Replica, tell: (mark: StateMark) => void): void {
+  tick(replica: Replica, tell: (mark: StateFingerprint) => void): void {
     if (++this.ticks % everyTicks !== 0 || replica.status().role !== 'leader') return
     const mark = replica.mark()
     if (mark === undefined || mark.index === this.sent?.index) return
@@ -35,7 +35,7 @@ export class Comparison {
     tell(mark)
   }
 
-  received(replica: Replica, from: PeerId, theirs: StateMark): void {
+  received(replica: Replica, from: PeerId, theirs: StateFingerprint): void {
     if (this.waiting || replica.applied > theirs.index) return
     this.waiting = true
     replica.whenApplied(theirs.index, () => {
@@ -63,5 +63,5 @@ export class Comparison {
   }
 }
 
-const text = ({ fingerprint, keys, bytes }: StateMark): string =>
+const text = ({ fingerprint, keys, bytes }: StateFingerprint): string =>
   `${keys} keys, ${bytes} bytes, fingerprint ${fingerprint.toString(16).padStart(8, '0')}`

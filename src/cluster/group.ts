@@ -29,14 +29,14 @@ import { Forwarding } from './clients/forwarding.ts'
 import type { PostResult } from './clients/writes.ts'
 import { Comparison } from './comparison.ts'
 import type { Links } from './links.ts'
-import { allowanceMs, stretchedMs } from './margin.ts'
+import { marginMs, stretchedMs } from './margin.ts'
 import {
   type AcknowledgedCommits,
   hasNoMembers,
   isSole,
   leaderOf,
+  membershipOf,
   type PeerTiming,
-  seatOf,
   votersOf,
 } from './peer-types.ts'
 import type { GroupMessage } from './wire.ts'
@@ -228,7 +228,7 @@ export class Group {
    */
   get isElecting(): boolean {
     // A sole voter waits only for its disk, unless it waits for its room.
-    if (seatOf(this.host.self, this.replica?.status()).isSoleVoter && !this.host.seeks()) return true
+    if (membershipOf(this.host.self, this.replica?.status()).isSoleVoter && !this.host.seeks()) return true
     const nowMs = this.host.platform.clock.now()
     const patienceMs = this.stretchedMs(this.host.timing.noQuorumAfterMs)
     const isVoting = this.termSeenMs >= this.leaderSeenMs && nowMs - this.termSeenMs < 2 * patienceMs
@@ -256,7 +256,7 @@ export class Group {
   private get admittedFrom(): Index | undefined {
     if (this.id !== 0 || this.leader !== undefined) return undefined
     const status = this.replica?.status()
-    return seatOf(this.host.self, status).inConfiguration ? status?.commit : undefined
+    return membershipOf(this.host.self, status).inConfiguration ? status?.commit : undefined
   }
 
   /** Continues from what the store has of this group. */
@@ -385,7 +385,7 @@ export class Group {
       sendAsk: (to, ask) => links.send(to, { type: 'snapshotAsk', group, ask }),
       sendPiece: (to, piece) => links.send(to, { type: 'snapshotPiece', group, piece }),
       bulkBytesFrom: peer => links.bulkBytesFrom(peer),
-      allowanceMs: peer => allowanceMs(links, peer),
+      marginMs: peer => marginMs(links, peer),
       tickMs: host.timing.tickMs,
       onReplaced: () => this.clients.started(),
       onInstalled: () => this.onInstalled(replica),

@@ -13,8 +13,8 @@ import { startMesh } from '../mesh/mesh.ts'
 import {
   type Advert,
   type HeardPeer,
-  type Line,
   type LinkInfo,
+  type LinkQuality,
   type Mesh,
   type MeshCounters,
   type Pace,
@@ -27,7 +27,7 @@ import { BulkBacklog } from './bulk-backlog.ts'
 import { LeaderProbe } from './leader-probe.ts'
 import type { PeerEvent, PeerJoin, StartMesh } from './peer-types.ts'
 import { Troubles } from './troubles.ts'
-import { decodePeerMessage, encodePeerMessage, type PeerMessage, presenceType, type Wish } from './wire.ts'
+import { decodePeerMessage, encodePeerMessage, type PeerMessage, presenceType, type RequestedRole } from './wire.ts'
 
 /** Larger messages take the bulk lane, so that heartbeats do not wait behind them. */
 const consensusBytesMax = 1024 * 1024
@@ -202,9 +202,9 @@ export class Links {
     return this.latest.get(peer)
   }
 
-  askAdmission(wish: Wish): void {
+  askAdmission(requestedRole: RequestedRole): void {
     for (const [peer, { cluster, standing }] of this.known)
-      if (cluster === this.host.cluster() && standing === 'member') this.send(peer, { type: 'admit', wish })
+      if (cluster === this.host.cluster() && standing === 'member') this.send(peer, { type: 'admit', requestedRole })
   }
 
   /** Tells the linked peers if something has changed. */
@@ -258,8 +258,8 @@ export class Links {
   list(): readonly LinkInfo[] {
     return this.mesh?.links() ?? []
   }
-  lineTo(peer: PeerId): Line | undefined {
-    return this.mesh?.lineTo(peer)
+  qualityOf(peer: PeerId): LinkQuality | undefined {
+    return this.mesh?.qualityOf(peer)
   }
   /** Both ends of the link to this peer wake their quiesced groups when it ends (QUIET5). */
   isWatched(peer: PeerId): boolean {

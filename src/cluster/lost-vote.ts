@@ -9,7 +9,7 @@
 import type { PeerId } from '../base/ids.ts'
 import type { Replica } from '../shard/replica.ts'
 import type { Links } from './links.ts'
-import { type PeerEvent, seatOf } from './peer-types.ts'
+import { membershipOf, type PeerEvent } from './peer-types.ts'
 import { type LostVote, lostVoteError } from './refusals.ts'
 import type { VoteCheckMessage } from './wire.ts'
 
@@ -56,7 +56,7 @@ export class VoteCheck {
     if (message.type === 'forgotten') return this.record(from, { voter: from, survivor: links.self })
     const status = replica.status()
     // A copy that knows of its vote is about to lead, and its followers then find the fork.
-    if (status.lastIndex >= message.commit || seatOf(links.self, status).isSoleVoter) return
+    if (status.lastIndex >= message.commit || membershipOf(links.self, status).isSoleVoter) return
     links.send(from, { type: 'forgotten' })
     this.record(from, { voter: links.self, survivor: from })
   }

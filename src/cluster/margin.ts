@@ -3,31 +3,31 @@
  * time and a multiple of the allowance, so rooms on fast lines keep the fixed times.
  */
 import type { PeerId } from '../base/ids.ts'
-import type { Line } from '../mesh/types.ts'
+import type { LinkQuality } from '../mesh/types.ts'
 
-const allowanceMsMax = 10_000
+const marginMsMax = 10_000
 
-export interface MeasuredLines {
-  lineTo(peer: PeerId): Line | undefined
+export interface MeasuredLinks {
+  qualityOf(peer: PeerId): LinkQuality | undefined
 }
 
 /**
  * The time in which a live peer answers, even if a packet is lost on the way. 0 without a link. The
  * variance counts only up to two round trips, because one pause of a process raises it for long.
  */
-export function allowanceMs(lines: MeasuredLines, peer: PeerId): number {
-  const line = lines.lineTo(peer)
-  if (line === undefined) return 0
-  const { roundTripMs, varianceMs } = line
-  return Math.min(allowanceMsMax, 2 * roundTripMs + Math.min(4 * varianceMs, 2 * roundTripMs))
+export function marginMs(links: MeasuredLinks, peer: PeerId): number {
+  const quality = links.qualityOf(peer)
+  if (quality === undefined) return 0
+  const { roundTripMs, varianceMs } = quality
+  return Math.min(marginMsMax, 2 * roundTripMs + Math.min(4 * varianceMs, 2 * roundTripMs))
 }
 
 /**
  * The time for something that takes a few round trips among these peers, such as an election.
  * @param fixedMs The time on fast lines.
  */
-export function stretchedMs(lines: MeasuredLines, peers: Iterable<PeerId>, fixedMs: number): number {
+export function stretchedMs(links: MeasuredLinks, peers: Iterable<PeerId>, fixedMs: number): number {
   let ms = fixedMs
-  for (const peer of peers) ms = Math.max(ms, 3 * allowanceMs(lines, peer))
+  for (const peer of peers) ms = Math.max(ms, 3 * marginMs(links, peer))
   return ms
 }

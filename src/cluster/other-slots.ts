@@ -316,7 +316,7 @@ export class OtherSlots {
   /** ADOPT12: the slot is to be removed, and the cluster is ready for that. */
   private isOld({ peer, cluster }: SlotEntry, own: OwnPeer): boolean {
     // A peer that has asked never to vote cannot take over a vote.
-    const isIrreplaceable = own.join.wish === 'learner' && own.voters.includes(peer)
+    const isIrreplaceable = own.join.requestedRole === 'learner' && own.voters.includes(peer)
     return this.host.mode === 'sole' && cluster === own.cluster && own.members !== undefined && !isIrreplaceable
   }
 

@@ -13,7 +13,7 @@ import type { PreparedStatus } from '../shard/state-machine/prepared.ts'
 import type { EngineStatus } from '../storage/engine.ts'
 import { noMembers } from '../store/group-replay.ts'
 import type { AutopilotPolicy } from './voters/autopilot.ts'
-import type { Voting, Wish } from './wire.ts'
+import type { RequestedRole, Voting } from './wire.ts'
 
 export { votersOf }
 
@@ -70,7 +70,7 @@ export interface PeerJoin {
   readonly mesh?: StartMesh | undefined
   /** See `MeshOptions`. */
   readonly isDirectOnly?: boolean | undefined
-  readonly wish: Wish
+  readonly requestedRole: RequestedRole
   /** The peer is there to stay: while a room has servers, only they vote. Default: false. */
   readonly server?: boolean | undefined
   /** A link names the room. A server that may not found it then has no claim to it (ROOM5). */
@@ -245,7 +245,7 @@ export function othersCanLead(
 }
 
 /** A peer's place in the configuration that it knows. */
-export interface Seat {
+export interface Membership {
   readonly voters: readonly PeerId[]
   /** The room lets every peer vote, not only servers. */
   readonly everyone: boolean
@@ -257,7 +257,7 @@ export interface Seat {
   readonly isLeader: boolean
 }
 
-export function seatOf(id: PeerId, status: RaftStatus | undefined): Seat {
+export function membershipOf(id: PeerId, status: RaftStatus | undefined): Membership {
   const configuration = status?.configuration ?? noMembers
   const members = membersOf(configuration)
   const inConfiguration = members.includes(id)

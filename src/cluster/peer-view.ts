@@ -6,8 +6,8 @@ import { decodeHome } from './life/home.ts'
 import type { View } from './life/view.ts'
 import type { Links } from './links.ts'
 import type { PeerHost } from './peer-host.ts'
-import { seatOf } from './peer-types.ts'
-import type { Steward } from './voters/membership-controller.ts'
+import { membershipOf } from './peer-types.ts'
+import type { MembershipController } from './voters/membership-controller.ts'
 
 interface Seen
   extends Pick<
@@ -18,17 +18,17 @@ interface Seen
   /** The Raft group of space 0. */
   readonly group: Group
   readonly links: Links
-  readonly steward: Steward
+  readonly controller: MembershipController
   isHeldNearby(): boolean
 }
 
 export function peerVitals(host: PeerHost, group: Group, own: Pick<Vitals, 'isRestored' | 'isForked'>): Vitals {
   const { identity, superblock } = host.store
-  const seat = () => seatOf(identity.id, group.replica?.status())
+  const membership = () => membershipOf(identity.id, group.replica?.status())
   return {
     ...own,
-    seat,
-    hasData: () => group.hasData || (host.hasStagedData() && seat().isSoleVoter),
+    membership,
+    hasData: () => group.hasData || (host.hasStagedData() && membership().isSoleVoter),
     hasLeader: () => group.leader !== undefined,
     hasLeftHome: () => decodeHome(superblock.home).standing === 'left',
     isElecting: () => group.isElecting,
@@ -38,16 +38,16 @@ export function peerVitals(host: PeerHost, group: Group, own: Pick<Vitals, 'isRe
 
 /** The getters are for what few phases need. */
 export function peerView(seen: Seen): View {
-  const { store, group, links, steward } = seen
+  const { store, group, links, controller } = seen
   const { id } = store.identity
   const { replica } = group
   const status = replica?.status()
-  const seat = seatOf(id, status)
-  const isEmpty = !seat.inConfiguration && !seat.hasOtherMembers && status?.term === 0
+  const membership = membershipOf(id, status)
+  const isEmpty = !membership.inConfiguration && !membership.hasOtherMembers && status?.term === 0
   return {
     id,
     cluster: seen.cluster,
-    seat,
+    membership,
     home: decodeHome(store.superblock.home),
     failure: seen.failure,
     health: seen.health,
@@ -67,8 +67,8 @@ export function peerView(seen: Seen): View {
     get hasRival() {
       return links.hasRival
     },
-    get isSeated() {
-      return steward.isSettled(status)
+    get hasAllVoters() {
+      return controller.isSettled(status)
     },
     get heard() {
       return links.heard()

@@ -218,9 +218,9 @@ export class Peer {
 
   view(isHeldNearby: () => boolean): View {
     const { cluster, store, group, links, isRestored, isForked, dissolvedInto, end: failure } = this
-    const { steward } = this.administration
+    const { controller } = this.administration
     const hasFoundingLock = this.platform.foundingLock !== undefined
-    const parts = { store, group, links, steward, isHeldNearby, hasStagedData: this.host.hasStagedData() }
+    const parts = { store, group, links, controller, isHeldNearby, hasStagedData: this.host.hasStagedData() }
     const facts = { cluster, failure, isRestored, isForked, dissolvedInto, hasFoundingLock }
     return peerView({ health: this.health(), ...facts, ...parts })
   }
@@ -309,10 +309,10 @@ export class Peer {
   /** Hands over this peer's duties, as far as that is possible within a few seconds. */
   depart(kind: DepartureKind | undefined, done: () => void): void {
     const { id, cluster, links, platform } = this
-    const own = { id, cluster, ...this.vitals.seat() }
+    const own = { id, cluster, ...this.vitals.membership() }
     const isServer = links.about(id)?.server === true
     const usual = defaultDeparture(platform.kind, own, isServer, links.adverts)
-    this.administration.depart(kind ?? (this.options.policy?.keepsSeats === true ? 'hand-over' : usual), done)
+    this.administration.depart(kind ?? (this.options.policy?.keepsVoterCount === true ? 'hand-over' : usual), done)
   }
 
   failRequests(): void {
@@ -441,7 +441,7 @@ export class Peer {
         if (this.paused === undefined && !this.isForked) this.clusterNote.note(this.cluster, status)
       },
       onLeader: leader => {
-        if (leader === this.id) this.administration.steward.onElected()
+        if (leader === this.id) this.administration.controller.onElected()
       },
       onWrites: writes => {
         if (changesSpaces(writes)) this.directory.reload()
@@ -503,7 +503,7 @@ export class Peer {
   private onLinks(linked: PeerId | undefined): void {
     this.ticker.rouse()
     this.voteCheck.linksChanged(linked)
-    if (linked !== undefined) this.administration.steward.onLinked(linked)
+    if (linked !== undefined) this.administration.controller.onLinked(linked)
     this.host.onView()
     this.group.linksChanged(linked)
     this.spaces.linksChanged(linked)

@@ -10,7 +10,7 @@ import type { Troubles } from './troubles.ts'
 
 interface Seen {
   readonly id: PeerId
-  readonly links: Pick<Links, 'open' | 'adverts' | 'about'> & Partial<Pick<Links, 'troubles' | 'lineTo'>>
+  readonly links: Pick<Links, 'open' | 'adverts' | 'about'> & Partial<Pick<Links, 'troubles' | 'qualityOf'>>
   readonly configuration: Configuration
   readonly maybeCommitted: boolean
 }
@@ -20,7 +20,7 @@ export function noQuorumError({ id: self, links, configuration, maybeCommitted }
   if (lost !== undefined) return lostVoteError('NO_QUORUM', lost, maybeCommitted)
   const { troubles } = links
   const voters = votersOf(configuration)
-  const missing = voters.filter(id => id !== self && (!links.adverts.has(id) || links.lineTo?.(id)?.isOverdue))
+  const missing = voters.filter(id => id !== self && (!links.adverts.has(id) || links.qualityOf?.(id)?.isOverdue))
   // A majority can be reached, but not the leader.
   const isMinority = missing.length > 0 && missing.length < voters.length / 2
   const servers = missing.filter(id => links.about(id)?.server === true)

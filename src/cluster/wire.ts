@@ -73,7 +73,7 @@ import type { Result } from '../platform.ts'
 import { decodeMessage, writeMessage } from '../raft/message-codec.ts'
 import type { Message } from '../raft/types.ts'
 import { type LeaderPosition, readPosition, writePosition } from '../shard/position.ts'
-import type { StateMark } from '../shard/replica-host.ts'
+import type { StateFingerprint } from '../shard/replica-host.ts'
 import {
   decodeAsk,
   decodePiece,
@@ -84,8 +84,8 @@ import {
 } from '../shard/snapshot/wire.ts'
 import type { SessionId } from '../shard/state-machine/command.ts'
 
-export const wishes = ['auto', 'voter', 'learner'] as const
-export type Wish = (typeof wishes)[number]
+export const requestedRoles = ['auto', 'voter', 'learner'] as const
+export type RequestedRole = (typeof requestedRoles)[number]
 
 const orders = ['promote', 'remove', 'everyone', 'servers'] as const
 /** The peers that may vote in a room. */
@@ -110,7 +110,7 @@ export type GroupMessage = { readonly group: GroupId } & (
   | { readonly type: 'returned'; readonly session: SessionId; readonly serial: number; readonly reason: ReturnReason }
   | { readonly type: 'snapshotAsk'; readonly ask: SnapshotAsk }
   | { readonly type: 'snapshotPiece'; readonly piece: SnapshotPiece }
-  | { readonly type: 'state'; readonly mark: StateMark }
+  | { readonly type: 'state'; readonly mark: StateFingerprint }
   | { readonly type: 'position'; readonly position: LeaderPosition }
   | { readonly type: 'positionAsk' }
   | { readonly type: 'refuted' }
@@ -119,7 +119,7 @@ export type GroupMessage = { readonly group: GroupId } & (
 
 /** For the receiver as a member of the cluster. */
 export type MembershipMessage =
-  | { readonly type: 'admit'; readonly wish: Wish }
+  | { readonly type: 'admit'; readonly requestedRole: RequestedRole }
   | { readonly type: 'depart'; readonly remove: boolean }
   | { readonly type: 'departed' }
   | { readonly type: 'order'; readonly order: Order; readonly id: PeerId }
@@ -183,7 +183,7 @@ export function encodePeerMessage(cluster: ClusterId, message: PeerMessage): Uin
       encodeGroup(writer, message.group)
       break
     case 'admit':
-      writer.u8(wishes.indexOf(message.wish))
+      writer.u8(requestedRoles.indexOf(message.requestedRole))
       break
     case 'depart':
       writer.bool(message.remove)
@@ -292,8 +292,8 @@ function readFields(type: number, reader: ByteReader): PeerMessage | undefined {
       return reason && { type: 'returned', session, serial, reason, group: decodeGroup(reader) }
     }
     case typeNumbers.admit: {
-      const wish = wishes[reader.u8()]
-      return wish === undefined ? undefined : { type: 'admit', wish }
+      const requestedRole = requestedRoles[reader.u8()]
+      return requestedRole === undefined ? undefined : { type: 'admit', requestedRole }
     }
     case typeNumbers.depart:
       return { type: 'depart', remove: reader.bool() }

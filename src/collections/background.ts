@@ -34,7 +34,7 @@ export class Background {
   readonly catalogs: CatalogMemory
   private readonly requireLevel: RequireLevel
   /** The lineage of the last read. A write that follows from it must not change other data. */
-  private lineage = ''
+  private timeline = ''
 
   constructor(core: Data, catalogs: CatalogMemory, requireLevel: RequireLevel) {
     this.requireLevel = requireLevel
@@ -44,7 +44,7 @@ export class Background {
 
   /** Call it before reads from which a write follows. */
   begin(): void {
-    this.lineage = this.catalogs.lineage()
+    this.timeline = this.catalogs.timeline()
   }
 
   async read(keys: readonly Uint8Array[]): Promise<EntryReader> {
@@ -70,13 +70,13 @@ export class Background {
     checks: readonly WriteCheck[],
     additions: readonly Addition[] = [],
   ): Promise<boolean> {
-    const lineage = this.lineage === '' ? undefined : this.lineage
+    const timeline = this.timeline === '' ? undefined : this.timeline
     const changes = additions.length === 0 ? { ops } : { ops, additions }
     try {
       await this.core.write({
         ...changes,
         checks,
-        lineage,
+        lineage: timeline,
         idempotencyKey: undefined,
         timeoutMs: readDefaults.timeoutMs,
       })

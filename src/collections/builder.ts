@@ -48,7 +48,7 @@ const documentsAtOnce = 200
 /** A step ends after the document that reaches this. */
 const entriesAtOnce = 2000
 /** Errors of a document, which the next attempt would meet again. */
-const lasting: readonly ErrorCode[] = ['VALIDATION', 'UNIQUE', 'ABSENT', 'TOO_LARGE', 'INVALID_KEY', 'INVALID_VALUE']
+const permanent: readonly ErrorCode[] = ['VALIDATION', 'UNIQUE', 'ABSENT', 'TOO_LARGE', 'INVALID_KEY', 'INVALID_VALUE']
 /** How long to wait after one of them. The application may change the document. */
 const restMs = 5000
 /** Another peer that builds an index shows progress within this time. */
@@ -130,15 +130,15 @@ export class IndexBuilder {
     }
     this.work().then(over, error => {
       over()
-      this.isLasting(error)
+      this.isPermanent(error)
     })
   }
 
   /**
    * Whether the next attempt would fail, too. If so, it is put off, and the error reported once.
    */
-  private isLasting(error: unknown): boolean {
-    if (!isHarmonyError(error) || !(lasting.includes(error.code) || isLevelRefusal(error))) return false
+  private isPermanent(error: unknown): boolean {
+    if (!isHarmonyError(error) || !(permanent.includes(error.code) || isLevelRefusal(error))) return false
     this.restsUntilMs = this.core.clock.now() + restMs
     if (this.reported.has(error.message)) return true
     this.reported.add(error.message)
@@ -171,7 +171,7 @@ export class IndexBuilder {
     const stuck = new Set<Stuck>()
     const orSkip = (work: Promise<void>, what: Stuck): Promise<void> =>
       work.catch(error => {
-        if (!this.isLasting(error)) throw error
+        if (!this.isPermanent(error)) throw error
         stuck.add(what)
       })
     await loadTextRules(...this.definitions)

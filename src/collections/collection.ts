@@ -59,7 +59,7 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
       const state = { source, options: read, lock, catalogs, isOne: true }
       const readIn = (one: State) => getIn(one, this.definition, encoded, includes)
       const once = () => (includes.length === 0 ? readIn(state) : this.inSnapshot(state, readIn))
-      return this.definition.version === 1 && includes.length === 0 ? once() : this.lasting(read, includes, once)
+      return this.definition.version === 1 && includes.length === 0 ? once() : this.persisted(read, includes, once)
     }) as Promise<(Fields | undefined)[]>
     return this.space.noticed(this.definition.name, unlessAborted(reading, signal, false))
   }
@@ -197,7 +197,7 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
       const inSnapshot = (): Promise<T> => this.inSnapshot({ options: read, lock }, inOneState)
       const found =
         (await atOnce({ core, catalogs, definition, options: read })) ??
-        (await this.lasting(read, includesOf(definition, query?.include), inSnapshot))
+        (await this.persisted(read, includesOf(definition, query?.include), inSnapshot))
       const isEmpty = found === 0 || (typeof found === 'object' && found.length === 0)
       if (isEmpty && !this.space.isGuest) await assertNoPathColumn(core, catalogs.newest, definition, query?.index)
       return found
@@ -230,7 +230,7 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
    * A migration may draw values, such as a random default, and another peer would draw others. So
    * such documents are stored before they are returned. Only a linearizable read can wait for that.
    */
-  private async lasting<T extends readonly (Fields | undefined)[] | number>(
+  private async persisted<T extends readonly (Fields | undefined)[] | number>(
     { consistency, timeoutMs }: CoreReadOptions,
     includes: readonly Include[],
     read: () => Promise<T>,

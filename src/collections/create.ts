@@ -16,7 +16,7 @@ import { catalogKey } from './layout.ts'
 export async function createCollections(core: Data, definitions: readonly Definition[]): Promise<KnownCatalog> {
   const memory = new CatalogMemory()
   for (;;) {
-    const lineage = core.lineage?.()
+    const timeline = core.timeline?.()
     const reader = new EntryReader(await core.getMany([catalogKey, importRow], readDefaults))
     reader.next()
     const known = memory.take(reader)
@@ -34,7 +34,7 @@ export async function createCollections(core: Data, definitions: readonly Defini
           { key: catalogKey, at: known.at },
           { key: importRow, at: timestamp(0) },
         ],
-        lineage: known.at > 0 || level > 1 ? lineage : undefined,
+        lineage: known.at > 0 || level > 1 ? timeline : undefined,
         idempotencyKey: undefined,
         timeoutMs: readDefaults.timeoutMs,
       })

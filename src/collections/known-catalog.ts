@@ -23,25 +23,25 @@ const none: KnownCatalog = { catalog: emptyCatalog, at: timestamp(0) }
 export class CatalogMemory {
   /** For clients of a host: whether they see only the collections of its rules at the moment. */
   private readonly isFiltered: (() => boolean) | undefined
-  /** As `Data.lineage`. */
-  readonly lineage: () => string
+  /** As `Data.timeline`. */
+  readonly timeline: () => string
   private known: KnownCatalog | undefined
   private knownIn = ''
   private last: { readonly bytes: Uint8Array; readonly catalog: Catalog } | undefined
 
-  constructor(newest?: KnownCatalog, lineage = () => '', isFiltered?: () => boolean) {
+  constructor(newest?: KnownCatalog, timeline = () => '', isFiltered?: () => boolean) {
     this.isFiltered = isFiltered
-    this.lineage = lineage
+    this.timeline = timeline
     this.newest = newest
   }
 
   /** Undefined also if the peer has other data now, whose catalog may have the same version. */
   get newest(): KnownCatalog | undefined {
-    return this.lineage() === this.knownIn ? this.known : undefined
+    return this.timeline() === this.knownIn ? this.known : undefined
   }
   set newest(known: KnownCatalog | undefined) {
     this.known = known
-    this.knownIn = this.lineage()
+    this.knownIn = this.timeline()
   }
 
   /** The catalog in the state of an answer whose reader is at the entry of `catalogKey`. */
@@ -58,7 +58,7 @@ export class CatalogMemory {
 
   /** For one state, which may have another catalog than the newest. */
   copy(): CatalogMemory {
-    const copy = new CatalogMemory(this.newest, this.lineage, this.isFiltered)
+    const copy = new CatalogMemory(this.newest, this.timeline, this.isFiltered)
     copy.last = this.last
     return copy
   }

@@ -64,7 +64,7 @@ export function layerOf<C extends CollectionDefinitions>(
       const nameOf = (collection: string): string => `${access.name.length} ${access.name}${collection}`
       const space = new CollectionSpace(access, definitions, onEvent, builds, order, {
         get: collection => announced.get(nameOf(collection)),
-        set: (collection, lineage) => announced.set(nameOf(collection), lineage),
+        set: (collection, timeline) => announced.set(nameOf(collection), timeline),
       })
       const made = definitions.map(definition => [definition.name, new DocumentCollection(space, definition)] as const)
       return {

@@ -42,15 +42,15 @@ export class Change {
 }
 
 export class ChangedDocuments {
-  /** As `Data.lineage`. */
-  private readonly lineage: () => string
+  /** As `Data.timeline`. */
+  private readonly timeline: () => string
   private versions = new WeakMap<Fields, number>()
   private versionsIn = ''
   private op: CoreOp | undefined
   private change: Change | undefined
 
-  constructor(lineage = () => '') {
-    this.lineage = lineage
+  constructor(timeline = () => '') {
+    this.timeline = timeline
   }
 
   /** Undefined if the document cannot be decoded at once. */
@@ -74,9 +74,9 @@ export class ChangedDocuments {
 
   /** The versions known in the present lineage. In another one, they name other documents. */
   private known(): WeakMap<Fields, number> {
-    const lineage = this.lineage()
-    if (lineage !== this.versionsIn) this.versions = new WeakMap()
-    this.versionsIn = lineage
+    const timeline = this.timeline()
+    if (timeline !== this.versionsIn) this.versions = new WeakMap()
+    this.versionsIn = timeline
     return this.versions
   }
 

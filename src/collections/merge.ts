@@ -14,8 +14,8 @@ import { isUsers } from '../core/backup-rows.ts'
 import { partsOf } from '../core/encoding/key.ts'
 import { decodeValue } from '../core/encoding/value-decode.ts'
 import { EntryReader } from '../core/entries.ts'
-import type { Item, Piece, PlacedPiece, Setback } from '../core/merge-batch.ts'
-import { encodeMark, markIn, markRow } from '../core/merge-watermark.ts'
+import type { Item, MergeBatch, PlacedBatch, RejectedItem } from '../core/merge-batch.ts'
+import { encodeWatermark, watermarkIn, watermarkRow } from '../core/merge-watermark.ts'
 import { readDefaults, shown, shownKey } from '../core/options.ts'
 import type { Core } from '../core/ports.ts'
 import { type TimerRow, timerIdOf, timerRows } from '../core/timer-rows.ts'
@@ -70,25 +70,25 @@ interface Outcome {
  * Adds the next piece, or ends the merge.
  * @throws The errors of a transaction.
  */
-export async function addPiece({ db, core, id, declared }: Adding): Promise<void> {
+export async function addBatch({ db, core, id, declared }: Adding): Promise<void> {
   const tx = await db.begin({ timeoutMs })
   try {
     const home = tx as unknown as Part
-    const mark = markIn(await home.entriesOf([markRow(id)], readDefaults, undefined))
-    const piece = await core.mergePiece(id, mark.next)
-    if (piece === undefined) return
-    const part = piece.space.length === 0 ? home : (home.in(db.space(partsOf(piece.space))) as Part)
-    const outcomes = await addItems(part, piece, declared)
-    const addedAt = outcomes.some(({ isAdded }) => isAdded) ? piece.at : mark.addedAt
-    const setbacks = outcomes.flatMap(({ index, error }): Setback | [] => {
+    const watermark = watermarkIn(await home.entriesOf([watermarkRow(id)], readDefaults, undefined))
+    const batch = await core.mergePiece(id, watermark.next)
+    if (batch === undefined) return
+    const part = batch.space.length === 0 ? home : (home.in(db.space(partsOf(batch.space))) as Part)
+    const outcomes = await addItems(part, batch, declared)
+    const addedAt = outcomes.some(({ isAdded }) => isAdded) ? batch.at : watermark.addedAt
+    const rejectedItems = outcomes.flatMap(({ index, error }): RejectedItem | [] => {
       if (error === undefined) return []
       // The queue keeps its order, so all that could help has been tried once nothing is added.
-      const mayPass = deferring.includes(error.code) && addedAt >= piece.source
+      const mayPass = deferring.includes(error.code) && addedAt >= batch.source
       return mayPass ? { index } : { index, refusal: { code: error.code, message: error.message } }
     })
-    if (setbacks.length > 0) await core.mergeSetBack(id, piece.at, setbacks)
-    home.change({ type: 'put', key: markRow(id), value: encodeMark({ next: piece.next, addedAt }) })
-    await tx.commit().catch(error => onRefusedCommit(core, id, piece, outcomes, error, mark.addedAt))
+    if (rejectedItems.length > 0) await core.mergeSetBack(id, batch.at, rejectedItems)
+    home.change({ type: 'put', key: watermarkRow(id), value: encodeWatermark({ next: batch.next, addedAt }) })
+    await tx.commit().catch(error => onRefusedCommit(core, id, batch, outcomes, error, watermark.addedAt))
   } finally {
     await tx.rollback()
   }
@@ -98,7 +98,7 @@ export async function addPiece({ db, core, id, declared }: Adding): Promise<void
 async function onRefusedCommit(
   core: Core,
   id: string,
-  piece: PlacedPiece,
+  batch: PlacedBatch,
   outcomes: readonly Outcome[],
   error: unknown,
   addedAt: number,
@@ -106,12 +106,12 @@ async function onRefusedCommit(
   const added = outcomes.filter(({ isAdded }) => isAdded)
   if (!isRefusal(error) || added.length === 0) throw error
   // The first space waits for members of unknown version, such as a former id of this device.
-  if (error.code === 'VERSION_MISMATCH' && piece.space.length > 0) throw error
+  if (error.code === 'VERSION_MISMATCH' && batch.space.length > 0) throw error
   // A later document may bring the stock that this one takes.
-  const mayPass = error.code === 'BOUND' && addedAt >= piece.source
+  const mayPass = error.code === 'BOUND' && addedAt >= batch.source
   const refusal = added.length === 1 && !mayPass ? { code: error.code, message: error.message } : undefined
-  const setbacks = added.slice(added.length >> 1).map(({ index }) => ({ index, refusal }))
-  await core.mergeSetBack(id, piece.at, setbacks)
+  const rejectedItems = added.slice(added.length >> 1).map(({ index }) => ({ index, refusal }))
+  await core.mergeSetBack(id, batch.at, rejectedItems)
 }
 
 /** The room has a newer schema version. The release that has it can migrate the documents. */
@@ -131,10 +131,10 @@ export const isRefusal = (error: unknown): error is HarmonyError =>
   !isLevelRefusal(error)
 
 /** Writes those items that the room lacks. Returns an outcome for each, in their order. */
-export const addItems = (part: Part, piece: Piece, declared: Adding['declared']): Promise<readonly Outcome[]> =>
-  piece.collection.length === 0 ? addEntries(part, piece) : addDocuments(part, piece, declared as readonly Definition[])
+export const addItems = (part: Part, batch: MergeBatch, declared: Adding['declared']): Promise<readonly Outcome[]> =>
+  batch.collection.length === 0 ? addEntries(part, batch) : addDocuments(part, batch, declared as readonly Definition[])
 
-async function addEntries(part: Part, { items }: Piece): Promise<readonly Outcome[]> {
+async function addEntries(part: Part, { items }: MergeBatch): Promise<readonly Outcome[]> {
   // The items of a piece are from one range.
   if (items.some(({ key }) => isInRange(key, timerRows)))
     return Promise.all(items.map(async item => ({ index: item.index, isAdded: await addTimerRow(part, item) })))
@@ -160,8 +160,12 @@ interface Documents {
   store(document: Fields): Promise<Fields>
 }
 
-async function addDocuments(part: Part, piece: Piece, declared: readonly Definition[]): Promise<readonly Outcome[]> {
-  const former = decoded(piece.collection) as StoredCollection
+async function addDocuments(
+  part: Part,
+  batch: MergeBatch,
+  declared: readonly Definition[],
+): Promise<readonly Outcome[]> {
+  const former = decoded(batch.collection) as StoredCollection
   const { name } = former
   const own = declared.find(one => one.name === name)
   const add = async (value: Uint8Array): Promise<boolean> => {
@@ -184,7 +188,7 @@ async function addDocuments(part: Part, piece: Piece, declared: readonly Definit
     return theirs === undefined
   }
   const outcomes: Outcome[] = []
-  for (const { index, value } of piece.items) {
+  for (const { index, value } of batch.items) {
     try {
       outcomes.push({ index, isAdded: await add(value) })
     } catch (error) {
@@ -221,19 +225,19 @@ function definitionOf({ name, key, indexes }: StoredCollection, version: number)
 /** @param item One with a refusal. */
 export function conflictOf(
   core: Pick<Core, 'dismissConflict'>,
-  piece: Piece,
+  batch: MergeBatch,
   { key, value, refusal }: Item,
 ): MergeConflict {
   const { name, code, message } = refusal!
-  const space = piece.space.length === 0 ? undefined : partsOf(piece.space)
+  const space = batch.space.length === 0 ? undefined : partsOf(batch.space)
   const common = { space, code, message, dismiss: () => core.dismissConflict(name) }
-  const timer = piece.collection.length === 0 ? timerIdOf(key) : undefined
+  const timer = batch.collection.length === 0 ? timerIdOf(key) : undefined
   if (timer !== undefined) {
     const { name, args, atMs } = decoded(value) as TimerRow
     return { ...common, timer, value: { name, args, atMs } }
   }
-  if (piece.collection.length === 0) return { ...common, key: partsOf(key), value: decoded(value) }
-  const { name: collection, key: field } = decoded(piece.collection) as StoredCollection
+  if (batch.collection.length === 0) return { ...common, key: partsOf(key), value: decoded(value) }
+  const { name: collection, key: field } = decoded(batch.collection) as StoredCollection
   const document = storedFields({ bytes: value, valueFrom: 0, valueTo: value.length }, collection)
   return { ...common, collection, id: document[field], value: document }
 }

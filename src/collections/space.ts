@@ -79,10 +79,10 @@ export class CollectionSpace {
     this.requireLevel = requireLevel
     // Previews run again and again, and the sender meets the same errors.
     this.onEvent = isPreview ? () => {} : onEvent
-    const lineage = (): string => core.lineage?.() ?? ''
-    this.changes = new ChangedDocuments(lineage)
-    const isFiltered = builds ? undefined : () => core.mirror().cluster.access === 'guest'
-    this.catalogs = new CatalogMemory(undefined, lineage, isFiltered)
+    const timeline = (): string => core.timeline?.() ?? ''
+    this.changes = new ChangedDocuments(timeline)
+    const isFiltered = builds ? undefined : () => core.statusSnapshot().cluster.access === 'guest'
+    this.catalogs = new CatalogMemory(undefined, timeline, isFiltered)
     const isMember = builds && !isPreview
     this.claims = isMember ? new UniqueClaims(core) : undefined
     this.survey = new Survey(core, isMember ? definitions : [], error => onEvent({ type: 'error', error }))
@@ -168,7 +168,7 @@ export class CollectionSpace {
     let untilMs = beganMs + timeoutMs
     const leftMs = (): number => Math.max(1, untilMs - timeoutClock(core.clock).now())
     /** The lineage of the data on which the write is planned. */
-    let lineage = catalogs.lineage()
+    let timeline = catalogs.timeline()
     const send = async (
       { ops: all, entriesFrom, additions, checks, creates, level }: Planned,
       ranges: readonly RangeCheck[],
@@ -177,7 +177,7 @@ export class CollectionSpace {
       const ops = this.isGuest ? all.slice(0, entriesFrom) : all
       if (level > 1) await this.requireLevel(level, leftMs())
       // The level belongs to the history, too.
-      const bound = (level > 1 || hasFound({ checks, ranges })) && lineage !== '' ? lineage : undefined
+      const bound = (level > 1 || hasFound({ checks, ranges })) && timeline !== '' ? timeline : undefined
       try {
         if (allowsForSize) untilMs = Math.max(untilMs, beganMs + timeoutMs + transferMs(ops))
         const request = { ops, checks, ranges, lineage: bound, idempotencyKey, timeoutMs: leftMs() }
@@ -196,7 +196,7 @@ export class CollectionSpace {
       }
     }
     const look = async (keys: readonly Uint8Array[], consistency: 'linearizable' | 'local') => {
-      lineage = catalogs.lineage()
+      timeline = catalogs.timeline()
       return core.getMany(keys, readOptions({ consistency, timeoutMs: leftMs() }))
     }
     return {
@@ -213,7 +213,7 @@ export class CollectionSpace {
       },
       look: keys => look(keys, 'linearizable'),
       replica: () =>
-        this.isGuest && core.mirror().cluster.access === 'member' ? keys => look(keys, 'local') : undefined,
+        this.isGuest && core.statusSnapshot().cluster.access === 'member' ? keys => look(keys, 'local') : undefined,
       async lookAt(from, to) {
         const options = readOptions({ timeoutMs: leftMs() })
         const request = { ...options, from, to, limit: 2, reverse: false, keysOnly: true, continuation: undefined }

@@ -66,7 +66,12 @@ export class UniqueClaims {
   private claimsIn(definition: Definition, { catalog }: KnownCatalog, collection: StoredCollection): Promise<Claims> {
     const { name } = definition
     const numbers = uniqueIndexesOf(collection).map(({ number }) => number)
-    const of = JSON.stringify([this.core.lineage?.(), collectionIn(catalog, name)?.version, collection.number, numbers])
+    const of = JSON.stringify([
+      this.core.timeline?.(),
+      collectionIn(catalog, name)?.version,
+      collection.number,
+      numbers,
+    ])
     const before = this.read.get(name)
     if (before?.of === of) return before.claims
     const claims = this.scan(definition, collection)

@@ -43,7 +43,7 @@ export const underImport = (): HarmonyError =>
   )
 
 /** The head of a member's copy (`sync/replica/replica-layout.ts`). */
-export const copyRow = Uint8Array.of(0x70)
+export const replicaRow = Uint8Array.of(0x70)
 
 export const isSaved = (key: Uint8Array): boolean => savedRanges.some(range => isInRange(key, range))
 

@@ -32,7 +32,7 @@ export interface Item {
   readonly refusal?: (Refusal & { readonly name: string }) | undefined
 }
 
-export interface Piece {
+export interface MergeBatch {
   /** The encoded name; empty for the database itself. */
   readonly space: Uint8Array
   /** What the former catalog said about the collection, as an encoded value. Empty for entries. */
@@ -43,19 +43,19 @@ export interface Piece {
 }
 
 /** A piece in its file. */
-export interface PlacedPiece extends Piece {
+export interface PlacedBatch extends MergeBatch {
   readonly at: number
   /** Where the search for the following piece begins. */
   readonly next: number
 }
 
 /** What became of the item at this position. Without a refusal, it is to be tried again later. */
-export interface Setback {
+export interface RejectedItem {
   readonly index: number
   readonly refusal?: Refusal | undefined
 }
 
-export function writePiece(writer: ByteWriter, { space, collection, source, items }: Piece): ByteWriter {
+export function writeMergeBatch(writer: ByteWriter, { space, collection, source, items }: MergeBatch): ByteWriter {
   writer.bytes(space).bytes(collection).varint(source).varint(items.length)
   for (const { index, key, value, refusal } of items) {
     writer
@@ -69,7 +69,7 @@ export function writePiece(writer: ByteWriter, { space, collection, source, item
 }
 
 /** Total. */
-export function readPiece(reader: ByteReader): Piece | undefined {
+export function readMergeBatch(reader: ByteReader): MergeBatch | undefined {
   const [space, collection, source] = [reader.bytes(), reader.bytes(), reader.varint()]
   const items = Array.from({ length: reader.count(4) }, (): Item => {
     const item = { index: reader.varint(), key: reader.bytes(), value: reader.bytes() }

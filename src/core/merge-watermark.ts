@@ -11,7 +11,7 @@ import { encodeValue } from './encoding/value-encode.ts'
 import { EntryReader, type PackedEntries } from './entries.ts'
 import { nextRow } from './own-row.ts'
 
-export interface Mark {
+export interface Watermark {
   /** All pieces before this offset are done. */
   readonly next: number
   /** The offset of the last piece of which something was added. */
@@ -24,12 +24,12 @@ export interface Mark {
  */
 export const formerAt = timestamp(1)
 
-export const markRow = (id: string): Uint8Array => Uint8Array.of(0x60, 0, 0x0a, ...hexDecode(id)!)
+export const watermarkRow = (id: string): Uint8Array => Uint8Array.of(0x60, 0, 0x0a, ...hexDecode(id)!)
 
-export const encodeMark = ({ next, addedAt }: Mark): Uint8Array => encodeValue([next, addedAt])
+export const encodeWatermark = ({ next, addedAt }: Watermark): Uint8Array => encodeValue([next, addedAt])
 
-/** @param entries The answer to a read of `markRow`. */
-export function markIn(entries: PackedEntries): Mark {
+/** @param entries The answer to a read of `watermarkRow`. */
+export function watermarkIn(entries: PackedEntries): Watermark {
   const [next, addedAt] = (nextRow(new EntryReader(entries)).value ?? [0, 0]) as [number, number]
   return { next, addedAt }
 }

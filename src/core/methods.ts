@@ -20,8 +20,8 @@ type Local =
   | 'find'
   | 'peek'
   | 'peekPage'
-  | 'mirror'
-  | 'lineage'
+  | 'statusSnapshot'
+  | 'timeline'
   | 'epochs'
 
 /** A cursor cannot cross a port. The service keeps it, and the client calls it by a name. */

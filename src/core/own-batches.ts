@@ -8,15 +8,15 @@ import { collectionsTag as tag } from './encoding/range.ts'
 import { decodeValue } from './encoding/value-decode.ts'
 import { encodeValue } from './encoding/value-encode.ts'
 import { EntryReader, lastKey } from './entries.ts'
-import type { Item, Piece, Provenance } from './merge-batch.ts'
+import type { Item, MergeBatch, Provenance } from './merge-batch.ts'
 import { nextRow } from './own-row.ts'
 import type { CoreReadOptions } from './ports.ts'
 import type { SavedState } from './space-snapshots.ts'
 import { receiptRows, scheduledRows } from './timer-rows.ts'
 
 /** A piece has to fit a transaction with all its index entries, and that must end in time. */
-const pieceItemsMax = 100
-const pieceBytesMax = 512 * 1024
+const batchItemsMax = 100
+const batchBytesMax = 512 * 1024
 const prefixBytes = 3
 const none = new Uint8Array()
 
@@ -43,41 +43,41 @@ interface Listed {
 }
 
 /** What the keys of a piece's items lack to be those of their rows. */
-export const prefixOfRows = (collection: Piece['collection']): Uint8Array =>
+export const prefixOfRows = (collection: MergeBatch['collection']): Uint8Array =>
   collection.length === 0 ? none : rowsOf((unwrap(decodeValue(collection)) as Listed).number).from!
 
 /** With `prefix`, the keys of its rows begin with these bytes. */
 export type OwnState = SavedState & { readonly prefix?: Uint8Array; readonly provenance?: (at: number) => Provenance }
 
 /** Index entries are left out. */
-export function ownPieces(states: readonly OwnState[], read: CoreReadOptions): AsyncGenerator<Piece> {
+export function ownBatches(states: readonly OwnState[], read: CoreReadOptions): AsyncGenerator<MergeBatch> {
   // Timers come last: the room runs them at once, and their jobs need the data.
   const timers = states.map(state => entriesIn(state, scheduledRows, read))
-  return inTurn([...states.map(state => piecesOf(state, read)), ...timers], states, read)
+  return inTurn([...states.map(state => batchesOf(state, read)), ...timers], states, read)
 }
 
 /** ASIDE7: all rows that a read can see, sorted within each space. */
-export function formerPages(states: readonly SavedState[], read: CoreReadOptions): AsyncGenerator<Piece> {
+export function formerPages(states: readonly SavedState[], read: CoreReadOptions): AsyncGenerator<MergeBatch> {
   const ranges = [spaceRows, { from: Uint8Array.of(0x10), to: Uint8Array.of(tag + 1) }]
   const sources = states.flatMap(state => ranges.map(range => entriesIn(state, range, read)))
   return inTurn(sources, states, read)
 }
 
 async function* inTurn(
-  sources: readonly AsyncIterable<Piece>[],
+  sources: readonly AsyncIterable<MergeBatch>[],
   states: readonly SavedState[],
   read: CoreReadOptions,
-): AsyncGenerator<Piece> {
-  for (const pieces of sources) {
-    for await (const piece of pieces) {
-      yield piece
+): AsyncGenerator<MergeBatch> {
+  for (const batches of sources) {
+    for await (const batch of batches) {
+      yield batch
       // An unused snapshot expires.
       for (const { core, snapshot } of states) await core.getMany([], { ...read, snapshot: snapshot.name })
     }
   }
 }
 
-async function* piecesOf(state: OwnState, read: CoreReadOptions): AsyncGenerator<Piece> {
+async function* batchesOf(state: OwnState, read: CoreReadOptions): AsyncGenerator<MergeBatch> {
   const { name: space, core, snapshot, prefix = none } = state
   for (const range of entryRanges) yield* entriesIn(state, range, read)
   const found = await core.getMany([concatBytes(prefix, catalogRow)], { ...read, snapshot: snapshot.name })
@@ -91,7 +91,7 @@ async function* piecesOf(state: OwnState, read: CoreReadOptions): AsyncGenerator
   }
 }
 
-async function* entriesIn(state: OwnState, range: ByteRange, read: CoreReadOptions): AsyncGenerator<Piece> {
+async function* entriesIn(state: OwnState, range: ByteRange, read: CoreReadOptions): AsyncGenerator<MergeBatch> {
   for await (const items of itemsIn(state, range, 0, read))
     yield { space: state.name, collection: none, source: 0, items }
 }
@@ -108,14 +108,14 @@ async function* itemsIn(
   let bytes = 0
   let after: Uint8Array | undefined
   for (let done = false; !done; ) {
-    const request = { ...read, ...range, snapshot, reverse: false, keysOnly: false, limit: pieceItemsMax }
+    const request = { ...read, ...range, snapshot, reverse: false, keysOnly: false, limit: batchItemsMax }
     const page = await core.scan({ ...request, continuation: after && { snapshot, after } })
     done = page.done
     if (page.entries.count > 0) after = lastKey(page.entries)
     for (const entry = new EntryReader(page.entries); entry.next(); ) {
       const key = entry.bytes.slice(entry.keyFrom + prefix.length + skipped, entry.keyTo)
       const value = entry.bytes.slice(entry.valueFrom, entry.valueTo)
-      if (items.length === pieceItemsMax || (items.length > 0 && bytes + value.length > pieceBytesMax)) {
+      if (items.length === batchItemsMax || (items.length > 0 && bytes + value.length > batchBytesMax)) {
         yield items
         items = []
         bytes = 0

@@ -133,7 +133,7 @@ export function packWrite({
   checks,
   ranges = [],
   state,
-  lineage,
+  lineage: timeline,
   idempotencyKey,
   timeoutMs,
 }: CoreWrite): Uint8Array {
@@ -153,8 +153,8 @@ export function packWrite({
   writeAdditions(writer, additions)
   writer.bool(state !== undefined)
   if (state !== undefined) writer.text(state)
-  writer.bool(lineage !== undefined)
-  if (lineage !== undefined) writer.text(lineage)
+  writer.bool(timeline !== undefined)
+  if (timeline !== undefined) writer.text(timeline)
   writer.bool(idempotencyKey !== undefined)
   if (idempotencyKey !== undefined) writer.text(idempotencyKey)
   return writer.varint(Math.ceil(timeoutMs)).finish()
@@ -185,9 +185,9 @@ export function unpackWrite(packed: Uint8Array): CoreWrite {
     })
     const additions = readAdditions(reader)
     const state = reader.bool() ? reader.text() : undefined
-    const lineage = reader.bool() ? reader.text() : undefined
+    const timeline = reader.bool() ? reader.text() : undefined
     const idempotencyKey = reader.bool() ? reader.text() : undefined
-    return { ops, additions, checks, ranges, state, lineage, idempotencyKey, timeoutMs: reader.varint() }
+    return { ops, additions, checks, ranges, state, lineage: timeline, idempotencyKey, timeoutMs: reader.varint() }
   })
 }
 

@@ -20,13 +20,13 @@ import type {
 } from '../api/types.ts'
 import type { Diagnosis } from '../base/diagnosis.ts'
 import type { WriteName } from '../cluster/clients/writes.ts'
-import type { LockWish } from '../locks/locks.ts'
+import type { LockParameters } from '../locks/locks.ts'
 import type { Clock } from '../platform.ts'
 import type { Addition, Integer } from '../shard/additions/addition.ts'
 import type { RangeCheck, WriteCheck } from '../shard/state-machine/command.ts'
 import type { Row } from '../storage/engine.ts'
 import type { PackedEntries } from './entries.ts'
-import type { PlacedPiece, Setback } from './merge-batch.ts'
+import type { PlacedBatch, RejectedItem } from './merge-batch.ts'
 
 export interface CoreReadOptions {
   /** It is for live results, which wait for the limits of a host. */
@@ -135,7 +135,7 @@ export interface CoreWrite {
   readonly ranges?: readonly RangeCheck[] | undefined
   /** See `CorePart`. */
   readonly state?: string | undefined
-  /** Refused (CONFLICT) if the data have another one: see `Data.lineage`. */
+  /** Refused (CONFLICT) if the data have another one: see `Data.timeline`. */
   readonly lineage?: string | undefined
   readonly idempotencyKey: string | undefined
   readonly timeoutMs: number
@@ -178,7 +178,7 @@ export interface CorePrepared {
   readonly holdMs: number
 }
 
-export interface CoreLock extends LockWish {
+export interface CoreLock extends LockParameters {
   readonly timeoutMs: number
 }
 
@@ -261,13 +261,13 @@ export interface CoreMerge {
 }
 
 /** A piece whose items are conflicts, in the data with this `id`. */
-export type CoreConflicts = PlacedPiece & { readonly id: string }
+export type CoreConflicts = PlacedBatch & { readonly id: string }
 
 /** Without transactions, which run above the core. */
 export type CoreStatus = Omit<Status, 'transactions'>
 
 /** Pushed to subscribers after changes, at most once per event-loop turn. */
-export interface CoreMirror {
+export interface StatusSnapshot {
   readonly cluster: ClusterStatus
   readonly members: readonly Member[]
   readonly status: CoreStatus
@@ -391,12 +391,12 @@ export interface Data extends Source {
   peekPage?(range: PeekedRange): Omit<CorePage, 'snapshot'> | undefined
   write(request: CoreWrite): Promise<CoreWritten>
   /** The last pushed state. Synchronous in every implementation. */
-  mirror(): CoreMirror
+  statusSnapshot(): StatusSnapshot
   /**
    * Names the history of the data. It changes when the peer gives up its data to join a cluster:
    * from then on, the same versions name other data. Cores without this method have one history.
    */
-  lineage?(): string
+  timeline?(): string
   /**
    * The newest epochs of the state, the oldest first, with the timestamps of their first versions.
    * Two histories that have the same epoch at a version are equal up to it. Only the core of a peer
@@ -461,10 +461,10 @@ export interface Spaces {
   spaces(timeoutMs: number): Promise<readonly Uint8Array[]>
   /**
    * Removes a space and everything in it, if it exists.
-   * @param lineage As in `CoreWrite`.
+   * @param timeline As in `CoreWrite`.
    * @param id From `spaceId`. A later space with this name stays.
    */
-  dropSpace(name: Uint8Array, timeoutMs: number, lineage?: string, id?: number): Promise<void>
+  dropSpace(name: Uint8Array, timeoutMs: number, timeline?: string, id?: number): Promise<void>
   /**
    * Tells the present space with this name from former and later ones, with a linearizable read.
    * 0: there is none. Only the core of a peer has this method.
@@ -500,8 +500,8 @@ export interface Admin {
   order(order: CoreOrder, id: string): Promise<void>
   /**
    * Resolves once the room is at this level of `formatLevels`, and raises it if necessary. Call it
-   * before a write in that format. The level belongs to the history (`lineage`), so that write must
-   * have a condition, or be bound to the history in another way.
+   * before a write in that format. The level belongs to the history (`timeline`), so that write
+   * must have a condition, or be bound to the history in another way.
    * @throws VERSION_MISMATCH (it names the peers that are in the way), TIMEOUT, NO_QUORUM
    */
   requireLevel(level: number, timeoutMs: number): Promise<void>
@@ -519,9 +519,9 @@ export interface Admin {
 export interface Merging {
   merge(): Promise<CoreMerge | undefined>
   /** The next piece from this offset on. Undefined: the merge with this id has ended. */
-  mergePiece(id: string, from: number): Promise<PlacedPiece | undefined>
+  mergePiece(id: string, from: number): Promise<PlacedBatch | undefined>
   /** Stores that these items of the piece at this offset were refused, or are deferred. */
-  mergeSetBack(id: string, at: number, setbacks: readonly Setback[]): Promise<void>
+  mergeSetBack(id: string, at: number, rejectedItems: readonly RejectedItem[]): Promise<void>
   /** The next conflicts that are not dismissed. Undefined: there are no more. */
   conflicts(after: Pick<CoreConflicts, 'id' | 'next'> | undefined): Promise<CoreConflicts | undefined>
   dismissConflict(name: string): Promise<void>
@@ -573,7 +573,7 @@ export interface Backend extends Data, Presences {
    * Calls the listener now, then after each change.
    * @param isPatient The listener may be told some 50 ms later, which costs less.
    */
-  subscribe(listener: (mirror: CoreMirror) => void, isPatient?: boolean): () => void
+  subscribe(listener: (statusSnapshot: StatusSnapshot) => void, isPatient?: boolean): () => void
   events(listener: (event: DatabaseEvent) => void): () => void
   /** Idempotent. Pending and later calls reject with CLOSED. */
   close(): Promise<void>

@@ -109,7 +109,7 @@ export async function changeTimer(
 ): Promise<boolean> {
   const key = timerRow(id)
   for (let attempt = 1; ; attempt++) {
-    const lineage = core.lineage?.()
+    const timeline = core.timeline?.()
     const entry = new EntryReader(await core.getMany([key, ...rowsOf(unless)], readDefaults))
     entry.next()
     const row = timerAt(entry)
@@ -122,7 +122,13 @@ export async function changeTimer(
     if (changed === undefined) return false
     const op: CoreOp = changed === null ? { type: 'delete', key } : { type: 'put', key, value: encodeValue(changed) }
     try {
-      await core.write({ ops: [op, ...also], checks, lineage, idempotencyKey: undefined, timeoutMs: timeoutMsDefault })
+      await core.write({
+        ops: [op, ...also],
+        checks,
+        lineage: timeline,
+        idempotencyKey: undefined,
+        timeoutMs: timeoutMsDefault,
+      })
       return true
     } catch (error) {
       if (!isHarmonyError(error, 'CONFLICT') || attempt === attemptsMax) throw error

@@ -40,7 +40,7 @@ export async function assemble(backend: Backend, assembly: Assembly): Promise<Co
   try {
     assembly.onCreated?.(db)
     if (cluster !== undefined) await joinOnOpen(backend, cluster, openDrafts !== undefined)
-    if (backend.mirror().cluster.merge !== undefined)
+    if (backend.statusSnapshot().cluster.merge !== undefined)
       await (backend.isPeer ? db.merges?.whileRestoring() : db.merges?.whileAdding())
     assembly.onJoined?.()
     if (openDrafts !== undefined) await openDrafts(db)

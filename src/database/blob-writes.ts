@@ -48,8 +48,8 @@ const isFreeToGo = (core: Data, ops: Ops): boolean =>
  */
 export function writeInOrder(core: Data, request: CoreWrite, after?: Promise<unknown>): ReturnType<Data['write']> {
   if (after === undefined && isFreeToGo(core, request.ops)) return core.write(request)
-  const send = ({ timeoutMs, lineage }: Turn) =>
-    core.write({ ...request, timeoutMs, lineage: request.lineage ?? lineage })
+  const send = ({ timeoutMs, lineage: timeline }: Turn) =>
+    core.write({ ...request, timeoutMs, lineage: request.lineage ?? timeline })
   return inOrder(core, request.ops, request.timeoutMs, send, after)
 }
 
@@ -76,7 +76,7 @@ export function inOrder<T>(
   // In an object, because the next write does not wait for the answer to this one.
   const sent = Promise.race([ready, late])
     .finally(() => cancel())
-    .then(([lineage]) => ({ answer: send({ timeoutMs: leftMs(), lineage }) }))
+    .then(([timeline]) => ({ answer: send({ timeoutMs: leftMs(), lineage: timeline }) }))
   const last = Promise.allSettled([before, after, sent]).then(() => {
     if (context.lastDelayedWrite === last) context.lastDelayedWrite = undefined
   })
@@ -87,13 +87,13 @@ export function inOrder<T>(
   return answered
 }
 
-/** Resolves with `Turn.lineage`. The level rises only for Blobs that could be read. */
+/** Resolves with `Turn.timeline`. The level rises only for Blobs that could be read. */
 async function prepared(database: Data, ops: Ops, leftMs: () => number): Promise<string | undefined> {
   await Promise.all(ops.map(({ value }) => value && filled(value)))
   if (!database.isPeer) return undefined
-  const lineage = database.lineage?.()
+  const timeline = database.timeline?.()
   await requireLevelIn(database, formatLevels.valueWithBlob, leftMs())
-  return lineage || undefined
+  return timeline || undefined
 }
 
 const tooLate = (): HarmonyError =>

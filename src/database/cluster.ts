@@ -21,7 +21,7 @@ import { coreShare, type GivenJoin } from '../core/join-options.ts'
 import { linkNames, optionsOf } from '../core/option-names.ts'
 import { invalid, oneOf, shown } from '../core/options.ts'
 import { asPeer, forbiddenToGuests } from '../core/peers-only.ts'
-import type { Admin, Backend, CoreMirror, CoreOrder } from '../core/ports.ts'
+import type { Admin, Backend, CoreOrder, StatusSnapshot } from '../core/ports.ts'
 import { outsideCore } from './callbacks.ts'
 import { guestsOf } from './connected-guests.ts'
 import { inviteGuest, revokeGuest } from './guest-access.ts'
@@ -105,13 +105,13 @@ export class ClusterFacade implements Cluster {
   /** The health of the cluster and this peer's role, as far as this peer knows. @throws CLOSED. */
   status(): ClusterStatus {
     this.assertOpen()
-    return { ...this.core.mirror().cluster }
+    return { ...this.core.statusSnapshot().cluster }
   }
 
   /** All members, including this peer. @throws CLOSED. */
   members(): Member[] {
     this.assertOpen()
-    return this.core.mirror().members.map(copyOf)
+    return this.core.statusSnapshot().members.map(copyOf)
   }
 
   /** @throws FORBIDDEN (a guest), CLOSED. */
@@ -130,16 +130,16 @@ export class ClusterFacade implements Cluster {
     this.assertOpen()
     if (typeof listener !== 'function') throw invalid(`subscribe takes a function, not ${shown(listener)}`)
     listener(this.status(), this.members()) // first, so that a listener that throws is not subscribed
-    let last = fingerprint(this.core.mirror())
+    let last = fingerprint(this.core.statusSnapshot())
     let ended = false
-    const tell = outsideCore(this.core.clock, ({ cluster, members }: CoreMirror) => {
+    const tell = outsideCore(this.core.clock, ({ cluster, members }: StatusSnapshot) => {
       if (!ended) listener({ ...cluster }, members.map(copyOf))
     })
-    const unsubscribe = this.core.subscribe(mirror => {
-      const next = fingerprint(mirror)
+    const unsubscribe = this.core.subscribe(statusSnapshot => {
+      const next = fingerprint(statusSnapshot)
       if (next === last) return
       last = next
-      tell(mirror)
+      tell(statusSnapshot)
     })
     return () => {
       ended = true
@@ -255,6 +255,6 @@ export class ClusterFacade implements Cluster {
 const copyOf = (member: Member): Member => ({ ...member })
 
 /** The data is plain and its fields have a fixed order, so equal text means equal state. */
-function fingerprint({ cluster, members }: CoreMirror): string {
+function fingerprint({ cluster, members }: StatusSnapshot): string {
   return JSON.stringify([cluster, members])
 }

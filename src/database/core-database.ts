@@ -159,7 +159,7 @@ export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
   }
 
   [insideKey](): Inside {
-    const { layers, livesInUse: lives, ownDrafts } = this
+    const { layers, liveRegistries: lives, ownDrafts } = this
     const declared = layers.collections?.declared ?? []
     const isClosed = this.closing !== undefined
     return { declared, layers, lives, tracing, hasDrafts: ownDrafts !== undefined, isClosed }
@@ -206,11 +206,11 @@ export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
   }
 
   private spaceOf(name: Uint8Array): Space {
-    const { numbers, layers, livesInUse, named } = this
+    const { numbers, layers, liveRegistries, named } = this
     const core = asPeer(this.core, 'use spaces')
     const text = keyText(name)
     const space =
-      named.get(text) ?? new CoreSpace({ core, name, numbers, layers, livesInUse, ended: () => this.ended() })
+      named.get(text) ?? new CoreSpace({ core, name, numbers, layers, liveRegistries, ended: () => this.ended() })
     named.delete(text)
     named.set(text, space)
     const [oldest] = named.keys()
@@ -224,7 +224,7 @@ export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
    */
   status(): Status {
     this.assertOpen()
-    return { ...this.core.mirror().status, transactions: { ...this.numbers.counts } }
+    return { ...this.core.statusSnapshot().status, transactions: { ...this.numbers.counts } }
   }
 
   /**
@@ -252,7 +252,7 @@ export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
   closeDeleted(error: HarmonyError, how: { readonly leave: boolean }): Promise<void> {
     this.deletion = error
     const closing = this.end(how)
-    for (const lives of this.livesInUse) lives.deny(error)
+    for (const lives of this.liveRegistries) lives.deny(error)
     this.ownDrafts?.clear(error)
     this.ownPresence?.deny(error)
     return closing

@@ -45,13 +45,13 @@ const attemptsMax = 20
 let unnamed = 0
 /** Different for each invitation of a room. It need not be secret, because the token is signed. */
 const newName = (core: Backend): string =>
-  `${core.mirror().cluster.self.slice(0, 12)}-${core.clock.wall().toString(36)}-${unnamed++}`
+  `${core.statusSnapshot().cluster.self.slice(0, 12)}-${core.clock.wall().toString(36)}-${unnamed++}`
 
 /** @throws VALIDATION */
 export async function inviteGuest(core: Backend, given: GuestInvitation): Promise<string> {
   const member = asPeer(core, 'invite guests')
   const known = core.context.room
-  const { room: name } = core.mirror().cluster
+  const { room: name } = core.statusSnapshot().cluster
   // The peer may have returned to the room of its link, or another tab may have joined.
   const isUnknown = name !== undefined && name !== known?.room
   const room = isUnknown ? decodeLink(await member.share(coreShare(undefined))) : known

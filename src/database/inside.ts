@@ -5,7 +5,7 @@
 
 import type { DeclaredCollection } from './collection-layer.ts'
 import type { LayersAbove } from './layers-above.ts'
-import type { Lives } from './live-query-registry.ts'
+import type { LiveQueryRegistry } from './live-query-registry.ts'
 import type { LiveTracer } from './live-result.ts'
 
 export const insideKey: unique symbol = Symbol.for('harmonydb.inside')
@@ -14,7 +14,7 @@ export interface Inside {
   readonly layers: LayersAbove
   readonly declared: readonly DeclaredCollection[]
   /** Of each space that has live results. */
-  readonly lives: ReadonlySet<Lives>
+  readonly lives: ReadonlySet<LiveQueryRegistry>
   readonly tracing: { tracer?: LiveTracer }
   readonly hasDrafts: boolean
   readonly isClosed: boolean

@@ -75,7 +75,7 @@ import { additionOf, separated, withFirstSum } from './additions.ts'
 import { exportFrom, importInto } from './backup/calls.ts'
 import type { SpaceDocuments } from './collection-layer.ts'
 import type { LayersAbove } from './layers-above.ts'
-import { Lives, writeVisibly } from './live-query-registry.ts'
+import { LiveQueryRegistry, writeVisibly } from './live-query-registry.ts'
 import { changesOf } from './past.ts'
 import { PreparedFacade } from './prepared.ts'
 import { decodeEntry, ReadableSource, type ReadFallback, readFrom, tooMany } from './reader.ts'
@@ -94,13 +94,13 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
   /** Undefined until the first addition. */
   private adding: AdditionOrder | undefined
   private inSpace: SpaceDocuments<unknown> | undefined
-  private lives: Lives | undefined
-  protected readonly livesInUse: Set<Lives>
+  private liveQueries: LiveQueryRegistry | undefined
+  protected readonly liveRegistries: Set<LiveQueryRegistry>
 
-  /** All spaces of a database share `numbers` and `livesInUse`. */
-  constructor(core: C, numbers: TransactionNumbers, layers: LayersAbove, livesInUse: Set<Lives>) {
+  /** All spaces of a database share `numbers` and `liveRegistries`. */
+  constructor(core: C, numbers: TransactionNumbers, layers: LayersAbove, liveRegistries: Set<LiveQueryRegistry>) {
     super()
-    this.livesInUse = livesInUse
+    this.liveRegistries = liveRegistries
     this.core = core
     this.layers = layers
     this.transactions = new Transactions(core, numbers, () => this.ended(), this)
@@ -286,12 +286,16 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
     if (!isDeletion(this.ended())) this.assertOpen()
   }
 
-  private liveResults(): Lives {
+  private liveResults(): LiveQueryRegistry {
     this.assertViewable()
     const { core, layers, documents } = this
     if (layers.live === undefined) throw invalid('live results need a database that open has returned')
-    this.lives ??= new Lives({ core, documents, ended: () => this.ended() }, layers.live, this.livesInUse)
-    return this.lives
+    this.liveQueries ??= new LiveQueryRegistry(
+      { core, documents, ended: () => this.ended() },
+      layers.live,
+      this.liveRegistries,
+    )
+    return this.liveQueries
   }
 
   /** @throws NO_QUORUM, TIMEOUT, ABORTED, CLOSED. */

@@ -59,10 +59,10 @@ export const untilShown = (core: Data, version: string, untilMs: number): Promis
 
 const loadAgainMs = 5000
 
-export class Lives {
+export class LiveQueryRegistry {
   private readonly start: StartLive
   readonly host: LiveHost
-  private readonly inUse: Set<Lives>
+  private readonly inUse: Set<LiveQueryRegistry>
   readonly byId = new Map<string, LiveResult>()
   private page: LivePage | undefined
   /** Used while the page is being loaded. */
@@ -70,7 +70,7 @@ export class Lives {
   private isLoading = false
 
   /** @param inUse Shared by all spaces of a database. It contains this while there are results. */
-  constructor(host: Omit<LiveHost, 'drop'>, start: StartLive, inUse: Set<Lives>) {
+  constructor(host: Omit<LiveHost, 'drop'>, start: StartLive, inUse: Set<LiveQueryRegistry>) {
     this.inUse = inUse
     this.start = start
     this.host = {

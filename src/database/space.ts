@@ -12,7 +12,7 @@ import { unlessAborted } from './abort.ts'
 import { inOrder } from './blob-writes.ts'
 import { CoreKeySpace } from './key-space.ts'
 import type { LayersAbove } from './layers-above.ts'
-import type { Lives } from './live-query-registry.ts'
+import type { LiveQueryRegistry } from './live-query-registry.ts'
 import { rememberSpaceRef } from './space-ref.ts'
 import type { TransactionNumbers } from './transaction/transactions.ts'
 
@@ -32,7 +32,7 @@ export interface SpaceOptions {
   readonly name: Uint8Array
   readonly numbers: TransactionNumbers
   readonly layers: LayersAbove
-  readonly livesInUse: Set<Lives>
+  readonly liveRegistries: Set<LiveQueryRegistry>
   /** The error for all further calls; undefined while the database is open. */
   readonly ended: () => HarmonyError | undefined
 }
@@ -43,8 +43,8 @@ export class CoreSpace extends CoreKeySpace<SpaceCore> implements Space {
   private readonly options: SpaceOptions
 
   constructor(options: SpaceOptions) {
-    const { core, name, numbers, layers, livesInUse } = options
-    super(core.space(name), numbers, layers, livesInUse)
+    const { core, name, numbers, layers, liveRegistries } = options
+    super(core.space(name), numbers, layers, liveRegistries)
     rememberSpaceRef(this, { name: keyText(name), core: this.core, database: core, documents: () => this.documents })
     this.core.context.database = core
     this.options = options

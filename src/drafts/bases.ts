@@ -235,7 +235,7 @@ export class Bases {
   }
 
   private get hasData(): boolean {
-    return this.core.mirror().cluster.access !== 'guest'
+    return this.core.statusSnapshot().cluster.access !== 'guest'
   }
 
   private store(call: Call, document: Fields | undefined, made = call.defaults.base.made): Promise<void> {

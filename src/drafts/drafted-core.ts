@@ -223,9 +223,9 @@ export class DraftedCore implements Data {
     return this.shown?.state.writes.get(key) === undefined ? this.core.peek(key) : undefined
   }
 
-  lineage = () => this.core.lineage?.() ?? ''
+  timeline = () => this.core.timeline?.() ?? ''
   write = (request: CoreWrite) => this.core.write(request)
-  mirror = () => this.core.mirror()
+  statusSnapshot = () => this.core.statusSnapshot()
 
   private previewIn(snapshot: string | undefined): Preview | undefined {
     const preview = snapshot === undefined ? undefined : this.previews.get(snapshot)
@@ -283,7 +283,7 @@ export class DraftedCore implements Data {
   /** A guest has lost its snapshot with its connection. The next one is of its cache. */
   private isCutOff(error: unknown): boolean {
     if (!isHarmonyError(error, 'SNAPSHOT_TOO_OLD')) return false
-    const { access, health } = this.core.mirror().cluster
+    const { access, health } = this.core.statusSnapshot().cluster
     return access === 'guest' && health === 'no-quorum'
   }
 

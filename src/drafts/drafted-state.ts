@@ -42,7 +42,7 @@ export type TransactionCore = Pick<
   | 'write'
   | 'lock'
   | 'unlock'
-  | 'mirror'
+  | 'statusSnapshot'
 >
 
 const local = readOptions({ consistency: 'local' })
@@ -228,8 +228,8 @@ export class DraftedState implements TransactionCore {
   unlock(): void {}
   release(): void {}
 
-  mirror(): ReturnType<Data['mirror']> {
-    return this.core.mirror()
+  statusSnapshot(): ReturnType<Data['statusSnapshot']> {
+    return this.core.statusSnapshot()
   }
 }
 

@@ -125,7 +125,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       in: (space: SpaceAccess) => collections.in({ ...space, isPreview: true }),
     }
     this.previewHost = {
-      mark: this.sender.mark,
+      watermark: this.sender.watermark,
       mutators,
       elsewhere,
       undecided: asOf => this.undecided(asOf),
@@ -393,7 +393,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     const untilMs = timeoutClock(core.clock).now() + shownMs
     let shown = untilShown(core, version, untilMs)
     if (shown !== undefined && sent === 'by another tab')
-      shown = this.sender.mark.catchUp(shownMs).then(() => {
+      shown = this.sender.watermark.catchUp(shownMs).then(() => {
         // A guest's feed lacks the mark, so nothing else need end the preview of this draft.
         this.drafted?.renew(true)
         return untilShown(core, version, untilMs)
@@ -536,7 +536,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     }
     const gone = known.filter(({ id }) => !foundIds.has(id))
     if (gone.length === 0) return
-    const { serial, version } = await this.sender.mark.last()
+    const { serial, version } = await this.sender.watermark.last()
     for (const { id, stored, reason } of gone.filter(({ id }) => this.calls.has(id))) {
       const isCommitted = reason === undefined && (stored as StoredDraft).serial <= serial
       this.onChange({ type: 'removed', id, version: isCommitted ? version : undefined })

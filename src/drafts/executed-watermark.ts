@@ -26,7 +26,7 @@ const locally: CoreReadOptions = { ...readDefaults, consistency: 'local' }
 export const outboxOf = (key: Uint8Array): string | undefined =>
   prefix.every((byte, i) => key[i] === byte) ? hexEncode(key, prefix.length) : undefined
 
-export class ExecutedMark {
+export class ExecutedWatermark {
   private readonly core: Pick<Backend, 'getMany'>
   private readonly key: Uint8Array
   private readonly batchKeys: readonly [Uint8Array, Uint8Array]
@@ -62,7 +62,7 @@ export class ExecutedMark {
 
   /** Reads the newest state, and returns `reached`. */
   async read(timeoutMs = readDefaults.timeoutMs): Promise<number> {
-    return this.saw(markIn(await this.core.getMany([this.key], { ...readDefaults, timeoutMs })))
+    return this.saw(watermarkIn(await this.core.getMany([this.key], { ...readDefaults, timeoutMs })))
   }
 
   private saw(serial: number): number {
@@ -76,7 +76,7 @@ export class ExecutedMark {
 
   /** The serial of the last draft that is part of a state; 0 if none is. */
   async lastIn(core: Pick<Backend, 'getMany'>, state: CoreSnapshot): Promise<number> {
-    return markIn(await core.getMany([this.key], inState(locally, state.name)))
+    return watermarkIn(await core.getMany([this.key], inState(locally, state.name)))
   }
 
   /** Waits until this peer has the drafts that others have committed. Never rejects. */
@@ -92,7 +92,7 @@ export class ExecutedMark {
   async last(): Promise<{ readonly serial: number; readonly version: string | undefined }> {
     const entries = await this.core.getMany([this.key], locally)
     const found = onlyOf(entries)
-    return { serial: markIn(entries), version: found && versionOf(found.timestamp()) }
+    return { serial: watermarkIn(entries), version: found && versionOf(found.timestamp()) }
   }
 
   /** The version of the last draft, once its transaction has been committed. */
@@ -103,7 +103,7 @@ export class ExecutedMark {
   }
 }
 
-const markIn = (entries: PackedEntries): number => nextSerial(new EntryReader(entries))
+const watermarkIn = (entries: PackedEntries): number => nextSerial(new EntryReader(entries))
 
 /** @throws CORRUPT, VERSION_MISMATCH */
 function nextSerial(rows: EntryReader): number {

@@ -5,13 +5,14 @@
  *      there is none. Only the first read waits to find out that a quorum has fallen silent.
  */
 import { isHarmonyError } from '../base/errors.ts'
-import type { Backend, CoreMirror, CoreReadOptions } from '../core/ports.ts'
+import type { Backend, CoreReadOptions, StatusSnapshot } from '../core/ports.ts'
 import type { ReadFallback } from '../database/reader.ts'
 
 /** A quorum that has not answered in this time counts as lost, until it does. */
 const silentMs = 1_500
 
-const hasNoQuorum = ({ cluster: { health } }: CoreMirror): boolean => health === 'no-quorum' || health === 'electing'
+const hasNoQuorum = ({ cluster: { health } }: StatusSnapshot): boolean =>
+  health === 'no-quorum' || health === 'electing'
 
 const locally = <O extends CoreReadOptions>(read: O): O => ({ ...read, consistency: 'local' })
 
@@ -25,8 +26,8 @@ export class OfflineReads implements ReadFallback {
 
   constructor(core: Backend) {
     this.core = core
-    core.subscribe(mirror => {
-      this.isLost = hasNoQuorum(mirror)
+    core.subscribe(statusSnapshot => {
+      this.isLost = hasNoQuorum(statusSnapshot)
       if (this.isLost) this.fallBack()
     }, true)
   }

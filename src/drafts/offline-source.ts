@@ -53,9 +53,9 @@ export class OfflineSource implements Data {
 
   mayHide = (key: Uint8Array) => this.core.mayHide?.(key) === true
   peek = (key: Uint8Array) => this.core.peek(key)
-  lineage = () => this.core.lineage?.() ?? ''
+  timeline = () => this.core.timeline?.() ?? ''
   write = (request: CoreWrite) => this.core.write(request)
-  mirror = () => this.core.mirror()
+  statusSnapshot = () => this.core.statusSnapshot()
 
   snapshot(options: CoreReadOptions): CoreSnapshot | Promise<CoreSnapshot> {
     if (!this.isGuest) return this.core.snapshot(options)
@@ -152,13 +152,13 @@ export class OfflineSource implements Data {
   }
 
   private get isGuest(): boolean {
-    return this.core.mirror().cluster.access === 'guest'
+    return this.core.statusSnapshot().cluster.access === 'guest'
   }
 
   /** Changes to the cache if a request cannot be answered otherwise. */
   private usesCache(): boolean {
     if (this.source === 'cache') return true
-    if (this.cache.version === undefined || this.core.mirror().cluster.health !== 'no-quorum') return false
+    if (this.cache.version === undefined || this.core.statusSnapshot().cluster.health !== 'no-quorum') return false
     this.source = 'cache'
     void this.awaitHost()
     return true

@@ -15,7 +15,7 @@ import { timerKeys } from '../database/timers/receipts.ts'
 import type { CoreTransaction } from '../database/transaction/transaction.ts'
 import { expectBuiltIn } from './built-in.ts'
 import { type Batch, type Delivery, type DraftChannel, duringMerge, type Outcome, untraceable } from './channel.ts'
-import type { ExecutedMark } from './executed-watermark.ts'
+import type { ExecutedWatermark } from './executed-watermark.ts'
 import { hangs } from './hanging.ts'
 import type { KeptDefaults } from './kept-defaults.ts'
 import type { Outbox, StoredDraft } from './outbox.ts'
@@ -35,7 +35,7 @@ const rerun = Symbol('rerun')
 
 interface PeerOptions {
   readonly db: Pick<Database, 'transaction'>
-  readonly core: Pick<Backend, 'clock' | 'mirror'>
+  readonly core: Pick<Backend, 'clock' | 'statusSnapshot'>
   readonly outbox: Pick<Outbox, 'assertTurn'>
   readonly mutators: ReadonlyMap<string, (tx: Transaction, args: unknown) => unknown>
   readonly events: {
@@ -59,11 +59,11 @@ interface Attempt {
 export class PeerChannel implements DraftChannel {
   readonly window = { batches: 1, drafts: batchMax.drafts as number, bytes: batchMax.bytes }
   private readonly options: PeerOptions
-  private readonly mark: ExecutedMark
+  private readonly watermark: ExecutedWatermark
 
-  constructor(options: PeerOptions, mark: ExecutedMark) {
+  constructor(options: PeerOptions, watermark: ExecutedWatermark) {
     this.options = options
-    this.mark = mark
+    this.watermark = watermark
   }
 
   send(batch: Batch): Promise<Outcome | undefined>[] {
@@ -80,7 +80,7 @@ export class PeerChannel implements DraftChannel {
   /** Returns the outcomes of the first drafts: at least one. */
   private async decide({ deliveries, note }: Batch): Promise<readonly Outcome[]> {
     const { serial } = deliveries[0]!.draft
-    const last = this.mark.reached ?? (await this.mark.read())
+    const last = this.watermark.reached ?? (await this.watermark.read())
     // Before the note: with it, such a draft would pass for an executed one after a crash.
     if (last >= serial && !deliveries[0]!.isRepeated) return [untraceable()]
     // The database records a batch as a range of serials, which must include no withdrawn draft.
@@ -88,7 +88,7 @@ export class PeerChannel implements DraftChannel {
       ({ draft, isRepeated }, i) => draft.serial === serial + i && (last < serial || isRepeated),
     )
     if (last < serial) await note()
-    return this.execute(run, this.options.core.mirror().cluster.health !== 'solo')
+    return this.execute(run, this.options.core.statusSnapshot().cluster.health !== 'solo')
   }
 
   private async execute(deliveries: readonly Delivery[], startsLocally = false): Promise<readonly Outcome[]> {
@@ -109,7 +109,7 @@ export class PeerChannel implements DraftChannel {
     }
     try {
       await attempt?.tx.partsApplied()
-      const version = await this.mark.version()
+      const version = await this.watermark.version()
       return passed.map(isCommitted => (isCommitted ? { version } : untraceable()))
     } catch (cause) {
       throw new HarmonyError('COMMIT_UNKNOWN', 'it was committed, but this peer cannot read that yet', { cause })
@@ -121,9 +121,9 @@ export class PeerChannel implements DraftChannel {
     const { core } = this.options
     const { tx } = attempt
     const first = deliveries[0]!.draft.serial
-    const { last, isCommitted } = await this.mark.readIn(tx, attempt.isLocal)
+    const { last, isCommitted } = await this.watermark.readIn(tx, attempt.isLocal)
     // The merge has begun after these drafts were taken up.
-    if (core.mirror().cluster.merge !== undefined) throw duringMerge()
+    if (core.statusSnapshot().cluster.merge !== undefined) throw duringMerge()
     if (last >= first)
       return deliveries.slice(0, last - first + 1).map(one => one.isRepeated && isCommitted(one.draft.serial))
     attempt.phase = 'running'
@@ -140,7 +140,7 @@ export class PeerChannel implements DraftChannel {
     }
     attempt.phase = 'committing'
     await totals.check()
-    this.mark.pass(tx, first, first + attempt.count - 1)
+    this.watermark.pass(tx, first, first + attempt.count - 1)
     return Array(attempt.count).fill(true)
   }
 

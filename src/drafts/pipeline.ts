@@ -13,7 +13,7 @@ import { assert } from '../base/assert.ts'
 import { isHarmonyError } from '../base/errors.ts'
 import { hasBase } from './built-in.ts'
 import { type DraftChannel, type Outcome, type SendWindow, windowOfOne } from './channel.ts'
-import type { ExecutedMark } from './executed-watermark.ts'
+import type { ExecutedWatermark } from './executed-watermark.ts'
 import type { Outbox, StoredDraft } from './outbox.ts'
 import { codeOf } from './refusal.ts'
 
@@ -34,7 +34,7 @@ export interface PipelineEvents {
 
 export interface PipelineHost {
   readonly outbox: Outbox
-  readonly mark: ExecutedMark
+  readonly watermark: ExecutedWatermark
   readonly events: PipelineEvents
   maySend(draft: StoredDraft): boolean
   /** The last attempt has failed. One draft finds out whether that is over. */
@@ -195,7 +195,7 @@ export class Pipeline {
 
   /** Stores the outcomes of the first flights, which frees their part of the window. */
   private async store(channel: DraftChannel): Promise<void> {
-    const { outbox, events, mark } = this.host
+    const { outbox, events, watermark } = this.host
     const decisions: Decision[] = []
     for (const { draft, answer } of this.flights) {
       if (answer.type !== 'decided') break
@@ -204,7 +204,7 @@ export class Pipeline {
     await events.onLeaving(decisions.map(({ draft }) => draft))
     // If one was executed, its effect has to replace its preview. A member's copy may be behind.
     if (decisions.some(({ outcome }) => 'cause' in outcome && isHarmonyError(outcome.cause, 'COMMIT_UNKNOWN')))
-      await mark.catchUp()
+      await watermark.catchUp()
     outbox.assertTurn?.()
     const writes = await Promise.allSettled(
       decisions.map(({ draft, outcome }) =>

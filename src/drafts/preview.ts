@@ -22,14 +22,14 @@ import { parseBuiltIn } from './built-in.ts'
 import type { DraftsElsewhere } from './channel.ts'
 import type { Call } from './draft.ts'
 import { DraftedState, type TransactionCore } from './drafted-state.ts'
-import type { ExecutedMark } from './executed-watermark.ts'
+import type { ExecutedWatermark } from './executed-watermark.ts'
 import { cachedName } from './read-cache.ts'
 import { codeOf, refusalOf } from './refusal.ts'
 import type { AnyMutator } from './sender.ts'
 import { Trace } from './trace.ts'
 
 export interface PreviewHost {
-  readonly mark: ExecutedMark
+  readonly watermark: ExecutedWatermark
   readonly mutators: ReadonlyMap<string, AnyMutator>
   readonly elsewhere: DraftsElsewhere | undefined
   /** `Outbox.id` */
@@ -85,7 +85,7 @@ export class Preview {
 
   private constructor(core: Data, snapshot: CoreSnapshot) {
     this.state = new DraftedState(core, snapshot)
-    this.base = `${core.lineage?.()} ${snapshot.version} ${snapshot.name === cachedName}`
+    this.base = `${core.timeline?.()} ${snapshot.version} ${snapshot.name === cachedName}`
   }
 
   /**
@@ -105,7 +105,7 @@ export class Preview {
     if (calls.length === 0) return preview
     const isSameBase = keepsFormer || former?.base === preview.base
     // The state may have drafts already whose sender does not know that yet.
-    const executed = (isSameBase ? former.executed : undefined) ?? (await host.mark.lastIn(core, snapshot))
+    const executed = (isSameBase ? former.executed : undefined) ?? (await host.watermark.lastIn(core, snapshot))
     preview.executed = executed
     const waiting = calls.filter(({ stored }) => stored === undefined || stored.serial > executed)
     const steps = former?.steps ?? []
@@ -113,7 +113,7 @@ export class Preview {
     await preview.takeOthers(waiting.slice(same), steps.slice(same), host)
     await Promise.all(preview.saving)
     if (!preview.steps.every(isCurrent)) return Preview.of(core, snapshot, host, preview)
-    preview.ranges = new RangeSet([host.mark.range, ...preview.steps.flatMap(({ trace }) => trace.ranges)])
+    preview.ranges = new RangeSet([host.watermark.range, ...preview.steps.flatMap(({ trace }) => trace.ranges)])
     const refusals = new Map(preview.steps.map(({ call, refusal }) => [call, refusal]))
     if (calls.filter(call => call.foresee(refusals.get(call))).length > 0) host.onForeseen()
     return preview

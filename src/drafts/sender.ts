@@ -22,7 +22,7 @@ import { type ErrorCode, HarmonyError, isHarmonyError } from '../base/errors.ts'
 import type { Backend } from '../core/ports.ts'
 import type { Cancel } from '../platform.ts'
 import type { DraftChannel, DraftsElsewhere } from './channel.ts'
-import { ExecutedMark } from './executed-watermark.ts'
+import { ExecutedWatermark } from './executed-watermark.ts'
 import type { KeptDefaults } from './kept-defaults.ts'
 import { hiddenName, type Outbox, type StoredDraft } from './outbox.ts'
 import { PeerChannel } from './peer-channel.ts'
@@ -60,7 +60,7 @@ export interface SenderEvents extends PipelineEvents {
 
 export interface SenderOptions {
   readonly db: Pick<Database, 'transaction'>
-  readonly core: Pick<Backend, 'clock' | 'subscribe' | 'getMany' | 'mirror'>
+  readonly core: Pick<Backend, 'clock' | 'subscribe' | 'getMany' | 'statusSnapshot'>
   readonly outbox: Outbox
   readonly mutators: ReadonlyMap<string, AnyMutator>
   readonly events: SenderEvents
@@ -86,7 +86,7 @@ const away = (room: string | undefined): HarmonyError =>
 
 export class Sender {
   private options: SenderOptions
-  readonly mark: ExecutedMark
+  readonly watermark: ExecutedWatermark
   private readonly unsubscribe: () => void
   private state: State = { type: 'idle' }
   private reach: Reach = 'nowhere'
@@ -103,7 +103,7 @@ export class Sender {
 
   constructor(options: SenderOptions) {
     this.options = options
-    this.mark = new ExecutedMark(options.core, options.outbox.id)
+    this.watermark = new ExecutedWatermark(options.core, options.outbox.id)
     this.unsubscribe = options.core.subscribe(({ cluster }) => {
       const { reach: before, isCutOff: wasCutOff } = this
       this.reach = reachOf(cluster, options.room)
@@ -111,7 +111,7 @@ export class Sender {
       this.kept = undefined
       if (this.isCutOff !== wasCutOff) options.events.onReach()
       if (this.reach === 'nowhere') return
-      if (cluster.health === 'ok' && this.mark.reached === undefined) void this.mark.catchUp()
+      if (cluster.health === 'ok' && this.watermark.reached === undefined) void this.watermark.catchUp()
       this.retries = 0
       this.wake()
     })
@@ -129,7 +129,7 @@ export class Sender {
   /** A new draft needs a greater serial (D15). */
   serialFloor(): number {
     this.clockSerial ??= Math.min(Math.floor(this.options.core.clock.wall() * serialsPerMs), clockSerialMax)
-    return Math.max(this.clockSerial, this.mark.reached ?? 0)
+    return Math.max(this.clockSerial, this.watermark.reached ?? 0)
   }
 
   wake(): void {
@@ -191,7 +191,7 @@ export class Sender {
   private newPipeline(): Pipeline {
     return new Pipeline({
       ...this.options,
-      mark: this.mark,
+      watermark: this.watermark,
       maySend: draft => this.state.type !== 'stopped' && this.waiting === 0 && !this.isCutOff && this.knows(draft),
       isProbing: () => this.retries > 0,
       onProgress: () => {
@@ -206,7 +206,7 @@ export class Sender {
     try {
       const attempted = await outbox.attempted()
       if (this.kept?.attempted !== attempted)
-        this.kept = { channel: elsewhere?.open(outbox.id) ?? new PeerChannel(this.options, this.mark), attempted }
+        this.kept = { channel: elsewhere?.open(outbox.id) ?? new PeerChannel(this.options, this.watermark), attempted }
       const { kept } = this
       kept.attempted = await pipeline.run(kept.channel, attempted)
     } catch (error) {
@@ -238,7 +238,7 @@ export class Sender {
 }
 
 function reachOf(
-  { health, room, merge, access }: ReturnType<Backend['mirror']>['cluster'],
+  { health, room, merge, access }: ReturnType<Backend['statusSnapshot']>['cluster'],
   home: string | undefined,
 ): Reach {
   // The drafts of a guest without access, or whose room is gone, are refused at once.

@@ -10,7 +10,7 @@ import { createLivePage } from '../live/live-page.ts'
 import type { LocalCore } from '../local/local-core.ts'
 import { LimitError } from '../sync/protocol/errors.ts'
 import type { Rules } from '../sync/rules/rules.ts'
-import type { Naps } from './hibernation.ts'
+import type { Hibernation } from './hibernation.ts'
 import type { HostKeys } from './host-keys.ts'
 import type { LocalList } from './local-list.ts'
 import type {
@@ -34,7 +34,7 @@ export interface RoomHost {
   readonly rules: Rules
   readonly roomLimits: RoomLimits
   readonly list: LocalList
-  readonly naps: Naps<HostedRoom>
+  readonly hibernation: Hibernation<HostedRoom>
   /** Made for each room that is `ready`. */
   readonly services: readonly MakeService[]
   /** Before that, rooms get no services, because a whole restore may be under way. */
@@ -150,15 +150,15 @@ export class HostedRoom implements AwakeRoom {
 
   /** The next wake has the same id, and is none of this object's business. */
   private get isAwake(): boolean {
-    return this.host.naps.roomOf(this.id) === this
+    return this.host.hibernation.roomOf(this.id) === this
   }
 
   hold(): Hold | undefined {
-    return this.isAwake ? this.host.naps.holdAwake(this.id) : undefined
+    return this.isAwake ? this.host.hibernation.holdAwake(this.id) : undefined
   }
 
   sleep(): boolean {
-    return this.isAwake && this.host.naps.sleep(this.id)
+    return this.isAwake && this.host.hibernation.sleep(this.id)
   }
 
   link(): () => void {
@@ -195,9 +195,9 @@ export class HostedRoom implements AwakeRoom {
     return this.host.refused(error)
   }
 
-  mark(): Promise<void> | undefined {
+  markDirty(): Promise<void> | undefined {
     if (this.marked === true) return undefined
-    this.marked ||= this.host.list.mark(this).then(
+    this.marked ||= this.host.list.markDirty(this).then(
       () => {
         this.marked = true
       },
@@ -275,6 +275,6 @@ export class HostedRoom implements AwakeRoom {
     if (event.type !== 'error') return
     this.report(event.error)
     // The next wake reads what the disk really has.
-    if (this.local.isStopped && this.isAwake) void this.host.naps.end(this.id, 'close')
+    if (this.local.isStopped && this.isAwake) void this.host.hibernation.end(this.id, 'close')
   }
 }

@@ -15,7 +15,7 @@ import type { Cancel, Clock } from '../platform.ts'
 import { LimitError } from '../sync/protocol/errors.ts'
 import type { StopReason, Use } from './ports.ts'
 
-export interface NapsOptions<R> {
+export interface HibernationOptions<R> {
   readonly clock: Pick<Clock, 'after'>
   readonly awakeMax: number
   readonly sleepAfterMs: number
@@ -48,9 +48,9 @@ interface Life<R> {
 
 export const hostClosed = (): HarmonyError => new HarmonyError('CLOSED', 'this host was closed')
 
-export class Naps<R> {
+export class Hibernation<R> {
   readonly counts = { wakes: 0, sleeps: 0, evictions: 0, wakeFailures: 0 }
-  private readonly options: NapsOptions<R>
+  private readonly options: HibernationOptions<R>
   private readonly lives = new Map<string, Life<R>>()
   /** Awake without a hold, the longest unused first. */
   private readonly unused = new Set<Life<R>>()
@@ -58,7 +58,7 @@ export class Naps<R> {
   private places = 0
   private isClosed = false
 
-  constructor(options: NapsOptions<R>) {
+  constructor(options: HibernationOptions<R>) {
     this.options = options
   }
 

@@ -7,7 +7,7 @@ import type { Database, Who } from '../api/types.ts'
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { invalid, shown } from '../core/options.ts'
 import { pause } from '../core/pause.ts'
-import { ForGuest, isPassing, LimitError } from '../sync/protocol/errors.ts'
+import { ForGuest, isTransient, LimitError } from '../sync/protocol/errors.ts'
 import { inTime } from '../sync/rules/in-time.ts'
 import { limitsOf } from '../sync/rules/limits.ts'
 import type { Rules } from '../sync/rules/rules.ts'
@@ -16,13 +16,13 @@ import { FollowedPlace, HostedRoom } from './awake-room.ts'
 import type { BackupSettings } from './backup/backup-host.ts'
 import { Backups, keepingLogs } from './backup/backups.ts'
 import { assertNoRestore } from './backup/whole-restore.ts'
-import { type Held, hostClosed, Naps } from './hibernation.ts'
+import { type Held, Hibernation, hostClosed } from './hibernation.ts'
 import { HostKeys } from './host-keys.ts'
 import { LocalList } from './local-list.ts'
 import { loneCell } from './lone-cell.ts'
 import { hasMarker, lostRoom } from './marker.ts'
 import type { AwakeRoom, Cell, Hold, HostPlatform, MakeService, RoomPlace, RoomRow, StopReason } from './ports.ts'
-import { Register, type RowEntry } from './registry.ts'
+import { Registry, type RowEntry } from './registry.ts'
 import { type Creation, RoomChanges } from './room-changes.ts'
 import { hostLimitsDefault, roomLimitsDefault, roomNameOf } from './room-options.ts'
 import { noRoom, type RoomsHost, roomsOf } from './rooms.ts'
@@ -60,7 +60,7 @@ export class HostCore implements RoomsHost {
   readonly roomLimits: RoomLimits
   readonly rooms: Rooms
   readonly list: LocalList
-  readonly naps: Naps<HostedRoom>
+  readonly hibernation: Hibernation<HostedRoom>
   readonly cell: Cell
   readonly timers = new SharedRuns()
   readonly backups: Backups | undefined
@@ -71,7 +71,7 @@ export class HostCore implements RoomsHost {
    */
   readonly started: Promise<void>
   /** Set before `started` resolves. */
-  register!: Register
+  registry!: Registry
   services: readonly MakeService[] = []
   hasStarted = false
   private readonly options: HostCoreOptions
@@ -124,7 +124,7 @@ export class HostCore implements RoomsHost {
     this.roomLimits = { ...roomLimitsDefault, ...options.roomLimits }
     this.rooms = roomsOf(this)
     this.list = list
-    this.naps = new Naps<HostedRoom>({
+    this.hibernation = new Hibernation<HostedRoom>({
       clock: platform.clock,
       awakeMax: this.limits.awakeMax,
       sleepAfterMs,
@@ -140,18 +140,18 @@ export class HostCore implements RoomsHost {
   }
 
   private async begin(): Promise<void> {
-    const register = new Register(await this.cell.openRegister())
-    this.register = register
-    const isRestoring = await this.adoptRegister()
-    this.reportTrouble('register', register.core)
+    const registry = new Registry(await this.cell.openRegistry())
+    this.registry = registry
+    const isRestoring = await this.adoptRegistry()
+    this.reportTrouble('register', registry.core)
     this.reportTrouble('local', this.list.core)
     const { backups, list } = this
     const wasWhole = list.isWhole
     this.services = [...(backups === undefined ? [] : [backups.service]), ...(this.options.services?.(this) ?? [])]
     await this.changes.sweep()
     // A cell wakes the rooms of a new list itself.
-    if (!this.list.isWhole && this.cell.hosts.length === 1) await this.list.fill(register.rows())
-    void register.watch({
+    if (!this.list.isWhole && this.cell.hosts.length === 1) await this.list.fill(registry.rows())
+    void registry.watch({
       onRow: (name, entry) => this.onRow(name, entry),
       onGone: () => this.changes.sweepLater(0),
       onGap: () => {
@@ -164,31 +164,31 @@ export class HostCore implements RoomsHost {
     if (!this.isOpen) return
     this.cell.start()
     if (isRestoring) await backups?.restoreAll()
-    const wasAimed = await list.aimAt(backups?.target, wasWhole || isRestoring ? register.rows() : undefined)
+    const wasAimed = await list.aimAt(backups?.target, wasWhole || isRestoring ? registry.rows() : undefined)
     if (!this.isOpen) return
     this.hasStarted = true
     backups?.start(wasAimed)
-    for (const room of this.naps.awake()) room.onRow()
+    for (const room of this.hibernation.awake()) room.onRow()
     this.list.start(room => this.wakeListed(room))
   }
 
   /** Returns whether a whole restore has to follow. */
-  private async adoptRegister(): Promise<boolean> {
+  private async adoptRegistry(): Promise<boolean> {
     const { disk, clock } = this.platform
     try {
-      if ((await this.register.isNew()) && disk.hasRooms()) {
+      if ((await this.registry.isNew()) && disk.hasRooms()) {
         const message = `there are directories of rooms, but the register in ${disk.pathOf('register')} is missing or empty. Put it back, or start in an empty directory`
         throw new HarmonyError('CORRUPT', message)
       }
-      const isRestoring = await (this.backups?.admit() ?? assertNoRestore(this.register))
-      await this.register.adopt(this.keys)
+      const isRestoring = await (this.backups?.admit() ?? assertNoRestore(this.registry))
+      await this.registry.adopt(this.keys)
       return isRestoring
     } catch (error) {
       // The other hosts of a cell may have gone for a moment.
-      const mayPass = isPassing(error) || isHarmonyError(error, 'COMMIT_UNKNOWN')
+      const mayPass = isTransient(error) || isHarmonyError(error, 'COMMIT_UNKNOWN')
       if (!mayPass || !this.isOpen || this.cell.hosts.length === 1) throw error
       await pause(clock, 200)
-      return this.adoptRegister()
+      return this.adoptRegistry()
     }
   }
 
@@ -214,7 +214,7 @@ export class HostCore implements RoomsHost {
 
   /** The register or the local list has stopped. */
   get needsRestart(): boolean {
-    return this.list.core.isStopped || (this.hasStarted && this.register.core.isStopped)
+    return this.list.core.isStopped || (this.hasStarted && this.registry.core.isStopped)
   }
 
   /** For `/ready`: it has the register, and has caught up with the other hosts (CELL3). */
@@ -229,7 +229,7 @@ export class HostCore implements RoomsHost {
   /** Since the start. `refusals` is by the name of the limit. */
   get counters() {
     return {
-      ...this.naps.counts,
+      ...this.hibernation.counts,
       ...this.changes.counts,
       timers: { ...this.timers.counts },
       refusals: { ...this.refusals },
@@ -239,17 +239,17 @@ export class HostCore implements RoomsHost {
   /** `overdue`: sleeping rooms that the local list has yet to wake. */
   gauges() {
     let links = 0
-    for (const room of this.naps.awake()) links += room.links
+    for (const room of this.hibernation.awake()) links += room.links
     return {
-      rooms: (this.register as Register | undefined)?.count ?? 0,
-      awake: this.naps.count,
+      rooms: (this.registry as Registry | undefined)?.count ?? 0,
+      awake: this.hibernation.count,
       links,
       overdue: this.list.overdue,
     }
   }
 
   awake(): Iterable<AwakeRoom> {
-    return this.naps.awake()
+    return this.hibernation.awake()
   }
 
   report(error: unknown, room?: string): void {
@@ -336,7 +336,7 @@ export class HostCore implements RoomsHost {
   }
 
   async refresh(name: string): Promise<void> {
-    for (const place of [...(this.places.get(name) ?? [])]) this.onRow(name, await this.register.find(place))
+    for (const place of [...(this.places.get(name) ?? [])]) this.onRow(name, await this.registry.find(place))
   }
 
   /**
@@ -359,13 +359,13 @@ export class HostCore implements RoomsHost {
       })
     }
     // The cell ends its wait for the other hosts, and closes the register that it has opened.
-    if (this.cell.hosts.length > 1 && (this.register as Register | undefined) === undefined)
+    if (this.cell.hosts.length > 1 && (this.registry as Registry | undefined) === undefined)
       await this.started.catch(() => {})
-    await this.naps.close()
+    await this.hibernation.close()
     await this.changes.close()
     await this.backups?.close()
     try {
-      await (this.register as Register | undefined)?.close()
+      await (this.registry as Registry | undefined)?.close()
     } finally {
       // Last, because its lock is that of the host.
       await this.cell.end().finally(() => this.list.close())
@@ -386,7 +386,7 @@ export class HostCore implements RoomsHost {
       throw new HarmonyError('FORBIDDEN', `the rules do not let this user create the room "${name}"${reason}`)
     }
     return this.created(name, { who, creator: who.id }).catch(error => {
-      if (error instanceof LimitError || isPassing(error)) throw error
+      if (error instanceof LimitError || isTransient(error)) throw error
       this.report(error, name)
       throw new HarmonyError('REFUSED', `the room "${name}" could not be set up`)
     })
@@ -417,12 +417,12 @@ export class HostCore implements RoomsHost {
 
   private async hold(room: Named, to: 'use' | 'found' | 'attend'): Promise<Held<HostedRoom>> {
     try {
-      const held = await this.naps.hold(room.id, () => this.openRoom(room, to === 'found'), to !== 'attend')
+      const held = await this.hibernation.hold(room.id, () => this.openRoom(room, to === 'found'), to !== 'attend')
       this.failing.delete(room.id)
       return held
     } catch (error) {
       if (error instanceof LimitError) this.refused(error)
-      else if (!isPassing(error) && !isHarmonyError(error, 'ABSENT') && !this.failing.has(room.id)) {
+      else if (!isTransient(error) && !isHarmonyError(error, 'ABSENT') && !this.failing.has(room.id)) {
         if (this.failing.size >= failingMax) this.failing.clear()
         this.failing.add(room.id)
         this.report(error, room.name)
@@ -434,7 +434,7 @@ export class HostCore implements RoomsHost {
   private async wakeListed(listed: Named): Promise<void> {
     const { room, release } = await this.hold(listed, 'use')
     try {
-      await room.mark()
+      await room.markDirty()
       await room.started()
     } finally {
       release()
@@ -443,18 +443,18 @@ export class HostCore implements RoomsHost {
 
   /** Runs in the state `waking`, which a deletion waits for. */
   private async openRoom({ id, name }: Named, isFounder: boolean): Promise<HostedRoom> {
-    const { cell, list, register } = this
-    const entry = (await register.find({ id, name }, { consistency: 'local' })) ?? (await register.find({ id, name }))
+    const { cell, list, registry } = this
+    const entry = (await registry.find({ id, name }, { consistency: 'local' })) ?? (await registry.find({ id, name }))
     if (entry === undefined || entry.value.state === 'deleting') throw noRoom(name)
     const place = new FollowedPlace(entry, this.keys)
     this.places.set(name, (this.places.get(name) ?? new Set()).add(place))
     let local: HostedRoom['local'] | undefined
     try {
       // The watch may have reported a change between the read and now.
-      const newest = await register.find(place, { consistency: 'local' })
+      const newest = await registry.find(place, { consistency: 'local' })
       if (newest !== undefined) place.learn(newest)
       // Other hosts append to the log at any time.
-      if (cell.hosts.length > 1) await list.mark(place)
+      if (cell.hosts.length > 1) await list.markDirty(place)
       local = await (isFounder ? cell.found(place) : cell.open(place))
       if (place.row.state === 'ready' && !(await hasMarker(local, id)))
         throw lostRoom(this.platform.disk, place, 'does not have the data of this room')
@@ -474,8 +474,8 @@ export class HostCore implements RoomsHost {
       return 0
     }
     const wasUnsent = list.isUnsent(room.id)
-    const wishedMs = await room.stop(why).catch(failed)
-    const closed = await this.cell.close(room.place, room.local, why, wishedMs).then(atMs => ({ atMs }), failed)
+    const requestedMs = await room.stop(why).catch(failed)
+    const closed = await this.cell.close(room.place, room.local, why, requestedMs).then(atMs => ({ atMs }), failed)
     this.forgetPlace(room.place)
     this.backups?.onClosed(room, why)
     if (why === 'delete') return
@@ -498,8 +498,8 @@ export class HostCore implements RoomsHost {
     if (entry.value.state !== 'ready') this.changes.sweepLater()
     for (const place of this.places.get(name) ?? []) {
       if (!place.learn(entry)) continue
-      if (place.row.state === 'deleting') void this.naps.end(place.id, 'delete')
-      else this.naps.roomOf(place.id)?.onRow()
+      if (place.row.state === 'deleting') void this.hibernation.end(place.id, 'delete')
+      else this.hibernation.roomOf(place.id)?.onRow()
     }
   }
 }

@@ -80,11 +80,11 @@ export class LocalList {
   }
 
   private async load(): Promise<void> {
-    const marks: Op[] = []
+    const dirtyFlags: Op[] = []
     this.isWhole = (await this.db.get(['whole'])) === true
     for await (const { key, value } of this.db.scan<string>({ prefix: ['start'] }))
-      marks.push({ type: 'put', key: ['room', key[1]!], value: [value, 0] }, { type: 'delete', key })
-    while (marks.length > 0) await this.db.batch(marks.splice(0, batchRows))
+      dirtyFlags.push({ type: 'put', key: ['room', key[1]!], value: [value, 0] }, { type: 'delete', key })
+    while (dirtyFlags.length > 0) await this.db.batch(dirtyFlags.splice(0, batchRows))
     for await (const { key, value } of this.db.scan<[string, number]>({ prefix: ['room'] })) {
       const id = key[1] as string
       this.entries.set(id, { id, name: value[0], atMs: value[1], failures: 0 })
@@ -169,7 +169,7 @@ export class LocalList {
   }
 
   /** Resolves when the mark is durable. `rest` must follow, also if it fails. */
-  async mark(room: Listed): Promise<void> {
+  async markDirty(room: Listed): Promise<void> {
     if (!this.isWhole) this.unsent.add(room.id)
     this.set(room, undefined, this.entries.get(room.id)?.failures)
     await this.db.put(['room', room.id], [room.name, 0])

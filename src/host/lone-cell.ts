@@ -5,7 +5,7 @@
  *       checks a visitor's token before it wakes a room.
  */
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
-import { seatOf } from '../cluster/peer-types.ts'
+import { membershipOf } from '../cluster/peer-types.ts'
 import type { LocalCore } from '../local/local-core.ts'
 import type { Directory } from '../platform.ts'
 import { storeFileKind } from '../store/files.ts'
@@ -20,9 +20,9 @@ export function loneCell(platform: HostPlatform): Cell {
   const start = (name: string, directory: Directory): Promise<LocalCore> =>
     platform.openCore(name, directory, { refuseDamaged: true })
 
-  async function openRegister(): Promise<LocalCore> {
+  async function openRegistry(): Promise<LocalCore> {
     const core = await start('register', await disk.open('register'))
-    if (!seatOf(core.peer.id, core.peer.progress().raft).hasOtherMembers) return core
+    if (!membershipOf(core.peer.id, core.peer.progress().raft).hasOtherMembers) return core
     await core.close()
     const message = `${disk.pathOf('register')} belongs to a cell of three hosts, and one of them cannot go on alone. Start with the option cell (--cell)`
     throw new HarmonyError('VALIDATION', message)
@@ -46,7 +46,7 @@ export function loneCell(platform: HostPlatform): Cell {
     isReady: true,
     stats: () => undefined,
     start() {},
-    openRegister,
+    openRegistry,
     found: async ({ id }) => start(id, await disk.open(id)),
     spread: async () => {},
     open,

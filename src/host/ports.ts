@@ -141,7 +141,7 @@ export interface Cell {
   /** Undefined for one host. */
   stats(): CellStats | undefined
   /** Resolves once the register can be read. */
-  openRegister(): Promise<LocalCore>
+  openRegistry(): Promise<LocalCore>
   /** The host can wake rooms from now on. */
   start(): void
   /** HOST2: founds the cluster of a new room. Only its founder calls it, and only once. */

@@ -12,22 +12,22 @@ import { latestVersion } from '../sync/server/replica-feed.ts'
 import type { Registration } from '../sync/server/way-in.ts'
 import { restoredKey } from './backup/registry-rows.ts'
 import type { RoomRow } from './ports.ts'
-import type { Register } from './registry.ts'
+import type { Registry } from './registry.ts'
 
-export function registrationOf(register: Register, room: Pick<RoomRow, 'id' | 'name'>): Registration {
-  const { core } = register
-  const cluster = (): string => core.lineage().slice(0, 8)
+export function registrationOf(registry: Registry, room: Pick<RoomRow, 'id' | 'name'>): Registration {
+  const { core } = registry
+  const cluster = (): string => core.timeline().slice(0, 8)
   const epochIdAt = (version: number): string => epochAt(core.epochs(), version)?.id ?? ''
   return {
     async text() {
-      const row = await register.find(room, { consistency: 'local' })
+      const row = await registry.find(room, { consistency: 'local' })
       const version = row && parseVersion(row.version)
       return version === undefined ? undefined : `${cluster()} ${epochIdAt(version)} ${version}`
     },
     async isLost(text) {
       const [of, epoch, version] = text.split(' ')
       // A new register comes from a whole restore, or from a start on an empty directory.
-      if (of !== cluster()) return (await register.db.get(restoredKey)) === undefined
+      if (of !== cluster()) return (await registry.db.get(restoredKey)) === undefined
       if (Number(version) > (await latestVersion(core))) return true
       const own = epochIdAt(Number(version))
       return own !== '' && epoch !== '' && own !== epoch

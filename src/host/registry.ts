@@ -18,7 +18,7 @@ import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { pause } from '../core/pause.ts'
 import { createDatabase } from '../database/database.ts'
 import type { LocalCore } from '../local/local-core.ts'
-import { isPassing, LimitError } from '../sync/protocol/errors.ts'
+import { isTransient, LimitError } from '../sync/protocol/errors.ts'
 import { fingerprintOf, type HostKeys } from './host-keys.ts'
 import { JointTransactions } from './joint-transactions.ts'
 import { idForDevices, type RoomRow } from './ports.ts'
@@ -33,7 +33,7 @@ export type RowEntry = Pick<Entry<RoomRow>, 'value' | 'version'>
 /** Adds to the transaction that takes a room's name from it. */
 export type OnReplaced = (tx: Transaction, old: RoomRow) => void
 
-export interface RegisterEvents {
+export interface RegistryEvents {
   /** Undefined: the row is gone. */
   onRow(name: string, entry: RowEntry | undefined): void
   /** A host has a directory to remove. */
@@ -56,7 +56,7 @@ const sum = (sealed: Sealed | undefined): number => Object.values(sealed ?? {}).
 
 export const isUnsure = (error: unknown): error is HarmonyError => isHarmonyError(error) && error.maybeCommitted
 
-export class Register {
+export class Registry {
   readonly db: Database
   readonly core: LocalCore
   /** The number of rooms, a moment ago. */
@@ -173,7 +173,7 @@ export class Register {
       } catch (error) {
         if (isUnsure(error)) first ??= { error, atMs: clock.now() }
         if (first === undefined) throw error
-        const mayPass = (isUnsure(error) || isPassing(error)) && !this.isClosed && !this.core.isStopped
+        const mayPass = (isUnsure(error) || isTransient(error)) && !this.isClosed && !this.core.isStopped
         if (!mayPass || clock.now() - first.atMs > unsureMs.max) throw first.error
       }
       await pause(clock, unsureMs.pause)
@@ -287,7 +287,7 @@ export class Register {
   }
 
   /** Runs until `close`. */
-  async watch(events: RegisterEvents): Promise<void> {
+  async watch(events: RegistryEvents): Promise<void> {
     while (!this.isClosed) {
       try {
         const state = await this.db.snapshot()
@@ -307,13 +307,13 @@ export class Register {
           }
         }
       } catch (error) {
-        if (!this.isClosed && !isPassing(error)) events.report(error)
+        if (!this.isClosed && !isTransient(error)) events.report(error)
       }
       if (!this.isClosed) await pause(this.core.clock, pauseMs)
     }
   }
 
-  private async afterGap(events: RegisterEvents): Promise<void> {
+  private async afterGap(events: RegistryEvents): Promise<void> {
     this.count = sum(await this.db.get<Sealed>(sealedKey))
     events.onGap()
   }

@@ -23,13 +23,13 @@ import { calledBy } from '../database/transaction/callers.ts'
 import type { CoreTransaction } from '../database/transaction/transaction.ts'
 import type { Cancel } from '../platform.ts'
 import { randomId } from '../store/store.ts'
-import { isPassing } from '../sync/protocol/errors.ts'
+import { isTransient } from '../sync/protocol/errors.ts'
 import type { RoomHost } from './awake-room.ts'
 import { hostClosed } from './hibernation.ts'
 import type { HostKeys } from './host-keys.ts'
 import { markerOf } from './marker.ts'
 import type { AwakeRoom, Cell, Hold, RoomRow } from './ports.ts'
-import { isSameCreation, isUnsure, type OnReplaced, type Register } from './registry.ts'
+import { isSameCreation, isUnsure, type OnReplaced, type Registry } from './registry.ts'
 import type { HostLimits } from './types.ts'
 
 export interface Creation
@@ -48,7 +48,7 @@ export interface Creation
 
 export interface ChangesHost extends RoomHost {
   readonly cell: Cell
-  readonly register: Register
+  readonly registry: Registry
   readonly keys: HostKeys
   readonly limits: HostLimits
   readonly isOpen: boolean
@@ -90,10 +90,10 @@ export class RoomChanges {
    * @throws TIMEOUT
    */
   async readyRow(name: string): Promise<RoomRow | undefined> {
-    const { register, platform } = this.host
+    const { registry, platform } = this.host
     const endMs = platform.clock.now() + timeoutMsDefault
     for (;;) {
-      const row = await register.get(name)
+      const row = await registry.get(name)
       if (row?.state !== 'creating') return row?.state === 'ready' ? row : undefined
       if (platform.clock.now() >= endMs)
         throw new HarmonyError('TIMEOUT', `the room "${name}" is still being created; try again`)
@@ -112,7 +112,7 @@ export class RoomChanges {
    * @throws QUOTA, TIMEOUT, CLOSED, and what `setUp` throws.
    */
   async create(name: string, creation: Creation): Promise<Hold | undefined> {
-    const { register, platform } = this.host
+    const { registry, platform } = this.host
     if (creation.onReplaced !== undefined) {
       const id = randomId(platform.random)
       const hold = await this.begin(asideName(id), name, id, creation)
@@ -122,7 +122,7 @@ export class RoomChanges {
     }
     for (;;) {
       if ((await this.readyRow(name)) !== undefined) return undefined
-      const former = await register.get(name)
+      const former = await registry.get(name)
       if (former?.state === 'deleting') await this.finishDeletion(former)
       const other = this.founding.get(name)
       if (other !== undefined) await other.done
@@ -135,14 +135,14 @@ export class RoomChanges {
 
   /** Also ends a creation that is under way. Returns whether there was a room. */
   async delete(name: string): Promise<boolean> {
-    const { register } = this.host
-    const row = await register.get(name)
+    const { registry } = this.host
+    const row = await registry.get(name)
     if (row === undefined) return false
-    await register.surely(() =>
-      register.change(name, now => (now.id === row.id ? { ...now, state: 'deleting' } : undefined)),
+    await registry.surely(() =>
+      registry.change(name, now => (now.id === row.id ? { ...now, state: 'deleting' } : undefined)),
     )
     await this.finishDeletion(row).catch(error => {
-      if (!isPassing(error) && !isUnsure(error)) throw error
+      if (!isTransient(error) && !isUnsure(error)) throw error
       // The room is deleted for good. The rest can wait for the register.
       this.sweepLater()
     })
@@ -161,18 +161,18 @@ export class RoomChanges {
 
   /** Does not reject. */
   async sweep(): Promise<void> {
-    const { register, cell } = this.host
+    const { registry, cell } = this.host
     const failed = (error: unknown, name?: string): void => {
-      if (this.host.isOpen && !isPassing(error) && !isUnsure(error)) this.host.report(error, name)
+      if (this.host.isOpen && !isTransient(error) && !isUnsure(error)) this.host.report(error, name)
       this.sweepLater()
     }
     try {
-      for (const row of await register.busyRows()) {
+      for (const row of await registry.busyRows()) {
         if (row.state === 'deleting') await this.finishDeletion(row).catch(error => failed(error, row.name))
         else if (this.isStalled(row)) await this.giveUp(row).catch(error => failed(error, row.name))
         else this.sweepLater()
       }
-      for (const id of await register.goneFor(cell.self)) await this.finishDeletion({ id }).catch(failed)
+      for (const id of await registry.goneFor(cell.self)) await this.finishDeletion({ id }).catch(failed)
     } catch (error) {
       failed(error)
     }
@@ -209,7 +209,7 @@ export class RoomChanges {
   /** Undefined: another creation was faster. */
   private async make(name: string, id: string, creation: Creation): Promise<Hold | undefined> {
     const { who, fill, origin, secretOf = origin, onReplaced, ...given } = creation
-    const { register, cell, keys, limits, platform } = this.host
+    const { registry, cell, keys, limits, platform } = this.host
     const sealed = keys.seal(id, secretOf === undefined ? generateSecret(platform.random) : keys.unseal(secretOf))
     const touchedMs = Math.floor(platform.clock.wall())
     const own = { name, id, founder: cell.self, sealed, createdMs: origin?.createdMs ?? touchedMs, touchedMs }
@@ -227,20 +227,20 @@ export class RoomChanges {
       const message = `the room "${name}" was not created, because a write got no answer; try again`
       throw new HarmonyError('TIMEOUT', message, { cause, retryable: true })
     }
-    const claim = (): Promise<boolean> => register.claim(row, limits, origin && cell.hosts)
-    if (!(await register.surely(claim).catch(notCreated))) return undefined
+    const claim = (): Promise<boolean> => registry.claim(row, limits, origin && cell.hosts)
+    if (!(await registry.surely(claim).catch(notCreated))) return undefined
     const stopTouching = this.keepTouching(row)
     let hold: Hold | undefined
     try {
       hold = await this.host.found(row)
       await this.setUp(hold.room, who, fill).catch(notCreated)
       await cell.spread(hold.room)
-      const ready = await register.surely(() =>
+      const ready = await registry.surely(() =>
         onReplaced === undefined
-          ? register.change(name, ({ touchedMs: _, ...now }) =>
+          ? registry.change(name, ({ touchedMs: _, ...now }) =>
               isSameCreation(now, row) && now.state !== 'deleting' ? { ...now, state: 'ready' } : undefined,
             )
-          : register.exchange(row, onReplaced),
+          : registry.exchange(row, onReplaced),
       )
       if (ready === undefined) throw new HarmonyError('ABSENT', `the room "${name}" was deleted during its creation`)
       await this.host.refresh(name)
@@ -266,7 +266,7 @@ export class RoomChanges {
 
   private changeCreating(row: RoomRow, change: (row: RoomRow) => RoomRow): Promise<RoomRow | undefined> {
     const isIt = (now: RoomRow): boolean => isSameCreation(now, row) && now.state === 'creating'
-    return this.host.register.change(row, now => (isIt(now) ? change(now) : undefined))
+    return this.host.registry.change(row, now => (isIt(now) ? change(now) : undefined))
   }
 
   private keepTouching(row: RoomRow): Cancel {
@@ -288,7 +288,7 @@ export class RoomChanges {
 
   /** Does nothing if the room has become `ready`. */
   private async giveUp(row: RoomRow): Promise<void> {
-    await this.host.register.surely(() => this.changeCreating(row, now => ({ ...now, state: 'deleting' })))
+    await this.host.registry.surely(() => this.changeCreating(row, now => ({ ...now, state: 'deleting' })))
     await this.finishDeletion(row)
   }
 
@@ -298,16 +298,16 @@ export class RoomChanges {
    * the id is not free before this host has dropped the row, or its own note.
    */
   private finishDeletion({ id, name }: { readonly id: string; readonly name?: string }): Promise<void> {
-    const { register, cell } = this.host
+    const { registry, cell } = this.host
     const finish = async (): Promise<void> => {
-      const row = name === undefined ? undefined : (await register.find({ id, name }))?.value
+      const row = name === undefined ? undefined : (await registry.find({ id, name }))?.value
       if (row?.state === 'deleting') {
         await this.removeFiles(id)
         const others = cell.hosts.filter(host => host !== cell.self)
-        if (await register.surely(() => register.drop(row, others))) this.counts.deletions++
-      } else if (await register.isGoneFor(cell.self, id)) {
+        if (await registry.surely(() => registry.drop(row, others))) this.counts.deletions++
+      } else if (await registry.isGoneFor(cell.self, id)) {
         await this.removeFiles(id)
-        await register.removedAt(cell.self, id)
+        await registry.removedAt(cell.self, id)
       }
     }
     const finishing = (this.deleting.get(id) ?? Promise.resolve()).then(finish)
@@ -320,9 +320,9 @@ export class RoomChanges {
 
   /** The row is `deleting` or gone, so no wake that begins from now on opens the directory. */
   private removeFiles(id: string): Promise<void> {
-    const { naps, list, platform, cell } = this.host
+    const { hibernation, list, platform, cell } = this.host
     const remove = async (): Promise<void> => {
-      await naps.end(id, 'delete')
+      await hibernation.end(id, 'delete')
       await platform.disk.remove(id)
       cell.forget(id)
       await list.forget(id)

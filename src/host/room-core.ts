@@ -120,11 +120,11 @@ export class RoomCore implements Core {
   presence(...args: Of<'presence'>) {
     return this.local.presence(...args)
   }
-  mirror() {
-    return this.local.mirror()
+  statusSnapshot() {
+    return this.local.statusSnapshot()
   }
-  lineage() {
-    return this.local.lineage()
+  timeline() {
+    return this.local.timeline()
   }
   epochs() {
     return this.local.epochs()

@@ -5,7 +5,7 @@
  */
 import { type ErrorCode, isHarmonyError } from '../base/errors.ts'
 import { ForGuest, LimitError } from '../sync/protocol/errors.ts'
-import { GuestDoor } from '../sync/server/guest-gateway.ts'
+import { GuestGateway } from '../sync/server/guest-gateway.ts'
 import { GuestHost, inviteKeysOf, otherRoom } from '../sync/server/guest-host.ts'
 import type { TokenVerifier } from '../sync/server/logins.ts'
 import { sweepPauseMs } from '../sync/server/old-rows.ts'
@@ -38,7 +38,7 @@ interface Guests extends RoomService {
 }
 
 export class RoomGuests {
-  readonly door: GuestDoor
+  readonly gateway: GuestGateway
   private readonly host: HostCore
   /** When the old rows of a room were last looked for, by its id. Not each wake has to. */
   private readonly sweptMs = new Map<string, number>()
@@ -47,7 +47,7 @@ export class RoomGuests {
     const { platform, rules } = host
     this.host = host
     const report = (error: unknown): void => host.report(error)
-    this.door = new GuestDoor({ ...platform, rules, rulesHash, tokens, report, defaults: hostDefaults })
+    this.gateway = new GuestGateway({ ...platform, rules, rulesHash, tokens, report, defaults: hostDefaults })
   }
 
   /** It costs nothing until a guest with an accepted token enters it. */
@@ -64,10 +64,10 @@ export class RoomGuests {
   }
 
   private async rowOf(room: string) {
-    return isRoomName(room) ? this.host.call(() => this.host.register.get(room)) : undefined
+    return isRoomName(room) ? this.host.call(() => this.host.registry.get(room)) : undefined
   }
 
-  private async enter(name: string, { who, wishes: { create, roomId } }: Caller) {
+  private async enter(name: string, { who, requested: { create, roomId } }: Caller) {
     const isKnown = roomId !== undefined
     // A host of 0.3 tells devices the own id of a restored room.
     const isWanted = (row: RoomRow | undefined): boolean => row?.id === roomId || row?.continues === roomId
@@ -97,9 +97,9 @@ export class RoomGuests {
   private readonly guestsOf = (room: AwakeRoom): Guests => {
     const { db, core, name, id, secret } = room
     const report = (error: unknown): void => room.report(error)
-    const registration = registrationOf(this.host.register, room)
+    const registration = registrationOf(this.host.registry, room)
     const guests = new GuestHost({
-      door: this.door,
+      gateway: this.gateway,
       db,
       core,
       room: name,
@@ -111,7 +111,7 @@ export class RoomGuests {
     })
     let done = (): void => {}
     const started = new Promise<void>(resolve => {
-      const cancel = this.door.clock.after(startMs, resolve)
+      const cancel = this.gateway.clock.after(startMs, resolve)
       done = () => {
         cancel()
         resolve()
@@ -130,7 +130,7 @@ export class RoomGuests {
   }
 
   private sweepInMs(id: string): number {
-    const nowMs = this.door.clock.now()
+    const nowMs = this.gateway.clock.now()
     const leftMs = (this.sweptMs.get(id) ?? Number.NEGATIVE_INFINITY) + sweepPauseMs - nowMs
     if (leftMs > 0) return leftMs
     if (this.sweptMs.size >= sweptMax) this.sweptMs.clear()

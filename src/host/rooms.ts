@@ -23,29 +23,29 @@ export interface RoomsHost extends ChangesHost {
 export const noRoom = (name: string): HarmonyError =>
   new HarmonyError('ABSENT', `there is no room "${name}"; it was never created, or it was deleted`)
 
-export function roomInfoOf(host: Pick<RoomsHost, 'roomLimits' | 'naps'>, row: RoomRow): RoomInfo {
+export function roomInfoOf(host: Pick<RoomsHost, 'roomLimits' | 'hibernation'>, row: RoomRow): RoomInfo {
   const { name, id, state, labels, createdMs, creator, timersPaused = false } = row
   const limits = { ...host.roomLimits, ...row.limits }
-  const isAwake = host.naps.stateOf(id) === 'awake'
+  const isAwake = host.hibernation.stateOf(id) === 'awake'
   return { name, id, state, limits, labels: { ...labels }, createdMs, creator, timersPaused, isAwake }
 }
 
 export function roomsOf(host: RoomsHost): Rooms {
   async function* listed(options: ListRoomsOptions | undefined): AsyncGenerator<RoomInfo> {
     const given = await host.call(async () => listingOf(options))
-    for await (const row of host.register.rows(given)) yield roomInfoOf(host, row)
+    for await (const row of host.registry.rows(given)) yield roomInfoOf(host, row)
   }
   return {
     create: async (name, options) => roomInfoOf(host, await host.create(name, creationOf(options))),
     get: name =>
       host.call(async () => {
-        const row = await host.register.get(roomNameOf(name))
+        const row = await host.registry.get(roomNameOf(name))
         return row && roomInfoOf(host, row)
       }),
     list: options => listOf(() => listed(options)),
     update: (name, changes) =>
       host.call(async () => {
-        const row = await host.register.change(roomNameOf(name), row => {
+        const row = await host.registry.change(roomNameOf(name), row => {
           const next = changedRow(row, changes)
           return row.state === 'deleting' ? undefined : next
         })

@@ -24,7 +24,7 @@ export interface WriteLimitsHost {
   readonly local: Pick<LocalCore, 'clock' | 'dataBytes' | 'getMany' | 'scan' | 'snapshot' | 'release'>
   readonly limits: RoomLimits
   /** NAP4. Undefined: the room is marked already. */
-  mark(): Promise<void> | undefined
+  markDirty(): Promise<void> | undefined
   /** Counts a refusal, and returns it. */
   refused(error: LimitError): LimitError
 }
@@ -74,7 +74,7 @@ export class WriteLimits {
       return Promise.reject(this.host.refused(new LimitError('TIMEOUT', 'writesPerSecond', meaning)))
     }
     this.underWay++
-    const marking = this.host.mark()
+    const marking = this.host.markDirty()
     const scheduled = ops.filter(isScheduling).map(({ key }) => key)
     const hasPlace = (): boolean => this.timers.fitsSurely(scheduled, this.host.limits.timers)
     if (marking === undefined && this.queue === undefined && this.fits(bytes) && hasPlace())

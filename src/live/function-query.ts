@@ -68,7 +68,7 @@ export class FunctionQuery implements LiveQuery {
       const clock = timeoutClock(this.host.core.clock)
       const expire = (): void => {
         // The reads of a guest wait for its limits, and have their own timeouts.
-        if (state.unanswered > 0 && this.host.core.mirror().cluster.guest !== undefined) {
+        if (state.unanswered > 0 && this.host.core.statusSnapshot().cluster.guest !== undefined) {
           cancel = clock.after(timeoutMsDefault, expire)
           return
         }

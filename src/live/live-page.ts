@@ -224,7 +224,7 @@ class Page implements LivePage {
 
   /** ASIDE7. The writes of a merge must not wait for results that wait for its end. */
   private get awaitsMerge(): boolean {
-    return this.version === formerAt && this.host.core.mirror().cluster.merge !== undefined
+    return this.version === formerAt && this.host.core.statusSnapshot().cluster.merge !== undefined
   }
 
   private async read(state: CoreSnapshot, reading: Set<LiveQuery>): Promise<boolean> {

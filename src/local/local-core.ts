@@ -10,13 +10,13 @@ import type { Clients } from '../cluster/clients/clients.ts'
 import type { Life } from '../cluster/life/driver.ts'
 import { closed } from '../cluster/life/messages.ts'
 import type { Peer } from '../cluster/peer.ts'
-import { type PeerJoin, type PeerStatus, seatOf } from '../cluster/peer-types.ts'
+import { membershipOf, type PeerJoin, type PeerStatus } from '../cluster/peer-types.ts'
 import { fatalError, withOutages } from '../cluster/refusals.ts'
 import type { DataClients } from '../cluster/spaces/space-clients.ts'
 import { decodeKey } from '../core/encoding/key.ts'
 import { encodeValue } from '../core/encoding/value-encode.ts'
 import { isDirectOnly } from '../core/join-options.ts'
-import type { PlacedPiece, Setback } from '../core/merge-batch.ts'
+import type { PlacedBatch, RejectedItem } from '../core/merge-batch.ts'
 import { shownKey } from '../core/options.ts'
 import type {
   Core,
@@ -24,7 +24,6 @@ import type {
   CoreConflicts,
   CoreJoin,
   CoreMerge,
-  CoreMirror,
   CoreOrder,
   CorePart,
   CoreShare,
@@ -32,6 +31,7 @@ import type {
   CoreWatch,
   Cursor,
   SpaceState,
+  StatusSnapshot,
 } from '../core/ports.ts'
 import type { Epoch } from '../shard/state-machine/epochs.ts'
 import type { SharedPool } from '../storage/buffer-pool/pool-memory.ts'
@@ -41,12 +41,12 @@ import { openStore, type Store, type StoreOptions } from '../store/store.ts'
 import { areCurrentIn, commitAcrossIn } from './across-spaces.ts'
 import { diagnose } from './diagnosis/diagnose.ts'
 import { discarded, LocalSpace } from './local-space.ts'
-import { Aside } from './merge/staging.ts'
+import { Staging } from './merge/staging.ts'
 import { type MomentHost, takeMoment } from './moment.ts'
 import { NamedSpace } from './named-space.ts'
 import { assertMemory, type LocalCoreOptions } from './options.ts'
 import { later, outcome } from './outcome.ts'
-import { CopyGuard } from './replica-guard.ts'
+import { ReplicaGuard } from './replica-guard.ts'
 import { Room } from './room.ts'
 import { underAllNames } from './room-names.ts'
 import { coreStatus } from './status.ts'
@@ -87,8 +87,8 @@ export function openLocalCore(options: LocalCoreOptions): Promise<LocalCore> {
       if (!store.ok) return fail(store.error)
       try {
         const core = new LocalCore(options, storeOptions, store.value)
-        const { lastingFiles = [] } = store.value
-        const opened = (): void => resolve(lastingFiles.length === 0 ? core : core.loaded(lastingFiles))
+        const { permanentFiles = [] } = store.value
+        const opened = (): void => resolve(permanentFiles.length === 0 ? core : core.loaded(permanentFiles))
         // Past versions can be recovered from the log until a checkpoint has dropped it.
         if (store.value.history.isDropped) core.compact().then(opened, opened)
         else opened()
@@ -106,15 +106,15 @@ export class LocalCore extends LocalSpace implements Core {
   protected readonly life: Life
   private readonly adoption: Adoption
   private readonly room: Room
-  protected readonly aside: Aside
+  protected readonly staging: Staging
   private readonly options: LocalCoreOptions
   private readonly spacesByName = new Map<string, NamedSpace>()
   private readonly eventFeed = new EventFeed()
   private readonly statusFeed: StatusFeed
   /** Only a peer that is alone gets a copy. */
-  private readonly copyGuard = new CopyGuard(
+  private readonly replicaGuard = new ReplicaGuard(
     this,
-    () => this.options.mayHaveCopy === true && !seatOf(this.peer.id, this.peer.summary().raft).hasOtherMembers,
+    () => this.options.mayHaveReplica === true && !membershipOf(this.peer.id, this.peer.summary().raft).hasOtherMembers,
   )
   /** For `diagnose`. */
   private lastJoin: Pick<CoreJoin, 'signaling' | 'rtc'> | undefined
@@ -142,9 +142,9 @@ export class LocalCore extends LocalSpace implements Core {
         },
         onChange: () => this.onChange(),
         onEvent: event => this.eventFeed.emitPeerEvent(event),
-        putAside: done => this.aside.putAside(error => done(error === undefined ? undefined : fatalError(error))),
+        stageData: done => this.staging.stageData(error => done(error === undefined ? undefined : fatalError(error))),
         // A tool that inspects a store leaves it as it is.
-        hasStagedData: () => options.refuseDamaged !== true && this.aside?.hasItems === true,
+        hasStagedData: () => options.refuseDamaged !== true && this.staging?.hasItems === true,
         onReplaced: () => this.onReplaced(),
         onForkDropped: () =>
           this.eventFeed.emit({ type: 'replaced', message: "this peer follows its room's history now" }),
@@ -172,7 +172,7 @@ export class LocalCore extends LocalSpace implements Core {
       leave: () => this.settle(done => this.adoption.leave(done)),
     })
     const onChange = (): void => this.statusFeed.onChange()
-    this.aside = new Aside({ ...host, core: this, gate: this.gate, random: platform.random, onChange })
+    this.staging = new Staging({ ...host, core: this, gate: this.gate, random: platform.random, onChange })
     this.startThreads()
     store.engine.show(this.clients.localReady)
     this.statusFeed = new StatusFeed({
@@ -180,7 +180,7 @@ export class LocalCore extends LocalSpace implements Core {
       events: this.eventFeed,
       peerSummary: () => this.peer.summary(),
       peerStatus: () => this.peer.status(),
-      merge: () => this.aside.state,
+      merge: () => this.staging.state,
       coreStatus: status => this.coreStatus(status),
       onPush: () => {
         this.expire()
@@ -196,7 +196,7 @@ export class LocalCore extends LocalSpace implements Core {
   async loaded(files: readonly string[]): Promise<this> {
     try {
       if (files.includes(linkFile)) await this.room.file.load()
-      await this.aside.load(files)
+      await this.staging.load(files)
       this.life.refresh()
       // ROOM14: no call must meet the peer that is being replaced.
       if (this.life.current.phase.type === 'replacing')
@@ -243,17 +243,17 @@ export class LocalCore extends LocalSpace implements Core {
       // It may come over a socket or a port, and is decoded for `status`.
       const parts = decodeKey(name)
       if (!parts.ok) throw parts.error
-      const { life, aside, turns, gate } = this
+      const { life, staging, turns, gate } = this
       const { platform, heldBytesMin } = this.options
-      const mirror = (): CoreMirror => this.mirror()
+      const statusSnapshot = (): StatusSnapshot => this.statusSnapshot()
       space = new NamedSpace({
         name,
         life,
-        aside,
+        staging,
         turns,
         gate,
         platform,
-        mirror,
+        statusSnapshot,
         ...(heldBytesMin && { heldBytesMin }),
       })
       if (this.spacesByName.size >= namedMax) this.forgetIdle()
@@ -279,9 +279,9 @@ export class LocalCore extends LocalSpace implements Core {
     return this.inTurn(later<number>(done => this.peer.spaces.idOf(name, timeoutMs, done)))
   }
 
-  async dropSpace(name: Uint8Array, timeoutMs: number, lineage = this.lineage(), id?: number): Promise<void> {
-    if (this.gate.isShut) return this.gate.later(timeoutMs, () => this.dropSpace(name, timeoutMs, lineage, id))
-    if (lineage !== this.lineage()) throw discarded()
+  async dropSpace(name: Uint8Array, timeoutMs: number, timeline = this.timeline(), id?: number): Promise<void> {
+    if (this.gate.isShut) return this.gate.later(timeoutMs, () => this.dropSpace(name, timeoutMs, timeline, id))
+    if (timeline !== this.timeline()) throw discarded()
     const dropping = this.settle(done => this.peer.spaces.clientsOf(name).drop(timeoutMs, done, id))
     return this.inTurn(this.gate.during(dropping))
   }
@@ -341,7 +341,7 @@ export class LocalCore extends LocalSpace implements Core {
   }
 
   join(options: CoreJoin): Promise<void> {
-    return this.copyGuard.unlessCopy(() => this.room.join(options))
+    return this.replicaGuard.unlessReplica(() => this.room.join(options))
   }
 
   /** For the hosts of a cell, which have links of their own. */
@@ -350,7 +350,7 @@ export class LocalCore extends LocalSpace implements Core {
   }
 
   share(options: CoreShare): Promise<string> {
-    return this.copyGuard.unlessCopy(() => this.room.share(options))
+    return this.replicaGuard.unlessReplica(() => this.room.share(options))
   }
 
   private enter(options: CoreJoin): Promise<void> {
@@ -365,7 +365,7 @@ export class LocalCore extends LocalSpace implements Core {
           secret,
           rendezvous,
           isDirectOnly: isDirectOnly(options),
-          wish: server ? 'auto' : role,
+          requestedRole: server ? 'auto' : role,
           server,
           isByLink: options.link !== undefined || this.options.joinsByLink,
           voting,
@@ -380,27 +380,27 @@ export class LocalCore extends LocalSpace implements Core {
   }
 
   leave(): Promise<void> {
-    return this.copyGuard.inOrder(() => this.room.leave())
+    return this.replicaGuard.inOrder(() => this.room.leave())
   }
 
   async merge(): Promise<CoreMerge | undefined> {
-    return this.whileOpen(() => this.aside.merge)
+    return this.whileOpen(() => this.staging.merge)
   }
 
-  async mergePiece(id: string, from: number): Promise<PlacedPiece | undefined> {
-    return this.whileOpen(() => this.aside.piece(id, from))
+  async mergePiece(id: string, from: number): Promise<PlacedBatch | undefined> {
+    return this.whileOpen(() => this.staging.batch(id, from))
   }
 
-  async mergeSetBack(id: string, at: number, setbacks: readonly Setback[]): Promise<void> {
-    return this.whileOpen(() => this.aside.setBack(id, at, setbacks))
+  async mergeSetBack(id: string, at: number, rejectedItems: readonly RejectedItem[]): Promise<void> {
+    return this.whileOpen(() => this.staging.setBack(id, at, rejectedItems))
   }
 
   async conflicts(after: Pick<CoreConflicts, 'id' | 'next'> | undefined): Promise<CoreConflicts | undefined> {
-    return this.whileOpen(() => this.aside.conflicts(after))
+    return this.whileOpen(() => this.staging.conflicts(after))
   }
 
   async dismissConflict(name: string): Promise<void> {
-    return this.whileOpen(() => this.aside.dismiss(name))
+    return this.whileOpen(() => this.staging.dismiss(name))
   }
 
   private whileOpen<T>(call: () => T): T {
@@ -409,7 +409,7 @@ export class LocalCore extends LocalSpace implements Core {
   }
 
   adopt(remote: string, connection: unknown): Promise<void> {
-    return this.copyGuard.inOrder(async () => this.peer.links.adopt(peerId(remote), connection))
+    return this.replicaGuard.inOrder(async () => this.peer.links.adopt(peerId(remote), connection))
   }
 
   transferLeadership(to: string | undefined): Promise<void> {
@@ -450,7 +450,7 @@ export class LocalCore extends LocalSpace implements Core {
   }
 
   diagnose(): Promise<Diagnosis> {
-    const isWorking = (): boolean => this.mirror().cluster.health === 'ok'
+    const isWorking = (): boolean => this.statusSnapshot().cluster.health === 'ok'
     return diagnose(this.options, this.peer, this.lastJoin, isWorking)
   }
 
@@ -458,11 +458,11 @@ export class LocalCore extends LocalSpace implements Core {
     return this.inTurn(later<Compacted>(done => this.clients.compact(done)))
   }
 
-  mirror(): CoreMirror {
-    return this.statusFeed.mirror()
+  statusSnapshot(): StatusSnapshot {
+    return this.statusFeed.statusSnapshot()
   }
 
-  subscribe(listener: (mirror: CoreMirror) => void, isPatient = false): () => void {
+  subscribe(listener: (statusSnapshot: StatusSnapshot) => void, isPatient = false): () => void {
     return this.statusFeed.subscribe(listener, isPatient)
   }
 
@@ -478,7 +478,7 @@ export class LocalCore extends LocalSpace implements Core {
       this.statusFeed.cancel()
       this.adoption.close(error => {
         this.statusFeed.cancel()
-        this.aside.stopTiming()
+        this.staging.stopTiming()
         done(error)
       })
     })
@@ -520,7 +520,7 @@ export class LocalCore extends LocalSpace implements Core {
   private onChange(): void {
     this.showState()
     this.room.onChange()
-    this.aside.refresh()
+    this.staging.refresh()
     this.statusFeed.onChange()
   }
 

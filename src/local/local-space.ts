@@ -21,7 +21,6 @@ import type {
   CoreDecide,
   CoreHistory,
   CoreLock,
-  CoreMirror,
   CorePage,
   CorePrepare,
   CorePrepared,
@@ -36,6 +35,7 @@ import type {
   NamedAnswer,
   PeekedRange,
   SpaceCore,
+  StatusSnapshot,
 } from '../core/ports.ts'
 import type { Platform } from '../platform.ts'
 import { noRanges } from '../shard/state-machine/command.ts'
@@ -45,7 +45,7 @@ import { randomId } from '../store/store.ts'
 import { HeldSnapshots, type HeldState } from './held-snapshots.ts'
 import { decideAcrossIn, type HeldSpacesHost, prepareAcrossIn } from './held-spaces.ts'
 import type { FormerState } from './merge/former-state.ts'
-import type { Aside } from './merge/staging.ts'
+import type { Staging } from './merge/staging.ts'
 import { outcome, readFrom } from './outcome.ts'
 import { entriesOf, type Page, pageOf } from './page-read.ts'
 import { isPast, PastReads } from './past-reads.ts'
@@ -67,7 +67,7 @@ export abstract class LocalSpace implements SpaceCore {
   readonly context: CoreContext = {}
   readonly isPeer = true
   protected abstract readonly life: Life
-  protected abstract readonly aside: Aside
+  protected abstract readonly staging: Staging
   /** The clients of the present peer, which is replaced after a recovery or a full disk. */
   protected abstract get clients(): DataClients
   protected readonly turns: Turns
@@ -76,7 +76,7 @@ export abstract class LocalSpace implements SpaceCore {
   protected readonly watches = new Watches({
     clients: () => this.clients,
     inTurn: answer => this.inTurn(answer),
-    isStaging: () => this.aside.former(this.spaceName, 'read') !== undefined,
+    isStaging: () => this.staging.former(this.spaceName, 'read') !== undefined,
   })
   protected readThreads: ReadThreads | undefined
   private readonly threadsUse = new ReadThreadsUse()
@@ -114,9 +114,9 @@ export abstract class LocalSpace implements SpaceCore {
   /** The encoded name; undefined for the database itself. */
   protected abstract get spaceName(): Uint8Array | undefined
 
-  abstract mirror(): CoreMirror
+  abstract statusSnapshot(): StatusSnapshot
 
-  lineage(): string {
+  timeline(): string {
     return this.life.peer.cluster
   }
 
@@ -187,7 +187,7 @@ export abstract class LocalSpace implements SpaceCore {
 
   /** Undefined if the read has to wait, also for the disk. */
   private inMemory<T>(operation: (view: View) => T): T | undefined {
-    if (this.aside.former(this.spaceName, 'snapshot') !== undefined) return undefined
+    if (this.staging.former(this.spaceName, 'snapshot') !== undefined) return undefined
     return this.life.store.engine.inMemory(() => this.peekAt({ consistency: 'local' }, operation))?.value
   }
 
@@ -268,10 +268,10 @@ export abstract class LocalSpace implements SpaceCore {
     state,
     checks,
     ranges = noRanges,
-    lineage,
+    lineage: timeline,
   }: Omit<CoreWrite, 'timeoutMs' | 'idempotencyKey'>): boolean {
-    const present = this.lineage()
-    if (lineage !== undefined && lineage !== present) return true
+    const present = this.timeline()
+    if (timeline !== undefined && timeline !== present) return true
     return state !== undefined && historyOf(state) !== present.slice(0, 8) && hasFound({ checks, ranges })
   }
 
@@ -327,9 +327,9 @@ export abstract class LocalSpace implements SpaceCore {
     return this.inTurn(preparedIn(this.clients, timeoutMs, withParts))
   }
 
-  lock({ timeoutMs, ...wish }: CoreLock): Promise<{ readonly startOrder: number }> {
+  lock({ timeoutMs, ...parameters }: CoreLock): Promise<{ readonly startOrder: number }> {
     const locked = new Promise<{ readonly startOrder: number }>((resolve, reject) => {
-      this.clients.lock(wish, timeoutMs, answer => {
+      this.clients.lock(parameters, timeoutMs, answer => {
         if (answer instanceof HarmonyError) reject(answer)
         else resolve(answer)
       })
@@ -347,7 +347,7 @@ export abstract class LocalSpace implements SpaceCore {
 
   /** ASIDE7 */
   private formerFor(read: ReadLevel & Pick<CoreReadOptions, 'isOfStore'>, by: 'snapshot' | 'read') {
-    return read.consistency === 'local' && !read.isOfStore ? this.aside.former(this.spaceName, by) : undefined
+    return read.consistency === 'local' && !read.isOfStore ? this.staging.former(this.spaceName, by) : undefined
   }
 
   private read<T>(options: CoreReadOptions, operation: (view: View) => T): T | Promise<T> {
@@ -489,7 +489,7 @@ const pageIn = (snapshot: string, { entries, done, count, last }: Page): CorePag
   last === undefined && count === undefined ? { entries, snapshot, done } : { entries, snapshot, done, count, last }
 
 const requestOf = (
-  { ops, additions, checks, ranges = noRanges, idempotencyKey, lineage }: CoreWrite,
+  { ops, additions, checks, ranges = noRanges, idempotencyKey, lineage: timeline }: CoreWrite,
   name?: WriteName,
 ): WriteRequest => ({
   ops,
@@ -497,7 +497,7 @@ const requestOf = (
   checks,
   ranges,
   idempotencyKey,
-  isBound: lineage !== undefined,
+  isBound: timeline !== undefined,
   name,
 })
 

@@ -3,9 +3,9 @@
 import type { Life } from '../cluster/life/driver.ts'
 import type { Peer } from '../cluster/peer.ts'
 import type { DataClients } from '../cluster/spaces/space-clients.ts'
-import type { CoreMirror } from '../core/ports.ts'
+import type { StatusSnapshot } from '../core/ports.ts'
 import { LocalSpace } from './local-space.ts'
-import type { Aside } from './merge/staging.ts'
+import type { Staging } from './merge/staging.ts'
 import type { LocalCoreOptions } from './options.ts'
 import type { Turns } from './turns.ts'
 import type { WriteGate } from './write-gate.ts'
@@ -14,15 +14,15 @@ export interface NamedSpaceOptions extends Pick<LocalCoreOptions, 'platform' | '
   /** Encoded. */
   readonly name: Uint8Array
   readonly life: Life
-  readonly aside: Aside
+  readonly staging: Staging
   readonly turns: Turns
   readonly gate: WriteGate
-  readonly mirror: () => CoreMirror
+  readonly statusSnapshot: () => StatusSnapshot
 }
 
 export class NamedSpace extends LocalSpace {
   protected readonly life: Life
-  protected readonly aside: Aside
+  protected readonly staging: Staging
   private readonly options: NamedSpaceOptions
   private current: { readonly peer: Peer; readonly clients: DataClients } | undefined
 
@@ -30,7 +30,7 @@ export class NamedSpace extends LocalSpace {
     super(options.platform, options.turns, options.gate, options.heldBytesMin)
     this.options = options
     this.life = options.life
-    this.aside = options.aside
+    this.staging = options.staging
   }
 
   protected get spaceName(): Uint8Array {
@@ -48,7 +48,7 @@ export class NamedSpace extends LocalSpace {
     return this.snapshots.count === 0 && this.watches.count === 0
   }
 
-  mirror(): CoreMirror {
-    return this.options.mirror()
+  statusSnapshot(): StatusSnapshot {
+    return this.options.statusSnapshot()
   }
 }

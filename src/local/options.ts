@@ -65,7 +65,7 @@ export interface LocalCoreOptions {
    */
   readonly refuseDamaged?: boolean
   /** Members with a login keep their copies in this kind of storage (COPY5). */
-  readonly mayHaveCopy?: boolean
+  readonly mayHaveReplica?: boolean
   /** The storage of this peer and of the other tabs of its browser. Default: there are none. */
   readonly slots?: Slots
   /** Which of those this process runs after their own is gone. Default: `voters`. */

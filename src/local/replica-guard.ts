@@ -4,7 +4,7 @@
  * COPY5  A store that has a copy joins no room and founds none. Its peers would get all its rows.
  */
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
-import { copyRow } from '../core/backup-rows.ts'
+import { replicaRow } from '../core/backup-rows.ts'
 import type { PackedEntries } from '../core/entries.ts'
 import { readDefaults } from '../core/options.ts'
 import { onlyOf } from '../core/own-row.ts'
@@ -13,31 +13,31 @@ import type { Data } from '../core/ports.ts'
 /** Undefined: the store cannot be read. An error: the storage has failed, and may have a copy. */
 type Found = PackedEntries | HarmonyError | undefined
 
-export const hasCopy = async (core: Pick<Data, 'getMany'>): Promise<boolean> =>
-  onlyOf(await core.getMany([copyRow], { ...readDefaults, consistency: 'local' })) !== undefined
+export const hasReplica = async (core: Pick<Data, 'getMany'>): Promise<boolean> =>
+  onlyOf(await core.getMany([replicaRow], { ...readDefaults, consistency: 'local' })) !== undefined
 
-export class CopyGuard {
+export class ReplicaGuard {
   private readonly core: Pick<Data, 'peek' | 'getMany'>
-  private readonly mayHaveCopy: () => boolean
+  private readonly mayHaveReplica: () => boolean
   /** Present while the row is read from the disk. */
   private reading: Promise<Found> | undefined
 
-  constructor(core: Pick<Data, 'peek' | 'getMany'>, mayHaveCopy: () => boolean) {
+  constructor(core: Pick<Data, 'peek' | 'getMany'>, mayHaveReplica: () => boolean) {
     this.core = core
-    this.mayHaveCopy = mayHaveCopy
+    this.mayHaveReplica = mayHaveReplica
   }
 
   /** For a join. A damaged store is let through, because a room may repair it. */
-  unlessCopy<T>(enter: () => Promise<T>): Promise<T> {
+  unlessReplica<T>(enter: () => Promise<T>): Promise<T> {
     const decide = (row: Found): Promise<T> => {
       if (isHarmonyError(row)) return Promise.reject(row)
       return row === undefined || onlyOf(row) === undefined ? enter() : Promise.reject(noPeer())
     }
     if (this.reading !== undefined) return this.reading.then(decide)
-    if (!this.mayHaveCopy()) return enter()
+    if (!this.mayHaveReplica()) return enter()
     let row: PackedEntries | undefined
     try {
-      row = this.core.peek(copyRow)
+      row = this.core.peek(replicaRow)
     } catch {
       return enter()
     }
@@ -56,7 +56,7 @@ export class CopyGuard {
 
   private async read(): Promise<Found> {
     try {
-      return await this.core.getMany([copyRow], { ...readDefaults, consistency: 'local' })
+      return await this.core.getMany([replicaRow], { ...readDefaults, consistency: 'local' })
     } catch (error) {
       return isHarmonyError(error, 'STORAGE_LOST') ? error : undefined
     }

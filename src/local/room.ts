@@ -19,7 +19,7 @@ import { decodeHome, type KnownHome, roomHash } from '../cluster/life/home.ts'
 import type { Decision } from '../cluster/life/machine.ts'
 import { notAdmitted } from '../cluster/life/messages.ts'
 import { admissionMsMax, linkingMsMax } from '../cluster/life/timing.ts'
-import { seatOf } from '../cluster/peer-types.ts'
+import { membershipOf } from '../cluster/peer-types.ts'
 import { lostVoteError } from '../cluster/refusals.ts'
 import { coreJoin } from '../core/join-options.ts'
 import { decodeLink, encodeLink, type LinkedRoom } from '../core/link.ts'
@@ -64,7 +64,7 @@ export class Room {
   }
 
   private get stay(): Stay | undefined {
-    return this.host.life.current.wish.type === 'room' ? this.last : undefined
+    return this.host.life.current.desired.type === 'room' ? this.last : undefined
   }
 
   /** Joins the remembered room in the background. Its problems are events. */
@@ -97,8 +97,8 @@ export class Room {
       // The life machine refuses any other.
       return isAgain ? this.joinAgain(stay, join) : this.host.join(join)
     }
-    const { wish, phase } = this.host.life.current
-    if (wish.type === 'closed' || phase.type === 'stopped') return this.host.join(join)
+    const { desired, phase } = this.host.life.current
+    if (desired.type === 'closed' || phase.type === 'stopped') return this.host.join(join)
     const before = this.file.remembered
     if (join.link === undefined && (before === undefined || isSameRoom(decodeLink(before.link), join)))
       return this.enter(join).joined
@@ -177,7 +177,7 @@ export class Room {
 
   private get hasOtherMembers(): boolean {
     const { peer } = this.host.life
-    return seatOf(peer.id, peer.summary().raft).hasOtherMembers
+    return membershipOf(peer.id, peer.summary().raft).hasOtherMembers
   }
 
   /** INVITE5 */
@@ -210,9 +210,10 @@ export class Room {
         else reject(error)
       }
       const look = (): void => {
-        const { wish, phase } = life.current
+        const { desired, phase } = life.current
         if (phase.type === 'member') end()
-        else if (wish.type !== 'room') end(new HarmonyError('ABORTED', 'this peer left the room while it was joining'))
+        else if (desired.type !== 'room')
+          end(new HarmonyError('ABORTED', 'this peer left the room while it was joining'))
       }
       const cancel = platform.clock.after(admissionMsMax, () => end(notAdmitted()))
       this.waiting.add(look)
@@ -272,9 +273,9 @@ export class Room {
     if (this.waiting.size > 0) for (const look of [...this.waiting]) look()
     this.applyDecision()
     if (this.file.remembered === undefined) return
-    const { wish, phase } = this.host.life.current
+    const { desired, phase } = this.host.life.current
     // Another member has removed this peer.
-    if (wish.type === 'left' && phase.type === 'outside' && wish.room === roomHash(this.last?.join.room ?? ''))
+    if (desired.type === 'left' && phase.type === 'outside' && desired.room === roomHash(this.last?.join.room ?? ''))
       this.forget()
   }
 

@@ -5,7 +5,7 @@
 
 import type { ClusterStatus, DatabaseEvent } from '../api/types.ts'
 import type { PeerEvent, PeerStatus, PeerSummary } from '../cluster/peer-types.ts'
-import type { CoreMirror, CoreStatus } from '../core/ports.ts'
+import type { CoreStatus, StatusSnapshot } from '../core/ports.ts'
 import type { Cancel, Platform } from '../platform.ts'
 import { clusterStatus, differences, members, type Standing, standingOf } from './cluster-status.ts'
 
@@ -65,9 +65,9 @@ export interface StatusSource {
 
 export class StatusFeed {
   private readonly source: StatusSource
-  private readonly listeners = new Set<(mirror: CoreMirror) => void>()
-  private readonly patient = new Set<(mirror: CoreMirror) => void>()
-  private latest: CoreMirror
+  private readonly listeners = new Set<(statusSnapshot: StatusSnapshot) => void>()
+  private readonly patient = new Set<(statusSnapshot: StatusSnapshot) => void>()
+  private latest: StatusSnapshot
   /** As of the last events. */
   private standing: Standing
   /** Cancels the push that is due. Undefined: nothing has changed since `latest`. */
@@ -77,18 +77,18 @@ export class StatusFeed {
   constructor(source: StatusSource) {
     this.source = source
     this.standing = standingOf(source.peerSummary())
-    this.latest = this.makeMirror()
+    this.latest = this.makeStatusSnapshot()
   }
 
   /** `status` is always fresh: reads and checkpoints change its numbers without causing a push. */
-  mirror(): CoreMirror {
+  statusSnapshot(): StatusSnapshot {
     if (this.due !== undefined) this.push()
     const { latest } = this
     return lazily({ cluster: () => latest.cluster, members: () => latest.members, status: () => this.status() })
   }
 
   /** @param isPatient See `Core.subscribe`. */
-  subscribe(listener: (mirror: CoreMirror) => void, isPatient: boolean): () => void {
+  subscribe(listener: (statusSnapshot: StatusSnapshot) => void, isPatient: boolean): () => void {
     if (this.due !== undefined) this.push()
     const listeners = isPatient ? this.patient : this.listeners
     listeners.add(listener)
@@ -122,13 +122,13 @@ export class StatusFeed {
     const summary = this.source.peerSummary()
     const before = this.standing
     this.standing = standingOf(summary)
-    this.latest = this.makeMirror()
+    this.latest = this.makeStatusSnapshot()
     for (const event of differences(before, this.standing, summary.raft.term)) this.source.events.emit(event)
     this.source.onPush()
     for (const listener of [...this.patient, ...this.listeners]) listener(this.latest)
   }
 
-  private makeMirror(): CoreMirror {
+  private makeStatusSnapshot(): StatusSnapshot {
     const { source } = this
     return lazily({
       cluster: () => {
@@ -149,8 +149,8 @@ export class StatusFeed {
  * Makes each part when it is first read, because most commits have no listener that reads them all.
  * The parts are own properties, so that a mirror can be sent to another thread.
  */
-function lazily(make: { readonly [Part in keyof CoreMirror]: () => CoreMirror[Part] }): CoreMirror {
-  const made: { -readonly [Part in keyof CoreMirror]?: CoreMirror[Part] } = {}
+function lazily(make: { readonly [Part in keyof StatusSnapshot]: () => StatusSnapshot[Part] }): StatusSnapshot {
+  const made: { -readonly [Part in keyof StatusSnapshot]?: StatusSnapshot[Part] } = {}
   return {
     get cluster() {
       made.cluster ??= make.cluster()

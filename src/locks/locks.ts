@@ -27,7 +27,7 @@ export interface LocksHost {
   send(to: PeerId, message: LockMessage): void
 }
 
-export interface LockWish {
+export interface LockParameters {
   /** The caller's number for the transaction, from 1, never used twice. */
   readonly transaction: number
   readonly mode: LockMode
@@ -85,9 +85,9 @@ export class Locks {
   }
 
   /** Errors: DEADLOCK (the transaction has lost all its locks), TOO_LARGE, TIMEOUT. */
-  lock(wish: LockWish, timeoutMs: number, done: (answer: LockAnswer) => void): void {
-    const { mode, policy, isAcross, startOrder, spans } = wish
-    const transaction = this.run + wish.transaction
+  lock(parameters: LockParameters, timeoutMs: number, done: (answer: LockAnswer) => void): void {
+    const { mode, policy, isAcross, startOrder, spans } = parameters
+    const transaction = this.run + parameters.transaction
     const held = this.transactions.get(transaction) ?? { nextRequest: 1, spans: 0, isAcross, pending: new Map() }
     if (held.spans + spans.length > lockSpansMax)
       return done(

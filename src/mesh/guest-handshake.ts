@@ -34,9 +34,9 @@ export const guestProtocolVersionMin = 1
 export const guestNonceBytes = 32
 /** A token that lists the groups of a user can have more than 10 KB. */
 export const tokenBytesMax = 32 * 1024
-export const wishesBytesMax = 1024
+export const optionsBytesMax = 1024
 /** What a guest signs at most: its wishes with their length, and its token. */
-export const signedBytesMax = 2 + wishesBytesMax + tokenBytesMax
+export const signedBytesMax = 2 + optionsBytesMax + tokenBytesMax
 export const tokenTooLarge = `your sign-in was not accepted: its token has more than ${tokenBytesMax} bytes`
 
 const transcriptLabel = encodeText('harmonydb guest transcript v1')

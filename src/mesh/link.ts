@@ -36,7 +36,7 @@ import type { Handshake, HandshakeStep } from './handshake.ts'
 import { Inbox, type MessageFrame } from './inbox.ts'
 import { Outbox, type Traffic } from './outbox.ts'
 import { Pulse } from './pulse.ts'
-import { type Advert, type Line, type MeshTiming, type Pace, type SendResult, silence } from './types.ts'
+import { type Advert, type LinkQuality, type MeshTiming, type Pace, type SendResult, silence } from './types.ts'
 
 /** On the consensus lane, frames of this size count as bulk (`Mesh.bulkBytesFrom`). */
 const largeFrameBytes = 4096
@@ -154,7 +154,7 @@ export class Link {
     const { medium = 'webrtc' } = this.endpoint
     return medium === 'undecided' ? undefined : medium
   }
-  get line(): Line {
+  get quality(): LinkQuality {
     const { roundTripMs, varianceMs } = this.pulse
     const isOverdue = this.pulse.isOverdue(this.host.clock.now())
     return { roundTripMs, varianceMs, isOverdue }

@@ -42,8 +42,8 @@ import { type RoomForm, roomForms } from './room-key.ts'
 import type {
   Advert,
   HeardPeer,
-  Line,
   LinkInfo,
+  LinkQuality,
   Mesh,
   MeshCounters,
   MeshEvents,
@@ -191,8 +191,8 @@ class RunningMesh implements Mesh, LinkHost {
       }))
   }
 
-  lineTo(peer: PeerId): Line | undefined {
-    return this.remotes.get(peer)?.link?.line
+  qualityOf(peer: PeerId): LinkQuality | undefined {
+    return this.remotes.get(peer)?.link?.quality
   }
 
   featuresOf(peer: PeerId): number {
@@ -490,7 +490,7 @@ class RunningMesh implements Mesh, LinkHost {
     const { link, attempt, adopted } = remote
     remote.listen(tickEveryMs, way => this.presence.isOpen(way), this.timing)
     // This host may have another address now, with which its sockets are dead, too (PACE5).
-    if (link?.line.isOverdue === true && !this.cut) this.presence.probe()
+    if (link?.quality.isOverdue === true && !this.cut) this.presence.probe()
     link?.tick()
     for (const one of [attempt, adopted]) if (one?.link !== link) one?.link?.tick()
     const { challenger } = remote

@@ -103,9 +103,9 @@ export class Pulse {
 
   /** For how long a dead link has been silent; undefined if it is alive (PULSE2). */
   deadForMs(nowMs: number): number | undefined {
-    const byLineMs = Math.min(silenceMsLimit, silentRoundTrips * this.roundTripMs + 4 * this.varianceMs)
+    const byLinkMs = Math.min(silenceMsLimit, silentRoundTrips * this.roundTripMs + 4 * this.varianceMs)
     const silentMs = nowMs - this.heardMs
-    const isDead = this.unanswered >= unansweredPingsMin && silentMs >= Math.max(this.timing.silenceMsMax, byLineMs)
+    const isDead = this.unanswered >= unansweredPingsMin && silentMs >= Math.max(this.timing.silenceMsMax, byLinkMs)
     return isDead ? silentMs : undefined
   }
 }

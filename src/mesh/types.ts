@@ -124,7 +124,7 @@ export interface HeardPeer {
 export type Pace = 'busy' | 'watching' | 'resting'
 
 /** What a link has measured. */
-export interface Line {
+export interface LinkQuality {
   /** Smoothed, with the mean deviation of the samples beside it. */
   readonly roundTripMs: number
   readonly varianceMs: number
@@ -199,7 +199,7 @@ export interface Mesh {
   /** For diagnosis. Without peers that only strangers have named. */
   reach(): readonly Reach[]
   /** Undefined without a link. */
-  lineTo(peer: PeerId): Line | undefined
+  qualityOf(peer: PeerId): LinkQuality | undefined
   /** The bits of `linkFeatures` that both ends have; 0 without a link. */
   featuresOf(peer: PeerId): number
   /** At first `busy`. Links that are overdue at the new pace are pinged at once. */

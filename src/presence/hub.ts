@@ -16,7 +16,7 @@ import { equalBytes } from '../base/bytes.ts'
 import { HarmonyError } from '../base/errors.ts'
 import type { Cancel, Clock, Completion } from '../platform.ts'
 import { Backlog } from './backlog.ts'
-import { askTicks, flushEveryMs, seatsMax, silentTicks, tickMs } from './limits.ts'
+import { askTicks, flushEveryMs, sessionsMax, silentTicks, tickMs } from './limits.ts'
 import {
   type Absence,
   decodeFrame,
@@ -24,13 +24,13 @@ import {
   type Entry,
   encodeFrame,
   encodeHeard,
+  type Interest,
   type Message,
   type News,
   noBytes,
   noNews,
   type Origin,
   type Say,
-  type Wishes,
 } from './wire.ts'
 
 export interface HubHost {
@@ -39,7 +39,7 @@ export interface HubHost {
   send(peer: string, frame: Uint8Array): void
 }
 
-interface Seat {
+interface Session {
   readonly id: string
   readonly who: Uint8Array
   readonly backlog: Backlog
@@ -56,29 +56,29 @@ interface Neighbour {
   readonly backlog: Backlog
   readonly entries: Map<string, Entry>
   /** Its own. */
-  wishes: Wishes
+  interest: Interest
   /** This hub's, as it was last told them. */
   told: string
   sent: number
   heard: number
   /** What of `sent` it has not confirmed yet. */
-  underWay: 'nothing' | 'news' | 'wishes'
+  underWay: 'nothing' | 'news' | 'interest'
   /** `broken` and `silent` last until its next whole news. */
   state: 'following' | 'broken' | 'silent'
   owed: 'nothing' | 'answer' | 'question'
   quietTicks: number
 }
 
-const noWishes: Wishes = { wants: false, links: undefined }
-const textOf = ({ wants, links }: Wishes): string => `${wants} ${links}`
+const noInterest: Interest = { wants: false, links: undefined }
+const textOf = ({ wants, links }: Interest): string => `${wants} ${links}`
 /** A new tab waits at most so many ticks for the tabs of other peers. */
 const greetingTicks = 2
 /** Of one neighbour, with those that it relays. */
-const entriesMax = 4 * seatsMax
+const entriesMax = 4 * sessionsMax
 
 export class Hub {
   private readonly host: HubHost
-  private readonly seats = new Map<string, Seat>()
+  private readonly sessions = new Map<string, Session>()
   private readonly neighbours = new Map<string, Neighbour>()
   private flushedMs = Number.NEGATIVE_INFINITY
   private cancelFlush: Cancel | undefined
@@ -103,24 +103,24 @@ export class Hub {
       return done({ ok: true, value: noBytes })
     }
     // Another user has signed in, and the connection of the former one has not ended yet.
-    if (request.type === 'listen' && !equalBytes(who, this.seats.get(id)?.who ?? who)) this.unseat(id, 'lost')
-    const seat = this.seats.get(id) ?? this.seat(id, who)
-    if (seat === undefined)
-      return refuse(new HarmonyError('TOO_LARGE', `at most ${seatsMax} tabs of one peer or host can use presence`))
+    if (request.type === 'listen' && !equalBytes(who, this.sessions.get(id)?.who ?? who)) this.unseat(id, 'lost')
+    const session = this.sessions.get(id) ?? this.session(id, who)
+    if (session === undefined)
+      return refuse(new HarmonyError('TOO_LARGE', `at most ${sessionsMax} tabs of one peer or host can use presence`))
     this.flushSoon()
     if (request.type === 'say') {
-      this.say(seat, request)
+      this.say(session, request)
       return done({ ok: true, value: noBytes })
     }
-    this.answer(seat, noNews)
-    if (request.after !== seat.answered) seat.backlog.restart(this.ids())
-    seat.listening = { number: request.number, done }
-    seat.quietTicks = 0
+    this.answer(session, noNews)
+    if (request.after !== session.answered) session.backlog.restart(this.ids())
+    session.listening = { number: request.number, done }
+    session.quietTicks = 0
   }
 
   linked(peer: string): void {
     this.neighbours.set(peer, {
-      ...{ id: peer, backlog: new Backlog(), entries: new Map(), wishes: noWishes, told: textOf(noWishes) },
+      ...{ id: peer, backlog: new Backlog(), entries: new Map(), interest: noInterest, told: textOf(noInterest) },
       ...{ sent: 0, heard: 0, underWay: 'nothing', state: 'following', owed: 'nothing', quietTicks: 0 },
     })
     this.flushSoon()
@@ -138,7 +138,7 @@ export class Hub {
     const frame = decodeFrame(bytes)
     const from = this.neighbours.get(peer)
     if (frame === undefined || from === undefined) return frame !== undefined
-    const { sent, heard, news, wishes } = frame
+    const { sent, heard, news, interest } = frame
     from.quietTicks = 0
     if (heard === from.sent) {
       from.underWay = 'nothing'
@@ -149,7 +149,7 @@ export class Hub {
     const mustAnswer = frame.asks || sent !== from.heard || news !== undefined
     if (mustAnswer && from.owed === 'nothing') from.owed = 'answer'
     from.heard = sent
-    if (news !== undefined && from.state === 'following') this.learn(from, news, wishes)
+    if (news !== undefined && from.state === 'following') this.learn(from, news, interest)
     this.flushSoon()
     return true
   }
@@ -158,8 +158,8 @@ export class Hub {
     this.isClosed = true
     this.cancelFlush?.()
     this.cancelTick?.()
-    for (const seat of this.seats.values()) this.answer(seat, noNews)
-    this.seats.clear()
+    for (const session of this.sessions.values()) this.answer(session, noNews)
+    this.sessions.clear()
     this.neighbours.clear()
   }
 
@@ -169,19 +169,20 @@ export class Hub {
     this.cancelFlush = undefined
     this.flushedMs = this.host.clock.now()
     const neighbours = [...this.neighbours.values()]
-    const links = this.seats.size === 0 ? undefined : neighbours.filter(isHeard).map(({ id }) => id)
+    const links = this.sessions.size === 0 ? undefined : neighbours.filter(isHeard).map(({ id }) => id)
     for (const to of neighbours) {
       const wants = links !== undefined || neighbours.some(other => needsRelay(other, to))
       this.sendTo(to, { wants, links })
     }
-    const isGreeting = neighbours.some(one => one.underWay === 'wishes' && isHeard(one))
-    for (const seat of this.seats.values()) {
-      const { listening, backlog, quietTicks } = seat
+    const isGreeting = neighbours.some(one => one.underWay === 'interest' && isHeard(one))
+    for (const session of this.sessions.values()) {
+      const { listening, backlog, quietTicks } = session
       if (listening === undefined || (isGreeting && backlog.isWhole && quietTicks < greetingTicks)) continue
-      const news = backlog.take(id => (id === seat.id ? undefined : this.newest(id, () => true)))
-      if (news !== undefined || quietTicks >= askTicks) this.answer(seat, news ?? noNews)
+      const news = backlog.take(id => (id === session.id ? undefined : this.newest(id, () => true)))
+      if (news !== undefined || quietTicks >= askTicks) this.answer(session, news ?? noNews)
     }
-    if (this.seats.size > 0 || neighbours.some(isAwaited)) this.cancelTick ??= this.host.clock.after(tickMs, this.tick)
+    if (this.sessions.size > 0 || neighbours.some(isAwaited))
+      this.cancelTick ??= this.host.clock.after(tickMs, this.tick)
   }
 
   private flushSoon(): void {
@@ -199,7 +200,8 @@ export class Hub {
   /** PRESENCE5 */
   private readonly tick = (): void => {
     this.cancelTick = undefined
-    for (const seat of [...this.seats.values()]) if (++seat.quietTicks >= silentTicks) this.unseat(seat.id, 'silent')
+    for (const session of [...this.sessions.values()])
+      if (++session.quietTicks >= silentTicks) this.unseat(session.id, 'silent')
     for (const neighbour of this.neighbours.values()) {
       neighbour.quietTicks = isAwaited(neighbour) ? neighbour.quietTicks + 1 : 0
       if (neighbour.quietTicks >= askTicks && neighbour.quietTicks % 2 === 0) neighbour.owed = 'question'
@@ -213,47 +215,55 @@ export class Hub {
 
   // Seats
 
-  private seat(id: string, who: Uint8Array): Seat | undefined {
-    if (this.seats.size >= seatsMax) return undefined
+  private session(id: string, who: Uint8Array): Session | undefined {
+    if (this.sessions.size >= sessionsMax) return undefined
     const backlog = new Backlog()
-    const seat: Seat = { id, who, backlog, entry: undefined, listening: undefined, answered: undefined, quietTicks: 0 }
-    this.seats.set(id, seat)
-    return seat
+    const session: Session = {
+      id,
+      who,
+      backlog,
+      entry: undefined,
+      listening: undefined,
+      answered: undefined,
+      quietTicks: 0,
+    }
+    this.sessions.set(id, session)
+    return session
   }
 
   private unseat(id: string, why: Absence): void {
-    const seat = this.seats.get(id)
-    if (seat === undefined) return
-    this.seats.delete(id)
-    this.answer(seat, noNews)
-    if (seat.entry !== undefined) this.changed(id, why)
+    const session = this.sessions.get(id)
+    if (session === undefined) return
+    this.sessions.delete(id)
+    this.answer(session, noNews)
+    if (session.entry !== undefined) this.changed(id, why)
     this.flushSoon()
   }
 
-  private say(seat: Seat, { serial, state, messages, leaves }: Say): void {
-    const { id, who } = seat
-    if (serial > (seat.entry?.serial ?? 0)) {
-      seat.entry = state.length === 0 ? undefined : { id, serial, hops: 0, who, state }
+  private say(session: Session, { serial, state, messages, leaves }: Say): void {
+    const { id, who } = session
+    if (serial > (session.entry?.serial ?? 0)) {
+      session.entry = state.length === 0 ? undefined : { id, serial, hops: 0, who, state }
       this.changed(id, 'left')
     }
     for (const message of messages) this.pass({ id, hops: 0, who, ...message }, undefined)
     if (leaves) this.unseat(id, 'left')
   }
 
-  private answer(seat: Seat, news: News): void {
-    const { listening } = seat
+  private answer(session: Session, news: News): void {
+    const { listening } = session
     if (listening === undefined) return
-    seat.listening = undefined
-    seat.answered = listening.number
-    listening.done({ ok: true, value: encodeHeard({ who: news.isWhole ? seat.who : noBytes, news }) })
+    session.listening = undefined
+    session.answered = listening.number
+    listening.done({ ok: true, value: encodeHeard({ who: news.isWhole ? session.who : noBytes, news }) })
   }
 
   // Neighbours
 
-  private learn(from: Neighbour, { isWhole, entries, gone, messages }: News, wishes: Wishes | undefined): void {
+  private learn(from: Neighbour, { isWhole, entries, gone, messages }: News, interest: Interest | undefined): void {
     if (isWhole) this.forget(from, 'lost')
-    if (wishes !== undefined) {
-      from.wishes = wishes
+    if (interest !== undefined) {
+      from.interest = interest
       from.backlog.review(this.ids())
     }
     for (const { id, why } of gone) if (from.entries.delete(id)) this.changed(id, why)
@@ -268,40 +278,40 @@ export class Hub {
   private forget(neighbour: Neighbour, why: Absence): void {
     for (const id of neighbour.entries.keys()) this.changed(id, why)
     neighbour.entries.clear()
-    neighbour.wishes = noWishes
+    neighbour.interest = noInterest
     this.flushSoon()
   }
 
-  private sendTo(to: Neighbour, own: Wishes): void {
+  private sendTo(to: Neighbour, own: Interest): void {
     const { backlog, owed } = to
     let news: News | undefined
-    let wishes: Wishes | undefined
+    let interest: Interest | undefined
     if (to.underWay === 'nothing') {
-      if (backlog.isWhole || textOf(own) !== to.told) wishes = own
-      news = backlog.take(id => this.newest(id, (entry, from) => isFor(to, entry, from))) ?? (wishes && noNews)
+      if (backlog.isWhole || textOf(own) !== to.told) interest = own
+      news = backlog.take(id => this.newest(id, (entry, from) => isFor(to, entry, from))) ?? (interest && noNews)
     }
     if (news === undefined && owed === 'nothing') return
     if (news !== undefined) {
       to.sent++
-      to.underWay = wishes === undefined ? 'news' : 'wishes'
+      to.underWay = interest === undefined ? 'news' : 'interest'
       to.told = textOf(own)
     }
     to.owed = 'nothing'
     const { sent, heard, state } = to
     const isBroken = state !== 'following'
-    this.host.send(to.id, encodeFrame({ sent, heard, isBroken, asks: owed === 'question', wishes, news }))
+    this.host.send(to.id, encodeFrame({ sent, heard, isBroken, asks: owed === 'question', interest, news }))
   }
 
   // Entries and messages
 
   private *ids(): Generator<string> {
-    for (const { id, entry } of this.seats.values()) if (entry !== undefined) yield id
+    for (const { id, entry } of this.sessions.values()) if (entry !== undefined) yield id
     for (const { entries } of this.neighbours.values()) yield* entries.keys()
   }
 
   /** A tab can be known from several sources: by relays, or after it has moved to another host. */
   private newest(id: string, counts: (entry: Entry, from: Neighbour | undefined) => boolean): Entry | undefined {
-    const own = this.seats.get(id)?.entry
+    const own = this.sessions.get(id)?.entry
     let found = own !== undefined && counts(own, undefined) ? own : undefined
     for (const from of this.neighbours.values()) {
       const entry = from.entries.get(id)
@@ -312,22 +322,22 @@ export class Hub {
 
   /** @param why Counts if the tab turns out to have no entry. */
   private changed(id: string, why: Absence): void {
-    for (const { backlog } of this.seats.values()) backlog.mark(id, why)
-    for (const { backlog, wishes } of this.neighbours.values()) if (wishes.wants) backlog.mark(id, why)
+    for (const { backlog } of this.sessions.values()) backlog.mark(id, why)
+    for (const { backlog, interest } of this.neighbours.values()) if (interest.wants) backlog.mark(id, why)
   }
 
   private pass(message: Message, from: Neighbour | undefined): void {
-    for (const { id, backlog } of this.seats.values()) if (id !== message.id) backlog.add(message)
+    for (const { id, backlog } of this.sessions.values()) if (id !== message.id) backlog.add(message)
     for (const to of this.neighbours.values()) if (isFor(to, message, from)) to.backlog.add(message)
   }
 }
 
 /** PRESENCE3, PRESENCE4 */
 const isFor = (to: Neighbour, { hops }: Origin, from: Neighbour | undefined): boolean =>
-  from === undefined ? to.wishes.wants : hops === 1 && needsRelay(to, from)
+  from === undefined ? to.interest.wants : hops === 1 && needsRelay(to, from)
 
 const needsRelay = (to: Neighbour, from: Neighbour): boolean =>
-  to !== from && to.wishes.links?.includes(from.id) === false
+  to !== from && to.interest.links?.includes(from.id) === false
 
 const isHeard = ({ state }: Neighbour): boolean => state !== 'silent'
 

@@ -8,7 +8,7 @@ export const whoBytesMax = 4 * 1024
 export const messagesPerSecond = 50
 export const messagesBurst = 200
 /** Tabs of one peer that use presence. */
-export const seatsMax = 2_000
+export const sessionsMax = 2_000
 
 /** A tab sends at most one request with a state or messages in this time. */
 export const sayEveryMs = 40

@@ -88,7 +88,7 @@ export interface Heard {
   readonly news: News
 }
 
-export interface Wishes {
+export interface Interest {
   /** The sender wants to hear of the receiver's own tabs. */
   readonly wants: boolean
   /** Defined if the sender has tabs. It wants to hear of the tabs of all peers but these. */
@@ -105,7 +105,7 @@ export interface Frame {
   /** The receiver has to answer. */
   readonly asks: boolean
   /** Only together with news. */
-  readonly wishes: Wishes | undefined
+  readonly interest: Interest | undefined
   readonly news: News | undefined
 }
 
@@ -147,12 +147,12 @@ export const encodeHeard = ({ who, news }: Heard): Uint8Array => writeNews(new B
 export const decodeHeard = (bytes: Uint8Array): Heard | undefined =>
   decoded(bytes, reader => ({ who: copyBytes(reader.bytes(whoBytesMax)), news: readNews(reader) }))
 
-export function encodeFrame({ sent, heard, isBroken, asks, wishes, news }: Frame): Uint8Array {
+export function encodeFrame({ sent, heard, isBroken, asks, interest, news }: Frame): Uint8Array {
   const writer = new ByteWriter().varint(sent).varint(heard).bool(isBroken).bool(asks)
-  writer.bool(wishes !== undefined)
-  if (wishes !== undefined) writer.bool(wishes.wants).bool(wishes.links !== undefined)
-  if (wishes?.links !== undefined) writer.varint(wishes.links.length)
-  for (const peer of wishes?.links ?? []) writer.id128(peer)
+  writer.bool(interest !== undefined)
+  if (interest !== undefined) writer.bool(interest.wants).bool(interest.links !== undefined)
+  if (interest?.links !== undefined) writer.varint(interest.links.length)
+  for (const peer of interest?.links ?? []) writer.id128(peer)
   writer.bool(news !== undefined)
   return (news === undefined ? writer : writeNews(writer, news)).finish()
 }
@@ -163,7 +163,7 @@ export const decodeFrame = (bytes: Uint8Array): Frame | undefined =>
     heard: reader.varint(),
     isBroken: reader.bool(),
     asks: reader.bool(),
-    wishes: reader.bool()
+    interest: reader.bool()
       ? { wants: reader.bool(), links: reader.bool() ? readMany(reader, 16, () => reader.id128()) : undefined }
       : undefined,
     news: reader.bool() ? readNews(reader) : undefined,

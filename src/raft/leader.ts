@@ -45,7 +45,7 @@ export function becomeLeader(state: State): void {
   state.transferSent = false
   state.promiseElapsed = state.limits.electionTicks
   state.uncommittedBytes = 0
-  state.peers = new ProgressTracker(state.id, state.limits, state.lines)
+  state.peers = new ProgressTracker(state.id, state.limits, state.links)
   state.peers.self.match = state.log.durable
   state.peers.configure(state.configurations.current, state.log.last, state.now)
   // Entries of earlier terms are never committed by counting replicas (paper, 5.4.2). This entry

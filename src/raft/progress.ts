@@ -15,7 +15,7 @@
 import { type Index, index, type PeerId } from '../base/ids.ts'
 import { membersOf } from './configuration.ts'
 import { majorityReached } from './quorum.ts'
-import type { Configuration, FollowerStatus, LineMeasures, RaftLimits } from './types.ts'
+import type { Configuration, FollowerStatus, LinkMeasures, RaftLimits } from './types.ts'
 
 /**
  * Appends that were sent and not acknowledged, oldest first: a ring buffer that grows to its limit.
@@ -84,7 +84,7 @@ export class Progress {
   awaits = 0
   /** The tick in which the leader last heard from it. */
   heardTick: number
-  /** `LineMeasures.largeBytesFrom` it, at the last tick. */
+  /** `LinkMeasures.largeBytesFrom` it, at the last tick. */
   largeBytes = 0
   /** The newest read round that it confirmed. */
   readRound = 0
@@ -177,15 +177,15 @@ export class Progress {
 export class ProgressTracker {
   readonly self: Progress
   private readonly limits: RaftLimits
-  private readonly lines: LineMeasures
+  private readonly links: LinkMeasures
   private readonly byId = new Map<PeerId, Progress>()
   private others: readonly Progress[] = []
   private voters: readonly Progress[] = []
   private outgoing: readonly Progress[] = []
   private readonly scratch: number[] = []
 
-  constructor(self: PeerId, limits: RaftLimits, lines: LineMeasures) {
-    this.lines = lines
+  constructor(self: PeerId, limits: RaftLimits, links: LinkMeasures) {
+    this.links = links
     this.limits = limits
     this.self = new Progress(self, index(1), 0, limits)
   }
@@ -244,7 +244,7 @@ export class ProgressTracker {
   /** The peer was heard recently enough for its line (WAIT1). */
   isActive({ id, heardTick }: Progress, tick: number): boolean {
     const silence = tick - heardTick
-    return silence < this.limits.electionTicks || silence < this.lines.allowanceTicks(id)
+    return silence < this.limits.electionTicks || silence < this.links.marginTicks(id)
   }
 
   hasActiveMajority(tick: number): boolean {

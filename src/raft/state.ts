@@ -17,9 +17,9 @@ import { ConfigurationHistory, votersOf } from './configuration.ts'
 import { RaftLog } from './log.ts'
 import { ProgressTracker } from './progress.ts'
 import { ForwardedReads, type Question, ReadRounds } from './read-index.ts'
-import type { LineMeasures, Message, RaftLimits, RaftLinks, RaftOptions, ReadState, Role } from './types.ts'
+import type { LinkMeasures, Message, RaftLimits, RaftLinks, RaftOptions, ReadState, Role } from './types.ts'
 
-const fastLines: LineMeasures = { allowanceTicks: () => 0, largeBytesFrom: () => 0 }
+const fastLinks: LinkMeasures = { marginTicks: () => 0, largeBytesFrom: () => 0 }
 /** WAIT2 */
 const doublingsMax = 2
 
@@ -28,7 +28,7 @@ export class State {
   readonly limits: RaftLimits
   readonly random: () => number
   readonly leases: boolean
-  readonly lines: LineMeasures
+  readonly links: LinkMeasures
 
   term: Term
   vote: PeerId | undefined
@@ -50,7 +50,7 @@ export class State {
   electionDraw = 0
   /** Terms that this peer has entered since it last knew a leader. */
   leaderlessTerms = 0
-  /** `LineMeasures.largeBytesFrom` the leader, at the last tick. */
+  /** `LinkMeasures.largeBytesFrom` the leader, at the last tick. */
   leaderLargeBytes = 0
   /**
    * Ticks since this peer heard any leader. Starts at 0 after a restart, because it may have heard
@@ -99,12 +99,12 @@ export class State {
   snapshotNeeded: { readonly from: PeerId; readonly index: Index } | undefined = undefined
   reads: ReadState[] = []
 
-  constructor({ id, limits, random, restored, leases = false, lines = fastLines }: RaftOptions) {
+  constructor({ id, limits, random, restored, leases = false, links = fastLinks }: RaftOptions) {
     this.id = id
     this.limits = limits
     this.random = random
     this.leases = leases
-    this.lines = lines
+    this.links = links
     this.promiseElapsed = restored.hardState.term > 0 && limits.isHasty !== true ? 0 : limits.electionTicks
     this.term = restored.hardState.term
     this.vote = restored.hardState.vote
@@ -119,7 +119,7 @@ export class State {
     this.applied = applied
     this.configurations = new ConfigurationHistory(base, restored.configurations)
     this.configurations.committed(this.commit)
-    this.peers = new ProgressTracker(id, limits, lines)
+    this.peers = new ProgressTracker(id, limits, links)
     resetElectionTimer(this)
   }
 
@@ -129,12 +129,12 @@ export class State {
    * within their promise gets no answer.
    */
   get electionTimeout(): number {
-    const { limits, lines, leader, role, leaderlessTerms } = this
-    let allowance = 0
+    const { limits, links, leader, role, leaderlessTerms } = this
+    let margin = 0
     for (const id of leader === undefined ? votersOf(this.configurations.current) : [leader])
-      allowance = Math.max(allowance, lines.allowanceTicks(id))
-    const spread = Math.max(limits.electionTicks, allowance / 2)
-    const ticks = Math.max(limits.electionTicks, allowance) + Math.max(1, Math.floor(this.electionDraw * spread))
+      margin = Math.max(margin, links.marginTicks(id))
+    const spread = Math.max(limits.electionTicks, margin / 2)
+    const ticks = Math.max(limits.electionTicks, margin) + Math.max(1, Math.floor(this.electionDraw * spread))
     const doublings = role === 'preCandidate' ? 0 : Math.min(doublingsMax, Math.max(0, leaderlessTerms - 1))
     return ticks * 2 ** doublings
   }

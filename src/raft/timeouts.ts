@@ -23,15 +23,15 @@ import type { State } from './state.ts'
 const bytesAloneMax = 50
 
 /** For what takes two round trips: a forwarded read, or a leadership transfer. */
-export const exchangeTicks = ({ limits, lines }: State, id: PeerId): number =>
-  Math.max(limits.electionTicks, 2 * lines.allowanceTicks(id))
+export const exchangeTicks = ({ limits, links }: State, id: PeerId): number =>
+  Math.max(limits.electionTicks, 2 * links.marginTicks(id))
 
 /** WAIT4, on each tick of a follower. */
 export function hearLeaderBytes(state: State): void {
   const { id, term, leader, limits, promiseElapsed } = state
   if (leader === undefined) return
   const before = state.leaderLargeBytes
-  state.leaderLargeBytes = state.lines.largeBytesFrom(leader)
+  state.leaderLargeBytes = state.links.largeBytesFrom(leader)
   const isOverdue = promiseElapsed > 2 * limits.heartbeatTicks && promiseElapsed < bytesAloneMax * limits.electionTicks
   if (state.leaderLargeBytes <= before || !isOverdue || state.quiesced) return
   state.electionElapsed = 0
@@ -40,10 +40,10 @@ export function hearLeaderBytes(state: State): void {
 }
 
 /** WAIT4, on each tick of a leader. */
-export function hearFollowerBytes({ peers, lines, now }: State): void {
+export function hearFollowerBytes({ peers, links, now }: State): void {
   for (const peer of peers.followers) {
     const before = peer.largeBytes
-    peer.largeBytes = lines.largeBytesFrom(peer.id)
+    peer.largeBytes = links.largeBytesFrom(peer.id)
     if (peer.largeBytes > before) peer.heardTick = now
   }
 }

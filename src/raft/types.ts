@@ -299,9 +299,9 @@ export interface RestoredLog {
 }
 
 /** What the caller measures on its links (`timeouts.ts`). Both are 0 without a link. */
-export interface LineMeasures {
+export interface LinkMeasures {
   /** A live member answers within this time. */
-  allowanceTicks(id: PeerId): number
+  marginTicks(id: PeerId): number
   /** Grows while large messages of any group arrive from the member. */
   largeBytesFrom(id: PeerId): number
 }
@@ -317,7 +317,7 @@ export interface RaftOptions {
    */
   readonly leases?: boolean
   /** Default: all lines are fast. */
-  readonly lines?: LineMeasures | undefined
+  readonly links?: LinkMeasures | undefined
   readonly restored: RestoredLog
 }
 

@@ -3,7 +3,7 @@
  *
  * RPC1  Every call settles. It rejects with CLOSED if the other side was closed or is known to be
  *       gone (`lost`). Pending writes then say `maybeCommitted`.
- * RPC2  `mirror()` returns a copy that the other side pushes after every change. It may lag
+ * RPC2  `statusSnapshot()` returns a copy that the other side pushes after every change. It may lag
  *       slightly and never goes back.
  * RPC3  Module-level state holds connections until they end. A port that only a pending call can
  *       reach could be garbage-collected, and the call would hang.
@@ -23,7 +23,7 @@ import {
   spaceMethods,
 } from '../core/methods.ts'
 import { buffersOf } from '../core/pack.ts'
-import type { Core, CoreMirror, CorePage, Cursor, PeekedRange, SpaceCore } from '../core/ports.ts'
+import type { Core, CorePage, Cursor, PeekedRange, SpaceCore, StatusSnapshot } from '../core/ports.ts'
 import { loadPart } from '../database/load-part.ts'
 import { Gathered } from './gathered.ts'
 import {
@@ -149,8 +149,8 @@ export function coreOver(remote: Remote): Core {
     context: {},
     isPeer: true,
     clock,
-    mirror: () => feed.mirror,
-    lineage: () => feed.mirror.cluster.clusterId,
+    statusSnapshot: () => feed.statusSnapshot,
+    timeline: () => feed.statusSnapshot.cluster.clusterId,
     peek(key) {
       const peeker = remote.peeker()
       // Threads of the page read space 0 only.
@@ -186,20 +186,20 @@ const earlyEventsMax = 100
 /** The pushed state of a core, and its listeners. */
 export class Feed {
   /** Undefined until the core has opened. */
-  latest: CoreMirror | undefined
-  private readonly mirrorListeners = new Set<(mirror: CoreMirror) => void>()
+  latest: StatusSnapshot | undefined
+  private readonly statusListeners = new Set<(mirror: StatusSnapshot) => void>()
   private readonly eventListeners = new Set<(event: DatabaseEvent) => void>()
   private readonly early: DatabaseEvent[] = []
 
-  get mirror(): CoreMirror {
+  get statusSnapshot(): StatusSnapshot {
     assert(this.latest !== undefined, 'a core is used only after it has opened')
     return this.latest
   }
 
-  subscribe(listener: (mirror: CoreMirror) => void): () => void {
-    this.mirrorListeners.add(listener)
-    listener(this.mirror)
-    return () => this.mirrorListeners.delete(listener)
+  subscribe(listener: (mirror: StatusSnapshot) => void): () => void {
+    this.statusListeners.add(listener)
+    listener(this.statusSnapshot)
+    return () => this.statusListeners.delete(listener)
   }
 
   events(listener: (event: DatabaseEvent) => void): () => void {
@@ -208,10 +208,10 @@ export class Feed {
     return () => this.eventListeners.delete(listener)
   }
 
-  update(mirror: CoreMirror, events: readonly DatabaseEvent[]): void {
+  update(mirror: StatusSnapshot, events: readonly DatabaseEvent[]): void {
     this.latest = mirror
     for (const event of events) this.emit(event)
-    for (const listener of [...this.mirrorListeners]) listener(mirror)
+    for (const listener of [...this.statusListeners]) listener(mirror)
   }
 
   emit(event: DatabaseEvent): void {
@@ -222,7 +222,7 @@ export class Feed {
 
 export interface ConnectionListener {
   /** Called with the answer to the opening, and with each push. */
-  onState(mirror: CoreMirror, events: readonly DatabaseEvent[], room: KnownRoom | undefined): void
+  onState(mirror: StatusSnapshot, events: readonly DatabaseEvent[], room: KnownRoom | undefined): void
   /** Called once, before the pending calls reject. */
   onEnded(): void
 }

@@ -13,7 +13,7 @@
 import type { DatabaseEvent } from '../api/types.ts'
 import { type ErrorRecord, errorFromRecord, errorToRecord, isHarmonyError } from '../base/errors.ts'
 import { type MethodName, methods } from '../core/methods.ts'
-import type { CoreJoin, CoreMirror } from '../core/ports.ts'
+import type { CoreJoin, StatusSnapshot } from '../core/ports.ts'
 
 /**
  * Both ends must come from one build. If a bundler or a cache has mixed two, opening fails instead
@@ -79,7 +79,7 @@ export interface KnownRoom {
 
 export interface Push {
   readonly harmonydb: 'push'
-  readonly mirror: CoreMirror
+  readonly mirror: StatusSnapshot
   readonly events: readonly PushedEvent[]
   readonly room: KnownRoom | undefined
 }
@@ -104,7 +104,7 @@ export const kindOf = (data: unknown): unknown => (data as { readonly harmonydb?
 export const isPush = (data: unknown): data is Push => kindOf(data) === 'push'
 
 export interface OpenedPeer {
-  readonly mirror: CoreMirror
+  readonly mirror: StatusSnapshot
   readonly about: unknown
   readonly room: KnownRoom | undefined
 }

@@ -26,7 +26,7 @@ import { watchEnded } from '../core/cursor.ts'
 import type { Result } from '../core/methods.ts'
 import { type Args, type MethodName, methods } from '../core/methods.ts'
 import { timeoutMsDefault } from '../core/options.ts'
-import type { Core, CoreMirror, CoreScan, CoreWatch } from '../core/ports.ts'
+import type { Core, CoreScan, CoreWatch, StatusSnapshot } from '../core/ports.ts'
 import type { Cancel } from '../platform.ts'
 import { Connection, coreOver, Feed, type OpeningOptions, type Peek, type SpaceName } from './client.ts'
 import { endingsOf } from './holdings.ts'
@@ -191,7 +191,7 @@ export class ReconnectingClient {
     const { state } = this
     if (state.type === 'connecting') state.opening = undefined
     if (state.type === 'connected') {
-      const { health } = this.feed.mirror.cluster
+      const { health } = this.feed.statusSnapshot.cluster
       this.expectsLeader = health === 'ok' || health === 'electing' || this.isRestarting
       this.state = { type: 'connecting', sinceMs: this.clock.now(), why: noHolder, opening: undefined }
     }
@@ -199,7 +199,7 @@ export class ReconnectingClient {
   }
 
   /** Each tab gets one `opened`. A holder reports no change from the state of the one before it. */
-  private onState(mirror: CoreMirror, pushed: readonly DatabaseEvent[], room: KnownRoom | undefined): void {
+  private onState(mirror: StatusSnapshot, pushed: readonly DatabaseEvent[], room: KnownRoom | undefined): void {
     this.room = room
     const before = this.feed.latest?.cluster
     const { health, role, term } = mirror.cluster
@@ -225,7 +225,7 @@ export class ReconnectingClient {
   }
 
   private readonly now = (): number => this.clock.now()
-  private readonly cluster = (): string => this.feed.mirror.cluster.clusterId
+  private readonly cluster = (): string => this.feed.statusSnapshot.cluster.clusterId
 
   private spaceOf(name: SpaceName, connection: Connection): TabSpace {
     let space = this.spaces.get(textOf(name))
@@ -307,14 +307,14 @@ export class ReconnectingClient {
         mustPause = !hasEnded
         if (hasEnded && !mayRepeat) throw methods[call.method].ifHolderEnds === 'drop' ? error : unanswered()
         if (hasEnded) continue
-        if (!this.isPassing(call, error) || (error.maybeCommitted && !mayRepeat)) throw error
+        if (!this.isTransient(call, error) || (error.maybeCommitted && !mayRepeat)) throw error
         call.refusal = error
       }
     }
   }
 
   /** Whether the error stems from the start of a new holder. */
-  private isPassing(call: TabCall, { code }: HarmonyError): boolean {
+  private isTransient(call: TabCall, { code }: HarmonyError): boolean {
     // A watch never fails for want of a leader once it has started.
     if (call.method === 'watched') return code === 'NO_QUORUM' || code === 'TIMEOUT'
     return code === 'NO_QUORUM' && this.isRestarting && !this.spaces.get(textOf(call.space))?.hasOvertaken(call)
@@ -408,13 +408,13 @@ export class ReconnectingClient {
 
   /** RPC14 */
   private drop(call: TabCall): Promise<unknown> {
-    const [name, , lineage] = call.args as Args<'dropSpace'>
+    const [name, , timeline] = call.args as Args<'dropSpace'>
     let found: { readonly id: number; readonly cluster: string } | undefined
     this.starting.add(call)
     return this.commit(call, async connection => {
       found ??= { id: await connection.ask(undefined, 'spaceId', name, call.leftMs), cluster: this.cluster() }
       if (call.isOver) throw waitedTooLong()
-      const dropping = call.send(connection, 'dropSpace', [name, call.leftMs, lineage ?? found.cluster, found.id])
+      const dropping = call.send(connection, 'dropSpace', [name, call.leftMs, timeline ?? found.cluster, found.id])
       if (this.starting.delete(call)) this.release()
       return dropping
     })

@@ -12,7 +12,7 @@ import type { DatabaseEvent } from '../api/types.ts'
 import { errorToRecord, HarmonyError } from '../base/errors.ts'
 import { type MethodName, methods } from '../core/methods.ts'
 import { buffersOf } from '../core/pack.ts'
-import type { Core, CoreJoin, CoreMirror } from '../core/ports.ts'
+import type { Core, CoreJoin, StatusSnapshot } from '../core/ports.ts'
 import { Gathered } from './gathered.ts'
 import { Holdings } from './holdings.ts'
 import {
@@ -200,7 +200,7 @@ class Service {
     const served = servedOf(core)
     const holdings = new Holdings(core, () => ++served.lastTransaction)
     this.state = { type: 'serving', opened, holdings, pusher: new Pusher(opened, this.port) }
-    return { mirror: core.mirror(), about, room: room?.known }
+    return { mirror: core.statusSnapshot(), about, room: room?.known }
   }
 
   private async answer([id, space, name, packed]: Call): Promise<void> {
@@ -246,7 +246,7 @@ class Pusher {
   private readonly opened: OpenedCore
   private readonly port: RpcPort
   private readonly stops: (() => void)[]
-  private latest: CoreMirror | undefined
+  private latest: StatusSnapshot | undefined
   private events: PushedEvent[] = []
   private isUnderWay = false
   private isScheduled = false
@@ -256,7 +256,7 @@ class Pusher {
     this.opened = opened
     this.port = port
     const { core, room } = opened
-    const onMirror = (mirror: CoreMirror): void => {
+    const onStatus = (mirror: StatusSnapshot): void => {
       this.latest = mirror
       this.schedule()
     }
@@ -265,12 +265,12 @@ class Pusher {
       if (this.events.length > eventsMax) this.events.shift()
       this.schedule()
     }
-    this.stops = [core.subscribe(onMirror), core.events(onEvent)]
+    this.stops = [core.subscribe(onStatus), core.events(onEvent)]
     if (room === undefined) return
     this.stops.push(
       room.subscribe(error => {
         if (error !== undefined) onEvent({ type: 'error', error })
-        onMirror(core.mirror())
+        onStatus(core.statusSnapshot())
       }),
     )
   }
@@ -297,7 +297,7 @@ class Pusher {
     this.isScheduled = false
     const { latest, events, sent } = this
     if (latest === undefined && (this.isUnderWay || events.length === 0)) return
-    const mirror = latest ?? this.opened.core.mirror()
+    const mirror = latest ?? this.opened.core.statusSnapshot()
     const { clusterId } = mirror.cluster
     const room = this.opened.room?.known
     if (this.isUnderWay && clusterId === sent?.clusterId && room === sent.room) return

@@ -18,7 +18,7 @@ export interface LeaveCount {
   saveLeaves(leaves: number): Promise<void>
 }
 
-interface Wish {
+interface DesiredRoom {
   readonly join: CoreJoin
   readonly joined: Promise<void>
 }
@@ -29,7 +29,7 @@ export class SharedRoom {
   private readonly core: Core
   private readonly count: LeaveCount
   private leaves: number
-  private wish: Wish | undefined
+  private desired: DesiredRoom | undefined
   private readonly listeners = new Set<(error?: HarmonyError) => void>()
 
   constructor(core: Core, count: LeaveCount) {
@@ -50,20 +50,27 @@ export class SharedRoom {
 
   async join(join: CoreJoin): Promise<void> {
     if (join.link !== undefined) return this.core.join(join)
-    if (this.known !== undefined && this.core.mirror().cluster.room === undefined && (await this.joinAnew(join))) return
-    const wish = this.wish ?? this.enter(join)
-    if (!isSame(wish.join.room, join.room)) throw refusal(`is in the room ${JSON.stringify(wish.join.room)} already`)
-    if (!isSame(wish.join.secret, join.secret)) throw refusal('is in this room with another secret')
-    await wish.joined
+    if (
+      this.known !== undefined &&
+      this.core.statusSnapshot().cluster.room === undefined &&
+      (await this.joinAnew(join))
+    )
+      return
+    const desired = this.desired ?? this.enter(join)
+    if (!isSame(desired.join.room, join.room))
+      throw refusal(`is in the room ${JSON.stringify(desired.join.room)} already`)
+    if (!isSame(desired.join.secret, join.secret)) throw refusal('is in this room with another secret')
+    await desired.joined
     // It may end a conflict in the room. Without one, the core refuses a second join.
-    if (wish.join !== join && join.onConflict !== 'fail') {
+    if (desired.join !== join && join.onConflict !== 'fail') {
       await this.core.join(join).catch(error => {
         // A tab has to open on a full disk, and `open` does not promise that a conflict has ended.
         if (join.background === true && isHarmonyError(error, 'QUOTA')) return
         if (!isHarmonyError(error, 'VALIDATION')) throw error
       })
     }
-    if (this.wish === wish && this.known === undefined) this.tell({ join: repeated(wish.join), leaves: this.leaves })
+    if (this.desired === desired && this.known === undefined)
+      this.tell({ join: repeated(desired.join), leaves: this.leaves })
   }
 
   /**
@@ -80,14 +87,14 @@ export class SharedRoom {
       throw error
     }
     if (leaves !== this.leaves) return true
-    this.wish = { join, joined }
+    this.desired = { join, joined }
     this.tell({ join: repeated(join), leaves })
     return true
   }
 
   /** A tab has connected that knew this room from an earlier holder. */
   repeat(known: KnownRoom): void {
-    if (this.wish !== undefined || known.leaves !== this.leaves) return
+    if (this.desired !== undefined || known.leaves !== this.leaves) return
     this.enter(known.join)
     this.tell(known)
   }
@@ -96,20 +103,20 @@ export class SharedRoom {
     await Promise.all([this.forget(), this.core.leave()])
   }
 
-  private enter(join: CoreJoin): Wish {
-    const wish = { join, joined: this.core.join(join) }
-    this.wish = wish
-    wish.joined.catch(error => {
-      if (this.wish !== wish) return
-      this.wish = undefined
+  private enter(join: CoreJoin): DesiredRoom {
+    const desired = { join, joined: this.core.join(join) }
+    this.desired = desired
+    desired.joined.catch(error => {
+      if (this.desired !== desired) return
+      this.desired = undefined
       // A repeated join has no caller that would see the error.
       if (this.known !== undefined) this.tell(undefined, isHarmonyError(error) ? error : undefined)
     })
-    return wish
+    return desired
   }
 
   private forget(): Promise<void> {
-    this.wish = undefined
+    this.desired = undefined
     this.tell(undefined)
     return this.count.saveLeaves(++this.leaves)
   }

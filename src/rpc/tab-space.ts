@@ -127,8 +127,8 @@ export class TabSpace {
     const isRepeated = call.maybeCommitted
     if (isRepeated && session.cluster !== this.cluster()) return Promise.reject(unanswered('its cluster is gone'))
     const [request, as] = call.argsNow() as [CoreWrite, CorePrepare?]
-    const { checks, ranges = [], lineage } = request
-    const bound = lineage === undefined && hasFound({ checks, ranges }) ? { ...request, lineage: cluster } : request
+    const { checks, ranges = [], lineage: timeline } = request
+    const bound = timeline === undefined && hasFound({ checks, ranges }) ? { ...request, lineage: cluster } : request
     const name = { session: session.id, serial, floor: session.unanswered.firstSerial, isRepeated }
     if (call.order > (this.lastSent?.order ?? 0)) this.lastSent = call
     return call.send(connection, 'writeNamed', [bound, name, as]) as Promise<NamedAnswer>

@@ -31,7 +31,7 @@ export interface ReplicaHost {
   /** Grows while a piece, or another large message, arrives from this peer. */
   bulkBytesFrom(peer: PeerId): number
   /** A live peer answers within this time; 0 without a link. */
-  allowanceMs(peer: PeerId): number
+  marginMs(peer: PeerId): number
   /** The time between two calls of `tick`. */
   readonly tickMs: number
   /** The state is that of a snapshot now. Called before any read can see it. */
@@ -56,7 +56,7 @@ export interface ReplicaHost {
 }
 
 /** Summary of a state. Equal states have equal marks. */
-export interface StateMark {
+export interface StateFingerprint {
   readonly index: Index
   readonly fingerprint: number
   readonly keys: number

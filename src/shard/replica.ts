@@ -21,7 +21,7 @@ import { Raft } from '../raft/raft.ts'
 import type {
   ConfigurationChange,
   Entry,
-  LineMeasures,
+  LinkMeasures,
   Message,
   ProposeResult,
   RaftLimits,
@@ -41,7 +41,7 @@ import { LoneElection } from './lone-election.ts'
 import { type Loser, loserIn } from './lost-entries.ts'
 import { LocalOracle } from './oracle.ts'
 import type { Position } from './position.ts'
-import type { ReplicaHost, StateMark } from './replica-host.ts'
+import type { ReplicaHost, StateFingerprint } from './replica-host.ts'
 import { SnapshotExchange } from './snapshot/exchange.ts'
 import type { SnapshotAsk, SnapshotPiece } from './snapshot/wire.ts'
 import { ApplyMachine } from './state-machine/apply.ts'
@@ -100,12 +100,12 @@ export class Replica {
     this.forecast = new Forecast(this.machine, host.engine)
     assertMeet(restored.log, applied)
     this.lease = new Lease(host.clock, host.leaseMs)
-    const lines: LineMeasures = {
-      allowanceTicks: peer => Math.ceil(host.allowanceMs(peer) / host.tickMs),
+    const links: LinkMeasures = {
+      marginTicks: peer => Math.ceil(host.marginMs(peer) / host.tickMs),
       largeBytesFrom: peer => host.bulkBytesFrom(peer),
     }
     const leases = this.lease.isOffered
-    this.raft = new Raft({ id, limits, random, lines, leases, restored: { ...restored.log, applied } })
+    this.raft = new Raft({ id, limits, random, links, leases, restored: { ...restored.log, applied } })
     this.election = new LoneElection(this.raft, restored.log, host.wal)
     if (host.floor !== undefined) this.oracle.given(host.floor)
     this.notices = new CommitNotices({ clock: host.clock, raft: this.raft, onSent: () => this.schedule() })
@@ -209,7 +209,7 @@ export class Replica {
   }
 
   /** Undefined while an entry is being applied. */
-  mark(): StateMark | undefined {
+  mark(): StateFingerprint | undefined {
     const { applied, fingerprint, settled } = this.machine
     if (this.stopped || this.isReplaced || !settled) return undefined
     const { keys, bytes } = this.host.engine.status()

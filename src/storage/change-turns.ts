@@ -10,7 +10,7 @@ type Turn = (refused: HarmonyError | undefined) => void
 export class ChangeTurns {
   private waiting: Turn[] = []
   private running = false
-  private passing = false
+  private transient = false
   private why: HarmonyError | undefined
 
   /** Why no change can be made any more. */
@@ -35,14 +35,14 @@ export class ChangeTurns {
 
   /** Starts the next changes. Never re-entered, so that many short ones need no deep stack. */
   pass(): void {
-    if (this.waiting.length === 0 || this.passing) return
-    this.passing = true
+    if (this.waiting.length === 0 || this.transient) return
+    this.transient = true
     while (!this.running && this.waiting.length > 0) {
       const turn = this.waiting.shift() as Turn
       this.running = true
       turn(this.why)
     }
-    this.passing = false
+    this.transient = false
   }
 
   /** The tree was emptied: the running change is over, and those that wait are refused. */

@@ -350,10 +350,10 @@ export class PagedEngine implements GroupEngine, SharedTree {
           const { keys, bytes, applied } = this
           const meta = encodeMeta({ root: this.tree.root, applied, keys, bytes, history: this.history?.meta() })
           this.bytesSince = 0
-          const passing = new Set(this.tree.keptPages())
-          for (const page of this.history?.unfinished ?? []) passing.add(page)
-          const pages = this.pool.beginCheckpoint(passing)
-          this.store.beginCheckpoint(passing)
+          const transient = new Set(this.tree.keptPages())
+          for (const page of this.history?.unfinished ?? []) transient.add(page)
+          const pages = this.pool.beginCheckpoint(transient)
+          this.store.beginCheckpoint(transient)
           this.turns.end()
           this.waits.resume()
           this.turns.pass()

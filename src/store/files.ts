@@ -23,11 +23,11 @@ export const mergeFile = (number: number): string => `merge-${number}`
 export const mergeNumberOf = (name: string): number | undefined =>
   /^merge-[1-9]\d{0,8}$/.test(name) ? Number(name.slice('merge-'.length)) : undefined
 
-export const isLastingFile = (name: string): boolean => name === linkFile || mergeNumberOf(name) !== undefined
+export const isPermanentFile = (name: string): boolean => name === linkFile || mergeNumberOf(name) !== undefined
 
 /** Which file of a store has this name, in any generation. */
 export function storeFileKind(name: string): 'pages' | 'log' | undefined {
-  if (isLastingFile(name)) return 'log'
+  if (isPermanentFile(name)) return 'log'
   return form.exec(name)?.[1] as 'pages' | 'log' | undefined
 }
 

@@ -29,7 +29,7 @@ import type { Position, WalRecord } from '../storage/wal/record.ts'
 import { replayLog } from '../storage/wal/replay.ts'
 import { Wal } from '../storage/wal/wal.ts'
 import { probeFile } from './disk-space-probe.ts'
-import { isLastingFile, namesOutside, pairOf, pairsIn, type StorePair } from './files.ts'
+import { isPermanentFile, namesOutside, pairOf, pairsIn, type StorePair } from './files.ts'
 import { group0, noMembers } from './group-replay.ts'
 import { Groups, writeBirth } from './groups.ts'
 import { type HistoryLimit, settleHistoryLimit } from './history-limit.ts'
@@ -55,7 +55,7 @@ export interface Store {
   /** The files took the place of damaged ones, whose data the other members have. */
   readonly isReplacement: boolean
   /** The files that `openStore` has found beside all generations. */
-  readonly lastingFiles?: readonly string[]
+  readonly permanentFiles?: readonly string[]
 }
 
 export const sole = (id: PeerId): Configuration => ({ voters: [id], outgoing: [], learners: [], learnersNext: [] })
@@ -96,9 +96,9 @@ export interface StoreOptions {
 export function openStore(options: StoreOptions, done: Completion<Store>): void {
   options.directory.list(names => {
     if (!names.ok) return done(names)
-    const lastingFiles = names.value.filter(isLastingFile)
+    const permanentFiles = names.value.filter(isPermanentFile)
     openNewest(options, pairsIn(names.value), names.value, opened =>
-      done(opened.ok ? { ok: true, value: { ...opened.value, lastingFiles } } : opened),
+      done(opened.ok ? { ok: true, value: { ...opened.value, permanentFiles } } : opened),
     )
   })
 }

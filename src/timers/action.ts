@@ -83,7 +83,7 @@ export class ActionTry {
       if (unclaimed === 'changed' || (row.claim === undefined && core.clock.wall() < row.atMs)) return undefined
       args = row.args
       // The try counts from here, so an action that ends its process is given up, too.
-      return { ...row, tries, claim: { by: core.mirror().cluster.self, beats: 0 } }
+      return { ...row, tries, claim: { by: core.statusSnapshot().cluster.self, beats: 0 } }
     }
     if (!(await changeTimer(core, timer.id, claimed, this.host.stops))) return unclaimed
     const result = this.isStopped ? { isDone: false, cause: undefined } : await this.resultOf(action, args)
@@ -114,7 +114,7 @@ export class ActionTry {
 
   /** Undefined: it was abandoned. */
   private async resultOf(action: AnyAction, args: unknown): Promise<Result | undefined> {
-    const { db, core, room = core.mirror().cluster.room } = this.host
+    const { db, core, room = core.statusSnapshot().cluster.room } = this.host
     const { clock } = core
     const context = { id: this.timer.key, signal: this.aborter.signal, tries: this.tries, db, room }
     const endMs = clock.now() + runMsMax

@@ -216,7 +216,7 @@ export class TimerRunner {
 
   /** During a merge, a job may need data that are not added yet. */
   private get isAble(): boolean {
-    const { health, merge } = this.options.core.mirror().cluster
+    const { health, merge } = this.options.core.statusSnapshot().cluster
     return (health === 'ok' || health === 'solo') && merge === undefined
   }
 
@@ -231,7 +231,7 @@ export class TimerRunner {
   }
 
   private standByMs(): number {
-    const { cluster, members } = this.options.core.mirror()
+    const { cluster, members } = this.options.core.statusSnapshot()
     const ofHandle = this.options.handleRank?.() ?? 0
     const isFirst = cluster.role === 'leader' || cluster.health === 'solo'
     const before = members.filter(({ id, state, leader }) => state === 'connected' && !leader && id < cluster.self)
@@ -265,7 +265,7 @@ export class TimerRunner {
 
   /** Where a peer has one handle, a claim in its name that does not run is from an earlier life. */
   private isOwnFormer(by: string): boolean {
-    return this.options.handleRank === undefined && by === this.options.core.mirror().cluster.self
+    return this.options.handleRank === undefined && by === this.options.core.statusSnapshot().cluster.self
   }
 
   private hasPlace(kind: Kind): boolean {

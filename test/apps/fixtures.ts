@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import type { Tab } from '../engines/driver/tab.ts'
 import { until } from '../engines/driver/until.ts'
 import { test as base, expect } from '../engines/fixtures.ts'
-import { App, type Line, lineTo, packInto } from './app.ts'
+import { App, type Line, packInto, qualityOf } from './app.ts'
 
 export { expect }
 
@@ -23,7 +23,7 @@ export const test = base.extend<ForTest, { readonly tarball: string }>({
   },
   newDevice: ({ app, serve }, use) =>
     use(async () => {
-      const line = lineTo(app)
+      const line = qualityOf(app)
       await serve(line)
       return line
     }),

@@ -18,7 +18,6 @@ import type {
   CoreHistory,
   CoreJoin,
   CoreLock,
-  CoreMirror,
   CorePage,
   CorePart,
   CorePrepare,
@@ -31,6 +30,7 @@ import type {
   CoreWrite,
   Cursor,
   SpaceState,
+  StatusSnapshot,
 } from '../../src/core/ports.ts'
 import { Locks } from '../../src/locks/locks.ts'
 import { type CoreEntry, numberOf, packed, versionText } from './memory-entries.ts'
@@ -78,7 +78,7 @@ export class MemoryCore implements Core {
   private cut = false
   private closed = false
   private readonly pending = new Set<(error: HarmonyError) => void>()
-  private readonly mirrorListeners = new Set<(mirror: CoreMirror) => void>()
+  private readonly statusListeners = new Set<(statusSnapshot: StatusSnapshot) => void>()
   private readonly eventListeners = new Set<(event: DatabaseEvent) => void>()
 
   private readonly named = new Map<string, MemoryCore>()
@@ -311,11 +311,11 @@ export class MemoryCore implements Core {
     })
   }
 
-  lock({ timeoutMs, ...wish }: CoreLock): Promise<{ readonly startOrder: number }> {
+  lock({ timeoutMs, ...parameters }: CoreLock): Promise<{ readonly startOrder: number }> {
     return new Promise((resolve, reject) => {
       this.run(() => {
         const cancel = testClock.after(timeoutMs + 1, () => this.locks.tick())
-        this.locks.lock(wish, timeoutMs, answer => {
+        this.locks.lock(parameters, timeoutMs, answer => {
           cancel()
           this.push()
           if (answer instanceof HarmonyError) reject(answer)
@@ -394,7 +394,7 @@ export class MemoryCore implements Core {
     this.push()
   }
 
-  mirror(): CoreMirror {
+  statusSnapshot(): StatusSnapshot {
     const id = 'a'.repeat(32)
     const bytes = this.entries.reduce((sum, entry) => sum + entry.key.length + entry.value.length, 0)
     return {
@@ -440,10 +440,10 @@ export class MemoryCore implements Core {
     }
   }
 
-  subscribe(listener: (mirror: CoreMirror) => void): () => void {
-    this.mirrorListeners.add(listener)
-    listener(this.mirror())
-    return () => this.mirrorListeners.delete(listener)
+  subscribe(listener: (statusSnapshot: StatusSnapshot) => void): () => void {
+    this.statusListeners.add(listener)
+    listener(this.statusSnapshot())
+    return () => this.statusListeners.delete(listener)
   }
 
   events(listener: (event: DatabaseEvent) => void): () => void {
@@ -463,7 +463,7 @@ export class MemoryCore implements Core {
   }
 
   get listeners(): number {
-    return this.mirrorListeners.size + this.eventListeners.size
+    return this.statusListeners.size + this.eventListeners.size
   }
 
   private run<T>(work: () => T): Promise<T> {
@@ -481,6 +481,6 @@ export class MemoryCore implements Core {
   }
 
   private push(): void {
-    for (const listener of this.mirrorListeners) listener(this.mirror())
+    for (const listener of this.statusListeners) listener(this.statusSnapshot())
   }
 }

@@ -218,7 +218,7 @@ describe('the control endpoint', () => {
     )
   })
 
-  it.each(['constructor', 'space', 'mirror', 'toString'])('a call of %s is no message', method => {
+  it.each(['constructor', 'space', 'statusSnapshot', 'toString'])('a call of %s is no message', method => {
     expect(decodeFrame(encodeFrame({ calls: [[1, undefined, method, []]] }))).toBeUndefined()
   })
 

@@ -9,8 +9,8 @@ import {
   decodePeerMessage,
   encodePeerMessage,
   type PeerMessage,
+  requestedRoles,
   returnReasons,
-  wishes,
 } from '../../src/cluster/wire.ts'
 import { deadlockPolicies, lockModes } from '../../src/locks/lock-kinds.ts'
 import { lockOutcomes } from '../../src/locks/lock-wire.ts'
@@ -44,7 +44,7 @@ const message: fc.Arbitrary<PeerMessage> = fc.oneof(
     serial: fc.nat(),
     reason: fc.constantFrom(...returnReasons),
   }),
-  fc.record({ type: fc.constant('admit' as const), wish: fc.constantFrom(...wishes) }),
+  fc.record({ type: fc.constant('admit' as const), requestedRole: fc.constantFrom(...requestedRoles) }),
   fc.record({ type: fc.constant('depart' as const), remove: fc.boolean() }),
   fc.record({ type: fc.constant('position' as const), group, position }),
   fc.record({ type: fc.constantFrom('positionAsk' as const, 'refuted' as const), group }),

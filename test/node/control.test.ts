@@ -54,7 +54,7 @@ it('the locks of two commands and of the peer itself stay apart, although each c
     held.map(async tx => {
       await tx.get('seat', { forUpdate: true })
       order.push('locked')
-      await until(() => core.mirror().status.locks.waiting === 3 - (order.length + 1) / 2, 'the others to wait')
+      await until(() => core.statusSnapshot().status.locks.waiting === 3 - (order.length + 1) / 2, 'the others to wait')
       order.push('released')
       await tx.rollback()
     }),
@@ -71,7 +71,7 @@ it('what a command holds ends with its connection, and the peer goes on', async 
   await db.space('room').snapshot()
   const watched = db.watch({}).next()
   await (await db.begin()).get('seat', { forUpdate: true })
-  const held = () => [core.mirror().status.locks.spans, core.mirror().status.snapshots.held]
+  const held = () => [core.statusSnapshot().status.locks.spans, core.statusSnapshot().status.snapshots.held]
   await expect.poll(held).not.toContain(0)
   const unwatch = vi.spyOn(await watch.mock.results[0]!.value, 'close')
   sockets[0]!.destroy()

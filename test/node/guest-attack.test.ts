@@ -93,7 +93,7 @@ const samples: { readonly [Type in RequestType]: GuestRequest & { readonly type:
   wasLost: { type: 'wasLost', number: 1, registration: 'a b 1' },
   rows: { type: 'rows', number: 1, after: key },
   changes: { type: 'changes', number: 1, since: 1, isUrgent: true },
-  hurry: { type: 'hurry' },
+  flush: { type: 'flush' },
   latest: { type: 'latest', number: 1 },
   ping: { type: 'ping', number: 1 },
   bye: { type: 'bye' },

@@ -107,7 +107,7 @@ describe('a guest of a host', () => {
 
     await hosted.host.rooms.create('ada.hall')
     const enter = vi.spyOn(coreOfHost(hosted.host), 'enter')
-    const get = vi.spyOn(coreOfHost(hosted.host).register, 'get')
+    const get = vi.spyOn(coreOfHost(hosted.host).registry, 'get')
     await vi.waitFor(() => expect(get).toHaveResolved(), patiently)
     await expect(old.put(['k', 1], 'old')).rejects.toMatchObject({ code: 'ABSENT' })
     expect(enter).not.toHaveBeenCalled()

@@ -147,7 +147,7 @@ describe('the backup of a cell', () => {
     await cell.until('the new room is being filled', () => a.roomIds.length === 2)
     a.crash()
     await cluster.advance(40_000)
-    expect(await cluster.run(b.host.register.busyRows())).toEqual([])
+    expect(await cluster.run(b.host.registry.busyRows())).toEqual([])
     await expectOnly(old.room.id)
     expect(await cell.use(c, 'hall', db => db.get(['a']))).toBe(2)
 

@@ -187,7 +187,7 @@ describe('a rollback', () => {
       await w.write(1)
       w.host.rooms.restore('hall', { at: early, replace: true }).catch(() => {})
       const reached = async (): Promise<void> => {
-        for await (const { events } of w.host.register.db.watch({ prefix: ['aside'] }))
+        for await (const { events } of w.host.registry.db.watch({ prefix: ['aside'] }))
           if (events.some(({ value }) => (value as { state?: string } | undefined)?.state === stage)) break
       }
       await w.cluster.run(reached())

@@ -8,10 +8,10 @@ import { encodeValue } from '../../src/core/encoding/value-encode.ts'
 import { EntryReader } from '../../src/core/entries.ts'
 import { readDefaults } from '../../src/core/options.ts'
 import { nextRow, onlyOf } from '../../src/core/own-row.ts'
-import { Vault } from '../../src/host/backup/encrypted-object-store.ts'
+import { EncryptedObjectStore } from '../../src/host/backup/encrypted-object-store.ts'
 import { fillFrom } from '../../src/host/backup/fill.ts'
 import { roomFolder } from '../../src/host/backup/names.ts'
-import { Line } from '../../src/host/backup/upload-limiter.ts'
+import { UploadLimiter } from '../../src/host/backup/upload-limiter.ts'
 import { Uploader } from '../../src/host/backup/uploader.ts'
 import { visitorRow } from '../../src/sync/server/guest-rows.ts'
 import { dayMs, SimulatedBucket } from '../../tools/runs/hosts/bucket.ts'
@@ -46,12 +46,14 @@ describe('a backup under faults', () => {
     const bucket = new SimulatedBucket(cluster)
     const peers = await cluster.peers(3)
     const { clock, random } = cluster.world.process('uploads').platform
-    const vault = new Vault(bucket.settingsFor(cluster.world.process('bucket')).bucket, [new Uint8Array(32)])
+    const objectStore = new EncryptedObjectStore(bucket.settingsFor(cluster.world.process('bucket')).bucket, [
+      new Uint8Array(32),
+    ])
     const source = { id: '0'.repeat(32), name: 'hall' }
     const quiet = { hold: () => undefined, onBase() {}, async onLost() {}, onError() {} }
     // Each takes itself for the leader, all the time.
-    const shared = { ...quiet, vault, random, folder: roomFolder(source.id), wasSaved: false, isAlone: true }
-    for (const peer of peers) new Uploader({ ...shared, line: new Line(clock), core: coreOf(peer) })
+    const shared = { ...quiet, objectStore, random, folder: roomFolder(source.id), wasSaved: false, isAlone: true }
+    for (const peer of peers) new Uploader({ ...shared, limiter: new UploadLimiter(clock), core: coreOf(peer) })
     const steps = new Steps(() => clock.wall(), 8000)
     const moments: number[] = []
     bucket.state = 'shaky'
@@ -71,7 +73,7 @@ describe('a backup under faults', () => {
     for (const atMs of [moments[2]!, moments[14]!, moments[24]!, latest]) {
       const copy = cluster.peer(`copy at ${atMs}`)
       await copy.open()
-      expect((await cluster.run(fillFrom(vault, source, atMs, coreOf(copy)))).gap).toBeUndefined()
+      expect((await cluster.run(fillFrom(objectStore, source, atMs, coreOf(copy)))).gap).toBeUndefined()
       expect(await cluster.run(steps.faultOf(copy.db, atMs))).toBeUndefined()
     }
   })

@@ -67,7 +67,7 @@ export async function runCell(seed: number, faultCount = 4): Promise<CellRun> {
     const client = `client ${own}`
     const [to, from] = [`${name} ${random.below(2)}`, `${name} ${random.below(2)}`]
     const afterMs = random.below(3) === 0 ? random.below(6000) : undefined
-    if (host.naps.stateOf(ids.get(name)!) === 'stopping') racedSleep++
+    if (host.hibernation.stateOf(ids.get(name)!) === 'stopping') racedSleep++
     await host.use(name, async db => {
       await checkName(db, name)
       recorder.invoke(client, {

@@ -1,7 +1,7 @@
 /** Cells of three hosts: one case for each rule. `cell-faults.test.ts` mixes the faults. */
 import { describe, expect, it } from 'vitest'
 import type { Database } from '../../src/api/types.ts'
-import { vacantSeat } from '../../src/cluster/voters/autopilot.ts'
+import { vacantVoter } from '../../src/cluster/voters/autopilot.ts'
 import type { MakeService } from '../../src/host/ports.ts'
 import { type CellMachine, CellWorld } from '../../tools/runs/hosts/cell.ts'
 import { hostKey, type MachineOptions } from '../../tools/runs/hosts/machine.ts'
@@ -123,12 +123,12 @@ describe('a room of a cell', () => {
     const [a, b, c] = cell.machines
     c.crash()
     await cell.cluster.run(a.host.rooms.create('late'))
-    expect(votersOf(a, 'late')).toContain(vacantSeat)
+    expect(votersOf(a, 'late')).toContain(vacantVoter)
     await cell.untilAsleep()
     await cell.start()
     a.crash()
     await cell.use(c, 'late', db => db.put('seat', 'ada'))
-    expect(votersOf(b, 'late')).not.toContain(vacantSeat)
+    expect(votersOf(b, 'late')).not.toContain(vacantVoter)
   })
 
   it('HOST2: another host replaces the row of a founder that has died', async () => {
@@ -312,7 +312,7 @@ describe('sleep in a cell', () => {
   it('NAP3: a room that the other hosts have closed is woken there by its next call', async () => {
     const cell = await cellWith(1, { sleepAfterMs: 30_000 })
     const [a, b, c] = cell.machines
-    for (const { host } of [b, c]) await cell.cluster.run(host.naps.end(a.roomIds[0]!, 'close'))
+    for (const { host } of [b, c]) await cell.cluster.run(host.hibernation.end(a.roomIds[0]!, 'close'))
     for (const { host } of [b, c]) host.list.stop()
     await cell.cluster.advance(8000)
     expect(await cell.use(a, 'r0', readName)).toBe('r0')
@@ -381,7 +381,7 @@ describe('a cell with many rooms', () => {
     await c.boot()
     let filling = 0
     await cell.until('it is ready', () => {
-      filling = Math.max(filling, c.host.naps.count - [...c.host.awake()].length)
+      filling = Math.max(filling, c.host.hibernation.count - [...c.host.awake()].length)
       return c.host.isReady
     })
     expect([c.opened[2], filling, c.roomIds]).toEqual([hold.room.id, 16, b.roomIds])

@@ -256,7 +256,7 @@ export class GroupsRun {
       sendAsk: (to, ask) => send(to, one => one.snapshotAsked(self, ask)),
       sendPiece: (to, piece) => send(to, one => one.snapshotArrived(piece)),
       bulkBytesFrom: () => 0,
-      allowanceMs: () => 0,
+      marginMs: () => 0,
       tickMs: 50,
       watched: () => [],
       onPhases: () => {},

@@ -74,7 +74,7 @@ function misbehave(random: SeededRandom, given: unknown): unknown {
   return random.pick(ways)()
 }
 
-export async function runDoor(seed: number): Promise<{ violations: string[]; outcomes: Set<string> }> {
+export async function runGateway(seed: number): Promise<{ violations: string[]; outcomes: Set<string> }> {
   const random = seededRandom(`door ${seed}`)
   const violations: string[] = []
   const custom = (validate: (value: unknown) => unknown) => ({ '~standard': { version: 1, vendor: 'test', validate } })

@@ -7,7 +7,7 @@ import type { Mutation } from '../mutated-bundle.ts'
 export interface GuestMutation extends Mutation {
   readonly name: string
   /** The run that reveals it (`guest-runs.ts`). */
-  readonly run: 'door' | 'forgeries' | 'members' | 'rights' | 'rules' | 'secrets'
+  readonly run: 'gateway' | 'forgeries' | 'members' | 'rights' | 'rules' | 'secrets'
 }
 
 export const guestMutations: readonly GuestMutation[] = [
@@ -117,31 +117,31 @@ export const guestMutations: readonly GuestMutation[] = [
     name: 'an answer has all issues',
     file: 'src/sync/protocol/errors.ts',
     edits: [['issues: firstIssues(issues)', 'issues: issues.slice(0, 50)']],
-    run: 'door',
+    run: 'gateway',
   },
   {
     name: 'visitors read errors of the system',
     file: 'src/sync/server/system-errors.ts',
     edits: [[' || systemFields.some(field => field in error)', '']],
-    run: 'door',
+    run: 'gateway',
   },
   {
     name: 'documents are validated before the rules are asked',
     file: 'src/sync/rules/write-rules.ts',
     edits: [['const again: number[] = []', 'const again: number[] = []; await documents.validate()']],
-    run: 'door',
+    run: 'gateway',
   },
   {
     name: 'a rule that has looked too early is not asked again',
     file: 'src/sync/rules/write-rules.ts',
     edits: [['again.push(i)', 'void i']],
-    run: 'door',
+    run: 'gateway',
   },
   {
     name: 'the host waits for a schema for ever',
     file: 'src/sync/server/guest-writes.ts',
     edits: [['[work(tx), late]', '[work(tx), ...[late.catch(() => {})].slice(1)]']],
-    run: 'door',
+    run: 'gateway',
   },
   {
     name: 'what a rule reads is not checked',

@@ -1,7 +1,7 @@
 /** The simulations of guests, as the test of mutations bundles them. */
 
 import { runForgeries } from './guest-forgeries-run.ts'
-import { runDoor } from './guest-gateway-run.ts'
+import { runGateway } from './guest-gateway-run.ts'
 import { runRights } from './guest-rights-run.ts'
 import { runRules } from './guest-rules-run.ts'
 import { runSecrets } from './guest-secrets-run.ts'
@@ -9,7 +9,7 @@ import { runMembers } from './member-run.ts'
 
 /** By name. Each returns the violations of a seed. */
 export const guestRuns = {
-  door: async (seed: number) => (await runDoor(seed)).violations,
+  gateway: async (seed: number) => (await runGateway(seed)).violations,
   forgeries: () => runForgeries(),
   members: async (seed: number) => (await runMembers(seed)).violations,
   rights: async (seed: number) => (await runRights(seed)).violations,

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { seedsOf } from '../seeds.ts'
 import { runClients } from './guest-clients-run.ts'
 import { runForgeries } from './guest-forgeries-run.ts'
-import { runDoor } from './guest-gateway-run.ts'
+import { runGateway } from './guest-gateway-run.ts'
 import { runRights } from './guest-rights-run.ts'
 import { runRules } from './guest-rules-run.ts'
 import { runSecrets } from './guest-secrets-run.ts'
@@ -41,7 +41,7 @@ it('U13 guests get no version in which they did not have the right', async () =>
 it('U14 U15 any document or argument gets a short answer, whatever the code of the app does with it', async () => {
   const all = new Set<string>()
   for (const seed of seedsOf(2, 300)) {
-    const { violations, outcomes } = await runDoor(seed)
+    const { violations, outcomes } = await runGateway(seed)
     expect(violations, `seed ${seed}`).toEqual([])
     for (const outcome of outcomes) all.add(outcome)
   }

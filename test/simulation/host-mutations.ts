@@ -29,7 +29,7 @@ export const hostMutations: readonly HostMutation[] = [
   {
     name: 'HOST5: a start does not finish what a crash has interrupted',
     file: 'src/host/room-changes.ts',
-    edits: [['of await register.busyRows()', 'of [] as RoomRow[]']],
+    edits: [['of await registry.busyRows()', 'of [] as RoomRow[]']],
     shows: 'neither ready nor gone',
   },
 ]

@@ -89,7 +89,7 @@ export async function runHost(seed: number, kills = 6): Promise<HostRun> {
     sleepAfterMs: random.pick([1, 5, 30]),
     services: () => [bellService],
   })
-  const rowOf = (host: HostCore, name: string) => host.register.db.peek<RoomRow>(['room', name])?.value
+  const rowOf = (host: HostCore, name: string) => host.registry.db.peek<RoomRow>(['room', name])?.value
 
   async function create(host: HostCore, name: string, known: Known): Promise<void> {
     const { deleting, deletions } = known
@@ -128,7 +128,7 @@ export async function runHost(seed: number, kills = 6): Promise<HostRun> {
   async function use(host: HostCore, name: string, known: Known, writes: boolean): Promise<void> {
     const { certain } = known
     const gone = new Set(deleted)
-    if (host.naps.stateOf(rowOf(host, name)?.id ?? '') === 'stopping') racedSleep++
+    if (host.hibernation.stateOf(rowOf(host, name)?.id ?? '') === 'stopping') racedSleep++
     const using = host.use(name, async db => {
       const room = await check(db, name, certain, gone)
       known.seen.add(room)
@@ -178,9 +178,9 @@ export async function runHost(seed: number, kills = 6): Promise<HostRun> {
     const host = machine.running
     for (const name of host === undefined ? [] : names.keys()) {
       const row = rowOf(host!, name)
-      if (row !== undefined) killedIn.add(row.state).add(host!.naps.stateOf(row.id))
+      if (row !== undefined) killedIn.add(row.state).add(host!.hibernation.stateOf(row.id))
     }
-    if (host !== undefined && host.naps.count > 3) violations.push(`${host.naps.count} rooms are awake`)
+    if (host !== undefined && host.hibernation.count > 3) violations.push(`${host.hibernation.count} rooms are awake`)
     machine.crash(random.pick(['lost', 'kept'] as const))
     await cluster.advance(1)
     for (const known of names.values()) known.deleting = 0

@@ -122,7 +122,7 @@ describe('timers of a host', () => {
     await cluster.run(machine.host.rooms.update('hall', { timersPaused: true }))
     await schedule('add', 'n')
     await cluster.advance(60_000)
-    await cluster.run(machine.host.register.change('hall', row => ({ ...row, timersPaused: false })))
+    await cluster.run(machine.host.registry.change('hall', row => ({ ...row, timersPaused: false })))
     machine.crash()
     await cluster.run(machine.start())
     await cluster.run(machine.host.rooms.update('hall', { timersPaused: false }))

@@ -44,13 +44,13 @@ const codeOf = (work: Promise<unknown>): Promise<unknown> =>
 describe('creating and deleting', () => {
   it('HOST1: an unknown name creates nothing', async () => {
     const { host, machine, run } = await started({ rules: { version: 1, create: () => true } })
-    const before = host.register.db.status().log.lastIndex
+    const before = host.registry.db.status().log.lastIndex
     expect(await run(codeOf(host.enter('none', { who: user('a:1') })))).toBe('ABSENT')
     expect(await run(codeOf(host.use('none', () => {})))).toBe('ABSENT')
     expect(await run(host.rooms.delete('none'))).toBe(false)
     expect(await run(codeOf(host.rooms.update('none', {})))).toBe('ABSENT')
     expect(machine.opened).toEqual(['local', 'register'])
-    expect(host.register.db.status().log.lastIndex).toBe(before)
+    expect(host.registry.db.status().log.lastIndex).toBe(before)
     expect(host.counters).toMatchObject({ wakes: 0, wakeFailures: 0 })
   })
 
@@ -149,7 +149,7 @@ describe('creating and deleting', () => {
     const { host, cluster, run } = await started()
     const id = 'f'.repeat(32)
     const row = { name: 'hall', id, founder: 'other', sealed: host.keys.seal(id, 'secret'), limits: {}, labels: {} }
-    await run(host.register.claim({ ...row, state: 'creating', createdMs: host.platform.clock.wall() }, host.limits))
+    await run(host.registry.claim({ ...row, state: 'creating', createdMs: host.platform.clock.wall() }, host.limits))
     await expect(run(host.rooms.create('hall'))).rejects.toMatchObject({ code: 'TIMEOUT', retryable: true })
     await cluster.advance(9_000)
     expect((await run(host.rooms.create('hall'))).id).not.toBe(id)
@@ -186,7 +186,7 @@ describe('creating and deleting', () => {
     const names = Array.from({ length: 1_100 }, (_, n) => `${n % 2 === 0 ? 'a' : 'b'}.${n}`)
     const row = { id: 'f'.repeat(32), state: 'ready', limits: {}, labels: {}, createdMs: 0 }
     await run(
-      host.register.db.batch(names.map(name => ({ type: 'put', key: ['room', name], value: { ...row, name } }))),
+      host.registry.db.batch(names.map(name => ({ type: 'put', key: ['room', name], value: { ...row, name } }))),
     )
     const listed = async (options?: object) => (await run(host.rooms.list(options))).map(({ name }) => name)
     names.sort()
@@ -242,7 +242,7 @@ describe('sleep', () => {
     const slow = (): RoomService => ({ stop: () => stop.passed.then(() => undefined) })
     const { host, machine, cluster, run, ids } = await started({ services: () => [slow] }, 'hall')
     await cluster.advance(31_000)
-    expect(host.naps.stateOf(ids.hall!)).toBe('stopping')
+    expect(host.hibernation.stateOf(ids.hall!)).toBe('stopping')
     const uses = Promise.all([1, 2, 3].map(n => host.use('hall', db => db.put(n, n))))
     await cluster.advance(1_000)
     expect(host.counters.wakes).toBe(1)
@@ -266,10 +266,10 @@ describe('sleep', () => {
     const { machine, cluster, restart, awake } = await started({}, ...names)
     machine.crash()
     const host = await restart()
-    expect(host.naps.count).toBe(16)
+    expect(host.hibernation.count).toBe(16)
     await cluster.advance(1_000)
     expect(awake()).toEqual(names.sort())
-    expect((await restart()).naps.count).toBe(0)
+    expect((await restart()).hibernation.count).toBe(0)
   })
 
   it.each<[string, number, () => SleepNote]>([
@@ -285,7 +285,7 @@ describe('sleep', () => {
     const { host, cluster, restart } = await started({ services: () => [() => ({ stop })] }, 'hall')
     await cluster.advance(61_000)
     expect(host.counters).toMatchObject({ sleeps: 1, wakes })
-    expect((await restart()).naps.count).toBe(1)
+    expect((await restart()).hibernation.count).toBe(1)
   })
 
   it.each(['lost', 'damaged'])('NAP4: no timer is forgotten if the local list is %s', async harm => {
@@ -452,7 +452,7 @@ describe('HOST4: keys', () => {
     expect(secrets[0]).not.toBe(secrets[1])
     for (const name of ['register', 'local', ...machine.roomIds])
       for (const text of [...secrets, hostKey]) expect(machine.diskOf(name).filesWith(encodeText(text))).toEqual([])
-    const [a, b] = await run(Promise.all([host.register.get('a'), host.register.get('b')]))
+    const [a, b] = await run(Promise.all([host.registry.get('a'), host.registry.get('b')]))
     expect(() => host.keys.unseal({ ...a!, sealed: b!.sealed })).toThrow('is damaged')
 
     await expect(restart({ keys: [newKey] })).rejects.toMatchObject({

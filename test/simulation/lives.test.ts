@@ -64,7 +64,7 @@ function run(seed: number, story: string[]): void {
     }
     user.mayChangeCluster ||= options.onConflict === 'discard-local'
     const way = { secret: 'hs1_simulationsimulationsimulation', rendezvous: [user.host.process.rendezvous] }
-    user.host.adoption.join({ ...options, ...way, wish: 'auto' }, call(user, `join ${Object.values(options)}`))
+    user.host.adoption.join({ ...options, ...way, requestedRole: 'auto' }, call(user, `join ${Object.values(options)}`))
   }
 
   const leave = (user: User): void => user.host.adoption.leave(call(user, 'leave'))

@@ -86,8 +86,9 @@ it('ends the wait for a lock in time, though it had stopped ticking', () => {
   world.run(1000)
   const answers: LockAnswer[] = []
   const spans = [{ from: 'a', to: 'b' }]
-  const wish = { mode: 'exclusive', policy: 'detect', isAcross: false, startOrder: 0, spans } as const
-  for (const transaction of [1, 2]) peer.clients.lock({ ...wish, transaction }, 500, answer => answers.push(answer))
+  const parameters = { mode: 'exclusive', policy: 'detect', isAcross: false, startOrder: 0, spans } as const
+  for (const transaction of [1, 2])
+    peer.clients.lock({ ...parameters, transaction }, 500, answer => answers.push(answer))
   world.run(1000)
   expect(answers.map(answer => answer instanceof HarmonyError)).toEqual([false, true])
 })

@@ -9,7 +9,7 @@ import { makeIdentity } from '../../src/mesh/identity.ts'
 import type { Device } from '../../src/sync/client/guest-core.ts'
 import { returnCall, sealedTimers } from '../../src/sync/protocol/replicated-rows.ts'
 import { visitorName } from '../../src/sync/protocol/requests.ts'
-import { Copy, loadOwnMerge } from '../../src/sync/replica/replica.ts'
+import { loadOwnMerge, Replica } from '../../src/sync/replica/replica.ts'
 import { sideOf, versionBytes } from '../../src/sync/replica/replica-layout.ts'
 import { keysIn as scanOf } from '../../src/sync/replica/stored-replica.ts'
 import { seedsOf } from '../seeds.ts'
@@ -36,7 +36,7 @@ function household(seed: number | string) {
   const { disk } = cluster.world.process('host')
   const shelf = cluster.world.process('shelf').disk
   let life = { isOver: false }
-  let hasCopy = false
+  let hasReplica = false
   const serve = async (): Promise<void> => {
     await host.start()
     await world.serve(host, {
@@ -67,11 +67,11 @@ function household(seed: number | string) {
       const [own, store] = [life, coreOf(phone)]
       const device: Device = {
         onConflict,
-        hasCopy: async () => hasCopy,
-        async noteCopy() {
-          hasCopy = true
+        hasReplica: async () => hasReplica,
+        async noteReplica() {
+          hasReplica = true
         },
-        open: given => Copy.open(ofTab(store), given),
+        open: given => Replica.open(ofTab(store), given),
       }
       return world.member(device, store.clock, () => own.isOver)
     },

@@ -6,7 +6,7 @@ import { pause } from '../../src/core/pause.ts'
 import type { Backend } from '../../src/core/ports.ts'
 import type { Device, GuestCoreOptions } from '../../src/sync/client/guest-core.ts'
 import { decodeHostMessage } from '../../src/sync/protocol/answers.ts'
-import { Copy } from '../../src/sync/replica/replica.ts'
+import { Replica } from '../../src/sync/replica/replica.ts'
 import type { Rules } from '../../src/sync/rules/rules.ts'
 import { GuestWorld } from './guest-world.ts'
 
@@ -35,12 +35,12 @@ async function scene() {
     if (decodeHostMessage(bytes)?.type === 'welcome') seen.welcomes++
   }
   const device: Device = {
-    hasCopy: async () => true,
-    noteCopy: async () => {},
+    hasReplica: async () => true,
+    noteReplica: async () => {},
     async open(to) {
       phone.crash()
       await phone.start()
-      return Copy.open(coreOf(phone), to)
+      return Replica.open(coreOf(phone), to)
     },
   }
   const enter = async (token: GuestCoreOptions['token']): Promise<Database> => {

@@ -14,7 +14,7 @@ import { unpackBatches } from '../../src/core/watch-batches.ts'
 import { parseVersion } from '../../src/shard/versioned.ts'
 import type { Device } from '../../src/sync/client/guest-core.ts'
 import { decodeHostMessage } from '../../src/sync/protocol/answers.ts'
-import { Copy } from '../../src/sync/replica/replica.ts'
+import { Replica } from '../../src/sync/replica/replica.ts'
 import type { Rules } from '../../src/sync/rules/rules.ts'
 import { GuestWorld } from './guest-world.ts'
 
@@ -88,7 +88,7 @@ export async function runMembers(seed: number) {
   /** Two commits that followed each other in a watch. */
   const watched: [number, number][] = []
   const phone = cluster.peer('phone', { cacheBytes: 1024 * 1024 })
-  let hasCopy = false
+  let hasReplica = false
   let life = { tabs: [] as Database[], isOver: false }
   async function boot(): Promise<void> {
     const own = { tabs: [] as Database[], isOver: false }
@@ -96,11 +96,11 @@ export async function runMembers(seed: number) {
     await phone.start()
     const local: Core = coreOf(phone)
     const device: Device = {
-      hasCopy: async () => hasCopy,
-      async noteCopy() {
-        hasCopy = true
+      hasReplica: async () => hasReplica,
+      async noteReplica() {
+        hasReplica = true
       },
-      open: host => Copy.open(ofTab(local), host),
+      open: host => Replica.open(ofTab(local), host),
     }
     const tab = async (): Promise<void> => {
       const db = await world.member(device, local.clock, () => own.isOver).catch(() => undefined)

@@ -65,7 +65,7 @@ test.each(interruptions)('ROOM14 a device that %s, loses the room and %s gets it
   cluster.shape('tablet', { bytesPerMs: 1000 })
   tablet.db.cluster.join(link, merging).catch(ignore)
   const core = coreOf(tablet)
-  await until(cluster, () => core.lineage() === coreOf(laptop).lineage() && steps[step](core.peer.summary().raft))
+  await until(cluster, () => core.timeline() === coreOf(laptop).timeline() && steps[step](core.peer.summary().raft))
   laptop.crash()
   cluster.isolate('tablet')
   await cluster.run(tablet.db.mutate.note('draft').kept)
@@ -89,7 +89,7 @@ test.each(interruptions)('ROOM14 a device that %s, loses the room and %s gets it
 test('discard-local also discards what an interrupted merge has put aside', async () => {
   const { cluster, laptop, tablet, link, notesOf } = await household('second thought')
   tablet.db.cluster.join(link, merging).catch(ignore)
-  await until(cluster, () => coreOf(tablet).lineage() === coreOf(laptop).lineage())
+  await until(cluster, () => coreOf(tablet).timeline() === coreOf(laptop).timeline())
   cluster.isolate('tablet')
   const leaving = tablet.db.cluster.leave()
   await cluster.run(Promise.all([leaving, joinOnOpen(coreOf(tablet), { link, onConflict: 'discard-local' }, true)]))

@@ -202,7 +202,7 @@ test('ASIDE5 ASIDE6 a join that ends after the data were dropped brings them bac
   await cluster.run(db.batch(puts('k', 600)))
   const { clusterId } = db.cluster.status()
   db.cluster.join(link, merging).catch(() => {})
-  await until(cluster, () => coreOf(phone).lineage() !== clusterId)
+  await until(cluster, () => coreOf(phone).timeline() !== clusterId)
   cluster.isolate('phone')
   await cluster.run(db.cluster.leave())
   const stored = (n: number) =>

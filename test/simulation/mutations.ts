@@ -277,7 +277,7 @@ export const ofSpaces: readonly (NamedMutation & { readonly run: keyof typeof ru
     name: 'a peer that leaves is told so when the database alone has changed',
     file: 'src/cluster/spaces/spaces.ts',
     edits: [
-      ['return isComplete && this.mirror.haveFollowed(', 'return isComplete || this.mirror.haveFollowed('],
+      ['return isComplete && this.reconciler.haveFollowed(', 'return isComplete || this.reconciler.haveFollowed('],
       ["return ids.includes(self) || (kind === 'demote' && changePending)", 'return false && ids.includes(self)'],
     ],
     run: 'spaces keep their majority when peers leave one after the other',

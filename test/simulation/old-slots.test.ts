@@ -171,10 +171,14 @@ it('leaves the slot of a separate tab alone while that is open, and after it has
 it('keeps the last vote in an old slot if the holder has asked never to vote', () => {
   const world = new World(6)
   const [voter, learner] = ['voter', 'learner'].map(name => new Host(world, name, 'browser').open()) as [Host, Host]
-  expect([voter.join(), voter.put('k', 'old'), learner.join({ wish: 'learner' })]).toEqual([undefined, 'ok', undefined])
+  expect([voter.join(), voter.put('k', 'old'), learner.join({ requestedRole: 'learner' })]).toEqual([
+    undefined,
+    'ok',
+    undefined,
+  ])
   for (const tab of [voter, learner]) tab.crash('kept')
   const holder = new Host(world, 'learner', 'browser', { isShared: true }).restart()
-  expect(holder.join({ wish: 'learner' })).toBeUndefined()
+  expect(holder.join({ requestedRole: 'learner' })).toBeUndefined()
   world.run(2 * minuteMs)
   expect([holder.told.length, holder.put('k', 'new'), isDeleted(voter)]).toEqual([1, 'ok', false])
 })

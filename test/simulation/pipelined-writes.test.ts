@@ -14,7 +14,7 @@ import { openDrafts } from '../../src/drafts/open-drafts.ts'
 import { createLivePage } from '../../src/live/live-page.ts'
 import { type Device, type GuestCoreOptions, openGuestCore } from '../../src/sync/client/guest-core.ts'
 import { draftsOf } from '../../src/sync/client/guest-drafts.ts'
-import { Copy } from '../../src/sync/replica/replica.ts'
+import { Replica } from '../../src/sync/replica/replica.ts'
 import type { Rules } from '../../src/sync/rules/rules.ts'
 import { resultRows } from '../../src/sync/server/call-results.ts'
 import { GuestWorld } from './guest-world.ts'
@@ -57,11 +57,11 @@ async function scene(more: Partial<Rules>) {
     random.fill(seed)
     let life = 0
     const device: Device = {
-      hasCopy: async () => life > 0,
-      noteCopy: async () => {},
+      hasReplica: async () => life > 0,
+      noteReplica: async () => {},
       async open(to) {
         await store.start()
-        return Copy.open(coreOf(store), to)
+        return Replica.open(coreOf(store), to)
       },
     }
     const sent = { bytes: 0 }

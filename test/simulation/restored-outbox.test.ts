@@ -7,7 +7,7 @@ import { openDrafts } from '../../src/drafts/open-drafts.ts'
 import { joinOnOpen } from '../../src/index.ts'
 import type { Device, GuestCore } from '../../src/sync/client/guest-core.ts'
 import { draftsOf } from '../../src/sync/client/guest-drafts.ts'
-import { Copy } from '../../src/sync/replica/replica.ts'
+import { Replica } from '../../src/sync/replica/replica.ts'
 import { defineRules } from '../../src/sync/rules/rules.ts'
 import { GuestWorld } from './guest-world.ts'
 
@@ -29,7 +29,7 @@ async function household(kind: 'peer' | 'member' | 'guest') {
   const phone = cluster.peer('phone')
   const process = cluster.world.process('phone')
   const { disk: backup } = cluster.world.process('backup')
-  let hasCopy = false
+  let hasReplica = false
   let lives = 0
 
   async function connect(): Promise<Database> {
@@ -40,11 +40,11 @@ async function household(kind: 'peer' | 'member' | 'guest') {
       return local
     }
     const device: Device = {
-      hasCopy: async () => hasCopy,
-      async noteCopy() {
-        hasCopy = true
+      hasReplica: async () => hasReplica,
+      async noteReplica() {
+        hasReplica = true
       },
-      open: host => Copy.open(coreOf(phone), host),
+      open: host => Replica.open(coreOf(phone), host),
     }
     return cluster.run(guests.member(device, process.platform.clock, () => life !== lives))
   }

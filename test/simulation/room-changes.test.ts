@@ -28,16 +28,16 @@ function loseAnswer(core: LocalCore, at: number, isCommitted: boolean, meanwhile
 describe('a change of the register whose answer is lost', () => {
   it('is found out by a creation and by a deletion, at each of their steps', async () => {
     const { a, run } = await started()
-    const { rooms, register } = a.host
+    const { rooms, registry } = a.host
     for (const at of [1, 2]) {
       for (const isCommitted of [true, false]) {
-        let spy = loseAnswer(register.core, at, isCommitted)
+        let spy = loseAnswer(registry.core, at, isCommitted)
         const { id } = await run(rooms.create('hall'))
         expect(await run(rooms.list())).toMatchObject([{ id, state: 'ready' }])
         spy.mockRestore()
-        spy = loseAnswer(register.core, at, isCommitted)
+        spy = loseAnswer(registry.core, at, isCommitted)
         expect(await run(rooms.delete('hall'))).toBe(true)
-        expect([await run(rooms.list()), a.roomIds, register.count]).toEqual([[], [], 0])
+        expect([await run(rooms.list()), a.roomIds, registry.count]).toEqual([[], [], 0])
         spy.mockRestore()
       }
     }
@@ -46,7 +46,7 @@ describe('a change of the register whose answer is lost', () => {
   it('does not delete the next room of that name', async () => {
     const { a, b, run } = await started()
     await run(a.host.rooms.create('hall'))
-    loseAnswer(a.host.register.core, 1, true, () => b.host.rooms.create('hall'))
+    loseAnswer(a.host.registry.core, 1, true, () => b.host.rooms.create('hall'))
     expect(await run(a.host.rooms.delete('hall'))).toBe(true)
     expect(await run(a.host.rooms.get('hall'))).toMatchObject({ state: 'ready' })
   })
@@ -75,8 +75,8 @@ describe('a room that gets its id again, as in a whole restore', () => {
     await run(a.host.rooms.delete('hall'))
     await cell.cluster.advance(1000)
     await run(a.host.create('hall', { origin }))
-    vi.spyOn(b.host.register, 'busyRows').mockResolvedValueOnce([{ ...origin, state: 'deleting' }])
-    vi.spyOn(b.host.register, 'goneFor').mockResolvedValueOnce([origin.id])
+    vi.spyOn(b.host.registry, 'busyRows').mockResolvedValueOnce([{ ...origin, state: 'deleting' }])
+    vi.spyOn(b.host.registry, 'goneFor').mockResolvedValueOnce([origin.id])
     await run(b.host.changes.sweep())
     expect([b.roomIds, await run(a.host.rooms.list())]).toMatchObject([[origin.id], [{ state: 'ready' }]])
   })
@@ -87,7 +87,7 @@ describe('a room that gets its id again, as in a whole restore', () => {
     const fill = () => new Promise<void>((resolve, reject) => ends.push(error => (error ? reject(error) : resolve())))
     const first = a.host.create('hall', { fill }).catch(() => 'failed')
     await cell.until('the first is filled', () => ends.length === 1)
-    const origin = (await run(b.host.register.get('hall')))!
+    const origin = (await run(b.host.registry.get('hall')))!
     await run(b.host.rooms.delete('hall'))
     await cell.cluster.advance(1000)
     const second = b.host.create('hall', { origin, fill })

@@ -122,7 +122,15 @@ export class Host {
     this.joinError = 'pending'
     const { rendezvous } = this.process
     this.adoption.join(
-      { room: 'r', secret, rendezvous: [rendezvous], wish: 'auto', bootstrap: 'auto', onConflict: 'fail', ...options },
+      {
+        room: 'r',
+        secret,
+        rendezvous: [rendezvous],
+        requestedRole: 'auto',
+        bootstrap: 'auto',
+        onConflict: 'fail',
+        ...options,
+      },
       error => {
         this.joinError = error
       },

@@ -11,7 +11,7 @@ import { openDrafts } from '../../src/drafts/open-drafts.ts'
 import { Connection } from '../../src/sync/client/connection.ts'
 import type { Device, GuestCore } from '../../src/sync/client/guest-core.ts'
 import { draftsOf } from '../../src/sync/client/guest-drafts.ts'
-import { Copy } from '../../src/sync/replica/replica.ts'
+import { Replica } from '../../src/sync/replica/replica.ts'
 import type { Rules } from '../../src/sync/rules/rules.ts'
 import { GuestWorld } from './guest-world.ts'
 import { ShapedLine } from './shaped-line.ts'
@@ -42,9 +42,9 @@ async function scene() {
   }
   await cluster.run(world.serve(host, rules))
   const device: Device = {
-    hasCopy: async () => false,
-    noteCopy: async () => {},
-    open: to => phone.start().then(() => Copy.open(coreOf(phone), to)),
+    hasReplica: async () => false,
+    noteReplica: async () => {},
+    open: to => phone.start().then(() => Replica.open(coreOf(phone), to)),
   }
   const troubles: DatabaseEvent[] = []
   const onEvent = (event: DatabaseEvent): void => {

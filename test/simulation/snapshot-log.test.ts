@@ -88,7 +88,7 @@ function replicaOf(
     sendAsk: () => {},
     sendPiece: () => {},
     bulkBytesFrom: () => 0,
-    allowanceMs: () => 0,
+    marginMs: () => 0,
     tickMs: 50,
     watched: () => [],
     onReplaced: () => {},

@@ -89,7 +89,7 @@ async function hosted(seed: string) {
         sent()
         later(() => events.onMessage(bytes))
       }
-      const connection = guests.door.accept({ send, close }, guests.destination('flat'))
+      const connection = guests.gateway.accept({ send, close }, guests.destination('flat'))
       later(events.onOpen)
       line.cut = close
       return { send: bytes => later(() => connection.onMessage(bytes)), close }

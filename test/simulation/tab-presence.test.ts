@@ -78,7 +78,7 @@ const mutations: readonly (readonly [string, Mutation])[] = [
   ['PRESENCE4', mutation('presence/hub', 'hops === 1 && needsRelay(to, from)', 'false')],
   ['PRESENCE4', mutation('presence/roster', 'messages.filter(message => this.isNew(message))', '[...messages]')],
   ['PRESENCE5', mutation('presence/hub', 'if (frame.isBroken) from.backlog.restart(this.ids())', '')],
-  ['PRESENCE6 shared', mutation('presence/hub', '++seat.quietTicks >= silentTicks', '++seat.quietTicks < 0')],
+  ['PRESENCE6 shared', mutation('presence/hub', '++session.quietTicks >= silentTicks', '++session.quietTicks < 0')],
   ['PRESENCE6 shared', mutation('presence/roster', 'nowMs + graceMs[why]', 'nowMs')],
   ['PRESENCE6 a peer', mutation('presence/roster', 'this.lose(id, why, nowMs)', "this.lose(id, 'lost', nowMs)")],
   ['PRESENCE6 a silent', mutation('presence/limits', 'silent: 400', 'silent: 0')],
@@ -87,7 +87,7 @@ const mutations: readonly (readonly [string, Mutation])[] = [
   ['PRESENCE9 a removed', mutation('sync/server/presence-session', 'isLost ? lost : left', 'lost')],
   [
     'PRESENCE9 a guest has',
-    mutation('sync/server/session-requests', 'floodBudget(seatRequestsPerSecond)', 'floodBudget(0)'),
+    mutation('sync/server/session-requests', 'floodBudget(presenceRequestsPerSecond)', 'floodBudget(0)'),
   ],
   ['PRESENCE9 a guest has', mutation('sync/protocol/presence-id', 'string => hexEncode', 'string => key ?? hexEncode')],
   ['PRESENCE9 a guest takes', mutation('sync/rules/presence-rule', "= this.access === 'member'", '= true')],

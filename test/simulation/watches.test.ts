@@ -19,7 +19,7 @@ const everything = [{ from: undefined, to: undefined }]
 const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
 
 /** A client that keeps a copy of the data by watching one host. */
-class Copy {
+class Replica {
   readonly host: Host
   readonly state = new Map<string, string>()
   readonly told: number[] = []
@@ -115,7 +115,7 @@ class Copy {
 }
 
 function stateOf(host: Host): Map<string, string> {
-  const copy = new Copy(host)
+  const copy = new Replica(host)
   let done = false
   copy['readAll'](0, () => {
     done = true
@@ -137,7 +137,7 @@ describe('pitfall 28: watches', () => {
         world.runUntil(() => leaderOf() !== undefined && all.every(host => host.status.health === 'ok'), 60_000),
       ).toBe(true)
       const watched = all.find(host => host !== leaderOf())!
-      const copy = new Copy(watched)
+      const copy = new Replica(watched)
       copy.open(true)
       world.run(100)
       const puts: string[] = []
@@ -174,7 +174,7 @@ describe('pitfall 28: watches', () => {
       const world = new World(seed)
       const random = seededRandom(seed)
       const [host] = hosts(world, 1, undefined, { checkpointBytes: 3000 }) as [Host]
-      const copy = new Copy(host)
+      const copy = new Replica(host)
       copy.open(true)
       for (let life = 1; life <= 4; life++) {
         copy.slow = random.chance(0.5)
@@ -227,7 +227,7 @@ describe('pitfall 28: watches', () => {
       return outcome
     }
     expect(host.put('k', 'first')).toBe('ok')
-    const copy = new Copy(host)
+    const copy = new Replica(host)
     copy.open(true)
     world.run(10)
     copy.close()
@@ -245,7 +245,7 @@ describe('pitfall 28: watches', () => {
     host.close()
     host.crash('kept')
     host.restart()
-    const again = new Copy(host)
+    const again = new Replica(host)
     again.at = 1
     again.open(false)
     world.run(100)
@@ -256,7 +256,7 @@ describe('pitfall 28: watches', () => {
   it('a peer that installs a snapshot reports a resync', () => {
     const { world, all } = leftBehind(2)
     const late = all[2]!
-    const copy = new Copy(late)
+    const copy = new Replica(late)
     copy.open(true)
     world.run(10)
     world.network.heal()
@@ -273,7 +273,7 @@ describe('pitfall 28: watches', () => {
       const [founder, other] = hosts(world, 2) as [Host, Host]
       founder.join()
       for (let i = 0; i < 5; i++) expect(founder.put('there', `before ${i}`)).toBe('ok')
-      const copy = new Copy(other)
+      const copy = new Replica(other)
       copy.slow = slow
       copy.open(true)
       world.run(10)

@@ -1,7 +1,7 @@
 /** `harmonydb backup` and `harmonydb restore`: a whole database in a file, and back. */
 import { createReadStream } from 'node:fs'
 import { type FileHandle, open, realpath, rename, rm, stat } from 'node:fs/promises'
-import { checkExport, type ExportReport, HarmonyError, hasCopy } from '../../src/index.ts'
+import { checkExport, type ExportReport, HarmonyError, hasReplica } from '../../src/index.ts'
 import { type CommonOptions, dataOf, type ReadingOptions, type SpaceOption, withTarget } from './data-commands.ts'
 import { CommandExit, exitStatus, systemFailure, usage } from './exit-status.ts'
 import { openSource } from './import-command.ts'
@@ -22,7 +22,7 @@ export async function backup(file: string, options: BackupOptions, output: Outpu
   const format = options.format === 'auto' ? (isText ? 'jsonl' : 'binary') : options.format
   if (file === '-' && process.stdout.isTTY === true) throw usage('name a file, or redirect the output to one')
   await withTarget(options, 'existing', output, async (db, { core, dir, through }) => {
-    if (through === 'directory' && (await hasCopy(core)))
+    if (through === 'directory' && (await hasReplica(core)))
       output.note(`warning: ${dir} has the copy of a hosted room, which this backup leaves out; back up the host`)
     const { consistency, timeoutMs, space } = options
     const progress = new ProgressLine(

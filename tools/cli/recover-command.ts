@@ -68,7 +68,7 @@ interface State {
 }
 
 function stateOf(core: Core): State {
-  const { cluster, members } = core.mirror()
+  const { cluster, members } = core.statusSnapshot()
   const voters = members.filter(({ role }) => role === 'voter').map(({ id }) => id)
   const { clusterId, self, commitIndex, lastIndex } = cluster
   return { cluster: clusterId, peer: self, voters, commitIndex, lastIndex }

@@ -140,7 +140,7 @@ export class Member implements Struck {
     return {
       room: this.isElsewhere ? otherRoom : room,
       secret,
-      wish: 'auto',
+      requestedRole: 'auto',
       bootstrap: this.newcomer ? false : this.isElsewhere || 'auto',
       onConflict: this.hasOwnData ? 'discard-local' : 'fail',
       server: this.isServer,

@@ -51,7 +51,7 @@ export const tracer: LiveTracer = {
   },
 }
 
-export const livesOf = (db: Database) => ({
+export const liveQueriesOf = (db: Database) => ({
   async lives() {
     const rows = []
     for (const { host, byId } of [...insideOf(db).lives]) {

@@ -9,7 +9,7 @@ import { keyToText } from '../../../src/database/text/tagged-json.ts'
 import { formatKey, formatValue } from '../format.ts'
 import { documentsOf, type WithCollections } from './documents.ts'
 import { keysOf } from './keys.ts'
-import { livesOf } from './live-queries.ts'
+import { liveQueriesOf } from './live-queries.ts'
 import { type InSpace, insideOf, listedMax } from './place.ts'
 
 export type Source = ReturnType<typeof sourceOf>
@@ -24,7 +24,7 @@ export function sourceOf(
   return {
     ...documentsOf(withCollections),
     ...keysOf(db),
-    ...livesOf(db),
+    ...liveQueriesOf(db),
 
     overview: async () => ({
       status: db.cluster.status(),

@@ -5,27 +5,27 @@
 import type { GuestOptions } from '../../../src/api/types.ts'
 import { loadPart } from '../../../src/database/load-part.ts'
 import type { Device } from '../../../src/sync/client/guest-core.ts'
-import { copyNoteName } from '../tabs/names.ts'
+import { replicaNoteName } from '../tabs/names.ts'
 import { lookupError } from './deletion.ts'
-import type { CopyStoreOptions } from './replica-store.ts'
+import type { ReplicaStoreOptions } from './replica-store.ts'
 import { forHost } from './waits.ts'
 
-export function pageDevice(options: CopyStoreOptions, onConflict: GuestOptions['onConflict']): Device {
+export function pageDevice(options: ReplicaStoreOptions, onConflict: GuestOptions['onConflict']): Device {
   const { name, storage } = options.request
-  const load = () => loadPart(() => import('./replica-store.ts'), 'openCopyStore')
+  const load = () => loadPart(() => import('./replica-store.ts'), 'openReplicaStore')
   return {
     onConflict,
-    async hasCopy() {
+    async hasReplica() {
       // A guest needs no storage. A member gets the failure when the host has admitted it.
       if (storage === 'memory' || options.storageFailure !== undefined || navigator.locks === undefined) return false
       const list = async () => (await globalThis.indexedDB?.databases?.()) ?? []
       const stored = await list()
         .catch(list)
         .catch(cause => Promise.reject(lookupError(cause)))
-      return stored.some(one => one.name === copyNoteName(name))
+      return stored.some(one => one.name === replicaNoteName(name))
     },
-    open: async host => (await load()).openCopyStore(options, host),
-    noteCopy: async () => (storage === 'memory' ? undefined : (await load()).noteCopy(name)),
+    open: async host => (await load()).openReplicaStore(options, host),
+    noteReplica: async () => (storage === 'memory' ? undefined : (await load()).noteReplica(name)),
     onProgress: () => options.opening.progress(forHost),
   }
 }

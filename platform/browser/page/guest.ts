@@ -11,13 +11,13 @@ import {
 } from '../../../src/sync/client/guest-core.ts'
 import { isLoopback } from '../../network/loopback.ts'
 import { pageDevice } from './device.ts'
-import type { CopyStoreOptions } from './replica-store.ts'
+import type { ReplicaStoreOptions } from './replica-store.ts'
 import { visitorSeed } from './visitor.ts'
 import { forHost } from './waits.ts'
 
 export async function openPageGuest(
   cluster: GuestOptions | HostedOptions,
-  store: CopyStoreOptions,
+  store: ReplicaStoreOptions,
   hasDrafts: boolean,
 ): Promise<GuestCore> {
   const seed = await visitorSeed(store, hasDrafts)

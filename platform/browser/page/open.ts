@@ -331,7 +331,7 @@ const pageLeft = (): HarmonyError =>
 /** Once per document. */
 let hasWarned = false
 function warnIfEmpty(name: string, core: Core): void {
-  const { cluster, status } = core.mirror()
+  const { cluster, status } = core.statusSnapshot()
   if (hasWarned || cluster.health !== 'solo' || status.storage.keys > 0 || status.spaces.length > 0) return
   hasWarned = true
   console.warn(

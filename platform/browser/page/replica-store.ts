@@ -4,8 +4,8 @@ import type { DatabaseEvent } from '../../../src/api/types.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import type { Core } from '../../../src/core/ports.ts'
 import { connectCore } from '../../../src/rpc/client.ts'
-import { Copy, type CopyHost, isForApp } from '../../../src/sync/replica/replica.ts'
-import { copyNoteName } from '../tabs/names.ts'
+import { isForApp, Replica, type ReplicaHost } from '../../../src/sync/replica/replica.ts'
+import { replicaNoteName } from '../tabs/names.ts'
 import { typed } from './host-checks.ts'
 import { forScripts, Opening } from './opening.ts'
 import { shown } from './page-life.ts'
@@ -13,7 +13,7 @@ import { SharedTab, type SharedTabOptions } from './shared-tab.ts'
 import { loadOnPage, startInWorker } from './start-core.ts'
 import { forOthers } from './waits.ts'
 
-export interface CopyStoreOptions extends SharedTabOptions {
+export interface ReplicaStoreOptions extends SharedTabOptions {
   /** The page must store nothing (DEL3). */
   readonly storageFailure: HarmonyError | undefined
   /** Called when the store is on disk. */
@@ -21,17 +21,17 @@ export interface CopyStoreOptions extends SharedTabOptions {
 }
 
 /** A guest may become a member at any time. If its store does not open, it goes on without. */
-export async function openCopyStore(options: CopyStoreOptions, host: CopyHost): Promise<Copy> {
+export async function openReplicaStore(options: ReplicaStoreOptions, host: ReplicaHost): Promise<Replica> {
   const tell = options.tell && ((event: DatabaseEvent) => void (isForApp(event) && options.tell?.(event)))
   const opening = new Opening(wait => options.opening.progress(wait))
   options.opening.onEnd(() => opening.fail(new HarmonyError('CLOSED', 'this database was closed; open it again')))
   const openCore = options.request.storage === 'memory' ? inMemory : shared
   return opening
-    .run(async () => Copy.open(await openCore({ ...options, opening, tell }), host))
+    .run(async () => Replica.open(await openCore({ ...options, opening, tell }), host))
     .catch(error => Promise.reject(typed(error)))
 }
 
-async function shared(options: CopyStoreOptions): Promise<Core> {
+async function shared(options: ReplicaStoreOptions): Promise<Core> {
   if (options.storageFailure !== undefined) throw options.storageFailure
   options.opening.step(forOthers)
   await shown()
@@ -51,7 +51,7 @@ async function inMemory({ request, worker, opening, clock, tell }: SharedTabOpti
   return core
 }
 
-export async function noteCopy(name: string): Promise<void> {
-  const note = await openDB(copyNoteName(name)).catch(error => Promise.reject(typed(error)))
+export async function noteReplica(name: string): Promise<void> {
+  const note = await openDB(replicaNoteName(name)).catch(error => Promise.reject(typed(error)))
   note.close()
 }

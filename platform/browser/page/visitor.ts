@@ -9,7 +9,7 @@ import { base64UrlDecode, base64UrlEncode } from '../../../src/base/base64.ts'
 import { randomBytes } from '../../../src/base/random.ts'
 import { addNote, namesWithNotes, readNote } from './device-note.ts'
 import { pageRandom } from './random.ts'
-import type { CopyStoreOptions } from './replica-store.ts'
+import type { ReplicaStoreOptions } from './replica-store.ts'
 import { ofCore } from './waits.ts'
 import { readLocal, writeLocal } from './web-storage.ts'
 
@@ -17,12 +17,12 @@ const key = 'harmonydb/visitor'
 const seedBytes = 32
 
 /** @throws HarmonyError STORAGE_LOST, VERSION_MISMATCH; with drafts also QUOTA. */
-export async function visitorSeed(options: CopyStoreOptions, hasDrafts: boolean): Promise<Uint8Array> {
+export async function visitorSeed(options: ReplicaStoreOptions, hasDrafts: boolean): Promise<Uint8Array> {
   const canStore = options.storageFailure === undefined && navigator.locks && globalThis.indexedDB
   return base64UrlDecode(canStore ? await storedSeed(options, hasDrafts) : ofOrigin())!
 }
 
-async function storedSeed({ request: { name, storage }, opening }: CopyStoreOptions, hasDrafts: boolean) {
+async function storedSeed({ request: { name, storage }, opening }: ReplicaStoreOptions, hasDrafts: boolean) {
   opening.step(ofCore.indexeddb)
   const own = await seedOf(name)
   if (own !== undefined) {

@@ -20,7 +20,7 @@ export const holderLockName = (name: string): string => `${prefixOf(name)}holder
 export const draftsLockName = (name: string): string => `${prefixOf(name)}drafts`
 
 /** An empty IndexedDB database, which exists if the store has the copy of a member. */
-export const copyNoteName = (name: string): string => `${prefixOf(name)}copy`
+export const replicaNoteName = (name: string): string => `${prefixOf(name)}copy`
 
 export const deletionNames = (name: string) => ({
   lock: `${prefixOf(name)}deletion`,

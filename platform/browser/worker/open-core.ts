@@ -170,7 +170,7 @@ async function assemble(
     shared: request.shared && globalThis.crossOriginIsolated === true && typeof SharedArrayBuffer === 'function',
     ...(slots && { slots, adoption: !request.adopt ? 'none' : request.tabs === 'shared' ? 'sole' : 'voters' }),
     checkServer,
-    mayHaveCopy: kind !== 'memory',
+    mayHaveReplica: kind !== 'memory',
     rendezvous: join => {
       progress.joins()
       transport.configure(join.rtc)
@@ -237,11 +237,11 @@ interface Opened {
 /** Opens the stores in the slots of a database. Closing a directory does not release its slot. */
 function slotStorage({ name, encryptionKey, cacheBytes = cacheBytesOf() }: BrowserRequest) {
   let master: ReturnType<typeof masterOf> | undefined
-  const open = async (slot: Slot, wish: PlaceChoice = 'unmoved') => {
+  const open = async (slot: Slot, requested: PlaceChoice = 'unmoved') => {
     master ??= encryptionKey && masterOf(encryptionKey, crypto.subtle)
     const encryption = master && encryptionFrom(await master, browserRandom)
     const withKey = (directory: Directory) => (encryption ? encryptedDirectory(directory, encryption) : directory)
-    const place = await openPlace({ site: browserSite, name, slot: slot.index }, wish, {
+    const place = await openPlace({ site: browserSite, name, slot: slot.index }, requested, {
       kindOf: storeFileKind,
       peerOf: directory => asked(done => readStoredPeer(withKey(directory), done)),
     })
@@ -256,15 +256,15 @@ function slotStorage({ name, encryptionKey, cacheBytes = cacheBytesOf() }: Brows
 }
 
 async function openStorage(
-  { name, storage: wish }: BrowserRequest,
+  { name, storage: requested }: BrowserRequest,
   { open }: ReturnType<typeof slotStorage>,
   slot: Slot | undefined,
   release: () => void,
 ): Promise<Opened> {
-  if (slot === undefined || wish === 'memory') {
+  if (slot === undefined || requested === 'memory') {
     return { kind: 'memory', directory: releasing(createMemoryDirectory(), release), events: [] }
   }
-  const { kind, directory, events } = await open(slot, wish).catch(error => {
+  const { kind, directory, events } = await open(slot, requested).catch(error => {
     release()
     throw error
   })

@@ -7,9 +7,9 @@ import { type HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import type { Core, DatabaseEvent } from '../../../src/index.ts'
 import type { Directory } from '../../../src/platform.ts'
 import type { Device } from '../../../src/sync/client/guest-core.ts'
-import type { Copy, CopyHost } from '../../../src/sync/replica/replica.ts'
+import type { Replica, ReplicaHost } from '../../../src/sync/replica/replica.ts'
 import type { DirectoryUse } from '../directory-use.ts'
-import { type GuestStore, hasCopyNote, newSeed, openGuestStore } from './guest-store.ts'
+import { type GuestStore, hasReplicaNote, newSeed, openGuestStore } from './guest-store.ts'
 
 export interface NodeDeviceOptions {
   /** Undefined: a copy is in memory. */
@@ -35,7 +35,7 @@ export class NodeDevice implements Device {
     this.options = options
     this.onConflict = options.onConflict
     try {
-      this.found = options.dir !== undefined && hasCopyNote(options.dir) ? 'copy' : 'nothing'
+      this.found = options.dir !== undefined && hasReplicaNote(options.dir) ? 'copy' : 'nothing'
     } catch (error) {
       if (!isHarmonyError(error, 'VALIDATION')) throw error
       this.found = error
@@ -55,23 +55,23 @@ export class NodeDevice implements Device {
     return device
   }
 
-  async hasCopy(): Promise<boolean> {
+  async hasReplica(): Promise<boolean> {
     return this.found === 'copy'
   }
 
-  async open(host: CopyHost): Promise<Copy> {
+  async open(host: ReplicaHost): Promise<Replica> {
     const { dir, use, openCore, onEvent } = this.options
     // A new visitor would take the copy from the stored one.
     if (isHarmonyError(this.found)) throw this.found
     if (dir !== undefined) await use.begin(dir)
-    const { Copy, isForApp } = await import('../../../src/sync/replica/replica.ts')
-    return Copy.open(await openCore(event => void (isForApp(event) && onEvent?.(event))), host)
+    const { Replica, isForApp } = await import('../../../src/sync/replica/replica.ts')
+    return Replica.open(await openCore(event => void (isForApp(event) && onEvent?.(event))), host)
   }
 
-  async noteCopy(): Promise<void> {
+  async noteReplica(): Promise<void> {
     const { dir, encrypt } = this.options
     if (dir === undefined) return
     this.store ??= await openGuestStore(dir, encrypt, this.seed)
-    await this.store.noteCopy()
+    await this.store.noteReplica()
   }
 }

@@ -34,19 +34,19 @@ export interface GuestStore {
   openOutbox(room: string, user: string): Promise<{ readonly outbox: Outbox; readonly note: Note }>
   /** For `formerDraftsOf`. */
   roomsNote(address: string, user: string): Promise<Note>
-  noteCopy(): Promise<void>
+  noteReplica(): Promise<void>
   /** After the outbox. */
   close(): Promise<void>
 }
 
 export const newSeed = (): Uint8Array => randomBytes(nodeRandom, seedBytes)
 
-const copyNoteIn = (dir: string): string => resolve(dir, guestFolder, 'copy')
+const replicaNoteIn = (dir: string): string => resolve(dir, guestFolder, 'copy')
 
 /** @throws HarmonyError STORAGE_LOST; VALIDATION if this process cannot use the directory. */
-export function hasCopyNote(dir: string): boolean {
+export function hasReplicaNote(dir: string): boolean {
   try {
-    return exists(copyNoteIn(dir))
+    return exists(replicaNoteIn(dir))
   } catch (cause) {
     throw unusable(dir, cause)
   }
@@ -71,7 +71,7 @@ export async function openGuestStore(
     return {
       seed,
       close,
-      noteCopy: async () => (hasCopyNote(dir) ? undefined : replace(copyNoteIn(dir), '')),
+      noteReplica: async () => (hasReplicaNote(dir) ? undefined : replace(replicaNoteIn(dir), '')),
       roomsNote: (address, user) => noteIn(join(path, `${nameOf(address, user)}.sent`)),
       async openOutbox(room, user) {
         const name = nameOf(room, user)

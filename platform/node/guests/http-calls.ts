@@ -8,7 +8,7 @@ import {
   type CallBody,
   type CallFailure,
   type CallOutcome,
-  type GuestDoor,
+  type GuestGateway,
   overLimit,
   refusal,
   tooLarge,
@@ -110,7 +110,7 @@ function asJson(_: string, value: unknown): unknown {
  */
 export async function bodyOf(
   request: http.IncomingMessage,
-  door: GuestDoor,
+  gateway: GuestGateway,
   bytesMax: number,
   parsed: unknown,
 ): Promise<CallBody> {
@@ -118,7 +118,7 @@ export async function bodyOf(
   const isEmpty = length === '0' || (length === undefined && coding === undefined && request.httpVersionMajor < 2)
   if (isEmpty) return { bytes: 0, parse: () => undefined }
   if (Number(length) > bytesMax) throw tooLarge(bytesMax)
-  if (!request.readableDidRead) return ofJson(await bytesOf(request, door, bytesMax))
+  if (!request.readableDidRead) return ofJson(await bytesOf(request, gateway, bytesMax))
   const body = parsed === undefined ? (request as { readonly body?: unknown }).body : parsed
   const isJson = /^[^;]*[/+]json\b/i.test(type)
   if (body instanceof Uint8Array || (typeof body === 'string' && !isJson)) return ofJson(Buffer.from(body))
@@ -137,7 +137,7 @@ const ofJson = (body: Buffer): CallBody => ({
   },
 })
 
-function bytesOf(request: http.IncomingMessage, { memory, limits }: GuestDoor, bytesMax: number): Promise<Buffer> {
+function bytesOf(request: http.IncomingMessage, { memory, limits }: GuestGateway, bytesMax: number): Promise<Buffer> {
   // One buffer, because a list of chunks of one byte would take a hundred times their size.
   let body = Buffer.alloc(0)
   let length = 0

@@ -10,7 +10,7 @@ import { HarmonyError } from '../../../src/index.ts'
 import {
   type CallOutcome,
   type Destination,
-  type GuestDoor,
+  type GuestGateway,
   proofBytesMax,
   singleCall,
   turnedAway,
@@ -22,8 +22,8 @@ import { refuseUpgrade } from '../signaling/server.ts'
 import { answerCall, answersMethod, bodyOf, idempotencyKeyOf, tokenOf } from './http-calls.ts'
 import { readsRefusals } from './socket.ts'
 
-export interface GateOptions {
-  readonly door: GuestDoor
+export interface ListenerOptions {
+  readonly gateway: GuestGateway
   readonly addressOf: AddressOf
   /** Why no guest is let in at the moment, if that is so. */
   readonly whyShut: () => string | undefined
@@ -37,25 +37,25 @@ interface Refusal {
   readonly message: string
 }
 
-export class Gate {
+export class GuestListener {
   /** Connections, by limit. */
   readonly refused = { links: 0, linksPerAddress: 0 }
   /** WebSockets, and calls that are under way. */
   connections = 0
   /** Each resolves when its call has been answered. */
   readonly calls = new Set<Promise<void>>()
-  private readonly options: GateOptions
+  private readonly options: ListenerOptions
   private readonly acceptor: WebSocketServer
   private readonly perAddress = new Map<string, number>()
   private readonly sockets = new Set<WebSocket>()
   private readonly notice: (limit: string, message: string) => void
 
-  constructor(options: GateOptions) {
-    const { door } = options
-    const maxPayload = Math.max(door.frameBytesMax, proofBytesMax)
+  constructor(options: ListenerOptions) {
+    const { gateway } = options
+    const maxPayload = Math.max(gateway.frameBytesMax, proofBytesMax)
     this.options = options
     this.acceptor = new WebSocketServer({ noServer: true, maxPayload, perMessageDeflate: false })
-    this.notice = limitNotices(message => door.report(new HarmonyError('TIMEOUT', message)))
+    this.notice = limitNotices(message => gateway.report(new HarmonyError('TIMEOUT', message)))
   }
 
   /** The routes of rooms that guests name. */
@@ -71,7 +71,7 @@ export class Gate {
           if (answersMethod(request, response)) return
           const answered = this.call(request, destinationOf(room!), name!, body)
             .then(outcome => answerCall(request, response, outcome))
-            .catch(this.options.door.report)
+            .catch(this.options.gateway.report)
             .finally(() => this.calls.delete(answered))
           this.calls.add(answered)
         },
@@ -107,7 +107,7 @@ export class Gate {
       send: (bytes: Uint8Array, sent: () => void) => socket.send(bytes, () => sent()),
       close: () => closeSoon(socket),
     }
-    const guest = this.options.door.accept(link, destination)
+    const guest = this.options.gateway.accept(link, destination)
     socket.on('message', (data, isBinary) => {
       if (isBinary) guest.onMessage(data as Buffer)
       else socket.terminate()
@@ -125,7 +125,7 @@ export class Gate {
     name: string,
     parsed: unknown,
   ): Promise<CallOutcome> {
-    const { door, addressOf } = this.options
+    const { gateway, addressOf } = this.options
     const address = addressOf(request)
     const refusal = this.refusalOf(address)
     if (refusal !== undefined)
@@ -137,8 +137,8 @@ export class Gate {
         details: { limit: refusal.limit },
       }
     const caller = { address, token: tokenOf(request), idempotencyKey: idempotencyKeyOf(request) }
-    const body = (bytesMax: number) => bodyOf(request, door, bytesMax, parsed)
-    return singleCall(door, to, { ...caller, name, body }).finally(this.count(address))
+    const body = (bytesMax: number) => bodyOf(request, gateway, bytesMax, parsed)
+    return singleCall(gateway, to, { ...caller, name, body }).finally(this.count(address))
   }
 
   /** Counts a connection until the result is called. */
@@ -155,10 +155,15 @@ export class Gate {
   }
 
   private refusalOf(address: string): Refusal | undefined {
-    const { door, whyShut, proxyOption } = this.options
-    const { links, linksPerAddress } = door.limits
+    const { gateway, whyShut, proxyOption } = this.options
+    const { links, linksPerAddress } = gateway.limits
     const busy = '503 Service Unavailable'
-    const overLimit = (limit: keyof Gate['refused'], status: string, meaning: string, advice = ''): Refusal => {
+    const overLimit = (
+      limit: keyof GuestListener['refused'],
+      status: string,
+      meaning: string,
+      advice = '',
+    ): Refusal => {
       this.refused[limit]++
       this.notice(limit, `guests are refused: ${meaning} (limit ${limit})${advice}`)
       return { status, limit, message: `${meaning} (limit ${limit}); retry later` }

@@ -17,7 +17,7 @@ import { pathOf } from '../listener.ts'
 import { addressesBehind } from '../proxies.ts'
 import { Routes } from '../routes.ts'
 import { refuseUpgrade } from '../signaling/server.ts'
-import { Gate } from './listener.ts'
+import { GuestListener } from './listener.ts'
 import { createTokenVerifier } from './tokens.ts'
 
 export const guestPath = '/guest'
@@ -52,7 +52,7 @@ export function attachGuests(server: http.Server, options: GuestServerOptions): 
   const host = new GuestHost({ ...options, tokens: createTokenVerifier(options.report) })
   const whyShut = () =>
     host.isAdmitting ? undefined : 'the host admits no guests: it is starting, or the room has other rules'
-  const gate = new Gate({ door: host.door, addressOf, whyShut, proxyOption: '--trust-proxy' })
+  const guestListener = new GuestListener({ gateway: host.gateway, addressOf, whyShut, proxyOption: '--trust-proxy' })
   const { proof: _, ...byName } = host.destination
   const absent = async (): Promise<never> => {
     throw refusal('ABSENT', 'this server has no room of that name')
@@ -60,9 +60,9 @@ export function attachGuests(server: http.Server, options: GuestServerOptions): 
   const destinationOf = (room: string): Destination =>
     room.normalize() === options.room.normalize() ? byName : { ...byName, enter: absent }
   const routes = new Routes()
-  routes.add(...gate.routes(destinationOf), {
+  routes.add(...guestListener.routes(destinationOf), {
     path: guestPath,
-    upgrade: (request, socket, head) => gate.upgrade(request, socket, head, host.destination),
+    upgrade: (request, socket, head) => guestListener.upgrade(request, socket, head, host.destination),
   })
   const onUpgrade = (request: http.IncomingMessage, socket: Duplex, head: Buffer): void => {
     if (!isGuestPath(pathOf(request)) || routes.upgrade(request, socket, head, '')) return
@@ -75,14 +75,18 @@ export function attachGuests(server: http.Server, options: GuestServerOptions): 
 
   return {
     key: host.key,
-    stats: () => ({ isAdmitting: host.isAdmitting, connections: gate.connections, refused: { ...gate.refused } }),
+    stats: () => ({
+      isAdmitting: host.isAdmitting,
+      connections: guestListener.connections,
+      refused: { ...guestListener.refused },
+    }),
     request: (request, response) =>
       request.url?.startsWith('/rooms/') === true && routes.request(request, response, ''),
     open: () => host.start(),
     close() {
       server.off('upgrade', onUpgrade)
       host.close()
-      gate.close()
+      guestListener.close()
     },
   }
 }

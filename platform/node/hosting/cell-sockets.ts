@@ -54,7 +54,7 @@ export function upgradeOfCell({ cell }: HostCore): CellUpgrade | undefined {
   const acceptor = new WebSocketServer({ noServer: true, clientTracking: false, ...limits })
   return (request, connection, head) => {
     connection.on('error', () => {})
-    acceptor.handleUpgrade(request, connection, head, socket => listen(socket, cell.trunks.accept(adapt(socket))))
+    acceptor.handleUpgrade(request, connection, head, socket => listen(socket, cell.muxes.accept(adapt(socket))))
   }
 }
 

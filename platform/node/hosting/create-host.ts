@@ -186,7 +186,7 @@ export async function createHost(options: HostOptions): Promise<Host> {
     use: (room, run) => core.use(room, run),
     stats: () => {
       const { counters } = core
-      const { links, linksPerAddress } = front.gate.refused
+      const { links, linksPerAddress } = front.guestListener.refused
       const refusals = { ...counters.refusals, links: counters.refusals['links']! + links, linksPerAddress }
       const backup = core.backups?.stats()
       return { ready: core.isReady, cell: core.cell.stats(), backup, ...core.gauges(), ...counters, refusals }

@@ -5,7 +5,7 @@ import { optionsOf } from '../../../src/core/option-names.ts'
 import { invalid, shown } from '../../../src/core/options.ts'
 import type { HostCore } from '../../../src/host/host.ts'
 import { RoomGuests } from '../../../src/host/room-guests.ts'
-import { Gate } from '../guests/listener.ts'
+import { GuestListener } from '../guests/listener.ts'
 import { createTokenVerifier } from '../guests/tokens.ts'
 import type { AddressOf } from '../proxies.ts'
 import { type Route, Routes, type Server } from '../routes.ts'
@@ -46,7 +46,7 @@ export interface Mountable {
 export class Front {
   /** Other parts of the host add theirs. */
   readonly routes = new Routes()
-  readonly gate: Gate
+  readonly guestListener: GuestListener
   private readonly core: HostCore
   private readonly guests: RoomGuests
   private readonly detachers = new Set<() => void>()
@@ -57,9 +57,14 @@ export class Front {
     const whyShut = () => (core.isOpen ? undefined : 'the host is stopping')
     this.core = core
     this.guests = guests
-    this.gate = new Gate({ door: guests.door, addressOf, whyShut, proxyOption: 'trustProxy (--trust-proxy)' })
+    this.guestListener = new GuestListener({
+      gateway: guests.gateway,
+      addressOf,
+      whyShut,
+      proxyOption: 'trustProxy (--trust-proxy)',
+    })
     this.routes.add(
-      ...this.gate.routes(room => guests.destination(room)),
+      ...this.guestListener.routes(room => guests.destination(room)),
       probe('/health', 'up', () => true),
       probe('/ready', 'ready', () => core.isReady),
     )
@@ -93,12 +98,12 @@ export class Front {
 
   /** Closes the host. Calls over HTTP have the same time to end as its other calls. */
   async closeWithHost(): Promise<void> {
-    for (const answered of this.gate.calls) this.core.call(() => answered).catch(() => {})
+    for (const answered of this.guestListener.calls) this.core.call(() => answered).catch(() => {})
     try {
       await this.core.close()
     } finally {
-      this.guests.door.close()
-      this.gate.close()
+      this.guests.gateway.close()
+      this.guestListener.close()
       for (const detach of this.detachers) detach()
     }
   }

@@ -3,7 +3,7 @@
  * each, so neither has a timer or a buffer of its own while it is idle.
  */
 import type { Lane } from '../../../src/platform.ts'
-import type { Wishes } from '../../network/signal-wire.ts'
+import type { QueryOptions } from '../../network/signal-wire.ts'
 
 /** The part of the WebSocket of `ws` that the server uses. */
 export interface ServerSocket {
@@ -23,7 +23,7 @@ export interface Arrival {
   readonly id: string
   /** Undefined for the server's own peer. */
   readonly address: string | undefined
-  readonly wishes: Wishes | undefined
+  readonly queryOptions: QueryOptions | undefined
 }
 
 /** What the relay's limits count, for a connection or a room. */

@@ -5,7 +5,7 @@
  * The server's frames reach the peer at once, so nothing queues for it. The peer's frames reach the
  * server after the current code has finished, so that no answer arrives within `send`.
  */
-import { decodeJoin, decodeWishes } from '../../network/signal-wire.ts'
+import { decodeJoin, decodeQueryOptions } from '../../network/signal-wire.ts'
 import type { SocketLike } from '../../network/socket-rendezvous.ts'
 import { soon } from '../timers.ts'
 import type { Client, ServerSocket } from './connection.ts'
@@ -52,7 +52,11 @@ export function openOwnSocket(rooms: Rooms, url: string): SocketLike {
   }
   soon(() => {
     peerSide.onopen?.(undefined as never)
-    client = rooms.accept(serverSide, { ...decodeJoin(query)!, address: undefined, wishes: decodeWishes(query) })
+    client = rooms.accept(serverSide, {
+      ...decodeJoin(query)!,
+      address: undefined,
+      queryOptions: decodeQueryOptions(query),
+    })
   })
   return peerSide
 }

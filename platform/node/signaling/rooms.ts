@@ -66,10 +66,10 @@ export class Rooms {
     return { connections: this.connections, rooms: this.rooms.size, ...this.counts, relay: { ...this.relay.counts } }
   }
 
-  replacedBy({ room, id, wishes }: Arrival): Client | undefined {
-    if (wishes?.replaces === undefined) return undefined
+  replacedBy({ room, id, queryOptions }: Arrival): Client | undefined {
+    if (queryOptions?.replaces === undefined) return undefined
     for (const client of this.rooms.get(room)?.members ?? [])
-      if (client.id === id && client.ticket === wishes.replaces) return client
+      if (client.id === id && client.ticket === queryOptions.replaces) return client
     return undefined
   }
 
@@ -143,7 +143,7 @@ export class Rooms {
     }
   }
 
-  private add(socket: ServerSocket, { room: name, id, address, wishes }: Arrival): Client {
+  private add(socket: ServerSocket, { room: name, id, address, queryOptions }: Arrival): Client {
     const client: Client = {
       socket,
       id,
@@ -155,8 +155,8 @@ export class Rooms {
         queuedBytes: 0,
         paidUntilMs: longAgoMs,
       },
-      ticket: wishes && randomBytes(16).toString('hex'),
-      pipes: wishes?.pipes ? new Map() : undefined,
+      ticket: queryOptions && randomBytes(16).toString('hex'),
+      pipes: queryOptions?.pipes ? new Map() : undefined,
       pipesOpened: 0,
       nextPipe: 0,
       pause: undefined,

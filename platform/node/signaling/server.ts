@@ -18,7 +18,7 @@ import { WebSocketServer } from 'ws'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import {
   decodeJoin,
-  decodeWishes,
+  decodeQueryOptions,
   frameBytesMax,
   heartbeatIntervalMs,
   type ServerInfo,
@@ -84,7 +84,7 @@ export function attachSignaling(server: http.Server, options: SignalingOptions =
   function admissionOf(request: http.IncomingMessage, query: string): Arrival | Refusal {
     const join = decodeJoin(query)
     if (join === undefined) return { status: '400 Bad Request' }
-    const arrival = { ...join, address: addressOf(request), wishes: decodeWishes(query) }
+    const arrival = { ...join, address: addressOf(request), queryOptions: decodeQueryOptions(query) }
     // A client whose address has changed gets the place of its dead connection.
     const former = rooms.replacedBy(arrival)
     if (rooms.connections >= connectionsMax && former === undefined)

@@ -5,7 +5,7 @@
 import type { ByteRange } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { type GroupId, type Index, type PeerId, type Timestamp, timestamp } from '../../base/ids.ts'
-import { type LockAnswer, Locks, type LockWish } from '../../locks/locks.ts'
+import { type LockAnswer, type LockParameters, Locks } from '../../locks/locks.ts'
 import type { Clock, Completion, Done, Random } from '../../platform.ts'
 import type { Replica } from '../../shard/replica.ts'
 import type { Applied } from '../../shard/state-machine/apply.ts'
@@ -20,7 +20,7 @@ import { type Covers, GuardedReads, type Reads as ReadsOf } from './guarded-read
 import { type HeldIn, PreparedDeadlines } from './prepared-deadlines.ts'
 import { Reads } from './reads.ts'
 import { reportingDamage } from './reported-damage.ts'
-import { PassingWrites } from './transient-writes.ts'
+import { TransientWrites } from './transient-writes.ts'
 import { UnfinishedCommits } from './unfinished-commits.ts'
 import { type Watcher, Watchers, watchersMax } from './watchers.ts'
 import { WriteSessions } from './write-sessions.ts'
@@ -100,7 +100,7 @@ export class Clients {
   /** Transactions across spaces whose decision has not arrived here. */
   readonly undecided = new Undecided()
   private readonly guarded: GuardedReads
-  private readonly passing = new PassingWrites()
+  private readonly transient = new TransientWrites()
   private readonly unfinished: UnfinishedCommits
   private readonly deadlines: PreparedDeadlines
   /** Calls that wait for the replay of the log, or search it, and until when. */
@@ -180,7 +180,7 @@ export class Clients {
   /** Called in log order. */
   applied({ session, writes }: Extract<Applied, { type: 'writes' }>, index: Index): void {
     this.watchers.applied(index, writes)
-    this.passing.applied(writes)
+    this.transient.applied(writes)
     this.writes.of(session).applied(session, writes)
   }
 
@@ -199,7 +199,7 @@ export class Clients {
   /** The replica begins with the state of a checkpoint or snapshot. */
   started(): void {
     this.undecided.reset(this.host.replica()?.prepared.undecided ?? [])
-    this.passing.replaced()
+    this.transient.replaced()
   }
 
   /**
@@ -352,7 +352,7 @@ export class Clients {
    * for all of them at once.
    */
   areCurrent(reads: ReadsOf, timeoutMs: number, done: (result: boolean | HarmonyError) => void): void {
-    const isWritten = this.passing.follow(reads)
+    const isWritten = this.transient.follow(reads)
     const end = (result: boolean | HarmonyError): void => {
       const hasChanged = isWritten()
       done(result === true ? !hasChanged : result)
@@ -404,12 +404,12 @@ export class Clients {
   }
 
   /** Errors: those of `Locks.lock`, and those of a refused write. */
-  lock(wish: LockWish, timeoutMs: number, done: (answer: LockAnswer) => void): void {
+  lock(parameters: LockParameters, timeoutMs: number, done: (answer: LockAnswer) => void): void {
     const refusal = this.host.refusal()
     if (refusal !== undefined) return done(refusal)
     this.host.replica()?.wake()
     this.host.onLock?.()
-    this.locks.lock(wish, timeoutMs, done)
+    this.locks.lock(parameters, timeoutMs, done)
   }
 
   /** The transaction has ended. Its waiting locks fail. */

@@ -86,7 +86,7 @@ export interface ForwardingHost {
   readonly self: PeerId
   readonly group: GroupId
   readonly clock: Pick<Clock, 'now'>
-  readonly links: Pick<Links, 'send' | 'lineTo' | 'bulkBytesFrom' | 'unsentBulkBytes' | 'adverts'>
+  readonly links: Pick<Links, 'send' | 'qualityOf' | 'bulkBytesFrom' | 'unsentBulkBytes' | 'adverts'>
   replica(): Replica | undefined
   /** A command of this peer had to wait, and was then not accepted. */
   returned(session: SessionId, serial: number, reason: ReturnReason): void

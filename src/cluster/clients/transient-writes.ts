@@ -27,7 +27,7 @@ class Followed {
   }
 }
 
-export class PassingWrites {
+export class TransientWrites {
   private readonly followed = new Set<Followed>()
 
   /** Returns a function that ends this, and says whether something was written there. */

@@ -46,7 +46,7 @@ export interface LifeOptions extends PeerOptions {
   /**
    * For `onConflict: 'merge'`: copies the data, and holds back writes until `done` has returned.
    */
-  readonly putAside?: (done: Done) => void
+  readonly stageData?: (done: Done) => void
   /** See `View`. */
   readonly hasStagedData?: () => boolean
   /** A new peer and a new store have replaced the old ones. */
@@ -150,8 +150,8 @@ export class Life {
 
   /** Calls back when another peer has replaced this one, or with false when none will. */
   whenReplaced(peer: Peer, run: (isReplaced: boolean) => void): Cancel {
-    const { wish, phase } = this.state
-    if (wish.type === 'closed' || phase.type === 'stopped') run(false)
+    const { desired, phase } = this.state
+    if (desired.type === 'closed' || phase.type === 'stopped') run(false)
     else if (peer !== this.peer) run(true)
     else this.waiting.add(run)
     return () => void this.waiting.delete(run)
@@ -184,7 +184,7 @@ export class Life {
     for (const effect of effects) peer.guarded(() => this.run(effect))
     const standing = standingIn(state.phase)
     if (standing !== undefined) peer.advertise(standing)
-    if (event === tick && state.phase.type === before.phase.type && state.wish === before.wish) return
+    if (event === tick && state.phase.type === before.phase.type && state.desired === before.desired) return
     peer.changed()
     this.events.push(tick)
   }
@@ -214,7 +214,7 @@ export class Life {
       case 'unlockFounding':
         return this.unlockFounding()
       case 'askAdmission':
-        return peer.links.askAdmission(effect.wish)
+        return peer.links.askAdmission(effect.requestedRole)
       case 'probeLeaders':
         return peer.links.probeLeaders()
       case 'proposeDissolution':
@@ -292,7 +292,7 @@ export class Life {
           done(error)
         })
       case 'saving':
-        return this.options.putAside!(done)
+        return this.options.stageData!(done)
       case 'replacing': {
         if (job.what === 'history') return peer.replaceHistory(job.into, done)
         const { into, damage } = job

@@ -9,7 +9,7 @@
  */
 import { HarmonyError } from '../../base/errors.ts'
 import { anyLevel, buildLevel } from '../../base/levels.ts'
-import type { PeerHealth, Seat } from '../peer-types.ts'
+import type { Membership, PeerHealth } from '../peer-types.ts'
 import { forkError } from '../refusals.ts'
 import { fullDiskIn, hasMovedOrLeft, roomPhaseIn, type State, standingIn, type Visit } from './machine.ts'
 import { arrivalMs } from './timing.ts'
@@ -23,7 +23,7 @@ export interface Vitals {
   isRestored(): boolean
   /** The superblock says so. */
   hasLeftHome(): boolean
-  seat(): Seat
+  membership(): Membership
   /** A leader was known a moment ago. */
   isElecting(): boolean
   now(): number
@@ -36,7 +36,7 @@ export function healthOf(state: State, vitals: Vitals): PeerHealth {
   if (vitals.isForked()) return 'no-quorum'
   const inRoom = roomPhaseIn(phase)
   if (vitals.hasLeader() && !holdsRequests(state, vitals)) return inRoom && !isStranger(state, vitals) ? 'ok' : 'solo'
-  const { inConfiguration, hasOtherMembers } = vitals.seat()
+  const { inConfiguration, hasOtherMembers } = vitals.membership()
   if (inRoom === undefined && inConfiguration && !hasOtherMembers) return 'solo'
   const isJoining = inRoom?.type !== 'member' && isArriving(state, vitals.now())
   return isJoining || vitals.isElecting() ? 'electing' : 'no-quorum'
@@ -50,10 +50,11 @@ export function absence(state: State, vitals: Vitals): HarmonyError | undefined 
 }
 
 /** The Raft group of a peer that has left gets no ticks, so the peer first applies its log. */
-function hasLeft({ wish, phase }: State, vitals: Vitals): boolean {
-  const isRestarted = wish.type === 'none' && vitals.hasLeftHome()
-  if ((wish.type !== 'left' && !isRestarted) || roomPhaseIn(phase) !== undefined || !vitals.isRestored()) return false
-  const { hasOtherMembers, isSoleVoter } = vitals.seat()
+function hasLeft({ desired, phase }: State, vitals: Vitals): boolean {
+  const isRestarted = desired.type === 'none' && vitals.hasLeftHome()
+  if ((desired.type !== 'left' && !isRestarted) || roomPhaseIn(phase) !== undefined || !vitals.isRestored())
+    return false
+  const { hasOtherMembers, isSoleVoter } = vitals.membership()
   // After a restart, a sole voter commits by itself again.
   return hasOtherMembers && !(isRestarted && isSoleVoter)
 }
@@ -65,13 +66,15 @@ function hasLeft({ wish, phase }: State, vitals: Vitals): boolean {
 export function holdsRequests(state: State, { hasData, isForked }: Vitals): boolean {
   if (isForked()) return true
   const visit = seekingVisit(state)
-  return visit !== undefined && (!hasData() || visit.wish.options.onConflict === 'discard-local')
+  return visit !== undefined && (!hasData() || visit.desired.options.onConflict === 'discard-local')
 }
 
 /** A newcomer with data that may not be the room's takes writes while it looks for the room. */
 function isStranger(state: State, vitals: Vitals): boolean {
   const visit = seekingVisit(state)
-  return visit !== undefined && !visit.isCreator && (hasMovedOrLeft(visit.origin) || !vitals.seat().hasOtherMembers)
+  return (
+    visit !== undefined && !visit.isCreator && (hasMovedOrLeft(visit.origin) || !vitals.membership().hasOtherMembers)
+  )
 }
 
 function seekingVisit({ phase }: State): Visit | undefined {
@@ -83,17 +86,20 @@ function seekingVisit({ phase }: State): Visit | undefined {
  * A join has just begun. Calls wait for it instead of failing, because their caller may not know
  * that the peer is still joining: the join may run in the background, or be that of another tab.
  */
-export function isArriving({ phase, wish }: State, now: number): boolean {
+export function isArriving({ phase, desired }: State, now: number): boolean {
   const visit = roomPhaseIn(phase)?.visit
   if (visit !== undefined) return now - visit.sinceMs < arrivalMs
-  return phase.type === 'outside' && wish.type === 'room'
+  return phase.type === 'outside' && desired.type === 'room'
 }
 
 /**
  * The levels that this peer tells others. Of the options of `open` and `join`, the lower counts.
  */
-export function buildIn({ wish }: State, levelMax = anyLevel): { readonly level: number; readonly levelMax: number } {
-  const ofJoin = wish.type === 'room' ? wish.options.levelMax : undefined
+export function buildIn(
+  { desired }: State,
+  levelMax = anyLevel,
+): { readonly level: number; readonly levelMax: number } {
+  const ofJoin = desired.type === 'room' ? desired.options.levelMax : undefined
   return { level: buildLevel, levelMax: Math.min(levelMax, ofJoin ?? anyLevel) }
 }
 

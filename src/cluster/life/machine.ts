@@ -3,7 +3,7 @@
  * `step` has no callbacks, no clock and no `Peer`. `driver.ts` runs its effects, and ticks it until
  * the phase stays the same. The machine outlives each `Peer`.
  *
- * A call sets the `wish`. A *job* is work on the disk or a departure, and is never interrupted.
+ * A call sets the `desired`. A *job* is work on the disk or a departure, and is never interrupted.
  * Between two jobs, `advance` makes one move towards the wish. So two things at once need no rule
  * of their own. Take a `leave` during a join, on a full disk:
  *
@@ -17,7 +17,7 @@
  * 5. If that write or the reopening fails, the `leave` is answered with QUOTA instead. The wish
  *    stays, and `advanceOutside` records it once the disk has space.
  *
- * LIFE1  A call changes only `wish` and `callers`. It starts nothing itself.
+ * LIFE1  A call changes only `desired` and `callers`. It starts nothing itself.
  * LIFE2  At most one job runs. When none runs, the machine moves towards the wish.
  * LIFE3  Each caller gets exactly one answer.
  * LIFE4  A peer asks for admission only after `asked` is on disk. Otherwise, after a crash, it
@@ -69,7 +69,7 @@ import { BelowLevelError } from '../../base/levels.ts'
 import type { Advert, HeardPeer } from '../../mesh/types.ts'
 import type { PeerJoin } from '../peer-types.ts'
 import type { DepartureKind } from '../voters/departures.ts'
-import type { Wish as SeatWish, Voting } from '../wire.ts'
+import type { RequestedRole, Voting } from '../wire.ts'
 import { type Choice, choose, type Origin } from './choose.ts'
 import { isAtHome, isElsewhere, type KnownHome, type RoomHash, roomHash } from './home.ts'
 import * as messages from './messages.ts'
@@ -96,20 +96,20 @@ export interface State {
    */
   readonly role: 'own' | 'adopted'
   /** What the application asked for last. */
-  readonly wish: Wish
+  readonly desired: DesiredState
   readonly phase: Phase
   /** The calls that wait for an answer, oldest first. */
   readonly callers: readonly Caller[]
 }
 
-type Wish =
+type DesiredState =
   | { readonly type: 'none' }
-  | RoomWish
+  | DesiredRoom
   /** An undefined `room` is the one that `home` names. */
   | { readonly type: 'left'; readonly room: RoomHash | undefined }
   | { readonly type: 'closed'; readonly departure: DepartureKind | undefined }
 
-interface RoomWish {
+interface DesiredRoom {
   readonly type: 'room'
   /** The call of `join` that made this wish. */
   readonly id: CallId
@@ -132,7 +132,7 @@ type Caller =
 
 /** One stay in a room, from the opening of the links to their closing. */
 export interface Visit {
-  readonly wish: RoomWish
+  readonly desired: DesiredRoom
   readonly sinceMs: number
   /** `member` and `admitting` (it waits for the data of its cluster) skip `looking`. */
   readonly origin: Origin | 'member' | 'admitting'
@@ -297,7 +297,7 @@ export type Effect =
   | { readonly type: 'report'; readonly as: 'error' | 'paused' | 'stopped'; readonly error: HarmonyError }
   | { readonly type: 'openLinks'; readonly options: PeerJoin }
   | { readonly type: 'lockFounding'; readonly room: string }
-  | { readonly type: 'askAdmission'; readonly wish: SeatWish }
+  | { readonly type: 'askAdmission'; readonly requestedRole: RequestedRole }
   | { readonly type: 'proposeDissolution'; readonly into: ClusterId }
   | { readonly type: 'setVoting'; readonly voting: Voting }
   | { readonly type: 'wake'; readonly afterMs: number }
@@ -325,7 +325,7 @@ const never = Number.NEGATIVE_INFINITY
 
 export const initialState = (role: State['role']): State => ({
   role,
-  wish: { type: 'none' },
+  desired: { type: 'none' },
   phase: outside,
   callers: [],
 })
@@ -340,9 +340,9 @@ type Machine = { -readonly [Part in keyof State]: State[Part] } & {
 export function step(state: State, event: Event, view: View, now: number): [State, readonly Effect[]] {
   const machine: Machine = { ...state, view, now, effects: [] }
   handle(machine, event)
-  const { role, wish, phase, callers, effects } = machine
-  assert(wish.type === 'room' || !isWaiting(machine, 'join'), 'a join waits although no room is wished for')
-  return [{ role, wish, phase, callers }, effects]
+  const { role, desired, phase, callers, effects } = machine
+  assert(desired.type === 'room' || !isWaiting(machine, 'join'), 'a join waits although no room is wished for')
+  return [{ role, desired, phase, callers }, effects]
 }
 
 function handle(machine: Machine, event: Event): void {
@@ -379,7 +379,7 @@ function handle(machine: Machine, event: Event): void {
       if (
         standingIn(phase) === 'newcomer' &&
         (machine.view.linked.size === 0 || event.error instanceof BelowLevelError) &&
-        visitIn(phase)?.wish.id === waitingJoin(machine)
+        visitIn(phase)?.desired.id === waitingJoin(machine)
       )
         refuseJoin(machine, event.error)
       return
@@ -392,14 +392,14 @@ function handle(machine: Machine, event: Event): void {
 
 /** LIFE1 */
 function call(machine: Machine, event: Call): void {
-  const { wish, phase } = machine
+  const { desired, phase } = machine
   const { type, id } = event
   const refuse = (error: HarmonyError): void => void machine.effects.push({ type: 'answer', id, error })
   if (event.type === 'close') {
     answer(machine, 'join', messages.closedWhileJoining())
     answer(machine, 'resolve', messages.closedWhileJoining())
-    if (wish.type !== 'closed') machine.wish = { type: 'closed', departure: event.departure }
-  } else if (wish.type === 'closed') {
+    if (desired.type !== 'closed') machine.desired = { type: 'closed', departure: event.departure }
+  } else if (desired.type === 'closed') {
     return refuse(messages.closed())
   } else if (event.type === 'join') {
     const obstacle = phase.type === 'stopped' ? phase.why : fullDiskIn(phase)?.why
@@ -407,18 +407,18 @@ function call(machine: Machine, event: Call): void {
     const { isForked } = machine.view
     if (isForked && event.options.onConflict === 'fail' && event.options.background !== true)
       return refuse(messages.forked())
-    if (wish.type === 'room' && (!isForked || isWaiting(machine, 'join')))
-      return refuse(messages.inRoomAlready(wish.options.room))
-    machine.wish = { type: 'room', id, room: roomHash(event.options.room), options: event.options }
+    if (desired.type === 'room' && (!isForked || isWaiting(machine, 'join')))
+      return refuse(messages.inRoomAlready(desired.options.room))
+    machine.desired = { type: 'room', id, room: roomHash(event.options.room), options: event.options }
   } else if (event.type === 'resolve') {
-    if (wish.type !== 'room') return refuse(messages.leftWhileJoining())
+    if (desired.type !== 'room') return refuse(messages.leftWhileJoining())
     machine.callers = [...machine.callers, event]
     return
   } else if (event.type === 'leave') {
     answer(machine, 'resolve', messages.leftWhileJoining())
     answer(machine, 'join', messages.leftWhileJoining())
-    machine.wish = { type: 'left', room: wish.type === 'none' ? undefined : wish.room }
-    machine.callers = [...machine.callers, { type: 'leave', id, room: machine.wish.room }]
+    machine.desired = { type: 'left', room: desired.type === 'none' ? undefined : desired.room }
+    machine.callers = [...machine.callers, { type: 'leave', id, room: machine.desired.room }]
     return
   }
   machine.callers = [...machine.callers, { type, id } as Caller]
@@ -426,7 +426,7 @@ function call(machine: Machine, event: Call): void {
 
 /** Makes one move towards the wish (LIFE2). */
 function advance(machine: Machine): void {
-  const { phase, view, wish } = machine
+  const { phase, view, desired } = machine
   if (isJob(phase)) return
   if (phase.type === 'closed') {
     answer(machine, 'close', undefined)
@@ -438,19 +438,21 @@ function advance(machine: Machine): void {
     answer(machine, 'leave', why)
     answer(machine, 'resolve', why)
     if (phase.type === 'stopped' && phase.isLost) answer(machine, 'recover', why)
-    if (wish.type === 'closed') close(machine)
+    if (desired.type === 'closed') close(machine)
     else if (isWaiting(machine, 'recover')) recover(machine)
     return
   }
   if (view.failure !== undefined) return fail(machine, view.failure)
   if (phase.type === 'paused') return advancePaused(machine, phase)
-  if (isWaiting(machine, 'recover') && !isWaiting(machine, 'leave') && wish.type !== 'closed') return recover(machine)
+  if (isWaiting(machine, 'recover') && !isWaiting(machine, 'leave') && desired.type !== 'closed')
+    return recover(machine)
   if (phase.type === 'outside') return advanceOutside(machine)
-  if (view.isForked && (phase.visit.origin !== 'forked' || wish.type !== 'room')) return leaveAsForked(machine, phase)
+  if (view.isForked && (phase.visit.origin !== 'forked' || desired.type !== 'room'))
+    return leaveAsForked(machine, phase)
   if (isWaiting(machine, 'leave')) return go(machine, { type: 'departing', kind: 'remove', from: phase })
-  if (wish.type === 'closed') return go(machine, { type: 'departing', kind: wish.departure, from: phase })
+  if (desired.type === 'closed') return go(machine, { type: 'departing', kind: desired.departure, from: phase })
   // The join was refused.
-  if (wish.type !== 'room' || wish.id !== phase.visit.wish.id) return goOutside(machine)
+  if (desired.type !== 'room' || desired.id !== phase.visit.desired.id) return goOutside(machine)
   if (mayAnswerEarly(machine, phase.visit)) answer(machine, 'join', undefined)
   if (phase.type === 'yielding') return advanceYielding(machine, phase)
   const resolving = machine.callers.find(caller => caller.type === 'resolve')
@@ -479,11 +481,11 @@ function finish(machine: Machine, job: Job, error: HarmonyError | undefined): vo
       if (job.kind === 'remove') machine.effects.push({ type: 'failRequests' })
       return go(machine, outside)
     case 'saving': {
-      const { wish, view } = machine
+      const { desired, view } = machine
       const { visit } = job.from
-      const isWanted = view.failure === undefined && wish.type === 'room' && wish.id === visit.wish.id
+      const isWanted = view.failure === undefined && desired.type === 'room' && desired.id === visit.desired.id
       // A peer that was admitted meanwhile shares the data, and may have written more.
-      if (!isWanted || (visit.origin === 'alone' && view.seat.hasOtherMembers)) return go(machine, job.from)
+      if (!isWanted || (visit.origin === 'alone' && view.membership.hasOtherMembers)) return go(machine, job.from)
       if (error !== undefined && job.from.type === 'yielding') return keepData(machine, job.from, error)
       if (error !== undefined) return reportObstacle(machine, job.from, 'not saved', error, true)
       return dropData(machine, job.from, job.into)
@@ -501,13 +503,13 @@ function finish(machine: Machine, job: Job, error: HarmonyError | undefined): vo
         job: { ...job, failures: job.failures + 1 },
       })
     case 'recovering': {
-      const { wish, view } = machine
+      const { desired, view } = machine
       answer(machine, 'recover', error, ({ id }) => id === job.caller)
       // The files did not open, or the new peer has failed already.
       if (view.failure !== undefined) return fail(machine, { error: error ?? view.failure.error, isSpare: false })
       // The new cluster owns the room, even if the old majority comes back.
-      if (error === undefined && wish.type === 'room' && !isWaiting(machine, 'join'))
-        machine.wish = { ...wish, options: { ...wish.options, bootstrap: 'settled' } }
+      if (error === undefined && desired.type === 'room' && !isWaiting(machine, 'join'))
+        machine.desired = { ...desired, options: { ...desired.options, bootstrap: 'settled' } }
       return go(machine, outside)
     }
     case 'closing':
@@ -522,10 +524,11 @@ function finish(machine: Machine, job: Job, error: HarmonyError | undefined): vo
 
 /** No links are open, and the disk takes writes. */
 function advanceOutside(machine: Machine): void {
-  const { wish, view } = machine
+  const { desired, view } = machine
   // A blank peer is about to ask for admission, or else is stranded.
-  if (isHalfway(view) && !view.isBlank && wish.type !== 'closed') return takeDataBack(machine)
-  const leaving = machine.callers.find(caller => caller.type === 'leave') ?? (wish.type === 'left' ? wish : undefined)
+  if (isHalfway(view) && !view.isBlank && desired.type !== 'closed') return takeDataBack(machine)
+  const leaving =
+    machine.callers.find(caller => caller.type === 'leave') ?? (desired.type === 'left' ? desired : undefined)
   if (leaving !== undefined) {
     if (recordLeave(machine, leaving.room, outside)) return
     if (isStranded(machine)) return goOutside(machine)
@@ -533,33 +536,33 @@ function advanceOutside(machine: Machine): void {
     // LIFE8
     if (isWaiting(machine, 'leave')) return advanceOutside(machine)
   }
-  if (wish.type === 'closed') close(machine)
-  else if (wish.type === 'room' && view.isRestored) enter(machine, wish)
+  if (desired.type === 'closed') close(machine)
+  else if (desired.type === 'room' && view.isRestored) enter(machine, desired)
 }
 
 /** The peer has dropped its data for a merge, and does not have those of the room yet. */
-const isHalfway = ({ hasStagedData, seat, home }: View): boolean =>
-  hasStagedData && !seat.inConfiguration && home.standing === 'asked'
+const isHalfway = ({ hasStagedData, membership, home }: View): boolean =>
+  hasStagedData && !membership.inConfiguration && home.standing === 'asked'
 
 /** ROOM14. A peer whose log lacks its own admission was never promoted, so no vote is lost. */
 function takeDataBack(machine: Machine): void {
-  const { wish } = machine
+  const { desired } = machine
   // The room is known to exist.
-  if (wish.type === 'room') machine.wish = withOptions(wish, { bootstrap: false })
+  if (desired.type === 'room') machine.desired = withOptions(desired, { bootstrap: false })
   if (isStranded(machine)) goOutside(machine)
   else giveUpData(machine, undefined)
 }
 
-const withOptions = (wish: RoomWish, options: Partial<PeerJoin>): RoomWish => ({
-  ...wish,
-  options: { ...wish.options, ...options },
+const withOptions = (desired: DesiredRoom, options: Partial<PeerJoin>): DesiredRoom => ({
+  ...desired,
+  options: { ...desired.options, ...options },
 })
 
 /** Starts to record that the peer has left `room`. False if it is no member there. */
-function recordLeave(machine: Machine, wished: RoomHash | undefined, next: Outside | Paused): boolean {
+function recordLeave(machine: Machine, desiredRoom: RoomHash | undefined, next: Outside | Paused): boolean {
   const { home } = machine.view
-  const { hasOtherMembers } = machine.view.seat
-  const room = wished ?? home.room
+  const { hasOtherMembers } = machine.view.membership
+  const room = desiredRoom ?? home.room
   if (room === undefined || home.standing === 'left' || isElsewhere(home, room)) return false
   // LIFE10
   if (home.standing !== 'member' && !hasOtherMembers) return false
@@ -584,7 +587,7 @@ function advancePaused(machine: Machine, phase: Paused): void {
     if (recordLeave(machine, caller.room, phase)) return
     answer(machine, 'leave', undefined, ({ id }) => id === caller.id)
   }
-  if (machine.wish.type === 'closed') close(machine)
+  if (machine.desired.type === 'closed') close(machine)
 }
 
 function close(machine: Machine): void {
@@ -595,10 +598,14 @@ function close(machine: Machine): void {
 }
 
 function recover(machine: Machine): void {
-  const { health, seat, isForked } = machine.view
+  const { health, membership, isForked } = machine.view
   const caller = machine.callers.find(({ type }) => type === 'recover')
   assert(caller !== undefined, 'a recovery without a caller')
-  if (health === 'ok' || (seat.isLeader && !isForked) || (roomOf(machine) !== undefined && health !== 'no-quorum'))
+  if (
+    health === 'ok' ||
+    (membership.isLeader && !isForked) ||
+    (roomOf(machine) !== undefined && health !== 'no-quorum')
+  )
     return answer(machine, 'recover', messages.nothingToRecover())
   const why = messages.recovering()
   refuseJoin(machine, why)
@@ -609,9 +616,9 @@ function recover(machine: Machine): void {
 
 /** FORK5. No leader counts on this peer, so it has no duties to hand over. */
 function leaveAsForked(machine: Machine, { type, visit }: InRoom): void {
-  const { wish } = machine
-  if (type === 'member' && wish.type === 'room' && wish.id === visit.wish.id)
-    machine.wish = { ...wish, options: { ...wish.options, onConflict: 'fail' } }
+  const { desired } = machine
+  if (type === 'member' && desired.type === 'room' && desired.id === visit.desired.id)
+    machine.desired = { ...desired, options: { ...desired.options, onConflict: 'fail' } }
   go(machine, outside)
 }
 
@@ -619,7 +626,7 @@ function leaveAsForked(machine: Machine, { type, visit }: InRoom): void {
 
 /** The peer has stopped. After a full disk or repairable damage, another peer replaces it. */
 function fail(machine: Machine, { error, isSpare }: Failure): void {
-  const isOver = machine.role === 'adopted' || (machine.wish.type === 'closed' && !isWaiting(machine, 'leave'))
+  const isOver = machine.role === 'adopted' || (machine.desired.type === 'closed' && !isWaiting(machine, 'leave'))
   const isRepairable = error.code === 'QUOTA' || (error.code === 'CORRUPT' && isSpare)
   if (isOver || !isRepairable) return stop(machine, error)
   machine.effects.push({ type: 'report', as: 'paused', error })
@@ -647,12 +654,12 @@ const failedAgain = ({ why, failures }: FullDisk): FullDisk => ({ why, failures:
 
 // Into a room
 
-function enter(machine: Machine, given: RoomWish): void {
+function enter(machine: Machine, given: DesiredRoom): void {
   const { view, now } = machine
   // The peer gets its data back while it looks, and they must not keep it out then.
   const resumesMerge = view.hasStagedData && !view.hasData && given.options.onConflict === 'fail'
-  const wish = resumesMerge ? withOptions(given, { onConflict: 'merge' }) : given
-  const { options, room } = wish
+  const desired = resumesMerge ? withOptions(given, { onConflict: 'merge' }) : given
+  const { options, room } = desired
   const origin = originOf(view, room)
   if (origin === 'forked') answer(machine, 'resolve', messages.forked())
   if (origin === 'forked' && options.onConflict === 'fail')
@@ -664,7 +671,7 @@ function enter(machine: Machine, given: RoomWish): void {
   // A creator that may discard its data must not take writes before it has looked for the others.
   const mayLoseWrites = isCreator && !hasMovedOrLeft(origin) && view.hasData && options.onConflict === 'discard-local'
   const isSeeking = inBackground && options.bootstrap === false && !mayLoseWrites
-  const visit: Visit = { wish, sinceMs: now, origin, inBackground, isCreator, isSeeking, reported: [] }
+  const visit: Visit = { desired, sinceMs: now, origin, inBackground, isCreator, isSeeking, reported: [] }
   machine.effects.push({ type: 'openLinks', options })
   if (origin === 'admitting') return go(machine, asking(machine, visit))
   if (options.bootstrap === 'settled' && origin !== 'forked') {
@@ -684,7 +691,7 @@ function looking({ now }: Machine, visit: Visit, lock: Looking['lock']): Looking
 }
 
 function originOf(
-  { home, isForked, seat: { hasOtherMembers, inConfiguration } }: View,
+  { home, isForked, membership: { hasOtherMembers, inConfiguration } }: View,
   room: RoomHash,
 ): Visit['origin'] {
   if (isForked) return 'forked'
@@ -697,23 +704,23 @@ function originOf(
 export const hasMovedOrLeft = (origin: Visit['origin']): boolean =>
   origin === 'moved' || origin === 'left' || origin === 'leftAnother' || origin === 'forked'
 
-function mayFound({ wish: { options }, isCreator }: Visit): boolean | 'auto' {
+function mayFound({ desired: { options }, isCreator }: Visit): boolean | 'auto' {
   return isCreator || options.bootstrap === 'settled' ? 'auto' : options.bootstrap
 }
 
 /** ROOM5 */
 function claimsRoom(visit: Visit): boolean {
-  const { server, isByLink } = visit.wish.options
+  const { server, isByLink } = visit.desired.options
   return server === true && (isByLink !== true || mayFound(visit) !== false)
 }
 
 /** The caller of a join in the background is answered as soon as the peer can serve any call. */
 function mayAnswerEarly({ view, now, phase }: Machine, visit: Visit): boolean {
-  const { origin, wish } = visit
+  const { origin, desired } = visit
   if (!visit.inBackground) return false
   if (visit.isSeeking || origin === 'member' || origin === 'moved' || origin === 'left') return true
   if (origin === 'forked') return true
-  if (origin === 'alone' && wish.options.bootstrap === true) return phase.type === 'catchingUp'
+  if (origin === 'alone' && desired.options.bootstrap === true) return phase.type === 'catchingUp'
   // Without a way into the room, a peer with data of its own works alone.
   return !view.isReachable && view.hasData && now - visit.sinceMs >= timing.offlineMs
 }
@@ -721,8 +728,8 @@ function mayAnswerEarly({ view, now, phase }: Machine, visit: Visit): boolean {
 function advanceLooking(machine: Machine, earlier: Looking): void {
   const { view, now } = machine
   const { visit } = earlier
-  const { origin, wish } = visit
-  const { options } = wish
+  const { origin, desired } = visit
+  const { options } = desired
   assert(origin !== 'member' && origin !== 'admitting', 'a member looks for its room')
   // ROOM1: the other store's peer is frozen or about to start. Its user may come back much later.
   const isHeldBack = origin === 'alone' && !view.hasData && view.isHeldNearby
@@ -734,7 +741,7 @@ function advanceLooking(machine: Machine, earlier: Looking): void {
   machine.phase = phase
   const other = otherCluster(view)
   // REACH1
-  const heard = origin !== 'alone' || (view.hasData && isAtHome(view.home, wish.room)) ? [] : view.heard
+  const heard = origin !== 'alone' || (view.hasData && isAtHome(view.home, desired.room)) ? [] : view.heard
   const members = heard.filter(({ standing }) => standing === 'member')
   const { verdict, wait } = choose({
     origin,
@@ -742,8 +749,8 @@ function advanceLooking(machine: Machine, earlier: Looking): void {
     mayDiscard: options.onConflict !== 'fail',
     mayFound: mayFound(visit),
     isServer: claimsRoom(visit),
-    isSoleVoter: view.seat.isSoleVoter,
-    hasLeader: view.seat.hasLeader,
+    isSoleVoter: view.membership.isSoleVoter,
+    hasLeader: view.membership.hasLeader,
     kin: kinOf(view),
     other,
     hearsMember: members.length > 0,
@@ -755,7 +762,7 @@ function advanceLooking(machine: Machine, earlier: Looking): void {
   }
   // A peer that would found the room, but has no signalling, finds no member.
   if (!hasWaited(machine, phase, verdict === 'found' ? 'limit' : wait)) return
-  if (verdict === 'enter') return takeSeat(machine, visit)
+  if (verdict === 'enter') return becomeMember(machine, visit)
   if (other === undefined) return reportNobody(machine, phase, origin, members)
   if (verdict === 'ask') return awaitLeader(machine, phase, other.cluster)
   // A peer whose cluster may still come to this room waits for it, unless a caller waits.
@@ -767,7 +774,7 @@ function advanceLooking(machine: Machine, earlier: Looking): void {
 function awaitLeader(machine: Machine, phase: Looking, best: ClusterId): void {
   const { view, now } = machine
   // ROOM6: it has admitted a peer since it entered.
-  if (phase.visit.origin === 'alone' && view.seat.hasOtherMembers) return takeSeat(machine, phase.visit)
+  if (phase.visit.origin === 'alone' && view.membership.hasOtherMembers) return becomeMember(machine, phase.visit)
   const waitedMs = now - phase.sinceMs
   const isReady = !(view.hasData || view.hasStagedData) || view.isLed(best)
   // ROOM11
@@ -801,22 +808,22 @@ function tryFounding(machine: Machine, phase: Looking, reachableSinceMs: number,
   if (isLinking(machine, lock?.isHeld === true ? lockedMs : reachableSinceMs)) return
   // REACH1
   if (heard.some(({ id, ageMs }) => id < view.id && ageMs < timing.foundingMsMax)) return
-  const first = founderOf(view, visit.wish.options.server === true)
+  const first = founderOf(view, visit.desired.options.server === true)
   const sinceMs = founder?.sinceMs ?? now
-  if (first === view.id || now - sinceMs > timing.waitMs.patience) return takeSeat(machine, visit)
+  if (first === view.id || now - sinceMs > timing.waitMs.patience) return becomeMember(machine, visit)
   if (first === founder?.id) return
   // The founder may be waiting for the lock, so this peer goes to the end of the queue.
   if (lock !== undefined) machine.effects.push({ type: 'unlockFounding' })
   machine.phase = { ...phase, founder: { id: first, sinceMs }, lock: lock && lockFounding(machine, visit) }
 }
 
-function lockFounding(machine: Machine, { wish }: Visit): Looking['lock'] {
-  machine.effects.push({ type: 'lockFounding', room: wish.options.room.normalize() })
+function lockFounding(machine: Machine, { desired }: Visit): Looking['lock'] {
+  machine.effects.push({ type: 'lockFounding', room: desired.options.room.normalize() })
   return { isHeld: false, sinceMs: machine.now }
 }
 
 function reportNobody(machine: Machine, phase: Looking, origin: Origin, members: readonly HeardPeer[]): void {
-  const { room } = phase.visit.wish.options
+  const { room } = phase.visit.desired.options
   const { reachableSinceMs } = phase
   const isAwaited = isWaiting(machine, 'join')
   // Members are restarted one by one, so one that has moved waits without a limit (ROOM8).
@@ -842,7 +849,7 @@ function reportObstacle(machine: Machine, phase: InRoom, key: string, error: Har
 }
 
 /** The peer enters as a member of its own cluster. */
-function takeSeat(machine: Machine, visit: Visit): void {
+function becomeMember(machine: Machine, visit: Visit): void {
   const next = catchingUp(machine, visit)
   // A peer that has left may not be taken back. For any other, this is the room of its cluster now.
   if (visit.origin === 'alone' || visit.origin === 'moved') record(machine, 'member', next)
@@ -851,14 +858,14 @@ function takeSeat(machine: Machine, visit: Visit): void {
 
 /** The peer gives up its data for those of another cluster. For a merge, it saves them first. */
 function yieldTo(machine: Machine, from: InRoom, into: ClusterId): void {
-  const merges = from.visit.wish.options.onConflict === 'merge' && machine.view.hasData && machine.role === 'own'
+  const merges = from.visit.desired.options.onConflict === 'merge' && machine.view.hasData && machine.role === 'own'
   if (merges || machine.view.hasStagedData) go(machine, { type: 'saving', from, into })
   else dropData(machine, from, into)
 }
 
 /** LIFE6 */
 function dropData(machine: Machine, { type, visit }: InRoom, into: ClusterId): void {
-  if (type === 'yielding') machine.wish = visit.wish
+  if (type === 'yielding') machine.desired = visit.desired
   return visit.origin === 'alone' ? switchCluster(machine, visit, into) : giveUpData(machine, into)
 }
 
@@ -887,11 +894,11 @@ function asking({ phase, now }: Machine, visit: Visit): Asking {
 function advanceAsking(machine: Machine, earlier: Asking): void {
   const { view, now } = machine
   const { visit } = earlier
-  if (view.seat.inConfiguration) return go(machine, catchingUp(machine, visit))
+  if (view.membership.inConfiguration) return go(machine, catchingUp(machine, visit))
   // LIFE4
-  const isRecorded = view.home.standing === 'asked' && view.home.room === visit.wish.room
+  const isRecorded = view.home.standing === 'asked' && view.home.room === visit.desired.room
   if (!isRecorded && machine.role === 'own') return record(machine, 'asked', earlier)
-  const leaderlessSinceMs = view.seat.hasLeader ? undefined : earlier.leaderlessSinceMs
+  const leaderlessSinceMs = view.membership.hasLeader ? undefined : earlier.leaderlessSinceMs
   const other = otherCluster(view)
   const kin = kinOf(view)
   // ROOM11
@@ -908,7 +915,7 @@ function advanceAsking(machine: Machine, earlier: Asking): void {
 /** @returns When the peer has last asked. */
 function askAdmission(machine: Machine, { visit, askedMs }: Asking | Inside): number {
   if (machine.role === 'adopted' || machine.now - askedMs < timing.askEveryMs) return askedMs
-  machine.effects.push({ type: 'askAdmission', wish: visit.wish.options.wish })
+  machine.effects.push({ type: 'askAdmission', requestedRole: visit.desired.options.requestedRole })
   return machine.now
 }
 
@@ -919,7 +926,7 @@ function awaitData(machine: Machine, phase: Asking | CatchingUp): void {
     view.received === phase.transfer.received ? phase.transfer : { received: view.received, sinceMs: now }
   machine.phase = { ...phase, transfer }
   const patienceMs = view.isBlank ? timing.leaderMsMax : timing.waitMs.patience
-  if (isHalfway(view) && !view.seat.hasLeader && now - transfer.sinceMs > patienceMs) return takeDataBack(machine)
+  if (isHalfway(view) && !view.membership.hasLeader && now - transfer.sinceMs > patienceMs) return takeDataBack(machine)
   if (isWaiting(machine, 'join') && now - transfer.sinceMs > timing.admissionMsMax)
     reportObstacle(machine, phase, 'not admitted', messages.notAdmitted(), true)
 }
@@ -946,15 +953,15 @@ function advanceInRoom(machine: Machine, earlier: CatchingUp | Member): void {
     proposedMs = now
   }
   // ROOM4
-  if (view.seat.hasOtherMembers && !(view.seat.inConfiguration && view.seat.hasLeader))
+  if (view.membership.hasOtherMembers && !(view.membership.inConfiguration && view.membership.hasLeader))
     askedMs = askAdmission(machine, earlier)
   const phase = { ...earlier, askedMs, proposedMs }
   machine.phase = phase
   if (other?.hasData === true && view.hasData && !visit.reported.includes(other.cluster)) {
-    const { room, bootstrap, onConflict } = visit.wish.options
+    const { room, bootstrap, onConflict } = visit.desired.options
     // ROOM5, ROOM6
     const isOwner = bootstrap === 'settled' || (claimsRoom(visit) && !other.hasServer)
-    const stays = isOwner || view.seat.hasOtherMembers || visit.origin === 'member'
+    const stays = isOwner || view.membership.hasOtherMembers || visit.origin === 'member'
     const isFinal = !stays && phase.type === 'catchingUp'
     // The other cluster was still empty, or out of sight, when this peer entered.
     if (isFinal && visit.origin === 'alone' && onConflict !== 'fail')
@@ -973,10 +980,10 @@ function advanceInRoom(machine: Machine, earlier: CatchingUp | Member): void {
 function catchUp(machine: Machine, phase: CatchingUp): void {
   const { view, now } = machine
   const { visit, askedMs, proposedMs, stage, stageMs } = phase
-  if (stage === 'seating' && (view.isSeated || now - stageMs >= timing.seatingMsMax))
+  if (stage === 'seating' && (view.hasAllVoters || now - stageMs >= timing.seatingMsMax))
     return record(machine, 'member', { type: 'member', visit, askedMs, proposedMs })
   if (stage !== 'reading') return
-  if (view.seat.inConfiguration && view.health === 'ok' && now - stageMs > timing.barrierMs) {
+  if (view.membership.inConfiguration && view.health === 'ok' && now - stageMs > timing.barrierMs) {
     machine.effects.push({ type: 'barrier' })
     machine.phase = { ...phase, stageMs: now }
   } else if (view.home.standing === 'left') {
@@ -986,17 +993,17 @@ function catchUp(machine: Machine, phase: CatchingUp): void {
 }
 
 function onRead(machine: Machine, phase: CatchingUp, isDone: boolean): void {
-  const { wish, now } = machine
+  const { desired, now } = machine
   if (!isDone) {
     machine.phase = { ...phase, stageMs: never }
     return
   }
-  const voting = wish.type === 'room' && wish.id === phase.visit.wish.id ? wish.options.voting : undefined
+  const voting = desired.type === 'room' && desired.id === phase.visit.desired.id ? desired.options.voting : undefined
   machine.phase = { ...phase, stage: voting === undefined ? 'seating' : 'ordering', stageMs: now }
-  if (voting === undefined || wish.type !== 'room') return
+  if (voting === undefined || desired.type !== 'room') return
   machine.effects.push({ type: 'setVoting', voting })
   // After a restart, the peer joins the room with the rule that it has by then.
-  machine.wish = { ...wish, options: { ...wish.options, voting: undefined } }
+  machine.desired = { ...desired, options: { ...desired.options, voting: undefined } }
 }
 
 // Giving way as a member (ROOM15)
@@ -1005,9 +1012,9 @@ function resolve(machine: Machine, phase: Exclude<InRoom, Yielding>, onConflict:
   const { view, now } = machine
   if (phase.type === 'looking' || phase.type === 'asking' || !view.hasData || !view.hasRival)
     return answer(machine, 'resolve', undefined)
-  if (areMembers(kinOf(view)) && view.seat.hasLeader) return answer(machine, 'resolve', messages.kinNeedsPeer())
-  const wish = withOptions(phase.visit.wish, { onConflict, bootstrap: false, voting: undefined })
-  const visit: Visit = { ...phase.visit, wish, origin: 'member', isSeeking: false }
+  if (areMembers(kinOf(view)) && view.membership.hasLeader) return answer(machine, 'resolve', messages.kinNeedsPeer())
+  const desired = withOptions(phase.visit.desired, { onConflict, bootstrap: false, voting: undefined })
+  const visit: Visit = { ...phase.visit, desired, origin: 'member', isSeeking: false }
   const otherwise = phase.type === 'member' ? phase : catchingUp(machine, phase.visit)
   go(machine, { type: 'yielding', visit, sinceMs: now, otherwise })
 }
@@ -1045,7 +1052,7 @@ function go(machine: Machine, next: Phase): void {
 
 /** Goes to `next` once the superblock has this standing in the room. */
 function record(machine: Machine, standing: KnownHome['standing'], next: InRoom): void {
-  const home = { standing, room: next.visit.wish.room }
+  const home = { standing, room: next.visit.desired.room }
   const isRecorded = machine.view.home.standing === standing && machine.view.home.room === home.room
   go(machine, isRecorded ? next : { type: 'recording', home, next })
 }
@@ -1074,7 +1081,7 @@ function giveUpRoom(machine: Machine, error: HarmonyError): void {
   answer(machine, 'resolve', error)
   // A leave before this join stands, whether or not it is on disk yet (LIFE8).
   const left = machine.callers.find(caller => caller.type === 'leave') ?? (home.standing === 'left' ? home : undefined)
-  machine.wish = left === undefined ? { type: 'none' } : { type: 'left', room: left.room }
+  machine.desired = left === undefined ? { type: 'none' } : { type: 'left', room: left.room }
 }
 
 // What a state says
@@ -1114,8 +1121,8 @@ export function standingIn(phase: Phase): Advert['standing'] | undefined {
 }
 
 /** No application decides for an adopted replica, or for a room in a cell. */
-export const isUnattended = ({ role, wish }: State): boolean =>
-  role === 'adopted' || (wish.type === 'room' && wish.options.mesh !== undefined)
+export const isUnattended = ({ role, desired }: State): boolean =>
+  role === 'adopted' || (desired.type === 'room' && desired.options.mesh !== undefined)
 
 /** Undefined while the disk takes writes. */
 export function fullDiskIn(phase: Phase): FullDisk | undefined {
@@ -1124,7 +1131,7 @@ export function fullDiskIn(phase: Phase): FullDisk | undefined {
 }
 
 /** The name of the room that the peer is in, or is about to enter. */
-export function roomOf({ phase, wish }: State): string | undefined {
-  const wished = phase.type === 'outside' && wish.type === 'room' ? wish : undefined
-  return (visitIn(phase)?.wish ?? wished)?.options.room
+export function roomOf({ phase, desired }: State): string | undefined {
+  const desiredRoom = phase.type === 'outside' && desired.type === 'room' ? desired : undefined
+  return (visitIn(phase)?.desired ?? desiredRoom)?.options.room
 }

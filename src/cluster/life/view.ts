@@ -5,7 +5,7 @@
 import type { HarmonyError } from '../../base/errors.ts'
 import type { ClusterId, PeerId } from '../../base/ids.ts'
 import type { Advert, HeardPeer } from '../../mesh/types.ts'
-import type { PeerHealth, Seat } from '../peer-types.ts'
+import type { Membership, PeerHealth } from '../peer-types.ts'
 import type { Home } from './home.ts'
 
 /** Why a peer has stopped. */
@@ -18,7 +18,7 @@ export interface Failure {
 export interface View {
   readonly id: PeerId
   readonly cluster: ClusterId
-  readonly seat: Seat
+  readonly membership: Membership
   /** Durable whenever no job runs and the peer has not failed. */
   readonly home: Home
   readonly failure: Failure | undefined
@@ -40,7 +40,7 @@ export interface View {
   /** Changes with each part of the cluster's data that arrives. */
   readonly received: number
   /** The leader has filled the seats of the voters. */
-  readonly isSeated: boolean
+  readonly hasAllVoters: boolean
   /** Linked peers and their latest adverts. */
   readonly linked: ReadonlyMap<PeerId, Advert>
   /** Whether a leader of this other cluster has answered the effect `probeLeaders`. */
@@ -109,7 +109,7 @@ export const outranks = (other: Omit<Other, 'cluster'>, kin: Kin): boolean =>
  * Half or more of the voters have gone to another cluster, so this one can never elect a leader.
  * Always false while a leader is known or the peer holds user data.
  */
-export function isDeserted({ cluster, hasData, linked, seat: { hasLeader, voters } }: View): boolean {
+export function isDeserted({ cluster, hasData, linked, membership: { hasLeader, voters } }: View): boolean {
   if (hasData || hasLeader) return false
   const gone = voters.filter(id => (linked.get(id)?.cluster ?? cluster) !== cluster).length
   return voters.length > 0 && gone >= voters.length / 2

@@ -6,7 +6,7 @@
 import type { ByteRange } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { index, type Timestamp, timestamp } from '../../base/ids.ts'
-import { type LockAnswer, type LockWish, transactionEnded } from '../../locks/locks.ts'
+import { type LockAnswer, type LockParameters, transactionEnded } from '../../locks/locks.ts'
 import type { Cancel, Done } from '../../platform.ts'
 import type { Prepare } from '../../shard/state-machine/phase.ts'
 import type { FoundHeld, Kept } from '../../shard/state-machine/prepared.ts'
@@ -233,17 +233,17 @@ export class SpaceClients implements DataClients, WatchedSpace {
   }
 
   /** A transaction that takes a lock is going to write, so this creates the space, too. */
-  lock(wish: LockWish, timeoutMs: number, done: (answer: LockAnswer) => void): void {
+  lock(parameters: LockParameters, timeoutMs: number, done: (answer: LockAnswer) => void): void {
     const byMs = this.host.clientClock.now() + timeoutMs
-    const waiting = { transaction: wish.transaction, done }
+    const waiting = { transaction: parameters.transaction, done }
     this.locking.add(waiting)
     this.create(byMs, group => {
       // Nothing would release a lock that is taken after the end of its transaction.
       if (!this.locking.delete(waiting)) return
       if (group instanceof HarmonyError) done(group)
       else
-        group.clients.lock(wish, this.left(byMs), answer => {
-          if (answer === spaceEnded()) this.lock(wish, this.left(byMs), done)
+        group.clients.lock(parameters, this.left(byMs), answer => {
+          if (answer === spaceEnded()) this.lock(parameters, this.left(byMs), done)
           else done(answer)
         })
     })

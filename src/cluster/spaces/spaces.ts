@@ -30,7 +30,7 @@ import type { Links } from '../links.ts'
 import { committedIfSole, isSole, type SpaceStatus } from '../peer-types.ts'
 import { spaceEnded } from '../refusals.ts'
 import type { DepartureKind } from '../voters/departures.ts'
-import { Mirror } from '../voters/reconciler.ts'
+import { Reconciler } from '../voters/reconciler.ts'
 import { Settlement } from './settlement.ts'
 import { type DataClients, SpaceClients, type SpaceClientsHost } from './space-clients.ts'
 import type { Directory } from './space-list.ts'
@@ -72,7 +72,7 @@ export class Spaces implements SpaceClientsHost {
   /** Transactions across spaces that this process commits. */
   readonly settlement: Settlement
   private readonly host: SpacesHost
-  private readonly mirror: Mirror
+  private readonly reconciler: Reconciler
   private readonly running = new Map<GroupId, Group>()
   /** Groups that the store has, but that the directory has not named yet. */
   private readonly found = new Map<GroupId, OpenedGroup>()
@@ -91,7 +91,7 @@ export class Spaces implements SpaceClientsHost {
     this.host = host
     const { store, home, clock, clientClock, self, links } = host
     const isLinked = (id: PeerId): boolean => links.adverts.has(id)
-    this.mirror = new Mirror({ clock, self, home, isLinked, departure: () => host.departure() })
+    this.reconciler = new Reconciler({ clock, self, home, isLinked, departure: () => host.departure() })
     for (const opened of store.groups.opened) this.found.set(opened.restored.group, opened)
     this.settlement = new Settlement({
       clock: clientClock,
@@ -241,7 +241,7 @@ export class Spaces implements SpaceClientsHost {
   get haveFollowed(): boolean {
     const { byName } = this.directory.spaces
     const isComplete = this.directory.isCurrent && [...byName.values()].every(({ group }) => this.running.has(group))
-    return isComplete && this.mirror.haveFollowed([...this.groups].filter(group => !group.isOver))
+    return isComplete && this.reconciler.haveFollowed([...this.groups].filter(group => !group.isOver))
   }
 
   /** Whether a group still needs this peer, which is leaving. */
@@ -275,7 +275,7 @@ export class Spaces implements SpaceClientsHost {
       const { replica, clients } = group
       if (isActive) replica?.tick()
       if (replica?.leader !== undefined) group.leaderSeenMs = now
-      if (isActive) this.mirror.tick(group)
+      if (isActive) this.reconciler.tick(group)
       clients.tick()
       if (replica?.leader !== undefined) this.catchUp(group)
       if (isActive) this.lead(group)

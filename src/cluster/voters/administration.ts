@@ -13,7 +13,7 @@ import { type DepartureKind, Departures } from './departures.ts'
 import { leaderAt } from './host.ts'
 import { LevelGate } from './level-gate.ts'
 import { LevelRequests, type LevelRequestsHost, notRaised } from './level-requests.ts'
-import { Steward } from './membership-controller.ts'
+import { MembershipController } from './membership-controller.ts'
 
 export interface AdministrationHost extends LevelRequestsHost {
   /** That of space 0. */
@@ -26,7 +26,7 @@ export interface AdministrationHost extends LevelRequestsHost {
 }
 
 export class Administration {
-  readonly steward: Steward
+  readonly controller: MembershipController
   readonly orders: AdminRequests
   readonly levels: LevelRequests
   readonly gate: LevelGate
@@ -36,7 +36,7 @@ export class Administration {
   constructor(host: AdministrationHost) {
     this.host = host
     this.gate = new LevelGate(host, host.engine)
-    this.steward = new Steward(
+    this.controller = new MembershipController(
       {
         ...host,
         hasOutgrownLink: () => this.gate.hasOutgrownLink(),
@@ -48,7 +48,7 @@ export class Administration {
       },
       { ...defaultPolicy, ...host.policy },
     )
-    this.levels = new LevelRequests(host, level => this.steward.askedForLevel(host.self, level))
+    this.levels = new LevelRequests(host, level => this.controller.askedForLevel(host.self, level))
     this.departures = new Departures(host, kind => host.spaces.need(kind))
     this.orders = new AdminRequests(host, (order, id) => this.take(order, id))
   }
@@ -57,8 +57,8 @@ export class Administration {
   tick(): void {
     const { links, spaces } = this.host
     const replica = this.host.replica()
-    if (replica !== undefined && links.open) this.steward.tick(replica, this.departures.kind, spaces.haveFollowed)
-    else if (replica !== undefined && !this.levels.isIdle) this.steward.tickOutside(replica, spaces.haveFollowed)
+    if (replica !== undefined && links.open) this.controller.tick(replica, this.departures.kind, spaces.haveFollowed)
+    else if (replica !== undefined && !this.levels.isIdle) this.controller.tickOutside(replica, spaces.haveFollowed)
     this.gate.tick()
     this.levels.tick()
     this.departures.tick()
@@ -70,13 +70,13 @@ export class Administration {
    */
   heard(from: PeerId): void {
     const { policy, clock, links, spaces } = this.host
-    this.steward.heard(from)
-    if (policy?.keepsSeats !== true) return
+    this.controller.heard(from)
+    if (policy?.keepsVoterCount !== true) return
     const replica = this.host.replica()
     if (replica?.leader !== this.host.self || replica.status().configuration.voters.includes(from)) return
     clock.soon(() => {
       if (links.open && this.host.replica() === replica)
-        this.steward.tick(replica, this.departures.kind, spaces.haveFollowed)
+        this.controller.tick(replica, this.departures.kind, spaces.haveFollowed)
     })
   }
 
@@ -99,9 +99,9 @@ export class Administration {
   received(from: PeerId, message: MembershipMessage): void {
     switch (message.type) {
       case 'admit':
-        return this.steward.asked(from, message.wish)
+        return this.controller.asked(from, message.requestedRole)
       case 'depart':
-        return this.steward.departing(from, message.remove ? 'remove' : 'demote')
+        return this.controller.departing(from, message.remove ? 'remove' : 'demote')
       case 'departed':
         return this.departures.confirmed()
       case 'order':
@@ -110,7 +110,7 @@ export class Administration {
       case 'dismissed':
         return this.host.dismissed()
       case 'raise':
-        return this.steward.askedForLevel(from, message.level)
+        return this.controller.askedForLevel(from, message.level)
       case 'notRaised':
         if (from === leaderAt(this.host)) this.notRaised(message.level, message.voters)
         return
@@ -124,6 +124,6 @@ export class Administration {
 
   private take(order: Order, id: PeerId): void {
     if (order === 'remove' && id === this.host.self) this.host.dismissed()
-    else this.steward.ordered(order, id)
+    else this.controller.ordered(order, id)
   }
 }

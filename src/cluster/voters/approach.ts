@@ -14,8 +14,8 @@ export function approach(
   change: ConfigurationChange,
   isAlive: (id: PeerId) => boolean,
 ): void {
-  const keepsSeat = change.voters.includes(self) || !current.voters.includes(self)
-  if (keepsSeat) {
+  const staysVoter = change.voters.includes(self) || !current.voters.includes(self)
+  if (staysVoter) {
     replica.proposeConfiguration(change)
     return
   }

@@ -24,13 +24,14 @@
  *          otherwise (`everyone`).
  *  PILOT10 Peers that fail together, such as the tabs of a browser, are one failure domain. With
  *          three domains or more, none holds the majority of the votes.
- *  PILOT11 A room of a cell has three seats (`keepsSeats`). If only two members can vote, and no
+ *  PILOT11 A room of a cell has three seats (`keepsVoterCount`). If only two members can vote, and
+ *  no
  *          third is on its way, both vote beside a vacant seat. That is a voter which never speaks,
  *          so each commit is on two disks, and the third member takes the seat by PILOT4.
  */
 import { type PeerId, peerId } from '../../base/ids.ts'
 import type { Configuration, ConfigurationChange } from '../../raft/types.ts'
-import type { Wish } from '../wire.ts'
+import type { RequestedRole } from '../wire.ts'
 import { oddSize, spread, withinDomains } from './voting.ts'
 
 export interface MemberView {
@@ -48,7 +49,7 @@ export interface MemberView {
   readonly steadyMs: number
   /** Its log reaches the end of the leader's log, or nearly. */
   readonly caughtUp: boolean
-  readonly wish: Wish
+  readonly requestedRole: RequestedRole
   /** `demote`: it closes and will come back. `remove`: it leaves for good. */
   readonly departing: 'no' | 'demote' | 'remove'
 }
@@ -75,11 +76,11 @@ export interface AutopilotPolicy {
   readonly steadyAfterMs: number
   readonly removeAfterMs: number
   /** PILOT11. A peer that closes keeps its vote, too. */
-  readonly keepsSeats?: boolean
+  readonly keepsVoterCount?: boolean
 }
 
 /** PILOT11. No key has this id. */
-export const vacantSeat = peerId('0'.repeat(32))
+export const vacantVoter = peerId('0'.repeat(32))
 /** How long two members wait for a third one that is on its way. */
 const thirdMsMax = 2000
 
@@ -105,14 +106,14 @@ export function planMembership(
   const stays = view.members.filter(member => member.departing !== 'remove')
   const canVote = (member: MemberView): boolean =>
     member.departing === 'no' &&
-    member.wish !== 'learner' &&
+    member.requestedRole !== 'learner' &&
     alive(member.id) &&
     (member.caughtUp || isVoter(member.id))
 
   // PILOT9
   const serves = (member: MemberView): boolean =>
     member.server === true &&
-    member.wish !== 'learner' &&
+    member.requestedRole !== 'learner' &&
     (isVoter(member.id)
       ? member.silentMs < policy.deadAfterMs
       : canVote(member) && member.steadyMs >= policy.steadyAfterMs)
@@ -120,33 +121,35 @@ export function planMembership(
   const maySit = ({ id, server }: MemberView): boolean => server ?? isVoter(id)
   const eligible = stays.filter(member => !forServers || maySit(member))
 
-  const seated = eligible.filter(member => isVoter(member.id) && member.departing === 'no' && member.wish !== 'learner')
-  const sitting = seated.filter(member => member.silentMs < policy.deadAfterMs)
-  const silentSitters = seated.filter(member => member.silentMs >= policy.deadAfterMs)
+  const presentVoters = eligible.filter(
+    member => isVoter(member.id) && member.departing === 'no' && member.requestedRole !== 'learner',
+  )
+  const sitting = presentVoters.filter(member => member.silentMs < policy.deadAfterMs)
+  const silentSitters = presentVoters.filter(member => member.silentMs >= policy.deadAfterMs)
   const candidates = eligible.filter(member => !isVoter(member.id) && canVote(member))
 
   // The leader keeps its seat (it cannot be silent to itself); the rest in a fixed order.
   const rank = (member: MemberView): number =>
     (member.id === leader ? 8 : 0) +
-    (member.wish === 'voter' ? 4 : 0) +
+    (member.requestedRole === 'voter' ? 4 : 0) +
     (member.kind === 'tab' ? 0 : 2) +
     (isVoter(member.id) ? 1 : 0)
-  const seat = (newcomers: readonly MemberView[]): PeerId[] => {
+  const voter = (newcomers: readonly MemberView[]): PeerId[] => {
     const ranked = [...sitting, ...newcomers].sort((a, b) => rank(b) - rank(a) || (a.id < b.id ? -1 : 1))
     const able = spread(ranked, member => rank(member) >= 4)
-    if (policy.keepsSeats === true && able.length === 2 && seated.length < 3) {
+    if (policy.keepsVoterCount === true && able.length === 2 && presentVoters.length < 3) {
       const isLate = able.every(member => member.steadyMs >= thirdMsMax || member.id === leader)
-      if (isLate || view.isAwaiting !== true) return [...able.map(member => member.id), vacantSeat].sort()
+      if (isLate || view.isAwaiting !== true) return [...able.map(member => member.id), vacantVoter].sort()
     }
     // Silent voters keep the number from shrinking (PILOT4).
-    const size = withinDomains(able, oddSize(Math.max(able.length, seated.length), policy.votersMax))
+    const size = withinDomains(able, oddSize(Math.max(able.length, presentVoters.length), policy.votersMax))
     const taken = able.slice(0, size)
     return [...taken, ...silentSitters.slice(0, size - taken.length)].map(member => member.id).sort()
   }
-  const filled = seat(candidates)
-  const voters = seated.every(member => filled.includes(member.id))
+  const filled = voter(candidates)
+  const voters = presentVoters.every(member => filled.includes(member.id))
     ? filled
-    : seat(candidates.filter(member => member.steadyMs >= policy.steadyAfterMs))
+    : voter(candidates.filter(member => member.steadyMs >= policy.steadyAfterMs))
 
   const learners = stays
     .map(member => member.id)

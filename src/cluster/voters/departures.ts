@@ -10,7 +10,7 @@ import type { Clock, Done } from '../../platform.ts'
 import type { Replica } from '../../shard/replica.ts'
 import { noMembers } from '../../store/group-replay.ts'
 import { stretchedMs } from '../margin.ts'
-import { leaderOf, type Seat } from '../peer-types.ts'
+import { leaderOf, type Membership } from '../peer-types.ts'
 import type { VotersHost } from './host.ts'
 
 /**
@@ -95,7 +95,7 @@ export class Departures {
  */
 export function defaultDeparture(
   kind: 'tab' | 'node',
-  { id: self, voters, cluster, everyone }: Pick<Seat, 'voters' | 'everyone'> & { id: PeerId; cluster: ClusterId },
+  { id: self, voters, cluster, everyone }: Pick<Membership, 'voters' | 'everyone'> & { id: PeerId; cluster: ClusterId },
   isServer: boolean,
   linked: ReadonlyMap<PeerId, Pick<Advert, 'cluster' | 'server'>>,
 ): 'demote' | 'hand-over' {

@@ -6,9 +6,9 @@
 import type { PeerId } from '../../base/ids.ts'
 import type { Configuration, ConfigurationChange, RaftStatus } from '../../raft/types.ts'
 import type { Replica } from '../../shard/replica.ts'
-import { allowanceMs } from '../margin.ts'
+import { marginMs } from '../margin.ts'
 import { hasCaughtUp } from '../peer-types.ts'
-import type { LevelObstacle, Order, Wish } from '../wire.ts'
+import type { LevelObstacle, Order, RequestedRole } from '../wire.ts'
 import { approach } from './approach.ts'
 import { type AutopilotPolicy, type ClusterView, type MemberView, planMembership } from './autopilot.ts'
 import type { DepartureKind } from './departures.ts'
@@ -20,18 +20,18 @@ import { type About, isForServers, oddSize, spread, withinDomains } from './voti
 const requestValidMs = 1500
 const askersMax = 1024
 
-export interface StewardHost extends VotersHost {
+export interface ControllerHost extends VotersHost {
   /** See `LevelGate`. */
   hasOutgrownLink(): boolean
   /** Tells the peer that has asked for this level why it cannot be had. */
   notRaised(asker: PeerId, level: number, voters: readonly LevelObstacle[]): void
 }
 
-export class Steward {
-  private readonly host: StewardHost
+export class MembershipController {
+  private readonly host: ControllerHost
   private readonly policy: AutopilotPolicy
   private readonly heardMs = new Map<PeerId, number>()
-  private readonly wishes = new Map<PeerId, { readonly wish: Wish; readonly atMs: number }>()
+  private readonly requestedRoles = new Map<PeerId, { readonly requestedRole: RequestedRole; readonly atMs: number }>()
   private readonly departures = new Map<PeerId, { readonly kind: 'demote' | 'remove'; readonly atMs: number }>()
   /** When an administrator last asked for the removal of each member. */
   private readonly dismissals = new Map<PeerId, number>()
@@ -50,7 +50,7 @@ export class Steward {
    */
   private resting: readonly PeerId[] = []
 
-  constructor(host: StewardHost, policy: AutopilotPolicy) {
+  constructor(host: ControllerHost, policy: AutopilotPolicy) {
     this.host = host
     this.policy = policy
     this.reach = new Reach(host.links)
@@ -71,11 +71,11 @@ export class Steward {
     this.departures.delete(peer)
   }
 
-  asked(from: PeerId, wish: Wish): void {
+  asked(from: PeerId, requestedRole: RequestedRole): void {
     // The peer does not know yet that it was removed.
     if (this.fresh(this.dismissals.get(from))) return
-    this.wishes.set(from, { wish, atMs: this.host.clock.now() })
-    forgetOldest(this.wishes)
+    this.requestedRoles.set(from, { requestedRole, atMs: this.host.clock.now() })
+    forgetOldest(this.requestedRoles)
     this.departures.delete(from)
   }
 
@@ -231,7 +231,7 @@ export class Steward {
     const { self, links } = this.host
     const { configuration } = status
     const ids = new Set([...configuration.voters, ...configuration.learners])
-    for (const [id, { atMs }] of this.wishes) if (this.fresh(atMs)) ids.add(id)
+    for (const [id, { atMs }] of this.requestedRoles) if (this.fresh(atMs)) ids.add(id)
     const linked = links.adverts
     const progress = new Map(status.progress.map(one => [one.id, one]))
     const nowMs = this.host.clock.now()
@@ -243,14 +243,14 @@ export class Steward {
       const server = said === undefined ? undefined : said.server === true
       const domain = said?.domain
       if (id === self) {
-        const [kind, wish, departing] = [said?.kind ?? 'unknown', 'auto', ownDeparture] as const
-        return { id, kind, server, domain, silentMs: 0, steadyMs: nowMs, caughtUp: true, wish, departing }
+        const [kind, requestedRole, departing] = [said?.kind ?? 'unknown', 'auto', ownDeparture] as const
+        return { id, kind, server, domain, silentMs: 0, steadyMs: nowMs, caughtUp: true, requestedRole, departing }
       }
       const match = progress.get(id)?.match ?? 0
       const unheardMs = nowMs - Math.max(this.heardMs.get(id) ?? 0, this.electedMs)
       // A member without a link does not count as alive, however lately it spoke.
       const silentMs = linked.has(id)
-        ? Math.max(0, unheardMs - allowanceMs(links, id))
+        ? Math.max(0, unheardMs - marginMs(links, id))
         : Math.max(unheardMs, aliveWithinMs + 1)
       const departure = this.departures.get(id)
       return {
@@ -261,12 +261,12 @@ export class Steward {
         silentMs,
         steadyMs: this.steadyMs(id, silentMs <= aliveWithinMs, nowMs),
         caughtUp: progress.has(id) && match > 0 && hasCaughtUp(match, status.lastIndex),
-        wish: this.wishes.get(id)?.wish ?? 'auto',
+        requestedRole: this.requestedRoles.get(id)?.requestedRole ?? 'auto',
         departing: departure !== undefined && this.fresh(departure.atMs) ? departure.kind : 'no',
       }
     })
     const everyone = this.fresh(this.rule?.atMs) ? this.rule?.everyone === true : configuration.everyone === true
-    const isAwaiting = this.policy.keepsSeats === true && (linked.size > 1 || links.linking() !== 'none')
+    const isAwaiting = this.policy.keepsVoterCount === true && (linked.size > 1 || links.linking() !== 'none')
     return { leader: self, configuration, changePending: status.changePending, everyone, isAwaiting, members }
   }
 

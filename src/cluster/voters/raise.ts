@@ -65,12 +65,12 @@ export function planRaise(
     staying.includes(member.id) &&
     !holdsDown(member.id) &&
     isAlive(member) &&
-    member.wish !== 'learner' &&
+    member.requestedRole !== 'learner' &&
     member.departing === 'no' &&
     (!forServers || isServer(member.id))
   const able = members.filter(mayInherit)
-  const seats = Math.max(0, oddSize(voters.length, votersMax) - kept.length)
-  if (able.length < seats)
+  const voterCount = Math.max(0, oddSize(voters.length, votersMax) - kept.length)
+  if (able.length < voterCount)
     return { type: 'refuse', voters: old.map(id => ({ id, why: buildOf(id) === undefined ? 'unknown' : 'old' })) }
 
   const sitting = members.filter(({ id }) => kept.includes(id))
@@ -78,12 +78,12 @@ export function planRaise(
   // PILOT10: failure domains without a seat come first.
   const heirs = spread([...sitting, ...ready], member => sitting.includes(member)).slice(
     kept.length,
-    kept.length + seats,
+    kept.length + voterCount,
   )
-  if (heirs.length < seats) return { type: 'wait' }
-  const seated = [...kept, ...heirs.map(({ id }) => id)]
+  if (heirs.length < voterCount) return { type: 'wait' }
+  const presentVoters = [...kept, ...heirs.map(({ id }) => id)]
   // An old leader replaces the other old voters first, so that one of their heirs can lead.
-  const next = kept.length === 0 && seats > 1 ? [leader, ...seated.slice(1)] : seated
+  const next = kept.length === 0 && voterCount > 1 ? [leader, ...presentVoters.slice(1)] : presentVoters
   // PILOT5
   const alive = members.filter(isAlive).map(({ id }) => id)
   const hasMajority = (ids: readonly PeerId[]): boolean => ids.filter(id => alive.includes(id)).length * 2 > ids.length

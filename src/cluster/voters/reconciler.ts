@@ -30,7 +30,7 @@ const outOfTouchMs = 3000
 /** A group without a leader for this long no longer holds up changes of space 0. */
 const lostMsMax = 10_000
 
-export interface MirrorHost {
+export interface ReconcilerHost {
   readonly clock: Pick<Clock, 'now'>
   readonly self: PeerId
   /** Space 0. */
@@ -40,13 +40,13 @@ export interface MirrorHost {
   departure(): DepartureKind | 'no'
 }
 
-export class Mirror {
-  private readonly host: MirrorHost
+export class Reconciler {
+  private readonly host: ReconcilerHost
   /** Groups that wait for their read in space 0. */
   private readonly asking = new Set<Group>()
   private transferredMs = Number.NEGATIVE_INFINITY
 
-  constructor(host: MirrorHost) {
+  constructor(host: ReconcilerHost) {
     this.host = host
   }
 

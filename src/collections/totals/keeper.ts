@@ -60,7 +60,7 @@ type Activity =
 /** The collections of a space whose catalog has had this app's bounds, with its lineage then. */
 export interface Announced {
   get(collection: string): string | undefined
-  set(collection: string, lineage: string): void
+  set(collection: string, timeline: string): void
 }
 
 export class TotalsKeeper implements TotalsWriter {
@@ -92,7 +92,7 @@ export class TotalsKeeper implements TotalsWriter {
   }
 
   hasAnnounced({ name }: Definition): boolean {
-    return this.announced.get(name) === this.background.catalogs.lineage()
+    return this.announced.get(name) === this.background.catalogs.timeline()
   }
 
   async untilComplete(definition: Definition, assertWaiting: () => void): Promise<void> {
@@ -133,10 +133,10 @@ export class TotalsKeeper implements TotalsWriter {
     }
     this.activity = { type: 'working' }
     const end = (error?: unknown): void => {
-      this.activity = isLasting(error)
+      this.activity = isPermanent(error)
         ? { type: 'resting', error, untilMs: background.core.clock.now() + restMs }
         : { type: 'idle', settled: undefined }
-      if (isLasting(error)) this.report(error.message, error)
+      if (isPermanent(error)) this.report(error.message, error)
     }
     this.work().then(end, end)
   }
@@ -165,7 +165,7 @@ export class TotalsKeeper implements TotalsWriter {
         if (stored === undefined || !(isSame || isAnnounced))
           return { catalog: withTotal(catalog, collection.name, { ...stored, ...declared }) }
       }
-      if (definition.declaredTotals) this.announced.set(definition.name, this.background.catalogs.lineage())
+      if (definition.declaredTotals) this.announced.set(definition.name, this.background.catalogs.timeline())
       const total = collection.totals?.find(({ state }) => state === 'building')
       // Stored fields may be those of an older version, which a total could not sum.
       if (total !== undefined && !collection.isMigrating) building ??= { collection, total }
@@ -243,7 +243,7 @@ function isAwaited({ version, declaredTotals = [] }: Definition, collection: Sto
   return [...declaredTotals, ...stored].some(one => isBounded(one) && !isComplete(collection, totalIn(collection, one)))
 }
 
-const isLasting = (error: unknown): error is HarmonyError =>
+const isPermanent = (error: unknown): error is HarmonyError =>
   isHarmonyError(error) && (isLevelRefusal(error) || ['TOO_LARGE', 'INVALID_VALUE', 'CORRUPT'].includes(error.code))
 
 const notSummable = ({ name }: StoredCollection, total: StoredTotal, id: unknown): HarmonyError =>

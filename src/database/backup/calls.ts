@@ -60,9 +60,9 @@ export async function importInto(
   if (onProgress !== undefined && typeof onProgress !== 'function')
     throw invalid(`onProgress must be a function, not ${shown(onProgress)}`)
   const signal = signalOf(given)
-  const lineage = isWaiting(target.core) ? undefined : target.core.lineage?.()
+  const timeline = isWaiting(target.core) ? undefined : target.core.timeline?.()
   const { importFrom } = await loadImport()
-  await importFrom(stream, { ...target, core, whole, lineage, replace, onProgress, signal })
+  await importFrom(stream, { ...target, core, whole, lineage: timeline, replace, onProgress, signal })
 }
 
 /**
@@ -70,6 +70,6 @@ export async function importInto(
  * belongs there.
  */
 function isWaiting(core: Data): boolean {
-  const { cluster, status } = core.mirror()
+  const { cluster, status } = core.statusSnapshot()
   return status.storage.keys === 0 && cluster.health !== 'ok' && cluster.health !== 'solo'
 }

@@ -70,7 +70,7 @@ async function assertNotImporting({ core, snapshot }: SavedState, read: CoreRead
 
 async function* piecesOf(saving: Saving): AsyncGenerator<Uint8Array> {
   const { core, states } = saving
-  const cluster = clusterId(core.mirror().cluster.clusterId)
+  const cluster = clusterId(core.statusSnapshot().cluster.clusterId)
   const writer = new PieceWriter()
   const spaces = states.map(({ name, snapshot }) => ({ name, version: parseVersion(snapshot.version) ?? timestamp(0) }))
   const savedAtMs = Math.max(0, Math.floor(core.clock.wall()))

@@ -183,13 +183,13 @@ class Import {
   private readonly importing: Importing
   private readonly source: Source
   private readonly targets = new Map<string, Promise<Target>>()
-  private lineage: string | undefined
+  private timeline: string | undefined
   /** The mark of the last batch. */
   private mark: string
 
   constructor(importing: Importing, source: Source) {
     this.importing = importing
-    this.lineage = importing.lineage
+    this.timeline = importing.lineage
     this.source = source
     this.mark = source.file ?? ''
   }
@@ -199,7 +199,7 @@ class Import {
     const { importing, source } = this
     for (const name of source.spaces) assertSpace(destinationOf(importing), name)
     const main = await this.target(new Uint8Array())
-    this.lineage ??= main.core.lineage?.()
+    this.timeline ??= main.core.timeline?.()
     const { row } = main
     const continues = row !== undefined && !importing.replace && this.isOf(row)
     if (!continues && !importing.replace && !(await isEmpty(importing)))
@@ -288,10 +288,10 @@ class Import {
   }
 
   private async clear(main: Target): Promise<void> {
-    const { lineage } = this
+    const { timeline } = this
     const { whole } = this.importing
     const spaces = whole === undefined ? [] : await spaceNames(whole, readDefaults)
-    const drop = async (name: Uint8Array) => whole?.dropSpace(name, writeTimeoutMs, lineage)
+    const drop = async (name: Uint8Array) => whole?.dropSpace(name, writeTimeoutMs, timeline)
     for (const name of spaces) await patiently(main.core.clock, () => drop(name))
     for (const range of replacedRanges) {
       for (;;) {
@@ -322,7 +322,7 @@ class Import {
     const request = {
       ops: [...ops, rowOp],
       checks: [{ key: importRow, at: target.at }, ...absent.map(key => ({ key, at: timestamp(0) }))],
-      lineage: this.lineage,
+      lineage: this.timeline,
       idempotencyKey: undefined,
       timeoutMs: writeTimeoutMs + transferMs(ops),
     }
@@ -331,7 +331,7 @@ class Import {
         const { version } = await core.write(request)
         Object.assign(target, { row, written: version, at: row === undefined ? timestamp(0) : parseVersion(version) })
       } catch (error) {
-        const isGivenUp = core.lineage?.() !== this.lineage
+        const isGivenUp = core.timeline?.() !== this.timeline
         const found = isGivenUp ? undefined : await readRow(core).catch(() => undefined)
         if (found === undefined || found.at === target.at) {
           const isPresent = !isGivenUp && absent.length > 0 && isHarmonyError(error, 'CONFLICT') && !error.retryable

@@ -9,7 +9,7 @@ import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { isLevelRefusal } from '../../base/levels.ts'
 import { readOptions } from '../../core/options.ts'
 import { asPeer } from '../../core/peers-only.ts'
-import type { Backend, CoreMirror, HostedMerging } from '../../core/ports.ts'
+import type { Backend, HostedMerging, StatusSnapshot } from '../../core/ports.ts'
 import { timeoutClock } from '../../core/timeout-clock.ts'
 import type { Cancel } from '../../platform.ts'
 import type { LayersAbove } from '../layers-above.ts'
@@ -17,7 +17,7 @@ import { untilShown } from '../live-query-registry.ts'
 import { partOf } from '../load-part.ts'
 import type { MergeWork } from './hosted.ts'
 
-export const loadMerge = partOf(() => import('../../collections/merge.ts'), 'addPiece')
+export const loadMerge = partOf(() => import('../../collections/merge.ts'), 'addBatch')
 
 const retryPolicy = { minMs: 200, maxMs: 30_000 }
 /** How long the caller of a join waits while no piece can be added. */
@@ -44,8 +44,8 @@ export class Merges {
     this.core = core
     this.staging = core.merging ?? asPeer(core, 'merge data')
     this.layers = layers
-    const look = (mirror: CoreMirror): void => {
-      if (this.state !== 'idle' || !this.isDue(mirror)) return
+    const look = (statusSnapshot: StatusSnapshot): void => {
+      if (this.state !== 'idle' || !this.isDue(statusSnapshot)) return
       this.state = 'goingOn'
       // The first call comes while the database is constructed, and later ones from within the
       // core.
@@ -98,11 +98,11 @@ export class Merges {
   async whileAdding(): Promise<void> {
     const { core } = this
     this.progressMs = timeoutClock(core.clock).now()
-    while (this.isDue(core.mirror()) && timeoutClock(core.clock).now() - this.progressMs < openPatienceMs) {
+    while (this.isDue(core.statusSnapshot()) && timeoutClock(core.clock).now() - this.progressMs < openPatienceMs) {
       let stop: Cancel = () => {}
       // A write waits long for a connection to come back.
       const interrupted = new Promise<void>(resolve => {
-        stop = core.subscribe(mirror => this.isDue(mirror) || resolve())
+        stop = core.subscribe(statusSnapshot => this.isDue(statusSnapshot) || resolve())
       })
       try {
         await Promise.race([this.run(), interrupted]).finally(stop)
@@ -116,8 +116,8 @@ export class Merges {
 
   /** For a peer that gets its data back (ASIDE6). That needs no network, so `open` waits for it. */
   async whileRestoring(): Promise<void> {
-    const mirror = this.core.mirror()
-    if (mirror.cluster.merge !== 'adding' || mirror.members.length > 1) return
+    const statusSnapshot = this.core.statusSnapshot()
+    if (statusSnapshot.cluster.merge !== 'adding' || statusSnapshot.members.length > 1) return
     await new Promise<void>(resolve => {
       const cancel = this.core.clock.after(openPatienceMs, resolve)
       // `goOn` reports what fails.
@@ -132,10 +132,10 @@ export class Merges {
   }
 
   private async *sized(): AsyncGenerator<readonly [MergeConflict, bytes: number]> {
-    for (let piece = await this.staging.conflicts(undefined); piece !== undefined; ) {
+    for (let batch = await this.staging.conflicts(undefined); batch !== undefined; ) {
       const { conflictOf } = await loadMerge()
-      for (const item of piece.items) yield [conflictOf(this.staging, piece, item), item.value.length]
-      piece = await this.staging.conflicts({ id: piece.id, next: piece.next })
+      for (const item of batch.items) yield [conflictOf(this.staging, batch, item), item.value.length]
+      batch = await this.staging.conflicts({ id: batch.id, next: batch.next })
     }
   }
 
@@ -143,14 +143,14 @@ export class Merges {
   private async goOn(): Promise<void> {
     const { core, layers } = this
     const backoff = new Backoff(retryPolicy)
-    while (this.isDue(core.mirror())) {
+    while (this.isDue(core.statusSnapshot())) {
       const before = this.progressMs
       await this.run().catch(error => {
         if (!isHarmonyError(error)) throw error
         if (!mayPass(error) && error.code !== 'CLOSED') layers.merges?.onEvent?.({ type: 'error', error })
       })
       if (this.progressMs !== before) backoff.reset()
-      if (!this.isDue(core.mirror())) break
+      if (!this.isDue(core.statusSnapshot())) break
       await new Promise<void>(resolve => {
         this.cancelPause = core.clock.after(backoff.nextMs(), resolve)
       })
@@ -158,7 +158,7 @@ export class Merges {
     this.state = this.state === 'closed' ? 'closed' : 'idle'
   }
 
-  private isDue({ cluster: { merge, health } }: CoreMirror): boolean {
+  private isDue({ cluster: { merge, health } }: StatusSnapshot): boolean {
     return this.state !== 'closed' && merge === 'adding' && (health === 'ok' || health === 'solo')
   }
 
@@ -173,7 +173,7 @@ export class Merges {
       for (let id = (await this.staging.merge())?.id; id !== undefined; id = (await this.staging.merge())?.id) {
         if (core.merging !== undefined)
           await core.merging.addOwn({ db, declared, onProgress, onEvent: layers.merges?.onEvent } satisfies MergeWork)
-        else await (await loadMerge()).addPiece({ db, core: asPeer(core, 'merge data'), id, declared })
+        else await (await loadMerge()).addBatch({ db, core: asPeer(core, 'merge data'), id, declared })
         onProgress()
       }
     }

@@ -11,7 +11,7 @@ import { decodeValue } from '../../core/encoding/value-decode.ts'
 import { encodeValue } from '../../core/encoding/value-encode.ts'
 import { EntryReader } from '../../core/entries.ts'
 import type { Item } from '../../core/merge-batch.ts'
-import { markRow } from '../../core/merge-watermark.ts'
+import { watermarkRow } from '../../core/merge-watermark.ts'
 import { readDefaults } from '../../core/options.ts'
 import { nextRow } from '../../core/own-row.ts'
 import { decodeTimer, receiptRows, type TimerRow, timerRow } from '../../core/timer-rows.ts'
@@ -31,11 +31,11 @@ async function addTimer(part: Part, { key, value, written }: Row): Promise<boole
   const timer = decodeTimer(value)
   if (timer === undefined) return false
   // Each forked device brings this timer, also after the room has cancelled it.
-  const mark = markRow(hexEncode(digestOf(timer.key)))
-  const keys = [key, receiptRow(timer.key), mark]
+  const watermark = watermarkRow(hexEncode(digestOf(timer.key)))
+  const keys = [key, receiptRow(timer.key), watermark]
   const [present, receipt, isMerged] = await valuesOf<[TimerRow, Receipt, true]>(part, keys)
   if (isMerged || receipt?.key === timer.key) return false
-  if (written !== undefined) part.change({ type: 'put', key: mark, value: encodeValue(true) })
+  if (written !== undefined) part.change({ type: 'put', key: watermark, value: encodeValue(true) })
   if (present !== undefined) return false
   const mayHaveRun = written !== undefined && receipt !== undefined && receipt.atMs >= timer.atMs
   const { claim: _, ...unclaimed } = timer

@@ -143,7 +143,7 @@ function newId(core: Backend, random: Random | undefined): string {
   if (random !== undefined) return hexEncode(bytes)
   // Tools have no source of randomness. The id of their peer is random.
   const time = Math.floor(core.clock.wall()) * 1000 + (unnamed++ % 1000)
-  return core.mirror().cluster.self.slice(0, 16) + time.toString(16).padStart(16, '0')
+  return core.statusSnapshot().cluster.self.slice(0, 16) + time.toString(16).padStart(16, '0')
 }
 
 function checkedName(name: string): string {

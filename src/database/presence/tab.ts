@@ -209,8 +209,9 @@ export class PresenceTab {
     const { result, core } = this.own
     this.timers.get('silence')?.()
     this.after('listen', this.backoff.nextMs(), () => this.listen())
-    const isPassing = isHarmonyError(error) && (error.retryable || ['CLOSED', 'SNAPSHOT_TOO_OLD'].includes(error.code))
-    if (isPassing || !isHarmonyError(error)) return this.onSilence()
+    const isTransient =
+      isHarmonyError(error) && (error.retryable || ['CLOSED', 'SNAPSHOT_TOO_OLD'].includes(error.code))
+    if (isTransient || !isHarmonyError(error)) return this.onSilence()
     this.heard = 0
     this.refusal = error
     this.roster.clear()

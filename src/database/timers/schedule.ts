@@ -76,7 +76,7 @@ export class Scheduler {
     const { core, random } = this
     // Tools have no source of randomness. The id of their peer is random.
     if (random === undefined)
-      return `${core.mirror().cluster.self}-${Math.floor(core.clock.wall()).toString(36)}-${this.drawn++}`
+      return `${core.statusSnapshot().cluster.self}-${Math.floor(core.clock.wall()).toString(36)}-${this.drawn++}`
     const bytes = new Uint8Array(16)
     random.fill(bytes)
     return hexEncode(bytes)

@@ -109,8 +109,8 @@ export async function prepareAcross(
 
 export function prepareInOrder(core: Data, write: CoreWrite, as: CorePrepare): Promise<{ readonly id: string }> {
   const member = asPeer(core, 'prepare transactions')
-  return inOrder(core, opsOf([write, ...(as.others ?? [])]), write.timeoutMs, ({ timeoutMs, lineage }) =>
-    member.prepare({ ...write, timeoutMs, lineage: write.lineage ?? lineage }, as),
+  return inOrder(core, opsOf([write, ...(as.others ?? [])]), write.timeoutMs, ({ timeoutMs, lineage: timeline }) =>
+    member.prepare({ ...write, timeoutMs, lineage: write.lineage ?? timeline }, as),
   )
 }
 

@@ -96,7 +96,7 @@ export abstract class TransactionPart extends ReadableSource {
 
   /** See `TransactionAccess`. */
   requireLevel(level: number): Promise<void> {
-    this.leveledIn ??= this.ref.core.lineage?.()
+    this.leveledIn ??= this.ref.core.timeline?.()
     return requireLevelIn(this.ref.database, level, this.whole.leftMs())
   }
 

@@ -245,7 +245,7 @@ export class Transactions {
 
   /** Waits for a random time, with a limit that grows with each attempt. */
   private pause(attempt: number, leftMs: number): Promise<void> {
-    if (this.pauses === 0) this.pauses = 1 + Number.parseInt(this.core.mirror().cluster.self.slice(0, 8), 16)
+    if (this.pauses === 0) this.pauses = 1 + Number.parseInt(this.core.statusSnapshot().cluster.self.slice(0, 8), 16)
     const fraction = (Math.imul(++this.pauses, 0x9e3779b1) >>> 0) / 2 ** 32
     const ms = Math.min(leftMs, fraction * backoffMs({ minMs: 1, maxMs: pauseMsMax }, attempt))
     return new Promise(resolve => void this.core.clock.after(ms, resolve))

@@ -24,19 +24,19 @@ import {
 import type { OnReplaced } from '../registry.ts'
 import type { BackupStats } from '../types.ts'
 import type { BackupHost, BackupSettings } from './backup-host.ts'
-import { Vault } from './encrypted-object-store.ts'
+import { EncryptedObjectStore } from './encrypted-object-store.ts'
 import { fillFrom } from './fill.ts'
-import { registerFolder, roomFolder } from './names.ts'
+import { registryFolder, roomFolder } from './names.ts'
 import { erase, prune } from './prune.ts'
 import { type Deleted, deletedKey, deletedOf, deletedPrefix } from './registry-rows.ts'
 import { survey } from './survey.ts'
-import { Line } from './upload-limiter.ts'
+import { UploadLimiter } from './upload-limiter.ts'
 import { Uploader } from './uploader.ts'
 import { forEachOf, Places, within } from './waits.ts'
 import { admit, restoreAll } from './whole-restore.ts'
 
 /** How long the last upload may take. Callers wait while a room goes to sleep, so that is short. */
-const tailMs = { sleep: 1000, delete: 5000, close: 5000, register: 2000, restore: 30_000 } as const
+const tailMs = { sleep: 1000, delete: 5000, close: 5000, registry: 2000, restore: 30_000 } as const
 const retryPolicy = { minMs: 1000, maxMs: 8000 }
 const retriesAtOnce = 8
 /** A follower leaves a room to its leader for this long. That host may never return. */
@@ -63,11 +63,11 @@ export class Backups {
   private readonly host: BackupHost
   private readonly settings: BackupSettings
   private readonly clock: Clock
-  private readonly vault: Vault
-  private readonly line: Line
+  private readonly objectStore: EncryptedObjectStore
+  private readonly limiter: UploadLimiter
   /** Of the awake rooms, by id. */
   private readonly uploaders = new Map<string, Uploader>()
-  private ofRegister: Uploader | undefined
+  private ofRegistry: Uploader | undefined
   /** Sleeping rooms with unsent commits. The one that was tried longest ago comes first. */
   private readonly waiting = new Map<string, Waiting>()
   /** Ids of sleeping rooms that this host saves at their next wake, also as a follower. */
@@ -84,18 +84,18 @@ export class Backups {
     this.host = host
     this.settings = settings
     this.clock = host.platform.clock
-    this.vault = new Vault(settings.bucket, host.keys.derive('backup'))
-    this.line = new Line(this.clock)
+    this.objectStore = new EncryptedObjectStore(settings.bucket, host.keys.derive('backup'))
+    this.limiter = new UploadLimiter(this.clock)
   }
 
   /** Changes with the bucket and with the first key. Then every room needs a new base. */
   get target(): string {
-    return `${this.vault.key} ${this.vault.bucket.place}`
+    return `${this.objectStore.key} ${this.objectStore.bucket.place}`
   }
 
   /** SAVE7. Resolves with whether `restoreAll` must follow. */
   admit(): Promise<boolean> {
-    return admit(this.host, this.vault, this.settings.restore).catch(error => {
+    return admit(this.host, this.objectStore, this.settings.restore).catch(error => {
       // A host of a cell tries again.
       if (this.host.cell.hosts.length > 1) this.waits(error)
       throw error
@@ -103,13 +103,13 @@ export class Backups {
   }
 
   restoreAll(): Promise<void> {
-    return restoreAll(this.host, this.vault, this.settings.restore!, error => this.waits(error))
+    return restoreAll(this.host, this.objectStore, this.settings.restore!, error => this.waits(error))
   }
 
   /** Begins to save the register. @param wasAimed This host has run with the target before. */
   start(wasAimed: boolean): void {
-    this.ofRegister = this.uploaderOf(registerFolder, this.host.register.core, undefined, false)
-    if (wasAimed) this.ofRegister.expectChain()
+    this.ofRegistry = this.uploaderOf(registryFolder, this.host.registry.core, undefined, false)
+    if (wasAimed) this.ofRegistry.expectChain()
     this.expireLater()
   }
 
@@ -141,7 +141,7 @@ export class Backups {
   }
 
   stats(): BackupStats {
-    const uploaders = [...this.uploaders.values(), ...(this.ofRegister === undefined ? [] : [this.ofRegister])]
+    const uploaders = [...this.uploaders.values(), ...(this.ofRegistry === undefined ? [] : [this.ofRegistry])]
     const times = uploaders.flatMap(({ waitsSinceMs }) => waitsSinceMs ?? [])
     for (const { sinceMs } of this.due()) times.push(sinceMs)
     const nowMs = this.clock.wall()
@@ -149,16 +149,16 @@ export class Backups {
     for (const id of this.host.list.uncheckedIds)
       if (!this.uploaders.has(id) && !this.waiting.has(id)) times.push(nowMs)
     const lagSeconds = Math.round(nowMs - times.reduce((a, b) => Math.min(a, b), nowMs)) / 1000
-    return { lagSeconds, unsentRooms: times.length, ...this.vault.counts, failures: this.line.failures }
+    return { lagSeconds, unsentRooms: times.length, ...this.objectStore.counts, failures: this.limiter.failures }
   }
 
   /** Sends what the room has, and remembers where its objects are. */
   async beforeDelete(name: string): Promise<void> {
-    const { register } = this.host
-    const row = await register.get(name)
+    const { registry } = this.host
+    const row = await registry.get(name)
     if (row?.state !== 'ready') return
     const unsent = await this.sendLast(row)
-    await register.surely(() => register.db.put(deletedKey(row), deletedOf(row, Math.floor(this.clock.wall()))))
+    await registry.surely(() => registry.db.put(deletedKey(row), deletedOf(row, Math.floor(this.clock.wall()))))
     if (unsent !== undefined) this.reportLoss(unsent)
   }
 
@@ -169,9 +169,9 @@ export class Backups {
     as: string,
     replaces: boolean,
   ): Promise<{ row: RoomRow; momentMs: number }> {
-    const { host, vault } = this
+    const { host, objectStore } = this
     const { source, isLive } = await this.roomAt(name, atMs)
-    const present = await host.register.get(as)
+    const present = await host.registry.get(as)
     if (!replaces && present?.state === 'ready') {
       const remedy = 'restore under another name, with as (--as), or in its place, with replace (--replace)'
       throw new HarmonyError('EXISTS', `there is a room "${as}" already; ${remedy}`)
@@ -180,10 +180,10 @@ export class Backups {
     let momentMs = 0
     let unsent: string | undefined
     const fill = async (room: AwakeRoom): Promise<void> => {
-      const replayed = await fillFrom(vault, source, atMs, room.local)
+      const replayed = await fillFrom(objectStore, source, atMs, room.local)
       if (replayed.gap !== undefined) throw replayed.gap
       momentMs = replayed.momentMs
-      if (replaces) unsent = await this.sendLast(await host.register.get(as))
+      if (replaces) unsent = await this.sendLast(await host.registry.get(as))
     }
     const onReplaced: OnReplaced = (tx, old) => tx.put(deletedKey(old), deletedOf(old, Math.floor(this.clock.wall())))
     const { limits, labels } = source
@@ -209,15 +209,15 @@ export class Backups {
   async close(): Promise<void> {
     this.cancelRetry?.()
     this.cancelExpiry?.()
-    if (this.ofRegister === undefined) return
-    await within(this.clock, tailMs.register, this.ofRegister.flush(), 'not saved').catch(() => {})
-    this.ofRegister.stop()
+    if (this.ofRegistry === undefined) return
+    await within(this.clock, tailMs.registry, this.ofRegistry.flush(), 'not saved').catch(() => {})
+    this.ofRegistry.stop()
   }
 
   private uploaderOf(folder: string, core: LocalCore, room: AwakeRoom | undefined, wasSaved: boolean): Uploader {
-    const { vault, line, host } = this
+    const { objectStore, limiter, host } = this
     return new Uploader({
-      ...{ vault, line, folder, core, wasSaved },
+      ...{ objectStore, limiter, folder, core, wasSaved },
       random: host.platform.random,
       isAlone: host.cell.hosts.length === 1,
       hold: () => room?.hold()?.release,
@@ -230,7 +230,7 @@ export class Backups {
   private async stopRoom(room: AwakeRoom, uploader: Uploader, why: StopReason): Promise<SleepNote> {
     const isOwnWork = uploader.leads || (why === 'sleep' && this.host.list.isUnchecked(room.id))
     // Hosts that close together may have no leader.
-    const sends = why === 'close' || (isOwnWork && !(why === 'sleep' && this.line.isFailing))
+    const sends = why === 'close' || (isOwnWork && !(why === 'sleep' && this.limiter.isFailing))
     if (sends && !uploader.isSaved && !room.local.isStopped)
       await within(this.clock, tailMs[why], uploader.flush(), 'not saved').catch(() => {})
     uploader.stop()
@@ -241,11 +241,11 @@ export class Backups {
   private saveAllAgain(room: string | undefined): Promise<void> {
     if (this.marking !== undefined) return this.marking
     const what = room === undefined ? 'the register' : `the room "${room}"`
-    const message = `${this.vault.bucket.place} lacks the backup of ${what}, so this host saves all rooms again. Earlier moments and deleted rooms may be lost. Check whether that place was emptied, replaced or unmounted`
+    const message = `${this.objectStore.bucket.place} lacks the backup of ${what}, so this host saves all rooms again. Earlier moments and deleted rooms may be lost. Check whether that place was emptied, replaced or unmounted`
     this.host.report(new HarmonyError('CORRUPT', message))
     this.marking = this.host.list
       .fill(this.doubtAll())
-      .then(() => this.ofRegister?.doubt())
+      .then(() => this.ofRegistry?.doubt())
       .finally(() => {
         this.marking = undefined
       })
@@ -253,18 +253,18 @@ export class Backups {
   }
 
   private async *doubtAll(): AsyncGenerator<Listed> {
-    const { register, naps } = this.host
-    for await (const row of register.rows()) {
+    const { registry, hibernation } = this.host
+    for await (const row of registry.rows()) {
       if (row.state !== 'ready') continue
       this.uploaders.get(row.id)?.doubt()
-      if (naps.stateOf(row.id) !== 'awake') this.doubted.add(row.id)
+      if (hibernation.stateOf(row.id) !== 'awake') this.doubted.add(row.id)
       yield row
     }
   }
 
   /** For a room that has nothing to send. */
   private async checkChain({ id, name }: Listed): Promise<void> {
-    const found = await survey(this.vault.bucket, roomFolder(id))
+    const found = await survey(this.objectStore.bucket, roomFolder(id))
     if (found?.base === undefined && !this.host.list.isUnsent(id)) await this.saveAllAgain(name)
   }
 
@@ -290,13 +290,14 @@ export class Backups {
   /** Wakes the room only if it has something to send. */
   private async flush(room: Pick<RoomRow, 'id' | 'name'>, limitMs: number | undefined): Promise<void> {
     const { host } = this
-    if (!this.waiting.has(room.id) && !host.list.isUnsent(room.id) && host.naps.stateOf(room.id) === 'asleep') return
+    if (!this.waiting.has(room.id) && !host.list.isUnsent(room.id) && host.hibernation.stateOf(room.id) === 'asleep')
+      return
     const attended = await host.attend(room)
     // Only the end of a use lets a room go to sleep again.
     attended.room.hold()?.release()
     try {
       const flushing = this.uploaders.get(room.id)?.flush() ?? Promise.resolve()
-      const failure = `the newest commits of "${room.name}" did not reach ${this.vault.bucket.place}`
+      const failure = `the newest commits of "${room.name}" did not reach ${this.objectStore.bucket.place}`
       await (limitMs === undefined ? flushing : within(this.clock, limitMs, flushing, failure))
     } finally {
       attended.release()
@@ -340,10 +341,10 @@ export class Backups {
 
   /** The room that had this name at the moment, or else the nearest one. @throws ABSENT */
   private async roomAt(name: string, atMs: number): Promise<{ source: RoomRow | Deleted; isLive: boolean }> {
-    const { register } = this.host
-    const row = await register.get(name)
+    const { registry } = this.host
+    const row = await registry.get(name)
     const live = row?.state === 'ready' ? row : undefined
-    const deleted = await register.db.scan<Deleted>({ prefix: [...deletedPrefix, name] }).toArray()
+    const deleted = await registry.db.scan<Deleted>({ prefix: [...deletedPrefix, name] }).toArray()
     const all = [...deleted.map(({ value }) => value).filter(({ id }) => id !== live?.id), ...(live ? [live] : [])]
     all.sort((a, b) => a.createdMs - b.createdMs)
     const found = all.findLast(({ createdMs }) => createdMs <= atMs) ?? all[0]
@@ -376,17 +377,17 @@ export class Backups {
 
   /** Erases the backups of rooms that were deleted before the time that is kept. */
   private async expire(): Promise<void> {
-    const { register } = this.host
+    const { registry } = this.host
     const { keepMs, bucket } = this.settings
-    if (this.ofRegister?.leads !== true) return
+    if (this.ofRegistry?.leads !== true) return
     const expired: Deleted[] = []
-    for await (const { value } of register.db.scan<Deleted>({ prefix: deletedPrefix }))
+    for await (const { value } of registry.db.scan<Deleted>({ prefix: deletedPrefix }))
       if (value.deletedMs < this.clock.wall() - keepMs) expired.push(value)
     for (const room of expired) {
       // The row is written before the deletion, which may have failed.
-      const exists = (await register.get(room.name))?.id === room.id
+      const exists = (await registry.get(room.name))?.id === room.id
       if (!exists) await this.deleting.run(() => erase(bucket, roomFolder(room.id)))
-      await register.db.delete(deletedKey(room))
+      await registry.db.delete(deletedKey(room))
     }
   }
 
@@ -395,7 +396,7 @@ export class Backups {
   }
 
   private reportLoss(name: string): void {
-    const message = `the room was deleted before its newest commits reached ${this.vault.bucket.place}`
+    const message = `the room was deleted before its newest commits reached ${this.objectStore.bucket.place}`
     this.host.report(new HarmonyError('TIMEOUT', message), name)
   }
 

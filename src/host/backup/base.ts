@@ -7,14 +7,14 @@ import { chunksOfExport } from '../../database/backup/export.ts'
 import { PieceReader } from '../../database/backup/format.ts'
 import { Input } from '../../database/backup/streams.ts'
 import { roomRanges } from './changes.ts'
-import type { Vault } from './encrypted-object-store.ts'
+import type { EncryptedObjectStore } from './encrypted-object-store.ts'
 import type { Base } from './names.ts'
 import { partBytes } from './survey.ts'
-import type { Line } from './upload-limiter.ts'
+import type { UploadLimiter } from './upload-limiter.ts'
 
 export interface BaseUpload {
-  readonly vault: Vault
-  readonly line: Line
+  readonly objectStore: EncryptedObjectStore
+  readonly limiter: UploadLimiter
   readonly core: Data
   /** It is released in the end. */
   readonly snapshot: CoreSnapshot
@@ -24,13 +24,13 @@ export interface BaseUpload {
 }
 
 /** Holds one part in memory. Resolves with the size of the base. */
-export async function uploadBase({ vault, line, core, snapshot, named, onPart }: BaseUpload): Promise<number> {
+export async function uploadBase({ objectStore, limiter, core, snapshot, named, onPart }: BaseUpload): Promise<number> {
   const rest = { read: readDefaults, format: 'binary', signal: undefined, whole: undefined } as const
   const chunks = await chunksOfExport({ core, snapshot, ranges: roomRanges, ...rest })
   let total = 0
   try {
     for (let part = 0, isWhole = false; !isWhole; part++) {
-      await line.run(async reserve => {
+      await limiter.run(async reserve => {
         onPart(part)
         const gathered: Uint8Array[] = []
         let bytes = 0
@@ -44,7 +44,7 @@ export async function uploadBase({ vault, line, core, snapshot, named, onPart }:
           }
         }
         total += bytes
-        await vault.put({ ...named, kind: isWhole ? 'base' : 'part', part }, concatBytes(...gathered))
+        await objectStore.put({ ...named, kind: isWhole ? 'base' : 'part', part }, concatBytes(...gathered))
       })
     }
     return total
@@ -53,11 +53,11 @@ export async function uploadBase({ vault, line, core, snapshot, named, onPart }:
   }
 }
 
-/** The rows of a base, page by page. @throws CORRUPT, and as `Vault.get`. */
-export async function* rowsOfBase(vault: Vault, base: Base): AsyncGenerator<readonly CoreOp[]> {
+/** The rows of a base, page by page. @throws CORRUPT, and as `EncryptedObjectStore.get`. */
+export async function* rowsOfBase(objectStore: EncryptedObjectStore, base: Base): AsyncGenerator<readonly CoreOp[]> {
   async function* parts(): AsyncGenerator<Uint8Array> {
-    for (let part = 0; part < base.part; part++) yield await vault.get({ ...base, kind: 'part', part })
-    yield await vault.get(base)
+    for (let part = 0; part < base.part; part++) yield await objectStore.get({ ...base, kind: 'part', part })
+    yield await objectStore.get(base)
   }
   const reader = new PieceReader(new Input(parts()))
   await reader.head()

@@ -36,7 +36,7 @@ const keyOf = (secret: Uint8Array): Key => ({
   forNonces: hashed(secret, 'nonces'),
 })
 
-export class Vault {
+export class EncryptedObjectStore {
   readonly bucket: Bucket
   /** Uploaded since the start. */
   readonly counts = { objects: 0, bytes: 0 }

@@ -10,7 +10,7 @@ import { levelOfBatch } from '../../database/backup/check.ts'
 import { requireLevelIn } from '../../database/require-level.ts'
 import { inNewHistory } from '../../sync/server/guest-rows.ts'
 import { bytesOf, roomRanges } from './changes.ts'
-import type { Vault } from './encrypted-object-store.ts'
+import type { EncryptedObjectStore } from './encrypted-object-store.ts'
 import { roomFolder } from './names.ts'
 import { type Replayed, replay, type Sink } from './replay.ts'
 
@@ -23,13 +23,19 @@ const writeTimeoutMs = 60_000
 
 /** @param core Below the room's limits, which its saved data may exceed. @throws As `replay`. */
 export async function fillFrom(
-  vault: Vault,
+  objectStore: EncryptedObjectStore,
   source: { readonly id: string; readonly name: string },
   atMs: number,
   core: Data,
 ): Promise<Replayed> {
   const sink = new Fill(core)
-  const replayed = await replay({ vault, folder: roomFolder(source.id), what: `the room "${source.name}"`, atMs, sink })
+  const replayed = await replay({
+    objectStore,
+    folder: roomFolder(source.id),
+    what: `the room "${source.name}"`,
+    atMs,
+    sink,
+  })
   await sink.finish()
   return replayed
 }

@@ -47,7 +47,7 @@ export interface Base extends Named {
 export type Saved = Changes | Base
 export type Stored<S extends Saved = Saved> = S & { readonly bytes: number }
 
-export const registerFolder = 'register/'
+export const registryFolder = 'register/'
 export const roomFolder = (id: string): string => `rooms/${id}/`
 
 const generationMax = 0xffff

@@ -11,8 +11,8 @@ import { decodeKey } from '../../core/encoding/key.ts'
 import { decodeValue } from '../../core/encoding/value-decode.ts'
 import type { CoreOp } from '../../core/ports.ts'
 import type { RoomRow } from '../ports.ts'
-import type { Vault } from './encrypted-object-store.ts'
-import { registerFolder } from './names.ts'
+import type { EncryptedObjectStore } from './encrypted-object-store.ts'
+import { registryFolder } from './names.ts'
 import { type Replayed, replay } from './replay.ts'
 
 export const placeKey = ['backup', 'place']
@@ -32,13 +32,13 @@ export const deletedOf = (
 ) =>
   ({ name, id, limits, labels, createdMs, deletedMs, ...(continues !== undefined && { continues }) }) satisfies Deleted
 
-export interface SavedRegister extends Replayed {
+export interface SavedRegistry extends Replayed {
   readonly rooms: readonly RoomRow[]
   readonly deleted: readonly Deleted[]
 }
 
 /** @throws As `replay`. */
-export async function savedRegister(vault: Vault, atMs: number): Promise<SavedRegister> {
+export async function savedRegistry(objectStore: EncryptedObjectStore, atMs: number): Promise<SavedRegistry> {
   const rooms = new Map<unknown, unknown>()
   const deleted = new Map<unknown, unknown>()
   const apply = (op: CoreOp): void => {
@@ -56,6 +56,6 @@ export async function savedRegister(vault: Vault, atMs: number): Promise<SavedRe
     },
     write: async (ops: readonly CoreOp[]) => ops.forEach(apply),
   }
-  const replayed = await replay({ vault, folder: registerFolder, what: 'the register', atMs, sink })
+  const replayed = await replay({ objectStore, folder: registryFolder, what: 'the register', atMs, sink })
   return { ...replayed, rooms: [...rooms.values()] as RoomRow[], deleted: [...deleted.values()] as Deleted[] }
 }

@@ -11,7 +11,7 @@ import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import type { CoreOp } from '../../core/ports.ts'
 import { rowsOfBase } from './base.ts'
 import { decodeCommits, type SavedCommit } from './changes.ts'
-import type { Vault } from './encrypted-object-store.ts'
+import type { EncryptedObjectStore } from './encrypted-object-store.ts'
 import { type Base, type Changes, isSameGeneration, nameOf, newestFirst, type Stored } from './names.ts'
 
 export interface Sink {
@@ -21,7 +21,7 @@ export interface Sink {
 }
 
 export interface Replaying {
-  readonly vault: Vault
+  readonly objectStore: EncryptedObjectStore
   readonly folder: string
   /** For messages: "the register", or the room with its name. */
   readonly what: string
@@ -58,12 +58,12 @@ export const shownTime = (ms: number): string => new Date(ms).toISOString()
  *   UNAUTHORIZED; the errors of the bucket and of the sink.
  */
 export async function replay(replaying: Replaying): Promise<Replayed> {
-  const { vault, what, atMs, sink } = replaying
+  const { objectStore, what, atMs, sink } = replaying
   const seen: Seen = { isOld: false, laterMs: undefined }
   let damage: HarmonyError | undefined
   for await (const start of startsOf(replaying, seen)) {
     try {
-      if (start.base !== undefined) for await (const ops of rowsOfBase(vault, start.base)) await sink.write(ops)
+      if (start.base !== undefined) for await (const ops of rowsOfBase(objectStore, start.base)) await sink.write(ops)
     } catch (error) {
       if (!isHarmonyError(error, 'CORRUPT')) throw error
       damage = error
@@ -75,7 +75,7 @@ export async function replay(replaying: Replaying): Promise<Replayed> {
   }
   const later = seen.laterMs === undefined ? '' : `; the next moment that can be restored is ${shownTime(seen.laterMs)}`
   const when = atMs === Number.POSITIVE_INFINITY ? '' : ` at or before ${shownTime(atMs)}`
-  const { place } = vault.bucket
+  const { place } = objectStore.bucket
   if (!seen.isOld) throw new HarmonyError('ABSENT', `${place} has no backup of ${what}${when}${later}`)
   const cause = damage?.message ?? 'its first objects are missing'
   const message = `the backup of ${what} in ${place} has a gap at its beginning (${cause}), so no moment${when} can be restored${later}`
@@ -90,11 +90,11 @@ interface Seen {
 }
 
 /** The newest one first. Keeps only the names that a replay can need. */
-async function* startsOf({ vault, folder, atMs }: Replaying, seen: Seen): AsyncGenerator<Start> {
+async function* startsOf({ objectStore, folder, atMs }: Replaying, seen: Seen): AsyncGenerator<Start> {
   let first: Stored | undefined
   let changes: Stored<Changes>[] = []
   let newest = 0
-  for await (const saved of newestFirst(vault.bucket, folder)) {
+  for await (const saved of newestFirst(objectStore.bucket, folder)) {
     if (saved.kind === 'part') continue
     if (first === undefined || !isSameGeneration(first.generation, saved.generation)) {
       first = saved
@@ -115,7 +115,7 @@ async function* startsOf({ vault, folder, atMs }: Replaying, seen: Seen): AsyncG
 
 /** Applies the changes after a start. Undefined: the empty room has got no commit. */
 async function follow(
-  { vault, what, atMs, sink }: Replaying,
+  { objectStore, what, atMs, sink }: Replaying,
   { base, changes, newest }: Start,
   damagedBase: HarmonyError | undefined,
   seen: Seen,
@@ -127,7 +127,7 @@ async function follow(
   for (const [i, saved] of changes.entries()) {
     for (const next of changes.slice(i, i + aheadMax)) {
       if (ahead.has(next) || next.bytes > aheadBytesMax || next.last <= version) continue
-      const reading = commitsOf(vault, next)
+      const reading = commitsOf(objectStore, next)
       reading.catch(() => {})
       ahead.set(next, reading)
     }
@@ -135,7 +135,7 @@ async function follow(
     ahead.delete(saved)
     // An object of another leader may still cover what is missing before this one.
     if (saved.last <= version || saved.after > version) continue
-    const commits = await (reading ?? commitsOf(vault, saved)).catch(error => {
+    const commits = await (reading ?? commitsOf(objectStore, saved)).catch(error => {
       if (!isHarmonyError(error, 'CORRUPT')) throw error
       damage = error
       return []
@@ -159,12 +159,12 @@ async function follow(
   if (version >= newest || momentMs >= atMs) return { momentMs, gap: undefined }
   const cause = damage?.message ?? 'an object is missing, or the bucket was out of reach for long'
   const later = seen.laterMs === undefined ? '' : `, and the next one after the gap is ${shownTime(seen.laterMs)}`
-  const message = `the backup of ${what} in ${vault.bucket.place} has a gap (${cause}); the last moment that can be restored is ${shownTime(momentMs)}${later}`
+  const message = `the backup of ${what} in ${objectStore.bucket.place} has a gap (${cause}); the last moment that can be restored is ${shownTime(momentMs)}${later}`
   return { momentMs, gap: new HarmonyError('CORRUPT', message) }
 }
 
-async function commitsOf(vault: Vault, saved: Changes): Promise<readonly SavedCommit[]> {
-  const commits = decodeCommits(await vault.get(saved))
+async function commitsOf(objectStore: EncryptedObjectStore, saved: Changes): Promise<readonly SavedCommit[]> {
+  const commits = decodeCommits(await objectStore.get(saved))
   if (commits?.at(-1)?.at === saved.last) return commits
   throw new HarmonyError('CORRUPT', `the object ${nameOf(saved)} does not contain what its name says`)
 }

@@ -17,7 +17,7 @@ const probeEveryMs = 1000
 /** An attempt calls it with the bytes that it holds, before it gathers more. */
 export type Reserve = (bytes: number) => Promise<void>
 
-export class Line {
+export class UploadLimiter {
   /** Attempts that have failed since the start. */
   failures = 0
   private readonly clock: Pick<Clock, 'now'>

@@ -26,11 +26,11 @@ import { parseVersion } from '../../shard/versioned.ts'
 import { uploadBase } from './base.ts'
 import { bytesOf, encodeCommits, isSavedOp, type SavedCommit } from './changes.ts'
 import { CommitLog } from './commit-log.ts'
-import type { Vault } from './encrypted-object-store.ts'
+import type { EncryptedObjectStore } from './encrypted-object-store.ts'
 import { filledRow } from './fill.ts'
 import type { Generation, Saved } from './names.ts'
 import { isBaseDue, type Survey, survey, type Weight } from './survey.ts'
-import type { Line, Reserve } from './upload-limiter.ts'
+import type { Reserve, UploadLimiter } from './upload-limiter.ts'
 import { Places } from './waits.ts'
 
 const objectEveryMs = 1000
@@ -43,8 +43,8 @@ const changesBytesMax = 8 * 1024 * 1024
 const locally = { ...readDefaults, consistency: 'local' } as const
 
 export interface UploaderHost {
-  readonly vault: Vault
-  readonly line: Line
+  readonly objectStore: EncryptedObjectStore
+  readonly limiter: UploadLimiter
   readonly random: Random
   readonly folder: string
   /** Opened with `keepsLog`. */
@@ -175,7 +175,7 @@ export class Uploader {
   }
 
   private get needsBase(): boolean {
-    return typeof this.known === 'object' && this.base === undefined && isBaseDue(this.known, this.host.vault.key)
+    return typeof this.known === 'object' && this.base === undefined && isBaseDue(this.known, this.host.objectStore.key)
   }
 
   private look(): void {
@@ -195,10 +195,10 @@ export class Uploader {
   }
 
   private async takePlannedStep(): Promise<void> {
-    const { line, core } = this.host
+    const { limiter, core } = this.host
     await this.steps.run(async () => {
       if (!this.leads || core.clock.now() < this.notBeforeMs) return
-      if (line.admits()) await this.step().catch(() => {})
+      if (limiter.admits()) await this.step().catch(() => {})
       else this.notBeforeMs = core.clock.now() + objectEveryMs
     })
     this.planned = undefined
@@ -209,7 +209,7 @@ export class Uploader {
     try {
       this.assertRuns()
       if (await this.skipsAll()) return
-      await this.host.line.run(async reserve => {
+      await this.host.limiter.run(async reserve => {
         this.assertRuns()
         await this.check()
         await this.send(typeof this.known === 'object' ? this.known : await this.resume(), reserve)
@@ -242,7 +242,7 @@ export class Uploader {
     const { known, host } = this
     const isWhole = known === 'trusted' || (typeof known === 'object' && isStored(known))
     const last = typeof known === 'object' ? known.last : 0
-    const found = await survey(host.vault.bucket, host.folder)
+    const found = await survey(host.objectStore.bucket, host.folder)
     this.assertRuns()
     const isLost = isWhole ? found?.base === undefined || found.newest.last < last : known === 'begun' && !found?.base
     // After a `doubt` meanwhile, the loss is known.
@@ -258,14 +258,14 @@ export class Uploader {
   /** Asks the bucket where the chain ends, and finds that place in the log. */
   private async resume(): Promise<Chain> {
     const { log } = this
-    const { vault, folder, core } = this.host
+    const { objectStore, folder, core } = this.host
     const found = await this.ask()
     const { cluster } = log
     if (found === undefined) {
       const generation = { folder, number: 0, cluster }
       // The log of a restored room begins with states that it never had.
       const isFilled = onlyOf(await core.getMany([filledRow], locally)) !== undefined
-      const base = { bytes: 0, timeMs: core.clock.wall(), key: vault.key }
+      const base = { bytes: 0, timeMs: core.clock.wall(), key: objectStore.key }
       const start = { generation, last: timestamp(0), timeMs: 0, base, bytes: 0, objects: 0 }
       const isWhole = !isFilled && (await log.read(index(0))) !== 'gone'
       return isWhole ? this.continueAt(index(0), start) : this.beginAnew(generation)
@@ -320,7 +320,7 @@ export class Uploader {
 
   /** Uploads the next changes, and then starts a base if one is due. */
   private async send(chain: Chain, reserve: Reserve): Promise<void> {
-    const { core, vault } = this.host
+    const { core, objectStore } = this.host
     const begunMs = core.clock.wall()
     let snapshot = this.needsBase ? await core.snapshot({ ...locally, isWhole: true }) : undefined
     try {
@@ -335,7 +335,7 @@ export class Uploader {
         const content = encodeCommits(commits)
         if (!isFull) this.pace()
         const { at: last, wallMs: timeMs } = newest
-        await vault.put({ kind: 'changes', generation, after, last, timeMs, key: vault.key }, content)
+        await objectStore.put({ kind: 'changes', generation, after, last, timeMs, key: objectStore.key }, content)
         this.assertRuns()
         this.failures = 0
         chain.last = last
@@ -387,11 +387,11 @@ export class Uploader {
 
   private startBase(chain: Chain, snapshot: CoreSnapshot, last: Timestamp): void {
     const { host } = this
-    const { vault, line, core } = host
+    const { objectStore, limiter, core } = host
     const id = new Uint8Array(4)
     host.random.fill(id)
     const timeMs = Math.max(Math.floor(core.clock.wall()), chain.timeMs)
-    const named = { generation: chain.generation, last, timeMs, key: vault.key, id: hexEncode(id) }
+    const named = { generation: chain.generation, last, timeMs, key: objectStore.key, id: hexEncode(id) }
     const { base: former, bytes, objects } = chain
     let release: (() => void) | undefined
     const onPart = (part: number): void => {
@@ -402,7 +402,7 @@ export class Uploader {
     this.pace()
     const upload = async (): Promise<void> => {
       try {
-        const size = await uploadBase({ vault, line, core, snapshot, named, onPart })
+        const size = await uploadBase({ objectStore, limiter, core, snapshot, named, onPart })
         this.failures = 0
         chain.base = { bytes: size, timeMs, key: named.key }
         chain.bytes -= bytes

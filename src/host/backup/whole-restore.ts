@@ -10,14 +10,14 @@
  */
 import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
 import { pause } from '../../core/pause.ts'
-import { isPassing } from '../../sync/protocol/errors.ts'
+import { isTransient } from '../../sync/protocol/errors.ts'
 import { hostClosed } from '../hibernation.ts'
 import type { RoomRow } from '../ports.ts'
 import type { BackupHost } from './backup-host.ts'
 import { CommitLog } from './commit-log.ts'
-import type { Vault } from './encrypted-object-store.ts'
+import type { EncryptedObjectStore } from './encrypted-object-store.ts'
 import { fillFrom } from './fill.ts'
-import { newestFirst, registerFolder } from './names.ts'
+import { newestFirst, registryFolder } from './names.ts'
 import type { WholeRestore } from './options.ts'
 import {
   deletedKey,
@@ -25,8 +25,8 @@ import {
   placeKey,
   restoredKey,
   restoringKey,
-  type SavedRegister,
-  savedRegister,
+  type SavedRegistry,
+  savedRegistry,
 } from './registry-rows.ts'
 import { shownTime } from './replay.ts'
 import { forEachOf } from './waits.ts'
@@ -45,7 +45,7 @@ const unfinishedRestore = (): HarmonyError =>
   new HarmonyError('EXISTS', `the restore of this cell has not ended; start again with --backup and ${howToRestore}`)
 
 /** In place of `admit`, for a host without a backup. @throws EXISTS */
-export async function assertNoRestore({ db }: BackupHost['register']): Promise<false> {
+export async function assertNoRestore({ db }: BackupHost['registry']): Promise<false> {
   if ((await db.get(restoringKey)) !== undefined) throw unfinishedRestore()
   return false
 }
@@ -54,24 +54,30 @@ export async function assertNoRestore({ db }: BackupHost['register']): Promise<f
  * Returns whether a restore has to run. It asks the bucket only if that is new to this cell.
  * @throws EXISTS, ABSENT, and the errors of the bucket.
  */
-export async function admit(host: BackupHost, vault: Vault, wish: WholeRestore | undefined): Promise<boolean> {
-  const { db, core } = host.register
-  const { place } = vault.bucket
+export async function admit(
+  host: BackupHost,
+  objectStore: EncryptedObjectStore,
+  requested: WholeRestore | undefined,
+): Promise<boolean> {
+  const { db, core } = host.registry
+  const { place } = objectStore.bucket
   const isKnown = (await db.get(placeKey)) === place
-  const { value: newest } = isKnown ? { value: undefined } : await newestFirst(vault.bucket, registerFolder).next()
+  const { value: newest } = isKnown
+    ? { value: undefined }
+    : await newestFirst(objectStore.bucket, registryFolder).next()
   const isForeign = newest !== undefined && newest.generation.cluster !== new CommitLog(core).cluster
   // A wrong key must be refused before the register is sealed with it.
-  if (isForeign && wish !== undefined) vault.assertKey(newest)
+  if (isForeign && requested !== undefined) objectStore.assertKey(newest)
   return db.transaction(async tx => {
     if ((await tx.get(restoringKey)) !== undefined) {
-      if (wish === undefined) throw unfinishedRestore()
+      if (requested === undefined) throw unfinishedRestore()
       return true
     }
     const isOwn = (await tx.get(placeKey)) === place
     const isEmpty = (await tx.scan({ prefix: ['room'] }, { limit: 1 }).toArray()).length === 0
-    if (isEmpty && !isOwn && wish !== undefined) {
+    if (isEmpty && !isOwn && requested !== undefined) {
       if (!isForeign) throw new HarmonyError('ABSENT', `${place} has no backup to restore; check its name`)
-      tx.put(restoringKey, wish.atMs)
+      tx.put(restoringKey, requested.atMs)
       return true
     }
     if (isForeign && !isOwn) {
@@ -80,8 +86,8 @@ export async function admit(host: BackupHost, vault: Vault, wish: WholeRestore |
         : `${place} has the backup of another cell. Give each cell a prefix of its own, or restore into empty directories`
       throw new HarmonyError('EXISTS', message)
     }
-    if (wish !== undefined && wish.atMs !== latest && (await tx.get(restoredKey)) !== wish.atMs) {
-      const message = `this cell has data, so it is not restored to ${shownTime(wish.atMs)}. Start in empty directories, or restore single rooms`
+    if (requested !== undefined && requested.atMs !== latest && (await tx.get(restoredKey)) !== requested.atMs) {
+      const message = `this cell has data, so it is not restored to ${shownTime(requested.atMs)}. Start in empty directories, or restore single rooms`
       throw new HarmonyError('EXISTS', message)
     }
     if (!isOwn) tx.put(placeKey, place)
@@ -95,65 +101,65 @@ export async function admit(host: BackupHost, vault: Vault, wish: WholeRestore |
  */
 export async function restoreAll(
   host: BackupHost,
-  vault: Vault,
-  wish: WholeRestore,
+  objectStore: EncryptedObjectStore,
+  requested: WholeRestore,
   onRetry: (error: unknown) => void,
 ): Promise<void> {
   const isAlone = host.cell.hosts.length === 1
-  const { db, core } = host.register
+  const { db, core } = host.registry
   const log = new CommitLog(core)
   for (;;) {
     if (!host.isOpen) throw hostClosed()
     try {
       if ((await db.get(restoringKey)) === undefined) return
       if (isAlone || log.leads) {
-        await work(host, vault, wish)
+        await work(host, objectStore, requested)
         continue
       }
     } catch (error) {
       // The hosts of a cell start one after the other, and any may be gone for a moment.
-      if (isAlone || !(isPassing(error) || isHarmonyError(error, 'COMMIT_UNKNOWN'))) throw error
+      if (isAlone || !(isTransient(error) || isHarmonyError(error, 'COMMIT_UNKNOWN'))) throw error
       onRetry(error)
     }
     await pause(host.platform.clock, pollMs)
   }
 }
 
-async function work(host: BackupHost, vault: Vault, wish: WholeRestore): Promise<void> {
-  const { register, changes } = host
-  const { db } = register
-  const saved = await savedRegister(vault, wish.atMs)
-  if (saved.gap !== undefined && !wish.isPartial) throw withAdvice([saved.gap])
+async function work(host: BackupHost, objectStore: EncryptedObjectStore, requested: WholeRestore): Promise<void> {
+  const { registry, changes } = host
+  const { db } = registry
+  const saved = await savedRegistry(objectStore, requested.atMs)
+  if (saved.gap !== undefined && !requested.isPartial) throw withAdvice([saved.gap])
   if (saved.gap !== undefined) host.report(saved.gap)
   const begun = await db.get(restoringKey)
   if (begun === undefined) return
-  if (begun !== wish.atMs) {
-    await forEachOf(register.rows(), roomsAtOnce, async ({ name }) => void (await changes.delete(name)))
-    await db.put(restoringKey, wish.atMs)
+  if (begun !== requested.atMs) {
+    await forEachOf(registry.rows(), roomsAtOnce, async ({ name }) => void (await changes.delete(name)))
+    await db.put(restoringKey, requested.atMs)
   }
   const problems: HarmonyError[] = []
   const rooms = saved.rooms.filter(({ state }) => state === 'ready')
   await forEachOf(rooms, roomsAtOnce, async row => {
-    const problem = await restoreRoom(host, vault, wish, row)
+    const problem = await restoreRoom(host, objectStore, requested, row)
     if (problem === undefined) return
     const isYoung = problem.code === 'ABSENT' && row.createdMs > saved.momentMs - youngMs
-    if (!wish.isPartial && !isYoung) problems.push(problem)
+    if (!requested.isPartial && !isYoung) problems.push(problem)
     else host.report(new HarmonyError(problem.code, `this room is left out: ${problem.message}`), row.name)
   })
   if (problems.length > 0) throw withAdvice(problems)
-  await rememberOthers(host, vault, wish, saved)
+  await rememberOthers(host, objectStore, requested, saved)
   await db.batch([
-    { type: 'put', key: placeKey, value: vault.bucket.place },
-    { type: 'put', key: restoredKey, value: wish.atMs },
+    { type: 'put', key: placeKey, value: objectStore.bucket.place },
+    { type: 'put', key: restoredKey, value: requested.atMs },
     { type: 'delete', key: restoringKey },
   ])
 }
 
 /** Returns why the backup does not have the room. */
-async function restoreRoom(host: BackupHost, vault: Vault, wish: WholeRestore, row: RoomRow) {
-  const { register, changes } = host
+async function restoreRoom(host: BackupHost, objectStore: EncryptedObjectStore, requested: WholeRestore, row: RoomRow) {
+  const { registry, changes } = host
   const { name, limits, labels, creator, timersPaused, continues } = row
-  if ((await changes.readyRow(name)) !== undefined || (await register.db.get(restoringKey)) !== wish.atMs) return
+  if ((await changes.readyRow(name)) !== undefined || (await registry.db.get(restoringKey)) !== requested.atMs) return
   let problem: HarmonyError | undefined
   try {
     const hold = await changes.create(name, {
@@ -162,12 +168,12 @@ async function restoreRoom(host: BackupHost, vault: Vault, wish: WholeRestore, r
       ...(timersPaused !== undefined && { timersPaused }),
       ...(continues !== undefined && { continues }),
       async fill(room) {
-        const { gap } = await fillFrom(vault, row, wish.atMs, room.local).catch(error => {
+        const { gap } = await fillFrom(objectStore, row, requested.atMs, room.local).catch(error => {
           if (isHarmonyError(error, 'ABSENT') || isHarmonyError(error, 'CORRUPT')) problem = error
           throw error
         })
         if (gap === undefined) return
-        if (wish.isPartial) return host.report(gap, name)
+        if (requested.isPartial) return host.report(gap, name)
         problem = gap
         throw gap
       },
@@ -182,16 +188,22 @@ async function restoreRoom(host: BackupHost, vault: Vault, wish: WholeRestore, r
 }
 
 /** Rooms that are in the bucket and not in this cell count as deleted, so they can be restored. */
-async function rememberOthers(host: BackupHost, vault: Vault, wish: WholeRestore, saved: SavedRegister) {
-  const { register, platform } = host
-  const newest = wish.atMs === latest ? saved : await savedRegister(vault, latest).catch(unlessDamaged(saved))
+async function rememberOthers(
+  host: BackupHost,
+  objectStore: EncryptedObjectStore,
+  requested: WholeRestore,
+  saved: SavedRegistry,
+) {
+  const { registry, platform } = host
+  const newest =
+    requested.atMs === latest ? saved : await savedRegistry(objectStore, latest).catch(unlessDamaged(saved))
   const nowMs = Math.floor(platform.clock.wall())
   const rooms = [...saved.rooms, ...newest.rooms].filter(({ state }) => state !== 'creating')
   const all = [...rooms.map(row => deletedOf(row, nowMs)), ...saved.deleted, ...newest.deleted]
   const others = new Map(all.map(row => [row.id, row]))
-  for await (const { id } of register.rows()) others.delete(id)
+  for await (const { id } of registry.rows()) others.delete(id)
   const ops = [...others.values()].map(value => ({ type: 'put', key: deletedKey(value), value }) as const)
-  while (ops.length > 0) await register.db.batch(ops.splice(0, batchRows))
+  while (ops.length > 0) await registry.db.batch(ops.splice(0, batchRows))
 }
 
 const unlessDamaged =

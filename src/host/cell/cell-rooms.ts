@@ -19,12 +19,12 @@ import type { Cancel, Clock } from '../../platform.ts'
 import { LimitError } from '../../sync/protocol/errors.ts'
 import type { Listed, LocalList } from '../local-list.ts'
 import type { AwakeRoom, Hold, StopReason, Use } from '../ports.ts'
-import type { Trunk } from './mux-connection.ts'
+import type { MuxConnection } from './mux-connection.ts'
 import type { Closed, News } from './wire.ts'
 
 export interface CellRoomsHost {
   readonly clock: Clock
-  readonly trunks: ReadonlyMap<string, Trunk>
+  readonly muxes: ReadonlyMap<string, MuxConnection>
   readonly list: Pick<LocalList, 'isUnsent' | 'isUnchecked' | 'noteUnsent'>
   /** Wakes the room, with a hold that is no use. */
   attend(room: Listed): Promise<Hold>
@@ -49,7 +49,7 @@ interface Open extends Listed {
 
 /** A room that another host has open. */
 interface Wanted extends Listed {
-  readonly uses: Map<Trunk, Use>
+  readonly uses: Map<MuxConnection, Use>
   /** A function ends the pause after a failure. */
   attendance: 'none' | 'asking' | Hold | Cancel
 }
@@ -140,26 +140,25 @@ export class CellRooms {
     return closed
   }
 
-  onLinked(trunk: Trunk): void {
-    for (const { id, name, said } of this.open.values())
-      if (said) trunk.send({ type: 'use', room: id, name, use: said })
+  onLinked(mux: MuxConnection): void {
+    for (const { id, name, said } of this.open.values()) if (said) mux.send({ type: 'use', room: id, name, use: said })
   }
 
-  onEnd(trunk: Trunk): void {
-    for (const wanted of this.wanted.values()) wanted.uses.delete(trunk)
+  onEnd(mux: MuxConnection): void {
+    for (const wanted of this.wanted.values()) wanted.uses.delete(mux)
     this.followAll()
   }
 
-  onUsedBy(trunk: Trunk, { id, name }: Listed, use: Use): void {
+  onUsedBy(mux: MuxConnection, { id, name }: Listed, use: Use): void {
     const wanted = this.wanted.get(id) ?? { id, name, uses: new Map(), attendance: 'none' }
     this.wanted.set(id, wanted)
-    wanted.uses.set(trunk, use)
+    wanted.uses.set(mux, use)
     this.follow(wanted)
   }
 
-  onClosedBy(trunk: Trunk, closed: Closed): void {
+  onClosedBy(mux: MuxConnection, closed: Closed): void {
     const wanted = this.wanted.get(closed.room)
-    wanted?.uses.delete(trunk)
+    wanted?.uses.delete(mux)
     if (wanted !== undefined) this.follow(wanted)
     const room = this.open.get(closed.room)
     if (!closed.isSleep || room?.awake === undefined) return
@@ -179,7 +178,7 @@ export class CellRooms {
   }
 
   private tell(news: News): void {
-    for (const trunk of this.host.trunks.values()) trunk.send(news)
+    for (const mux of this.host.muxes.values()) mux.send(news)
   }
 
   private say(room: Open, use: Use): void {
@@ -234,7 +233,7 @@ export class CellRooms {
       error => {
         // The host reports a wake that has failed, and repeats it (NAP4). If the cell did so, too,
         // the hosts would wake a broken room for each other without end.
-        if (!(error instanceof LimitError)) for (const trunk of wanted.uses.keys()) wanted.uses.set(trunk, 'recent')
+        if (!(error instanceof LimitError)) for (const mux of wanted.uses.keys()) wanted.uses.set(mux, 'recent')
         if (this.wanted.has(wanted.id)) this.pause(wanted)
       },
     )

@@ -12,7 +12,7 @@
 import { isHarmonyError } from '../../base/errors.ts'
 import type { LocalCore } from '../../local/local-core.ts'
 import type { Cancel } from '../../platform.ts'
-import { isPassing } from '../../sync/protocol/errors.ts'
+import { isTransient } from '../../sync/protocol/errors.ts'
 import type { HostCore } from '../host.ts'
 import type { Listed } from '../local-list.ts'
 import { lostRoom } from '../marker.ts'
@@ -23,9 +23,9 @@ import { CatchUp } from './catch-up.ts'
 import { CellRooms } from './cell-rooms.ts'
 import { Channels } from './channels.ts'
 import { checkEveryMs, HostedPeers } from './hosted-peers.ts'
-import type { Trunk } from './mux-connection.ts'
-import { type Dial, Trunks } from './mux-connections.ts'
-import { openRegister } from './open-registry.ts'
+import type { MuxConnection } from './mux-connection.ts'
+import { type Dial, MuxConnections } from './mux-connections.ts'
+import { openRegistry } from './open-registry.ts'
 import { leads, spreadLeaders } from './spread-leaders.ts'
 import { Versions } from './versions.ts'
 import type { Closed, News } from './wire.ts'
@@ -49,14 +49,14 @@ const comparePauseMs = 500
 
 export class CellOfThree implements Cell {
   readonly hosts: readonly string[]
-  readonly trunks: Trunks
+  readonly muxes: MuxConnections
   private readonly host: HostCore
   private readonly channels: Channels
   private readonly peers: HostedPeers
   private readonly rooms: CellRooms
   private readonly versions: Versions
   private readonly catchUp: CatchUp
-  private readonly others = new Map<Trunk, Other>()
+  private readonly others = new Map<MuxConnection, Other>()
   private state: 'starting' | 'behind' | 'ready' | 'ended' = 'starting'
   private cancelSpread: Cancel | undefined
 
@@ -69,15 +69,15 @@ export class CellOfThree implements Cell {
     this.versions = new Versions(host.list.db)
     this.channels = new Channels(clock)
     this.peers = new HostedPeers({ platform, channels: this.channels, isOpen: () => host.isOpen, report })
-    this.trunks = new Trunks({
+    this.muxes = new MuxConnections({
       ...{ ...options, clock, random, report, keys: host.keys.derive('cell') },
-      onLinked: trunk => this.onLinked(trunk),
-      onNews: (trunk, news) => this.onNews(trunk, news),
+      onLinked: mux => this.onLinked(mux),
+      onNews: (mux, news) => this.onNews(mux, news),
       onData: (...data) => this.channels.onData(...data),
-      onEnd: (trunk, reason) => this.onEnd(trunk, reason),
+      onEnd: (mux, reason) => this.onEnd(mux, reason),
     })
     this.rooms = new CellRooms({
-      ...{ clock, trunks: this.trunks.linked, list: host.list },
+      ...{ clock, muxes: this.muxes.linked, list: host.list },
       attend: room => host.attend(room),
       // Without a third host, the room has no majority until this one comes.
       isDeferred: id => this.state === 'starting' || (this.others.size > 1 && this.catchUp.isQueued(id)),
@@ -92,7 +92,7 @@ export class CellOfThree implements Cell {
   }
 
   get self(): string {
-    return this.trunks.self ?? ''
+    return this.muxes.self ?? ''
   }
 
   get isReady(): boolean {
@@ -104,11 +104,11 @@ export class CellOfThree implements Cell {
     return { hostsLinked: this.others.size, roomsBehind: this.catchUp.size, roomsLed }
   }
 
-  async openRegister(): Promise<LocalCore> {
+  async openRegistry(): Promise<LocalCore> {
     const { host, peers, channels } = this
     await this.versions.loaded
-    this.trunks.dialAll()
-    return openRegister({
+    this.muxes.dialAll()
+    return openRegistry({
       ...{ peers, channels, report: error => host.report(error) },
       isFirst: () => this.self === this.hosts[0],
       haveRooms: () => [this.mayHaveRooms(), ...[...this.others.values()].flatMap(one => one.hasRooms ?? [])],
@@ -118,7 +118,7 @@ export class CellOfThree implements Cell {
   start(): void {
     if (this.state !== 'starting') return
     this.state = 'behind'
-    for (const trunk of this.others.keys()) void this.compare(trunk)
+    for (const mux of this.others.keys()) void this.compare(mux)
     this.catchUp.start()
     this.rooms.followAll()
     this.spreadLater()
@@ -129,7 +129,7 @@ export class CellOfThree implements Cell {
   }
 
   spread({ id, local }: AwakeRoom): Promise<void> {
-    return this.rooms.needing(id, () => this.peers.seated(local))
+    return this.rooms.needing(id, () => this.peers.votersCommitted(local))
   }
 
   open(room: RoomPlace): Promise<LocalCore> {
@@ -185,17 +185,17 @@ export class CellOfThree implements Cell {
     this.cancelSpread?.()
     this.catchUp.stop()
     this.rooms.stop()
-    this.trunks.close()
+    this.muxes.close()
   }
 
-  private onLinked(trunk: Trunk): void {
-    this.others.set(trunk, { hasRooms: undefined, stage: 'listing', versions: new Map() })
-    trunk.send({ type: 'disk', hasRooms: this.mayHaveRooms() })
-    this.channels.onLinked(trunk)
-    this.rooms.onLinked(trunk)
+  private onLinked(mux: MuxConnection): void {
+    this.others.set(mux, { hasRooms: undefined, stage: 'listing', versions: new Map() })
+    mux.send({ type: 'disk', hasRooms: this.mayHaveRooms() })
+    this.channels.onLinked(mux)
+    this.rooms.onLinked(mux)
     this.catchUp.tryAgain()
     // A failure to load them ends the start.
-    this.versions.loaded.then(() => this.versions.sendAll(trunk)).catch(() => {})
+    this.versions.loaded.then(() => this.versions.sendAll(mux)).catch(() => {})
   }
 
   /** A disk that cannot be listed must not let the others found a new register (CELL1). */
@@ -208,34 +208,34 @@ export class CellOfThree implements Cell {
     }
   }
 
-  private onEnd(trunk: Trunk, reason: string): void {
-    this.others.delete(trunk)
+  private onEnd(mux: MuxConnection, reason: string): void {
+    this.others.delete(mux)
     if (this.state === 'ready' && this.others.size === 0) this.state = 'behind'
-    this.channels.onEnd(trunk, reason)
-    this.rooms.onEnd(trunk)
+    this.channels.onEnd(mux, reason)
+    this.rooms.onEnd(mux)
     this.checkReady()
   }
 
-  private onNews(trunk: Trunk, news: News): void {
-    const other = this.others.get(trunk)!
+  private onNews(mux: MuxConnection, news: News): void {
+    const other = this.others.get(mux)!
     switch (news.type) {
       case 'peer':
-        return this.channels.onPeer(trunk, news.room, news)
+        return this.channels.onPeer(mux, news.room, news)
       case 'noPeer':
-        return this.channels.onPeer(trunk, news.room, undefined)
+        return this.channels.onPeer(mux, news.room, undefined)
       case 'use':
         // The room was awake while the two hosts were apart.
         if (other.stage === 'listing' && !(this.isReady && this.rooms.isOpen(news.room)))
           this.catchUp.add(news.room, news.name, true)
-        return this.rooms.onUsedBy(trunk, { id: news.room, name: news.name }, news.use)
+        return this.rooms.onUsedBy(mux, { id: news.room, name: news.name }, news.use)
       case 'closed':
-        this.rooms.onClosedBy(trunk, news)
+        this.rooms.onClosedBy(mux, news)
         return this.onClosedWithout(news)
       case 'versions':
         if (other.stage !== 'listing') return
         for (const [id, version] of news.rooms) other.versions.set(id, version)
         if (news.isLast) other.stage = 'listed'
-        return void this.compare(trunk)
+        return void this.compare(mux)
       case 'disk':
         other.hasRooms = news.hasRooms
     }
@@ -253,14 +253,14 @@ export class CellOfThree implements Cell {
     }
   }
 
-  private async compare(trunk: Trunk): Promise<void> {
+  private async compare(mux: MuxConnection): Promise<void> {
     const { host, versions } = this
-    const other = this.others.get(trunk)
+    const other = this.others.get(mux)
     if (other?.stage !== 'listed' || this.state === 'starting' || !host.isOpen) return
     other.stage = 'comparing'
     try {
       const deleted = new Set(versions.ids())
-      for await (const { id, name, state } of host.register.rows()) {
+      for await (const { id, name, state } of host.registry.rows()) {
         deleted.delete(id)
         if (state === 'ready' && this.mayLack(id, other.versions.get(id) ?? 0)) this.catchUp.add(id, name, false)
       }
@@ -269,9 +269,9 @@ export class CellOfThree implements Cell {
       other.stage = 'compared'
       this.checkReady()
     } catch (error) {
-      if (host.isOpen && !isPassing(error)) host.report(error)
+      if (host.isOpen && !isTransient(error)) host.report(error)
       other.stage = 'listed'
-      host.platform.clock.after(comparePauseMs, () => void this.compare(trunk))
+      host.platform.clock.after(comparePauseMs, () => void this.compare(mux))
     }
   }
 
@@ -295,7 +295,7 @@ export class CellOfThree implements Cell {
     try {
       await this.rooms.needing(listed.id, async () => {
         await peers.caughtUp(hold.room.local)
-        await peers.seated(hold.room.local)
+        await peers.votersCommitted(hold.room.local)
       })
     } finally {
       hold.release()
@@ -313,7 +313,7 @@ export class CellOfThree implements Cell {
 
   private spreadLater(): void {
     this.cancelSpread = this.host.platform.clock.after(spreadEveryMs, () => {
-      if (this.isReady) spreadLeaders(this.host.awake(), this.trunks.linked.keys(), this.channels)
+      if (this.isReady) spreadLeaders(this.host.awake(), this.muxes.linked.keys(), this.channels)
       this.spreadLater()
     })
   }

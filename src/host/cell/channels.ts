@@ -8,13 +8,13 @@ import { HarmonyError } from '../../base/errors.ts'
 import type { PeerId } from '../../base/ids.ts'
 import type { StartMesh } from '../../cluster/peer-types.ts'
 import { linkFeatures } from '../../mesh/frame.ts'
-import type { Advert, Line, LinkInfo, Mesh, MeshCounters, MeshEvents, SendResult } from '../../mesh/types.ts'
+import type { Advert, LinkInfo, LinkQuality, Mesh, MeshCounters, MeshEvents, SendResult } from '../../mesh/types.ts'
 import type { Clock, Lane } from '../../platform.ts'
-import type { Trunk } from './mux-connection.ts'
+import type { MuxConnection } from './mux-connection.ts'
 import type { Channels as Numbers, PeerNews } from './wire.ts'
 
 interface Link {
-  readonly trunk: Trunk
+  readonly mux: MuxConnection
   said: PeerNews
   /** `wanted`: the owner was told that the lane is full. */
   bulk: 'free' | 'busy' | 'wanted'
@@ -22,7 +22,7 @@ interface Link {
 
 export class Channels {
   /** The peers that each linked host runs, by room. */
-  private readonly remote = new Map<Trunk, Map<string, PeerNews>>()
+  private readonly remote = new Map<MuxConnection, Map<string, PeerNews>>()
   private readonly byRoom = new Map<string, Channel>()
   private readonly byNumber = new Map<number, Channel>()
   private readonly clock: Clock
@@ -44,7 +44,7 @@ export class Channels {
       this.byNumber.set(number, channel)
       channel.announce()
       this.clock.soon(() => {
-        for (const trunk of this.remote.keys()) channel.follow(trunk)
+        for (const mux of this.remote.keys()) channel.follow(mux)
       })
       return channel
     }
@@ -57,30 +57,30 @@ export class Channels {
 
   /** The linked host that runs this peer. */
   hostOf(room: string, peer: PeerId | undefined): string | undefined {
-    for (const [trunk, rooms] of this.remote) if (peer && rooms.get(room)?.peer === peer) return trunk.host
+    for (const [mux, rooms] of this.remote) if (peer && rooms.get(room)?.peer === peer) return mux.host
     return undefined
   }
 
-  onLinked(trunk: Trunk): void {
-    this.remote.set(trunk, new Map())
-    for (const channel of this.byRoom.values()) trunk.send(channel.news())
+  onLinked(mux: MuxConnection): void {
+    this.remote.set(mux, new Map())
+    for (const channel of this.byRoom.values()) mux.send(channel.news())
   }
 
-  onEnd(trunk: Trunk, reason: string): void {
-    const rooms = this.remote.get(trunk)
-    this.remote.delete(trunk)
-    for (const room of rooms?.keys() ?? []) this.byRoom.get(room)?.follow(trunk, reason)
+  onEnd(mux: MuxConnection, reason: string): void {
+    const rooms = this.remote.get(mux)
+    this.remote.delete(mux)
+    for (const room of rooms?.keys() ?? []) this.byRoom.get(room)?.follow(mux, reason)
   }
 
   /** @param news Undefined: the peer has closed. */
-  onPeer(trunk: Trunk, room: string, news: PeerNews | undefined): void {
-    if (news === undefined) this.remote.get(trunk)?.delete(room)
-    else this.remote.get(trunk)?.set(room, news)
-    this.byRoom.get(room)?.follow(trunk)
+  onPeer(mux: MuxConnection, room: string, news: PeerNews | undefined): void {
+    if (news === undefined) this.remote.get(mux)?.delete(room)
+    else this.remote.get(mux)?.set(room, news)
+    this.byRoom.get(room)?.follow(mux)
   }
 
-  onData(trunk: Trunk, { to, from }: Numbers, isBulk: boolean, bytes: Uint8Array): void {
-    this.byNumber.get(to)?.receive(trunk, from, isBulk ? 'bulk' : 'consensus', bytes)
+  onData(mux: MuxConnection, { to, from }: Numbers, isBulk: boolean, bytes: Uint8Array): void {
+    this.byNumber.get(to)?.receive(mux, from, isBulk ? 'bulk' : 'consensus', bytes)
   }
 }
 
@@ -90,7 +90,7 @@ interface ChannelOptions {
   readonly peer: PeerId
   readonly advert: Advert
   readonly events: MeshEvents
-  readonly remote: ReadonlyMap<Trunk, ReadonlyMap<string, PeerNews>>
+  readonly remote: ReadonlyMap<MuxConnection, ReadonlyMap<string, PeerNews>>
 }
 
 class Channel implements Mesh {
@@ -114,15 +114,15 @@ class Channel implements Mesh {
   }
 
   announce(): void {
-    for (const trunk of this.options.remote.keys()) trunk.send(this.news())
+    for (const mux of this.options.remote.keys()) mux.send(this.news())
   }
 
   /** Brings the link over this trunk in line with what its host has said. */
-  follow(trunk: Trunk, reason = 'its host has closed the room'): void {
+  follow(mux: MuxConnection, reason = 'its host has closed the room'): void {
     if (this.state === 'closed') return
     const { events, remote, room } = this.options
-    const said = remote.get(trunk)?.get(room)
-    const link = this.linked.find(one => one.trunk === trunk)
+    const said = remote.get(mux)?.get(room)
+    const link = this.linked.find(one => one.mux === mux)
     if (link !== undefined && link.said.channel === said?.channel) {
       const isSame = isSameAdvert(link.said.advert, said.advert)
       link.said = said
@@ -131,16 +131,16 @@ class Channel implements Mesh {
       this.linked = this.linked.filter(one => one !== link)
       this.announce()
       events.onUnlinked(link.said.peer, reason)
-      this.follow(trunk)
+      this.follow(mux)
     } else if (said !== undefined) {
-      this.linked = [...this.linked, { trunk, said, bulk: 'free' }]
+      this.linked = [...this.linked, { mux, said, bulk: 'free' }]
       this.announce()
       events.onLinked(said.peer, said.advert)
     }
   }
 
-  receive(trunk: Trunk, from: number, lane: Lane, bytes: Uint8Array): void {
-    const link = this.linked.find(one => one.trunk === trunk && one.said.channel === from)
+  receive(mux: MuxConnection, from: number, lane: Lane, bytes: Uint8Array): void {
+    const link = this.linked.find(one => one.mux === mux && one.said.channel === from)
     if (link === undefined || this.state !== 'open') return
     this.counts.received++
     this.counts.bytesReceived += bytes.length
@@ -158,10 +158,10 @@ class Channel implements Mesh {
     this.counts.sent++
     this.counts.bytesSent += bytes.length
     const frame = { type: 'data', to: link.said.channel, from: this.options.number, bytes } as const
-    if (lane === 'consensus') link.trunk.send(frame)
+    if (lane === 'consensus') link.mux.send(frame)
     else {
       link.bulk = 'busy'
-      link.trunk.sendBulk(frame, bytes, () => {
+      link.mux.sendBulk(frame, bytes, () => {
         const isWanted = link.bulk === 'wanted' && this.linked.includes(link)
         link.bulk = 'free'
         if (isWanted) this.options.events.onDrain(to)
@@ -175,14 +175,14 @@ class Channel implements Mesh {
   }
 
   links(): readonly LinkInfo[] {
-    return this.linked.map(({ said, trunk }) => ({
+    return this.linked.map(({ said, mux }) => ({
       ...{ id: said.peer, state: 'linked', kind: 'node', medium: 'websocket' },
-      ...{ rttMs: trunk.line.roundTripMs, bufferedBytes: trunk.bufferedBytes },
+      ...{ rttMs: mux.quality.roundTripMs, bufferedBytes: mux.bufferedBytes },
     }))
   }
 
-  lineTo(peer: PeerId): Line | undefined {
-    return this.linkTo(peer)?.trunk.line
+  qualityOf(peer: PeerId): LinkQuality | undefined {
+    return this.linkTo(peer)?.mux.quality
   }
 
   featuresOf(peer: PeerId): number {
@@ -191,7 +191,7 @@ class Channel implements Mesh {
   }
 
   bulkBytesFrom(peer: PeerId): number {
-    return this.linkTo(peer)?.trunk.bulkBytes ?? 0
+    return this.linkTo(peer)?.mux.bulkBytes ?? 0
   }
 
   /** Linked hosts whose peer has not started. */
@@ -230,7 +230,7 @@ class Channel implements Mesh {
     this.state = 'closed'
     this.linked = []
     this.onClosed()
-    for (const trunk of this.options.remote.keys()) trunk.send({ type: 'noPeer', room: this.options.room })
+    for (const mux of this.options.remote.keys()) mux.send({ type: 'noPeer', room: this.options.room })
   }
 
   // Hosts do not look for each other, keep the pace of their trunk, and have all levels so far.

@@ -5,11 +5,11 @@
  * its vote, and its new peer takes the seat of the old one (PILOT4).
  */
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import { seatOf } from '../../cluster/peer-types.ts'
+import { membershipOf } from '../../cluster/peer-types.ts'
 import { pause } from '../../core/pause.ts'
 import type { LocalCore } from '../../local/local-core.ts'
 import type { LocalCoreOptions } from '../../local/options.ts'
-import { isPassing } from '../../sync/protocol/errors.ts'
+import { isTransient } from '../../sync/protocol/errors.ts'
 import { hostClosed } from '../hibernation.ts'
 import type { HostPlatform } from '../ports.ts'
 import type { Channels } from './channels.ts'
@@ -25,7 +25,7 @@ const peerOptions: Partial<LocalCoreOptions> = {
   // A member without a link counts as silent for longer than `aliveWithinMs`. So the new peer of a
   // host takes the seat of its old one at once.
   policy: {
-    ...{ keepsSeats: true, votersMax: 3, steadyAfterMs: 0 },
+    ...{ keepsVoterCount: true, votersMax: 3, steadyAfterMs: 0 },
     ...{ aliveWithinMs: silentMs, deadAfterMs: silentMs + 1, removeAfterMs: silentMs + 1 },
   },
 }
@@ -67,7 +67,7 @@ export class HostedPeers {
 
   /** False for a store that was just made, or that no cluster has admitted yet. */
   async isMember(core: LocalCore): Promise<boolean> {
-    const { inConfiguration, hasOtherMembers } = seatIn(core)
+    const { inConfiguration, hasOtherMembers } = membershipIn(core)
     if (hasOtherMembers || !inConfiguration) return hasOtherMembers
     // A sole voter knows of its data once it has applied its log.
     await read(core, patienceMs)
@@ -78,7 +78,7 @@ export class HostedPeers {
   join(core: LocalCore, room: string, isMember: boolean): Promise<void> {
     return core.joinAsPeer({
       ...{ room, secret: '', rendezvous: [], mesh: this.host.channels.meshOf(room) },
-      ...{ wish: 'auto', server: true, onConflict: 'fail', background: true },
+      ...{ requestedRole: 'auto', server: true, onConflict: 'fail', background: true },
       bootstrap: isMember ? 'settled' : false,
     })
   }
@@ -92,11 +92,11 @@ export class HostedPeers {
     const isDone = async (): Promise<boolean> => {
       await check?.()
       try {
-        await read(core, seatIn(core).hasLeader ? patienceMs : checkEveryMs)
+        await read(core, membershipIn(core).hasLeader ? patienceMs : checkEveryMs)
         return true
       } catch (error) {
         // After damage, another peer follows in the same core.
-        if (isPassing(error) || (isHarmonyError(error, 'CORRUPT') && !core.isStopped)) return false
+        if (isTransient(error) || (isHarmonyError(error, 'CORRUPT') && !core.isStopped)) return false
         throw error
       }
     }
@@ -108,7 +108,7 @@ export class HostedPeers {
    * committed is then on two disks.
    * @throws NO_QUORUM
    */
-  seated(core: LocalCore): Promise<void> {
+  votersCommitted(core: LocalCore): Promise<void> {
     return this.until(core, () => {
       const { id, configuration, changePending } = core.peer.progress().raft
       return !changePending && configuration.voters.length === 3 && configuration.voters.includes(id)
@@ -136,7 +136,7 @@ export class HostedPeers {
   }
 }
 
-const seatIn = ({ peer }: LocalCore) => seatOf(peer.id, peer.progress().raft)
+const membershipIn = ({ peer }: LocalCore) => membershipOf(peer.id, peer.progress().raft)
 
 const read = (core: LocalCore, timeoutMs: number): Promise<void> =>
   new Promise((resolve, reject) => core.peer.catchUp(timeoutMs, error => (error ? reject(error) : resolve())))

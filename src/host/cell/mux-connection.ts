@@ -14,7 +14,7 @@
 import { ByteWriter } from '../../base/byte-codec.ts'
 import { concatBytes } from '../../base/bytes.ts'
 import { decrypt, encrypt, type NoiseSession, noiseTagBytes } from '../../mesh/paths/noise.ts'
-import type { Line } from '../../mesh/types.ts'
+import type { LinkQuality } from '../../mesh/types.ts'
 import type { Cancel, Clock } from '../../platform.ts'
 import { type Channels, decodeBatch, type Frame, type News, writeFrame } from './wire.ts'
 
@@ -66,12 +66,12 @@ export class Seals {
   }
 }
 
-export interface TrunkEvents {
-  onNews(from: Trunk, news: News): void
+export interface MuxEvents {
+  onNews(from: MuxConnection, news: News): void
   /** The receiver owns the bytes. */
-  onData(from: Trunk, channels: Channels, isBulk: boolean, bytes: Uint8Array): void
+  onData(from: MuxConnection, channels: Channels, isBulk: boolean, bytes: Uint8Array): void
   /** Called once, and never from within `send`. */
-  onEnd(trunk: Trunk, reason: string): void
+  onEnd(mux: MuxConnection, reason: string): void
 }
 
 interface Stream extends Channels {
@@ -79,7 +79,7 @@ interface Stream extends Channels {
   readonly onSent: () => void
 }
 
-export class Trunk implements SocketEvents {
+export class MuxConnection implements SocketEvents {
   /** The other host. */
   readonly host: string
   /** Bytes of chunks that have arrived. */
@@ -87,7 +87,7 @@ export class Trunk implements SocketEvents {
   private readonly socket: CellSocket
   private readonly seals: Seals
   private readonly clock: Clock
-  private readonly events: TrunkEvents
+  private readonly events: MuxEvents
   private state: 'idle' | 'gathering' | 'ended' = 'idle'
   private batch = new ByteWriter()
   private pieces: Uint8Array[] = []
@@ -99,7 +99,7 @@ export class Trunk implements SocketEvents {
   private varianceMs = 0
   private cancelBeat: Cancel
 
-  constructor(host: string, socket: CellSocket, seals: Seals, clock: Clock, events: TrunkEvents) {
+  constructor(host: string, socket: CellSocket, seals: Seals, clock: Clock, events: MuxEvents) {
     this.host = host
     this.socket = socket
     this.seals = seals
@@ -108,7 +108,7 @@ export class Trunk implements SocketEvents {
     this.cancelBeat = clock.after(beatMs, () => this.beat())
   }
 
-  get line(): Line {
+  get quality(): LinkQuality {
     return { roundTripMs: this.roundTripMs, varianceMs: this.varianceMs, isOverdue: this.silentBeats > 2 }
   }
 

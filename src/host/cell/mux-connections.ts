@@ -19,13 +19,13 @@ import { encodeText } from '../../base/text.ts'
 import { initiate, noiseKeyBytes, respond } from '../../mesh/paths/noise.ts'
 import type { Cancel, Clock, Random } from '../../platform.ts'
 import { randomId } from '../../store/store.ts'
-import { type CellSocket, Seals, type SocketEvents, Trunk, type TrunkEvents } from './mux-connection.ts'
-import { decodeAnswer, decodeHello, encodeAnswer, encodeHello, type Hello, trunkVersion } from './wire.ts'
+import { type CellSocket, MuxConnection, type MuxEvents, Seals, type SocketEvents } from './mux-connection.ts'
+import { decodeAnswer, decodeHello, encodeAnswer, encodeHello, type Hello, muxVersion } from './wire.ts'
 
 /** Opens a connection to the host at this address. Messages wait until it is open. */
 export type Dial = (address: string, events: SocketEvents) => CellSocket
 
-export interface TrunksHost extends TrunkEvents {
+export interface MuxHost extends MuxEvents {
   readonly clock: Clock
   readonly random: Random
   /** Sorted, with the own one. */
@@ -33,7 +33,7 @@ export interface TrunksHost extends TrunkEvents {
   /** 32 bytes for each host key. */
   readonly keys: readonly Uint8Array[]
   readonly dial: Dial
-  onLinked(trunk: Trunk): void
+  onLinked(mux: MuxConnection): void
   report(error: HarmonyError): void
 }
 
@@ -64,11 +64,11 @@ class Greeting implements SocketEvents {
   }
 
   /** The trunk gets all further events. Without one, the connection is closed. */
-  finish(trunk?: Trunk): void {
+  finish(mux?: MuxConnection): void {
     this.cancel()
     this.onFailed = undefined
-    this.next = trunk ?? { onMessage: () => {}, onClose: () => {} }
-    if (trunk === undefined) this.socket.close()
+    this.next = mux ?? { onMessage: () => {}, onClose: () => {} }
+    if (mux === undefined) this.socket.close()
   }
 
   fail(reason: string): void {
@@ -87,11 +87,11 @@ class Greeting implements SocketEvents {
   }
 }
 
-export class Trunks {
+export class MuxConnections {
   /** The own address, once it is known. */
   self: string | undefined
-  readonly linked = new Map<string, Trunk>()
-  private readonly host: TrunksHost
+  readonly linked = new Map<string, MuxConnection>()
+  private readonly host: MuxHost
   private readonly run: string
   /** Addresses at which another process has answered. */
   private readonly others = new Set<string>()
@@ -101,7 +101,7 @@ export class Trunks {
   private readonly told = new Set<string>()
   private isClosed = false
 
-  constructor(host: TrunksHost) {
+  constructor(host: MuxHost) {
     this.host = host
     this.run = randomId(host.random)
   }
@@ -129,7 +129,7 @@ export class Trunks {
     this.isClosed = true
     for (const dial of this.dials.values()) dial instanceof Greeting ? dial.finish() : dial()
     for (const greeting of this.strangers) greeting.finish()
-    for (const trunk of [...this.linked.values()]) trunk.end('this host has closed')
+    for (const mux of [...this.linked.values()]) mux.end('this host has closed')
   }
 
   private dial(to: string, failures: number): void {
@@ -137,7 +137,7 @@ export class Trunks {
     const { clock, random, keys } = host
     this.dials.delete(to)
     if (this.isClosed || this.linked.has(to) || (self === undefined ? this.others.has(to) : to <= self)) return
-    const hello = encodeHello({ version: trunkVersion, run, from: self ?? '', to })
+    const hello = encodeHello({ version: muxVersion, run, from: self ?? '', to })
     const psk = keys[failures % keys.length]!
     const initiation = initiate({ prologue, psk }, randomBytes(random, noiseKeyBytes), hello)
     const retry = (reason: string): void => {
@@ -152,7 +152,7 @@ export class Trunks {
       const finished = initiation.finish(bytes)
       const answer = finished && decodeAnswer(finished.payload)
       if (finished === undefined || answer === undefined) return greeting.fail('it has not proved the host key')
-      if (answer.version !== trunkVersion) return greeting.fail(`it speaks version ${answer.version} of the protocol`)
+      if (answer.version !== muxVersion) return greeting.fail(`it speaks version ${answer.version} of the protocol`)
       const seals = new Seals(finished.session)
       greeting.socket.send(seals.seal(nothing))
       if (self !== undefined && answer.run === run) return greeting.fail(`it leads to this host, which is ${self}`)
@@ -170,7 +170,7 @@ export class Trunks {
     const { keys, random } = this.host
     const invitation = keys.map(psk => respond({ prologue, psk }, bytes)).find(one => one !== undefined)
     const hello = invitation && decodeHello(invitation.payload)
-    const reply = encodeAnswer({ version: trunkVersion, run: this.run })
+    const reply = encodeAnswer({ version: muxVersion, run: this.run })
     const answered = hello && invitation?.answer(randomBytes(random, noiseKeyBytes), reply)
     if (hello === undefined || answered === undefined) return greeting.fail('')
     const seals = new Seals(answered.session)
@@ -205,20 +205,20 @@ export class Trunks {
   private link(address: string, greeting: Greeting, seals: Seals): void {
     const { host } = this
     this.linked.get(address)?.end('it has connected again')
-    const trunk = new Trunk(address, greeting.socket, seals, host.clock, {
+    const mux = new MuxConnection(address, greeting.socket, seals, host.clock, {
       onNews: host.onNews,
       onData: host.onData,
       onEnd: (_, reason) => {
         this.linked.delete(address)
-        host.onEnd(trunk, reason)
+        host.onEnd(mux, reason)
         if (this.isClosed || this.dials.has(address)) return
         const again = (): void => this.dial(address, 0)
         this.dials.set(address, host.clock.after(retryMs(1), again))
       },
     })
-    greeting.finish(trunk)
-    this.linked.set(address, trunk)
-    host.onLinked(trunk)
+    greeting.finish(mux)
+    this.linked.set(address, mux)
+    host.onLinked(mux)
   }
 }
 

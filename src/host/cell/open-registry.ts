@@ -13,9 +13,9 @@ import type { Channels } from './channels.ts'
 import type { HostedPeers } from './hosted-peers.ts'
 
 /** In place of a room's id. */
-export const registerRoom = '0'.repeat(32)
+export const registryRoom = '0'.repeat(32)
 
-export interface RegisterHost {
+export interface RegistryHost {
   readonly peers: HostedPeers
   readonly channels: Channels
   /** This host has the first address. */
@@ -30,7 +30,7 @@ const lookMs = 50
 /**
  * Waits without a limit for the other hosts. @throws CLOSED, CORRUPT, and errors of the storage.
  */
-export async function openRegister(host: RegisterHost): Promise<LocalCore> {
+export async function openRegistry(host: RegistryHost): Promise<LocalCore> {
   const { peers } = host
   const core = await peers.open('register')
   const stopReports = core.events(event => {
@@ -38,15 +38,15 @@ export async function openRegister(host: RegisterHost): Promise<LocalCore> {
   })
   try {
     const isMember = await peers.isMember(core)
-    await peers.join(core, registerRoom, isMember)
+    await peers.join(core, registryRoom, isMember)
     if (!isMember && (await isToFound(host, core))) {
       await core.leave()
-      await peers.join(core, registerRoom, true)
+      await peers.join(core, registryRoom, true)
     }
     for (;;) {
       try {
         await peers.caughtUp(core)
-        await peers.seated(core)
+        await peers.votersCommitted(core)
         return core
       } catch (error) {
         if (!isHarmonyError(error, 'NO_QUORUM')) throw error
@@ -61,9 +61,9 @@ export async function openRegister(host: RegisterHost): Promise<LocalCore> {
 }
 
 /** Resolves with false once another host has a register. */
-async function isToFound(host: RegisterHost, core: LocalCore): Promise<boolean> {
+async function isToFound(host: RegistryHost, core: LocalCore): Promise<boolean> {
   for (; ; await host.peers.pause(lookMs)) {
-    const others = host.channels.peersOf(registerRoom).flatMap(peer => peer?.advert ?? [])
+    const others = host.channels.peersOf(registryRoom).flatMap(peer => peer?.advert ?? [])
     if (core.peer.summary().hasData || others.some(other => other.standing === 'member' || other.hasData)) return false
     const haveRooms = host.haveRooms()
     if (others.length < 2 || haveRooms.length < 3) continue

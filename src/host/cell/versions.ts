@@ -5,7 +5,7 @@
  * crash has left too low belongs to a room that is woken anyway.
  */
 import type { Database } from '../../api/types.ts'
-import type { Trunk } from './mux-connection.ts'
+import type { MuxConnection } from './mux-connection.ts'
 
 const pageRooms = 2000
 
@@ -43,9 +43,9 @@ export class Versions {
     if (this.known.delete(id)) this.db.delete(['version', id]).catch(() => {})
   }
 
-  sendAll(trunk: Trunk): void {
+  sendAll(mux: MuxConnection): void {
     const all = [...this.known]
     for (let at = 0; at <= all.length; at += pageRooms)
-      trunk.send({ type: 'versions', isLast: at + pageRooms > all.length, rooms: all.slice(at, at + pageRooms) })
+      mux.send({ type: 'versions', isLast: at + pageRooms > all.length, rooms: all.slice(at, at + pageRooms) })
   }
 }

@@ -26,7 +26,7 @@ import { clusterId, type PeerId, peerId } from '../../base/ids.ts'
 import type { Advert } from '../../mesh/types.ts'
 import type { Use } from '../ports.ts'
 
-export const trunkVersion = 1
+export const muxVersion = 1
 
 export interface Hello {
   readonly version: number

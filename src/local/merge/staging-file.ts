@@ -19,23 +19,23 @@ import { HarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
 import {
   type Item,
-  type Piece,
-  type PlacedPiece,
+  type MergeBatch,
+  type PlacedBatch,
   type Provenance,
-  readPiece,
-  type Setback,
-  writePiece,
+  type RejectedItem,
+  readMergeBatch,
+  writeMergeBatch,
 } from '../../core/merge-batch.ts'
 import type { Directory } from '../../platform.ts'
 import { mergeFile } from '../../store/files.ts'
 import { RecordFile, removeFile, type StoredRecord } from '../record-file.ts'
 import type { FormerPage } from './former-state.ts'
 
-const types = { head: 1, piece: 2, seal: 3, dismissal: 4, provenance: 5, page: 6, expiry: 7 } as const
+const types = { head: 1, batch: 2, seal: 3, dismissal: 4, provenance: 5, page: 6, expiry: 7 } as const
 /** Bounds what the host buffers. */
 const syncEveryBytes = 4 * 1024 * 1024
 
-export class AsideFile {
+export class StagingFile {
   readonly number: number
   /** Empty if the file has no head. */
   id = ''
@@ -65,7 +65,12 @@ export class AsideFile {
   }
 
   /** Fills a new file. */
-  write(id: string, origin: string, pieces: AsyncIterable<Piece>, pages?: AsyncIterable<Piece>): Promise<void> {
+  write(
+    id: string,
+    origin: string,
+    batches: AsyncIterable<MergeBatch>,
+    pages?: AsyncIterable<MergeBatch>,
+  ): Promise<void> {
     return this.using(async file => {
       file.append(new ByteWriter().u8(types.head).id128(id).text(origin).finish())
       let synced = 0
@@ -75,9 +80,9 @@ export class AsideFile {
         await file.sync()
         synced = file.end
       }
-      for await (const piece of pieces) {
-        if (piece.items.some(({ written }) => written !== undefined)) file.append(provenanceRecordOf(piece))
-        await append(recordOf(piece))
+      for await (const batch of batches) {
+        if (batch.items.some(({ written }) => written !== undefined)) file.append(provenanceRecordOf(batch))
+        await append(recordOf(batch))
       }
       for await (const page of pages ?? []) {
         this.notePage(file.end, page)
@@ -92,12 +97,12 @@ export class AsideFile {
   }
 
   /** The first piece from this offset on with items that are still to be added, and only those. */
-  open(from: number): Promise<PlacedPiece | undefined> {
+  open(from: number): Promise<PlacedBatch | undefined> {
     return this.find(from, ({ refusal }, position, at) => refusal === undefined && !this.isSetBack(at, position))
   }
 
   /** The first piece from this offset on with conflicts that are not dismissed, and only those. */
-  async conflicts(from: number): Promise<PlacedPiece | undefined> {
+  async conflicts(from: number): Promise<PlacedBatch | undefined> {
     const isOpen = ({ refusal }: Item): boolean => refusal !== undefined && !this.dismissed.has(refusal.name)
     const found = await this.find(Math.max(from, this.conflictsFrom), isOpen)
     if (found !== undefined && from <= this.conflictsFrom) this.conflictsFrom = found.at
@@ -105,21 +110,21 @@ export class AsideFile {
   }
 
   /** Moves items of the piece at this offset to the end of the file. Durable when it resolves. */
-  setBackIn(at: number, setbacks: readonly Setback[]): Promise<void> {
+  setBackIn(at: number, rejectedItems: readonly RejectedItem[]): Promise<void> {
     return this.using(async file => {
       // Another tab has added that piece, and gone on.
       if (at < this.setBackAt) return
-      const piece = pieceIn(await this.recordAt(file, at))
-      const items = setbacks.flatMap(({ index, refusal }): Item | [] => {
-        const item = piece?.items[index]
+      const batch = batchIn(await this.recordAt(file, at))
+      const items = rejectedItems.flatMap(({ index, refusal }): Item | [] => {
+        const item = batch?.items[index]
         if (item === undefined || this.isSetBack(at, index)) return []
         return { ...item, index, refusal: refusal && { ...refusal, name: `${this.id.slice(0, 12)}.${at}.${index}` } }
       })
-      if (piece === undefined || items.length === 0) return
-      const moved = { ...piece, source: at, items }
+      if (batch === undefined || items.length === 0) return
+      const moved = { ...batch, source: at, items }
       file.append(recordOf(moved))
       await file.sync()
-      this.noteSetbacks(moved)
+      this.noteRejectedItems(moved)
     })
   }
 
@@ -132,11 +137,11 @@ export class AsideFile {
     })
   }
 
-  page(at: number): Promise<Piece> {
-    return this.using(async file => pieceIn(await this.recordAt(file, at), types.page)!)
+  page(at: number): Promise<MergeBatch> {
+    return this.using(async file => batchIn(await this.recordAt(file, at), types.page)!)
   }
 
-  async *allPages(): AsyncGenerator<Piece> {
+  async *allPages(): AsyncGenerator<MergeBatch> {
     for (const { at } of [...this.pages.values()].flat()) yield await this.page(at)
   }
 
@@ -148,7 +153,7 @@ export class AsideFile {
     })
   }
 
-  private notePage(at: number, page: Piece | undefined): void {
+  private notePage(at: number, page: MergeBatch | undefined): void {
     if (page?.items[0] === undefined) return
     const pages = this.pages.get(keyText(page.space)) ?? []
     this.pages.set(keyText(page.space), pages)
@@ -167,16 +172,16 @@ export class AsideFile {
   private find(
     from: number,
     isWanted: (item: Item, position: number, at: number) => boolean,
-  ): Promise<PlacedPiece | undefined> {
+  ): Promise<PlacedBatch | undefined> {
     return this.using(async file => {
       let provenance: readonly Provenance[] | undefined
       for (let at = Math.max(from, file.first); at < file.end; ) {
         const record = await this.recordAt(file, at)
-        const piece = pieceIn(record)
-        const items = piece?.items.flatMap((item, index) =>
+        const batch = batchIn(record)
+        const items = batch?.items.flatMap((item, index) =>
           isWanted(item, index, at) ? { ...item, index, ...(provenance && { written: provenance[index] }) } : [],
         )
-        if (piece !== undefined && items?.length) return { ...piece, items, at, next: record.next }
+        if (batch !== undefined && items?.length) return { ...batch, items, at, next: record.next }
         provenance = provenanceOf(record)
         at = record.next
       }
@@ -188,7 +193,7 @@ export class AsideFile {
     return this.setBack.get(at)?.has(index) === true
   }
 
-  private noteSetbacks({ source, items }: Piece): void {
+  private noteRejectedItems({ source, items }: MergeBatch): void {
     if (source === 0) return
     this.setBackAt = source
     this.setBack.set(source, new Set([...(this.setBack.get(source) ?? []), ...items.map(({ index }) => index)]))
@@ -218,19 +223,19 @@ export class AsideFile {
     if (type === types.head) Object.assign(this, { id: reader.id128(), origin: reader.text() })
     else if (type === types.seal) this.isSealed = true
     else if (type === types.dismissal) this.dismissed.add(reader.text())
-    else if (type === types.page) this.notePage(record.at, pieceIn(record, type))
+    else if (type === types.page) this.notePage(record.at, batchIn(record, type))
     else if (type === types.expiry) this.pages.clear()
     else if (this.isSealed) {
-      const piece = pieceIn(record)
-      if (piece !== undefined) this.noteSetbacks(piece)
+      const batch = batchIn(record)
+      if (batch !== undefined) this.noteRejectedItems(batch)
     }
   }
 }
 
-const recordOf = (piece: Piece, type: number = types.piece): Uint8Array =>
-  writePiece(new ByteWriter().u8(type), piece).finish()
+const recordOf = (batch: MergeBatch, type: number = types.batch): Uint8Array =>
+  writeMergeBatch(new ByteWriter().u8(type), batch).finish()
 
-function provenanceRecordOf({ items }: Piece): Uint8Array {
+function provenanceRecordOf({ items }: MergeBatch): Uint8Array {
   const writer = new ByteWriter().u8(types.provenance)
   for (const { written } of items) writer.varint(written?.at ?? 0).text(written?.epoch ?? '')
   return writer.finish()
@@ -245,5 +250,5 @@ function provenanceOf({ content }: StoredRecord): readonly Provenance[] | undefi
   return reader.failed ? undefined : all
 }
 
-const pieceIn = ({ content }: StoredRecord, type: number = types.piece): Piece | undefined =>
-  content[0] === type ? readPiece(new ByteReader(content, 1)) : undefined
+const batchIn = ({ content }: StoredRecord, type: number = types.batch): MergeBatch | undefined =>
+  content[0] === type ? readMergeBatch(new ByteReader(content, 1)) : undefined

@@ -22,11 +22,11 @@ import { HarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
 import type { Life } from '../../cluster/life/driver.ts'
 import { roomPhaseIn } from '../../cluster/life/machine.ts'
-import { seatOf } from '../../cluster/peer-types.ts'
-import type { Piece, PlacedPiece, Setback } from '../../core/merge-batch.ts'
-import { markIn, markRow } from '../../core/merge-watermark.ts'
+import { membershipOf } from '../../cluster/peer-types.ts'
+import type { MergeBatch, PlacedBatch, RejectedItem } from '../../core/merge-batch.ts'
+import { watermarkIn, watermarkRow } from '../../core/merge-watermark.ts'
 import { readDefaults } from '../../core/options.ts'
-import { formerPages, type OwnState, ownPieces } from '../../core/own-batches.ts'
+import { formerPages, type OwnState, ownBatches } from '../../core/own-batches.ts'
 import type { Core, CoreMerge, CoreReadOptions, SpaceCore } from '../../core/ports.ts'
 import { releaseStates, takeStates } from '../../core/space-snapshots.ts'
 import type { Cancel, Directory, Random } from '../../platform.ts'
@@ -36,9 +36,9 @@ import { TaskQueue } from '../record-file.ts'
 import type { WriteGate } from '../write-gate.ts'
 import { FormerState } from './former-state.ts'
 import { provenanceIn, unknownTo } from './provenance.ts'
-import { AsideFile } from './staging-file.ts'
+import { StagingFile } from './staging-file.ts'
 
-export interface AsideHost {
+export interface StagingHost {
   readonly core: Core
   readonly life: Life
   readonly gate: WriteGate
@@ -51,25 +51,25 @@ export interface AsideHost {
 /** A merge may wait for weeks, for a level or a newer page. The screen must not stop that long. */
 const stalledMs = 30_000
 
-export class Aside {
-  private readonly host: AsideHost
+export class Staging {
+  private readonly host: StagingHost
   private readonly queue = new TaskQueue()
   /** The oldest first. There are two from a copy until the new file is known to count for good. */
-  private files: AsideFile[] = []
+  private files: StagingFile[] = []
   private lastNumber = 0
   /** The cluster to which the last file was added. */
   private addedTo: string | undefined
   /** What reads have used of a file, by the text of the space's name. */
-  private shown: { readonly file: AsideFile; readonly spaces: Map<string, FormerState> } | undefined
+  private shown: { readonly file: StagingFile; readonly spaces: Map<string, FormerState> } | undefined
   /** Since the mark has reached `from`, pieces could be added, and none was. */
   private stall: { readonly from: number; readonly cancel: Cancel } | undefined
 
-  constructor(host: AsideHost) {
+  constructor(host: StagingHost) {
     this.host = host
   }
 
   /** ASIDE2 */
-  private get current(): AsideFile | undefined {
+  private get current(): StagingFile | undefined {
     return this.files.filter(({ origin }) => origin !== this.host.life.peer.cluster).at(-1)
   }
 
@@ -82,11 +82,11 @@ export class Aside {
   private get isSetBack(): boolean {
     const { peer, current } = this.host.life
     if (this.addedTo !== peer.cluster) return false
-    return current.phase.type === 'looking' && current.phase.visit.wish.options.onConflict === 'merge'
+    return current.phase.type === 'looking' && current.phase.visit.desired.options.onConflict === 'merge'
   }
 
   private get isDiscarding(): boolean {
-    return roomPhaseIn(this.host.life.current.phase)?.visit.wish.options.onConflict === 'discard-local'
+    return roomPhaseIn(this.host.life.current.phase)?.visit.desired.options.onConflict === 'discard-local'
   }
 
   /** A newcomer adds items only to a cluster of its own: it may drop any other without a copy. */
@@ -94,10 +94,10 @@ export class Aside {
     if (this.host.gate.isShut) return 'waiting'
     if (!this.hasItems) return this.isSetBack ? 'waiting' : undefined
     const { peer, current } = this.host.life
-    const { wish, phase } = current
-    const { isSoleVoter, hasOtherMembers } = seatOf(peer.id, peer.progress().raft)
+    const { desired, phase } = current
+    const { isSoleVoter, hasOtherMembers } = membershipOf(peer.id, peer.progress().raft)
     if (isSoleVoter && !hasOtherMembers && !this.isDiscarding) return 'adding'
-    return phase.type === 'member' || (phase.type === 'outside' && wish.type !== 'room') ? 'adding' : 'waiting'
+    return phase.type === 'member' || (phase.type === 'outside' && desired.type !== 'room') ? 'adding' : 'waiting'
   }
 
   get merge(): CoreMerge | undefined {
@@ -105,7 +105,7 @@ export class Aside {
     return state && { id: state === 'adding' ? this.current?.id : undefined }
   }
 
-  private get fileToShow(): AsideFile | undefined {
+  private get fileToShow(): StagingFile | undefined {
     const file = this.files.length === 0 ? undefined : this.current
     return file?.isSealed && file.pages.size > 0 ? file : undefined
   }
@@ -159,7 +159,7 @@ export class Aside {
   async load(names: readonly string[]): Promise<void> {
     const { directory, life } = this.host
     for (const number of names.flatMap(name => mergeNumberOf(name) ?? []).sort((a, b) => a - b)) {
-      const file = new AsideFile(directory, number)
+      const file = new StagingFile(directory, number)
       this.lastNumber = number
       await file.load()
       const isCutShort = !file.isSealed && (file.id === '' || (file.origin === '' && this.files.length > 0))
@@ -180,7 +180,7 @@ export class Aside {
    * copy of an earlier merge instead.
    * @param done Drops the data, unless it gets an error, or the join has ended meanwhile.
    */
-  putAside(done: (error: unknown) => void): void {
+  stageData(done: (error: unknown) => void): void {
     const { gate, life, onChange } = this.host
     const drained = gate.shut()
     onChange()
@@ -201,7 +201,7 @@ export class Aside {
     })
   }
 
-  private async copy(origin: string): Promise<AsideFile> {
+  private async copy(origin: string): Promise<StagingFile> {
     const { core, life } = this.host
     const before = this.current
     await this.keepOnly(before)
@@ -224,13 +224,13 @@ export class Aside {
   }
 
   /** The next piece to add. If there is none, the merge ends, and only its conflicts are kept. */
-  piece(id: string, from: number): Promise<PlacedPiece | undefined> {
+  batch(id: string, from: number): Promise<PlacedBatch | undefined> {
     return this.queue.run(async () => {
       const { current } = this
       if (current?.id !== id || current.origin === '') return undefined
       this.refresh(from)
-      const piece = await this.nextUnknown(current, from)
-      if (piece !== undefined) return piece
+      const batch = await this.nextUnknown(current, from)
+      if (batch !== undefined) return batch
       this.addedTo = this.host.life.peer.cluster
       // An older file would count again without this one.
       await this.keepOnly(current)
@@ -249,26 +249,26 @@ export class Aside {
   }
 
   /** FORK6 */
-  private async nextUnknown(file: AsideFile, from: number): Promise<PlacedPiece | undefined> {
+  private async nextUnknown(file: StagingFile, from: number): Promise<PlacedBatch | undefined> {
     const { core, life } = this.host
     const caughtUp = new Set<SpaceCore>()
-    for (let piece = await file.open(from); piece !== undefined; piece = await file.open(piece.next)) {
-      if (piece.items[0]?.written === undefined) return piece
-      const space = piece.space.length === 0 ? core : core.space(piece.space)
+    for (let batch = await file.open(from); batch !== undefined; batch = await file.open(batch.next)) {
+      if (batch.items[0]?.written === undefined) return batch
+      const space = batch.space.length === 0 ? core : core.space(batch.space)
       // A replica that is behind lacks the epochs.
       if (!caughtUp.has(space)) space.release((await space.snapshot(readDefaults)).name)
       caughtUp.add(space)
-      const items = unknownTo(life.peer, piece.space, piece.items)
-      if (items.length > 0) return { ...piece, items }
+      const items = unknownTo(life.peer, batch.space, batch.items)
+      if (items.length > 0) return { ...batch, items }
     }
     return undefined
   }
 
   /** ASIDE4 */
-  setBack(id: string, at: number, setbacks: readonly Setback[]): Promise<void> {
+  setBack(id: string, at: number, rejectedItems: readonly RejectedItem[]): Promise<void> {
     return this.queue.run(async () => {
       const { current } = this
-      if (current?.id === id) await current.setBackIn(at, setbacks)
+      if (current?.id === id) await current.setBackIn(at, rejectedItems)
     })
   }
 
@@ -276,8 +276,8 @@ export class Aside {
   conflicts(after: { readonly id: string; readonly next: number } | undefined) {
     return this.queue.run(async () => {
       const { current } = this
-      const piece = await current?.conflicts(after?.id === current.id ? after.next : 0)
-      return piece && current && { ...piece, id: current.id }
+      const batch = await current?.conflicts(after?.id === current.id ? after.next : 0)
+      return batch && current && { ...batch, id: current.id }
     })
   }
 
@@ -291,10 +291,14 @@ export class Aside {
     })
   }
 
-  private async write(origin: string, pieces: AsyncIterable<Piece>, pages?: AsyncIterable<Piece>): Promise<AsideFile> {
-    const file = new AsideFile(this.host.directory, ++this.lastNumber)
+  private async write(
+    origin: string,
+    batches: AsyncIterable<MergeBatch>,
+    pages?: AsyncIterable<MergeBatch>,
+  ): Promise<StagingFile> {
+    const file = new StagingFile(this.host.directory, ++this.lastNumber)
     try {
-      await file.write(randomId(this.host.random), origin, pieces, pages)
+      await file.write(randomId(this.host.random), origin, batches, pages)
     } catch (error) {
       await file.remove().catch(() => {})
       throw error
@@ -303,7 +307,7 @@ export class Aside {
     return file
   }
 
-  private async keepOnly(kept: AsideFile | undefined): Promise<void> {
+  private async keepOnly(kept: StagingFile | undefined): Promise<void> {
     for (const file of this.files) {
       if (file === kept) continue
       await file.remove()
@@ -315,20 +319,24 @@ export class Aside {
 
 /** ASIDE5 */
 async function* withRestOf(
-  before: AsideFile | undefined,
+  before: StagingFile | undefined,
   states: readonly OwnState[],
   read: CoreReadOptions,
-): AsyncGenerator<Piece> {
+): AsyncGenerator<MergeBatch> {
   const { core, snapshot } = states.find(({ name }) => name.length === 0)!
-  const mark = before && markIn(await core.getMany([markRow(before.id)], { ...read, snapshot: snapshot.name }))
-  yield* ownPieces(states, read)
-  if (before === undefined || mark === undefined) return
-  yield* all(at => before.open(at), mark.next)
+  const watermark =
+    before && watermarkIn(await core.getMany([watermarkRow(before.id)], { ...read, snapshot: snapshot.name }))
+  yield* ownBatches(states, read)
+  if (before === undefined || watermark === undefined) return
+  yield* all(at => before.open(at), watermark.next)
   yield* all(at => before.conflicts(at), 0)
 }
 
-async function* all(find: (from: number) => Promise<PlacedPiece | undefined>, from: number): AsyncGenerator<Piece> {
-  for (let piece = await find(from); piece !== undefined; piece = await find(piece.next)) yield { ...piece, source: 0 }
+async function* all(
+  find: (from: number) => Promise<PlacedBatch | undefined>,
+  from: number,
+): AsyncGenerator<MergeBatch> {
+  for (let batch = await find(from); batch !== undefined; batch = await find(batch.next)) yield { ...batch, source: 0 }
 }
 
 /** A prepared transaction has promised to commit, and could not do so in another cluster. */

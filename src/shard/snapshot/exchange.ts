@@ -67,7 +67,7 @@ export class SnapshotExchange {
       wants: base => base.index > raft.status().commit,
       send: (to, ask) => host.sendAsk(to, ask),
       bulkBytesFrom: peer => host.bulkBytesFrom(peer),
-      allowanceMs: peer => host.allowanceMs(peer),
+      marginMs: peer => host.marginMs(peer),
       received: snapshot => this.installer.install(snapshot),
       refused: problem => host.onRefused(problem),
       onFatal: failed,

@@ -79,7 +79,7 @@ export interface SnapshotSinkHost {
   /** Changes while a piece from this peer is arriving. */
   bulkBytesFrom(peer: PeerId): number
   /** A live peer answers within this time. */
-  allowanceMs(peer: PeerId): number
+  marginMs(peer: PeerId): number
   /** The snapshot is complete. The replica calls `end` when it no longer needs the file. */
   received(snapshot: ReceivedSnapshot): void
   /** The leader sent an invalid snapshot, for this reason. */
@@ -166,7 +166,7 @@ export class SnapshotSink {
     if (asked !== leader) this.patience = patienceMs
     if (asked === undefined && leader !== undefined) return this.ask()
     if (leader !== undefined && leader === asked) this.notice(host.bulkBytesFrom(leader))
-    const lineMs = leader !== undefined && leader === asked ? 4 * host.allowanceMs(leader) : 0
+    const lineMs = leader !== undefined && leader === asked ? 4 * host.marginMs(leader) : 0
     if (host.clock.now() - this.waitsSinceMs <= this.patience + lineMs) return this.keep()
     // The longer interval stays for the next pieces, because they come over the same link.
     if (asked !== undefined) this.patience = Math.min(patienceMsMax, this.patience * 2)
@@ -284,7 +284,7 @@ export class SnapshotSink {
     if (leader === undefined) return
     this.askedAtBytes = this.host.bulkBytesFrom(leader)
     this.arrivedBytes = this.askedAtBytes
-    const pieces = Math.min(piecesMax, 1 + Math.floor(this.host.allowanceMs(leader) / pieceEveryMs))
+    const pieces = Math.min(piecesMax, 1 + Math.floor(this.host.marginMs(leader) / pieceEveryMs))
     const after = this.number === 0 ? undefined : this.after
     this.host.send(leader, { snapshot: this.number, after, window: { pieces, continues } })
   }

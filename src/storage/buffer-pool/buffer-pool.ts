@@ -421,14 +421,14 @@ export class BufferPool implements BudgetedCache {
   }
 
   /**
-   * Assigns the dirty frames to the closing epoch, except those of `passing` pages, which it does
+   * Assigns the dirty frames to the closing epoch, except those of `transient` pages, which it does
    * not need. Returns their number.
    */
-  beginCheckpoint(passing?: ReadonlySet<PageId>): number {
+  beginCheckpoint(transient?: ReadonlySet<PageId>): number {
     assert(this.unwritten.size === 0, 'a checkpoint begins before the last one is written')
     for (let frame = 0; frame < this.unusedFrom; frame++) {
       const at = frame * words + flagsWord
-      if (((this.header[at] as number) & dirty) === 0 || passing?.has(this.pageIn(frame)) === true) continue
+      if (((this.header[at] as number) & dirty) === 0 || transient?.has(this.pageIn(frame)) === true) continue
       this.header[at] = dirty | closing
       this.unwritten.add(frame)
     }

@@ -67,7 +67,7 @@ interface Closing {
   readonly table: ExtentTable
   /** Pieces of the page table that differ from those on disk. */
   readonly changed: Set<number>
-  readonly passing: ReadonlySet<PageId>
+  readonly transient: ReadonlySet<PageId>
   /** Set when finishing starts. */
   root: Extent | undefined
 }
@@ -91,7 +91,7 @@ export class PageStore implements PageSource {
   /** Pages that are in no table: each has an extent that was written for the page `id`. */
   private readonly copies = new Map<PageId, Numbered>()
   /** Pages that the last checkpoint left out of the table on disk. */
-  private passing: ReadonlySet<PageId> = new Set()
+  private transient: ReadonlySet<PageId> = new Set()
   private readonly directory: ExtentTable
   private directoryPieces: (Extent | undefined)[]
   private durable: CheckpointTables | undefined
@@ -244,19 +244,20 @@ export class PageStore implements PageSource {
 
   /**
    * Only one checkpoint at a time.
-   * @param passing Pages that only this process uses, until it frees them. The table on disk leaves
+   * @param transient Pages that only this process uses, until it frees them. The table on disk
+   * leaves
    *   them out, so that they do not stay allocated if the process is killed.
    */
-  beginCheckpoint(passing: ReadonlySet<PageId> = new Set()): void {
+  beginCheckpoint(transient: ReadonlySet<PageId> = new Set()): void {
     assert(this.closing === undefined, 'one checkpoint at a time')
     assert(this.epoch < checkpointMax, 'no checkpoint numbers are left')
     const { table, changed } = this
-    for (const page of passing)
-      if (!this.passing.has(page) && table.get(page) !== undefined) changed.add(table.pieceOf(page))
-    for (const page of this.passing)
-      if (!passing.has(page) && table.get(page) !== undefined) changed.add(table.pieceOf(page))
-    this.passing = passing
-    this.closing = { epoch: this.epoch, table, changed, passing, root: undefined }
+    for (const page of transient)
+      if (!this.transient.has(page) && table.get(page) !== undefined) changed.add(table.pieceOf(page))
+    for (const page of this.transient)
+      if (!transient.has(page) && table.get(page) !== undefined) changed.add(table.pieceOf(page))
+    this.transient = transient
+    this.closing = { epoch: this.epoch, table, changed, transient, root: undefined }
     this.table = this.table.fork()
     this.changed = new Set()
     this.epoch++
@@ -458,11 +459,11 @@ export class PageStore implements PageSource {
     return sector
   }
 
-  private writeTables({ epoch, table, changed, passing }: Closing): void {
+  private writeTables({ epoch, table, changed, transient }: Closing): void {
     const { directory } = this
     const changedDirectories = new Set<number>()
     for (const piece of changed) {
-      const content = table.encodePiece(piece, passing)
+      const content = table.encodePiece(piece, transient)
       const extent = content === undefined ? undefined : this.put(kinds.piece, piece, epoch, content)
       this.frees.bury(directory.get(piece), epoch)
       directory.set(piece, extent, epoch)

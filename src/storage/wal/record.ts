@@ -195,18 +195,18 @@ export function checksumHolds(bytes: Uint8Array, at: number, length: number): bo
 /**
  * Decodes the record in bytes[at, at + length), sealed or not; undefined if its payload is
  * malformed. Byte strings are copies, so that a record does not keep the buffer it came from alive.
- * With `passing`, an entry's data are a view, for callers that keep nothing.
+ * With `transient`, an entry's data are a view, for callers that keep nothing.
  * @param cipher That of an encrypted store, whose records must be sealed.
  */
 export function decodeRecord(
   bytes: Uint8Array,
   at: number,
   length: number,
-  passing = false,
+  transient = false,
   cipher?: Cipher,
 ): WalRecord | undefined {
   if (length < recordHeaderBytes || at + length > bytes.length) return undefined
-  if (cipher === undefined) return decodeContent(new ByteReader(bytes, at + 24, at + length), passing)
+  if (cipher === undefined) return decodeContent(new ByteReader(bytes, at + 24, at + length), transient)
   const from = at + recordHeaderBytes
   const isEncrypted = bytes[from - 1] === encrypted
   const content = isEncrypted ? cipher.decrypt(bytes, from, at + length, bytes.subarray(at + 8, from)) : undefined
@@ -225,12 +225,12 @@ export function decodeUnsealed(
   return decodeContent(new ByteReader(bytes, at + recordHeaderBytes + nonceBytes, at + length - tagBytes), false)
 }
 
-function decodeContent(reader: ByteReader, passing: boolean): WalRecord | undefined {
-  const record = decodePayload(reader, passing)
+function decodeContent(reader: ByteReader, transient: boolean): WalRecord | undefined {
+  const record = decodePayload(reader, transient)
   return reader.done() ? record : undefined
 }
 
-function decodePayload(reader: ByteReader, passing: boolean): WalRecord | undefined {
+function decodePayload(reader: ByteReader, transient: boolean): WalRecord | undefined {
   const type = reader.u8()
   const group = groupId(reader.varint())
   switch (type) {
@@ -239,7 +239,7 @@ function decodePayload(reader: ByteReader, passing: boolean): WalRecord | undefi
       const of = term(reader.varint())
       const kind = reader.u8()
       const data = reader.rest()
-      return { type: 'entry', group, index: at, term: of, kind, data: passing ? data : copyBytes(data) }
+      return { type: 'entry', group, index: at, term: of, kind, data: transient ? data : copyBytes(data) }
     }
     case 2: {
       const of = term(reader.varint())
@@ -260,13 +260,13 @@ function decodePayload(reader: ByteReader, passing: boolean): WalRecord | undefi
 }
 
 /**
- * The record that must start at `place` and fill `bytes`, or undefined. `passing` and `cipher`: as
- * in `decodeRecord`.
+ * The record that must start at `place` and fill `bytes`, or undefined. `transient` and `cipher`:
+ * as in `decodeRecord`.
  */
-export function readRecord(bytes: Uint8Array, place: Lsn, passing = false, cipher?: Cipher): WalRecord | undefined {
+export function readRecord(bytes: Uint8Array, place: Lsn, transient = false, cipher?: Cipher): WalRecord | undefined {
   if (bytes.length < recordHeaderBytes || claimedLength(bytes, 0) !== bytes.length) return undefined
   if (!claimsPlace(bytes, 0, place) || !checksumHolds(bytes, 0, bytes.length)) return undefined
-  return decodeRecord(bytes, 0, bytes.length, passing, cipher)
+  return decodeRecord(bytes, 0, bytes.length, transient, cipher)
 }
 
 function recordCrc(bytes: Uint8Array, at: number, length: number): number {

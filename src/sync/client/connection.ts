@@ -18,8 +18,8 @@ import type { Random } from '../../platform.ts'
 import type { Ancestry } from '../protocol/ancestry.ts'
 import { type Answer, decodeHostMessage, type HostMessage, type Welcome } from '../protocol/answers.ts'
 import type { GuestAddress } from '../protocol/guest-address.ts'
-import { type Wishes, withWishes } from '../protocol/handshake-options.ts'
-import { helloType, proofType, wishingProofType } from '../protocol/requests.ts'
+import { type HandshakeOptions, withHandshakeOptions } from '../protocol/handshake-options.ts'
+import { helloType, proofType, proofWithOptionsType } from '../protocol/requests.ts'
 import type { Input } from './machine.ts'
 import type { Transport } from './transport.ts'
 
@@ -90,12 +90,16 @@ export class Connection {
   }
 
   /** U1: without the host's proof, this client says nothing more. */
-  prove(token: Uint8Array, wishes: Wishes): void {
+  prove(token: Uint8Array, requested: HandshakeOptions): void {
     if (this.stage.type !== 'greeted') return
     const { protocol, transcript } = this.stage
-    const hasWishes = protocol >= 2
-    const proof = proveGuest(this.options.visitor, transcript, hasWishes ? withWishes(wishes, token) : token)
-    this.socket.send(concatBytes(Uint8Array.of(hasWishes ? wishingProofType : proofType), proof))
+    const hasOptions = protocol >= 2
+    const proof = proveGuest(
+      this.options.visitor,
+      transcript,
+      hasOptions ? withHandshakeOptions(requested, token) : token,
+    )
+    this.socket.send(concatBytes(Uint8Array.of(hasOptions ? proofWithOptionsType : proofType), proof))
   }
 
   close(): void {

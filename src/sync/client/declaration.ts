@@ -17,9 +17,9 @@ export class Declaration {
   }
 
   send(link: HostLink): void {
-    const { host, epoch } = link
+    const { host, connectionId } = link
     if (this.fields === undefined || host?.about?.fields !== true) return
     const fields = this.fields.subarray(0, Math.min(fieldsBytesMax, host.messageBytes - headBytesMax))
-    link.tell({ type: 'declare', fields }, epoch)
+    link.tell({ type: 'declare', fields }, connectionId)
   }
 }

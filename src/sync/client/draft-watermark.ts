@@ -7,7 +7,7 @@ import { encodeValue } from '../../core/encoding/value-encode.ts'
 import { EntryPacker, type PackedEntries } from '../../core/entries.ts'
 
 /** @param serial Of the last draft that took effect; 0 if none did. */
-export function markEntry(key: Uint8Array, serial: number): PackedEntries {
+export function watermarkEntry(key: Uint8Array, serial: number): PackedEntries {
   const packer = new EntryPacker()
   const value = encodeValue(serial)
   if (serial === 0) packer.absent()

@@ -5,7 +5,7 @@
 
 import type { DatabaseEvent, HostedOptions, Who } from '../../api/types.ts'
 import type { HarmonyError } from '../../base/errors.ts'
-import type { Backend, CoreContext, CoreMirror, CoreWrite, CoreWritten, HostCalls } from '../../core/ports.ts'
+import type { Backend, CoreContext, CoreWrite, CoreWritten, HostCalls, StatusSnapshot } from '../../core/ports.ts'
 import { withTimeouts } from '../../core/timeout-clock.ts'
 import { makeIdentity } from '../../mesh/identity.ts'
 import { hostedAddress, parseGuestAddress } from '../protocol/guest-address.ts'
@@ -15,13 +15,13 @@ import { isRow } from '../protocol/rows.ts'
 import { Declaration } from './declaration.ts'
 import { directCalls } from './direct-calls.ts'
 import { GuestPresence } from './guest-presence.ts'
-import { guestMirror } from './guest-status.ts'
+import { guestStatus } from './guest-status.ts'
 import { HostLink, type HostLinkOptions } from './host-link.ts'
 import { HostSource } from './host-source.ts'
 import { callMs, HostWrites } from './host-writes.ts'
 import { accessOf, exclusionOf } from './machine.ts'
 import { MemberMerging } from './member-merging.ts'
-import { type Device, Replica } from './replica-driver.ts'
+import { type Device, ReplicaDriver } from './replica-driver.ts'
 import { RoutedSource } from './routed-source.ts'
 import { Subscribers } from './subscribers.ts'
 
@@ -61,11 +61,11 @@ export class GuestCore implements Backend {
   private readonly options: GuestCoreOptions
   private readonly link: HostLink
   private readonly host: HostSource
-  private readonly replica: Replica
+  private readonly replicaDriver: ReplicaDriver
   private readonly source: RoutedSource
   readonly writes: HostWrites
   private readonly subscribers = new Subscribers(this)
-  private seat: GuestPresence | undefined
+  private presenceSession: GuestPresence | undefined
 
   constructor(options: GuestCoreOptions) {
     const { clock, device } = options
@@ -74,20 +74,20 @@ export class GuestCore implements Backend {
     this.visitor = options.visitor.id
     this.address = options.address.url
     const link: HostLink = new HostLink(options, {
-      onChange: () => this.replica.refresh(),
+      onChange: () => this.replicaDriver.refresh(),
       onOnline: ({ rights }) => {
         this.host.seeRights(rights)
         this.declaration.send(link)
       },
       onError,
       onProgress: () => device?.onProgress?.(),
-      onReplica: effect => this.replica.perform(effect),
-      check: host => this.replica.check(host),
+      onReplica: effect => this.replicaDriver.perform(effect),
+      check: host => this.replicaDriver.check(host),
     })
     this.link = link
     this.clock = withTimeouts(clock, link.timeouts)
-    this.host = new HostSource(link, this.clock, () => subscribers.shown(this.lineage()))
-    this.replica = new Replica({
+    this.host = new HostSource(link, this.clock, () => subscribers.shown(this.timeline()))
+    this.replicaDriver = new ReplicaDriver({
       device,
       link,
       clock,
@@ -98,8 +98,8 @@ export class GuestCore implements Backend {
       onError,
       onReplaced: () => subscribers.shown('former'),
     })
-    this.merging = new MemberMerging(this, this.replica, device)
-    this.source = new RoutedSource(link, clock, this.host, this.replica)
+    this.merging = new MemberMerging(this, this.replicaDriver, device)
+    this.source = new RoutedSource(link, clock, this.host, this.replicaDriver)
     this.writes = new HostWrites(link, this)
   }
 
@@ -108,21 +108,21 @@ export class GuestCore implements Backend {
     const connectNow = (): void => this.link.dispatch({ type: 'connectNow' })
     this.options.onNetwork?.(connectNow)
     connectNow()
-    return this.replica.open()
+    return this.replicaDriver.open()
   }
 
   /** A room that had this address before, if a replica tells of one. */
   get formerRoom(): string | undefined {
-    return this.replica.copy?.stored.state.head?.formerRoom
+    return this.replicaDriver.replica?.stored.state.head?.formerRoom
   }
 
   /** By outbox, the last draft whose effect was merged from a forked replica. */
   get mergedDrafts(): ReadonlyMap<string, number> {
-    return new Map(this.replica.copy?.stored.state.head?.mergedDrafts)
+    return new Map(this.replicaDriver.replica?.stored.state.head?.mergedDrafts)
   }
 
   get isMerging(): boolean {
-    return this.replica.own?.isMerging === true
+    return this.replicaDriver.own?.isMerging === true
   }
 
   /** The host's name for its history. A restore changes it. */
@@ -147,19 +147,19 @@ export class GuestCore implements Backend {
   }
 
   asGuest() {
-    this.seat ??= new GuestPresence(this.link, this.options.random, this.onError)
-    const { id, refusal } = this.seat
+    this.presenceSession ??= new GuestPresence(this.link, this.options.random, this.onError)
+    const { id, refusal } = this.presenceSession
     return { id, user: this.who().id, refusal, messageBytes: this.link.last?.messageBytes }
   }
 
   /** Its only tab is that of `asGuest`. */
   presence(_tab: string, request: Uint8Array): Promise<Uint8Array> {
-    return this.seat!.ask(request)
+    return this.presenceSession!.ask(request)
   }
 
   /** Another number for each connection. Undefined while there is none. */
   get connection(): number | undefined {
-    return this.link.host === undefined ? undefined : this.link.epoch
+    return this.link.host === undefined ? undefined : this.link.connectionId
   }
 
   readonly getMany: RoutedSource['getMany'] = (...given) => this.source.getMany(...given)
@@ -172,33 +172,41 @@ export class GuestCore implements Backend {
 
   /** Its conditions are versions of the replica, which may be of another history than the host. */
   write(request: CoreWrite): Promise<CoreWritten> {
-    const isBound = request.state !== undefined || this.replica.view === undefined
-    return this.writes.write(isBound ? request : { ...request, state: `${request.lineage ?? this.lineage()}.` })
+    const isBound = request.state !== undefined || this.replicaDriver.view === undefined
+    return this.writes.write(isBound ? request : { ...request, state: `${request.lineage ?? this.timeline()}.` })
   }
 
   /** A replica that cannot be stored, which the app has been told, must not stop all drafts. */
   async untilReadable(version: number, timeoutMs = callMs): Promise<void> {
-    const { replica } = this
+    const { replicaDriver } = this
     this.host.see(version)
-    await replica.reach(version, timeoutMs).catch(error => replica.copy?.follower?.fault ?? Promise.reject(error))
+    await replicaDriver
+      .reach(version, timeoutMs)
+      .catch(error => replicaDriver.replica?.follower?.fault ?? Promise.reject(error))
   }
 
-  lineage(): string {
-    return this.replica.view?.lineage ?? this.host.lineage
+  timeline(): string {
+    return this.replicaDriver.view?.timeline ?? this.host.timeline
   }
 
-  mirror(): CoreMirror {
-    const mirror = guestMirror(this.link.state, this.visitor, this.host.seen)
-    const { own, view } = this.replica
-    if (own === undefined) return mirror
-    const merge = view !== undefined && this.replica.has(0) ? 'adding' : 'waiting'
-    const cluster: CoreMirror['cluster'] = own.isMerging ? { ...mirror.cluster, merge } : mirror.cluster
-    if (view === undefined) return { ...mirror, cluster }
+  statusSnapshot(): StatusSnapshot {
+    const statusSnapshot = guestStatus(this.link.state, this.visitor, this.host.seen)
+    const { own, view } = this.replicaDriver
+    if (own === undefined) return statusSnapshot
+    const merge = view !== undefined && this.replicaDriver.has(0) ? 'adding' : 'waiting'
+    const cluster: StatusSnapshot['cluster'] = own.isMerging
+      ? { ...statusSnapshot.cluster, merge }
+      : statusSnapshot.cluster
+    if (view === undefined) return { ...statusSnapshot, cluster }
     // An export names the history of its versions.
-    return { ...mirror, cluster: { ...cluster, clusterId: view.history }, status: own.local.mirror().status }
+    return {
+      ...statusSnapshot,
+      cluster: { ...cluster, clusterId: view.history },
+      status: own.local.statusSnapshot().status,
+    }
   }
 
-  subscribe(listener: (mirror: CoreMirror) => void): () => void {
+  subscribe(listener: (statusSnapshot: StatusSnapshot) => void): () => void {
     return this.subscribers.subscribe(listener)
   }
 
@@ -212,15 +220,15 @@ export class GuestCore implements Backend {
 
   close(): Promise<void> {
     this.link.close()
-    return this.replica.close()
+    return this.replicaDriver.close()
   }
 
   private onChange(): void {
     if (this.link.isClosed) return
-    const { view } = this.replica
-    this.host.advance(view !== undefined && this.replica.has(0) ? view.version : 0)
+    const { view } = this.replicaDriver
+    this.host.advance(view !== undefined && this.replicaDriver.has(0) ? view.version : 0)
     this.source.reroute()
-    if (view !== undefined) this.subscribers.shown(view.lineage)
+    if (view !== undefined) this.subscribers.shown(view.timeline)
     this.subscribers.publish()
   }
 

@@ -40,9 +40,11 @@ export class GuestPresence {
     if (link.host === undefined)
       await (link.problem?.retryable === false ? Promise.reject(link.problem) : link.ready(connectMs))
     if (this.refusal !== undefined) throw this.refusal
-    const { epoch } = link
+    const { connectionId } = link
     try {
-      const { bytes } = await link.ask('presence', number => ({ type: 'presence', number, key, request }), { epoch })
+      const { bytes } = await link.ask('presence', number => ({ type: 'presence', number, key, request }), {
+        connectionId,
+      })
       this.reported = undefined
       return bytes
     } catch (error) {

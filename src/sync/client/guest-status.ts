@@ -1,10 +1,10 @@
 /** The status of a client. It knows nearly nothing of the cluster behind its host. */
 import { noStatus } from '../../core/no-status.ts'
-import type { CoreMirror } from '../../core/ports.ts'
+import type { StatusSnapshot } from '../../core/ports.ts'
 import { accessOf, healthOf, type State } from './machine.ts'
 
 /** @param version The newest one that the guest has seen. */
-export function guestMirror(state: State, self: string, version: number): CoreMirror {
+export function guestStatus(state: State, self: string, version: number): StatusSnapshot {
   const last = state.identity.last?.host
   return {
     cluster: {

@@ -99,7 +99,10 @@ export class HostLink implements RequestsLink {
     this.askToken = tokenSource(options.token, input => this.dispatch(input))
     this.silence = new Silence(clock, {
       blockedMs: () => this.connection?.transport?.blockedMs ?? 0,
-      ping: () => void this.ask('pong', number => ({ type: 'ping', number }), { epoch: this.epoch }).catch(() => {}),
+      ping: () =>
+        void this.ask('pong', number => ({ type: 'ping', number }), { connectionId: this.connectionId }).catch(
+          () => {},
+        ),
       onSilence: isSilent => this.dispatch({ type: 'silence', isSilent }),
       onDead: () => this.reconnect(),
     })
@@ -116,7 +119,7 @@ export class HostLink implements RequestsLink {
   }
 
   /** The number of the last connection that was online. */
-  get epoch(): number {
+  get connectionId(): number {
     return this.state.connections
   }
 
@@ -149,7 +152,7 @@ export class HostLink implements RequestsLink {
 
   /** The lineage of the host's data, as of the last admission. */
   get history(): string {
-    return this.seen.lineageOf(historyOf(this.last))
+    return this.seen.timelineOf(historyOf(this.last))
   }
 
   dispatch(input: Input): void {
@@ -194,13 +197,13 @@ export class HostLink implements RequestsLink {
   ): Promise<Answer & { readonly type: T }> {
     if (this.isClosed) return Promise.reject(closed())
     if (this.problem?.retryable === false) return Promise.reject(this.problem)
-    if (asking.epoch !== undefined && !this.isOnline(asking.epoch)) return Promise.reject(lost())
+    if (asking.connectionId !== undefined && !this.isOnline(asking.connectionId)) return Promise.reject(lost())
     return this.requests.add(type, request, asking) as Promise<Answer & { readonly type: T }>
   }
 
   /** Sends a request without an answer, if its connection is still online. */
-  tell(request: GuestRequest, epoch: number): void {
-    if (this.isOnline(epoch)) this.send(encodeRequest(request), streamOf(request), false)
+  tell(request: GuestRequest, connectionId: number): void {
+    if (this.isOnline(connectionId)) this.send(encodeRequest(request), streamOf(request), false)
   }
 
   send(bytes: Uint8Array, stream: string | undefined, isPrompt: boolean): void {
@@ -220,7 +223,7 @@ export class HostLink implements RequestsLink {
   }
 
   close(): void {
-    this.tell({ type: 'bye' }, this.epoch)
+    this.tell({ type: 'bye' }, this.connectionId)
     this.dispatch({ type: 'close' })
   }
 
@@ -257,7 +260,7 @@ export class HostLink implements RequestsLink {
         return
       }
       case 'prove': {
-        const wishes = {
+        const requested = {
           create: address.create,
           roomId: this.roomId,
           ancestry: true,
@@ -266,7 +269,7 @@ export class HostLink implements RequestsLink {
           renewal: true,
           chunks: true,
         }
-        return this.connection?.prove(effect.token.bytes, wishes)
+        return this.connection?.prove(effect.token.bytes, requested)
       }
       case 'renew':
         return this.dispatchLater(this.renew(effect.token))
@@ -326,7 +329,9 @@ export class HostLink implements RequestsLink {
 
   /** After a transient error, the host asks again. */
   private renew(token: Token): Promise<Input | undefined> {
-    return this.ask('renewed', number => ({ type: 'renew', number, token: token.bytes }), { epoch: this.epoch }).then(
+    return this.ask('renewed', number => ({ type: 'renew', number, token: token.bytes }), {
+      connectionId: this.connectionId,
+    }).then(
       ({ claims }) => ({ type: 'renewed', token, claims }),
       (error: HarmonyError) => (error.retryable ? undefined : { type: 'renewalRefused', token }),
     )
@@ -349,17 +354,17 @@ export class HostLink implements RequestsLink {
   /** Asks over the present connection, also before it is online. */
   private probe(request: (number: number) => GuestRequest): Promise<Answer> {
     if (this.connection?.isWelcomed !== true) return Promise.reject(lost())
-    return this.requests.add(undefined, request, { epoch: this.epoch })
+    return this.requests.add(undefined, request, { connectionId: this.connectionId })
   }
 
   /** Its caller waits no longer, but the host counts what it has opened. */
   private giveBack(answer: Answer): void {
-    if (answer.type === 'watching') this.tell({ type: 'unwatch', watch: answer.watch }, this.epoch)
-    if (answer.type === 'state') this.tell({ type: 'release', state: answer.state }, this.epoch)
+    if (answer.type === 'watching') this.tell({ type: 'unwatch', watch: answer.watch }, this.connectionId)
+    if (answer.type === 'state') this.tell({ type: 'release', state: answer.state }, this.connectionId)
   }
 
-  private isOnline(epoch: number): boolean {
-    return this.host !== undefined && epoch === this.epoch
+  private isOnline(connectionId: number): boolean {
+    return this.host !== undefined && connectionId === this.connectionId
   }
 
   private until(isDone: () => boolean, timeoutMs: number): Promise<void> {

@@ -21,9 +21,9 @@ import { outboxOf } from '../../drafts/executed-watermark.ts'
 import { limitOf } from '../../drafts/refusal.ts'
 import { parseVersion, versionOf } from '../../shard/versioned.ts'
 import { wrongAnswer } from '../protocol/answers.ts'
-import { markEntry } from './draft-watermark.ts'
+import { watermarkEntry } from './draft-watermark.ts'
 import type { HostLink } from './host-link.ts'
-import { nameOf, staleMsMax, stateOf, wishOf } from './host-snapshots.ts'
+import { nameOf, selectorOf, staleMsMax, stateOf } from './host-snapshots.ts'
 import { ReadLimiter } from './read-limiter.ts'
 import { SnapshotReads } from './snapshot-reads.ts'
 import { isTokenFailure } from './token.ts'
@@ -58,7 +58,7 @@ export class HostSource implements Source {
   /** The last of them, if it has expired before its reads were done. */
   private unfinished: SnapshotReads | undefined
   /** The newest version that the app has been shown, and its lineage. */
-  private shown = { version: 0, lineage: '' }
+  private shown = { version: 0, timeline: '' }
   /** The fingerprint of what the rules let this guest read (`rights-watch.ts`). */
   private rights: number | undefined
   /** `seen` when the rights or the history changed last. */
@@ -74,11 +74,11 @@ export class HostSource implements Source {
 
   /** No later read may be older than this version. */
   get seen(): number {
-    return this.shown.lineage === this.link.history ? this.shown.version : 0
+    return this.shown.timeline === this.link.history ? this.shown.version : 0
   }
 
   /** Empty until a host has admitted this client. */
-  get lineage(): string {
+  get timeline(): string {
     return this.rights === undefined ? '' : this.link.history
   }
 
@@ -93,7 +93,7 @@ export class HostSource implements Source {
   advance(version: number): void {
     // In another history, the same versions name other data.
     if (this.seen < this.shown.version) this.rightsAt = this.shown.version
-    this.shown = { version: Math.max(this.seen, version), lineage: this.link.history }
+    this.shown = { version: Math.max(this.seen, version), timeline: this.link.history }
   }
 
   /** What was read until now may not be what the guest may read. */
@@ -104,9 +104,12 @@ export class HostSource implements Source {
 
   /** The last draft of this outbox that took effect, and the version of the state that says so. */
   async done(run: string, options = readDefaults): Promise<{ readonly serial: number; readonly version: number }> {
-    const { at, epoch } = wishOf(options, this.seen)
+    const { at, connectionId } = selectorOf(options, this.seen)
     const { timeoutMs } = options
-    const answer = await this.link.ask('done', number => ({ type: 'done', number, at, run }), { epoch, timeoutMs })
+    const answer = await this.link.ask('done', number => ({ type: 'done', number, at, run }), {
+      connectionId,
+      timeoutMs,
+    })
     this.see(answer.version)
     return answer
   }
@@ -115,7 +118,7 @@ export class HostSource implements Source {
     const outbox = keys.length === 1 ? outboxOf(keys[0]!) : undefined
     const { snapshot } = options
     if (outbox !== undefined)
-      return markEntry(keys[0]!, (await this.paced(snapshot, () => this.done(outbox, options))).serial)
+      return watermarkEntry(keys[0]!, (await this.paced(snapshot, () => this.done(outbox, options))).serial)
     const ask = (some: readonly Uint8Array[]) => this.askForKeys(some, options)
     return this.snapshots.get(snapshot)?.getMany(keys, ask) ?? this.paced(snapshot, () => ask(keys))
   }
@@ -147,9 +150,12 @@ export class HostSource implements Source {
   }
 
   private async askForKeys(keys: readonly Uint8Array[], options: CoreReadOptions): Promise<PackedEntries> {
-    const { at, epoch } = wishOf(options, this.seen)
+    const { at, connectionId } = selectorOf(options, this.seen)
     const { timeoutMs } = options
-    const answer = await this.link.ask('entries', number => ({ type: 'get', number, at, keys }), { epoch, timeoutMs })
+    const answer = await this.link.ask('entries', number => ({ type: 'get', number, at, keys }), {
+      connectionId,
+      timeoutMs,
+    })
     this.see(answer.version)
     if (answer.entries.count !== keys.length) throw wrongAnswer()
     return answer.entries
@@ -160,7 +166,7 @@ export class HostSource implements Source {
     const [catalog, follow] = [request.with !== undefined, request.follow !== undefined]
     const keysOnly = count === undefined ? request.keysOnly : count === 'entries'
     const snapshot = request.snapshot ?? continuation?.snapshot
-    const { at, epoch } = wishOf(snapshot === undefined ? request : { ...request, snapshot }, this.seen)
+    const { at, connectionId } = selectorOf(snapshot === undefined ? request : { ...request, snapshot }, this.seen)
     const answer = await this.link.ask(
       'page',
       number => ({
@@ -176,7 +182,7 @@ export class HostSource implements Source {
         catalog,
         follow,
       }),
-      { epoch, timeoutMs },
+      { connectionId, timeoutMs },
     )
     this.see(answer.version)
     const { entries, done, last } = answer
@@ -191,11 +197,11 @@ export class HostSource implements Source {
   async snapshot(options: CoreReadOptions): Promise<CoreSnapshot> {
     if (options.isLive !== true) return this.hold(options)
     const snapshot = await this.forLive(() => this.hold(options))
-    const reads = new SnapshotReads(snapshot, this.lineage, this.limiter)
+    const reads = new SnapshotReads(snapshot, this.timeline, this.limiter)
     this.snapshots.set(snapshot.name, reads)
     const former = this.unfinished
     this.unfinished = undefined
-    if (former?.lineage !== reads.lineage) return snapshot
+    if (former?.timeline !== reads.timeline) return snapshot
     const request = { since: former.snapshot.version, timeoutMs: options.timeoutMs, isLive: true }
     // An answer that cannot be checked is read again.
     await reads.inherit(former, ranges => this.watch({ ...request, ranges })).catch(() => {})
@@ -203,7 +209,7 @@ export class HostSource implements Source {
   }
 
   private async hold(options: CoreReadOptions): Promise<CoreSnapshot> {
-    const { at } = wishOf(options, this.seen)
+    const { at } = selectorOf(options, this.seen)
     const { timeoutMs } = options
     const { state, version } = await this.link.ask('state', number => ({ type: 'hold', number, at }), { timeoutMs })
     this.see(version)
@@ -215,8 +221,8 @@ export class HostSource implements Source {
     this.snapshots.delete(snapshot)
     if (reads?.state === 'expired') this.unfinished = reads
     if (reads !== undefined) reads.state = 'released'
-    const { state, epoch } = stateOf(snapshot)
-    this.link.tell({ type: 'release', state }, epoch)
+    const { state, connectionId } = stateOf(snapshot)
+    this.link.tell({ type: 'release', state }, connectionId)
   }
 
   async watch({ ranges: asked, since, timeoutMs, isLive }: CoreWatch): Promise<Cursor> {
@@ -260,14 +266,14 @@ export class HostSource implements Source {
       number => ({ type: 'watch', number, since, ranges }),
       { timeoutMs },
     )
-    const { epoch } = link
+    const { connectionId } = link
     this.seeRights(rights)
     position.since ??= version
     position.rights = rights
     return {
       version: versionOf(version as never),
       next: async () => {
-        const { batches } = await link.ask('commits', number => ({ type: 'next', number, watch }), { epoch })
+        const { batches } = await link.ask('commits', number => ({ type: 'next', number, watch }), { connectionId })
         const last = unpackBatches(batches).at(-1)?.version
         if (last !== undefined) {
           position.since = last
@@ -275,8 +281,8 @@ export class HostSource implements Source {
         }
         return batches
       },
-      flush: () => link.tell({ type: 'requestProgress', watch }, epoch),
-      close: () => link.tell({ type: 'unwatch', watch }, epoch),
+      flush: () => link.tell({ type: 'requestProgress', watch }, connectionId),
+      close: () => link.tell({ type: 'unwatch', watch }, connectionId),
     }
   }
 }

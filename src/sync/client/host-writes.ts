@@ -71,12 +71,17 @@ export class HostWrites {
     assertTakesBlobs(link, [{ value: call.args }])
     if (!call.isBuiltIn) this.writer.declaration.start(link)
     // A pipelined draft waits at the host for as long as the rate limit takes.
-    const asking = { epoch: link.epoch, user, sequence, ...(this.window === undefined && { timeoutMs: callMs }) }
+    const asking = {
+      connectionId: link.connectionId,
+      user,
+      sequence,
+      ...(this.window === undefined && { timeoutMs: callMs }),
+    }
     return link.ask('written', number => ({ ...call, type: 'call', number }), asking)
   }
 
   acknowledge(outbox: string, serial: number): void {
-    if (this.window !== undefined) this.link.tell({ type: 'acknowledge', outbox, serial }, this.link.epoch)
+    if (this.window !== undefined) this.link.tell({ type: 'acknowledge', outbox, serial }, this.link.connectionId)
   }
 
   async write(request: CoreWrite): Promise<CoreWritten> {

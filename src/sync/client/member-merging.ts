@@ -3,23 +3,23 @@
 import { forbiddenToGuests } from '../../core/peers-only.ts'
 import type { Backend, CoreConflicts, CoreMerge, HostedMerging } from '../../core/ports.ts'
 import type { MergeWork } from '../../database/merge/hosted.ts'
-import type { Device, Replica } from './replica-driver.ts'
+import type { Device, ReplicaDriver } from './replica-driver.ts'
 
 type RoomClient = Backend & { readonly room: string }
 
 export class MemberMerging implements HostedMerging<MergeWork> {
   private readonly core: RoomClient
-  private readonly replica: Replica
+  private readonly replicaDriver: ReplicaDriver
   private readonly device: Device | undefined
 
-  constructor(core: RoomClient, replica: Replica, device: Device | undefined) {
+  constructor(core: RoomClient, replicaDriver: ReplicaDriver, device: Device | undefined) {
     this.core = core
-    this.replica = replica
+    this.replicaDriver = replicaDriver
     this.device = device
   }
 
   async merge(): Promise<CoreMerge | undefined> {
-    const { merge } = this.core.mirror().cluster
+    const { merge } = this.core.statusSnapshot().cluster
     return merge && { id: merge === 'adding' ? this.core.room : undefined }
   }
 
@@ -28,15 +28,15 @@ export class MemberMerging implements HostedMerging<MergeWork> {
       work.onProgress()
       this.device?.onProgress?.()
     }
-    return this.replica.copy!.merge(this.core, { ...work, onProgress })
+    return this.replicaDriver.replica!.merge(this.core, { ...work, onProgress })
   }
 
   async conflicts(after: Pick<CoreConflicts, 'id'> | undefined): Promise<CoreConflicts | undefined> {
-    if (this.replica.own === undefined) throw forbiddenToGuests('merge data')
-    return this.replica.own.conflictAfter(after?.id)
+    if (this.replicaDriver.own === undefined) throw forbiddenToGuests('merge data')
+    return this.replicaDriver.own.conflictAfter(after?.id)
   }
 
   dismissConflict(name: string): Promise<void> {
-    return this.replica.copy!.dismissConflict(name)
+    return this.replicaDriver.replica!.dismissConflict(name)
   }
 }

@@ -15,7 +15,7 @@ import type { FailedUploads } from './whole-messages.ts'
 
 export interface Asking {
   /** The number of the connection whose snapshot or watch the request names. */
-  readonly epoch?: number | undefined
+  readonly connectionId?: number | undefined
   /** Undefined: it waits as long as the connection lasts. */
   readonly timeoutMs?: number
   readonly isWrite?: boolean
@@ -74,7 +74,7 @@ export class Requests {
   /** @param type Of the answer. Undefined: any. */
   add(type: Answer['type'] | undefined, request: (number: number) => GuestRequest, asking: Asking): Promise<Answer> {
     const { link } = this
-    const { epoch, timeoutMs, isWrite = false, sequence, history, user } = asking
+    const { connectionId, timeoutMs, isWrite = false, sequence, history, user } = asking
     const number = this.nextNumber++
     const asked = request(number)
     const isDraft = user !== undefined && !isWrite
@@ -103,7 +103,7 @@ export class Requests {
         protocol: versionFor(asked),
         history,
         user,
-        isBound: epoch !== undefined,
+        isBound: connectionId !== undefined,
         isWrite,
         sequence,
         isPrompt: timeoutMs !== undefined || type === 'pong' || type === 'written',

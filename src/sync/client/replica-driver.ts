@@ -8,9 +8,9 @@
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import type { Clock } from '../../platform.ts'
 import type { OnConflict } from '../replica/own-data.ts'
-import type { Copy, CopyHost } from '../replica/replica.ts'
+import type { Replica, ReplicaHost } from '../replica/replica.ts'
 import type { Admission } from '../replica/replica-layout.ts'
-import type { CopyView } from '../replica/replica-view.ts'
+import type { ReplicaView } from '../replica/replica-view.ts'
 import type { Conflict, HostLink } from './host-link.ts'
 import { closed } from './link-errors.ts'
 import {
@@ -29,15 +29,15 @@ import { Waiters } from './waiters.ts'
 /** Where a device stores the replica of a database. A guest opens no store. */
 export interface Device {
   readonly onConflict?: OnConflict | undefined
-  /** Whether `noteCopy` has been called, also by an earlier process. */
-  hasCopy(): Promise<boolean>
-  noteCopy(): Promise<void>
-  open(host: CopyHost): Promise<Copy>
+  /** Whether `noteReplica` has been called, also by an earlier process. */
+  hasReplica(): Promise<boolean>
+  noteReplica(): Promise<void>
+  open(host: ReplicaHost): Promise<Replica>
   /** Called when a part of the first state, of a merge or of a transfer is done. */
   onProgress?(): void
 }
 
-export interface ReplicaOptions {
+export interface ReplicaDriverOptions {
   /** Undefined: a member reads from the host, as a guest does. */
   readonly device: Device | undefined
   readonly link: HostLink
@@ -58,10 +58,10 @@ const openMs = 10_000
 /** For one page of the first state. */
 const pageMs = 45_000
 
-export class Replica {
+export class ReplicaDriver {
   /** Undefined until the store is open. */
-  copy: Copy | undefined
-  private readonly options: ReplicaOptions
+  replica: Replica | undefined
+  private readonly options: ReplicaDriverOptions
   private readonly link: HostLink
   private readonly onConflict: OnConflict
   private readonly waiters: Waiters
@@ -72,7 +72,7 @@ export class Replica {
   /** Effects run one after the other. A failure of the first one fails `open`. */
   private jobs: { readonly first: Promise<void>; readonly last: Promise<void> } | undefined
 
-  constructor(options: ReplicaOptions) {
+  constructor(options: ReplicaDriverOptions) {
     this.options = options
     this.link = options.link
     this.onConflict = options.device?.onConflict ?? 'fail'
@@ -80,13 +80,13 @@ export class Replica {
   }
 
   /** What is read. Undefined: the host. */
-  get view(): CopyView | undefined {
-    return sourceOf(this.link.state) === 'replica' ? this.copy?.view : undefined
+  get view(): ReplicaView | undefined {
+    return sourceOf(this.link.state) === 'replica' ? this.replica?.view : undefined
   }
 
   /** Undefined unless the replica belongs to the present user. */
-  get own(): Copy | undefined {
-    return isOwner(this.link.state) ? this.copy : undefined
+  get own(): Replica | undefined {
+    return isOwner(this.link.state) ? this.replica : undefined
   }
 
   /** Resolves when the user is known, and a member's replica is whole. */
@@ -97,9 +97,10 @@ export class Replica {
     await this.loading.then(() => link.opened(openMs)).finally(cancel)
     await this.jobs?.first
     // The app may have given up a forked replica for the one that is on its way.
-    const isComing = (): boolean => isFilling(link.state) || (this.copy?.fork !== undefined && isFollowing(link.state))
+    const isComing = (): boolean =>
+      isFilling(link.state) || (this.replica?.fork !== undefined && isFollowing(link.state))
     while (isComing()) {
-      const { stored, follower } = this.copy!
+      const { stored, follower } = this.replica!
       const { at } = stored.state
       const failure = () => follower?.fault ?? (link.problem?.retryable === false ? link.problem : undefined)
       device?.onProgress?.()
@@ -111,12 +112,12 @@ export class Replica {
   /** Compares the replica with the history of this host. */
   async check(host: Host): Promise<Conflict | undefined> {
     await this.loading
-    const { copy } = this
+    const { replica } = this
     const { link, address, visitor } = this.options
-    if (copy === undefined || host.about?.access !== 'member') return undefined
+    if (replica === undefined || host.about?.access !== 'member') return undefined
     const named = link.roomOf(host.about.roomId)
-    const room = await copy.check(address, named, host, this.onConflict)
-    const error = room === undefined ? undefined : copy.conflictFor({ room, user: host.id, visitor })
+    const room = await replica.check(address, named, host, this.onConflict)
+    const error = room === undefined ? undefined : replica.conflictFor({ room, user: host.id, visitor })
     // The replica opens in its own room, also if another one has the name now.
     const roomId = room === named ? host.about.roomId : room
     return error && { type: 'conflict', error, host: { ...host, about: { ...host.about, roomId } } }
@@ -135,13 +136,13 @@ export class Replica {
 
   /** Call it when the machine has another state. */
   refresh(): void {
-    if (this.copy === undefined) this.options.onChange()
-    else this.copy.changed()
+    if (this.replica === undefined) this.options.onChange()
+    else this.replica.changed()
   }
 
   /** Whether the replica has the host's history, up to this version. */
   has(version: number): boolean {
-    const { view, fork } = this.copy ?? {}
+    const { view, fork } = this.replica ?? {}
     if (view === undefined || fork !== undefined) return false
     return view.history === this.link.last?.about?.history && view.version >= version
   }
@@ -158,38 +159,38 @@ export class Replica {
     if (isDone()) return Promise.resolve()
     const wanted = { version }
     this.wanted.add(wanted)
-    this.copy?.follower?.wake()
+    this.replica?.follower?.wake()
     return this.until(isDone, timeoutMs).finally(() => this.wanted.delete(wanted))
   }
 
   async close(): Promise<void> {
     this.waiters.fail(closed())
-    await this.copy?.close()
+    await this.replica?.close()
     // A job may be opening the store.
     await this.jobs?.last
   }
 
   private async load(): Promise<void> {
     const { device, link } = this.options
-    const copy = device !== undefined && (await device.hasCopy()) ? await this.openStore(device) : undefined
-    link.dispatch({ type: 'storeOpened', cached: copy && this.cachedIn(copy) })
+    const replica = device !== undefined && (await device.hasReplica()) ? await this.openStore(device) : undefined
+    link.dispatch({ type: 'storeOpened', cached: replica && this.cachedIn(replica) })
   }
 
-  private cachedIn(copy: Copy): Cached | undefined {
+  private cachedIn(replica: Replica): Cached | undefined {
     const { link, address, visitor } = this.options
-    const { head } = copy.stored.state
+    const { head } = replica.stored.state
     if (head?.history === undefined) return undefined
     const { owner, admission } = head
     const room = link.roomOf(link.roomId) || owner.room
     const isHere = admission.address === address && owner.visitor === visitor && owner.room === room
     if (!isHere || admission.welcome?.about?.access !== 'member') return undefined
-    const conflict = this.onConflict === 'fail' ? copy.conflictFor(owner) : undefined
+    const conflict = this.onConflict === 'fail' ? replica.conflictFor(owner) : undefined
     return { host: admission.welcome, hint: admission.hint, conflict }
   }
 
-  private async openStore(device: Device): Promise<Copy> {
+  private async openStore(device: Device): Promise<Replica> {
     const { link, shownVersion } = this.options
-    const copy = await device.open({
+    const replica = await device.open({
       link,
       wanted: () => {
         let newest = this.view === undefined ? shownVersion() : 0
@@ -202,60 +203,61 @@ export class Replica {
       },
       onChange: () => this.onStored(),
     })
-    this.copy = copy
-    if (!link.isClosed) return copy
-    await copy.close()
+    this.replica = replica
+    if (!link.isClosed) return replica
+    await replica.close()
     throw closed()
   }
 
   private onStored(): void {
-    const { copy, link, options } = this
-    if (copy?.owner !== undefined) {
+    const { replica, link, options } = this
+    if (replica?.owner !== undefined) {
       const shown = options.shownVersion()
       const whole = shown === 0 || this.has(shown) ? 'current' : 'stale'
-      const has = copy.isTaken ? 'foreign' : copy.view === undefined ? 'part' : whole
-      link.dispatch({ type: 'stored', user: copy.owner.user, has })
-      if (copy.fork?.state !== 'undecided') link.dispatch({ type: 'conflictDecided' })
+      const has = replica.isTaken ? 'foreign' : replica.view === undefined ? 'part' : whole
+      link.dispatch({ type: 'stored', user: replica.owner.user, has })
+      if (replica.fork?.state !== 'undecided') link.dispatch({ type: 'conflictDecided' })
     }
     options.onChange()
     this.waiters.check()
-    copy?.follower?.wake()
+    replica?.follower?.wake()
   }
 
   private async useCached(): Promise<void> {
     const { link, visitor } = this.options
-    const copy = this.copy!
-    copy.use({ room: link.roomOf(link.roomId), user: link.last!.id, visitor })
+    const replica = this.replica!
+    replica.use({ room: link.roomOf(link.roomId), user: link.last!.id, visitor })
     // The other choices wait for the host to confirm the user. A failure is repeated then.
-    if (this.onConflict === 'merge') await copy.settle('merge').catch(this.report)
+    if (this.onConflict === 'merge') await replica.settle('merge').catch(this.report)
   }
 
   private async revoke(): Promise<void> {
-    const { copy } = this
-    const awaitsDecision = copy?.fork?.state === 'undecided' && this.onConflict === 'fail'
-    if (copy?.owner !== undefined && !awaitsDecision) await copy.stored.admit(copy.owner, { welcome: undefined })
+    const { replica } = this
+    const awaitsDecision = replica?.fork?.state === 'undecided' && this.onConflict === 'fail'
+    if (replica?.owner !== undefined && !awaitsDecision)
+      await replica.stored.admit(replica.owner, { welcome: undefined })
   }
 
   private async admit(device: Device, { host, hint }: Admitted): Promise<void> {
     const { link, address, visitor } = this.options
-    const { copy } = this
+    const { replica } = this
     const owner = { room: link.roomOf(link.roomId), user: host.id, visitor }
     const { registration } = host.about ?? {}
     const admission: Admission = { address, hint, welcome: host, ...(registration && { registration }) }
-    const stored = copy?.stored.state.head
-    const head = copy?.owner === undefined && stored?.admission.address === address ? stored : undefined
+    const stored = replica?.stored.state.head
+    const head = replica?.owner === undefined && stored?.admission.address === address ? stored : undefined
     // Offline, the old room would pass for the present one, and that for a former one.
     if (head?.admission.welcome !== undefined && head.owner.room !== owner.room)
-      await copy?.stored.admit(head.owner, { welcome: undefined })
-    if (copy?.owner !== undefined || host.about?.access !== 'member') {
-      await copy?.stored.admit(owner, admission)
+      await replica?.stored.admit(head.owner, { welcome: undefined })
+    if (replica?.owner !== undefined || host.about?.access !== 'member') {
+      await replica?.stored.admit(owner, admission)
       return this.own?.settle(this.onConflict).catch(this.report)
     }
     // A new owner never gets a view of the former history, but this device has shown it.
-    const isFormer = head?.history !== undefined && (head.history !== host.about.history || copy?.fork !== undefined)
-    if (isFormer && !copy?.belongsTo(owner)) this.options.onReplaced()
-    await (copy ?? (await this.openStore(device))).claim(owner, admission, this.onConflict)
-    await device.noteCopy()
+    const isFormer = head?.history !== undefined && (head.history !== host.about.history || replica?.fork !== undefined)
+    if (isFormer && !replica?.belongsTo(owner)) this.options.onReplaced()
+    await (replica ?? (await this.openStore(device))).claim(owner, admission, this.onConflict)
+    await device.noteReplica()
   }
 
   private readonly report = (error: unknown): void => {
@@ -265,7 +267,7 @@ export class Replica {
   private until(isDone: () => boolean, timeoutMs: number): Promise<void> {
     if (this.link.isClosed) return Promise.reject(closed())
     return this.waiters.until(isDone, timeoutMs, () => {
-      const why = this.copy?.follower?.problem?.message ?? 'retry'
+      const why = this.replica?.follower?.problem?.message ?? 'retry'
       return new HarmonyError('TIMEOUT', `the copy on this device has not caught up with the host in time: ${why}`)
     })
   }

@@ -22,33 +22,33 @@ import type {
 import { ResumingCursor } from '../../core/resuming-cursor.ts'
 import { limitOf } from '../../drafts/refusal.ts'
 import { parseVersion } from '../../shard/versioned.ts'
-import type { CopyView } from '../replica/replica-view.ts'
+import type { ReplicaView } from '../replica/replica-view.ts'
 import type { HostLink } from './host-link.ts'
 import type { HostSource } from './host-source.ts'
 import { closed } from './link-errors.ts'
 import { accessOf, exclusionOf } from './machine.ts'
-import type { Replica } from './replica-driver.ts'
+import type { ReplicaDriver } from './replica-driver.ts'
 
 const limitedMs = 50
 const reopenMs = 500
-const isOfCopy = (snapshot: string): boolean => /^\w+\.c\d/.test(snapshot)
+const isOfReplica = (snapshot: string): boolean => /^\w+\.c\d/.test(snapshot)
 
 export class RoutedSource implements Source {
   private readonly link: HostLink
   private readonly clock: Backend['clock']
   private readonly host: HostSource
-  private readonly replica: Replica
+  private readonly replicaDriver: ReplicaDriver
   private readonly cursors = new Set<ResumingCursor>()
   /** Linearizable reads that begin together share one question. */
   private asking: { readonly timeoutMs: number; readonly version: Promise<number> } | undefined
   /** The copy has all that was committed before this time. */
   private confirmedMs = Number.NEGATIVE_INFINITY
 
-  constructor(link: HostLink, clock: Backend['clock'], host: HostSource, replica: Replica) {
+  constructor(link: HostLink, clock: Backend['clock'], host: HostSource, replicaDriver: ReplicaDriver) {
     this.link = link
     this.clock = clock
     this.host = host
-    this.replica = replica
+    this.replicaDriver = replicaDriver
   }
 
   /** Call it when the source may have changed. */
@@ -86,13 +86,13 @@ export class RoutedSource implements Source {
   }
 
   release(snapshot: string): void {
-    if (isOfCopy(snapshot)) this.replica.copy?.release(snapshot)
+    if (isOfReplica(snapshot)) this.replicaDriver.replica?.release(snapshot)
     else this.host.release(snapshot)
   }
 
   peek(key: Uint8Array): PackedEntries | undefined {
     if (this.link.isClosed) throw closed()
-    return this.replica.view?.peek(key)
+    return this.replicaDriver.view?.peek(key)
   }
 
   async watch(request: CoreWatch): Promise<Cursor> {
@@ -100,14 +100,18 @@ export class RoutedSource implements Source {
     if (spaces !== undefined) throw forbiddenToGuests('use spaces')
     const after = since === undefined ? 0 : (parseVersion(since) ?? 0)
     // Its caller has the version from elsewhere.
-    if (this.replica.view !== undefined && after > this.replica.view.version && after > (await this.versionInStore()))
+    if (
+      this.replicaDriver.view !== undefined &&
+      after > this.replicaDriver.view.version &&
+      after > (await this.versionInStore())
+    )
       await this.catchUp(timeoutMs)
     return this.cursorFor(request)
   }
 
   /** Where watches run now: on one generation of the replica, or at the host. */
   private get watchSource(): Pick<Source, 'watch'> {
-    return this.replica.view?.watches ?? this.host
+    return this.replicaDriver.view?.watches ?? this.host
   }
 
   /** When its source changes, the cursor reports `resync` and continues at the new one. */
@@ -134,23 +138,23 @@ export class RoutedSource implements Source {
   }
 
   private async versionInStore(): Promise<number> {
-    return (await this.replica.copy!.stored.refresh()).version
+    return (await this.replicaDriver.replica!.stored.refresh()).version
   }
 
   /** @param state The snapshot that is read, if any. */
   private async read<T>(
     { consistency, maxStalenessMs, timeoutMs }: CoreReadOptions,
     state: string | undefined,
-    inCopy: (view: CopyView) => Promise<T | undefined>,
+    inReplica: (view: ReplicaView) => Promise<T | undefined>,
     atHost: () => Promise<T>,
   ): Promise<T> {
     if (this.link.isClosed) throw closed()
-    if (state !== undefined && !isOfCopy(state)) return atHost()
+    if (state !== undefined && !isOfReplica(state)) return atHost()
     const isStale = consistency === 'linearizable' || this.clock.now() - this.confirmedMs > maxStalenessMs
-    if (state === undefined && this.replica.view !== undefined && consistency !== 'local' && isStale)
+    if (state === undefined && this.replicaDriver.view !== undefined && consistency !== 'local' && isStale)
       await this.catchUp(timeoutMs)
-    while (this.replica.view !== undefined) {
-      const found = await inCopy(this.replica.view)
+    while (this.replicaDriver.view !== undefined) {
+      const found = await inReplica(this.replicaDriver.view)
       if (found !== undefined) return found
     }
     if (state === undefined) return atHost()
@@ -161,7 +165,7 @@ export class RoutedSource implements Source {
     const startMs = this.clock.now()
     const endMs = this.link.timeouts.now() + timeoutMs
     const version = await this.latest(timeoutMs)
-    await this.replica.reach(version, endMs - this.link.timeouts.now())
+    await this.replicaDriver.reach(version, endMs - this.link.timeouts.now())
     if (accessOf(this.link.state) === false) throw exclusionOf(this.link.state)
     this.confirmedMs = Math.max(this.confirmedMs, startMs)
   }

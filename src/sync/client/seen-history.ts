@@ -23,7 +23,7 @@ export class SeenHistory {
   }
 
   /** @param named The host's name for a history (`history-fingerprint.ts`). */
-  lineageOf(named: string): string {
+  timelineOf(named: string): string {
     return this.forks.toString(16).padStart(4, '0').slice(-4) + named.slice(4)
   }
 

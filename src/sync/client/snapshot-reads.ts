@@ -39,14 +39,14 @@ const rangesPerWatch = watchRangesMax / 4
 export class SnapshotReads {
   state: 'open' | 'expired' | 'released' = 'open'
   readonly snapshot: CoreSnapshot
-  readonly lineage: string
+  readonly timeline: string
   private readonly limiter: ReadLimiter
   private readonly reads = new Map<string, Read>()
   private readonly wanted: WantedKey[] = []
 
-  constructor(snapshot: CoreSnapshot, lineage: string, limiter: ReadLimiter) {
+  constructor(snapshot: CoreSnapshot, timeline: string, limiter: ReadLimiter) {
     this.snapshot = snapshot
-    this.lineage = lineage
+    this.timeline = timeline
     this.limiter = limiter
   }
 

@@ -1,18 +1,18 @@
 /** Sends the status of a client to its subscribers, and an event for each change that has one. */
 import type { DatabaseEvent } from '../../api/types.ts'
-import type { CoreMirror } from '../../core/ports.ts'
+import type { StatusSnapshot } from '../../core/ports.ts'
 
 interface Observed {
-  mirror(): CoreMirror
-  lineage(): string
+  statusSnapshot(): StatusSnapshot
+  timeline(): string
 }
 
 export class Subscribers {
   private readonly client: Observed
-  private readonly ofStatus = new Set<(mirror: CoreMirror) => void>()
+  private readonly ofStatus = new Set<(statusSnapshot: StatusSnapshot) => void>()
   private readonly ofEvents = new Set<(event: DatabaseEvent) => void>()
   /** The last status sent to subscribers. */
-  private sent: CoreMirror['cluster'] | undefined
+  private sent: StatusSnapshot['cluster'] | undefined
   /** The lineage of the data that the app has been shown. */
   private shownIn: string | undefined
 
@@ -20,9 +20,9 @@ export class Subscribers {
     this.client = client
   }
 
-  subscribe(listener: (mirror: CoreMirror) => void): () => void {
+  subscribe(listener: (statusSnapshot: StatusSnapshot) => void): () => void {
     this.ofStatus.add(listener)
-    listener(this.client.mirror())
+    listener(this.client.statusSnapshot())
     return () => this.ofStatus.delete(listener)
   }
 
@@ -35,16 +35,16 @@ export class Subscribers {
   }
 
   /** Call it when data of this lineage are shown. */
-  shown(lineage: string): void {
-    this.shownIn ??= lineage
+  shown(timeline: string): void {
+    this.shownIn ??= timeline
   }
 
   publish(): void {
     const { sent } = this
-    const mirror = this.client.mirror()
-    const { health, access } = mirror.cluster
-    this.sent = mirror.cluster
-    for (const listener of [...this.ofStatus]) listener(mirror)
+    const statusSnapshot = this.client.statusSnapshot()
+    const { health, access } = statusSnapshot.cluster
+    this.sent = statusSnapshot.cluster
+    for (const listener of [...this.ofStatus]) listener(statusSnapshot)
     if (health !== sent?.health) this.emit({ type: 'health', health })
     if (access !== undefined && access !== (sent?.access ?? access)) this.emit({ type: 'access', access })
     this.emitIfReplaced()
@@ -55,9 +55,9 @@ export class Subscribers {
   }
 
   private emitIfReplaced(): void {
-    const lineage = this.client.lineage()
-    if (this.shownIn === undefined || this.shownIn === lineage || this.ofEvents.size === 0) return
-    this.shownIn = lineage
+    const timeline = this.client.timeline()
+    if (this.shownIn === undefined || this.shownIn === timeline || this.ofEvents.size === 0) return
+    this.shownIn = timeline
     this.emit({ type: 'replaced', message: 'the history of the room was replaced; data that were shown may be gone' })
   }
 }

@@ -4,7 +4,7 @@ import { detailsOf, withDetails } from '../../base/error-details.ts'
 import { HarmonyError, type Issue, isHarmonyError } from '../../base/errors.ts'
 import { levelRefusal } from '../../base/levels.ts'
 import type { Answer, HostMessage } from './answers.ts'
-import type { Wishes } from './handshake-options.ts'
+import type { HandshakeOptions } from './handshake-options.ts'
 
 /** An error that was made for the guest, so its message can be sent. */
 export class ForGuest extends Error {
@@ -100,8 +100,8 @@ export function refusedMessage(error: unknown, report: (error: unknown) => void)
 }
 
 /** Only a guest that has asked for the details of errors can decode them. */
-export function negotiated(message: HostMessage, wishes: Wishes): HostMessage {
-  const sent = ({ details = {} }: Pick<ErrorAnswer, 'details'>) => (wishes.details ? details : undefined)
+export function negotiated(message: HostMessage, requested: HandshakeOptions): HostMessage {
+  const sent = ({ details = {} }: Pick<ErrorAnswer, 'details'>) => (requested.details ? details : undefined)
   if (message.type === 'refused') return { ...message, details: sent(message) }
   if (message.type !== 'answer' || message.answer.type !== 'error') return message
   return { ...message, answer: { ...message.answer, details: sent(message.answer) } }
@@ -124,7 +124,7 @@ function firstIssues(issues: readonly Issue[]): readonly Issue[] {
 }
 
 /** Errors of the database, in contrast to those of a rule. */
-export const isPassing = (error: unknown): boolean =>
+export const isTransient = (error: unknown): boolean =>
   (['NO_QUORUM', 'TIMEOUT', 'CONFLICT', 'SNAPSHOT_TOO_OLD', 'CLOSED'] as const).some(code =>
     isHarmonyError(error, code),
   )

@@ -1,6 +1,6 @@
 /**
  * What a guest asks for when it enters, from version 2 of the protocol on. Its proof then has the
- * type `wishingProofType`, and signs this in the place of the token:
+ * type `proofWithOptionsType`, and signs this in the place of the token:
  *
  *   bytes wishes, encoded as a value | token
  *
@@ -9,9 +9,9 @@
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { decodeValue } from '../../core/encoding/value-decode.ts'
 import { encodeValue } from '../../core/encoding/value-encode.ts'
-import { wishesBytesMax } from '../../mesh/guest-handshake.ts'
+import { optionsBytesMax } from '../../mesh/guest-handshake.ts'
 
-export interface Wishes {
+export interface HandshakeOptions {
   /** Create the room if it does not exist. */
   readonly create?: boolean | undefined
   /** Send errors with their details. */
@@ -28,7 +28,7 @@ export interface Wishes {
   readonly chunks?: boolean | undefined
 }
 
-const typeOfWish: { readonly [Name in keyof Required<Wishes>]: 'boolean' | 'string' | 'number' } = {
+const typeOfOption: { readonly [Name in keyof Required<HandshakeOptions>]: 'boolean' | 'string' | 'number' } = {
   create: 'boolean',
   details: 'boolean',
   roomId: 'string',
@@ -38,15 +38,17 @@ const typeOfWish: { readonly [Name in keyof Required<Wishes>]: 'boolean' | 'stri
   chunks: 'boolean',
 }
 
-export const withWishes = (wishes: Wishes, token: Uint8Array): Uint8Array =>
-  new ByteWriter(256).bytes(encodeValue(wishes)).raw(token).finish()
+export const withHandshakeOptions = (requested: HandshakeOptions, token: Uint8Array): Uint8Array =>
+  new ByteWriter(256).bytes(encodeValue(requested)).raw(token).finish()
 
-/** Undefined for anything that `withWishes` cannot produce. */
-export function wishesIn(signed: Uint8Array): { readonly wishes: Wishes; readonly token: Uint8Array } | undefined {
+/** Undefined for anything that `withHandshakeOptions` cannot produce. */
+export function handshakeOptionsIn(
+  signed: Uint8Array,
+): { readonly requested: HandshakeOptions; readonly token: Uint8Array } | undefined {
   const reader = new ByteReader(signed)
-  const wishes = fieldsOf<Wishes>(reader.bytes(wishesBytesMax), typeOfWish)
+  const requested = fieldsOf<HandshakeOptions>(reader.bytes(optionsBytesMax), typeOfOption)
   const token = reader.rest()
-  return wishes === undefined || reader.failed ? undefined : { wishes, token }
+  return requested === undefined || reader.failed ? undefined : { requested, token }
 }
 
 /** Decodes the known fields of an object, all optional. Undefined if one has another type. */

@@ -5,10 +5,10 @@
  */
 const values = 2 ** 16
 
-export const markOf = (rights: number, history: number): number => rights * values + history
+export const fingerprintOf = (rights: number, history: number): number => rights * values + history
 
 /** As `historyOf` returns it for the names of states. */
-export const historyIn = (mark: number): string => (mark % values).toString(16).padStart(8, '0')
+export const historyIn = (fingerprint: number): string => (fingerprint % values).toString(16).padStart(8, '0')
 
 /** The same from `About.history`, which has more bits: a copy may be years old. */
-export const lineageOf = (history: string): string => history.slice(0, 4).padStart(8, '0')
+export const timelineOf = (history: string): string => history.slice(0, 4).padStart(8, '0')

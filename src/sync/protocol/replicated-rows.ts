@@ -4,7 +4,7 @@ import { dataRanges } from '../../core/backup-rows.ts'
 import { collectionsTag } from '../../core/encoding/range.ts'
 
 /** Keys, the catalog, documents and index entries. A member may read all of them. */
-export const copiedRanges: readonly ByteRange[] = dataRanges
+export const replicatedRanges: readonly ByteRange[] = dataRanges
 
 /**
  * The host makes up this row for each device: `Executed`, encoded as a value. Without it, a page

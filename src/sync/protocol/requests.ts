@@ -6,7 +6,7 @@
  * U5  Keys are decoded and checked here, so that no malformed one comes further.
  *
  * A message is a u8 type and its fields. Every request except `release`, `requestProgress`,
- * `unwatch`, `hurry`, `declare`, `acknowledge` and `bye` has a number, and gets one answer with it.
+ * `unwatch`, `flush`, `declare`, `acknowledge` and `bye` has a number, and gets one answer with it.
  * Answers may overtake each other.
  *
  *   state  = varint state (0: the newest) | varint allowed staleness in ms (0: linearizable)
@@ -71,7 +71,7 @@ import { isCatalog, isRow } from './rows.ts'
  */
 type Right = 'read' | 'write' | 'member' | 'presence' | 'none'
 
-interface Entrance {
+interface RequestSpec {
   readonly type: number
   readonly needs: Right
   /** Counted against `requestsPerSecond`. The host paces `next` and `presence` itself. */
@@ -95,7 +95,7 @@ export const requests = {
   done: { type: 28, needs: 'none', cost: 1 },
   rows: { type: 32, needs: 'member', cost: 1, since: 2 },
   changes: { type: 33, needs: 'member', cost: 1, since: 2 },
-  hurry: { type: 34, needs: 'none', cost: 0, since: 2 },
+  flush: { type: 34, needs: 'none', cost: 0, since: 2 },
   latest: { type: 35, needs: 'none', cost: 1, since: 2 },
   compare: { type: 36, needs: 'none', cost: 1, since: 2 },
   wasLost: { type: 37, needs: 'none', cost: 1, since: 2 },
@@ -107,7 +107,7 @@ export const requests = {
   presence: { type: 70, needs: 'presence', cost: 0, since: 2 },
   ping: { type: 24, needs: 'none', cost: 0 },
   bye: { type: 25, needs: 'none', cost: 0 },
-} as const satisfies Readonly<Record<string, Entrance>>
+} as const satisfies Readonly<Record<string, RequestSpec>>
 
 /** What the rules call a guest who has not signed in. */
 export const visitorName = (visitor: string): string => `visitor:${visitor}`
@@ -115,7 +115,7 @@ export const visitorName = (visitor: string): string => `visitor:${visitor}`
 export const helloType = 1
 export const proofType = 2
 /** See `handshake-options.ts`. */
-export const wishingProofType = 3
+export const proofWithOptionsType = 3
 /** The limit for the message with a guest's proof, whatever `messageBytes` is. */
 export const proofBytesMax = 1 + signatureBytes + signedBytesMax
 
@@ -127,7 +127,7 @@ export const watchRangesMax = 1_000
 const writeRangesMax = 100
 
 /** Which state is read. */
-export interface StateWish {
+export interface SnapshotSelector {
   /** From an earlier answer; 0: the newest. */
   readonly state: number
   /** 0: linearizable. */
@@ -145,11 +145,16 @@ export type GuestRequest =
     }
 
 type PlainRequest =
-  | { readonly type: 'get'; readonly number: number; readonly at: StateWish; readonly keys: readonly Uint8Array[] }
+  | {
+      readonly type: 'get'
+      readonly number: number
+      readonly at: SnapshotSelector
+      readonly keys: readonly Uint8Array[]
+    }
   | {
       readonly type: 'page'
       readonly number: number
-      readonly at: StateWish
+      readonly at: SnapshotSelector
       readonly range: ByteRange
       readonly reverse: boolean
       readonly keysOnly: boolean
@@ -162,7 +167,7 @@ type PlainRequest =
       /** The range is one of an index. The page has its documents instead. */
       readonly follow: boolean
     }
-  | { readonly type: 'hold'; readonly number: number; readonly at: StateWish }
+  | { readonly type: 'hold'; readonly number: number; readonly at: SnapshotSelector }
   | { readonly type: 'release'; readonly state: number }
   | {
       readonly type: 'watch'
@@ -209,13 +214,13 @@ type PlainRequest =
       readonly idempotencyKey: string | undefined
     }
   /** Asks which draft of an outbox was the last one to take effect. */
-  | { readonly type: 'done'; readonly number: number; readonly at: StateWish; readonly run: string }
+  | { readonly type: 'done'; readonly number: number; readonly at: SnapshotSelector; readonly run: string }
   /** The next page of a state, and the next commits, for a copy (`server/replica-feed.ts`). */
   | { readonly type: 'rows'; readonly number: number; readonly after: Uint8Array | undefined }
   | { readonly type: 'changes'; readonly number: number; readonly since: number; readonly isUrgent: boolean }
   /** The commits after those of the request before, which may still be unanswered. */
   | { readonly type: 'moreChanges'; readonly number: number }
-  | { readonly type: 'hurry' }
+  | { readonly type: 'flush' }
   /** The outbox has stored the outcomes of its drafts up to this one. */
   | { readonly type: 'acknowledge'; readonly outbox: string; readonly serial: number }
   /** Asks for the version of a linearizable read. */
@@ -232,12 +237,12 @@ type PlainRequest =
   | { readonly type: 'bye' }
 
 export type RequestType = GuestRequest['type']
-export const firstVersionOf = (type: RequestType): number => (requests[type] as Entrance).since ?? 1
+export const firstVersionOf = (type: RequestType): number => (requests[type] as RequestSpec).since ?? 1
 /** The version of the protocol that a host needs for it. */
 export const versionFor = (request: GuestRequest): number =>
   request.type === 'write' && request.additions !== undefined ? 2 : firstVersionOf(request.type)
 export type ReadRequest = GuestRequest & { readonly type: 'get' | 'page' | 'watch' }
-export type CopyRequest = GuestRequest & { readonly type: 'rows' | 'changes' | 'moreChanges' }
+export type ReplicaRequest = GuestRequest & { readonly type: 'rows' | 'changes' | 'moreChanges' }
 export type WriteRequest = GuestRequest & { readonly type: 'write' }
 export type InvokeRequest = GuestRequest & { readonly type: 'invoke' }
 /** A draft, or with `direct` what `invoke` asks for. */
@@ -292,19 +297,19 @@ export function encodeRequest(request: GuestRequest): Uint8Array {
   if ('number' in request) writer.varint(request.number)
   switch (request.type) {
     case 'get':
-      writeWish(writer, request.at).varint(request.keys.length)
+      writeSelector(writer, request.at).varint(request.keys.length)
       for (const key of request.keys) writer.bytes(key)
       break
     case 'page': {
       const { at, range, reverse, keysOnly, limit, keep, after, catalog, follow } = request
-      writeRange(writeWish(writer, at), range).bool(reverse).bool(keysOnly).varint(limit)
+      writeRange(writeSelector(writer, at), range).bool(reverse).bool(keysOnly).varint(limit)
       writer.bool(keep).bool(after !== undefined)
       if (after !== undefined) writer.bytes(after)
       writer.bool(catalog).bool(follow)
       break
     }
     case 'hold':
-      writeWish(writer, request.at)
+      writeSelector(writer, request.at)
       break
     case 'release':
       writer.varint(request.state)
@@ -340,7 +345,7 @@ export function encodeRequest(request: GuestRequest): Uint8Array {
       break
     }
     case 'done':
-      writeWish(writer, request.at).id128(request.run)
+      writeSelector(writer, request.at).id128(request.run)
       break
     case 'rows':
       writer.bool(request.after !== undefined)
@@ -368,7 +373,7 @@ export function encodeRequest(request: GuestRequest): Uint8Array {
       writer.id128(request.outbox).varint(request.serial)
       break
     case 'moreChanges':
-    case 'hurry':
+    case 'flush':
     case 'latest':
     case 'ping':
     case 'bye':
@@ -402,12 +407,12 @@ function readPipelined(reader: ByteReader): GuestRequest | undefined {
 function readRequest(reader: ByteReader, type: PlainRequest['type']): PlainRequest {
   switch (type) {
     case 'get':
-      return { type, number: reader.varint(), at: readWish(reader), keys: readMany(reader, keysMax, readKey) }
+      return { type, number: reader.varint(), at: readSelector(reader), keys: readMany(reader, keysMax, readKey) }
     case 'page':
       return {
         type,
         number: reader.varint(),
-        at: readWish(reader),
+        at: readSelector(reader),
         range: readRange(reader),
         reverse: reader.bool(),
         keysOnly: reader.bool(),
@@ -418,7 +423,7 @@ function readRequest(reader: ByteReader, type: PlainRequest['type']): PlainReque
         follow: reader.bool(),
       }
     case 'hold':
-      return { type, number: reader.varint(), at: readWish(reader) }
+      return { type, number: reader.varint(), at: readSelector(reader) }
     case 'release':
       return { type, state: reader.varint() }
     case 'watch':
@@ -470,7 +475,7 @@ function readRequest(reader: ByteReader, type: PlainRequest['type']): PlainReque
         idempotencyKey: reader.bool() ? reader.text(idempotencyKeyBytesMax) : undefined,
       }
     case 'done':
-      return { type, number: reader.varint(), at: readWish(reader), run: reader.id128() }
+      return { type, number: reader.varint(), at: readSelector(reader), run: reader.id128() }
     case 'rows':
       return { type, number: reader.varint(), after: reader.bool() ? reader.bytes(boundBytesMax) : undefined }
     case 'changes':
@@ -491,7 +496,7 @@ function readRequest(reader: ByteReader, type: PlainRequest['type']): PlainReque
       return { type, number: reader.varint() }
     case 'declare':
       return { type, fields: reader.bytes(fieldsBytesMax) }
-    case 'hurry':
+    case 'flush':
     case 'bye':
       return { type }
   }
@@ -542,11 +547,11 @@ function readValue(reader: ByteReader): Uint8Array {
   return value
 }
 
-function writeWish(writer: ByteWriter, { state, staleMs, seen }: StateWish): ByteWriter {
+function writeSelector(writer: ByteWriter, { state, staleMs, seen }: SnapshotSelector): ByteWriter {
   return writer.varint(state).varint(staleMs).varint(seen)
 }
 
-const readWish = (reader: ByteReader): StateWish => ({
+const readSelector = (reader: ByteReader): SnapshotSelector => ({
   state: reader.varint(),
   staleMs: reader.varint(),
   seen: reader.varint(),

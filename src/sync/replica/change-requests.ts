@@ -29,7 +29,7 @@ export const requestsAhead = 6
 export class ChangeRequests {
   private readonly link: HostLink
   /** Requests of one connection. The first one goes on after `since`, and each other after that. */
-  private chain: { readonly epoch: number; readonly asked: Asked[]; since: number } | undefined
+  private chain: { readonly connectionId: number; readonly asked: Asked[]; since: number } | undefined
 
   constructor(link: HostLink) {
     this.link = link
@@ -39,13 +39,17 @@ export class ChangeRequests {
    * The commits may begin before `since`. Undefined: there is a gap after it.
    * @param isUrgent The host does not wait for a commit.
    */
-  async next(epoch: number, since: number, isUrgent: boolean): Promise<Changes | undefined> {
-    if (this.chain?.epoch !== epoch || this.chain.since > since || this.chain.asked.length === 0)
-      this.chain = { epoch, since, asked: [this.ask(epoch, number => ({ type: 'changes', number, since, isUrgent }))] }
+  async next(connectionId: number, since: number, isUrgent: boolean): Promise<Changes | undefined> {
+    if (this.chain?.connectionId !== connectionId || this.chain.since > since || this.chain.asked.length === 0)
+      this.chain = {
+        connectionId,
+        since,
+        asked: [this.ask(connectionId, number => ({ type: 'changes', number, since, isUrgent }))],
+      }
     const { chain } = this
     const { asked } = chain
     while (this.link.host?.about?.writeWindow !== undefined && asked.length < requestsAhead)
-      asked.push(this.ask(epoch, number => ({ type: 'moreChanges', number })))
+      asked.push(this.ask(connectionId, number => ({ type: 'moreChanges', number })))
     if (isUrgent) this.flush()
     const commits: CoreBatch[] = []
     for (;;) {
@@ -55,7 +59,7 @@ export class ChangeRequests {
       })
       asked.splice(0, part.isLast ? asked.length : 1)
       // Another tab may have brought the copy beyond the gap.
-      if (part.isGap) return chain.since === since ? undefined : this.next(epoch, since, isUrgent)
+      if (part.isGap) return chain.since === since ? undefined : this.next(connectionId, since, isUrgent)
       commits.push(...part.commits)
       chain.since = part.version
       if (asked[0]?.state !== 'answered') return { commits, version: part.version, ancestry: part.ancestry }
@@ -67,7 +71,7 @@ export class ChangeRequests {
     const first = this.chain?.asked[0]
     if (first?.state !== 'waiting') return
     first.state = 'urgent'
-    this.link.tell({ type: 'hurry' }, this.chain!.epoch)
+    this.link.tell({ type: 'flush' }, this.chain!.connectionId)
   }
 
   /** Ignores the answers that are still to come. */
@@ -75,8 +79,8 @@ export class ChangeRequests {
     this.chain = undefined
   }
 
-  private ask(epoch: number, request: (number: number) => GuestRequest): Asked {
-    const answer = this.link.ask('changes', request, { epoch }).then(({ version, batches }): Part => {
+  private ask(connectionId: number, request: (number: number) => GuestRequest): Asked {
+    const answer = this.link.ask('changes', request, { connectionId }).then(({ version, batches }): Part => {
       const commits = unpackBatches(batches)
       const isGap = commits.some(({ resync }) => resync)
       if (!isGap) asked.state = 'answered'

@@ -23,7 +23,7 @@ import type { Position } from '../protocol/ancestry.ts'
 import { ChangeRequests, requestsAhead } from './change-requests.ts'
 import { stage } from './forks.ts'
 import { type Filling, forkOf, isSameOwner, type Owner } from './replica-layout.ts'
-import type { Owned, StoredCopy } from './stored-replica.ts'
+import type { Owned, StoredReplica } from './stored-replica.ts'
 
 /** How long another tab has for the same commits, and for the next page. */
 const courtesyMs = { commits: 100, page: 1_000 } as const
@@ -40,8 +40,8 @@ export interface FollowerHost {
 }
 
 /** A connection on which the owner is a member. */
-interface Line {
-  readonly epoch: number
+interface MemberConnection {
+  readonly connectionId: number
   readonly history: string
   /** That of the welcome. */
   readonly version: number
@@ -50,7 +50,7 @@ interface Line {
 export class Follower {
   /** Why the last step has failed. */
   problem: HarmonyError | undefined
-  private readonly stored: StoredCopy
+  private readonly stored: StoredReplica
   private readonly owner: Owner
   private readonly host: FollowerHost
   private readonly requests: ChangeRequests
@@ -63,7 +63,7 @@ export class Follower {
   private isRunning = false
   private isOver = false
 
-  constructor(stored: StoredCopy, owner: Owner, host: FollowerHost) {
+  constructor(stored: StoredReplica, owner: Owner, host: FollowerHost) {
     this.stored = stored
     this.owner = owner
     this.host = host
@@ -84,7 +84,7 @@ export class Follower {
   /** The problem, unless it passes by itself. A full disk is one. */
   get fault(): HarmonyError | undefined {
     const { problem } = this
-    return problem === undefined || this.line === undefined || interruptions.includes(problem.code)
+    return problem === undefined || this.connection === undefined || interruptions.includes(problem.code)
       ? undefined
       : problem
   }
@@ -93,24 +93,24 @@ export class Follower {
     return this.host.wanted() > this.stored.state.version
   }
 
-  private get line(): Line | undefined {
-    const { host, epoch, state } = this.host.link
+  private get connection(): MemberConnection | undefined {
+    const { host, connectionId, state } = this.host.link
     const history = isFollowing(state) ? host?.about?.history : undefined
     const isOwn = !this.isOver && isSameOwner(this.owner, this.stored.state.head?.owner)
-    return isOwn && history !== undefined ? { epoch, history, version: host!.version } : undefined
+    return isOwn && history !== undefined ? { connectionId, history, version: host!.version } : undefined
   }
 
   private async run(): Promise<void> {
     this.isRunning = true
     const backoff = new Backoff(retryPolicy)
-    for (let line = this.line; line !== undefined; line = this.line) {
+    for (let connection = this.connection; connection !== undefined; connection = this.connection) {
       try {
-        await this.step(line, this.stored.state as Owned)
+        await this.step(connection, this.stored.state as Owned)
         this.problem = undefined
         backoff.reset()
       } catch (cause) {
         // What has ended the former connection says nothing of this one.
-        if (this.line?.epoch === line.epoch)
+        if (this.connection?.connectionId === connection.connectionId)
           this.fail(isHarmonyError(cause) ? cause : new HarmonyError('CORRUPT', `${cause}`, { cause }))
         await this.pause(backoff.nextMs())
         await this.stored.refresh().catch(() => {})
@@ -125,48 +125,49 @@ export class Follower {
     if (isNew && this.fault !== undefined) this.host.report(error)
   }
 
-  private async step(line: Line, state: Owned): Promise<void> {
+  private async step(connection: MemberConnection, state: Owned): Promise<void> {
     const { filling, history } = state.head
     const fork = forkOf(state.head)
     // Another tab has found it. The next connection of this one gets the same verdict, or lifts it.
     if (fork?.state === 'undecided') return this.host.link.reconnect()
-    if (fork === undefined && filling === undefined && history === line.history) return this.follow(line, state)
+    if (fork === undefined && filling === undefined && history === connection.history)
+      return this.follow(connection, state)
     if (this.isSecond) await this.pause(courtesyMs.page)
     if (this.stored.state.at !== state.at) return
     if (fork?.state === 'staging') this.isSecond = !(await stage(this.stored, state, fork))
-    else if (filling === undefined) this.isSecond = !(await this.begin(line, state))
-    else if (filling.history !== line.history) await this.stored.abandon(state)
-    else this.isSecond = !(await this.goOn(line, state, filling))
+    else if (filling === undefined) this.isSecond = !(await this.begin(connection, state))
+    else if (filling.history !== connection.history) await this.stored.abandon(state)
+    else this.isSecond = !(await this.goOn(connection, state, filling))
   }
 
-  private async follow(line: Line, state: Owned): Promise<void> {
+  private async follow(connection: MemberConnection, state: Owned): Promise<void> {
     const { stored } = this
     const { ancestry } = this.host.link.seen
-    if (state.ancestry === undefined && ancestry !== undefined && state.version <= line.version)
+    if (state.ancestry === undefined && ancestry !== undefined && state.version <= connection.version)
       await stored.addAncestry(state, ancestry)
     await this.tidy(state)
-    const changes = await this.requests.next(line.epoch, state.version, this.isBehind)
+    const changes = await this.requests.next(connection.connectionId, state.version, this.isBehind)
     this.emptyAnswers = changes?.version === state.version && this.isBehind ? this.emptyAnswers + 1 : 0
     if (this.isSecond && !this.isBehind) await this.pause(courtesyMs.commits)
     const now = stored.state as Owned
-    const isSameCopy = now.head.generation === state.head.generation && now.head.filling === undefined
-    if (!isSameCopy || now.version < state.version || forkOf(now.head) !== undefined) return
+    const isSameReplica = now.head.generation === state.head.generation && now.head.filling === undefined
+    if (!isSameReplica || now.version < state.version || forkOf(now.head) !== undefined) return
     // Another tab may have brought commits from another history since this connection was checked.
     const isNews = changes === undefined || changes.version > now.version
-    const verdict = isNews ? await this.compare(line, now, changes?.version) : undefined
+    const verdict = isNews ? await this.compare(connection, now, changes?.version) : undefined
     if (verdict === 'forked') return this.host.link.reconnect()
     if (changes === undefined || verdict === 'forgotten') {
       // The gap may be behind what another tab has applied.
-      if (now.version === state.version) this.isSecond = !(await this.begin(line, now))
+      if (now.version === state.version) this.isSecond = !(await this.begin(connection, now))
     } else if (changes.version > now.version) this.isSecond = !(await stored.apply(now, changes.commits, changes))
     // Without progress, asking again at once would not bring what a caller waits for.
     else if (this.emptyAnswers > requestsAhead) await this.pause(retryPolicy.minMs)
   }
 
   /** @param version One that the host has reached. @throws As `HostLink.ask`. */
-  private async compare(line: Line, position: Position, version = line.version) {
+  private async compare(connection: MemberConnection, position: Position, version = connection.version) {
     const { type } = await this.host.link.seen.compare(position, version)
-    if (this.line?.epoch === line.epoch) return type
+    if (this.connection?.connectionId === connection.connectionId) return type
     throw new HarmonyError('TIMEOUT', 'the connection to the host was lost')
   }
 
@@ -178,26 +179,26 @@ export class Follower {
     await this.stored.trim(state)
   }
 
-  private async begin(line: Line, state: Owned): Promise<boolean> {
+  private async begin(connection: MemberConnection, state: Owned): Promise<boolean> {
     if (!(await this.stored.clearSpare(state))) return this.stored.refresh().then(() => false)
-    const { version, ancestry, last, entries } = await this.page(line, undefined)
+    const { version, ancestry, last, entries } = await this.page(connection, undefined)
     const now = this.stored.readmitted(state)
     // Another tab may have begun and given up meanwhile.
     if (now !== state && !(await this.stored.clearSpare(now))) return false
     return this.stored.fill(
       now,
-      { history: line.history, after: last, version, until: version, ancestry },
+      { history: connection.history, after: last, version, until: version, ancestry },
       rowsOf(entries),
     )
   }
 
-  private async goOn(line: Line, state: Owned, filling: Filling): Promise<boolean> {
+  private async goOn(connection: MemberConnection, state: Owned, filling: Filling): Promise<boolean> {
     const { stored } = this
     const position = { version: Math.max(filling.version, filling.until), ancestry: filling.ancestry }
     const isContinued = async (version: number) =>
-      ['contained', 'assumed'].includes(await this.compare(line, position, version))
+      ['contained', 'assumed'].includes(await this.compare(connection, position, version))
     if (filling.after !== undefined) {
-      const { version, ancestry, last, entries } = await this.page(line, filling.after)
+      const { version, ancestry, last, entries } = await this.page(connection, filling.after)
       if (version < filling.until || !(await isContinued(version))) return stored.abandon(state)
       return stored.fill(
         stored.readmitted(state),
@@ -206,7 +207,7 @@ export class Follower {
       )
     }
     this.requests.reset()
-    const changes = await this.requests.next(line.epoch, filling.version, true)
+    const changes = await this.requests.next(connection.connectionId, filling.version, true)
     if (changes === undefined || changes.version === filling.version || !(await isContinued(changes.version)))
       return stored.abandon(state)
     return stored.fill(
@@ -216,10 +217,10 @@ export class Follower {
     )
   }
 
-  private async page({ epoch }: Line, after: Uint8Array | undefined) {
+  private async page({ connectionId }: MemberConnection, after: Uint8Array | undefined) {
     const { link } = this.host
     this.requests.reset()
-    const page = await link.ask('rows', number => ({ type: 'rows', number, after }), { epoch })
+    const page = await link.ask('rows', number => ({ type: 'rows', number, after }), { connectionId })
     return { ...page, ancestry: link.seen.ancestry }
   }
 

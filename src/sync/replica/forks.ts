@@ -26,7 +26,7 @@ import {
   versionAt,
   versionBytes,
 } from './replica-layout.ts'
-import { keysIn, type Owned, type StoredCopy } from './stored-replica.ts'
+import { keysIn, type Owned, type StoredReplica } from './stored-replica.ts'
 
 const rowsAtOnce = 500
 const decisions = { fail: 'undecided', merge: 'staging', 'discard-local': 'replacing' } as const
@@ -39,7 +39,7 @@ export const forkConflict = (): HarmonyError =>
 
 /** Stores what a host has said of this state, and what the app has decided. */
 export async function noteVerdict(
-  stored: StoredCopy,
+  stored: StoredReplica,
   state: Owned,
   verdict: Verdict | undefined,
   onConflict: OnConflict,
@@ -67,7 +67,7 @@ export async function noteVerdict(
  * Stages the rows that were written after the fork, with the catalog that explains them. Older rows
  * would undo what the room has deleted since. Returns false if the head has changed meanwhile.
  */
-export async function stage(stored: StoredCopy, state: Owned, fork: Fork): Promise<boolean> {
+export async function stage(stored: StoredReplica, state: Owned, fork: Fork): Promise<boolean> {
   const { head } = state
   const prefix = stagedPrefix(head.generation)
   let { from, to } = sideOf(head.generation).range({ from: undefined, to: undefined })
@@ -90,7 +90,7 @@ export async function stage(stored: StoredCopy, state: Owned, fork: Fork): Promi
   return stored.change(state, [headOp({ ...head, staged, mergedDrafts, fork: { ...fork, state: 'replacing' } })])
 }
 
-export async function dropStaged(stored: StoredCopy, generation: number): Promise<void> {
+export async function dropStaged(stored: StoredReplica, generation: number): Promise<void> {
   const range = { from: stagedPrefix(generation), to: stagedPrefix(generation + 1) }
   for (let isEmpty = false; !isEmpty; ) isEmpty = await stored.clear((await stored.refresh()) as Owned, range)
   await stored.amend(({ staged }) => ({ staged: staged?.filter(one => one !== generation) }))
@@ -101,7 +101,7 @@ export async function dropStaged(stored: StoredCopy, generation: number): Promis
  * @param onConflict `merge` only if the new owner may have the former one's data.
  * @throws ROOM_CONFLICT, and as a write.
  */
-export async function settleFork(stored: StoredCopy, onConflict: OnConflict): Promise<void> {
+export async function settleFork(stored: StoredReplica, onConflict: OnConflict): Promise<void> {
   for (;;) {
     const state = (await stored.refresh()) as Owned
     const { staged = [], generation } = state.head

@@ -5,14 +5,14 @@ import { keysOf } from '../../core/entries.ts'
 import { timeoutMsDefault } from '../../core/options.ts'
 import type { Core, CoreOp } from '../../core/ports.ts'
 import { scheduledRows } from '../../core/timer-rows.ts'
-import { copiedRanges } from '../protocol/replicated-rows.ts'
+import { replicatedRanges } from '../protocol/replicated-rows.ts'
 import { mergeRow, writeRow } from './own-rows.ts'
 import { keysIn } from './stored-replica.ts'
 
 export type OnConflict = 'fail' | 'discard-local' | 'merge'
 
 const keysAtOnce = 2_000
-const ownRanges = [...copiedRanges, scheduledRows]
+const ownRanges = [...replicatedRanges, scheduledRows]
 
 /**
  * Resolves when the store has no data of its own, or has noted that they are to be merged.
@@ -49,7 +49,7 @@ export async function discardOwnData(local: Core): Promise<void> {
 
 /** The other peers of its room would get each change of this store. @throws ROOM_CONFLICT, QUOTA */
 function assertAlone(local: Core): void {
-  const { cluster, members } = local.mirror()
+  const { cluster, members } = local.statusSnapshot()
   const hasNoOthers = cluster.room === undefined && members.length <= 1
   if (hasNoOthers && cluster.health === 'solo') return
   // Only a full disk takes the quorum from a peer that is alone.

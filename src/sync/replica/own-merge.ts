@@ -19,9 +19,9 @@ import { isUsers } from '../../core/backup-rows.ts'
 import { encodeKey } from '../../core/encoding/key.ts'
 import { encodeValue } from '../../core/encoding/value-encode.ts'
 import { EntryReader } from '../../core/entries.ts'
-import { type Item, type Piece, type Refusal, writePiece } from '../../core/merge-batch.ts'
+import { type Item, type MergeBatch, type Refusal, writeMergeBatch } from '../../core/merge-batch.ts'
 import { readDefaults, timeoutMsDefault } from '../../core/options.ts'
-import { type OwnState, ownPieces, prefixOfRows } from '../../core/own-batches.ts'
+import { type OwnState, ownBatches, prefixOfRows } from '../../core/own-batches.ts'
 import { nextRow } from '../../core/own-row.ts'
 import { pause } from '../../core/pause.ts'
 import type { Backend, Core, CoreOp } from '../../core/ports.ts'
@@ -35,7 +35,7 @@ import { dropStaged } from './forks.ts'
 import { discardOwnData } from './own-data.ts'
 import { deletionOf, unchangedIn } from './own-deletion.ts'
 import { conflictRow, isMergingIn, type Sending, sendingRow, stagedPrefix } from './own-rows.ts'
-import { keysIn, type StoredCopy } from './stored-replica.ts'
+import { keysIn, type StoredReplica } from './stored-replica.ts'
 
 /** A piece of large values takes long on a narrow line. */
 const timeoutMs = 120_000
@@ -50,7 +50,7 @@ const noTimers: Refusal = { code: 'FORBIDDEN', message: 'members with a login sc
 export interface OwnMergeHost extends MergeWork {
   /** The store of the device. */
   readonly local: Core
-  readonly stored: StoredCopy
+  readonly stored: StoredReplica
   /** Below `db`. */
   readonly core: Backend
 }
@@ -103,7 +103,7 @@ async function returnSealed(host: OwnMergeHost, generation: number, { from, to }
     if (ops.length === 0) return
     const foreign = await call(values).catch(error => {
       // A host that went back to 0.3 lacks this call, and the data must not wait for it.
-      if (!isHarmonyError(error, 'FORBIDDEN') || core.mirror().cluster.access !== 'member') throw error
+      if (!isHarmonyError(error, 'FORBIDDEN') || core.statusSnapshot().cluster.access !== 'member') throw error
       return values.length
     })
     if (from === sealedTimers.from && foreign !== 0) {
@@ -154,65 +154,65 @@ class Pass {
   }
 
   async run(): Promise<void> {
-    for await (const piece of ownPieces(this.states, readDefaults)) {
+    for await (const batch of ownBatches(this.states, readDefaults)) {
       this.hasSeenItems = true
-      const known = piece.items.flatMap((item): Verdict[] => {
-        const isEntry = piece.collection.length === 0
+      const known = batch.items.flatMap((item): Verdict[] => {
+        const isEntry = batch.collection.length === 0
         if (isEntry && timerIdOf(item.key) !== undefined) return [[item, noTimers]]
         // The marks of drafts and the blocked guests of the former database.
         if (isEntry && !isUsers(item.key)) return [[item, undefined]]
-        const refusal = piece.space.length > 0 ? noSpaces : this.final.get(keyText(this.keyOf(piece, item)))
+        const refusal = batch.space.length > 0 ? noSpaces : this.final.get(keyText(this.keyOf(batch, item)))
         return refusal === undefined ? [] : [[item, refusal]]
       })
-      if (known.length > 0) await this.settle(piece, known)
-      const items = piece.items.filter(item => !known.some(([one]) => one === item))
-      if (items.length > 0) await this.add({ ...piece, items })
+      if (known.length > 0) await this.settle(batch, known)
+      const items = batch.items.filter(item => !known.some(([one]) => one === item))
+      if (items.length > 0) await this.add({ ...batch, items })
     }
   }
 
   /** The host refuses a write as a whole. Then the halves are tried by themselves. */
-  private async add(piece: Piece): Promise<void> {
+  private async add(batch: MergeBatch): Promise<void> {
     const { core, onProgress } = this.host
-    const { items } = piece
+    const { items } = batch
     let verdicts: readonly Verdict[] | undefined
     while (verdicts === undefined) {
       try {
-        verdicts = await this.send(piece)
+        verdicts = await this.send(batch)
       } catch (error) {
         if (limitOf(error) === 'writesPerSecond') await pause(core.clock, limitedMs)
         else if (!this.isAboutItems(error)) throw error
         else if (items.length === 1) verdicts = [[items[0]!, error]]
         else {
-          await this.add({ ...piece, items: items.slice(0, items.length >> 1) })
-          return this.add({ ...piece, items: items.slice(items.length >> 1) })
+          await this.add({ ...batch, items: items.slice(0, items.length >> 1) })
+          return this.add({ ...batch, items: items.slice(items.length >> 1) })
         }
       }
     }
     const settled = verdicts.filter(([item, refusal]) => {
       if (refusal === undefined || !mayPassLater.includes(refusal.code)) return true
-      this.deferred.set(keyText(this.keyOf(piece, item)), { code: refusal.code, message: refusal.message })
+      this.deferred.set(keyText(this.keyOf(batch, item)), { code: refusal.code, message: refusal.message })
       return false
     })
-    await this.settle(piece, settled)
+    await this.settle(batch, settled)
     onProgress()
   }
 
   /** A user who has lost the right to write keeps the data for a later merge. */
   private isAboutItems(error: unknown): error is HarmonyError {
-    const isMember = this.host.core.mirror().cluster.access === 'member'
+    const isMember = this.host.core.statusSnapshot().cluster.access === 'member'
     return isMember && (isRefusal(error) || isHarmonyError(error, 'FORBIDDEN'))
   }
 
-  private async send(piece: Piece): Promise<readonly Verdict[]> {
+  private async send(batch: MergeBatch): Promise<readonly Verdict[]> {
     const { db, local, declared } = this.host
     const version = this.versionOf(this.states[0]!)
     // The version of a write of the store: no other attempt has it, in any tab.
     const ticket = await local.write({ ops: [{ type: 'delete', key: sendingRow }], ...unconditional })
-    const idempotencyKey = `merge ${local.mirror().cluster.self} ${ticket.version}`
+    const idempotencyKey = `merge ${local.statusSnapshot().cluster.self} ${ticket.version}`
     const tx = await db.begin({ timeoutMs, idempotencyKey })
     try {
-      const outcomes = await addItems(tx as unknown as Part, piece, declared)
-      const keys = piece.items.filter((_, at) => outcomes[at]!.isAdded).map(item => this.keyOf(piece, item))
+      const outcomes = await addItems(tx as unknown as Part, batch, declared)
+      const keys = batch.items.filter((_, at) => outcomes[at]!.isAdded).map(item => this.keyOf(batch, item))
       if (keys.length > 0) {
         const checks = await unchangedIn(local, keys, version)
         if (checks.length < keys.length) throw overtaken()
@@ -221,27 +221,27 @@ class Pass {
         await tx.commit()
         this.hasAdded = true
       }
-      return piece.items.map((item, at) => [item, outcomes[at]!.error])
+      return batch.items.map((item, at) => [item, outcomes[at]!.error])
     } finally {
       await tx.rollback()
     }
   }
 
   /** OWN1 */
-  private async settle(piece: Piece, verdicts: readonly Verdict[]): Promise<void> {
+  private async settle(batch: MergeBatch, verdicts: readonly Verdict[]): Promise<void> {
     const { local } = this.host
-    const state = this.states.find(({ name }) => name === piece.space)!
-    const keys = verdicts.map(([item]) => this.keyOf(piece, item))
+    const state = this.states.find(({ name }) => name === batch.space)!
+    const keys = verdicts.map(([item]) => this.keyOf(batch, item))
     const unchanged = await unchangedIn(state.core, keys, this.versionOf(state))
     const deletion = await deletionOf(state.core, unchanged)
     const deleted = new Set(unchanged.map(({ key }) => keyText(key)))
     const conflicts = verdicts.flatMap(([item, refusal], at): CoreOp | [] =>
-      refusal === undefined || !deleted.has(keyText(keys[at]!)) ? [] : this.conflictOf(piece, item, refusal),
+      refusal === undefined || !deleted.has(keyText(keys[at]!)) ? [] : this.conflictOf(batch, item, refusal),
     )
     // Another tab may have given the same name to another conflict.
     const free = conflicts.map(({ key }) => ({ key, at: timestamp(0) }))
     const ops: CoreOp[] = [...conflicts, { type: 'delete', key: sendingRow }]
-    if (piece.space.length === 0)
+    if (batch.space.length === 0)
       await local.write({
         ...unconditional,
         ...deletion,
@@ -252,20 +252,24 @@ class Pass {
       const home = { space: undefined, ops, checks: free, ranges: [] }
       await local.commitAcross({
         home,
-        others: [{ ...deletion, space: piece.space }],
+        others: [{ ...deletion, space: batch.space }],
         idempotencyKey: undefined,
         timeoutMs,
       })
     }
   }
 
-  private conflictOf(piece: Piece, item: Item, { code, message }: Refusal): CoreOp {
+  private conflictOf(batch: MergeBatch, item: Item, { code, message }: Refusal): CoreOp {
     const name = `${this.states[0]!.snapshot.version}-${`${this.named++}`.padStart(9, '0')}`
     const items = [{ ...item, refusal: { name, code, message } }]
-    return { type: 'put', key: conflictRow(name), value: writePiece(new ByteWriter(256), { ...piece, items }).finish() }
+    return {
+      type: 'put',
+      key: conflictRow(name),
+      value: writeMergeBatch(new ByteWriter(256), { ...batch, items }).finish(),
+    }
   }
 
-  private keyOf({ collection }: Piece, { key }: Item): Uint8Array {
+  private keyOf({ collection }: MergeBatch, { key }: Item): Uint8Array {
     return concatBytes(this.states[0]!.prefix ?? new Uint8Array(), prefixOfRows(collection), key)
   }
 

@@ -11,7 +11,7 @@ import { ByteReader } from '../../base/byte-codec.ts'
 import { concatBytes, keySuccessor } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { encodeText } from '../../base/text.ts'
-import { readPiece } from '../../core/merge-batch.ts'
+import { readMergeBatch } from '../../core/merge-batch.ts'
 import { timeoutMsDefault } from '../../core/options.ts'
 import { onlyOf } from '../../core/own-row.ts'
 import type { CoreConflicts, CoreOp, Data } from '../../core/ports.ts'
@@ -46,8 +46,8 @@ export async function conflictAfter(local: Data, name: string | undefined): Prom
   const from = name === undefined ? conflictRows.from : keySuccessor(conflictRow(name))
   const row = onlyOf((await local.scan({ ...keysIn({ ...conflictRows, from }, 1), keysOnly: false })).entries)
   if (row === undefined) return undefined
-  const piece = readPiece(new ByteReader(row.bytes.slice(row.valueFrom, row.valueTo)))
-  const id = piece?.items[0]?.refusal?.name
-  if (piece === undefined || id === undefined) throw new HarmonyError('CORRUPT', 'a conflict of a merge is damaged')
-  return { ...piece, id, at: 0, next: 0 }
+  const batch = readMergeBatch(new ByteReader(row.bytes.slice(row.valueFrom, row.valueTo)))
+  const id = batch?.items[0]?.refusal?.name
+  if (batch === undefined || id === undefined) throw new HarmonyError('CORRUPT', 'a conflict of a merge is damaged')
+  return { ...batch, id, at: 0, next: 0 }
 }

@@ -15,7 +15,7 @@
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { type ByteRange, concatBytes } from '../../base/bytes.ts'
 import { HarmonyError, unwrap } from '../../base/errors.ts'
-import { copyRow } from '../../core/backup-rows.ts'
+import { replicaRow } from '../../core/backup-rows.ts'
 import { decodeValue } from '../../core/encoding/value-decode.ts'
 import { encodeValue } from '../../core/encoding/value-encode.ts'
 import type { CoreOp } from '../../core/ports.ts'
@@ -23,7 +23,7 @@ import type { Host } from '../client/machine.ts'
 import { type Ancestry, type Position, readAncestry, writeAncestry } from '../protocol/ancestry.ts'
 import type { Executed } from '../protocol/replicated-rows.ts'
 
-export const headRow = copyRow
+export const headRow = replicaRow
 export const versionBytes = 7
 export const rowPrefixBytes = 2
 const format = 1

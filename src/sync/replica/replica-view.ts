@@ -9,12 +9,12 @@ import { EntryPacker, EntryReader, lastKey, type PackedEntries } from '../../cor
 import type { CorePage, CoreScan, CoreSnapshot } from '../../core/ports.ts'
 import { outboxOf } from '../../drafts/executed-watermark.ts'
 import { versionOf } from '../../shard/versioned.ts'
-import { markEntry } from '../client/draft-watermark.ts'
+import { watermarkEntry } from '../client/draft-watermark.ts'
 import { differentValues } from '../client/host-source.ts'
 import { type Executed, executedRow } from '../protocol/replicated-rows.ts'
 import { type Head, headRow, rowPrefixBytes, type Side, sideOf, versionAt, versionBytes } from './replica-layout.ts'
-import { CopyWatches } from './replica-watches.ts'
-import { locally, type StoredCopy } from './stored-replica.ts'
+import { ReplicaWatches } from './replica-watches.ts'
+import { locally, type StoredReplica } from './stored-replica.ts'
 
 /** A snapshot of the store, and the side to read in it. */
 interface Place {
@@ -24,28 +24,28 @@ interface Place {
 
 const packer = new EntryPacker()
 
-export class CopyView {
+export class ReplicaView {
   readonly generation: number
   readonly history: string
-  /** As `Data.lineage`. */
-  readonly lineage: string
+  /** As `Data.timeline`. */
+  readonly timeline: string
   /** As `Head.forks`. */
   readonly forks: number
-  readonly watches: CopyWatches
-  private readonly stored: StoredCopy
+  readonly watches: ReplicaWatches
+  private readonly stored: StoredReplica
   private readonly ownedFrom: number
   /** The names of its snapshots begin with it. */
   private readonly prefix: string
 
-  constructor(stored: StoredCopy, { generation, ownedFrom, forks = 0 }: Head, history: string, lineage: string) {
+  constructor(stored: StoredReplica, { generation, ownedFrom, forks = 0 }: Head, history: string, timeline: string) {
     this.stored = stored
     this.generation = generation
     this.ownedFrom = ownedFrom
     this.history = history
-    this.lineage = lineage
+    this.timeline = timeline
     this.forks = forks
-    this.prefix = `${lineage}.c${generation}.`
-    this.watches = new CopyWatches(stored, generation)
+    this.prefix = `${timeline}.c${generation}.`
+    this.watches = new ReplicaWatches(stored, generation)
   }
 
   get version(): number {
@@ -56,7 +56,7 @@ export class CopyView {
     const outbox = keys.length === 1 ? outboxOf(keys[0]!) : undefined
     if (outbox !== undefined) {
       const row = await this.getMany([executedRow], name)
-      return row && markEntry(keys[0]!, serialIn(row, outbox))
+      return row && watermarkEntry(keys[0]!, serialIn(row, outbox))
     }
     const { side, snapshot } = this.placeOf(name)
     const rows = await this.stored.local.getMany([headRow, ...keys.map(side.row)], { ...locally, snapshot })
@@ -157,7 +157,7 @@ const nameForm = /^(\w+)\.c(\d{1,15})\.(.+)$/s
 const none: PackedEntries = { count: 0, bytes: new Uint8Array(0) }
 
 /** Releases a snapshot of any generation. */
-export function releaseIn({ local }: StoredCopy, name: string): void {
+export function releaseIn({ local }: StoredReplica, name: string): void {
   const snapshot = nameForm.exec(name)?.[3]
   if (snapshot !== undefined) local.release(snapshot)
 }

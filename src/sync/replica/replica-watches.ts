@@ -12,7 +12,7 @@ import type { CoreOp, CoreWatch, Cursor } from '../../core/ports.ts'
 import { type CoreBatch, packBatches, unpackBatches } from '../../core/watch-batches.ts'
 import { parseVersion, versionOf } from '../../shard/versioned.ts'
 import { decodeHead, headRow, rowPrefixBytes, type Side, sideOf, versionAt, versionBytes } from './replica-layout.ts'
-import { keysIn, locally, type StoredCopy } from './stored-replica.ts'
+import { keysIn, locally, type StoredReplica } from './stored-replica.ts'
 
 interface Watched {
   readonly inner: Cursor
@@ -21,12 +21,12 @@ interface Watched {
   isProgressRequested: boolean
 }
 
-export class CopyWatches {
-  private readonly stored: StoredCopy
+export class ReplicaWatches {
+  private readonly stored: StoredReplica
   private readonly generation: number
   private readonly side: Side
 
-  constructor(stored: StoredCopy, generation: number) {
+  constructor(stored: StoredReplica, generation: number) {
     this.stored = stored
     this.generation = generation
     this.side = sideOf(generation)

@@ -12,14 +12,14 @@ import type { MergeWork } from '../../database/merge/hosted.ts'
 import type { Cancel } from '../../platform.ts'
 import type { Host } from '../client/machine.ts'
 import type { Verdict } from '../protocol/ancestry.ts'
-import { lineageOf } from '../protocol/history-fingerprint.ts'
+import { timelineOf } from '../protocol/history-fingerprint.ts'
 import { Follower, type FollowerHost } from './follower.ts'
 import { forkConflict, noteVerdict, settleFork } from './forks.ts'
 import { type OnConflict, settleOwnData } from './own-data.ts'
 import { conflictAfter, conflictRow, isMergingIn, writeRow } from './own-rows.ts'
 import { type Admission, type Fork, forkOf, type Head, isSameOwner, type Owner } from './replica-layout.ts'
-import { CopyView, releaseIn } from './replica-view.ts'
-import { StoredCopy, stateRanges } from './stored-replica.ts'
+import { ReplicaView, releaseIn } from './replica-view.ts'
+import { StoredReplica, stateRanges } from './stored-replica.ts'
 
 export const loadOwnMerge = partOf(() => import('./own-merge.ts'), 'mergeOwnData')
 
@@ -29,41 +29,41 @@ const backoff = { minMs: 200, maxMs: 200 } as const
 /** The store is a peer of its own. Its role and its health are not those of the member. */
 export const isForApp = ({ type }: DatabaseEvent): boolean => type !== 'role' && type !== 'health' && type !== 'member'
 
-export interface CopyHost extends FollowerHost {
+export interface ReplicaHost extends FollowerHost {
   /** The copy has changed, here or in another tab. */
   onChange(): void
 }
 
-export class Copy {
+export class Replica {
   /** The core of the store. It is closed with the copy. */
   readonly local: Core
-  readonly stored: StoredCopy
+  readonly stored: StoredReplica
   /** For whom this database uses the copy. It is set once. */
   owner: Owner | undefined
   /** Undefined while the store has no whole copy of this owner. */
-  view: CopyView | undefined
+  view: ReplicaView | undefined
   follower: Follower | undefined
   /** The data that the device has beside the copy. `settled`: none, or the app was told of them. */
   private ownData: 'unchecked' | 'merging' | 'settled' = 'unchecked'
-  private readonly host: CopyHost
+  private readonly host: ReplicaHost
   private isClosed = false
   private unfollow: Cancel | undefined
 
-  private constructor(local: Core, host: CopyHost) {
+  private constructor(local: Core, host: ReplicaHost) {
     this.local = local
     this.host = host
-    this.stored = new StoredCopy(local, () => this.changed())
+    this.stored = new StoredReplica(local, () => this.changed())
   }
 
   /** Closes the store if it fails. @throws The errors of the store. */
-  static async open(local: Core, host: CopyHost): Promise<Copy> {
-    const copy = new Copy(local, host)
-    await Promise.all([copy.stored.refresh(), copy.lookAtMerge('unchecked')]).catch(async error => {
+  static async open(local: Core, host: ReplicaHost): Promise<Replica> {
+    const replica = new Replica(local, host)
+    await Promise.all([replica.stored.refresh(), replica.lookAtMerge('unchecked')]).catch(async error => {
       await local.close().catch(() => {})
       throw error
     })
-    copy.hearOfTabs()
-    return copy
+    replica.hearOfTabs()
+    return replica
   }
 
   /** Takes the copy for this owner, also from another. @throws ROOM_CONFLICT, and as a write. */
@@ -188,15 +188,15 @@ export class Copy {
   }
 
   /** A view has the lineage of the link only while its versions may be conditions at the host. */
-  private viewOf(head: Head, history: string): CopyView {
+  private viewOf(head: Head, history: string): ReplicaView {
     const { view: former, fork } = this
     const { seen } = this.host.link
-    const lineage = (): string => seen.lineageOf(lineageOf(history))
+    const timeline = (): string => seen.timelineOf(timelineOf(history))
     // Another tab has replaced a forked copy before this one heard of the fork.
-    if (former?.lineage === lineage() && former.forks !== (head.forks ?? 0)) seen.fork()
-    const stays = former?.generation === head.generation && (fork !== undefined || former.lineage === lineage())
-    const view = stays ? former : new CopyView(this.stored, head, history, lineage())
-    if (fork !== undefined && fork.state !== 'undecided' && view.lineage === lineage()) seen.fork()
+    if (former?.timeline === timeline() && former.forks !== (head.forks ?? 0)) seen.fork()
+    const stays = former?.generation === head.generation && (fork !== undefined || former.timeline === timeline())
+    const view = stays ? former : new ReplicaView(this.stored, head, history, timeline())
+    if (fork !== undefined && fork.state !== 'undecided' && view.timeline === timeline()) seen.fork()
     return view
   }
 

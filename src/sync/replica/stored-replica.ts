@@ -54,14 +54,14 @@ export const stateRanges: readonly ByteRange[] = stateRows.map(from => ({ from, 
 const nothing: Reached = { version: 0, changed: 0, ancestry: undefined }
 
 /** What the store had at one moment, and what the generation of the head had reached. */
-export interface CopyState extends Reached {
+export interface ReplicaState extends Reached {
   /** Undefined: there is no copy. */
   readonly head: Head | undefined
   /** The local version of the head. */
   readonly at: Timestamp
 }
 
-export type Owned = CopyState & { readonly head: Head }
+export type Owned = ReplicaState & { readonly head: Head }
 
 /** The condition that this is the last version that a side has applied. */
 function isAt(side: Side, version: number): CoreWrite['ranges'] {
@@ -72,10 +72,10 @@ function isAt(side: Side, version: number): CoreWrite['ranges'] {
   ]
 }
 
-export class StoredCopy {
+export class StoredReplica {
   readonly local: Data
   /** As of the last `refresh`. */
-  state: CopyState = { head: undefined, at: timestamp(0), ...nothing }
+  state: ReplicaState = { head: undefined, at: timestamp(0), ...nothing }
   private readonly onChange: () => void
   private asked = 0
   private answered = 0
@@ -86,7 +86,7 @@ export class StoredCopy {
   }
 
   /** @throws The errors of the store. */
-  async refresh(): Promise<CopyState> {
+  async refresh(): Promise<ReplicaState> {
     const number = ++this.asked
     const state = this.stateIn(await this.local.getMany(stateRows, locally))
     if (number < this.answered) return this.state
@@ -98,11 +98,11 @@ export class StoredCopy {
   }
 
   /** In a snapshot of the store. */
-  async stateAt(snapshot: string): Promise<CopyState> {
+  async stateAt(snapshot: string): Promise<ReplicaState> {
     return this.stateIn(await this.local.getMany(stateRows, { ...locally, snapshot }))
   }
 
-  private stateIn(rows: PackedEntries): CopyState {
+  private stateIn(rows: PackedEntries): ReplicaState {
     const reader = new EntryReader(rows)
     reader.next()
     const at = reader.timestamp()
@@ -237,14 +237,14 @@ export class StoredCopy {
   }
 
   /** Returns false if the head has changed meanwhile. */
-  async change(state: CopyState, ops: readonly CoreOp[]): Promise<boolean> {
+  async change(state: ReplicaState, ops: readonly CoreOp[]): Promise<boolean> {
     const isWritten = await this.write(state, ops)
     await this.refresh()
     return isWritten
   }
 
   /** Returns false if a condition does not hold. */
-  private async write({ at }: CopyState, ops: readonly CoreOp[], ranges?: CoreWrite['ranges']): Promise<boolean> {
+  private async write({ at }: ReplicaState, ops: readonly CoreOp[], ranges?: CoreWrite['ranges']): Promise<boolean> {
     const checks = [{ key: headRow, at }]
     try {
       await this.local.write({ ops, checks, ranges, idempotencyKey: undefined, timeoutMs: writeMs })

@@ -52,12 +52,12 @@ export async function checkConditions(
       entries.next()
       const { key, at } = check
       const isDocument = isRow(key) && entries.present
-      const isClosed = isDocument && rights.documents?.mayRead(key, entries) !== true
+      const isUnauthorized = isDocument && rights.documents?.mayRead(key, entries) !== true
       // What the guest may not read has no version for it.
-      const found = isClosed ? timestamp(0) : entries.timestamp()
+      const found = isUnauthorized ? timestamp(0) : entries.timestamp()
       if (found !== at) throw new ForGuest(refusalOf({ type: 'conflict', check: i, found }, checks))
-      if (isClosed && isInsert(check)) taken.add(keyText(key))
-      if (isDocument && !isClosed) seen.add(keyText(key))
+      if (isUnauthorized && isInsert(check)) taken.add(keyText(key))
+      if (isDocument && !isUnauthorized) seen.add(keyText(key))
     }
   }
   for (const [i, range] of request.ranges.entries())

@@ -83,9 +83,9 @@ export class DocumentRights {
     if (!this.documents.isKnown) return restoring()
     if (isCatalog(key) || this.mayReadSum(key)) return undefined
     const ofTotal = this.documents.totalOf(key)
-    if (ofTotal !== undefined) return closedTotal(ofTotal)
+    if (ofTotal !== undefined) return unauthorizedTotal(ofTotal)
     const owner = this.documents.ownerOf(key)
-    return owner !== undefined && this.scopes.has(owner.definition.name) ? undefined : closed(owner)
+    return owner !== undefined && this.scopes.has(owner.definition.name) ? undefined : unauthorized(owner)
   }
 
   /**
@@ -93,20 +93,20 @@ export class DocumentRights {
    *   room for one document: how far a longer one reaches would tell of the others.
    */
   refusesRange({ from, to }: ByteRange, isWatched: boolean): HarmonyError | undefined {
-    if (from === undefined || to === undefined) return closed(undefined)
+    if (from === undefined || to === undefined) return unauthorized(undefined)
     if (isWatched && equalBytes(from, catalogKey) && equalBytes(to, keySuccessor(catalogKey))) return undefined
     if (!this.documents.isKnown) return restoring()
     if (this.documents.totalOf(from) !== undefined)
-      return equalBytes(to, keySuccessor(from)) ? this.refusesKey(from) : closed(undefined)
+      return equalBytes(to, keySuccessor(from)) ? this.refusesKey(from) : unauthorized(undefined)
     const owner = this.documents.ownerOf(from)
     const scopes = owner && this.scopes.get(owner.definition.name)
-    if (owner === undefined || scopes === undefined) return closed(owner)
+    if (owner === undefined || scopes === undefined) return unauthorized(owner)
     const within = (prefix: Uint8Array): boolean => {
       const end = concatBytes(prefix, behindAll)
       return compareBytes(prefix, from) <= 0 && compareBytes(from, end) <= 0 && compareBytes(to, end) <= 0
     }
     const { index, collection, definition } = owner
-    if (!within(prefixOf(index?.number ?? collection.number))) return closed(undefined)
+    if (!within(prefixOf(index?.number ?? collection.number))) return unauthorized(undefined)
     if (scopes === 'all' || (index === undefined && (isWatched || isOneDocument(from, to)))) return undefined
     // The entries of a failed index are outdated, and lead to documents that have left the scope.
     if ((isWatched || index?.state !== 'failed') && this.prefixesIn(owner).some(within)) return undefined
@@ -249,12 +249,12 @@ export class DocumentRights {
       else taken.add(owner.collection)
     }
     // The entry may have been that of another document, which has then changed, too.
-    resync ||= taken.size > 0 && ops.some(op => this.isClosed(op, taken))
+    resync ||= taken.size > 0 && ops.some(op => this.isUnauthorized(op, taken))
     return { ...commit, resync, ops: ops.flatMap(op => (isAsked(op.key) ? this.changeOf(op, left) : [])) }
   }
 
   /** Whether this changes a document of these collections that is not readable after it. */
-  private isClosed(op: CoreOp, collections: ReadonlySet<RowOwner['collection']>): boolean {
+  private isUnauthorized(op: CoreOp, collections: ReadonlySet<RowOwner['collection']>): boolean {
     const owner = isRow(op.key) ? this.documents.ownerOf(op.key) : undefined
     if (owner === undefined || owner.index !== undefined || !collections.has(owner.collection)) return false
     return op.type === 'delete' || !this.mayRead(op.key, { bytes: op.value, valueFrom: 0, valueTo: op.value.length })
@@ -325,8 +325,8 @@ export const forbidden = (what: string): HarmonyError =>
 export const restoring = (): HarmonyError =>
   new HarmonyError('TIMEOUT', 'the documents of this room are being restored; retry later')
 
-const closedTotal = ({ collection, total }: TotalOwner): HarmonyError =>
+const unauthorizedTotal = ({ collection, total }: TotalOwner): HarmonyError =>
   forbidden(`${titleOf(collection, total.name)} for this group; the rule "read" can open it under "totals"`)
 
-const closed = (owner: RowOwner | undefined): HarmonyError =>
+const unauthorized = (owner: RowOwner | undefined): HarmonyError =>
   forbidden(owner === undefined ? 'these rows' : `documents of "${owner.definition.name}"`)

@@ -63,7 +63,7 @@ export class HostDocuments {
   constructor(core: Data, collections: CollectionDefinitions) {
     provideTextRules(textRules)
     this.core = core
-    this.memory = new CatalogMemory(undefined, () => core.lineage?.() ?? '')
+    this.memory = new CatalogMemory(undefined, () => core.timeline?.() ?? '')
     this.definitions = definitionsOf(collections)
   }
 
@@ -72,8 +72,8 @@ export class HostDocuments {
    * @throws As `createCollections`.
    */
   async load(): Promise<void> {
-    const { lineage } = this.memory
-    const readIn = lineage()
+    const { timeline } = this.memory
+    const readIn = timeline()
     const known = await createCollections(this.core, this.definitions).catch(error => {
       // An import has deleted the collections, and may bring others with the same numbers.
       if (isHarmonyError(error, 'CONFLICT')) {
@@ -83,7 +83,7 @@ export class HostDocuments {
       throw error
     })
     // The peer has joined a room meanwhile, and given up the data that this catalog describes.
-    if (lineage() !== readIn) return this.load()
+    if (timeline() !== readIn) return this.load()
     const before = this.known
     if (known.at === before?.at) return
     const owners = new Map<number, RowOwner>()

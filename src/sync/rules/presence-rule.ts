@@ -8,7 +8,7 @@ import { keyText } from '../../base/key-map.ts'
 import { encodeValue } from '../../core/encoding/value-encode.ts'
 import { invalid, shown } from '../../core/options.ts'
 import { whoBytesMax } from '../../presence/limits.ts'
-import { ForGuest, isPassing } from '../protocol/errors.ts'
+import { ForGuest, isTransient } from '../protocol/errors.ts'
 import { inTime } from './in-time.ts'
 import { ReadRights } from './read-rights.ts'
 import { failedRights, noRights, type ReadRuleHost, unknownRights } from './read-rule.ts'
@@ -47,7 +47,7 @@ export class PresenceRule {
     } catch (error) {
       const isLate = error instanceof ForGuest
       if (!isRetry) report(isLate ? error : new Error('the rule "presence" has failed', { cause: error }))
-      return isLate || isPassing(error) ? unknownRights : failedRights
+      return isLate || isTransient(error) ? unknownRights : failedRights
     }
   }
 

@@ -4,7 +4,7 @@ import type { Access, Reader, Who } from '../../api/types.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { invalid, isArray, shown } from '../../core/options.ts'
 import { noAccess } from '../protocol/access.ts'
-import { ForGuest, isPassing } from '../protocol/errors.ts'
+import { ForGuest, isTransient } from '../protocol/errors.ts'
 import type { HostDocuments } from './host-documents.ts'
 import { inTime } from './in-time.ts'
 import { MemberRights } from './member-rights.ts'
@@ -78,7 +78,7 @@ export class ReadRule {
     } catch (error) {
       const isLate = error instanceof ForGuest
       if (!isRetry) report(isLate ? error : new Error('the rule "read" has failed', { cause: error }))
-      return isLate || isPassing(error) ? unknownRights : failedRights
+      return isLate || isTransient(error) ? unknownRights : failedRights
     }
   }
 
@@ -108,7 +108,7 @@ export class ReadRule {
       if (access === 'member' || access === 'guest' || access === false) return access
       throw invalid(`the rule "access" must return 'member', 'guest' or false, not ${shown(access)}`)
     } catch (error) {
-      if (isPassing(error)) throw error
+      if (isTransient(error)) throw error
       if (!isRetry)
         report(error instanceof ForGuest ? error : new Error('the rule "access" has failed', { cause: error }))
       throw error instanceof ForGuest ? error : accessUnknown()

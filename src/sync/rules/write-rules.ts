@@ -14,7 +14,7 @@ import { encodeKey, partsOf } from '../../core/encoding/key.ts'
 import { decodeValue } from '../../core/encoding/value-decode.ts'
 import { shownKey } from '../../core/options.ts'
 import type { CoreOp } from '../../core/ports.ts'
-import { ForGuest, isPassing } from '../protocol/errors.ts'
+import { ForGuest, isTransient } from '../protocol/errors.ts'
 import type { DocumentWrites } from './document-writes.ts'
 import { inTime } from './in-time.ts'
 import type { ReadRights } from './read-rights.ts'
@@ -161,7 +161,7 @@ export class WriteRules {
   /** @throws The error, if the rule has not decided. */
   private reasonOf(error: unknown, name: string): string {
     // The state has expired, or there is no leader.
-    if (isPassing(error)) throw error
+    if (isTransient(error)) throw error
     if (error instanceof ForGuest) {
       this.host.report(error)
       throw error

@@ -104,9 +104,9 @@ export class CallResult {
     return this.hasKey ? this.row.length + result.length : 0
   }
 
-  /** @param hasMark The tab's mark changes in the same commit. */
-  store(tx: CoreTransaction, result: Uint8Array, day: number, hasMark: boolean): void {
-    if (!this.hasKey && !(hasMark && result.length > 0)) return
+  /** @param hasWatermark The tab's mark changes in the same commit. */
+  store(tx: CoreTransaction, result: Uint8Array, day: number, hasWatermark: boolean): void {
+    if (!this.hasKey && !(hasWatermark && result.length > 0)) return
     tx.change({
       type: 'put',
       key: this.row,

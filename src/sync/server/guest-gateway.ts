@@ -14,10 +14,10 @@ import { DecodedLoad } from './decoded-load.ts'
 import { GuestQueue, type Lane } from './guest-queue.ts'
 import { signedIn, type TokenVerifier } from './logins.ts'
 import { OwnTurns } from './own-turns.ts'
-import { GuestEntrance } from './server-handshake.ts'
+import { ServerHandshake } from './server-handshake.ts'
 import type { Caller, Destination, GuestConnection, GuestLink } from './way-in.ts'
 
-export interface GuestDoorOptions {
+export interface GuestGatewayOptions {
   readonly clock: Pick<Clock, 'now' | 'wall' | 'after'>
   readonly random: Random
   /** Runs the callback in a later turn of the event loop. */
@@ -35,8 +35,8 @@ export interface GuestDoorOptions {
   readonly report: (error: unknown) => void
 }
 
-export class GuestDoor {
-  readonly clock: GuestDoorOptions['clock']
+export class GuestGateway {
+  readonly clock: GuestGatewayOptions['clock']
   readonly random: Random
   readonly report: (error: unknown) => void
   readonly rules: Rules
@@ -59,10 +59,20 @@ export class GuestDoor {
   readonly writing = { count: 0, load: new DecodedLoad() }
   private readonly handshakes: Budget
   private readonly tokens: TokenVerifier | undefined
-  private readonly entering = new Set<GuestEntrance>()
+  private readonly entering = new Set<ServerHandshake>()
 
   /** @throws VALIDATION */
-  constructor({ clock, random, nextTurn, rules, rulesHash, importsHash, defaults, tokens, report }: GuestDoorOptions) {
+  constructor({
+    clock,
+    random,
+    nextTurn,
+    rules,
+    rulesHash,
+    importsHash,
+    defaults,
+    tokens,
+    report,
+  }: GuestGatewayOptions) {
     this.clock = clock
     this.random = random
     this.report = report
@@ -82,9 +92,11 @@ export class GuestDoor {
   }
 
   accept(link: GuestLink, destination: Destination): GuestConnection {
-    const entrance: GuestEntrance = new GuestEntrance(this, link, destination, () => this.entering.delete(entrance))
-    this.entering.add(entrance)
-    return { onMessage: bytes => entrance.receive(bytes), onClosed: () => entrance.end() }
+    const handshake: ServerHandshake = new ServerHandshake(this, link, destination, () =>
+      this.entering.delete(handshake),
+    )
+    this.entering.add(handshake)
+    return { onMessage: bytes => handshake.receive(bytes), onClosed: () => handshake.end() }
   }
 
   /** @throws ForGuest */
@@ -94,7 +106,7 @@ export class GuestDoor {
   }
 
   /** @throws ForGuest, as `signedIn`. */
-  async identify(to: Destination, visitor: string, token: string | undefined): Promise<Omit<Caller, 'wishes'>> {
+  async identify(to: Destination, visitor: string, token: string | undefined): Promise<Omit<Caller, 'requested'>> {
     const { rules, tokens, clock, report } = this
     const host = { rules, tokens, clock, report, inviteKeys: () => to.inviteKeys() }
     const signed = token === undefined ? undefined : await signedIn(token, host)
@@ -103,6 +115,6 @@ export class GuestDoor {
 
   /** Ends the connections that are in no room yet. */
   close(): void {
-    for (const entrance of [...this.entering]) entrance.end()
+    for (const handshake of [...this.entering]) handshake.end()
   }
 }

@@ -26,11 +26,11 @@ import { checkedRules, type Rules } from '../rules/rules.ts'
 import { WriteRules } from '../rules/write-rules.ts'
 import { blockedOf, blockToken } from './blocked-guests.ts'
 import { GuestCalls } from './guest-calls.ts'
-import { GuestDoor, type GuestDoorOptions } from './guest-gateway.ts'
+import { GuestGateway, type GuestGatewayOptions } from './guest-gateway.ts'
 import { GuestSession } from './guest-session.ts'
 import { keysOfInvitations, type TokenKeys } from './logins.ts'
 import { OldRows } from './old-rows.ts'
-import { Allowances } from './quotas.ts'
+import { Quotas } from './quotas.ts'
 import { RulesGuard } from './rules-guard.ts'
 import { SealedRows } from './sealed-rows.ts'
 import type { SessionHost } from './session-requests.ts'
@@ -41,7 +41,7 @@ export { overLimit } from '../protocol/errors.ts'
 export { proofBytesMax } from '../protocol/requests.ts'
 export { explainWrite } from '../rules/explain.ts'
 export type { Verdict } from '../rules/write-rules.ts'
-export type { GuestDoor } from './guest-gateway.ts'
+export type { GuestGateway } from './guest-gateway.ts'
 export { newerRules } from './guest-rows.ts'
 export type { TokenCheck, TokenKeys, TokenVerifier } from './logins.ts'
 export { type CallBody, type CallFailure, type CallOutcome, refusal, singleCall, tooLarge } from './single-call.ts'
@@ -68,15 +68,15 @@ export interface GuestRoomOptions {
 }
 
 /** For the only room of a process, which has a door of its own. */
-export type GuestHostOptions = GuestRoomOptions & Omit<GuestDoorOptions, 'clock'>
+export type GuestHostOptions = GuestRoomOptions & Omit<GuestGatewayOptions, 'clock'>
 
 export class GuestHost implements OpenRoom {
-  readonly door: GuestDoor
+  readonly gateway: GuestGateway
   /** This room, for callers that have its guest key. */
   readonly destination: Destination
   readonly limits: GuestLimits
   private readonly host: SessionHost
-  private readonly hasOwnDoor: boolean
+  private readonly hasOwnGateway: boolean
   /** Derived at its first use: a hosted room needs none, and has to wake quickly. */
   private readonly identity: () => Identity
   private readonly sessions = new Set<GuestSession>()
@@ -87,38 +87,38 @@ export class GuestHost implements OpenRoom {
   /** Collections of which the operator knows that newer code has changed them. */
   private readonly outdated = new Set<string>()
   /** The data in which the rules of this host are in force. */
-  private admitsTo: { readonly lineage: string | undefined } | undefined
+  private admitsTo: { readonly timeline: string | undefined } | undefined
   private isClosed = false
 
   /** @throws VALIDATION */
-  constructor(options: GuestHostOptions | (GuestRoomOptions & { readonly door: GuestDoor })) {
+  constructor(options: GuestHostOptions | (GuestRoomOptions & { readonly gateway: GuestGateway })) {
     const { db, core, room, secret, report } = options
     if (!isGeneratedSecret(secret)) {
       throw invalid(
         'a room with guests needs a generated secret (generateSecret): with a pass phrase, every visitor could try out guesses',
       )
     }
-    this.hasOwnDoor = !('door' in options)
-    const door = 'door' in options ? options.door : new GuestDoor({ ...options, clock: core.clock })
-    const { rules, limits, turns, memory, writing } = door
+    this.hasOwnGateway = !('gateway' in options)
+    const gateway = 'gateway' in options ? options.gateway : new GuestGateway({ ...options, clock: core.clock })
+    const { rules, limits, turns, memory, writing } = gateway
     const self = (): string => db.cluster.status().self
     const seed = deriveGuestSeed(room, secret)
     const roomId = options.roomId ?? hexEncode(sha256(seed), 0, 16)
-    this.door = door
+    this.gateway = gateway
     this.limits = limits
     this.identity = once(() => deriveGuestIdentity(room, secret))
     this.destination = {
       room,
       proof: () => ({ identity: this.identity(), peer: self() }),
       inviteKeys: once(() => inviteKeysOf(room, secret)),
-      enter: async ({ wishes }) => {
-        if ((wishes.roomId ?? roomId) !== roomId) throw otherRoom(room)
+      enter: async ({ requested }) => {
+        if ((requested.roomId ?? roomId) !== roomId) throw otherRoom(room)
         return { guests: this, release: () => {} }
       },
     }
     this.documents = rules.collections && new HostDocuments(core, rules.collections)
     this.db = db
-    const inForce = { version: rules.version, hash: door.rulesHash }
+    const inForce = { version: rules.version, hash: gateway.rulesHash }
     const ofRules = { rules, limits, documents: this.documents, clock: core.clock, report }
     const collectionsIn = (state: Reader): object =>
       spaceRefOf(db)
@@ -129,15 +129,15 @@ export class GuestHost implements OpenRoom {
       db,
       core,
       watches: new SharedWatches(core),
-      queue: door.queue.lane(),
+      queue: gateway.queue.lane(),
       turns,
       room: { seed },
       sealed: new SealedRows(core, seed),
       registration: options.registration,
       mayShareCommits: options.mayShareCommits,
       about: () => ({ room, roomId, peer: self(), ...(rules.presence && { presence: true }) }),
-      allowances: new Allowances(core.clock, limits),
-      members: { limits: door.memberLimits, allowances: new Allowances(core.clock, door.memberLimits) },
+      quotas: new Quotas(core.clock, limits),
+      members: { limits: gateway.memberLimits, quotas: new Quotas(core.clock, gateway.memberLimits) },
       blockedTokens: new Set(),
       memory,
       readRule: new ReadRule({ ...ofRules, collectionsIn }),
@@ -152,9 +152,9 @@ export class GuestHost implements OpenRoom {
     this.guard = new RulesGuard({
       core,
       own: inForce,
-      importsHash: door.importsHash,
-      onChange: (isInForce, lineage) => {
-        this.admitsTo = isInForce ? { lineage } : undefined
+      importsHash: gateway.importsHash,
+      onChange: (isInForce, timeline) => {
+        this.admitsTo = isInForce ? { timeline } : undefined
         for (const session of [...this.sessions]) if (!isInForce || session.isFormer) session.end()
       },
       onBlocked: () => this.endBlocked(),
@@ -170,7 +170,7 @@ export class GuestHost implements OpenRoom {
 
   /** Whether the rules of this host are those of the room. */
   get isAdmitting(): boolean {
-    return this.admitsTo !== undefined && this.admitsTo.lineage === this.host.core.lineage?.()
+    return this.admitsTo !== undefined && this.admitsTo.timeline === this.host.core.timeline?.()
   }
 
   /**
@@ -186,7 +186,7 @@ export class GuestHost implements OpenRoom {
 
   /** Takes a connection of a guest that has the guest key. */
   accept(link: GuestLink): GuestConnection {
-    return this.door.accept(link, this.destination)
+    return this.gateway.accept(link, this.destination)
   }
 
   admit(link: GuestLink, entrant: Entrant, onEnd: () => void): Inside {
@@ -208,7 +208,7 @@ export class GuestHost implements OpenRoom {
     this.admitsTo = undefined
     this.guard.close()
     this.oldRows.close()
-    if (this.hasOwnDoor) this.door.close()
+    if (this.hasOwnGateway) this.gateway.close()
     for (const session of [...this.sessions]) session.end()
   }
 

@@ -11,13 +11,13 @@ import { CoreStateReader } from '../../database/snapshot.ts'
 import { parseVersion } from '../../shard/versioned.ts'
 import type { Answer } from '../protocol/answers.ts'
 import { ForGuest, overLimit } from '../protocol/errors.ts'
-import type { GuestRequest, StateWish } from '../protocol/requests.ts'
+import type { GuestRequest, SnapshotSelector } from '../protocol/requests.ts'
 import { isRow } from '../protocol/rows.ts'
 import { type DocumentRights, restoring } from '../rules/document-rights.ts'
 import type { HostDocuments } from '../rules/host-documents.ts'
 import type { GuestLimits } from '../rules/limits.ts'
 import { type VisitorRecord, visitorRow } from './guest-rows.ts'
-import { KeptStates } from './retained-snapshots.ts'
+import { RetainedSnapshots } from './retained-snapshots.ts'
 import type { RightsWatch } from './rights-watch.ts'
 
 /** How long the host waits for a state that is new enough. */
@@ -37,14 +37,14 @@ export class GuestReads {
   /** What all guests take up. */
   private readonly memory: { bytes: number }
   private readonly documents: HostDocuments | undefined
-  readonly states: KeptStates
+  readonly states: RetainedSnapshots
 
   constructor(core: Data, limits: GuestLimits, memory: { bytes: number }, documents?: HostDocuments) {
     this.core = core
     this.limits = limits
     this.memory = memory
     this.documents = documents
-    this.states = new KeptStates(core, limits)
+    this.states = new RetainedSnapshots(core, limits)
   }
 
   /** @throws ForGuest, and the errors of reads. */
@@ -71,7 +71,8 @@ export class GuestReads {
   ): Promise<readonly DocumentRights[]> {
     const then = await rights.in(state.version, new CoreStateReader(this.core, state, () => undefined))
     const { current } = rights
-    const refusal = current.refuses(request) ?? (then !== current && then.refuses(request) ? closedThen() : undefined)
+    const refusal =
+      current.refuses(request) ?? (then !== current && then.refuses(request) ? unauthorizedThen() : undefined)
     if (refusal !== undefined) throw new ForGuest(refusal)
     return [...new Set([then, current])].flatMap(({ documents }) => documents ?? [])
   }
@@ -170,7 +171,7 @@ export class GuestReads {
   }
 
   /** @throws TIMEOUT, SNAPSHOT_TOO_OLD if it is not known what the rows of this state are. */
-  private async assertKnown({ name }: CoreSnapshot, at: StateWish): Promise<void> {
+  private async assertKnown({ name }: CoreSnapshot, at: SnapshotSelector): Promise<void> {
     const from = await this.documents?.rightFrom(keys => this.core.getMany(keys, inState(newest, name)))
     if (from !== Number.POSITIVE_INFINITY) return
     if (at.state === 0) throw new ForGuest(restoring())
@@ -178,7 +179,7 @@ export class GuestReads {
     throw new HarmonyError('SNAPSHOT_TOO_OLD', 'an import has replaced what this state has')
   }
 
-  private async reading<T>(at: StateWish, read: (state: CoreSnapshot) => Promise<T>): Promise<T> {
+  private async reading<T>(at: SnapshotSelector, read: (state: CoreSnapshot) => Promise<T>): Promise<T> {
     if (at.state !== 0) return read(this.states.use(at.state))
     const state = await this.take(at)
     try {
@@ -192,7 +193,7 @@ export class GuestReads {
    * Takes the newest state, or one that is stale enough for the guest and not older than what it
    * has seen at any host.
    */
-  private async take({ staleMs, seen }: StateWish): Promise<CoreSnapshot> {
+  private async take({ staleMs, seen }: SnapshotSelector): Promise<CoreSnapshot> {
     if (staleMs > 0) {
       const maxStalenessMs = Math.min(staleMs, staleMsMax)
       const state = await this.core.snapshot({ ...newest, consistency: 'bounded', maxStalenessMs })
@@ -208,7 +209,7 @@ const newest: CoreReadOptions = { consistency: 'linearizable', maxStalenessMs: 0
 const numberOf = ({ version }: CoreSnapshot): number => parseVersion(version) ?? 0
 
 /** Transactions and live results read again after this code. */
-const closedThen = (): HarmonyError =>
+const unauthorizedThen = (): HarmonyError =>
   new HarmonyError('SNAPSHOT_TOO_OLD', 'this state is from before the rules let this guest read that; read again')
 
 const tooLarge = (): ForGuest =>

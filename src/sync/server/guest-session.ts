@@ -26,7 +26,7 @@ import { parseVersion } from '../../shard/versioned.ts'
 import { noAccess } from '../protocol/access.ts'
 import { ancestryOf } from '../protocol/ancestry.ts'
 import type { Answer, HostMessage } from '../protocol/answers.ts'
-import { ForGuest, isPassing, negotiated, refusedMessage } from '../protocol/errors.ts'
+import { ForGuest, isTransient, negotiated, refusedMessage } from '../protocol/errors.ts'
 import { writeWindowOf } from '../protocol/pipelining.ts'
 import { accessUnknown } from '../rules/read-rule.ts'
 import { type Admitted, admission } from './blocked-guests.ts'
@@ -64,7 +64,7 @@ export class GuestSession implements Inside, Session {
   private readonly host: SessionHost
   private readonly onEnd: () => void
   /** The lineage of the data that this guest reads. */
-  private readonly lineage: string | undefined
+  private readonly timeline: string | undefined
   private readonly rights: RightsWatch
   private readonly expiry: TokenExpiry
   private state: State = { type: 'admitting' }
@@ -81,14 +81,14 @@ export class GuestSession implements Inside, Session {
     this.lane = host.queue
     this.entrant = entrant
     this.onEnd = onEnd
-    this.lineage = core.lineage?.()
+    this.timeline = core.timeline?.()
     this.admitted = { id: entrant.who.id, issuedMs: entrant.signed?.issuedMs ?? 0 }
     const turn = () => {
       const { requests } = this.state
-      return requests && turnOfReadRule(requests.host, requests.allowance.busy)
+      return requests && turnOfReadRule(requests.host, requests.quota.busy)
     }
     this.rights = new RightsWatch(host, entrant.who, () => this.onRights(), turn)
-    const ask = entrant.wishes.renewal ? () => this.send({ type: 'expiring' }) : undefined
+    const ask = entrant.requested.renewal ? () => this.send({ type: 'expiring' }) : undefined
     this.expiry = new TokenExpiry(clock, { ask, end: () => this.end() })
     this.cancelDeadline = clock.after(admissionMs, () => this.end())
   }
@@ -109,7 +109,7 @@ export class GuestSession implements Inside, Session {
 
   /** The peer has other data now. */
   get isFormer(): boolean {
-    return this.host.core.lineage?.() !== this.lineage
+    return this.host.core.timeline?.() !== this.timeline
   }
 
   onMessage(frame: Uint8Array): void {
@@ -176,7 +176,7 @@ export class GuestSession implements Inside, Session {
     const { core, rules } = host
     const { who, signed } = entrant
     await rights.start()
-    const registration = this.entrant.wishes.ancestry ? await this.host.registration?.text() : undefined
+    const registration = this.entrant.requested.ancestry ? await this.host.registration?.text() : undefined
     const { name, version } = await core.snapshot(readDefaults)
     core.release(name)
     const admitted = await admission(core, this.admitted)
@@ -192,14 +192,14 @@ export class GuestSession implements Inside, Session {
     if (signed !== undefined) this.expiry.set(signed.expiresMs)
     const about = host.about()
     // The entrance has checked it. A restored room has two.
-    const { roomId = about.roomId } = this.entrant.wishes
+    const { roomId = about.roomId } = this.entrant.requested
     this.send({
       type: 'welcome',
       id: who.id,
       claims: who.claims,
       version: parseVersion(version) ?? 0,
       rules: rules.version,
-      rights: rights.mark,
+      rights: rights.fingerprint,
       messageBytes: Math.floor(requests.host.limits.messageBytes),
       about:
         this.entrant.version >= 2
@@ -207,9 +207,9 @@ export class GuestSession implements Inside, Session {
               ...about,
               roomId,
               fields: true,
-              ...(entrant.wishes.pipelining && { writeWindow: writeWindowOf(requests.host.limits) }),
-              renewal: entrant.wishes.renewal,
-              ...(entrant.wishes.chunks && { chunks: true }),
+              ...(entrant.requested.pipelining && { writeWindow: writeWindowOf(requests.host.limits) }),
+              renewal: entrant.requested.renewal,
+              ...(entrant.requested.chunks && { chunks: true }),
               ...(access === 'member' && { access, history: rights.dataHistory, registration }),
             }
           : undefined,
@@ -253,7 +253,7 @@ export class GuestSession implements Inside, Session {
       this.expel()
     }
     const fail = (error: unknown): void => {
-      if (!isPassing(error)) report(error)
+      if (!isTransient(error)) report(error)
       this.end()
     }
     try {
@@ -271,13 +271,13 @@ export class GuestSession implements Inside, Session {
     if (message.type === 'welcome' || message.type === 'answer') this.tellAncestry()
     const { requests } = this.state
     const { limits, clock } = requests?.host ?? this.host
-    const bytes = this.transport.send(negotiated(message, this.entrant.wishes))
-    requests?.allowance.sent.spend(clock.now(), bytes)
+    const bytes = this.transport.send(negotiated(message, this.entrant.requested))
+    requests?.quota.sent.spend(clock.now(), bytes)
     if (this.transport.isOverrun(limits.bytesBurst)) this.end()
   }
 
   private tellAncestry(): void {
-    const epochs = this.entrant.wishes.ancestry ? this.host.core.epochs?.() : undefined
+    const epochs = this.entrant.requested.ancestry ? this.host.core.epochs?.() : undefined
     const newest = epochs?.at(-1)?.id ?? ''
     if (epochs === undefined || newest === this.toldEpoch) return
     this.toldEpoch = newest

@@ -24,7 +24,7 @@ import type { SharedWatch, SharedWatches } from './shared-watches.ts'
 
 const pauseMsMax = 60_000
 
-export type Rights = Pick<RightsWatch, 'current' | 'mark' | 'during' | 'reach' | 'lookBack'>
+export type Rights = Pick<RightsWatch, 'current' | 'fingerprint' | 'during' | 'reach' | 'lookBack'>
 
 /** The next commits, packed, or why there are none. */
 type Reply = (commits: Uint8Array | { readonly error: unknown }) => void
@@ -45,7 +45,7 @@ interface Watched {
   readonly rights: Rights
   /** The rights with which the watch has started, and their mark. */
   readonly allowed: ReadRights
-  readonly mark: number
+  readonly fingerprint: number
   /** Undefined: the guest watches no collections. */
   readonly documents: DocumentRights | undefined
   /** Undefined while the guest has not asked. */
@@ -100,17 +100,17 @@ export class GuestWatches {
     this.starting++
     this.startingRanges += ranges.length
     try {
-      const { mark, current: allowed } = rights
+      const { fingerprint, current: allowed } = rights
       const refusal = refusalOf(ranges, allowed)
       if (refusal !== undefined) throw new ForGuest(refusal)
       const isOfRows = ranges.some(({ from }) => from !== undefined && isRow(from))
       const documents = isOfRows ? allowed.documents : undefined
       const shared = await this.host.watches.open(documents?.watched(ranges) ?? ranges, since)
       const watch = this.next++
-      this.watches.set(watch, { ...idle, shared, ranges, rights, allowed, mark, documents })
+      this.watches.set(watch, { ...idle, shared, ranges, rights, allowed, fingerprint, documents })
       if (this.isOver) this.end(watch)
       this.check(rights)
-      return { watch, version: shared.version, rights: mark }
+      return { watch, version: shared.version, rights: fingerprint }
     } finally {
       this.starting--
       this.startingRanges -= ranges.length
@@ -206,9 +206,9 @@ export class GuestWatches {
   }
 
   /** Ends the watches that were started with other rights. */
-  check({ current, mark }: Rights): void {
+  check({ current, fingerprint }: Rights): void {
     for (const watched of this.watches.values()) {
-      if (watched.mark === mark || watched.end !== undefined) continue
+      if (watched.fingerprint === fingerprint || watched.end !== undefined) continue
       watched.end = new ForGuest(refusalOf(watched.ranges, current) ?? otherRights())
       watched.wake?.()
       watched.shared.close()

@@ -51,7 +51,7 @@ import { type Author, type PendingWrite, type Unacknowledged, WriteLedger } from
 export interface WritesHost extends DocumentWritesHost, WorkTimeHost {
   readonly db: Pick<Database, 'begin'>
   /** Below `db`. */
-  readonly core: Pick<Data, 'lineage' | 'getMany'>
+  readonly core: Pick<Data, 'timeline' | 'getMany'>
   readonly clock: Pick<Clock, 'now' | 'wall' | 'after'>
   readonly rules: Pick<Rules, 'access'>
   readonly writeRules: WriteRules
@@ -109,7 +109,7 @@ export class GuestWrites {
   private readonly host: WritesHost
   private readonly writer: Writer
   /** The lineage of the data that the guest knows. */
-  private readonly lineage: string | undefined
+  private readonly timeline: string | undefined
   private readonly time: WorkTime
   private readonly order: WriteOrder
   private readonly additions = new GuestAdditions()
@@ -122,7 +122,7 @@ export class GuestWrites {
     this.writer = writer
     this.order = writer.order ?? { last: Promise.resolve() }
     this.time = new WorkTime(host, writer.busy)
-    this.lineage = host.core.lineage?.()
+    this.timeline = host.core.timeline?.()
   }
 
   /** Resolves when the writes so far have an outcome. */
@@ -240,7 +240,7 @@ export class GuestWrites {
   private async ledgerOf(tx: CoreTransaction, write: PendingWrite): Promise<WriteLedger> {
     const ledger = await WriteLedger.read(tx, this.host, this.writer, write)
     // Its conditions mean nothing in the room that the peer has joined. The guest comes back there.
-    if (this.host.core.lineage?.() !== this.lineage) throw new ForGuest(restoring())
+    if (this.host.core.timeline?.() !== this.timeline) throw new ForGuest(restoring())
     return ledger
   }
 

@@ -22,11 +22,11 @@ import type { ReadRights } from '../rules/read-rights.ts'
 import { isSettled, type ReadRuleHost, undecided } from '../rules/read-rule.ts'
 import { type RightsHost, RightsWatch } from './rights-watch.ts'
 
-export interface SeatHost extends ReadRuleHost, Pick<RightsHost, 'room'> {
+export interface PresenceSessionHost extends ReadRuleHost, Pick<RightsHost, 'room'> {
   readonly core: Data & Presences
 }
 
-export interface SeatGuest {
+export interface PresenceGuest {
   readonly who: Who
   readonly access: 'member' | 'guest'
   /** The key of its first request. It has no other tab on this connection. */
@@ -47,11 +47,11 @@ const bytesShare = 0.5
 const pauseMsMax = 3_000
 
 /** How many requests a tab that keeps the limits sends at most. */
-export const seatRequestsPerSecond = 1000 / sayEveryMs + 1000 / flushEveryMs
+export const presenceRequestsPerSecond = 1000 / sayEveryMs + 1000 / flushEveryMs
 
-export class GuestSeat {
-  private readonly host: SeatHost
-  private readonly guest: SeatGuest
+export class PresenceSession {
+  private readonly host: PresenceSessionHost
+  private readonly guest: PresenceGuest
   private readonly id: string
   private readonly rights: RightsWatch
   private readonly started: Promise<void>
@@ -61,7 +61,7 @@ export class GuestSeat {
   private isListening = false
   private listensAtMs = 0
 
-  constructor(host: SeatHost, guest: SeatGuest) {
+  constructor(host: PresenceSessionHost, guest: PresenceGuest) {
     const nowMs = host.clock.now()
     this.host = host
     this.guest = guest

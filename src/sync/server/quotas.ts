@@ -22,7 +22,7 @@ export interface WriteOrder {
   last: Promise<unknown>
 }
 
-export class Allowance {
+export class Quota {
   readonly requests: Budget
   readonly writes: Budget
   readonly sent: Budget
@@ -62,11 +62,11 @@ export class Allowance {
 /** More than one, so that unused allowances go faster than new ones come. */
 const checkedPerJoin = 4
 
-export class Allowances {
+export class Quotas {
   private readonly clock: Pick<Clock, 'now' | 'after'>
   private readonly limits: GuestLimits
   /** The one that was checked longest ago comes first. */
-  private readonly byId = new Map<string, Allowance>()
+  private readonly byId = new Map<string, Quota>()
 
   constructor(clock: Pick<Clock, 'now' | 'after'>, limits: GuestLimits) {
     this.clock = clock
@@ -78,23 +78,23 @@ export class Allowances {
   }
 
   /** The spender takes itself out of `spenders` when it ends. */
-  join(id: string, spender: Spender): Allowance {
+  join(id: string, spender: Spender): Quota {
     this.dropUnused()
-    const allowance = this.byId.get(id) ?? new Allowance(this.clock, this.limits)
-    this.byId.set(id, allowance)
+    const quota = this.byId.get(id) ?? new Quota(this.clock, this.limits)
+    this.byId.set(id, quota)
     // The tab has lost that connection, but the host may not notice for a minute.
-    for (const other of [...allowance.spenders]) if (other.tab === spender.tab) other.end()
-    allowance.spenders.add(spender)
-    return allowance
+    for (const other of [...quota.spenders]) if (other.tab === spender.tab) other.end()
+    quota.spenders.add(spender)
+    return quota
   }
 
   private dropUnused(): void {
     const nowMs = this.clock.now()
     let left = Math.min(checkedPerJoin, this.byId.size)
-    for (const [id, allowance] of this.byId) {
+    for (const [id, quota] of this.byId) {
       if (left-- === 0) return
       this.byId.delete(id)
-      if (!allowance.isUnused(nowMs)) this.byId.set(id, allowance)
+      if (!quota.isUnused(nowMs)) this.byId.set(id, quota)
     }
   }
 }

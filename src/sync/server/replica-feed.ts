@@ -20,8 +20,8 @@ import { parseVersion, versionOf } from '../../shard/versioned.ts'
 import type { Answer } from '../protocol/answers.ts'
 import { ForGuest } from '../protocol/errors.ts'
 import { prefetchBytesMax } from '../protocol/pipelining.ts'
-import { copiedRanges, type Executed, executedRow } from '../protocol/replicated-rows.ts'
-import type { CopyRequest } from '../protocol/requests.ts'
+import { type Executed, executedRow, replicatedRanges } from '../protocol/replicated-rows.ts'
+import type { ReplicaRequest } from '../protocol/requests.ts'
 import { type VisitorRecord, visitorRow } from './guest-rows.ts'
 import type { RightsWatch } from './rights-watch.ts'
 import type { SealedRows } from './sealed-rows.ts'
@@ -42,7 +42,7 @@ interface Found {
   readonly through: number
 }
 
-export class CopyFeed {
+export class ReplicaFeed {
   private readonly core: Data
   private readonly rights: Rights
   private readonly deviceRow: Uint8Array
@@ -75,17 +75,17 @@ export class CopyFeed {
     this.rights = rights
     this.deviceRow = visitorRow(visitor)
     const device = { from: this.deviceRow, to: keySuccessor(this.deviceRow) }
-    this.ranges = [...copiedRanges, device, ...(sealed ? [scheduledRows, receiptRows] : [])].sort((a, b) =>
+    this.ranges = [...replicatedRanges, device, ...(sealed ? [scheduledRows, receiptRows] : [])].sort((a, b) =>
       compareBytes(a.from!, b.from!),
     )
   }
 
   /** @throws ForGuest, and the errors of reads. */
-  async answer(request: CopyRequest): Promise<Answer> {
+  async answer(request: ReplicaRequest): Promise<Answer> {
     if (this.queued >= queuedMax) throw superseded()
     if (request.type !== 'moreChanges') {
       this.starts++
-      this.hurry()
+      this.flush()
     }
     const { starts } = this
     this.queued++
@@ -103,7 +103,7 @@ export class CopyFeed {
     return answer
   }
 
-  private async answerNow(request: CopyRequest & { readonly type: 'rows' | 'changes' }): Promise<Answer> {
+  private async answerNow(request: ReplicaRequest & { readonly type: 'rows' | 'changes' }): Promise<Answer> {
     this.state = request.type === 'changes' && !request.isUrgent && this.state === 'idle' ? 'waiting' : 'urgent'
     try {
       return await (request.type === 'rows' ? this.page(request.after) : this.changes(request.since))
@@ -116,7 +116,7 @@ export class CopyFeed {
   }
 
   /** The request that waits for a commit is answered with the newest version. */
-  hurry(): void {
+  flush(): void {
     const isStarting = this.state === 'idle' && this.queued > 0
     if (this.state !== 'waiting' && !isStarting) return
     this.state = 'urgent'
@@ -163,7 +163,7 @@ export class CopyFeed {
         for (const reader = new EntryReader(entries); reader.next(); ) {
           const key = reader.key()
           const value = reader.bytes.subarray(reader.valueFrom, reader.valueTo)
-          const row = this.forCopy({ type: 'put', key, value }, reader.timestamp())
+          const row = this.forReplica({ type: 'put', key, value }, reader.timestamp())
           packer.add(row.key, row.key.length, reader.timestamp(), row.value, 0, row.value.length)
           if (packer.bytes >= answerBytes || packer.count >= rowsAtOnce.max) return key
           from = keySuccessor(key)
@@ -189,7 +189,7 @@ export class CopyFeed {
     const batches = sent.map(({ version, ops }) => ({
       version,
       resync: false,
-      ops: ops.map(op => this.forCopy(op, version)),
+      ops: ops.map(op => this.forReplica(op, version)),
     }))
     return { type: 'changes', version: closed < 0 ? through : sent.at(-1)!.version, batches: packBatches(batches) }
   }
@@ -234,7 +234,7 @@ export class CopyFeed {
   }
 
   /** Of the row of its device, a member gets only which drafts took effect. */
-  private forCopy<Op extends CoreOp>(op: Op, at: number): Op {
+  private forReplica<Op extends CoreOp>(op: Op, at: number): Op {
     if (isInRange(op.key, timerRows)) return this.sealed!.seal(op, at)
     if (!equalBytes(op.key, this.deviceRow)) return op
     if (op.type === 'delete') return { ...op, key: executedRow }

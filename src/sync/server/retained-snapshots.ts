@@ -18,7 +18,7 @@ interface Kept {
   readonly expire: () => void
 }
 
-export class KeptStates {
+export class RetainedSnapshots {
   private readonly core: Data
   private readonly limits: GuestLimits
   private readonly kept = new Map<number, Kept>()

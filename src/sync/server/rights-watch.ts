@@ -27,7 +27,7 @@ import { RecordedState } from '../../live/recorded-state.ts'
 import type { Identity } from '../../mesh/types.ts'
 import { parseVersion, versionOf } from '../../shard/versioned.ts'
 import { ForGuest } from '../protocol/errors.ts'
-import { markOf } from '../protocol/history-fingerprint.ts'
+import { fingerprintOf } from '../protocol/history-fingerprint.ts'
 import type { ReadRequest } from '../protocol/requests.ts'
 import type { ReadRights } from '../rules/read-rights.ts'
 import { isSettled, noRights, type ReadRule, undecided } from '../rules/read-rule.ts'
@@ -81,7 +81,7 @@ export class RightsWatch {
   private readonly backoff = new Backoff(retryPolicy)
   private isOver = false
   private changes = 0
-  private known: { readonly rights: ReadRights; readonly mark: number } | undefined
+  private known: { readonly rights: ReadRights; readonly fingerprint: number } | undefined
 
   /** @param turn Is awaited before each run of the rule but the first. */
   constructor(host: RightsHost, who: Who, onChange: () => void, turn: () => Promise<void> | undefined) {
@@ -102,19 +102,19 @@ export class RightsWatch {
    * so that a guest cannot find out by trying which rights it stands for. Other data under the same
    * versions also give another one: those of a room for which the host has given up its own.
    */
-  get mark(): number {
+  get fingerprint(): number {
     const { current, changes } = this
     if (this.known?.rights !== current) {
       const rights = this.keyed('harmonydb guest rights v1', this.host.rules.version, changes, current.text)
       const first = (digest: string, bytes: number): number => Number.parseInt(digest.slice(0, 2 * bytes), 16)
-      this.known = { rights: current, mark: markOf(first(rights, 4), first(this.dataHistory, 2)) }
+      this.known = { rights: current, fingerprint: fingerprintOf(first(rights, 4), first(this.dataHistory, 2)) }
     }
-    return this.known.mark
+    return this.known.fingerprint
   }
 
   /** Stands for the history of the data (`About.history`). */
   get dataHistory(): string {
-    return this.keyed('harmonydb guest history v1', this.host.core.lineage?.())
+    return this.keyed('harmonydb guest history v1', this.host.core.timeline?.())
   }
 
   private keyed(...parts: readonly unknown[]): string {

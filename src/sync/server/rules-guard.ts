@@ -14,7 +14,7 @@ import { readDefaults } from '../../core/options.ts'
 import { nextRow } from '../../core/own-row.ts'
 import type { Data } from '../../core/ports.ts'
 import type { Cancel } from '../../platform.ts'
-import { isPassing } from '../protocol/errors.ts'
+import { isTransient } from '../protocol/errors.ts'
 import { isCatalog } from '../protocol/rows.ts'
 import { type RulesInForce, rulesRow, watchedRows } from './guest-rows.ts'
 
@@ -28,9 +28,9 @@ export interface RulesGuardOptions {
   readonly importsHash?: string | undefined
   /**
    * Called with false when other rules are in force, and with true when those of this host are.
-   * @param lineage Of the data that say so.
+   * @param timeline Of the data that say so.
    */
-  readonly onChange: (isInForce: boolean, lineage: string | undefined) => void
+  readonly onChange: (isInForce: boolean, timeline: string | undefined) => void
   /** The catalog of collections may have changed. Undefined: the rules have none. */
   readonly onCatalog: (() => Promise<void>) | undefined
   /** A guest may have been blocked. */
@@ -42,7 +42,7 @@ export class RulesGuard {
   private readonly options: RulesGuardOptions
   private stop: Cancel | undefined
   private reportedInForce: boolean | undefined
-  private reportedLineage: string | undefined
+  private reportedTimeline: string | undefined
   /** Why the last attempt has failed. */
   private problem = ''
   private onReported: () => void = () => {}
@@ -82,9 +82,9 @@ export class RulesGuard {
       },
       onError: error => {
         // Otherwise the operator would not hear why guests are not admitted.
-        const isLasting = !isPassing(error) || (isHarmonyError(error, 'CONFLICT') && error.retryable)
+        const isPermanent = !isTransient(error) || (isHarmonyError(error, 'CONFLICT') && error.retryable)
         const problem = String(error)
-        if (isLasting && problem !== this.problem) report(error)
+        if (isPermanent && problem !== this.problem) report(error)
         this.problem = problem
       },
     })
@@ -96,7 +96,7 @@ export class RulesGuard {
 
   private async compare(): Promise<void> {
     const { core, own, importsHash, report } = this.options
-    const lineage = core.lineage?.()
+    const timeline = core.timeline?.()
     const row = nextRow(new EntryReader(await core.getMany([rulesRow], readDefaults)))
     const inForce = row.value as RulesInForce | undefined
     const isSameFile = inForce?.version === own.version && inForce.hash === own.hash
@@ -108,9 +108,9 @@ export class RulesGuard {
       const imports = importsHash === undefined ? {} : { imports: { version: own.version, hash: importsHash } }
       const checks = [{ key: rulesRow, at: row.at }]
       const ops = [{ type: 'put' as const, key: rulesRow, value: encodeValue({ ...inForce, ...own, ...imports }) }]
-      const bound = row.at === 0 ? undefined : lineage
+      const bound = row.at === 0 ? undefined : timeline
       await core.write({ ops, checks, lineage: bound, idempotencyKey: undefined, timeoutMs: 10_000 })
-      return this.tell(true, lineage)
+      return this.tell(true, timeline)
     }
     const isSame = isSameFile && (importsHash === undefined || importsHash === recorded)
     if (!isSame && this.reportedInForce !== false) {
@@ -120,14 +120,14 @@ export class RulesGuard {
           : `version ${own.version} of the rules is in force with another text${isSameFile ? ' of a module that they import' : ''}; give the changed rules a greater version`
       report(new HarmonyError('VERSION_MISMATCH', `no guests are admitted here: ${why}`))
     }
-    this.tell(isSame, lineage)
+    this.tell(isSame, timeline)
   }
 
-  private tell(isInForce: boolean, lineage: string | undefined): void {
-    if (this.reportedInForce === isInForce && this.reportedLineage === lineage) return
+  private tell(isInForce: boolean, timeline: string | undefined): void {
+    if (this.reportedInForce === isInForce && this.reportedTimeline === timeline) return
     this.reportedInForce = isInForce
-    this.reportedLineage = lineage
-    this.options.onChange(isInForce, lineage)
+    this.reportedTimeline = timeline
+    this.options.onChange(isInForce, timeline)
     this.onReported()
   }
 }

@@ -40,11 +40,11 @@ interface DraftReceipt extends Receipt {
 }
 
 export class SealedRows {
-  private readonly core: Pick<Data, 'lineage' | 'epochs'>
+  private readonly core: Pick<Data, 'timeline' | 'epochs'>
   private readonly seed: Uint8Array
 
   /** @param seed A secret of the room. */
-  constructor(core: Pick<Data, 'lineage' | 'epochs'>, seed: Uint8Array) {
+  constructor(core: Pick<Data, 'timeline' | 'epochs'>, seed: Uint8Array) {
     this.core = core
     this.seed = seed
   }
@@ -105,7 +105,7 @@ export class SealedRows {
   }
 
   private cipher(nonce: Uint8Array) {
-    return xchacha20poly1305(this.mac('key', encodeText(this.core.lineage?.() ?? '')), nonce.slice())
+    return xchacha20poly1305(this.mac('key', encodeText(this.core.timeline?.() ?? '')), nonce.slice())
   }
 
   private mac(purpose: 'row' | 'nonce' | 'key' | 'draft', bytes: Uint8Array): Uint8Array {

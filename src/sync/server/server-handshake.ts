@@ -33,13 +33,13 @@ import type { Clock, Random } from '../../platform.ts'
 import { encodeHostMessage, type HostMessage } from '../protocol/answers.ts'
 import { isAck } from '../protocol/chunks.ts'
 import { negotiated, overLimit, refusedMessage } from '../protocol/errors.ts'
-import { type Wishes, wishesIn } from '../protocol/handshake-options.ts'
-import { helloType, proofBytesMax, proofType, wishingProofType } from '../protocol/requests.ts'
+import { type HandshakeOptions, handshakeOptionsIn } from '../protocol/handshake-options.ts'
+import { helloType, proofBytesMax, proofType, proofWithOptionsType } from '../protocol/requests.ts'
 import type { GuestLimits } from '../rules/limits.ts'
 import type { Lane } from './guest-queue.ts'
 import type { Caller, Destination, Entrant, GuestLink, Inside } from './way-in.ts'
 
-export interface EntranceDoor {
+export interface HandshakeGateway {
   readonly clock: Pick<Clock, 'now' | 'after'>
   readonly random: Random
   readonly report: (error: unknown) => void
@@ -47,7 +47,7 @@ export interface EntranceDoor {
   readonly queue: Lane
   readonly memory: { bytes: number }
   countHandshake(): void
-  identify(to: Destination, visitor: string, token: string | undefined): Promise<Omit<Caller, 'wishes'>>
+  identify(to: Destination, visitor: string, token: string | undefined): Promise<Omit<Caller, 'requested'>>
 }
 
 interface Hello {
@@ -59,15 +59,15 @@ interface Hello {
 
 type State =
   | { readonly type: 'hello' | 'over' }
-  | { readonly type: 'entering'; readonly wishes: Wishes }
+  | { readonly type: 'entering'; readonly requested: HandshakeOptions }
   | { readonly type: 'proof'; readonly hello: Hello }
   | { readonly type: 'inside'; readonly session: Inside }
 
 const handshakeMs = 10_000
 const noPeer = '0'.repeat(32)
 
-export class GuestEntrance {
-  private readonly door: EntranceDoor
+export class ServerHandshake {
+  private readonly gateway: HandshakeGateway
   private readonly link: GuestLink
   private readonly destination: Destination
   private readonly onLeft: () => void
@@ -75,17 +75,17 @@ export class GuestEntrance {
   private state: State = { type: 'hello' }
 
   /** @param onLeft Called once, when the guest is inside or gone. */
-  constructor(door: EntranceDoor, link: GuestLink, destination: Destination, onLeft: () => void) {
-    this.door = door
+  constructor(gateway: HandshakeGateway, link: GuestLink, destination: Destination, onLeft: () => void) {
+    this.gateway = gateway
     this.link = link
     this.destination = destination
     this.onLeft = onLeft
-    this.cancelDeadline = door.clock.after(handshakeMs, () => this.end())
+    this.cancelDeadline = gateway.clock.after(handshakeMs, () => this.end())
   }
 
   /** Takes a message, and processes it when it is the turn of its room. */
   receive(bytes: Uint8Array): void {
-    const { memory, limits, queue, report } = this.door
+    const { memory, limits, queue, report } = this.gateway
     if (this.state.type === 'over') return
     // Messages come faster than they are processed. An `ack` frees memory.
     if (memory.bytes + bytes.length > 2 * limits.memoryBytes && !isAck(bytes))
@@ -132,7 +132,7 @@ export class GuestEntrance {
     const payload = copyBytes(bytes, 1)
     const hello = decodeGuestHello(payload)
     if (hello === undefined) return this.end()
-    const { door, destination } = this
+    const { gateway, destination } = this
     const versions = destination.proof === undefined ? hostedVersions : ownVersions
     const version = commonVersion(hello, versions)
     if (version === undefined) {
@@ -140,12 +140,12 @@ export class GuestEntrance {
       return this.refuse('VERSION_MISMATCH', `the guest speaks version ${hello.version}, its host ${ours}`)
     }
     try {
-      door.countHandshake()
+      gateway.countHandshake()
     } catch (error) {
       return this.fail(error)
     }
     const proof = destination.proof?.()
-    const nonce = randomBytes(door.random, guestNonceBytes)
+    const nonce = randomBytes(gateway.random, guestNonceBytes)
     const own = encodeHostHello({ ...versions, peer: peerId(proof?.peer ?? noPeer), nonce })
     const transcript = guestTranscript(payload, own)
     this.state = { type: 'proof', hello: { publicKey: hello.publicKey, transcript, run: hello.run, version } }
@@ -154,24 +154,25 @@ export class GuestEntrance {
   }
 
   private onProof(bytes: Uint8Array, { publicKey, transcript, run, version }: Hello): void {
-    const hasWishes = bytes[0] === wishingProofType && version >= 2
-    if (bytes.length > (hasWishes ? proofBytesMax : 1 + signatureBytes + tokenBytesMax))
+    const hasOptions = bytes[0] === proofWithOptionsType && version >= 2
+    if (bytes.length > (hasOptions ? proofBytesMax : 1 + signatureBytes + tokenBytesMax))
       return this.refuse('UNAUTHORIZED', tokenTooLarge)
-    if (!hasWishes && bytes[0] !== proofType) return this.end()
+    if (!hasOptions && bytes[0] !== proofType) return this.end()
     const signed = checkedGuestProof(bytes.subarray(1), transcript, publicKey)?.token
-    const said = signed && (hasWishes ? wishesIn(signed) : { wishes: {} as Wishes, token: signed })
+    const said =
+      signed && (hasOptions ? handshakeOptionsIn(signed) : { requested: {} as HandshakeOptions, token: signed })
     if (said === undefined) return this.end()
     if (said.token.length > tokenBytesMax) return this.refuse('UNAUTHORIZED', tokenTooLarge)
-    this.state = { type: 'entering', wishes: said.wishes }
+    this.state = { type: 'entering', requested: said.requested }
     const token = said.token.length === 0 ? undefined : (decodeText(said.token) ?? '')
-    this.enter({ visitor: idOfKey(publicKey), run, version, wishes: said.wishes }, token).catch(error =>
+    this.enter({ visitor: idOfKey(publicKey), run, version, requested: said.requested }, token).catch(error =>
       this.fail(error),
     )
   }
 
   private async enter(known: Omit<Entrant, 'who' | 'signed'>, token: string | undefined): Promise<void> {
-    const { door, destination } = this
-    const identify = (text: string | undefined) => door.identify(destination, known.visitor, text)
+    const { gateway, destination } = this
+    const identify = (text: string | undefined) => gateway.identify(destination, known.visitor, text)
     const entrant = { ...known, identify, ...(await identify(token)) }
     if (this.state.type !== 'entering') return
     const { guests, release } = await destination.enter(entrant)
@@ -189,7 +190,7 @@ export class GuestEntrance {
     const { state } = this
     if (state.type === 'inside') return state.session.refuse(error)
     // Until its proof has arrived, the guest may be of any release.
-    this.send(negotiated(refusedMessage(error, this.door.report), state.type === 'entering' ? state.wishes : {}))
+    this.send(negotiated(refusedMessage(error, this.gateway.report), state.type === 'entering' ? state.requested : {}))
     this.end()
   }
 

@@ -23,9 +23,9 @@ import type { Lane } from './guest-queue.ts'
 import { GuestReads } from './guest-reads.ts'
 import { GuestWatches } from './guest-watches.ts'
 import { GuestWrites, type WritesHost } from './guest-writes.ts'
-import { GuestSeat, type SeatHost, seatRequestsPerSecond } from './presence-session.ts'
-import type { Allowance, Allowances } from './quotas.ts'
-import { CopyFeed, latestVersion } from './replica-feed.ts'
+import { PresenceSession, type PresenceSessionHost, presenceRequestsPerSecond } from './presence-session.ts'
+import type { Quota, Quotas } from './quotas.ts'
+import { latestVersion, ReplicaFeed } from './replica-feed.ts'
 import type { RightsHost, RightsWatch } from './rights-watch.ts'
 import type { SessionTransport } from './session-transport.ts'
 import type { SharedWatches } from './shared-watches.ts'
@@ -35,7 +35,7 @@ import { type StreamHost, WriteStream } from './write-stream.ts'
 
 export interface SessionHost
   extends Omit<RightsHost, 'rules' | 'readRule'>,
-    Pick<SeatHost, 'collectionsIn'>,
+    Pick<PresenceSessionHost, 'collectionsIn'>,
     Omit<WritesHost, 'db' | 'clock' | 'queue' | 'rules'> {
   readonly rules: Rules
   readonly db: Database
@@ -46,9 +46,9 @@ export interface SessionHost
   /** What its guests are told of the room. */
   readonly about: () => About
   readonly registration?: Registration | undefined
-  readonly allowances: Allowances
+  readonly quotas: Quotas
   /** In the place of those of guests. */
-  readonly members: Pick<SessionHost, 'limits' | 'allowances'>
+  readonly members: Pick<SessionHost, 'limits' | 'quotas'>
   /** Blocked guests whose rows may not refuse their tokens yet. */
   readonly blockedTokens: Set<Admitted>
   /** Memory for the messages of all guests. */
@@ -111,7 +111,7 @@ export class SessionRequests {
   /** With the limits of this user. */
   readonly host: SessionHost
   readonly access: 'member' | 'guest'
-  readonly allowance: Allowance
+  readonly quota: Quota
   private readonly session: Session
   private readonly entrant: Entrant
   private readonly rights: RightsWatch
@@ -122,9 +122,9 @@ export class SessionRequests {
   private readonly renewals: Budget
   private flood: Budget
   /** Undefined until a member asks for its copy. */
-  private feed: CopyFeed | undefined
+  private feed: ReplicaFeed | undefined
   /** Undefined until the guest uses presence. */
-  private seat: GuestSeat | undefined
+  private presenceSession: PresenceSession | undefined
   private inFlight = 0
 
   constructor(room: SessionHost, session: Session, { entrant, admitted, access, rights }: Admission) {
@@ -142,18 +142,18 @@ export class SessionRequests {
     this.flood.spend(clock.now(), 2)
     this.reads = new GuestReads(core, limits, host.memory, host.documents)
     this.watches = new GuestWatches(host, () => this.commitsWaitMs())
-    this.allowance = host.allowances.join(account ?? who.id, this)
-    this.reads.states.countIn(this.allowance.snapshots, session.transport.timeouts)
+    this.quota = host.quotas.join(account ?? who.id, this)
+    this.reads.states.countIn(this.quota.snapshots, session.transport.timeouts)
     this.writes = new GuestWrites(host, {
       ...admitted,
       who,
       visitor,
       run,
       account,
-      order: account === undefined ? undefined : this.allowance.singleCalls,
+      order: account === undefined ? undefined : this.quota.singleCalls,
       protocol: this.entrant.version,
       rights,
-      busy: this.allowance.busy,
+      busy: this.quota.busy,
     })
   }
 
@@ -185,7 +185,7 @@ export class SessionRequests {
 
   /** @param mayReturn False: the other tabs drop this one at once. */
   endPresence(mayReturn: boolean): void {
-    this.seat?.end(mayReturn)
+    this.presenceSession?.end(mayReturn)
   }
 
   /** Resolves when the writes so far have an outcome, and the commits that are due were sent. */
@@ -197,10 +197,10 @@ export class SessionRequests {
   close(): void {
     for (const stream of this.streams.values()) stream.close()
     this.feed?.close()
-    this.seat?.end(true)
+    this.presenceSession?.end(true)
     this.watches.close()
     this.reads.states.close()
-    this.allowance.spenders.delete(this)
+    this.quota.spenders.delete(this)
   }
 
   /** @param beside Requests a second that have limits of their own. */
@@ -233,8 +233,8 @@ export class SessionRequests {
       }
       case 'acknowledge':
         return this.streamOf('drafts', request.outbox)?.acknowledge(request.serial)
-      case 'hurry':
-        return this.feed?.hurry()
+      case 'flush':
+        return this.feed?.flush()
       case 'ping':
         return this.answer(request.number, { type: 'pong' })
       case 'next': {
@@ -267,7 +267,7 @@ export class SessionRequests {
     if (known?.run === run) return known
     if (known?.isIdle === false) return void this.end()
     const { clock, limits, memory, report } = this.host
-    const { writes, sent } = this.allowance
+    const { writes, sent } = this.quota
     const host: StreamHost = {
       clock,
       memory,
@@ -289,10 +289,10 @@ export class SessionRequests {
     const { host, access, entrant } = this
     // Its access has changed, and its next connection gets an answer.
     if (this.session.isLeaving) return
-    const turn = () => turnOfReadRule(host, this.allowance.busy)
-    if (this.seat === undefined) this.flood = this.floodBudget(seatRequestsPerSecond)
-    this.seat ??= new GuestSeat(host, { who: entrant.who, access, key, turn, end: () => this.end() })
-    const answer = this.seat.answer(key, request)
+    const turn = () => turnOfReadRule(host, this.quota.busy)
+    if (this.presenceSession === undefined) this.flood = this.floodBudget(presenceRequestsPerSecond)
+    this.presenceSession ??= new PresenceSession(host, { who: entrant.who, access, key, turn, end: () => this.end() })
+    const answer = this.presenceSession.answer(key, request)
     if (answer === undefined) this.end()
     else this.answerWith(number, answer)
   }
@@ -317,11 +317,11 @@ export class SessionRequests {
       case 'changes':
       case 'moreChanges':
         if (this.access !== 'member') throw new ForGuest(new HarmonyError('FORBIDDEN', 'only members have a copy'))
-        this.feed ??= new CopyFeed(
+        this.feed ??= new ReplicaFeed(
           this.host.core,
           rights,
           this.entrant.visitor,
-          this.entrant.wishes.ancestry ? this.host.sealed : undefined,
+          this.entrant.requested.ancestry ? this.host.sealed : undefined,
         )
         return this.feed.answer(request)
       case 'renew':
@@ -336,14 +336,14 @@ export class SessionRequests {
       case 'wasLost':
         return { type: 'lost', isLost: (await this.host.registration?.isLost(request.registration)) === true }
       case 'done':
-        return this.reads.done(request, this.entrant.visitor, this.entrant.wishes.pipelining)
+        return this.reads.done(request, this.entrant.visitor, this.entrant.requested.pipelining)
     }
   }
 
   /** Nothing may wait between the check of the limit and `start`, which counts the watch. */
   private async watch({ ranges, since }: Executed & { readonly type: 'watch' }, rights: RightsWatch): Promise<Answer> {
     const { watches } = this.host.limits
-    if (this.allowance.held('watches') >= watches)
+    if (this.quota.held('watches') >= watches)
       throw overLimit('watches', `a guest has at most ${watches} watches at a time`)
     return { type: 'watching', ...(await this.watches.start(ranges, since, rights)) }
   }
@@ -354,13 +354,13 @@ export class SessionRequests {
 
   private bytesOverload(): ForGuest | undefined {
     const { core, limits } = this.host
-    if (this.allowance.sent.waitMs(core.clock.now()) === 0 && !this.isCongested) return undefined
+    if (this.quota.sent.waitMs(core.clock.now()) === 0 && !this.isCongested) return undefined
     return overLimit('bytesPerSecond', `a guest receives ${limits.bytesPerSecond} bytes a second`)
   }
 
   private writeOverload(nowMs: number): ForGuest | undefined {
     const { writesPerSecond, writesBurst } = this.host.limits
-    return this.allowance.writes.take(nowMs)
+    return this.quota.writes.take(nowMs)
       ? undefined
       : overLimit('writesPerSecond', `a guest has ${writesPerSecond} writes a second, ${writesBurst} in a burst`)
   }
@@ -368,17 +368,17 @@ export class SessionRequests {
   private overload(request: GuestRequest, nowMs: number): ForGuest | undefined {
     const { limits, memory } = this.host
     const { requestsPerSecond, requestsBurst, memoryBytes } = limits
-    const allowance = this.allowance
+    const quota = this.quota
     const lookups = lookupsOf(request)
     if (lookups > lookupsMax)
       return new ForGuest(new HarmonyError('TOO_LARGE', `a request of a guest looks at most at ${lookupsMax} keys`))
-    if (!allowance.requests.take(nowMs))
+    if (!quota.requests.take(nowMs))
       return overLimit(
         'requestsPerSecond',
         `a guest has ${requestsPerSecond} requests a second, ${requestsBurst} in a burst`,
       )
-    allowance.requests.spend(nowMs, Math.floor(lookups / lookupsPerRequest))
-    if (allowance.held('requests') >= requestsBurst)
+    quota.requests.spend(nowMs, Math.floor(lookups / lookupsPerRequest))
+    if (quota.held('requests') >= requestsBurst)
       return overLimit('requestsBurst', `a guest has at most ${requestsBurst} requests at a time`)
     return (
       this.bytesOverload() ??
@@ -405,7 +405,7 @@ export class SessionRequests {
   private async renew(token: Uint8Array): Promise<Answer> {
     if (!this.renewals.take(this.host.clock.now()))
       throw overLimit('renewals', `a connection renews its token ${renewals.perSecond} times a second`)
-    const rightsHold = async () => (await this.rights.holds()) && (await this.seat?.holds()) !== false
+    const rightsHold = async () => (await this.rights.holds()) && (await this.presenceSession?.holds()) !== false
     await this.session.renew(decodeText(token) ?? '', rightsHold)
     return { type: 'renewed', claims: this.entrant.who.claims }
   }
@@ -424,7 +424,7 @@ export class SessionRequests {
   /** Requests are refused above the same limits. */
   private commitsWaitMs(): number {
     const { core, memory, limits } = this.host
-    const waitMs = this.allowance.sent.waitMs(core.clock.now())
+    const waitMs = this.quota.sent.waitMs(core.clock.now())
     return memory.bytes > limits.memoryBytes || this.isCongested ? Math.max(waitMs, crowdedMs) : waitMs
   }
 }

@@ -52,7 +52,7 @@ export class SharedWatches {
     // Keys may contain any character, so no separator would keep different ranges apart. A feed
     // also has commits of the data that its peer has given up since.
     const texts = ranges.map(({ from, to }) => [from && keyText(from), to && keyText(to)])
-    const name = JSON.stringify([this.core.lineage?.(), texts])
+    const name = JSON.stringify([this.core.timeline?.(), texts])
     let feed = this.feeds.get(name)
     if (feed === undefined) {
       const bytesMax = (): number => allKeptBytesMax / this.feeds.size

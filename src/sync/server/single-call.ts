@@ -14,7 +14,7 @@ import { versionOf } from '../../shard/versioned.ts'
 import { type Answer, decodeHostMessage } from '../protocol/answers.ts'
 import { errorAnswer, ForGuest } from '../protocol/errors.ts'
 import { callNameLengthMax, encodeRequest } from '../protocol/requests.ts'
-import type { GuestDoor } from './guest-gateway.ts'
+import type { GuestGateway } from './guest-gateway.ts'
 import type { Lane } from './guest-queue.ts'
 import type { Destination, Entrant, Inside } from './way-in.ts'
 
@@ -39,31 +39,31 @@ export type CallFailure = Answer & { readonly type: 'error' }
 export type CallOutcome = { readonly type: 'result'; readonly version: string; readonly result: unknown } | CallFailure
 
 /** Never rejects. */
-export async function singleCall(door: GuestDoor, to: Destination, call: SingleCall): Promise<CallOutcome> {
+export async function singleCall(gateway: GuestGateway, to: Destination, call: SingleCall): Promise<CallOutcome> {
   try {
     const { name, token, address } = call
     const idempotencyKey = told(() => idempotencyKeyOf(call))
     if (name.length > callNameLengthMax) throw refusal('VALIDATION', 'no call has so long a name')
-    door.countHandshake()
-    const run = hexEncode(randomBytes(door.random, 16))
+    gateway.countHandshake()
+    const run = hexEncode(randomBytes(gateway.random, 16))
     // A visitor has no key pair here. A repetition has to be the same visitor, to find its result.
     const visitor = idempotencyKey === undefined ? run : digestOf('idempotency key', idempotencyKey)
-    const { who, signed } = await door.identify(to, visitor, token)
+    const { who, signed } = await gateway.identify(to, visitor, token)
     const account = signed === undefined ? `visitor:${digestOf('address', address)}` : who.id
-    const entrant = { who, signed, visitor, run, account, wishes: { details: true }, version: guestProtocolVersion }
+    const entrant = { who, signed, visitor, run, account, requested: { details: true }, version: guestProtocolVersion }
     const head = { type: 'invoke', number: 1, serial: 1, startVersion: Number.MAX_SAFE_INTEGER } as const
     // A visitor is hardly a member, so it gets no room for the larger messages of one.
-    const body = await call.body(signed === undefined ? door.limits.messageBytes : door.messageBytesMax)
-    door.memory.bytes += body.bytes
+    const body = await call.body(signed === undefined ? gateway.limits.messageBytes : gateway.messageBytesMax)
+    gateway.memory.bytes += body.bytes
     try {
       // Only bytes wait for the room: as objects, the argument can be twenty times as large.
       const encoded = () => encodeRequest({ ...head, name, idempotencyKey, args: encodeArgument(body.parse()) })
-      return await asGuest(to, entrant, await inTurn(door.bodies, () => told(encoded)))
+      return await asGuest(to, entrant, await inTurn(gateway.bodies, () => told(encoded)))
     } finally {
-      door.memory.bytes -= body.bytes
+      gateway.memory.bytes -= body.bytes
     }
   } catch (error) {
-    return errorAnswer(error, door.report)
+    return errorAnswer(error, gateway.report)
   }
 }
 

@@ -2,7 +2,7 @@
 
 import type { Who } from '../../api/types.ts'
 import type { Identity } from '../../mesh/types.ts'
-import type { Wishes } from '../protocol/handshake-options.ts'
+import type { HandshakeOptions } from '../protocol/handshake-options.ts'
 import type { Lane } from './guest-queue.ts'
 import type { SignedIn, TokenKeys } from './logins.ts'
 
@@ -31,7 +31,7 @@ export interface Caller {
   readonly who: Who
   /** Undefined for a visitor. */
   readonly signed: SignedIn | undefined
-  readonly wishes: Wishes
+  readonly requested: HandshakeOptions
 }
 
 /** A guest that has passed the handshake. */
@@ -46,7 +46,7 @@ export interface Entrant extends Caller {
    */
   readonly account?: string
   /** Checks a later token of this connection. @throws ForGuest */
-  readonly identify?: (token: string) => Promise<Omit<Caller, 'wishes'>>
+  readonly identify?: (token: string) => Promise<Omit<Caller, 'requested'>>
 }
 
 /** A guest's session, as its entrance sees it. */

@@ -34,7 +34,7 @@ const faults: readonly Fault[] = [
         edits: [
           [
             'preview.executed = executed',
-            "preview.executed = executed; preview.state.writes.set({ type: 'delete', key: host.mark.range.from })",
+            "preview.executed = executed; preview.state.writes.set({ type: 'delete', key: host.watermark.range.from })",
           ],
         ],
       },

@@ -38,7 +38,7 @@ export const requests: readonly GuestRequest[] = [
   { type: 'done', number, at, run },
   { type: 'rows', number, after: key },
   { type: 'changes', number, since: version, isUrgent: true },
-  { type: 'hurry' },
+  { type: 'flush' },
   { type: 'latest', number },
   { type: 'presence', number, key: run, request: Uint8Array.of(1) },
   { type: 'ping', number },

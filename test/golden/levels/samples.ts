@@ -11,7 +11,7 @@ import { encodeKey } from '../../../src/core/encoding/key.ts'
 import { encodeValue } from '../../../src/core/encoding/value-encode.ts'
 import { pausedRow, type TimerRow, timerRow } from '../../../src/core/timer-rows.ts'
 import { blockedRow } from '../../../src/database/guest-access.ts'
-import { ExecutedMark } from '../../../src/drafts/executed-watermark.ts'
+import { ExecutedWatermark } from '../../../src/drafts/executed-watermark.ts'
 import { HostKeys } from '../../../src/host/host-keys.ts'
 import { markerOf } from '../../../src/host/marker.ts'
 import { encodeConfiguration } from '../../../src/raft/configuration.ts'
@@ -137,7 +137,7 @@ export const samples: { readonly [Format in keyof typeof formatLevels]: readonly
     ...[markerOf(a)].flatMap(op => (op.type === 'put' ? [op.key, op.value] : [])),
     new HostKeys([`hs1_${'k'.repeat(26)}`], { fill: bytes => void bytes.fill(7) }).seal(a, 'secret'),
   ],
-  draftMark: [new ExecutedMark({ getMany: () => new Promise(() => {}) }, value).range.from!],
+  draftMark: [new ExecutedWatermark({ getMany: () => new Promise(() => {}) }, value).range.from!],
   guestRow: [
     ...[visitorRow('v'), rulesRow, blockedRow('shop:ada'), usedKeyRow('v', 'once')],
     encodeValue(afterWrite(newVisitor, 0, { run: 'r', serial: 1, at: 0 }, 20_000, 50)),

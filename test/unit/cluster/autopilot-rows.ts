@@ -17,8 +17,8 @@ export interface Row {
   readonly vanished?: string
   readonly demote?: string
   readonly remove?: string
-  readonly wishLearner?: string
-  readonly wishVoter?: string
+  readonly wantsLearner?: string
+  readonly wantsVoter?: string
   readonly tabs?: string
   readonly servers?: string
   /** Members that this leader has never met. */

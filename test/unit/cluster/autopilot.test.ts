@@ -141,14 +141,14 @@ const rows: readonly Row[] = [
     title: 'does not promote a peer that wants to be a learner',
     voters: 'a',
     learners: 'bc',
-    wishLearner: 'c',
+    wantsLearner: 'c',
     expected: undefined,
   },
   {
     title: 'PILOT8 gives a promoted learner the seat of a voter',
     voters: 'abc',
     learners: 'd',
-    wishVoter: 'd',
+    wantsVoter: 'd',
     expected: ['abd', 'c'],
   },
   {
@@ -156,10 +156,10 @@ const rows: readonly Row[] = [
     voters: 'abc',
     learners: 'd',
     behind: 'd',
-    wishVoter: 'd',
+    wantsVoter: 'd',
     expected: undefined,
   },
-  { title: 'PILOT8 the leader keeps its seat', voters: 'a', learners: 'b', wishVoter: 'b', expected: undefined },
+  { title: 'PILOT8 the leader keeps its seat', voters: 'a', learners: 'b', wantsVoter: 'b', expected: undefined },
   { title: 'PILOT8 prefers a Node peer to a tab', voters: 'abc', learners: 'd', tabs: 'abc', expected: ['abd', 'c'] },
   {
     title: 'PILOT8 does not give the seat of one tab to another',
@@ -204,7 +204,7 @@ function viewOf(row: Row): ClusterView {
             : 0,
       steadyMs: has(row.fresh, name) ? defaultPolicy.steadyAfterMs - 1 : defaultPolicy.steadyAfterMs,
       caughtUp: !has(row.behind, name) && !has(row.asking, name),
-      wish: has(row.wishLearner, name) ? 'learner' : has(row.wishVoter, name) ? 'voter' : 'auto',
+      requestedRole: has(row.wantsLearner, name) ? 'learner' : has(row.wantsVoter, name) ? 'voter' : 'auto',
       departing: has(row.demote, name) ? 'demote' : has(row.remove, name) ? 'remove' : 'no',
     }),
   )
@@ -237,7 +237,7 @@ describe('autopilot', () => {
       silentMs: fc.constantFrom(0, 2000, 6000, 70_000),
       steadyMs: fc.constantFrom(0, 5000),
       caughtUp: fc.boolean(),
-      wish: fc.constantFrom('auto' as const, 'voter' as const, 'learner' as const),
+      requestedRole: fc.constantFrom('auto' as const, 'voter' as const, 'learner' as const),
       departing: fc.constantFrom('no' as const, 'no' as const, 'demote' as const, 'remove' as const),
     })
     fc.assert(
@@ -246,18 +246,20 @@ describe('autopilot', () => {
         const leader = { ...named[0]!, role: 'voter', server: named[0]!.server === true, silentMs: 0, caughtUp: true }
         const all = [leader, ...named.slice(1)]
         const ids = (role: string) => all.filter(one => one.role === role).map(one => one.id)
-        const members = all.map(({ id: of, kind, server, domain, silentMs, steadyMs, caughtUp, wish, departing }) => ({
-          id: of,
-          kind,
-          // The leader knows every peer that it is linked to.
-          server: silentMs > defaultPolicy.aliveWithinMs ? server : server === true,
-          domain,
-          silentMs,
-          steadyMs,
-          caughtUp,
-          wish,
-          departing,
-        }))
+        const members = all.map(
+          ({ id: of, kind, server, domain, silentMs, steadyMs, caughtUp, requestedRole, departing }) => ({
+            id: of,
+            kind,
+            // The leader knows every peer that it is linked to.
+            server: silentMs > defaultPolicy.aliveWithinMs ? server : server === true,
+            domain,
+            silentMs,
+            steadyMs,
+            caughtUp,
+            requestedRole,
+            departing,
+          }),
+        )
         const configuration = {
           voters: ids('voter'),
           outgoing: [],
@@ -275,7 +277,7 @@ describe('autopilot', () => {
         for (const one of change.voters) {
           const member = members.find(m => m.id === one)!
           if (!configuration.voters.includes(one))
-            expect([member.caughtUp, member.wish !== 'learner', alive(one)]).toEqual([true, true, true])
+            expect([member.caughtUp, member.requestedRole !== 'learner', alive(one)]).toEqual([true, true, true])
           expect(member.departing).toBe('no')
         }
         // A peer that has just arrived displaces no voter, except by PILOT9.
@@ -283,7 +285,7 @@ describe('autopilot', () => {
         const forServers = !everyone && chosen.some(m => m.server) && chosen.every(m => m.server !== false)
         const mayStay = members.filter(m => !forServers || m.server !== false)
         const staying = mayStay.filter(m => configuration.voters.includes(m.id) && m.departing === 'no')
-        const displaced = staying.some(m => m.wish !== 'learner' && !change.voters.includes(m.id))
+        const displaced = staying.some(m => m.requestedRole !== 'learner' && !change.voters.includes(m.id))
         const come = members.filter(m => !configuration.voters.includes(m.id) && change.voters.includes(m.id))
         if (displaced) expect(come.filter(m => m.steadyMs < defaultPolicy.steadyAfterMs)).toEqual([])
         // A few steps lead to a stable configuration: no two rules undo each other.

@@ -13,7 +13,7 @@ interface Room {
   readonly servers?: string
   readonly behind?: string
   readonly silent?: string
-  readonly wishLearner?: string
+  readonly wantsLearner?: string
   /** These fail together. */
   readonly browser?: string
 }
@@ -34,7 +34,7 @@ function stepIn(room: Room): string {
       domain: has('browser', id) ? 'browser' : undefined,
       silentMs: has('silent', id) ? 9000 : 0,
       caughtUp: !has('behind', id),
-      wish: has('wishLearner', id) ? 'learner' : 'auto',
+      requestedRole: has('wantsLearner', id) ? 'learner' : 'auto',
     }),
   )
   const view = { leader: configuration.voters[0]!, configuration, changePending: false, everyone: false, members }
@@ -63,7 +63,7 @@ describe('the next step towards a level', () => {
     ['keeps a learner with levelMax', { voters: 'a', learners: 'b', held: 'b' }, 'a/b at 2'],
     [
       'seats no silent, held or unwilling learner',
-      { voters: 'abc', learners: 'def', old: 'c', silent: 'd', held: 'e', wishLearner: 'f' },
+      { voters: 'abc', learners: 'def', old: 'c', silent: 'd', held: 'e', wantsLearner: 'f' },
       'c old',
     ],
     ['gives a visitor no seat of a server', { voters: 'a', learners: 'b', old: 'a', servers: 'a' }, 'a old'],

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest'
 import type { PeerId } from '../../../src/base/ids.ts'
 import type { Group } from '../../../src/cluster/group.ts'
-import { Mirror } from '../../../src/cluster/voters/reconciler.ts'
+import { Reconciler } from '../../../src/cluster/voters/reconciler.ts'
 
 const [self, other] = ['a'.repeat(32), 'b'.repeat(32)] as [PeerId, PeerId]
 
@@ -34,9 +34,15 @@ it('a leader of a space that has lost touch with the database itself passes lead
   let nowMs = 0
   const home = groupOf('follower', undefined)
   const space = groupOf('leader', self)
-  const mirror = new Mirror({ clock: { now: () => nowMs }, self, home, isLinked: () => true, departure: () => 'no' })
+  const reconciler = new Reconciler({
+    clock: { now: () => nowMs },
+    self,
+    home,
+    isLinked: () => true,
+    departure: () => 'no',
+  })
   const tickUntil = (ms: number): void => {
-    for (; nowMs < ms; nowMs += 50) mirror.tick(space)
+    for (; nowMs < ms; nowMs += 50) reconciler.tick(space)
   }
   // As long as an election may take.
   tickUntil(2500)
@@ -51,7 +57,13 @@ it('a leader of a space that has lost touch with the database itself passes lead
 it('a leader that knows the leader of the database itself keeps a space that is idle', () => {
   const home = groupOf('follower', other)
   const space = groupOf('leader', self)
-  const mirror = new Mirror({ clock: { now: () => 60_000 }, self, home, isLinked: () => true, departure: () => 'no' })
-  mirror.tick(space)
+  const reconciler = new Reconciler({
+    clock: { now: () => 60_000 },
+    self,
+    home,
+    isLinked: () => true,
+    departure: () => 'no',
+  })
+  reconciler.tick(space)
   expect(space.transfers).toBe(0)
 })

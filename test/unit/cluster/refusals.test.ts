@@ -22,8 +22,8 @@ describe('a learner without its server', () => {
   const [self, server] = voters as [PeerId, PeerId]
   const told = (troubles: Troubles, link: 'silent' | 'none'): string => {
     const adverts = new Map(link === 'none' ? [] : [[server, {}]])
-    const lineTo = () => ({ isOverdue: true })
-    const links = { open: true, adverts, troubles, lineTo, about: () => ({ server: true }) } as unknown as Links
+    const qualityOf = () => ({ isOverdue: true })
+    const links = { open: true, adverts, troubles, qualityOf, about: () => ({ server: true }) } as unknown as Links
     const configuration = { voters: [server], outgoing: [], learners: [self], learnersNext: [] }
     return noQuorumError({ id: self, links, configuration, maybeCommitted: false }).message
   }

@@ -14,7 +14,14 @@ export const id = (name: string): PeerId => peerId(name.repeat(32))
 export const ids = (names: string): PeerId[] => [...names].map(id)
 const home = clusterId('c'.repeat(32))
 export const elsewhere = clusterId('d'.repeat(32))
-const join: PeerJoin = { room: 'r', secret: '', rendezvous: [], wish: 'auto', bootstrap: 'auto', onConflict: 'fail' }
+const join: PeerJoin = {
+  room: 'r',
+  secret: '',
+  rendezvous: [],
+  requestedRole: 'auto',
+  bootstrap: 'auto',
+  onConflict: 'fail',
+}
 
 type Stored = Pick<LeftStore, 'entry' | 'voters'>
 

@@ -76,7 +76,11 @@ test('a watch with a progress request answers each call once, and waits for the 
 test('a lock is not taken if its transaction ends before the space is created', () => {
   let create = (): void => {}
   const locked: unknown[] = []
-  const group = { hasCaughtUp: true, isOver: false, clients: { lock: (wish: unknown) => locked.push(wish) } }
+  const group = {
+    hasCaughtUp: true,
+    isOver: false,
+    clients: { lock: (parameters: unknown) => locked.push(parameters) },
+  }
   let row: object | undefined
   const host = {
     clientClock: { now: () => 0, after: () => () => {} },
@@ -96,16 +100,16 @@ test('a lock is not taken if its transaction ends before the space is created', 
     },
   } as unknown as SpaceClientsHost
   const clients = new SpaceClients(Uint8Array.of(1), host)
-  const wish = { mode: 'shared', policy: 'detect', isAcross: false, startOrder: 0, spans: [] } as const
+  const parameters = { mode: 'shared', policy: 'detect', isAcross: false, startOrder: 0, spans: [] } as const
   const answers: string[] = []
   for (const transaction of [1, 2])
-    clients.lock({ ...wish, transaction }, 1000, answer => {
+    clients.lock({ ...parameters, transaction }, 1000, answer => {
       answers.push(`${transaction} ${answer instanceof HarmonyError ? answer.code : 'granted'}`)
     })
   clients.unlock(1)
   expect(answers).toEqual(['1 ABORTED'])
   create()
-  expect(locked).toEqual([{ ...wish, transaction: 2 }])
+  expect(locked).toEqual([{ ...parameters, transaction: 2 }])
 })
 
 test('a write with little time does not end others that wait for the same new space', () => {

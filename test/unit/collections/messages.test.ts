@@ -64,7 +64,7 @@ for (const peeks of [true, false]) {
     expect(await during(() => list.count())).toBe('scan')
     expect(await during(() => list.count({ index: 'at', eq: [2] }))).toBe('scan')
     expect(await during(() => list.insert({ id: 3, at: 1 }).catch(() => {}))).toBe('write getMany')
-    expect(core.mirror().status.snapshots.held).toBe(0)
+    expect(core.statusSnapshot().status.snapshots.held).toBe(0)
   })
 }
 
@@ -79,7 +79,7 @@ it('a query that does not fit into one page still finds everything, in one state
   expect(found.map(({ id }) => id)).toEqual([9, 8, 7, 6, 5, 4, 3, 2, 1, 0])
   expect(sent).toContain('snapshot')
   expect((await list.find({ index: 'at', limit: 2 })).map(({ id }) => id)).toEqual([9, 8])
-  expect(core.mirror().status.snapshots.held).toBe(0)
+  expect(core.statusSnapshot().status.snapshots.held).toBe(0)
 })
 
 it('documents are counted where they are, each once, however many there are', async () => {

@@ -103,7 +103,7 @@ it('a page that was read ahead reports its error only if the query gets there', 
   }
   await expect(notes.find({ filter })).rejects.toThrow('of the filter')
   await expect(notes.find()).rejects.toThrow('of the page')
-  expect(core.mirror().status.snapshots.held).toBe(0)
+  expect(core.statusSnapshot().status.snapshots.held).toBe(0)
 })
 
 it('a page of followed entries that is full names the last entry that it covers', async () => {

@@ -1,14 +1,14 @@
 /** COPY5 for a store that cannot be read. */
 import { expect, it } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
-import { CopyGuard } from '../../../src/local/replica-guard.ts'
+import { ReplicaGuard } from '../../../src/local/replica-guard.ts'
 
 it.each([
   ['CORRUPT', 'joined'],
   ['STORAGE_LOST', 'STORAGE_LOST'],
 ] as const)('COPY5 a join after a read that fails with %s: %s', async (code, outcome) => {
   const core = { peek: () => undefined, getMany: () => Promise.reject(new HarmonyError(code, 'unread')) }
-  const guard = new CopyGuard(core, () => true)
-  const joining = guard.unlessCopy(async () => 'joined').catch(error => error.code)
+  const guard = new ReplicaGuard(core, () => true)
+  const joining = guard.unlessReplica(async () => 'joined').catch(error => error.code)
   expect(await Promise.all([joining, guard.inOrder(async () => 'next')])).toEqual([outcome, 'next'])
 })

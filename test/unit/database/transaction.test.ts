@@ -15,7 +15,7 @@ async function withCore(run: (db: Database, core: LocalCore) => Promise<void>): 
   await db.close()
 }
 
-const held = (core: LocalCore): number => core.mirror().status.snapshots.held
+const held = (core: LocalCore): number => core.statusSnapshot().status.snapshots.held
 
 const codeOf = (work: Promise<unknown>): Promise<unknown> =>
   work.then(

@@ -134,10 +134,10 @@ describe('db.mutate', () => {
     })
     await first.db.mutate.put({ key: '2', value: 2 }).kept
     await first.outbox.close()
-    const { cluster, ...mirror } = core.mirror()
+    const { cluster, ...statusSnapshot } = core.statusSnapshot()
     const offline = changed({
       subscribe(listener) {
-        listener({ ...mirror, cluster: { ...cluster, health: 'no-quorum' } })
+        listener({ ...statusSnapshot, cluster: { ...cluster, health: 'no-quorum' } })
         return () => {}
       },
     })
@@ -211,10 +211,10 @@ describe('db.mutate', () => {
   /** There is a draft, and its database is not in its room. Timers run when the test wants. */
   async function startAway(mutator: string) {
     const core = new MemoryCore()
-    const { cluster, ...mirror } = core.mirror()
+    const { cluster, ...statusSnapshot } = core.statusSnapshot()
     let tell = (_: Partial<typeof cluster>): void => {}
     core.subscribe = listener => {
-      tell = changes => listener({ ...mirror, cluster: { ...cluster, ...changes } })
+      tell = changes => listener({ ...statusSnapshot, cluster: { ...cluster, ...changes } })
       tell({ room: undefined })
       return () => {}
     }

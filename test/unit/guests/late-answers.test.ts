@@ -15,7 +15,12 @@ import { makeIdentity } from '../../../src/mesh/identity.ts'
 import { openGuestCore, type SocketEvents } from '../../../src/sync/client/guest-core.ts'
 import { HostLink } from '../../../src/sync/client/host-link.ts'
 import { type Answer, encodeHostMessage, type HostMessage } from '../../../src/sync/protocol/answers.ts'
-import { decodeRequest, type GuestRequest, helloType, wishingProofType } from '../../../src/sync/protocol/requests.ts'
+import {
+  decodeRequest,
+  type GuestRequest,
+  helloType,
+  proofWithOptionsType,
+} from '../../../src/sync/protocol/requests.ts'
 import { defaultLimits } from '../../../src/sync/rules/limits.ts'
 import { ReadRights } from '../../../src/sync/rules/read-rights.ts'
 import { WriteRules } from '../../../src/sync/rules/write-rules.ts'
@@ -47,7 +52,7 @@ const hostThat =
           const hello = encodeHostHello({ ...ownVersions, peer: room.id as never, nonce: new Uint8Array(32) })
           return say({ type: 'hello', hello, proof: proveHost(room, guestTranscript(bytes.subarray(1), hello)) })
         }
-        if (bytes[0] === wishingProofType) return say({ ...welcome, id: signedIn() })
+        if (bytes[0] === proofWithOptionsType) return say({ ...welcome, id: signedIn() })
         const request = decodeRequest(bytes)
         if (request !== undefined) onRequest(request, say, events)
       },
@@ -197,7 +202,7 @@ describe('the health of a guest', () => {
     line.isUp = false
     call(0)
     await pass(10)
-    expect([heard, core.mirror().cluster.health]).toEqual([['no-quorum'], 'no-quorum'])
+    expect([heard, core.statusSnapshot().cluster.health]).toEqual([['no-quorum'], 'no-quorum'])
     for (const pong of line.late) pong()
     await pass(1)
     expect([heard, core.connection]).toEqual([['no-quorum', 'ok'], 1])
@@ -260,8 +265,8 @@ it('a guest gives back what its host has opened too late', async () => {
 })
 
 /** Rights that depend on nothing in the database. */
-function fixed(current: ReadRights, mark: number): Rights {
-  return { current, mark, during: () => current, reach: async () => {}, lookBack: async () => {} }
+function fixed(current: ReadRights, fingerprint: number): Rights {
+  return { current, fingerprint, during: () => current, reach: async () => {}, lookBack: async () => {} }
 }
 
 it('a watch that has failed makes room for the next one', async () => {

@@ -8,17 +8,17 @@ import { RulesGuard } from '../../../src/sync/server/rules-guard.ts'
 import { openLoneCore } from '../../lone-core.ts'
 
 test('newer rules replace only those that the host has read, not those of a room that it joins meanwhile', async () => {
-  let lineage = 'own'
+  let timeline = 'own'
   const written: CoreWrite[] = []
   const core = {
     clock: { after: () => () => {} },
-    lineage: () => lineage,
+    timeline: () => timeline,
     watch: async () => ({ version: '1', next: () => new Promise(() => {}), close() {} }),
     getMany: async () => {
       const packer = new EntryPacker()
       const value = encodeValue({ version: 1, hash: 'old' })
       packer.add(rulesRow, rulesRow.length, 7, value, 0, value.length)
-      lineage = 'room'
+      timeline = 'room'
       return packer.finish()
     },
     write: async (request: CoreWrite) => {

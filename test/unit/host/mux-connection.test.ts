@@ -6,7 +6,7 @@ import { ByteWriter } from '../../../src/base/byte-codec.ts'
 import { hexEncode } from '../../../src/base/hex.ts'
 import { clusterId, peerId } from '../../../src/base/ids.ts'
 import type { CellSocket, SocketEvents } from '../../../src/host/cell/mux-connection.ts'
-import { Trunks } from '../../../src/host/cell/mux-connections.ts'
+import { MuxConnections } from '../../../src/host/cell/mux-connections.ts'
 import { decodeBatch, type Frame, writeFrame } from '../../../src/host/cell/wire.ts'
 
 const room = 'ab'.repeat(16)
@@ -29,9 +29,9 @@ function twoHosts(listOfB = ['a', 'b', 'c'], reachesItself = true) {
     },
     close: () => void world.after(1, 'socket', () => events().onClose('closed')),
   })
-  const hosts: Record<string, Trunks> = {}
+  const hosts: Record<string, MuxConnections> = {}
   for (const name of ['a', 'b']) {
-    hosts[name] = new Trunks({
+    hosts[name] = new MuxConnections({
       ...{ clock, random, addresses: name === 'a' ? ['a', 'b', 'c'] : listOfB, keys: [new Uint8Array(32)] },
       dial(address, near) {
         const target = address === name && name === 'b' && !reachesItself ? undefined : hosts[address]
@@ -50,7 +50,7 @@ function twoHosts(listOfB = ['a', 'b', 'c'], reachesItself = true) {
   return { world, log, line, a: hosts.a!, b: hosts.b!, toB: hosts.a!.linked.get('b')! }
 }
 
-function stranger(host: Trunks) {
+function stranger(host: MuxConnections) {
   const seen = { bytes: 0, isClosed: false }
   const events = host.accept({
     bufferedBytes: 0,

@@ -24,7 +24,7 @@ function joining(first: Sight = {}, options: Partial<PeerJoin> = {}, role: State
     if (effect.type === 'lockFounding') locks.asked++
     if (effect.type === 'unlockFounding') locks.released++
     if (effect.type === 'report') {
-      did.push(rig.state.wish.type === 'room' ? `${effect.error.code}, stays` : effect.error.code)
+      did.push(rig.state.desired.type === 'room' ? `${effect.error.code}, stays` : effect.error.code)
       errors.push(effect.error)
     }
     if (effect.type !== 'start') return

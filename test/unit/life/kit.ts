@@ -4,14 +4,14 @@ import { clusterId, peerId } from '../../../src/base/ids.ts'
 import { healthOf } from '../../../src/cluster/life/health.ts'
 import { type Effect, type Event, type State, step } from '../../../src/cluster/life/machine.ts'
 import type { View } from '../../../src/cluster/life/view.ts'
-import type { PeerJoin, Seat } from '../../../src/cluster/peer-types.ts'
+import type { Membership, PeerJoin } from '../../../src/cluster/peer-types.ts'
 import type { Advert } from '../../../src/mesh/types.ts'
 
 export const id = (name: string | number) => peerId(String(name).repeat(32))
 export const cluster = (name: string | number) => clusterId(String(name).repeat(32))
 
 export const joinOf = (options: Partial<PeerJoin> = {}): PeerJoin => ({
-  ...{ room: 'r', secret: '', rendezvous: [], wish: 'auto', bootstrap: 'auto', onConflict: 'fail' },
+  ...{ room: 'r', secret: '', rendezvous: [], requestedRole: 'auto', bootstrap: 'auto', onConflict: 'fail' },
   ...options,
 })
 
@@ -19,7 +19,7 @@ export const advert = (of: string | number, standing: Advert['standing'], hasDat
   ...{ kind: 'tab', cluster: cluster(of), standing, hasData, server },
 })
 
-export type Sight = Partial<Omit<View, 'seat' | 'health'>> & Partial<Seat>
+export type Sight = Partial<Omit<View, 'membership' | 'health'>> & Partial<Membership>
 
 const nobody = new Map()
 
@@ -28,11 +28,11 @@ export function viewOf(state: State, sight: Sight, now = 0): View {
   const { inConfiguration = true, hasOtherMembers = false, hasLeader = true, isLeader = false, voters = [] } = sight
   const { hasData = false, isRestored = true } = sight
   const isSoleVoter = voters.length === 1 && voters[0] === (sight.id ?? id(5))
-  const seat = { inConfiguration, hasOtherMembers, isSoleVoter, hasLeader, isLeader, voters, everyone: false }
+  const membership = { inConfiguration, hasOtherMembers, isSoleVoter, hasLeader, isLeader, voters, everyone: false }
   return {
     id: sight.id ?? id(5),
     cluster: sight.cluster ?? cluster(5),
-    seat,
+    membership,
     home: sight.home ?? { standing: 'none' },
     failure: sight.failure,
     health: healthOf(state, {
@@ -41,7 +41,7 @@ export function viewOf(state: State, sight: Sight, now = 0): View {
       isRestored: () => isRestored,
       isForked: () => sight.isForked === true,
       hasLeftHome: () => sight.home?.standing === 'left',
-      seat: () => seat,
+      membership: () => membership,
       isElecting: () => false,
       now: () => now,
     }),
@@ -55,7 +55,7 @@ export function viewOf(state: State, sight: Sight, now = 0): View {
     isDissolved: sight.isDissolved ?? false,
     dissolvedInto: sight.dissolvedInto,
     received: sight.received ?? 0,
-    isSeated: sight.isSeated ?? true,
+    hasAllVoters: sight.hasAllVoters ?? true,
     linked: sight.linked ?? nobody,
     heard: sight.heard ?? [],
     linking: sight.linking ?? 'none',
@@ -82,7 +82,7 @@ export function send(rig: Rig, first: Event, now = 0): void {
     const [state, effects] = step(before, event, viewOf(before, rig.sight(), now), now)
     rig.state = state
     rig.stepped(event, effects, before)
-    if (event.type === 'tick' && state.phase.type === before.phase.type && state.wish === before.wish) return
+    if (event.type === 'tick' && state.phase.type === before.phase.type && state.desired === before.desired) return
   }
 }
 
@@ -95,7 +95,7 @@ export function aged<T>(value: T): T {
   if (typeof value !== 'object' || value === null || Array.isArray(value) || value instanceof Error) return value
   const older = ([name, part]: [string, unknown]) => {
     if (!name.endsWith('Ms') || typeof part !== 'number')
-      return [name, name === 'wish' || name === 'visit' ? part : aged(part)]
+      return [name, name === 'desired' || name === 'visit' ? part : aged(part)]
     return [name, part === 0 ? -6500 : Math.min(part, -61_000)]
   }
   return Object.fromEntries(Object.entries(value).map(older)) as T

@@ -35,7 +35,7 @@ const mutations: readonly Broken[] = [
     'closing does not wait for a job',
     0,
     '  if (isJob(phase)) return\n',
-    "  if (isJob(phase)) return wish.type === 'closed' && phase.type === 'recording' ? close(machine) : undefined\n",
+    "  if (isJob(phase)) return desired.type === 'closed' && phase.type === 'recording' ? close(machine) : undefined\n",
   ),
   broken(
     'LIFE2',
@@ -56,7 +56,7 @@ const mutations: readonly Broken[] = [
     'a stopped peer does not answer a leave',
     0,
     "answer(machine, 'leave', why)",
-    "if (phase.type === 'blocked' || wish.type === 'closed') answer(machine, 'leave', why)",
+    "if (phase.type === 'blocked' || desired.type === 'closed') answer(machine, 'leave', why)",
   ),
   broken(
     'LIFE4',
@@ -99,13 +99,13 @@ const mutations: readonly Broken[] = [
     'a join overtakes a leave',
     0,
     "if (isWaiting(machine, 'leave')) return go(",
-    "if (wish.type === 'left') return go(",
+    "if (desired.type === 'left') return go(",
   ),
   broken(
     'LIFE8',
     'a second join takes the place of the first',
     0,
-    "if (wish.type === 'room' && (!isForked || isWaiting(machine, 'join')))",
+    "if (desired.type === 'room' && (!isForked || isWaiting(machine, 'join')))",
     "if (isWaiting(machine, 'join'))",
   ),
   broken('LIFE9', 'a member of another room does not look', 2, "? 'moved' : 'member'", "? 'member' : 'member'"),

@@ -34,7 +34,7 @@ import {
 export interface Disk {
   readonly home: Home
   /** `blank`: it waits for admission. `shared`: its configuration has other members. */
-  readonly seat: 'alone' | 'blank' | 'shared'
+  readonly membership: 'alone' | 'blank' | 'shared'
   readonly hasData: boolean
   /** 9 is the other cluster of the scene. */
   readonly cluster: 5 | 9
@@ -76,11 +76,11 @@ const errors = {
   secret: new HarmonyError('UNAUTHORIZED', ''),
 }
 
-const ownCluster: Disk = { home: { standing: 'none' }, seat: 'alone', hasData: false, cluster: 5 }
+const ownCluster: Disk = { home: { standing: 'none' }, membership: 'alone', hasData: false, cluster: 5 }
 
 const started = (role: State['role'], disk: Disk): World => ({
   // A store forgets a cluster from which it has never heard.
-  disk: disk.seat === 'blank' && disk.home.standing !== 'asked' ? ownCluster : disk,
+  disk: disk.membership === 'blank' && disk.home.standing !== 'asked' ? ownCluster : disk,
   state: initialState(role),
   job: undefined,
   lastCall: 0,
@@ -105,16 +105,16 @@ export function exploreOne(scene: Scene): Found {
   const isKinHere = ({ disk, hasLinks }: World): boolean =>
     hasLinks && scene.room === (disk.cluster === 5 ? 'kin' : 'other')
   /** LIFE10: `asked` counts, and so does a store of release 0.1. */
-  const isMemberHere = ({ disk: { seat, home } }: World): boolean =>
-    seat === 'shared' && home.standing !== 'left' && (home.standing === 'none' || home.room === room)
+  const isMemberHere = ({ disk: { membership, home } }: World): boolean =>
+    membership === 'shared' && home.standing !== 'left' && (home.standing === 'none' || home.room === room)
 
   const sightOf = ({ disk, hasLinks, hasLeader, failure }: World): Sight => ({
     cluster: cluster(disk.cluster),
     home: disk.home,
     hasData: disk.hasData,
-    inConfiguration: disk.seat !== 'blank',
-    hasOtherMembers: disk.seat === 'shared',
-    hasLeader: failure === undefined && (disk.seat === 'alone' || hasLeader),
+    inConfiguration: disk.membership !== 'blank',
+    hasOtherMembers: disk.membership === 'shared',
+    hasLeader: failure === undefined && (disk.membership === 'alone' || hasLeader),
     hasFoundingLock: true,
     failure,
     ...(hasLinks && { linked: members }),
@@ -163,9 +163,9 @@ export function exploreOne(scene: Scene): Found {
         return unlink(world)
       case 'askAdmission': {
         const isRecorded = disk.home.standing === 'asked' && disk.home.room === room
-        rule('LIFE4', isRecorded || disk.seat === 'shared', 'the peer asks before that is on disk')
+        rule('LIFE4', isRecorded || disk.membership === 'shared', 'the peer asks before that is on disk')
         rule('ADOPT6', scene.role === 'own', 'an adopted replica asks for admission')
-        world.hasAsked = disk.seat === 'blank'
+        world.hasAsked = disk.membership === 'blank'
         return
       }
       case 'lockFounding':
@@ -188,7 +188,7 @@ export function exploreOne(scene: Scene): Found {
         return
       case 'report':
         // A join in the background has its answer, so only the report tells that it was given up.
-        world.wantsRoom &&= world.state.wish.type === 'room'
+        world.wantsRoom &&= world.state.desired.type === 'room'
     }
   }
 
@@ -212,15 +212,15 @@ export function exploreOne(scene: Scene): Found {
     if (job.type !== 'replacing' || !disk.hasData || (job.what === 'store' && job.damage !== undefined)) return
     rule('ROOM2', scene.join.onConflict !== 'fail', 'data are dropped without permission')
     rule('ASIDE1', scene.join.onConflict !== 'merge' || isSaved, 'data are dropped that were not saved just now')
-    rule('LIFE6', job.what === 'store' || disk.seat === 'alone', 'shared data are dropped under the same id')
-    rule('ROOM8', disk.seat === 'alone' || disk.home.standing === 'left', 'a member drops its data')
+    rule('LIFE6', job.what === 'store' || disk.membership === 'alone', 'shared data are dropped under the same id')
+    rule('ROOM8', disk.membership === 'alone' || disk.home.standing === 'left', 'a member drops its data')
   }
 
   function answered(world: World, callId: number, error: HarmonyError | undefined, event: Event): void {
     const call = world.calls.find(one => one.id === callId)
     rule('LIFE3', call !== undefined, 'a caller is answered twice')
     world.calls = world.calls.filter(one => one !== call)
-    const { home, seat } = world.disk
+    const { home, membership } = world.disk
     if (call.type === 'join' && error !== undefined && !('id' in event && event.id === callId)) world.wantsRoom = false
     if (error !== undefined) return
     if (call.type === 'join' && scene.join.background !== true && scene.role === 'own')
@@ -228,7 +228,7 @@ export function exploreOne(scene: Scene): Found {
     if (call.type !== 'leave') return
     rule('LIFE8', !call.mustDepart, 'a member has left without telling the others')
     rule('LIFE5', home.standing !== 'member' || home.room !== room, 'a leave is answered before it is on disk')
-    rule('LIFE10', home.standing !== 'asked' || seat !== 'shared', 'an admitted peer has not recorded its leave')
+    rule('LIFE10', home.standing !== 'asked' || membership !== 'shared', 'an admitted peer has not recorded its leave')
   }
 
   function call(world: World, type: Exclude<Call['type'], 'resolve'>): void {
@@ -239,9 +239,9 @@ export function exploreOne(scene: Scene): Found {
     if (type !== 'recover') world.wantsRoom = false
     tell(world, type === 'join' ? { type, id: callId, options: scene.join } : { type, id: callId })
     if (type !== 'join') return
-    const { wish } = world.state
-    rule('LIFE8', !wantsRoom || wish.type !== 'room' || wish.id !== callId, 'a second join is accepted')
-    world.wantsRoom = wish.type === 'room'
+    const { desired } = world.state
+    rule('LIFE8', !wantsRoom || desired.type !== 'room' || desired.id !== callId, 'a second join is accepted')
+    world.wantsRoom = desired.type === 'room'
   }
 
   /** The peer stops, and nobody can be told of a leave any more. */
@@ -263,11 +263,11 @@ export function exploreOne(scene: Scene): Found {
       restart(started(scene.role, world.disk).disk)
       world.isPaused = true
     } else if (job.type === 'recovering') {
-      restart({ ...world.disk, seat: 'alone', cluster: 5 })
+      restart({ ...world.disk, membership: 'alone', cluster: 5 })
       world.isPaused = false
     } else if (job.type === 'replacing') {
       const into = job.into === cluster(9) ? 9 : 5
-      const empty: Disk = { ...ownCluster, seat: job.into === undefined ? 'alone' : 'blank', cluster: into }
+      const empty: Disk = { ...ownCluster, membership: job.into === undefined ? 'alone' : 'blank', cluster: into }
       if (job.what === 'history') world.disk = { ...empty, home: world.disk.home }
       else restart(empty)
       Object.assign(world, { hasLeader: false, hasAsked: false, isPaused: false })
@@ -296,9 +296,9 @@ export function exploreOne(scene: Scene): Found {
     if (isKinHere(world) && world.hasAsked && job?.type !== 'replacing')
       moves.push([
         'it is admitted',
-        then({ disk: { ...disk, seat: 'shared', hasData: true }, hasAsked: false, hasLeader: true }),
+        then({ disk: { ...disk, membership: 'shared', hasData: true }, hasAsked: false, hasLeader: true }),
       ])
-    if (isKinHere(world) && disk.seat === 'shared' && !world.hasLeader)
+    if (isKinHere(world) && disk.membership === 'shared' && !world.hasLeader)
       moves.push(['a leader', then({ hasLeader: true })])
     moves.push([
       'time passes',
@@ -329,7 +329,7 @@ export function exploreOne(scene: Scene): Found {
     if (world.failure !== undefined || job?.type === 'closing') return all
     for (const error of [errors.quota, errors.corrupt]) {
       add(error.code, next => {
-        fail(next, error, disk.seat === 'shared')
+        fail(next, error, disk.membership === 'shared')
         tell(next, { type: 'tick' })
       })
     }
@@ -352,38 +352,39 @@ export function exploreOne(scene: Scene): Found {
   }
 
   function checkGoal(world: World): void {
-    const { wish, phase } = world.state
+    const { desired, phase } = world.state
     // A member waits for its cluster without a limit. An adopted replica cannot ask for admission.
-    const mayWait = world.hasLinks && (scene.role === 'adopted' || (world.disk.seat === 'shared' && !isKinHere(world)))
+    const mayWait =
+      world.hasLinks && (scene.role === 'adopted' || (world.disk.membership === 'shared' && !isKinHere(world)))
     rule(
       'LIFE3',
       world.calls.every(({ type }) => type === 'join' && mayWait),
       'a caller is never answered',
     )
     rule('ROOM1', world.lock === 'none' || phase.type === 'looking', 'the founding lock is kept')
-    if (phase.type === 'stopped' && wish.type !== 'closed') return
+    if (phase.type === 'stopped' && desired.type !== 'closed') return
     const goal = {
       none: 'outside',
       left: 'outside',
       closed: 'closed',
       room: isKinHere(world) && !mayWait ? 'member' : phase.type,
-    }[wish.type]
+    }[desired.type]
     rule(
       'LIFE2',
-      phase.type === goal && world.hasLinks === (wish.type === 'room'),
-      `the wish ${wish.type} ends in ${phase.type}`,
+      phase.type === goal && world.hasLinks === (desired.type === 'room'),
+      `the wish ${desired.type} ends in ${phase.type}`,
     )
   }
 
   function check(world: World): void {
     const { health } = viewOf(world.state, sightOf(world))
-    const { wish, phase } = world.state
+    const { desired, phase } = world.state
     if (world.failure === undefined && phase.type !== 'closed') {
       rule('LIFE7', health !== 'ok' || world.hasLinks, 'a peer without links is called ok')
       rule('LIFE7', !world.isPaused || health === 'no-quorum' || health === 'left', `a paused peer is called ${health}`)
-      const isOut = wish.type === 'left' || (wish.type === 'none' && world.disk.home.standing === 'left')
-      const hasLeft = isOut && !world.hasLinks && world.disk.seat === 'shared'
-      rule('LIFE7', (health === 'left') === hasLeft, `the health is ${health} with the wish ${wish.type}`)
+      const isOut = desired.type === 'left' || (desired.type === 'none' && world.disk.home.standing === 'left')
+      const hasLeft = isOut && !world.hasLinks && world.disk.membership === 'shared'
+      rule('LIFE7', (health === 'left') === hasLeft, `the health is ${health} with the wish ${desired.type}`)
     }
     checkProgress(world)
   }

@@ -8,18 +8,18 @@ import type { Crowd } from './several-peers.ts'
 const statesMax = process.env.DEEP === '1' ? 100_000 : 3000
 
 const at = (standing: 'asked' | 'member' | 'left', room: string): Home => ({ standing, room: roomHash(room) })
-const member = (home: Home): Disk => ({ home, seat: 'shared', hasData: true, cluster: 5 })
+const member = (home: Home): Disk => ({ home, membership: 'shared', hasData: true, cluster: 5 })
 
 const disks = {
-  'a new peer': { home: { standing: 'none' }, seat: 'alone', hasData: false, cluster: 5 },
-  'a lone peer with data': { home: { standing: 'none' }, seat: 'alone', hasData: true, cluster: 5 },
+  'a new peer': { home: { standing: 'none' }, membership: 'alone', hasData: false, cluster: 5 },
+  'a lone peer with data': { home: { standing: 'none' }, membership: 'alone', hasData: true, cluster: 5 },
   'a member': member(at('member', 'r')),
   'a member of release 0.1': member({ standing: 'none' }),
   'a member of another room': member(at('member', 's')),
   'a peer that has left another room': member(at('left', 's')),
   'a peer that waits for the data of another room': {
     home: at('asked', 's'),
-    seat: 'blank',
+    membership: 'blank',
     hasData: false,
     cluster: 5,
   },

@@ -27,7 +27,7 @@ interface Node {
   /** An index of `World.groups`. */
   readonly group: number
   /** It has the log of its group. A peer that waits for admission has nothing. */
-  readonly isSeated: boolean
+  readonly hasAllVoters: boolean
   readonly hasAsked: boolean
   /** The group into which it has proposed to dissolve its own. */
   readonly proposed: number | undefined
@@ -71,7 +71,7 @@ export function exploreSeveral({ joins, groupsMax, mayLeave, statesMax }: Crowd)
   const isOpen = (node: Node): boolean => standingIn(node.state.phase) !== undefined
   const areLinked = ({ nodes, isCut }: World, a: number, b: number): boolean =>
     a !== b && isOpen(nodes[a]!) && isOpen(nodes[b]!) && !(isCut && (a === 0 || b === 0))
-  const hasData = (world: World, { group, isSeated }: Node): boolean => isSeated && world.groups[group]!.hasData
+  const hasData = (world: World, { group, hasAllVoters }: Node): boolean => hasAllVoters && world.groups[group]!.hasData
 
   function reachesVoter(world: World, n: number): boolean {
     const { group } = world.nodes[n]!
@@ -87,12 +87,12 @@ export function exploreSeveral({ joins, groupsMax, mayLeave, statesMax }: Crowd)
       const said = advert(other.group, standingIn(other.state.phase)!, hasData(world, other), joins[at]!.server)
       return [[id(at), said] as const]
     })
-    const hasLeader = node.isSeated && reachesVoter(world, n)
+    const hasLeader = node.hasAllVoters && reachesVoter(world, n)
     return {
       ...{ id: id(n), cluster: cluster(node.group), home: node.home, hasData: hasData(world, node), hasLeader },
-      inConfiguration: node.isSeated,
-      hasOtherMembers: node.isSeated && members.some(member => member !== n),
-      voters: node.isSeated && voter !== undefined ? [id(voter)] : [],
+      inConfiguration: node.hasAllVoters,
+      hasOtherMembers: node.hasAllVoters && members.some(member => member !== n),
+      voters: node.hasAllVoters && voter !== undefined ? [id(voter)] : [],
       dissolvedInto: hasLeader && dissolvedInto !== undefined ? cluster(dissolvedInto) : undefined,
       linked: new Map(linked),
     }
@@ -112,7 +112,7 @@ export function exploreSeveral({ joins, groupsMax, mayLeave, statesMax }: Crowd)
   }
 
   function apply(world: World, n: number, effect: Effect, events: Event[]): void {
-    if (effect.type === 'askAdmission') changeNode(world, n, { hasAsked: !world.nodes[n]!.isSeated })
+    if (effect.type === 'askAdmission') changeNode(world, n, { hasAsked: !world.nodes[n]!.hasAllVoters })
     if (effect.type === 'proposeDissolution') changeNode(world, n, { proposed: Number(effect.into[0]) })
     if (effect.type === 'barrier') events.push({ type: 'read', isDone: true })
     if (effect.type === 'closeLinks') changeNode(world, n, { hasAsked: false })
@@ -132,7 +132,7 @@ export function exploreSeveral({ joins, groupsMax, mayLeave, statesMax }: Crowd)
     if (job.into === undefined && world.groups.length === groupsMax) throw new OutOfGroups()
     if (job.into === undefined) world.groups = [...world.groups, groupOf(n)]
     const group = job.into === undefined ? world.groups.length - 1 : Number(job.into[0])
-    changeNode(world, n, { group, isSeated: job.into === undefined, hasAsked: false, proposed: undefined })
+    changeNode(world, n, { group, hasAllVoters: job.into === undefined, hasAsked: false, proposed: undefined })
     if (job.what === 'store') changeNode(world, n, { home: { standing: 'none' } })
   }
 
@@ -145,9 +145,9 @@ export function exploreSeveral({ joins, groupsMax, mayLeave, statesMax }: Crowd)
     const moves: Move<World>[] = []
     const add = (name: string, make: (next: World) => void): void => void moves.push([`${n} ${name}`, make])
     const tick = (next: World): void => tell(next, n, { type: 'tick' })
-    if (state.wish.type !== 'room')
+    if (state.desired.type !== 'room')
       add('joins', next => tell(next, n, { type: 'join', id: ++next.lastCall, options: joins[n]! }))
-    if (commits && node.isSeated && !group.hasData && (health === 'ok' || health === 'solo'))
+    if (commits && node.hasAllVoters && !group.hasData && (health === 'ok' || health === 'solo'))
       add('writes', next => changeGroup(next, node.group, { hasData: true }))
     if (!isOpen(node)) return moves
     if (mayLeave) add('leaves', next => tell(next, n, { type: 'leave', id: ++next.lastCall }))
@@ -160,7 +160,7 @@ export function exploreSeveral({ joins, groupsMax, mayLeave, statesMax }: Crowd)
     if (commits && node.hasAsked) {
       add('is admitted', next => {
         changeGroup(next, node.group, { members: [...new Set([...group.members, n])].sort() })
-        changeNode(next, n, { isSeated: true, hasAsked: false })
+        changeNode(next, n, { hasAllVoters: true, hasAsked: false })
         tick(next)
       })
     }
@@ -190,7 +190,7 @@ export function exploreSeveral({ joins, groupsMax, mayLeave, statesMax }: Crowd)
       state: initialState('own'),
       home: { standing: 'none' },
       group: n,
-      isSeated: true,
+      hasAllVoters: true,
       hasAsked: false,
       proposed: undefined,
     }),

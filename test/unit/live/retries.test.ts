@@ -46,11 +46,11 @@ function failing(key: unknown, errors: unknown[]) {
 
 it('a retryable error is followed by runs at growing intervals, and another error by none', async () => {
   const { fire, timerOf } = await open()
-  const passing = failing('passing', [busy(), busy(), busy()])
-  const lasting = failing('lasting', [new HarmonyError('VALIDATION', 'wrong')])
+  const transient = failing('transient', [busy(), busy(), busy()])
+  const permanent = failing('permanent', [new HarmonyError('VALIDATION', 'wrong')])
   for (const ms of [1_000, 2_000, 4_000]) await fire(ms)
-  await vi.waitUntil(() => passing.live.error === undefined)
-  expect([passing.live.current, lasting.runs(), timerOf(8_000)]).toEqual([4, 1, undefined])
+  await vi.waitUntil(() => transient.live.error === undefined)
+  expect([transient.live.current, permanent.runs(), timerOf(8_000)]).toEqual([4, 1, undefined])
 })
 
 it('many failed results are read in portions, without longer pauses while that works', async () => {

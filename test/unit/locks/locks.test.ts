@@ -8,9 +8,9 @@ const shared = { clock: { now: () => time.nowMs }, random: { fill: (bytes: Uint8
 const [leading, other] = [peerId('1'.repeat(32)), peerId('2'.repeat(32))]
 
 function lock(locks: Locks, transaction: number, key: string): string {
-  const wish = { transaction, mode: 'exclusive', policy: 'detect', isAcross: false, startOrder: 0 } as const
+  const parameters = { transaction, mode: 'exclusive', policy: 'detect', isAcross: false, startOrder: 0 } as const
   let answer = 'waits'
-  locks.lock({ ...wish, spans: [{ from: key, to: `${key}\0` }] }, 1000, result => {
+  locks.lock({ ...parameters, spans: [{ from: key, to: `${key}\0` }] }, 1000, result => {
     answer = 'startOrder' in result ? 'granted' : result.code
   })
   return answer

@@ -130,7 +130,7 @@ test('pitfall 43: the decoders accept any bytes, and so does a hub', () => {
     gone: [{ id: idOf(2), why: 'silent' as const }],
     messages: [{ ...origin, ...message }],
   }
-  const frame = { sent: 1, heard: 0, isBroken: false, asks: true, wishes: { wants: true, links: [idOf(3)] }, news }
+  const frame = { sent: 1, heard: 0, isBroken: false, asks: true, interest: { wants: true, links: [idOf(3)] }, news }
   const say = { type: 'say', serial: 1, state: who, messages: [message], leaves: false } as const
   const samples = [
     [frame, encodeFrame(frame), decodeFrame],

@@ -1,7 +1,7 @@
 /** Several model nodes and the messages between them. Tests deliver the messages step by step. */
 import type {
   Configuration,
-  LineMeasures,
+  LinkMeasures,
   Message,
   RaftLimits,
   RaftStatus,
@@ -15,7 +15,7 @@ export interface GroupOptions {
   readonly waiting?: readonly number[]
   readonly limits?: Partial<RaftLimits>
   readonly leases?: boolean
-  readonly lines?: LineMeasures
+  readonly links?: LinkMeasures
 }
 
 export class Group {
@@ -26,10 +26,10 @@ export class Group {
   /** These nodes are cut off from the others. */
   island = new Set<number>()
 
-  private readonly lines: LineMeasures | undefined
+  private readonly links: LinkMeasures | undefined
 
-  constructor({ voters, learners = [], waiting = [], limits = {}, leases = false, lines }: GroupOptions) {
-    this.lines = lines
+  constructor({ voters, learners = [], waiting = [], limits = {}, leases = false, links }: GroupOptions) {
+    this.links = links
     for (const n of [...voters, ...learners]) this.add(n, configurationOf(voters, learners), limits, leases)
     for (const n of waiting) this.add(n, configurationOf([]), limits, leases)
   }
@@ -44,7 +44,7 @@ export class Group {
       random: () => Math.ceil((n / 10) * 0x1_0000_0000),
       limits,
       leases,
-      lines: this.lines,
+      links: this.links,
       send: message => {
         if (this.passes(message)) this.network.push(message)
       },

@@ -12,7 +12,7 @@ import type {
   Entry,
   FetchRequest,
   HardState,
-  LineMeasures,
+  LinkMeasures,
   LogBase,
   Message,
   RaftLimits,
@@ -72,7 +72,7 @@ export interface ModelNodeOptions {
   readonly random: () => number
   readonly limits?: Partial<RaftLimits>
   readonly leases?: boolean
-  readonly lines?: LineMeasures | undefined
+  readonly links?: LinkMeasures | undefined
   readonly send: (message: Message) => void
   /** Called with every Ready before its effects. */
   readonly onReady?: (ready: Ready) => void
@@ -108,7 +108,7 @@ export class ModelNode {
       limits: { ...limits, ...this.options.limits },
       random: this.options.random,
       leases: this.options.leases ?? false,
-      lines: this.options.lines,
+      links: this.options.links,
       restored: restoredLog(this.disk, this.options.birth),
     })
   }

@@ -5,12 +5,12 @@ import { Group } from './group.ts'
 import { idOf, numberOf } from './model-node.ts'
 
 /** Node 1 leads three voters. `electionTicks` is 10. */
-function ledGroup(allowanceTicks = 0) {
+function ledGroup(marginTicks = 0) {
   const arrived = new Map<number, number>()
   const group = new Group({
     voters: [1, 2, 3],
     limits: { largeEntryBytes: 10 },
-    lines: { allowanceTicks: () => allowanceTicks, largeBytesFrom: id => arrived.get(numberOf(id)) ?? 0 },
+    links: { marginTicks: () => marginTicks, largeBytesFrom: id => arrived.get(numberOf(id)) ?? 0 },
   })
   group.elect(1)
   /** Ticks node `n` until its role or term changes, and returns how often. */
@@ -34,8 +34,8 @@ describe('times', () => {
     [40, 40, 44],
   ])(
     'WAIT1: with an allowance of %i ticks a leader steps down after %i, and a follower campaigns after %i',
-    (allowance, leader, follower) => {
-      const { ticksOf } = ledGroup(allowance)
+    (margin, leader, follower) => {
+      const { ticksOf } = ledGroup(margin)
       expect([ticksOf(1), ticksOf(2)]).toEqual([leader, follower])
     },
   )

@@ -5,7 +5,7 @@ import { afterEach, describe, expect, test, vi } from 'vitest'
 import type { DatabaseEvent, Signaling } from '../../../src/api/types.ts'
 import { errorToRecord, HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import { packScan, unpackScan } from '../../../src/core/pack.ts'
-import type { Core, CoreJoin, CoreMirror, CoreScan } from '../../../src/core/ports.ts'
+import type { Core, CoreJoin, CoreScan, StatusSnapshot } from '../../../src/core/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { connectCore } from '../../../src/rpc/client.ts'
 import { isPush, openingCall, protocolVersion, type RpcPort } from '../../../src/rpc/protocol.ts'
@@ -313,8 +313,8 @@ describe('RPC2 pushed state', () => {
   test('tells a busy page at once that the data are those of another cluster', async () => {
     const core = new MemoryCore()
     let clusterId = 'own'
-    const mirror = core.mirror.bind(core)
-    core.mirror = () => ({ ...mirror(), cluster: { ...mirror().cluster, clusterId } })
+    const statusSnapshot = core.statusSnapshot.bind(core)
+    core.statusSnapshot = () => ({ ...statusSnapshot(), cluster: { ...statusSnapshot().cluster, clusterId } })
     const sent: string[] = []
     let deliver: (data: unknown) => void = () => {}
     // The page receives nothing, so it acknowledges nothing.
@@ -349,15 +349,15 @@ describe('RPC2 pushed state', () => {
     near.addEventListener('message', ({ data }) => {
       if (data.harmonydb === 'push') pushes++
     })
-    const seen: CoreMirror[] = []
-    remote.subscribe(mirror => seen.push(mirror))
+    const seen: StatusSnapshot[] = []
+    remote.subscribe(statusSnapshot => seen.push(statusSnapshot))
     // All in one turn of this event loop, which is the page's too.
     for (let i = 0; i < 500; i++) core.partition(i % 2 === 0)
     await core.write(write)
-    await expect.poll(() => remote.mirror().status.storage.keys).toBe(1)
-    expect(remote.mirror()).toEqual(core.mirror())
+    await expect.poll(() => remote.statusSnapshot().status.storage.keys).toBe(1)
+    expect(remote.statusSnapshot()).toEqual(core.statusSnapshot())
     expect(pushes).toBeLessThan(10)
-    expect(seen.at(-1)).toEqual(core.mirror())
+    expect(seen.at(-1)).toEqual(core.statusSnapshot())
   })
 
   test('events arrive in order, errors as errors, the early ones too', async () => {

@@ -105,7 +105,7 @@ function travel(noteBytes: number, rows: number): Sent {
   })
   const sink: SnapshotSink = new SnapshotSink({
     bulkBytesFrom: () => 0,
-    allowanceMs: () => 0,
+    marginMs: () => 0,
     clock,
     directory,
     group: groupId(0),
@@ -158,7 +158,7 @@ describe('a snapshot in transit', () => {
     const asked: PeerId[] = []
     const sink = new SnapshotSink({
       bulkBytesFrom: () => 0,
-      allowanceMs: () => 0,
+      marginMs: () => 0,
       clock,
       directory,
       group: groupId(0),
@@ -277,7 +277,7 @@ function sourceOf(world: World, rows = 50) {
   return { source, sent, state }
 }
 
-function sinkOf(world: World, bulkBytesFrom = (): number => 0, allowanceMs = 0) {
+function sinkOf(world: World, bulkBytesFrom = (): number => 0, marginMs = 0) {
   const { platform, directory } = world.process('p')
   const { clock } = platform
   const asks: SnapshotAsk[] = []
@@ -286,7 +286,7 @@ function sinkOf(world: World, bulkBytesFrom = (): number => 0, allowanceMs = 0) 
   const state: { leader: PeerId | undefined } = { leader: here }
   const sink = new SnapshotSink({
     bulkBytesFrom,
-    allowanceMs: () => allowanceMs,
+    marginMs: () => marginMs,
     clock,
     directory,
     group: groupId(0),

@@ -120,12 +120,12 @@ export class CellWorld {
       host.platform.clock.after(1, () => events.onClose('connection refused'))
       return { bufferedBytes: 0, send() {}, close() {} }
     }
-    const { trunks } = running.cell
+    const { muxes } = running.cell
     const far: End = { machine: target, host: running, events: undefined, lastMs: 0 }
     const pair = [near, far] as const
     this.sockets.add(pair)
     this.deliver(near, far, 0, () => {
-      far.events = trunks.accept(this.socketOf(pair, far, near))
+      far.events = muxes.accept(this.socketOf(pair, far, near))
     })
     return this.socketOf(pair, near, far)
   }

@@ -17,7 +17,7 @@ import {
 import type { Random } from '../../../src/platform.ts'
 import { type Device, type GuestCoreOptions, openGuestCore } from '../../../src/sync/client/guest-core.ts'
 import { draftsOf, formerDraftsOf } from '../../../src/sync/client/guest-drafts.ts'
-import { Copy, isForApp, loadOwnMerge } from '../../../src/sync/replica/replica.ts'
+import { isForApp, loadOwnMerge, Replica } from '../../../src/sync/replica/replica.ts'
 import { openTimers } from '../../../src/timers/open-timers.ts'
 import { type AppDatabase, jobs, mutators } from './app.ts'
 import type { OutboxUser, Profile } from './profile.ts'
@@ -48,7 +48,7 @@ export async function openStore(process: SimulatedProcess): Promise<Core> {
     cacheBytes: 512 * 1024,
     // So that a device which was away for long gets a snapshot.
     checkpointBytes: 64 * 1024,
-    mayHaveCopy: true,
+    mayHaveReplica: true,
     rendezvous: () => [rendezvous],
   })
   core.rejoin()
@@ -84,12 +84,12 @@ export async function openMember(
   const onEvent = outsideCore(clock, opening.onEvent)
   const device: Device = {
     onConflict,
-    hasCopy: async () => texts.has('copy'),
-    noteCopy: async () => void texts.set('copy', ''),
+    hasReplica: async () => texts.has('copy'),
+    noteReplica: async () => void texts.set('copy', ''),
     async open(host) {
       const store = await opening.store()
       store.events(event => void (isForApp(event) && onEvent(event)))
-      return Copy.open(store, host)
+      return Replica.open(store, host)
     },
   }
   if (!texts.has('visitor')) texts.set('visitor', hexEncode(randomBytes(random, 32)))

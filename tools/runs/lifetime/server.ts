@@ -146,7 +146,7 @@ export class Server {
     this.listeners.set(machine, {
       clock: host.platform.clock,
       sockets: new Set(),
-      accept: link => guests.door.accept(link, guests.destination(roomName)),
+      accept: link => guests.gateway.accept(link, guests.destination(roomName)),
     })
   }
 

@@ -30,7 +30,7 @@ const { structuredClone } = globalThis as unknown as {
  * them would take a third of a run.
  */
 function copyOf(message: unknown, transfer: object[]): unknown {
-  const { mirror } = message as { readonly mirror?: ReturnType<Core['mirror']> }
+  const { mirror } = message as { readonly mirror?: ReturnType<Core['statusSnapshot']> }
   return mirror?.cluster === undefined ? structuredClone(message, { transfer }) : message
 }
 
