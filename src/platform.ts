@@ -1,12 +1,13 @@
 /**
- * The ports: everything that the core may ask of its host. One conformance suite
+ * The ports: everything that the core may ask of its platform. One conformance suite
  * (`test/conformance`) holds each adapter (Node's file system, IndexedDB, the simulation) to the
  * numbered rules below.
  *
  * Common rules
  * PORT1  Each call completes by callback, exactly once. Calls of one method of one object complete
  *       in order. A read may overtake a sync.
- * PORT2  A callback may run before the call returns, where the host answers synchronously. Callers
+ * PORT2  A callback may run before the call returns, where the platform answers synchronously.
+ * Callers
  *       must handle both.
  * PORT3  Errors are `HarmonyError`s (QUOTA, STORAGE_LOST, CORRUPT, LOCKED, CLOSED). They are passed
  *       to the callback, never thrown.
@@ -45,8 +46,8 @@ export type Completion<T> = (result: Result<T>) => void
  *       bytes than asked.
  * LOG8  `close` completes after all pending calls; afterwards every call completes with CLOSED.
  * LOG9  After `rewrite(offset)`, the next sync writes everything from `offset` on, cut bytes
- *       included, even if the host takes it for written. After a failed sync, Linux marks the pages
- *       in its cache as clean: a process that reopens the log reads bytes that are not on the
+ *       included, even if the platform takes it for written. After a failed sync, Linux marks the
+ *       pages in its cache as clean: a process that reopens the log reads bytes that are not on the
  *       medium, and that a plain sync does not write.
  * LOG10 If `copies` is true, the caller may change `bytes` as soon as `append` has returned.
  * LOG11 As PAGE8, for `read`.
@@ -61,9 +62,9 @@ export interface LogFile {
   append(bytes: Uint8Array): void
   sync(done: Done): void
   /**
-   * Present where a sync blocks the thread. It calls `begin`, which starts a sync, after the host
-   * has delivered the events that are ready, so that one sync covers their writes as well. Where it
-   * is absent, syncs run beside the thread and start at once.
+   * Present where a sync blocks the thread. It calls `begin`, which starts a sync, after the
+   * platform has delivered the events that are ready, so that one sync covers their writes as well.
+   * Where it is absent, syncs run beside the thread and start at once.
    */
   gather?(begin: () => void): void
   /** @param into Memory to reuse, at least `length` bytes. */
@@ -87,7 +88,7 @@ export interface LogFile {
  * PAGE4  `bytes` is the file's length: the end of the last sector ever written and not cut by
  *       `truncate`.
  * PAGE5  As LOG6: a failed sync or write is final. As LOG8: `close`.
- * PAGE6  After `rewrite` of an extent, the next sync writes it, even if the host takes it for
+ * PAGE6  After `rewrite` of an extent, the next sync writes it, even if the platform takes it for
  *       written (LOG9).
  * PAGE7  If `copies` is true, the caller may change `bytes` as soon as `write` has returned.
  * PAGE8  `read` may return the first `length` bytes of `into`, but only if it completes before it
@@ -204,12 +205,13 @@ export type Cancel = () => void
 /**
  * CLOCK1  `now` never goes back within one process; its origin is arbitrary. Milliseconds, with
  *       fractions.
- * CLOCK2  `wall` is the host's estimate of the milliseconds since 1970: it may jump. For display
+ * CLOCK2  `wall` is the platform's estimate of the milliseconds since 1970: it may jump. For
+ * display
  *       and hints only.
  * CLOCK3  `after` runs the callback once, never before the call returns and not before `delayMs` by
  *       `now`; it may be (much) late.
  * CLOCK4  `soon` runs the callback after the current code has finished and, if possible, before the
- *       host does other work: the output of one event-loop turn leaves together.
+ *       platform does other work: the output of one event-loop turn leaves together.
  */
 export interface Clock {
   now(): number
@@ -244,13 +246,13 @@ export interface EndpointEvents {
  *
  * END1  Each lane is reliable, ordered and keeps message boundaries until the connection closes.
  *       Messages have 1 to `messageBytesMax` bytes.
- * END2  `send` never throws and never blocks; what the host does not accept yet is queued, and
+ * END2  `send` never throws and never blocks; what the platform does not accept yet is queued, and
  *       counted in `bufferedBytes`. The sender watches the high-water mark; the endpoint closes
  *       itself (reason `overflow`) rather than queue more than 16 MiB.
  * END3  `binding` is equal at both ends, and differs for every connection that a third party could
  *       have intercepted: a hash over both DTLS fingerprints (sorted), or over the secret name of a
- *       link within one browser. Empty where the host does not reveal them: then the mesh refuses
- *       the link.
+ *       link within one browser. Empty where the platform does not reveal them: then the mesh
+ *       refuses the link.
  * END4  `onClose` comes exactly once, whichever side closed; no event follows it. Messages that
  *       arrive before the call to `listen` wait for it.
  * END5  The mesh calls `trust` once both sides have proved themselves. After that, the endpoint may
@@ -366,7 +368,7 @@ export interface Relay {
   open(to: PeerId): Pipe | undefined
 }
 
-/** How the reason of 'down' begins if the host knows that the device has no network. */
+/** How the reason of 'down' begins if the platform knows that the device has no network. */
 export const offlineReason = 'this device is offline'
 
 export interface RendezvousEvents {
@@ -426,16 +428,16 @@ export interface Rendezvous {
 }
 
 /**
- * Held by one peer at a time among those that share a host profile (tabs of one origin). Hosts
- * without such a lock grant it at once.
+ * Held by one peer at a time among those that share a browser profile (tabs of one origin).
+ * Platforms without such a lock grant it at once.
  */
 export interface FoundingLock {
   acquire(room: string, granted: (release: () => void) => void): Cancel
 }
 
 /**
- * The host's `WebAssembly`, as far as the core uses it. The constructors throw where programs are
- * forbidden, as by a Content-Security-Policy.
+ * The platform's `WebAssembly`, as far as the core uses it. The constructors throw where programs
+ * are forbidden, as by a Content-Security-Policy.
  */
 export interface WebAssemblyHost {
   readonly Module: new (program: Uint8Array<ArrayBuffer>) => object
@@ -448,7 +450,7 @@ export interface OwnKey {
   readonly seed: Uint8Array
 }
 
-/** What a peer needs from its host besides its Directory. */
+/** What a peer needs from its platform besides its Directory. */
 export interface Platform {
   readonly kind: 'tab' | 'node'
   readonly clock: Clock

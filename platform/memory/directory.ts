@@ -1,6 +1,6 @@
 /**
- * A Directory in memory, which ends with the process: `storage: 'memory'` on every host. Every call
- * completes before it returns. `sync` has nothing to wait for, because nothing survives the
+ * A Directory in memory, which ends with the process: `storage: 'memory'` on every platform. Every
+ * call completes before it returns. `sync` has nothing to wait for, because nothing survives the
  * process, so LOG2, LOG3, PAGE2 and DIR2 do not apply. A peer on it may run alone or as a learner,
  * but must never return as a voter: it has forgotten its votes.
  *

@@ -1,4 +1,6 @@
-/** The part of a signalling server's diagnosis that is the same on every host: the WebSocket. */
+/**
+ * The part of a signalling server's diagnosis that is the same on every platform: the WebSocket.
+ */
 import { checksOf, type DiagnosisCheck } from '../../src/base/diagnosis.ts'
 import { messageOf } from '../../src/base/errors.ts'
 import { hexEncode } from '../../src/base/hex.ts'

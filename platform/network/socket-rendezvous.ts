@@ -1,5 +1,5 @@
 /**
- * The Rendezvous over a WebSocket. The host passes in a function that opens the socket.
+ * The Rendezvous over a WebSocket. The platform passes in a function that opens the socket.
  *
  * - `onState` reports only changes: 'open' when the server has accepted the client into the room,
  *   and 'down' with a reason when the connection ends or the first attempt fails. Nothing is
@@ -13,7 +13,7 @@
  * - A server that is silent for 45 s counts as dead, even if TCP still holds the connection.
  * - `probe`, and a change of the device's network, test the connection with a ping. After two
  *   seconds of silence a second socket is opened. The first of the two that answers stays, so a
- *   slow line loses no pipes.
+ *   slow connection loses no pipes.
  *
  *   waiting → connecting → open ⇄ testing → replacing → open (with either socket)
  *   Every state but `closed` goes to `waiting` when its sockets have failed.
@@ -50,7 +50,7 @@ export interface SocketLike {
   close(code?: number, reason?: string): void
 }
 
-/** What the host knows about the device's network. */
+/** What the platform knows about the device's network. */
 export interface NetworkWatch {
   /** True only if the device certainly has none. */
   isOffline(): boolean

@@ -11,7 +11,7 @@ import { deleteStored, namesIn, storedBytes } from './storage/stored-database.ts
  * nothing if there is no such database. Files that HarmonyDB has not written stay.
  *
  * A database that is open in this process gets the event `deleted`, tries for five seconds to leave
- * its room, and closes. Other members of the room keep their data.
+ * its room, and closes. Other peers of the room keep their data.
  * @throws HarmonyError LOCKED (another process has it open), VERSION_MISMATCH (a newer version has
  *   written it), CORRUPT (not a directory of HarmonyDB), VALIDATION: nothing was deleted.
  *   STORAGE_LOST: call it again.

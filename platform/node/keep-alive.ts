@@ -1,7 +1,7 @@
 /**
  * Decides what keeps a Node process running. An open database alone does not: a script that forgets
  * `close` still ends, without losing an acknowledged write. Pending calls do, and so does a room:
- * its members run until they leave or close.
+ * its peers run until they leave or close.
  */
 import { clearInterval, setInterval } from './timers.ts'
 

@@ -180,7 +180,7 @@ async function openEncryptedSpool(encryption: Encryption) {
 const guestDirectoryOf = ({ storage, mutators }: Pick<OpenOptions, 'storage'> & { mutators?: unknown }) =>
   mutators !== undefined && typeof storage === 'object' ? resolve(storage.dir) : undefined
 
-/** A guest keeps the process running, like a member of a room. */
+/** A guest keeps the process running, like a peer of a room. */
 async function openGuest(
   use: DirectoryUse,
   cluster: GuestOptions | HostedOptions,
@@ -198,7 +198,7 @@ async function openGuest(
     onConflict: cluster.onConflict,
     encrypt: await encryptionOf(encryptionKey),
     onEvent,
-    // A store with a link shows its room, as in a page. So it is refused a copy (COPY5).
+    // A store with a link shows its room, as in a page. So it is refused a copy (REPL5).
     openCore: onEvent => openNodeCore({ name, storage, cacheBytes, durability, encryptionKey, onEvent, rejoins: true }),
   })
   const core = await keepAlive

@@ -60,7 +60,7 @@ export function publicKeyOf(seed: Uint8Array): Uint8Array {
 
 /**
  * Node makes a private key from the seed alone, and then exports the right public key, whatever the
- * input said. Where a host does not, DER has no public key that could be wrong.
+ * input said. Where a platform does not, DER has no public key that could be wrong.
  */
 function publicTextOf({ createPrivateKey }: OpenSsl, seed: Uint8Array): string {
   const unknown = jwk(new Uint8Array(keyBytes), seed)
@@ -68,7 +68,7 @@ function publicTextOf({ createPrivateKey }: OpenSsl, seed: Uint8Array): string {
     const { x } = createPrivateKey(unknown).export({ format: 'jwk' })
     if (x !== unknown.key.x) return x
   } catch {
-    // This host compares the two.
+    // This platform compares the two.
   }
   return createPrivateKey({ key: concatBytes(derHead, seed), format: 'der', type: 'pkcs8' }).export({ format: 'jwk' }).x
 }

@@ -93,7 +93,7 @@ export class HarmonyError extends Error {
 /**
  * Creates an error without a stack, for places where the stack would hold only frames of the
  * library. Collecting it costs ten times as much as the rest, and some errors come thousands of
- * times a second. Only V8 has this limit; other hosts collect the stack.
+ * times a second. Only V8 has this limit; other platforms collect the stack.
  */
 export function withoutStack<E extends Error>(make: () => E): E {
   const host = Error as { stackTraceLimit?: number }
@@ -135,7 +135,7 @@ export function errorToRecord(error: HarmonyError): ErrorRecord {
   return issues.length === 0 ? record : { ...record, issues }
 }
 
-/** An error that another thread, tab or host has sent. */
+/** An error that another thread, tab or platform has sent. */
 export const receivedError = (sent: Pick<ErrorRecord, 'code' | 'message' | 'details'> & ErrorDetails): HarmonyError =>
   withDetails(new HarmonyError(sent.code, sent.message, sent), sent.details ?? legacyDetails(sent))
 

@@ -8,11 +8,11 @@
  * U+10FFFF, stray or missing continuation bytes, and a surrogate *pair* written as two three-byte
  * sequences.
  *
- * Written by hand because the host's `TextEncoder` replaces lone surrogates, and is slower than the
- * loop for short strings. It writes long ASCII texts, and the strict decoder reads long texts.
+ * Written by hand because the platform's `TextEncoder` replaces lone surrogates, and is slower than
+ * the loop for short strings. It writes long ASCII texts, and the strict decoder reads long texts.
  */
 
-/** What the core uses of the host's `TextDecoder`. */
+/** What the core uses of the platform's `TextDecoder`. */
 interface StrictDecoder {
   /** @throws TypeError for lone surrogates and malformed bytes. */
   decode(bytes: Uint8Array): string
@@ -22,7 +22,7 @@ const strictDecoder = createStrictDecoder()
 /** Shorter texts are decoded faster by hand. */
 const strictBytesMin = 32
 
-/** Undefined if the host has none: Node can be built without it. */
+/** Undefined if the platform has none: Node can be built without it. */
 function createStrictDecoder(): StrictDecoder | undefined {
   const { TextDecoder } = globalThis as unknown as {
     TextDecoder: new (label: string, options: { fatal: boolean; ignoreBOM: boolean }) => StrictDecoder
@@ -85,13 +85,13 @@ export function encodeTextInto(text: string, target: Uint8Array, offset: number)
   return at
 }
 
-/** What the core uses of the host's `TextEncoder`. */
+/** What the core uses of the platform's `TextEncoder`. */
 interface HostEncoder {
   encodeInto(text: string, target: Uint8Array): { readonly read: number }
 }
 
 const { TextEncoder: HostEncoder } = globalThis as { TextEncoder?: new () => HostEncoder }
-/** Undefined if the host has none, like Jest's jsdom. */
+/** Undefined if the platform has none, like Jest's jsdom. */
 const hostEncoder = HostEncoder && new HostEncoder()
 /** Shorter texts are encoded faster by hand. */
 const hostUnitsMin = 256

@@ -55,7 +55,8 @@ export function x25519InScript(secret: Uint8Array, point: Uint8Array): Uint8Arra
 }
 
 /**
- * Undefined if the host refuses. Node makes a private key from `d` alone; others check `x`, too.
+ * Undefined if the platform refuses. Node makes a private key from `d` alone; others check `x`,
+ * too.
  */
 function byOpenSsl(host: OpenSsl, secret: Uint8Array, point: Uint8Array): Uint8Array | undefined {
   const key = { kty: 'OKP', crv: 'X25519', x: base64UrlEncode(point) }

@@ -212,7 +212,7 @@ export class Group {
 
   /**
    * The time for something that takes a few round trips to the voters.
-   * @param fixedMs The time on fast lines.
+   * @param fixedMs The time on fast connections.
    */
   stretchedMs(fixedMs: number): number {
     const { links } = this.host

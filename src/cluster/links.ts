@@ -316,7 +316,7 @@ export class Links {
     this.bulk.clear()
   }
 
-  /** The peer has stopped. Its tabs take seats at the peer that replaces it. */
+  /** The peer has stopped. Its tabs open sessions at the peer that replaces it. */
   end(): void {
     this.close()
     this.hub?.close()

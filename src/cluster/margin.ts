@@ -1,6 +1,6 @@
 /**
- * How much time a slow line is given. Every wait for another peer is the larger one of its fixed
- * time and a multiple of the allowance, so rooms on fast lines keep the fixed times.
+ * How much time a slow connection is given. Every wait for another peer is the larger one of its
+ * fixed time and a multiple of the margin, so rooms on fast connections keep the fixed times.
  */
 import type { PeerId } from '../base/ids.ts'
 import type { LinkQuality } from '../mesh/types.ts'
@@ -24,7 +24,7 @@ export function marginMs(links: MeasuredLinks, peer: PeerId): number {
 
 /**
  * The time for something that takes a few round trips among these peers, such as an election.
- * @param fixedMs The time on fast lines.
+ * @param fixedMs The time on fast connections.
  */
 export function stretchedMs(links: MeasuredLinks, peers: Iterable<PeerId>, fixedMs: number): number {
   let ms = fixedMs

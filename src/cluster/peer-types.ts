@@ -81,7 +81,7 @@ export interface PeerJoin {
   readonly levelMax?: number | undefined
   /** Whether this peer may found the room. `settled`: it is a member, whichever peers are there. */
   readonly bootstrap: 'auto' | 'settled' | boolean
-  /** `merge` is like `discard-local`, but the peer first puts its data aside. */
+  /** `merge` is like `discard-local`, but the peer first stages its data. */
   readonly onConflict: 'fail' | 'discard-local' | 'merge'
   /**
    * The join completes as soon as this peer is of use, and goes on without a time limit: at once

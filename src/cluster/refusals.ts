@@ -88,8 +88,8 @@ export function forkFailure(isRedundant: boolean): HarmonyError {
 }
 
 /**
- * An error that stops the peer. Anything but a HarmonyError is a bug (a failed assertion) or a host
- * that violated its port's contract.
+ * An error that stops the peer. Anything but a HarmonyError is a bug (a failed assertion) or a
+ * platform that violated its port's contract.
  */
 export const fatalError = (error: unknown): HarmonyError =>
   error instanceof HarmonyError

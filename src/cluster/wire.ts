@@ -8,7 +8,7 @@
  *                      | command body. To the leader.
  *     3 returned       id128 session | the same serial | u8 reason | group. The leader did not
  *                      accept the command, and the sender can safely send it again.
- *     4 admit          u8 wish (0 auto, 1 voter, 2 learner). Asks any member for admission.
+ *     4 admit          u8 role (0 auto, 1 voter, 2 learner). Asks any member for admission.
  *     5 depart         u8 (0 stay as a learner, 1 be removed). To the leader.
  *     6 departed       no fields. From the leader: the change is committed.
  *     7 snapshotAsk    varint group | a request (`shard/snapshot/wire.ts`). To the leader.

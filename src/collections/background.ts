@@ -33,7 +33,7 @@ export class Background {
   readonly core: Data
   readonly catalogs: CatalogMemory
   private readonly requireLevel: RequireLevel
-  /** The lineage of the last read. A write that follows from it must not change other data. */
+  /** The timeline of the last read. A write that follows from it must not change other data. */
   private timeline = ''
 
   constructor(core: Data, catalogs: CatalogMemory, requireLevel: RequireLevel) {

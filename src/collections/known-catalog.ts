@@ -2,7 +2,7 @@
  * The newest catalog that a handle has read, decoded once.
  *
  * K16  A collection that the catalog lacks concerns only its own calls. It is empty, also for a
- *      member, whose copy may be older than its app. Only a guest is refused it.
+ *      member, whose replica may be older than its app. Only a guest is refused it.
  */
 import { compareParts, copyBytes } from '../base/bytes.ts'
 import { HarmonyError } from '../base/errors.ts'

@@ -72,7 +72,7 @@ export class ChangedDocuments {
     return originalDocuments.record(document)
   }
 
-  /** The versions known in the present lineage. In another one, they name other documents. */
+  /** The versions known in the present timeline. In another one, they name other documents. */
   private known(): WeakMap<Fields, number> {
     const timeline = this.timeline()
     if (timeline !== this.versionsIn) this.versions = new WeakMap()

@@ -1,5 +1,5 @@
 /**
- * Adds data that a peer has put aside to its room, one piece in each transaction. The ASIDE rules
+ * Adds a peer's staged data to its room, one batch in each transaction. The STAGE rules
  * are in `local/merge/staging.ts`. This file is loaded with the first merge.
  *
  * Documents are written like any other, so `unique` and references hold. No schema runs, unless a
@@ -46,7 +46,7 @@ const refusing: readonly ErrorCode[] = [
 /** These may pass once other items are added, or in a transaction with fewer. */
 export const deferring: readonly ErrorCode[] = ['ABSENT', 'BOUND', 'TOO_LARGE']
 
-/** A piece of large values takes long on a narrow line. */
+/** A batch of large values takes long on a narrow connection. */
 const timeoutMs = 120_000
 
 export interface Adding {
@@ -67,7 +67,7 @@ interface Outcome {
 }
 
 /**
- * Adds the next piece, or ends the merge.
+ * Adds the next batch, or ends the merge.
  * @throws The errors of a transaction.
  */
 export async function addBatch({ db, core, id, declared }: Adding): Promise<void> {
@@ -135,7 +135,7 @@ export const addItems = (part: Part, batch: MergeBatch, declared: Adding['declar
   batch.collection.length === 0 ? addEntries(part, batch) : addDocuments(part, batch, declared as readonly Definition[])
 
 async function addEntries(part: Part, { items }: MergeBatch): Promise<readonly Outcome[]> {
-  // The items of a piece are from one range.
+  // The items of a batch are from one range.
   if (items.some(({ key }) => isInRange(key, timerRows)))
     return Promise.all(items.map(async item => ({ index: item.index, isAdded: await addTimerRow(part, item) })))
   const keys = items.map(({ key }) => key)
@@ -200,7 +200,7 @@ async function addDocuments(
   return outcomes
 }
 
-/** Only apps that declare a collection build its totals. The merge tries the piece again later. */
+/** Only apps that declare a collection build its totals. The merge tries the batch again later. */
 const withoutBuilder: TotalsWriter = {
   hasAnnounced: () => true,
   async untilComplete({ name }) {

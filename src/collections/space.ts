@@ -167,7 +167,7 @@ export class CollectionSpace {
     const beganMs = timeoutClock(core.clock).now()
     let untilMs = beganMs + timeoutMs
     const leftMs = (): number => Math.max(1, untilMs - timeoutClock(core.clock).now())
-    /** The lineage of the data on which the write is planned. */
+    /** The timeline of the data on which the write is planned. */
     let timeline = catalogs.timeline()
     const send = async (
       { ops: all, entriesFrom, additions, checks, creates, level }: Planned,

@@ -178,7 +178,7 @@ function remember({ recent, name, key }: Definition, row: CoreOp, outcome: Outco
   if (row.type === 'put' && 'document' in outcome) recent?.remember(name, outcome.document?.[key], () => row.value)
 }
 
-/** A host may have another schema, and store another document. A member's copy has it by now. */
+/** A host may have another schema, and store another document. A member's replica has it by now. */
 function asOnHost(
   target: WriteTarget,
   definition: Definition,

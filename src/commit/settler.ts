@@ -45,7 +45,7 @@ export class Settler {
 
   /**
    * Called regularly while this peer leads the group.
-   * @param graceMs A live coordinator on the slowest line needs this long for its next step.
+   * @param graceMs A live coordinator on the slowest connection needs this long for its next step.
    */
   tick(nowMs: number, { undecided, committed }: Unfinished, graceMs = 0): readonly SettlerCommand[] {
     const commands: SettlerCommand[] = []

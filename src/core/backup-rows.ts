@@ -42,7 +42,7 @@ export const underImport = (): HarmonyError =>
     { retryable: true },
   )
 
-/** The head of a member's copy (`sync/replica/replica-layout.ts`). */
+/** The head of a member's replica (`sync/replica/replica-layout.ts`). */
 export const replicaRow = Uint8Array.of(0x70)
 
 export const isSaved = (key: Uint8Array): boolean => savedRanges.some(range => isInRange(key, range))

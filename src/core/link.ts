@@ -14,7 +14,7 @@ import { HarmonyError } from '../base/errors.ts'
 export interface LinkedRoom {
   readonly room: string
   readonly secret: string
-  /** Where its members meet. */
+  /** Where its peers meet. */
   readonly signaling: readonly string[]
 }
 

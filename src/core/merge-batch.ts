@@ -1,8 +1,8 @@
 /**
- * A piece: up to a hundred entries, or documents of one collection, that were put aside. One
+ * A batch: up to a hundred entries, or documents of one collection, that were staged. One
  * transaction adds them to the room.
  *
- *   piece   bytes space | bytes collection | varint source | varint count | item …
+ *   batch   bytes space | bytes collection | varint source | varint count | item …
  *   item    varint index | bytes key | bytes value | bool refused | if so: text name, code, message
  */
 import type { ByteReader, ByteWriter } from '../base/byte-codec.ts'
@@ -21,7 +21,7 @@ export interface Provenance {
 }
 
 export interface Item {
-  /** Its position in the piece from which it was copied, or else in its own. */
+  /** Its position in the batch from which it was copied, or else in its own. */
   readonly index: number
   /** Of a document: its encoded id. */
   readonly key: Uint8Array
@@ -37,15 +37,15 @@ export interface MergeBatch {
   readonly space: Uint8Array
   /** What the former catalog said about the collection, as an encoded value. Empty for entries. */
   readonly collection: Uint8Array
-  /** The offset of the piece whose items were refused or deferred into this one; 0 if none. */
+  /** The offset of the batch whose items were refused or deferred into this one; 0 if none. */
   readonly source: number
   readonly items: readonly Item[]
 }
 
-/** A piece in its file. */
+/** A batch in its file. */
 export interface PlacedBatch extends MergeBatch {
   readonly at: number
-  /** Where the search for the following piece begins. */
+  /** Where the search for the following batch begins. */
   readonly next: number
 }
 

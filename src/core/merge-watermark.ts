@@ -1,7 +1,7 @@
 /**
  * The progress of a merge: the row 60 000a | id of its file, in the database itself. It changes in
- * the transaction that adds a piece, so each piece is added once. The row stays afterwards, because
- * a slow tab may still try the first piece. A timer that was merged after a fork leaves `true` in
+ * the transaction that adds a batch, so each batch is added once. The row stays afterwards, because
+ * a slow tab may still try the first batch. A timer that was merged after a fork leaves `true` in
  * such a row, under the digest of its key.
  */
 
@@ -12,14 +12,14 @@ import { EntryReader, type PackedEntries } from './entries.ts'
 import { nextRow } from './own-row.ts'
 
 export interface Watermark {
-  /** All pieces before this offset are done. */
+  /** All batches before this offset are done. */
   readonly next: number
-  /** The offset of the last piece of which something was added. */
+  /** The offset of the last batch of which something was added. */
   readonly addedAt: number
 }
 
 /**
- * The version of a former state (ASIDE7) and of its rows. No room writes a row that early, so no
+ * The version of a former state (STAGE7) and of its rows. No room writes a row that early, so no
  * condition and no cache takes a former row for one of the room.
  */
 export const formerAt = timestamp(1)

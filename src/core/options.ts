@@ -16,7 +16,7 @@ export const nameText = (name: Name): string => (typeof name === 'string' ? name
 
 export const timeoutMsDefault = 10_000
 export const stalenessMsDefault = 10_000
-/** The longest delay that the timers of every host support. */
+/** The longest delay that the timers of every platform support. */
 const durationMsMax = 2 ** 31 - 1
 const idempotencyKeyLengthMax = 256
 

@@ -1,4 +1,4 @@
-/** Reads a peer's own data as pieces, page by page, for the file or the writes of a merge. */
+/** Reads a peer's own data as batches, page by page, for the file or the writes of a merge. */
 
 import { type ByteRange, concatBytes } from '../base/bytes.ts'
 import { unwrap } from '../base/errors.ts'
@@ -14,7 +14,7 @@ import type { CoreReadOptions } from './ports.ts'
 import type { SavedState } from './space-snapshots.ts'
 import { receiptRows, scheduledRows } from './timer-rows.ts'
 
-/** A piece has to fit a transaction with all its index entries, and that must end in time. */
+/** A batch has to fit a transaction with all its index entries, and that must end in time. */
 const batchItemsMax = 100
 const batchBytesMax = 512 * 1024
 const prefixBytes = 3
@@ -26,8 +26,8 @@ const rowsOf = (number: number): ByteRange => ({
 })
 
 /**
- * The marks of drafts (60 0001), so that no draft runs again whose effect comes along; the blocked
- * guests (60 0004); the receipts of timers; and the keys of the application.
+ * The watermarks of drafts (60 0001), so that no draft runs again whose effect comes along; the
+ * blocked guests (60 0004); the receipts of timers; and the keys of the application.
  */
 const entryRanges: readonly ByteRange[] = [
   { from: Uint8Array.of(tag, 0, 1), to: Uint8Array.of(tag, 0, 2) },
@@ -42,7 +42,7 @@ interface Listed {
   readonly indexes: readonly { readonly to?: string | undefined }[]
 }
 
-/** What the keys of a piece's items lack to be those of their rows. */
+/** What the keys of a batch's items lack to be those of their rows. */
 export const prefixOfRows = (collection: MergeBatch['collection']): Uint8Array =>
   collection.length === 0 ? none : rowsOf((unwrap(decodeValue(collection)) as Listed).number).from!
 
@@ -56,7 +56,7 @@ export function ownBatches(states: readonly OwnState[], read: CoreReadOptions): 
   return inTurn([...states.map(state => batchesOf(state, read)), ...timers], states, read)
 }
 
-/** ASIDE7: all rows that a read can see, sorted within each space. */
+/** STAGE7: all rows that a read can see, sorted within each space. */
 export function formerPages(states: readonly SavedState[], read: CoreReadOptions): AsyncGenerator<MergeBatch> {
   const ranges = [spaceRows, { from: Uint8Array.of(0x10), to: Uint8Array.of(tag + 1) }]
   const sources = states.flatMap(state => ranges.map(range => entriesIn(state, range, read)))

@@ -12,7 +12,7 @@
  *                              | varint timestamp | varint count }
  *            | varint ops { bool put | bytes key | [bytes value] }
  *            | additions (`shard/additions/addition.ts`)
- *            | bool has state, [text] | bool has lineage, [text]
+ *            | bool has state, [text] | bool has timeline, [text]
  *            | bool has idempotency key, [text] | varint timeout in ms, rounded up
  *
  * Unpacked byte strings are views of the buffer.

@@ -41,7 +41,7 @@ export interface CoreReadOptions {
    * spaces that are not decided.
    */
   readonly isWhole?: boolean
-  /** A local read that must not see the state from before a merge (ASIDE7). */
+  /** A local read that must not see the state from before a merge (STAGE7). */
   readonly isOfStore?: boolean
   /** For `ReadFallback.read`. Cores ignore it. */
   readonly mayFallBack?: boolean | undefined
@@ -73,7 +73,10 @@ export interface CoreScan extends CoreReadOptions {
   readonly to: Uint8Array | undefined
   readonly reverse: boolean
   readonly keysOnly: boolean
-  /** ≥ 1. The page has at most this many entries. It may have fewer: `done` marks the last page. */
+  /**
+   * ≥ 1. The page has at most this many entries. It may have fewer: `done` watermarks the last
+   * page.
+   */
   readonly limit: number
   /** From the previous page. Undefined for the first one. */
   readonly continuation: { readonly snapshot: string; readonly after: Uint8Array } | undefined
@@ -229,7 +232,7 @@ export interface CoreJoin {
   readonly room: string
   readonly secret: string
   /**
-   * `ws://` and `wss://` addresses, in addition to the host's own way (BroadcastChannel in
+   * `ws://` and `wss://` addresses, in addition to the platform's own way (BroadcastChannel in
    * browsers).
    */
   readonly signaling: readonly string[] | undefined
@@ -260,7 +263,7 @@ export interface CoreMerge {
   readonly id: string | undefined
 }
 
-/** A piece whose items are conflicts, in the data with this `id`. */
+/** A batch whose items are conflicts, in the data with this `id`. */
 export type CoreConflicts = PlacedBatch & { readonly id: string }
 
 /** Without transactions, which run above the core. */
@@ -491,8 +494,8 @@ export interface Admin {
   share(options: CoreShare): Promise<string>
   leave(): Promise<void>
   /**
-   * `connection` is the host's own kind of object. Across a worker boundary it is what the page's
-   * host has lent.
+   * `connection` is the platform's own kind of object. Across a worker boundary it is what the
+   * page's host has lent.
    */
   adopt(remote: string, connection: unknown): Promise<void>
   transferLeadership(to: string | undefined): Promise<void>
@@ -515,12 +518,12 @@ export interface Admin {
   compact(): Promise<{ readonly bytesBefore: number; readonly bytesAfter: number }>
 }
 
-/** The data that a peer has put aside for a merge (`merge/staging.ts`). */
+/** The data that a peer has staged for a merge (`merge/staging.ts`). */
 export interface Merging {
   merge(): Promise<CoreMerge | undefined>
-  /** The next piece from this offset on. Undefined: the merge with this id has ended. */
+  /** The next batch from this offset on. Undefined: the merge with this id has ended. */
   mergePiece(id: string, from: number): Promise<PlacedBatch | undefined>
-  /** Stores that these items of the piece at this offset were refused, or are deferred. */
+  /** Stores that these items of the batch at this offset were refused, or are deferred. */
   mergeSetBack(id: string, at: number, rejectedItems: readonly RejectedItem[]): Promise<void>
   /** The next conflicts that are not dismissed. Undefined: there are no more. */
   conflicts(after: Pick<CoreConflicts, 'id' | 'next'> | undefined): Promise<CoreConflicts | undefined>
@@ -555,7 +558,7 @@ export interface HostCalls {
   declare(fields: (() => Uint8Array) | undefined): void
 }
 
-/** The merge of a member, whose device keeps the data and sends them to its host. */
+/** The merge of a peer, whose device keeps the data and sends them to its host. */
 export interface HostedMerging<Work = unknown> extends Pick<Merging, 'merge' | 'conflicts' | 'dismissConflict'> {
   /** Adds all that is left, and ends the merge. @throws The errors of a transaction. */
   addOwn(work: Work): Promise<void>

@@ -44,7 +44,7 @@ const noncesAtOnce = 128
 
 /**
  * @returns 32 bytes, from which all keys are made.
- * @throws HarmonyError VALIDATION if the host does not accept the key.
+ * @throws HarmonyError VALIDATION if the platform does not accept the key.
  */
 export async function masterOf(key: EncryptionKey, host: DerivesBits): Promise<Uint8Array> {
   const how = {

@@ -1,4 +1,4 @@
-/** What members do for guests and against them: invitations, and blocking. */
+/** What peers do for guests and against them: invitations, and blocking. */
 
 import type { GuestInvitation, JoinOptions } from '../api/types.ts'
 import { concatBytes } from '../base/bytes.ts'

@@ -38,11 +38,11 @@ export class Joins {
   }
 
   /**
-   * Members of earlier builds accept only the Unicode form that they were given, so a refusal of
+   * Peers of earlier builds accept only the Unicode form that they were given, so a refusal of
    * one form is no refusal of the secret.
    */
   private async joinInAnyForm(admin: Admin, request: CoreJoin): Promise<void> {
-    // A link has the form that a member was given.
+    // A link has the form that a peer was given.
     const forms = pairForms(request.room, request.secret).slice(0, request.link === undefined ? undefined : 1)
     for (const [i, [room, secret]] of forms.entries()) {
       try {

@@ -142,7 +142,7 @@ export class LiveResult implements Live<unknown> {
 
   /** Returns false if it has failed in this way already. The first error then stays. */
   fail(error: unknown): boolean {
-    // After a cache miss, the result waits for the host.
+    // After a cache miss, the result waits for the platform.
     if (isCacheMiss(error) || isRepeated(this.error, error)) return false
     if (isDenial(error)) this.reset()
     this.error = error
@@ -170,7 +170,7 @@ export function tellListeners(results: readonly Pick<LiveResult, 'listeners'>[],
         // An earlier listener may have ended this one.
         if (listeners.has(call)) call()
       } catch (error) {
-        // The host reports it like any uncaught error.
+        // The platform reports it like any uncaught error.
         clock.soon(() => {
           throw error
         })

@@ -20,7 +20,7 @@ import { OrderedCalls } from './ordered-calls.ts'
 import type { Outbox } from './outbox.ts'
 import { Preview, type PreviewHost } from './preview.ts'
 
-/** A member whose copy is not whole reads from its host, which may be away. */
+/** A member whose replica is not whole reads from its host, which may be away. */
 const local = readOptions({ consistency: 'local', timeoutMs: 1000 })
 
 /** A tab has stored the base of its draft after this time, unless it was closed first. */

@@ -394,7 +394,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     let shown = untilShown(core, version, untilMs)
     if (shown !== undefined && sent === 'by another tab')
       shown = this.sender.watermark.catchUp(shownMs).then(() => {
-        // A guest's feed lacks the mark, so nothing else need end the preview of this draft.
+        // A guest's feed lacks the watermark, so nothing else need end the preview of this draft.
         this.drafted?.renew(true)
         return untilShown(core, version, untilMs)
       })
@@ -522,8 +522,8 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
 
   /**
    * Finds out what other tabs have done while this one could not hear them. A draft that is gone
-   * counts as committed if the mark has passed it. One that was refused and dismissed meanwhile
-   * cannot be told from that, but its user has seen the refusal.
+   * counts as committed if the watermark has passed it. One that was refused and dismissed
+   * meanwhile cannot be told from that, but its user has seen the refusal.
    */
   private async readAgain(): Promise<void> {
     const known = [...this.calls.values()].filter(({ stored }) => stored !== undefined)

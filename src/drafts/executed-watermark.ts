@@ -1,11 +1,11 @@
 /**
- * The mark that makes a draft take effect once: the serial number of the last draft of an outbox
- * that was committed. It is data of the database, under the key 60 0001 and the id of the outbox,
- * so that a draft and its mark are committed together.
+ * The watermark that makes a draft take effect once: the serial number of the last draft of an
+ * outbox that was committed. It is data of the database, under the key 60 0001 and the id of the
+ * outbox, so that a draft and its watermark are committed together.
  *
  * The same key followed by 00 and 01 has the first and the last serial of the latest transaction
- * with several drafts. Releases up to 0.3 ignore these rows, which stay true when the mark moves
- * on.
+ * with several drafts. Releases up to 0.3 ignore these rows, which stay true when the watermark
+ * moves on.
  */
 
 import { type ByteRange, keySuccessor } from '../base/bytes.ts'
@@ -22,7 +22,7 @@ import { versionOf } from '../shard/versioned.ts'
 const prefix = [0x60, 0, 1]
 const locally: CoreReadOptions = { ...readDefaults, consistency: 'local' }
 
-/** The id of the outbox, in hexadecimal digits, if the key is that of a mark. */
+/** The id of the outbox, in hexadecimal digits, if the key is that of a watermark. */
 export const outboxOf = (key: Uint8Array): string | undefined =>
   prefix.every((byte, i) => key[i] === byte) ? hexEncode(key, prefix.length) : undefined
 

@@ -1,6 +1,6 @@
 /**
- * An outbox in the log file `outbox` of a peer's directory, for hosts where a directory belongs to
- * one process: Node, the simulation, and databases in memory.
+ * An outbox in the log file `outbox` of a peer's directory, for platforms where a directory belongs
+ * to one process: Node, the simulation, and databases in memory.
  *
  * The log is a sequence of records (`outbox-records.ts`). When most of it is out of date, what is
  * still needed is appended again, and the front is dropped.

@@ -19,8 +19,8 @@
  * The code of a refusal is a record of type 3 before it, with the serial 0 and the text "SERIAL
  * CODE". Release 0.2 skips that, since no draft has this serial, but refuses an unknown type.
  *
- * A log may begin in the middle of a record, because a host frees only whole pieces of it, and a
- * crash may leave a damaged record before a good one. So a reader looks for the next record at
+ * A log may begin in the middle of a record, because a platform frees only whole pieces of it, and
+ * a crash may leave a damaged record before a good one. So a reader looks for the next record at
  * every offset. Since a record names its offset, no value of an application can pass for one.
  */
 import { ByteReader, ByteWriter } from '../base/byte-codec.ts'

@@ -1,7 +1,7 @@
 /**
- * Where drafts are stored until they are decided. Each host has an implementation: a file of the
- * peer's directory (`file-outbox.ts`), or an IndexedDB database that all tabs of a browser profile
- * share.
+ * Where drafts are stored until they are decided. Each platform has an implementation: a file of
+ * the peer's directory (`file-outbox.ts`), or an IndexedDB database that all tabs of a browser
+ * profile share.
  *
  * OUT1  `add` resolves once the draft survives a crash. Serials grow in the order of the calls, and
  *       none is used again under the same `id`, not even after the draft is gone. A serial is

@@ -1,11 +1,11 @@
 /**
- * Executes drafts on this peer. A batch is one transaction, which also moves the mark. One batch is
- * in flight, because the next one has to read its writes.
+ * Executes drafts on this peer. A batch is one transaction, which also moves the watermark. One
+ * batch is in flight, because the next one has to read its writes.
  *
  * D16  A draft counts as executed before only if this outbox has sent it, and the database records
- *      its commit. Any other draft that the mark has reached is refused.
+ *      its commit. Any other draft that the watermark has reached is refused.
  * D20  A draft is refused only as the first of its transaction, on the newest state, and its batch
- *      ends there. So the mark passes a refusal only after the outbox has stored it.
+ *      ends there. So the watermark passes a refusal only after the outbox has stored it.
  */
 
 import type { Database, Transaction } from '../api/types.ts'
@@ -116,7 +116,9 @@ export class PeerChannel implements DraftChannel {
     }
   }
 
-  /** Returns for each draft that the mark will have passed whether it is known to be committed. */
+  /**
+   * Returns for each draft that the watermark will have passed whether it is known to be committed.
+   */
   private async fill(attempt: Attempt, deliveries: readonly Delivery[]): Promise<boolean[]> {
     const { core } = this.options
     const { tx } = attempt

@@ -202,7 +202,7 @@ export class Pipeline {
       decisions.push({ draft, outcome: answer.outcome })
     }
     await events.onLeaving(decisions.map(({ draft }) => draft))
-    // If one was executed, its effect has to replace its preview. A member's copy may be behind.
+    // If one was executed, its effect has to replace its preview. A member's replica may be behind.
     if (decisions.some(({ outcome }) => 'cause' in outcome && isHarmonyError(outcome.cause, 'COMMIT_UNKNOWN')))
       await watermark.catchUp()
     outbox.assertTurn?.()

@@ -206,7 +206,7 @@ export class Preview {
         Promise.resolve(running).then(end, end)
       }
       if (isHarmonyError(error, 'SNAPSHOT_TOO_OLD') || isHarmonyError(error, 'CLOSED')) throw error
-      // A preview has no other spaces, and a guest's host can read what is closed to the guest.
+      // A preview has no other spaces, and a guest's host can read what is forbidden to the guest.
       const reason = trace.reach === 'any state' && own?.hasNamedSpace !== true ? refusalOf(error) : undefined
       if (reason !== undefined) refusal = { code: codeOf(error), reason }
     } finally {

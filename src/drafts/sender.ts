@@ -12,8 +12,8 @@
  * has changed something, and when the cluster can write again.
  *
  * D15  An outbox may be an older copy of itself, and cannot tell. So the serials of each opening
- *      begin above the wall clock, and above the mark once that is read. A new draft then has no
- *      serial that the lost outbox has used.
+ *      begin above the wall clock, and above the watermark once that is read. A new draft then has
+ *      no serial that the lost outbox has used.
  */
 
 import type { Database, Transaction } from '../api/types.ts'
@@ -243,7 +243,7 @@ function reachOf(
 ): Reach {
   // The drafts of a guest without access, or whose room is gone, are refused at once.
   const isExcluded = health === 'left' && access !== undefined
-  // A draft may need data that a merge has not added yet, and the mark is among those.
+  // A draft may need data that a merge has not added yet, and the watermark is among those.
   if (!isExcluded && ((health !== 'ok' && health !== 'solo') || merge !== undefined)) return 'nowhere'
   if (home === undefined) return health === 'solo' ? 'alone' : 'room'
   // Alone in its room, it still looks for the others, and what it writes may not be theirs.

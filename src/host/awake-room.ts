@@ -105,7 +105,7 @@ export class HostedRoom implements AwakeRoom {
   private readonly services = new Map<MakeService, RoomService>()
   /** `born`: it has no services yet, because its row is not `ready`. */
   private phase: 'born' | 'serving' | 'stopped' = 'born'
-  /** A promise while the mark is being written. */
+  /** A promise while the dirty flag is being written. */
   private marked: boolean | Promise<void>
 
   constructor(host: RoomHost, place: FollowedPlace, local: LocalCore) {

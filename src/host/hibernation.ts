@@ -4,9 +4,9 @@
  *   asleep ── hold ──▶ waking ──▶ awake ── idle, evicted, ended ──▶ stopping ──▶ asleep
  *                        └── failed ──▶ asleep
  *
- * NAP1  Callers share one wake. One that comes while the room is stopping waits, and wakes it
+ * SLEEP1  Callers share one wake. One that comes while the room is stopping waits, and wakes it
  *       again. So a room's files are open at most once. A sleeping room takes no memory.
- * NAP2  A room is idle after `sleepAfterMs` without a hold. At `awakeMax`, the longest unused one
+ * SLEEP2  A room is idle after `sleepAfterMs` without a hold. At `awakeMax`, the longest unused one
  *       goes first. If all are held, the answer is a retryable error.
  */
 import { assert } from '../base/assert.ts'

@@ -1,7 +1,7 @@
 /**
  * The keys of a host, and the secrets of rooms that they seal.
  *
- * HOST4  Each room has a random secret. The register has it only sealed. The first host key seals,
+ * HOST4  Each room has a random secret. The registry has it only sealed. The first host key seals,
  *       and all open.
  *
  *   01 | 8 bytes: fingerprint of the key | 24 bytes: nonce | XChaCha20-Poly1305, bound to the id

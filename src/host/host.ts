@@ -1,6 +1,6 @@
 /**
- * A host: keeps many rooms, and opens each while it is used. It joins the register, the local list,
- * the naps of the rooms and the cell. `docs/internals/host.md` describes the whole.
+ * A host: keeps many rooms, and opens each while it is used. It joins the registry, the local list,
+ * the hibernation of the rooms and the cell. `docs/internals/host.md` describes the whole.
  */
 
 import type { Database, Who } from '../api/types.ts'
@@ -38,10 +38,10 @@ export interface HostCoreOptions {
   readonly sleepAfterMs?: number | undefined
   /** Gets what no caller is told. It must not throw. */
   readonly report: (error: unknown, room: string | undefined) => void
-  /** Default: this host is alone. The register is not open yet. */
+  /** Default: this host is alone. The registry is not open yet. */
   readonly cell?: ((host: HostCore) => Cell) | undefined
   readonly backup?: BackupSettings | undefined
-  /** Called once, when the register is open. */
+  /** Called once, when the registry is open. */
   readonly services?: ((host: HostCore) => readonly MakeService[]) | undefined
 }
 
@@ -66,7 +66,7 @@ export class HostCore implements RoomsHost {
   readonly backups: Backups | undefined
   readonly changes: RoomChanges = new RoomChanges(this)
   /**
-   * Resolves when the register is open. Calls wait for it. Rejects with UNAUTHORIZED (wrong key),
+   * Resolves when the registry is open. Calls wait for it. Rejects with UNAUTHORIZED (wrong key),
    * CORRUPT, and the errors of the storage.
    */
   readonly started: Promise<void>
@@ -93,7 +93,7 @@ export class HostCore implements RoomsHost {
   private closing: Promise<void> | undefined
 
   /**
-   * Takes the directory, and does not wait for the register: see `started`.
+   * Takes the directory, and does not wait for the registry: see `started`.
    * @throws LOCKED, and the errors of the storage.
    */
   static async open(options: HostCoreOptions): Promise<HostCore> {
@@ -212,12 +212,12 @@ export class HostCore implements RoomsHost {
     })
   }
 
-  /** The register or the local list has stopped. */
+  /** The registry or the local list has stopped. */
   get needsRestart(): boolean {
     return this.list.core.isStopped || (this.hasStarted && this.registry.core.isStopped)
   }
 
-  /** For `/ready`: it has the register, and has caught up with the other hosts (CELL3). */
+  /** For `/ready`: it has the registry, and has caught up with the other hosts (CELL3). */
   get isReady(): boolean {
     return this.hasStarted && !this.needsRestart && this.isOpen && this.cell.isReady
   }
@@ -358,7 +358,7 @@ export class HostCore implements RoomsHost {
         }
       })
     }
-    // The cell ends its wait for the other hosts, and closes the register that it has opened.
+    // The cell ends its wait for the other hosts, and closes the registry that it has opened.
     if (this.cell.hosts.length > 1 && (this.registry as Registry | undefined) === undefined)
       await this.started.catch(() => {})
     await this.hibernation.close()
@@ -481,7 +481,7 @@ export class HostCore implements RoomsHost {
     if (why === 'delete') return
     if (typeof closed === 'number') return list.retry(room)
     const wakeAtMs = closed.atMs
-    // A room without a mark has no new timer. What the list says of it still holds.
+    // A room without a dirty flag has no new timer. What the list says of it still holds.
     if (list.isMarked(room.id) || wasUnsent !== list.isUnsent(room.id)) await list.rest(room, wakeAtMs).catch(failed)
     else if (wakeAtMs !== undefined) await list.notLater(room, wakeAtMs).catch(failed)
   }

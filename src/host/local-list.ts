@@ -2,13 +2,14 @@
  * The rooms that this host has to wake by itself, and when. The list is a database of this host
  * alone. A room without a timer that has gone to sleep is not in it.
  *
- *   ['room', id]   [name, time]. The time 0 is the mark *open*.
+ *   ['room', id]   [name, time]. The time 0 is the dirty flag.
  *   ['start', id]  name. The next start marks the room.
  *   ['backup']     where the rooms are saved, and with which key: see `aimAt`
  *   ['whole']      the list knows of all rooms. A new one does not: see `fill`.
  *   ['version', id]  in a cell: see `cell/versions.ts`
  *
- * NAP4  A host marks a room before it appends to its log. At sleep it replaces the mark by the time
+ * SLEEP4  A host marks a room before it appends to its log. At sleep it replaces the dirty flag by
+ * the time
  *       of the next timer, unless a backup is unsent. After a crash it wakes the marked rooms, a
  *       few at a time.
  */
@@ -168,14 +169,16 @@ export class LocalList {
     return entry !== undefined && (!entry.atMs || entry.failures > 0)
   }
 
-  /** Resolves when the mark is durable. `rest` must follow, also if it fails. */
+  /** Resolves when the dirty flag is durable. `rest` must follow, also if it fails. */
   async markDirty(room: Listed): Promise<void> {
     if (!this.isWhole) this.unsent.add(room.id)
     this.set(room, undefined, this.entries.get(room.id)?.failures)
     await this.db.put(['room', room.id], [room.name, 0])
   }
 
-  /** Replaces the mark, or an earlier time. @param atMs Undefined: nothing waits in the room. */
+  /**
+   * Replaces the dirty flag, or an earlier time. @param atMs Undefined: nothing waits in the room.
+   */
   async rest(room: Listed, atMs: number | undefined): Promise<void> {
     const isUnsent = this.unsent.has(room.id)
     if (atMs === undefined && !isUnsent) return this.forget(room.id)
@@ -183,7 +186,7 @@ export class LocalList {
     await this.db.put(['room', room.id], [room.name, isUnsent ? 0 : atMs])
   }
 
-  /** Leaves a mark as it is: the room's services decide when it sleeps. */
+  /** Leaves a dirty flag as it is: the room's services decide when it sleeps. */
   async notLater(room: Listed, atMs: number): Promise<void> {
     const entry = this.entries.get(room.id)
     if (entry === undefined || (entry.atMs ?? 0) > atMs) await this.rest(room, atMs)
@@ -194,7 +197,7 @@ export class LocalList {
     if ((await this.db.get(['start', id])) === undefined) await this.db.put(['start', id], name)
   }
 
-  /** A marked room has failed to open or to close. Its mark stays on the disk. */
+  /** A marked room has failed to open or to close. Its dirty flag stays on the disk. */
   retry(room: Listed): void {
     if (this.isMarked(room.id)) this.postpone(room, this.entries.get(room.id)!.failures, pauseMs.failedMax)
   }

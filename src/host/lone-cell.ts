@@ -1,7 +1,8 @@
 /**
  * The cell of one host. Each store has one voter, which joins nothing.
  *
- * NAP5  A waking room does not look for others, because the register says that it exists. The host
+ * SLEEP5  A waking room does not look for others, because the registry says that it exists. The
+ * host
  *       checks a visitor's token before it wakes a room.
  */
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'

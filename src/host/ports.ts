@@ -37,7 +37,7 @@ export interface HostPlatform {
   openCore(name: string, directory: Directory, options?: Partial<LocalCoreOptions>): Promise<LocalCore>
 }
 
-/** A row of the register. */
+/** A row of the registry. */
 export interface RoomRow {
   readonly name: string
   /** 32 hexadecimal digits. */
@@ -67,7 +67,7 @@ export const idForDevices = ({ id, continues }: Pick<RoomRow, 'id' | 'continues'
 export interface RoomPlace {
   readonly id: string
   readonly name: string
-  /** Follows the register. */
+  /** Follows the registry. */
   readonly row: RoomRow
   /** Unsealed at its first use. */
   readonly secret: string
@@ -77,7 +77,7 @@ export interface RoomPlace {
 export interface AwakeRoom extends RoomPlace {
   /** With the collections of the rules. */
   readonly db: Database
-  /** Below `db`. It checks the room's limits, and marks the room before a write (NAP4). */
+  /** Below `db`. It checks the room's limits, and marks the room before a write (SLEEP4). */
   readonly core: Core
   /** Below `core`, without these checks. Not for writes. */
   readonly local: LocalCore
@@ -107,7 +107,7 @@ export type Use = 'held' | 'recent' | 'idle'
 
 export type StopReason = 'sleep' | 'delete' | 'close'
 
-/** What the local list remembers of a sleeping room (NAP4). */
+/** What the local list remembers of a sleeping room (SLEEP4). */
 export interface SleepNote {
   /** By the wall clock. The host wakes the room then. */
   readonly wakeAtMs?: number | undefined
@@ -140,7 +140,7 @@ export interface Cell {
   readonly isReady: boolean
   /** Undefined for one host. */
   stats(): CellStats | undefined
-  /** Resolves once the register can be read. */
+  /** Resolves once the registry can be read. */
   openRegistry(): Promise<LocalCore>
   /** The host can wake rooms from now on. */
   start(): void
@@ -151,7 +151,7 @@ export interface Cell {
   /** HOST3: opens a room that this host does not found. It never starts a new cluster. */
   open(room: RoomPlace): Promise<LocalCore>
   /**
-   * NAP2: called when the room is awake, and when its use changes. The cell calls `room.sleep()`
+   * SLEEP2: called when the room is awake, and when its use changes. The cell calls `room.sleep()`
    * when it sees fit. At `awakeMax` the host does not ask.
    */
   onUse(room: AwakeRoom, use: Use): void
@@ -163,6 +163,6 @@ export interface Cell {
   close(room: RoomPlace, core: LocalCore, why: StopReason, wakeAtMs?: number): Promise<number | undefined>
   /** The directory of a deleted room is gone. */
   forget(id: string): void
-  /** Called last, after all rooms and the register have closed. */
+  /** Called last, after all rooms and the registry have closed. */
   end(): Promise<void>
 }

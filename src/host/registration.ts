@@ -1,9 +1,9 @@
 /**
  * Tells a room that was deleted or restored from one that the host has lost, because its directory
- * was put back or emptied. A member keeps the position in the register at which its room had its
+ * was put back or emptied. A member keeps the position in the registry at which its room had its
  * row.
  *
- *   registration   8 digits of the register's cluster id, the epoch and the version, with spaces
+ *   registration   8 digits of the registry's cluster id, the epoch and the version, with spaces
  */
 
 import { epochAt } from '../shard/state-machine/epochs.ts'
@@ -26,7 +26,7 @@ export function registrationOf(registry: Registry, room: Pick<RoomRow, 'id' | 'n
     },
     async isLost(text) {
       const [of, epoch, version] = text.split(' ')
-      // A new register comes from a whole restore, or from a start on an empty directory.
+      // A new registry comes from a whole restore, or from a start on an empty directory.
       if (of !== cluster()) return (await registry.db.get(restoredKey)) === undefined
       if (Number(version) > (await latestVersion(core))) return true
       const own = epochIdAt(Number(version))

@@ -1,5 +1,5 @@
 /**
- * The register: a database of the hosts that says which rooms there are. Each change is one
+ * The registry: a database of the hosts that says which rooms there are. Each change is one
  * transaction with its conditions, so all hosts of a cell may make changes at the same time.
  *
  *   ['room', name]        a `RoomRow`
@@ -9,7 +9,7 @@
  *   ['made', who.id]      the number of rooms that this user has created
  *   ['gone', host, id]    that host has yet to remove the directory of a deleted room
  *
- * HOST1  A room comes into being by one conditional write to the register. A connection to an
+ * HOST1  A room comes into being by one conditional write to the registry. A connection to an
  *       unknown name creates nothing, on disk or in memory.
  */
 
@@ -27,7 +27,7 @@ import type { HostLimits, ListRoomsOptions } from './types.ts'
 type Named = Pick<RoomRow, 'id' | 'name'>
 type Sealed = Readonly<Record<string, number>>
 
-/** A row as it was at a version of the register. */
+/** A row as it was at a version of the registry. */
 export type RowEntry = Pick<Entry<RoomRow>, 'value' | 'version'>
 
 /** Adds to the transaction that takes a room's name from it. */
@@ -76,7 +76,7 @@ export class Registry {
     return this.db.get<RoomRow>(['room', name])
   }
 
-  /** The row of a certain room, also if it stands aside. */
+  /** The row of a certain room, also if it is staged. */
   async find({ id, name }: Named, options?: ReadOptions): Promise<RowEntry | undefined> {
     const named = ['room', name]
     // An exchange between the first two reads may have moved it.
@@ -122,7 +122,7 @@ export class Registry {
   }
 
   /**
-   * Seals all secrets with the first key. Afterwards the register needs no other.
+   * Seals all secrets with the first key. Afterwards the registry needs no other.
    * @throws UNAUTHORIZED if it needs a key that is not among them.
    */
   async adopt(keys: HostKeys): Promise<void> {
@@ -160,9 +160,9 @@ export class Registry {
   }
 
   /**
-   * Repeats a change whose outcome is unknown, until the register answers.
+   * Repeats a change whose outcome is unknown, until the registry answers.
    * @param change It must recognize what an earlier attempt has committed.
-   * @throws The first error, with `maybeCommitted`, if the register stays out of reach.
+   * @throws The first error, with `maybeCommitted`, if the registry stays out of reach.
    */
   async surely<T>(change: () => Promise<T>): Promise<T> {
     const { clock } = this.core
@@ -222,8 +222,8 @@ export class Registry {
   }
 
   /**
-   * Makes a room that was created aside `ready`, and gives it its name. The room that had the name
-   * goes aside, in `deleting`. It is safe to repeat.
+   * Makes a room that was created in staging `ready`, and gives it its name. The room that had the
+   * name goes to staging, in `deleting`. It is safe to repeat.
    * @returns Undefined if the creation was given up.
    */
   exchange(room: Named, onReplaced: OnReplaced): Promise<RoomRow | undefined> {

@@ -9,7 +9,8 @@
  *       host may give up a stalled `creating` row. The name then gets a new id.
  * HOST5  The directory is named by the room's id, never by its name. So nothing of a deleted room
  *       comes back under its name. Deleting resumes after a crash.
- * SAVE9  A room that replaces another one is created aside. One transaction makes it `ready`, and
+ * SAVE9  A room that replaces another one is created in staging. One transaction makes it `ready`,
+ * and
  *       the other one `deleting`. So the name is never free, and a failure changes nothing.
  * SAVE10  For devices, a restored room continues the one that it replaces, or else the deleted one
  *       whose name and backup it has. So they follow it, and send their drafts there.
@@ -143,7 +144,7 @@ export class RoomChanges {
     )
     await this.finishDeletion(row).catch(error => {
       if (!isTransient(error) && !isUnsure(error)) throw error
-      // The room is deleted for good. The rest can wait for the register.
+      // The room is deleted for good. The rest can wait for the registry.
       this.sweepLater()
     })
     return true
@@ -294,7 +295,7 @@ export class RoomChanges {
 
   /**
    * A whole restore uses an id again, so what the caller has read may be about a former room. This
-   * asks the register anew, and runs once at a time for an id. Its answer then holds to the end:
+   * asks the registry anew, and runs once at a time for an id. Its answer then holds to the end:
    * the id is not free before this host has dropped the row, or its own note.
    */
   private finishDeletion({ id, name }: { readonly id: string; readonly name?: string }): Promise<void> {

@@ -1,7 +1,7 @@
 /**
- * Leads the guests of a host from its door into their rooms. The door has checked a guest's token
- * before a room is woken or created (NAP5). A room gets its `GuestHost` with its first guest, and
- * each connection holds the room awake.
+ * Leads the guests of a host from its gateway into their rooms. The gateway has checked a guest's
+ * token before a room is woken or created (SLEEP5). A room gets its `GuestHost` with its first
+ * guest, and each connection holds the room awake.
  */
 import { type ErrorCode, isHarmonyError } from '../base/errors.ts'
 import { ForGuest, LimitError } from '../sync/protocol/errors.ts'

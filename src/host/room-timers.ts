@@ -1,6 +1,6 @@
 /**
  * Timers as a service of a hosted room: runs them while the room is awake, and says when the host
- * has to wake it (NAP4). In a cell, each host does both, so any survivor goes on.
+ * has to wake it (SLEEP4). In a cell, each host does both, so any survivor goes on.
  */
 
 import type { TimerFailure } from '../api/types.ts'

@@ -1,4 +1,4 @@
-/** `host.rooms`: checks arguments, and shows rows of the register without their secrets. */
+/** `host.rooms`: checks arguments, and shows rows of the registry without their secrets. */
 import { HarmonyError } from '../base/errors.ts'
 import { optionsOf } from '../core/option-names.ts'
 import { flag, invalid, limitOf, shown } from '../core/options.ts'

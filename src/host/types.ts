@@ -105,7 +105,7 @@ export interface RestoreOptions {
 export interface BackupStats {
   /** How long the oldest commit has waited that this host has to upload. 0 if there is none. */
   readonly lagSeconds: number
-  /** Rooms with such a commit. The register counts as one. */
+  /** Rooms with such a commit. The registry counts as one. */
   readonly unsentRooms: number
   /** Uploaded. */
   readonly objects: number
@@ -148,7 +148,7 @@ export interface CellStats {
 
 /** Numbers of this host. Counts begin at its start. */
 export interface HostStats {
-  /** What `/ready` says: it has the register, and has caught up with the other hosts. */
+  /** What `/ready` says: it has the registry, and has caught up with the other hosts. */
   readonly ready: boolean
   /** Undefined for a host that is alone. */
   readonly cell: CellStats | undefined

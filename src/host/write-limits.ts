@@ -23,7 +23,7 @@ import type { RoomLimits } from './types.ts'
 export interface WriteLimitsHost {
   readonly local: Pick<LocalCore, 'clock' | 'dataBytes' | 'getMany' | 'scan' | 'snapshot' | 'release'>
   readonly limits: RoomLimits
-  /** NAP4. Undefined: the room is marked already. */
+  /** SLEEP4. Undefined: the room is marked already. */
   markDirty(): Promise<void> | undefined
   /** Counts a refusal, and returns it. */
   refused(error: LimitError): LimitError

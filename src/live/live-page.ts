@@ -222,7 +222,7 @@ class Page implements LivePage {
     }
   }
 
-  /** ASIDE7. The writes of a merge must not wait for results that wait for its end. */
+  /** STAGE7. The writes of a merge must not wait for results that wait for its end. */
   private get awaitsMerge(): boolean {
     return this.version === formerAt && this.host.core.statusSnapshot().cluster.merge !== undefined
   }

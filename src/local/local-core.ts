@@ -111,7 +111,7 @@ export class LocalCore extends LocalSpace implements Core {
   private readonly spacesByName = new Map<string, NamedSpace>()
   private readonly eventFeed = new EventFeed()
   private readonly statusFeed: StatusFeed
-  /** Only a peer that is alone gets a copy. */
+  /** Only a peer that is alone gets a replica. */
   private readonly replicaGuard = new ReplicaGuard(
     this,
     () => this.options.mayHaveReplica === true && !membershipOf(this.peer.id, this.peer.summary().raft).hasOtherMembers,

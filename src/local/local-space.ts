@@ -345,7 +345,7 @@ export abstract class LocalSpace implements SpaceCore {
     return this.watches.start(request, this.former)
   }
 
-  /** ASIDE7 */
+  /** STAGE7 */
   private formerFor(read: ReadLevel & Pick<CoreReadOptions, 'isOfStore'>, by: 'snapshot' | 'read') {
     return read.consistency === 'local' && !read.isOfStore ? this.staging.former(this.spaceName, by) : undefined
   }

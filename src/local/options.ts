@@ -64,7 +64,7 @@ export interface LocalCoreOptions {
    * a new member.
    */
   readonly refuseDamaged?: boolean
-  /** Members with a login keep their copies in this kind of storage (COPY5). */
+  /** Members with a login keep their copies in this kind of storage (REPL5). */
   readonly mayHaveReplica?: boolean
   /** The storage of this peer and of the other tabs of its browser. Default: there are none. */
   readonly slots?: Slots

@@ -1,7 +1,8 @@
 /**
- * Keeps the copy of a member (`sync/replica/`) on its device.
+ * Keeps the replica of a member (`sync/replica/`) on its device.
  *
- * COPY5  A store that has a copy joins no room and founds none. Its peers would get all its rows.
+ * REPL5  A store that has a replica joins no room and founds none. Its peers would get all its
+ * rows.
  */
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { replicaRow } from '../core/backup-rows.ts'
@@ -10,7 +11,9 @@ import { readDefaults } from '../core/options.ts'
 import { onlyOf } from '../core/own-row.ts'
 import type { Data } from '../core/ports.ts'
 
-/** Undefined: the store cannot be read. An error: the storage has failed, and may have a copy. */
+/**
+ * Undefined: the store cannot be read. An error: the storage has failed, and may have a replica.
+ */
 type Found = PackedEntries | HarmonyError | undefined
 
 export const hasReplica = async (core: Pick<Data, 'getMany'>): Promise<boolean> =>

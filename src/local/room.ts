@@ -42,7 +42,7 @@ export interface RoomHost {
   report(error: HarmonyError): void
 }
 
-/** The join that has made the life machine wish for its room. */
+/** The join that has made the life machine aim for its room. */
 interface Stay {
   readonly join: CoreJoin
   /** Settles with the join, once its link is durable. */
@@ -195,7 +195,7 @@ export class Room {
     if (!isOver && !this.hasConflict) return
     this.decided = undefined
     if (isOver) return
-    // The conflict has ended the stay if it came before the peer had taken its seat.
+    // The conflict has ended the stay if it came before the peer had entered the configuration.
     const joining = this.stay ? this.giveWay(decided.onConflict) : this.join({ ...decided.join, background: true })
     joining.catch(this.report)
   }

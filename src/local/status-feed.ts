@@ -1,5 +1,5 @@
 /**
- * What a core pushes to its listeners: events as they happen, and a mirror of the status, so that
+ * What a core pushes to its listeners: events as they happen, and a snapshot of the status, so that
  * status getters answer without a round trip.
  */
 
@@ -59,7 +59,7 @@ export interface StatusSource {
   peerStatus(): PeerStatus
   merge(): ClusterStatus['merge']
   coreStatus(status: PeerStatus): CoreStatus
-  /** Called with each new mirror, before its listeners. */
+  /** Called with each new status snapshot, before its listeners. */
   onPush(): void
 }
 
@@ -147,7 +147,7 @@ export class StatusFeed {
 
 /**
  * Makes each part when it is first read, because most commits have no listener that reads them all.
- * The parts are own properties, so that a mirror can be sent to another thread.
+ * The parts are own properties, so that a status snapshot can be sent to another thread.
  */
 function lazily(make: { readonly [Part in keyof StatusSnapshot]: () => StatusSnapshot[Part] }): StatusSnapshot {
   const made: { -readonly [Part in keyof StatusSnapshot]?: StatusSnapshot[Part] } = {}

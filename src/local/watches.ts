@@ -93,7 +93,7 @@ export class Watches {
       })
     const flush = (): void => {
       if (!open.has(watching)) return
-      // A store that waits for the room's data makes no progress. The caller reads anew (ASIDE7).
+      // A store that waits for the room's data makes no progress. The caller reads anew (STAGE7).
       if (host.isStaging() && !(watching instanceof FormerWatch)) close()
       // Only live results flush, and they are of one space.
       else if ('requestProgress' in watching) watching.requestProgress()

@@ -1,5 +1,5 @@
 /**
- * Holds back the writes of all spaces while a peer puts its data aside for a merge. A write that
+ * Holds back the writes of all spaces while a peer stages its data for a merge. A write that
  * was acknowledged after the copy had begun would be lost with the data.
  */
 import { HarmonyError } from '../base/errors.ts'

@@ -17,8 +17,8 @@
  * U3  All labels differ from those of the handshake between members, so no proof is valid in both.
  *
  * The guest of a host of many rooms has no guest key, so TLS alone authenticates that host. Its
- * peer and its proof are zeros. From version 2 on, a guest signs its wishes with its token
- * (`sync/protocol/handshake-options.ts`).
+ * peer and its proof are zeros. From version 2 on, a guest signs its handshake options with its
+ * token (`sync/protocol/handshake-options.ts`).
  */
 import { sha256 } from '@noble/hashes/sha2.js'
 import { ByteReader, ByteWriter } from '../base/byte-codec.ts'
@@ -35,7 +35,7 @@ export const guestNonceBytes = 32
 /** A token that lists the groups of a user can have more than 10 KB. */
 export const tokenBytesMax = 32 * 1024
 export const optionsBytesMax = 1024
-/** What a guest signs at most: its wishes with their length, and its token. */
+/** What a guest signs at most: its handshake options with their length, and its token. */
 export const signedBytesMax = 2 + optionsBytesMax + tokenBytesMax
 export const tokenTooLarge = `your sign-in was not accepted: its token has more than ${tokenBytesMax} bytes`
 

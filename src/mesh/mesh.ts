@@ -489,7 +489,7 @@ class RunningMesh implements Mesh, LinkHost {
   private tickRemote(remote: Remote): void {
     const { link, attempt, adopted } = remote
     remote.listen(tickEveryMs, way => this.presence.isOpen(way), this.timing)
-    // This host may have another address now, with which its sockets are dead, too (PACE5).
+    // This device may have another address now, with which its sockets are dead, too (PACE5).
     if (link?.quality.isOverdue === true && !this.cut) this.presence.probe()
     link?.tick()
     for (const one of [attempt, adopted]) if (one?.link !== link) one?.link?.tick()

@@ -69,7 +69,8 @@ export class Presence {
 
   /**
    * True if a rendezvous has been open at least once. That of a browser's tabs opens at once, so it
-   * counts only when the servers had their turn: on a slow line, the room would be founded again.
+   * counts only when the servers had their turn: on a slow connection, the room would be founded
+   * again.
    */
   get hasOpened(): boolean {
     const opened = this.places.filter(({ past }) => past === 'opened')

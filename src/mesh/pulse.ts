@@ -17,7 +17,9 @@ const unansweredPingsMin = 4
 /** A transport that loses the same packet three times needs about this many round trips. */
 const silentRoundTrips = 10
 const silenceMsLimit = 30_000
-/** A longer wait for a pong says nothing about the line: one of the two processes stood still. */
+/**
+ * A longer wait for a pong says nothing about the connection: one of the two processes stood still.
+ */
 const roundTripMsMax = 10_000
 const pingsRememberedMax = 32
 const watchingMs = 5000

@@ -67,7 +67,9 @@ export interface MeshOptions {
 export interface MeshTiming {
   /** While the pace is `busy`. */
   readonly pingEveryMs: number
-  /** A link that is silent for this long although it was pinged is dead; later on a slow line. */
+  /**
+   * A link that is silent for this long although it was pinged is dead; later on a slow connection.
+   */
   readonly silenceMsMax: number
   readonly handshakeMsMax: number
   /** From the first introduction to an open connection. */
@@ -153,7 +155,7 @@ export interface Reach {
   readonly isLinked: boolean
   /** Through a signalling server. */
   readonly pipe: Trial | undefined
-  /** By the host's transport: WebRTC, or the browser between its tabs. */
+  /** By the platform's transport: WebRTC, or the browser between its tabs. */
   readonly direct: Trial | undefined
 }
 
@@ -176,7 +178,7 @@ export interface MeshCounters {
   readonly received: number
   readonly bytesSent: number
   readonly bytesReceived: number
-  /** Memory held now: unsent data here and in the host, and parts of unfinished messages. */
+  /** Memory held now: unsent data here and in the platform, and parts of unfinished messages. */
   readonly bytesInFlight: number
 }
 
@@ -209,7 +211,7 @@ export interface Mesh {
    * of an unfinished message count, so the number grows while a large one crosses a slow link.
    */
   bulkBytesFrom(peer: PeerId): number
-  /** Bytes that wait for this peer on the lane `bulk`. Absent between the hosts of a cell. */
+  /** Bytes that wait for this peer on the lane `bulk`. Absent between the platforms of a cell. */
   unsentBulkBytes?(peer: PeerId): number
   /**
    * Number of announced or connecting peers without a link or a failure so far. The founding of a

@@ -1,6 +1,6 @@
 /**
  * The presence of one peer, as a state machine that knows only a clock. Its own tabs and guests
- * have *seats*. Each linked peer that has presence is a *neighbour*. Nothing is stored.
+ * have *sessions*. Each linked peer that has presence is a *neighbour*. Nothing is stored.
  *
  * PRESENCE2  Each receiver has at most one piece of news under way. A tab asks for the next with
  *       `listen`, and a neighbour by saying what it has heard. After a gap the news are whole.
@@ -213,7 +213,7 @@ export class Hub {
     this.flush()
   }
 
-  // Seats
+  // Sessions
 
   private session(id: string, who: Uint8Array): Session | undefined {
     if (this.sessions.size >= sessionsMax) return undefined

@@ -17,9 +17,10 @@
  *
  * Between the hubs of two peers:
  *
- *   frame    = varint sent | varint heard | bool broken | bool asks | bool has wishes | [wishes]
+ *   frame    = varint sent | varint heard | bool broken | bool asks | bool has interest |
+ *   [interest]
  *              | bool has news | [news]
- *   wishes   = bool wants | bool has tabs | [varint count | id128 peer…]
+ *   interest = bool wants | bool has tabs | [varint count | id128 peer…]
  *
  * Decoding is total, and copies what a hub keeps.
  */

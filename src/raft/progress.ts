@@ -241,7 +241,7 @@ export class ProgressTracker {
     return this.reached(peer => peer.readRound)
   }
 
-  /** The peer was heard recently enough for its line (WAIT1). */
+  /** The peer was heard recently enough for its connection (WAIT1). */
   isActive({ id, heardTick }: Progress, tick: number): boolean {
     const silence = tick - heardTick
     return silence < this.limits.electionTicks || silence < this.links.marginTicks(id)

@@ -3,9 +3,9 @@
  * value of them can break safety. The promise to a leader (`keepsVoteBack` in `state.ts`), on which
  * leases rest, does not depend on them.
  *
- * WAIT1  A member may be silent for `electionTicks`, or for the allowance of its line if that is
+ * WAIT1  A member may be silent for `electionTicks`, or for the margin of its connection if that is
  *       longer. After that a leader no longer counts it, and a follower campaigns. A peer without a
- *       leader takes the slowest line to a voter.
+ *       leader takes the slowest connection to a voter.
  * WAIT2  From the second term without a leader on, each term doubles the time that its candidates
  *       and voters wait, up to four times. A pre-vote is not slowed down: its late answers count in
  *       the next one, and a peer that was cut off should be back soon.
@@ -13,8 +13,8 @@
  *       and a smaller id, gives up its own. Otherwise all peers whose timeouts end within half a
  *       round trip would split the vote.
  * WAIT4  Bytes of large messages are a sign of life, because heartbeats and their answers share the
- *       line with them. A follower tells its leader that they arrive. They may belong to another
- *       group, so they keep a follower from campaigning only for a limited time.
+ *       connection with them. A follower tells its leader that they arrive. They may belong to
+ *       another group, so they keep a follower from campaigning only for a limited time.
  */
 import type { PeerId } from '../base/ids.ts'
 import type { State } from './state.ts'

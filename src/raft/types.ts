@@ -316,7 +316,7 @@ export interface RaftOptions {
    * (`leaseRound`).
    */
   readonly leases?: boolean
-  /** Default: all lines are fast. */
+  /** Default: all connections are fast. */
   readonly links?: LinkMeasures | undefined
   readonly restored: RestoredLog
 }

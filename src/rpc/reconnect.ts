@@ -1,6 +1,6 @@
 /**
- * The `Core` of a shared tab, which outlives the holders that serve it. The host finds the holders:
- * it hands each new port to `attach`, and calls `detach` when a holder has ended.
+ * The `Core` of a shared tab, which outlives the holders that serve it. The platform finds the
+ * holders: it hands each new port to `attach`, and calls `detach` when a holder has ended.
  *
  *   state        on                          goes to
  *   connecting   a port has opened           connected: sends the calls that wait, in their order
@@ -57,7 +57,7 @@ type State =
   | {
       readonly type: 'connected'
       readonly connection: Connection
-      /** By the host's clock: until then the holder may still be looking for its leader. */
+      /** By the platform's clock: until then the holder may still be looking for its leader. */
       readonly restartsUntilMs: number
       pingedMs: number
     }
@@ -167,7 +167,7 @@ export class ReconnectingClient {
     this.cancelSweep?.()
   }
 
-  /** Reports an event of the host to the listeners of this tab. */
+  /** Reports an event of the platform to the listeners of this tab. */
   emit(event: DatabaseEvent): void {
     this.feed.emit(event)
   }

@@ -97,7 +97,7 @@ export function endClients(core: Core): void {
 
 /**
  * Serves the owner of a core. The core lives until the owner calls `close`, or until the port
- * closes, if the host reports that.
+ * closes, if the platform reports that.
  * @param open Creates the core from the request given to `connectCore`. Called once.
  */
 export function exposeCore(port: RpcPort, open: (request: unknown) => Promise<OpenedCore>): void {

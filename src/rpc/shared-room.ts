@@ -37,7 +37,7 @@ export class SharedRoom {
     this.count = count
     this.leaves = count.leaves
     core.subscribe(({ cluster: { health, room } }) => {
-      // Another member has removed this peer, which counts as a leave.
+      // Another peer has removed this peer, which counts as a leave.
       if (this.known !== undefined && health === 'left' && room === undefined) this.forget().catch(() => {})
     }, true)
   }

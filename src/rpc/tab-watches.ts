@@ -41,7 +41,7 @@ export class TabWatch {
     this.host = host
   }
 
-  /** @param mayHaveMissed Commits between the caller's wish and this start are unknown. */
+  /** @param mayHaveMissed Commits between the caller's request and this start are unknown. */
   started(connection: Connection, watching: Result<'watch'>, request: CoreWatch, mayHaveMissed: boolean): void {
     const { watch: name, version, versions = [version] } = watching
     this.current = { connection, name }

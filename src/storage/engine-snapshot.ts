@@ -1,5 +1,5 @@
 /**
- * A retained state of the paged engine. Reading it may wait for pages, and fails once the engine
+ * A retained snapshot of the paged engine. Reading it may wait for pages, and fails once the engine
  * has been emptied.
  */
 import { assert } from '../base/assert.ts'

@@ -26,7 +26,7 @@ export interface JobHost {
   readonly db: Pick<Database, 'transaction'>
   readonly core: Data
   readonly stops: readonly Stop[]
-  /** Undefined: a member. */
+  /** Undefined: a peer. */
   readonly who: Who | undefined
   /** The database is about to close. A job that then throws has not failed. */
   isStopped(): boolean

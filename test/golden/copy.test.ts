@@ -1,4 +1,4 @@
-/** The rows of a member's copy in format 1. Devices keep them, so these bytes never change. */
+/** The rows of a member's replica in format 1. Devices keep them, so these bytes never change. */
 import { expect, it } from 'vitest'
 import { hexDecode, hexEncode } from '../../src/base/hex.ts'
 import type { CoreOp } from '../../src/core/ports.ts'

@@ -53,9 +53,9 @@ test('the bytes of entries', () => {
   )
 })
 
-test('texts that the host takes for equivalent are folded alike', () => {
+test('texts that the platform takes for equivalent are folded alike', () => {
   const random = seededRandom(1)
-  // These blocks were complete long before any host that runs this test.
+  // These blocks were complete long before any platform that runs this test.
   const blocks = [0x40, 0xc0, 0x100, 0x1c0, 0x300, 0x390, 0x400, 0x1e80, 0x1ec0, 0x3040, 0xac00, 0xfb00, 0xff20]
   for (let i = 0; i < 5000; i++) {
     const text = String.fromCodePoint(...Array.from({ length: 5 }, () => random.pick(blocks) + random.below(0x40)))

@@ -79,7 +79,7 @@ describe('a cell of three hosts', () => {
     await surely(() => hosts[0]!.use('hall', db => db.get('plan'))).toEqual(large)
     await surely(() => guest.get(['seat', 2])).toBe('bob')
 
-    // TRUNK6
+    // MUX6
     const stranger = new WebSocket(`${cell[0]!.replace('http', 'ws')}/cell`)
     const received: unknown[] = []
     stranger.on('open', () => stranger.send(new Uint8Array(100))).on('message', data => received.push(data))

@@ -117,7 +117,7 @@ test('after the loss of its disk, it starts beside its backup only with --restor
   expect((await harmonydb('get', 'seat', '--room', 'hall')).out).toBe('1\n')
 })
 
-test('it ends when its register has failed, so that it can be restarted', async () => {
+test('it ends when its registry has failed, so that it can be restarted', async () => {
   const { ended } = await startHere()
   const failure = Object.assign(new Error('the disk has failed'), { code: 'EIO' })
   const syncs = vi.spyOn(systemFiles, 'datasync').mockImplementation((_, done) => void setImmediate(done, failure))

@@ -32,7 +32,7 @@ async function withRooms(names: readonly string[], ...given: Parameters<typeof s
 }
 
 describe('a guest of a host', () => {
-  it('NAP5 HOST1 wakes and creates nothing with a bad token, an unknown name, or without the right', async () => {
+  it('SLEEP5 HOST1 wakes and creates nothing with a bad token, an unknown name, or without the right', async () => {
     await using hosted = await withRooms(['ada.hall'], rules)
     const before = { stats: hosted.host.stats(), files: filesOf(hosted) }
     expect([before.stats.awake, before.files.length]).toEqual([0, 1])

@@ -95,7 +95,7 @@ describe('a directory that was put back', () => {
     return { ...device, putRight }
   }
 
-  it.each([0, 2, 12])('COPY6 keeps the copy and its drafts after %i other commits, also offline', async commits => {
+  it.each([0, 2, 12])('REPL6 keeps the replica and its drafts after %i other commits, also offline', async commits => {
     await using hosted = await start()
     const { enter, events } = await forked(hosted, commits)
     const look = async (): Promise<void> => {
@@ -129,7 +129,7 @@ describe('a directory that was put back', () => {
     expect(conflicts).toMatchObject([{ key: ['seat'], value: 'ada', code: 'EXISTS' }])
   })
 
-  it('lets no other user replace the copy, and goes on when the right directory is back', async () => {
+  it('lets no other user replace the replica, and goes on when the right directory is back', async () => {
     await using hosted = await start()
     const { enter, events, putRight } = await forked(hosted, 12)
     await expect(enter({ token: 'good:eve' })).rejects.toMatchObject(conflict)
@@ -139,7 +139,7 @@ describe('a directory that was put back', () => {
     expect([await db.get('seat'), events]).toEqual(['ada', ['ROOM_CONFLICT']])
   })
 
-  it.each(['host', 'room', 'rollback'])('keeps the copy also if it is older than the %s', async what => {
+  it.each(['host', 'room', 'rollback'])('keeps the replica also if it is older than the %s', async what => {
     await using hosted = await startHosted(rules, what === 'rollback' ? { backup: folder() } : {})
     if (what === 'rollback') await hosted.host.rooms.create('a')
     const putBack = await saved(hosted)
@@ -241,7 +241,7 @@ describe('a device of 0.3', () => {
     return (await buildOf('0.3')).open({ name: 'guest', storage, collections, mutators, cluster })
   }
 
-  it('takes turns with this build on one copy, and follows a rollback', async () => {
+  it('takes turns with this build on one replica, and follows a rollback', async () => {
     await using hosted = await start({ backup: folder() })
     const { enter, events, storage } = deviceOf(hosted)
     await (await enter()).close()
@@ -258,7 +258,7 @@ describe('a device of 0.3', () => {
     await old.close()
   })
 
-  it('keeps its copy from a host that was behind, also when that has passed it', async () => {
+  it('keeps its replica from a host that was behind, also when that has passed it', async () => {
     await using hosted = await start()
     const { enter, storage } = deviceOf(hosted)
     const putBack = await saved(hosted)
@@ -281,17 +281,20 @@ describe('a device of 0.3', () => {
   })
 })
 
-it.each(['merge', 'fail'] as const)('a copy that opens without its host applies %s to own data', async onConflict => {
-  await using hosted = await start()
-  const { enter, events, storage } = deviceOf(hosted)
-  let db = await enter()
-  await db.close()
-  const alone = await open({ name: 'guest', storage })
-  await alone.put('own', 1)
-  await alone.close()
-  await hosted.restart(async () => {
-    db = await enter({ onConflict })
-  })
-  if (onConflict === 'merge') await soon(() => db.get('own')).toBe(1)
-  else await soon(() => events).toEqual(['ROOM_CONFLICT'])
-})
+it.each(['merge', 'fail'] as const)(
+  'a replica that opens without its host applies %s to own data',
+  async onConflict => {
+    await using hosted = await start()
+    const { enter, events, storage } = deviceOf(hosted)
+    let db = await enter()
+    await db.close()
+    const alone = await open({ name: 'guest', storage })
+    await alone.put('own', 1)
+    await alone.close()
+    await hosted.restart(async () => {
+      db = await enter({ onConflict })
+    })
+    if (onConflict === 'merge') await soon(() => db.get('own')).toBe(1)
+    else await soon(() => events).toEqual(['ROOM_CONFLICT'])
+  },
+)

@@ -1,4 +1,4 @@
-/** Members with a login, with copies on disk, over real sockets. */
+/** Members with a login, with replicas on disk, over real sockets. */
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -83,7 +83,7 @@ describe('USER1 a member', () => {
     expect(db.peek(['k', 7])).toEqual(await host.db.getEntry(['k', 7]))
   })
 
-  it('exports its copy', async () => {
+  it('exports its replica', async () => {
     await host.db.put('note', 1)
     const db = await enter('ada')
     const other = await open({ name: 'other', storage: 'memory' })
@@ -92,7 +92,7 @@ describe('USER1 a member', () => {
     expect(await other.get('note')).toBe(1)
   })
 
-  it('COPY4 sees its own writes at once, and those of others in a linearizable read', async () => {
+  it('REPL4 sees its own writes at once, and those of others in a linearizable read', async () => {
     const db = await enter('ada')
     for (let i = 0; i < 20; i++) {
       await db.put('own', i)
@@ -137,7 +137,7 @@ describe('USER1 a member', () => {
     expect(commits.map(({ version, resync }) => [version, resync === true])).toEqual(versions.map(one => [one, false]))
   })
 
-  it('gets a new copy from other data at the same address, and its old versions mean nothing', async () => {
+  it('gets a new replica from other data at the same address, and its old versions mean nothing', async () => {
     await host.db.put('old', 1)
     await (await enter('ada')).close()
     await host.close()
@@ -175,7 +175,7 @@ describe('USER1 a member', () => {
   })
 })
 
-describe('COPY5 the store of a copy', () => {
+describe('REPL5 the store of a replica', () => {
   let signaling: Awaited<ReturnType<typeof startSignalingServer>>
   beforeEach(async () => {
     await start()
@@ -194,7 +194,7 @@ describe('COPY5 the store of a copy', () => {
     expect(db.cluster.status().health).toBe('solo')
   })
 
-  it('warns that a backup lacks the copy', async () => {
+  it('warns that a backup lacks the replica', async () => {
     await (await enter('ada')).close()
     const { err } = await runHere(['backup', join(root, 'board.jsonl'), '--dir', join(root, 'board')])
     expect(err).toContain('has the copy of a hosted room')
@@ -208,10 +208,10 @@ describe('COPY5 the store of a copy', () => {
   })
 })
 
-describe('COPY3 another user of the device', () => {
+describe('REPL3 another user of the device', () => {
   beforeEach(() => start())
 
-  it('gets neither the copy nor the drafts', async () => {
+  it('gets neither the replica nor the drafts', async () => {
     await host.db.put('note', 'for members')
     await role('bob', 'guest')
     const ada = await enter('ada')

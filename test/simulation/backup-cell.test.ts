@@ -49,7 +49,7 @@ describe('the backup of a cell', () => {
     expect(bucket.requests.slice(before).map(({ verb }) => verb)).toEqual(['list', 'put'])
   })
 
-  it('NAP4: a room that sleeps unsent is saved although its leader never returns', async () => {
+  it('SLEEP4: a room that sleeps unsent is saved although its leader never returns', async () => {
     const { cell, cluster, machines, bucket, rooms, boot, loseDisks, expectRooms } = await world(1, ['hall'])
     await cell.untilAsleep()
     bucket.state = 'down'
@@ -82,7 +82,7 @@ describe('the backup of a cell', () => {
     expect(bucket.requests).toHaveLength(requests)
   })
 
-  it('NAP4: a host whose local list is new does not take a room for saved', async () => {
+  it('SLEEP4: a host whose local list is new does not take a room for saved', async () => {
     const { cell, cluster, machines, bucket, rooms, boot, loseDisks, expectRooms } = await world(1, ['hall'])
     await cell.untilAsleep()
     bucket.state = 'down'

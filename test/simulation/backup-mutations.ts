@@ -18,7 +18,7 @@ export const backupMutations: readonly (Mutation & { readonly name: string })[] 
     edits: [['if (wallMs > atMs) {', 'if (wallMs > atMs && at === commits[0]!.at) {']],
   },
   {
-    name: 'NAP4: a room with an unsent backup sleeps unmarked',
+    name: 'SLEEP4: a room with an unsent backup sleeps unmarked',
     file: 'src/host/local-list.ts',
     edits: [['const isUnsent = this.unsent.has(room.id)', 'const isUnsent = false']],
   },

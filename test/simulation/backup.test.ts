@@ -94,7 +94,7 @@ describe('uploads', () => {
     await w.start()
     await w.use(db => db.get(['a']))
     await w.cluster.advance(dayMs / 20)
-    // A host that starts asks once where the register stands.
+    // A host that starts asks once where the registry stands.
     expect(w.bucket.requests.slice(before)).toMatchObject([{ verb: 'list', name: 'register/' }])
     await w.write(1)
     expect(w.bucket.requests.slice(before + 1).map(({ verb }) => verb)).toEqual(['list', 'put'])

@@ -51,7 +51,7 @@ describe('the start of a cell', () => {
     await cell.cluster.run(Promise.all(cell.machines.map(machine => machine.close())))
   })
 
-  it('CELL1: refuses to found a register beside directories of rooms', async () => {
+  it('CELL1: refuses to found a registry beside directories of rooms', async () => {
     const cell = await cellWith(1)
     for (const machine of cell.machines) machine.crash()
     for (const machine of cell.machines) machine.lose('register')
@@ -96,7 +96,7 @@ describe('the start of a cell', () => {
     await expect(cell.cluster.run(a.start())).rejects.toThrow(/belongs to a cell of three hosts/)
   })
 
-  it('TRUNK5: links hosts that share any key, and no host with another one', async () => {
+  it('MUX5: links hosts that share any key, and no host with another one', async () => {
     const cell = new CellWorld(1)
     const [a, b, c] = cell.machines
     const other = `hs1_${'n'.repeat(26)}`
@@ -248,7 +248,7 @@ describe('a room of a cell', () => {
 })
 
 describe('sleep in a cell', () => {
-  it('NAP3: a use on any host keeps the room awake on all, and then it sleeps on all', async () => {
+  it('SLEEP3: a use on any host keeps the room awake on all, and then it sleeps on all', async () => {
     const cell = await cellWith(1)
     for (const machine of cell.machines) {
       const hold = await cell.cluster.run(machine.host.enter('r0'))
@@ -277,7 +277,7 @@ describe('sleep in a cell', () => {
     expect(Math.max(...waits)).toBeLessThan(300)
   })
 
-  it('NAP3: a host that returns wakes only the rooms that have changed, and is ready after that', async () => {
+  it('SLEEP3: a host that returns wakes only the rooms that have changed, and is ready after that', async () => {
     const cell = await cellWith(5)
     const [a, b, c] = cell.machines
     await cell.untilAsleep()
@@ -292,7 +292,7 @@ describe('sleep in a cell', () => {
     expect(await cell.cluster.run(room!.db.get('seat', { consistency: 'local' }))).toBe('ada')
   })
 
-  it('NAP4: what only the leader knows of a room is on the lists of all hosts', async () => {
+  it('SLEEP4: what only the leader knows of a room is on the lists of all hosts', async () => {
     let wakes = 0
     const service: MakeService = ({ local }) => {
       const knows = ++wakes <= 3
@@ -309,7 +309,7 @@ describe('sleep in a cell', () => {
     expect(wakes).toBe(3 + 2)
   })
 
-  it('NAP3: a room that the other hosts have closed is woken there by its next call', async () => {
+  it('SLEEP3: a room that the other hosts have closed is woken there by its next call', async () => {
     const cell = await cellWith(1, { sleepAfterMs: 30_000 })
     const [a, b, c] = cell.machines
     for (const { host } of [b, c]) await cell.cluster.run(host.hibernation.end(a.roomIds[0]!, 'close'))
@@ -318,7 +318,7 @@ describe('sleep in a cell', () => {
     expect(await cell.use(a, 'r0', readName)).toBe('r0')
   })
 
-  it('NAP2: more rooms than `awakeMax` are served in turn from all hosts', async () => {
+  it('SLEEP2: more rooms than `awakeMax` are served in turn from all hosts', async () => {
     const cell = await cellWith(0, { limits: { awakeMax: 3 }, sleepAfterMs: 30_000 })
     for (const name of names(7)) await cell.cluster.run(cell.machines[0].host.rooms.create(name))
     for (let at = 0; at < 21; at++)
@@ -343,8 +343,8 @@ describe('a cell with many rooms', () => {
     await cell.cluster.advance(10_000)
     const { messages } = cell
     await cell.cluster.advance(10_000)
-    // Four pings and four pongs a second, in both directions of three trunks. Each leader may also
-    // still owe its two followers the summary of its last state (`comparison.ts`).
+    // Four pings and four pongs a second, in both directions of three multiplexed connections. Each
+    // leader may also still owe its two followers the summary of its last state (`comparison.ts`).
     expect(cell.messages - messages).toBeLessThanOrEqual(41 * 2 * 6 + 2 * (rooms + 1))
   })
 
@@ -408,7 +408,7 @@ describe('a cell with many rooms', () => {
     expect(cell.machines.map(messagesOf)).toEqual(['', '', ''])
   })
 
-  it('a host that is cut off is not ready, and one that lacks a single trunk serves every room', async () => {
+  it('a host that is cut off is not ready, and one that lacks a single multiplexed connection serves every room', async () => {
     const cell = await cellWith(4, awake)
     const [a, b] = cell.machines
     cell.isolate(b)
@@ -421,7 +421,7 @@ describe('a cell with many rooms', () => {
     for (const machine of [a, b]) expect(await useAll(cell, machine, 4, readName)).toEqual(names(4))
   })
 
-  it("TRUNK2: one room's large values hold up no write in another", async () => {
+  it("MUX2: one room's large values hold up no write in another", async () => {
     const cell = await cellWith(2, awake)
     const [a] = cell.machines
     cell.bytesPerMs = 2000

@@ -1,7 +1,8 @@
 /**
- * Fuzzes the door with well-formed requests: random documents and arguments meet real validators,
- * and rules, schemas and functions that fail in every way that JavaScript has. Each request must
- * get a short answer without a word of the system, and another guest must be served meanwhile.
+ * Fuzzes the gateway with well-formed requests: random documents and arguments meet real
+ * validators, and rules, schemas and functions that fail in every way that JavaScript has. Each
+ * request must get a short answer without a word of the system, and another guest must be served
+ * meanwhile.
  */
 import { type } from 'arktype'
 import * as v from 'valibot'

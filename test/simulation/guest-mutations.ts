@@ -26,13 +26,13 @@ export const guestMutations: readonly GuestMutation[] = [
     run: 'members',
   },
   {
-    name: 'COPY2 pages of several versions are shown as one state',
+    name: 'REPL2 pages of several versions are shown as one state',
     file: 'src/sync/replica/stored-replica.ts',
     edits: [[' || filling.version < filling.until', '']],
     run: 'members',
   },
   {
-    name: 'COPY2 a new state is stored over what an earlier one has left',
+    name: 'REPL2 a new state is stored over what an earlier one has left',
     file: 'src/sync/replica/stored-replica.ts',
     edits: [['return this.clear(state, sideOf(state.head.generation + 1).all)', 'return Promise.resolve(true)']],
     run: 'members',

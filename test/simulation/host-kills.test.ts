@@ -12,7 +12,7 @@ const seedsMax = 40
 afterAll(removeBundles)
 
 describe('a host under kills', () => {
-  it('HOST1, HOST2, HOST5, NAP1, NAP4: loses no room, no write and no timer, and leaves nothing behind', async () => {
+  it('HOST1, HOST2, HOST5, SLEEP1, SLEEP4: loses no room, no write and no timer, and leaves nothing behind', async () => {
     const killedIn = new Set<string>()
     let racedSleep = 0
     for (const seed of seeds) {

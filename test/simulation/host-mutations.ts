@@ -15,13 +15,13 @@ export const hostMutations: readonly HostMutation[] = [
     shows: 'a lost room was opened',
   },
   {
-    name: 'NAP4: a room is not marked before a write',
+    name: 'SLEEP4: a room is not marked before a write',
     file: 'src/host/local-list.ts',
     edits: [["await this.db.put(['room', room.id], [room.name, 0])", '']],
     shows: 'has not rung',
   },
   {
-    name: 'NAP4: a room sleeps without the time of its timer',
+    name: 'SLEEP4: a room sleeps without the time of its timer',
     file: 'src/host/awake-room.ts',
     edits: [['note?.wakeAtMs ?? []', 'note && []']],
     shows: 'has not rung',

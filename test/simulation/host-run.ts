@@ -55,7 +55,7 @@ class Known {
 
 export interface HostRun {
   readonly violations: readonly string[]
-  /** The states of rows and of naps in which the host was killed. */
+  /** The states of rows and of hibernation in which the host was killed. */
   readonly killedIn: ReadonlySet<string>
   /** Calls that have found their room stopping. */
   readonly racedSleep: number

@@ -33,7 +33,7 @@ async function hostWith(options: MachineOptions, seed = 1) {
 }
 
 describe('timers of a host', () => {
-  it.each([0, 1000])('NAP4: a room that sleeps after %i ms is woken once for each timer', async sleepAfterMs => {
+  it.each([0, 1000])('SLEEP4: a room that sleeps after %i ms is woken once for each timer', async sleepAfterMs => {
     const rooms: unknown[] = []
     const note = (tx: Transaction) => rooms.push(tx.who.room)
     const { cluster, machine, inRoom } = await hostWith({ sleepAfterMs, rules: { version: 1, jobs: { note } } })

@@ -199,7 +199,7 @@ describe('creating and deleting', () => {
 })
 
 describe('sleep', () => {
-  it('NAP2: a room sleeps 30 seconds after its last use, and not while it is held', async () => {
+  it('SLEEP2: a room sleeps 30 seconds after its last use, and not while it is held', async () => {
     const { host, cluster, run, use, awake } = await started({}, 'held', 'used')
     const { release } = await run(host.enter('held'))
     await cluster.advance(20_000)
@@ -213,7 +213,7 @@ describe('sleep', () => {
     expect(awake()).toEqual([])
   })
 
-  it('NAP2: at awakeMax the longest unused room goes, and with all in use the answer is retryable', async () => {
+  it('SLEEP2: at awakeMax the longest unused room goes, and with all in use the answer is retryable', async () => {
     const { host, run, use, awake } = await started({ limits: { awakeMax: 2 } }, 'a', 'b', 'c')
     await use('b', () => {})
     await run(host.enter('a'))
@@ -228,7 +228,7 @@ describe('sleep', () => {
     expect(awake()).toEqual(['a', 'c'])
   })
 
-  it('NAP2: a room that the host has woken for its own work sleeps when that is done', async () => {
+  it('SLEEP2: a room that the host has woken for its own work sleeps when that is done', async () => {
     const { cluster, run, restart, ids, awake } = await started({}, 'hall')
     const { release } = await run((await restart()).attend({ name: 'hall', id: ids.hall! }))
     expect(awake()).toEqual(['hall'])
@@ -237,7 +237,7 @@ describe('sleep', () => {
     expect(awake()).toEqual([])
   })
 
-  it('NAP1: callers share one wake, also those that come while the room stops', async () => {
+  it('SLEEP1: callers share one wake, also those that come while the room stops', async () => {
     const stop = gate()
     const slow = (): RoomService => ({ stop: () => stop.passed.then(() => undefined) })
     const { host, machine, cluster, run, ids } = await started({ services: () => [slow] }, 'hall')
@@ -251,7 +251,7 @@ describe('sleep', () => {
     expect(machine.opened.filter(name => name === ids.hall)).toHaveLength(2)
   })
 
-  it('NAP4, NAP5: a start opens no sleeping room, and a wake that only reads writes no mark', async () => {
+  it('SLEEP4, SLEEP5: a start opens no sleeping room, and a wake that only reads writes no mark', async () => {
     const { machine, restart, use } = await started({}, 'a', 'b')
     await restart()
     const before = machine.diskOf('local').operations
@@ -261,7 +261,7 @@ describe('sleep', () => {
     expect(machine.diskOf('local').operations).toBe(before)
   })
 
-  it('NAP4: after a crash the marked rooms wake once, a few at a time', async () => {
+  it('SLEEP4: after a crash the marked rooms wake once, a few at a time', async () => {
     const names = Array.from({ length: 20 }, (_, n) => `r${n}`)
     const { machine, cluster, restart, awake } = await started({}, ...names)
     machine.crash()
@@ -281,14 +281,14 @@ describe('sleep', () => {
         throw new Error('a bug')
       },
     ],
-  ])('NAP4: a room is woken again %s', async (_, wakes, stop) => {
+  ])('SLEEP4: a room is woken again %s', async (_, wakes, stop) => {
     const { host, cluster, restart } = await started({ services: () => [() => ({ stop })] }, 'hall')
     await cluster.advance(61_000)
     expect(host.counters).toMatchObject({ sleeps: 1, wakes })
     expect((await restart()).hibernation.count).toBe(1)
   })
 
-  it.each(['lost', 'damaged'])('NAP4: no timer is forgotten if the local list is %s', async harm => {
+  it.each(['lost', 'damaged'])('SLEEP4: no timer is forgotten if the local list is %s', async harm => {
     const rung: string[] = []
     const bells = bellsWith(bell => rung.push(bell))
     const { host, machine, cluster, run, use, restart } = await started({ services: () => [bells] }, 'hall')
@@ -401,7 +401,7 @@ describe('failures', () => {
     expect(machine.roomIds).toEqual([ids.other])
   })
 
-  it('HOST3: does not start with rooms and without their register', async () => {
+  it('HOST3: does not start with rooms and without their registry', async () => {
     const { machine, run, restart } = await started({}, 'hall')
     await run(machine.close())
     machine.lose('register')

@@ -78,7 +78,7 @@ function household(seed: number | string) {
   }
 }
 
-it('COPY6 one tab decides for all, and what another has read before is no condition', async () => {
+it('REPL6 one tab decides for all, and what another has read before is no condition', async () => {
   const { cluster, host, serve, pause, backUp, restart, boot, tab } = household('tabs')
   await cluster.run(async () => {
     await Promise.all([serve(), boot()])
@@ -103,7 +103,7 @@ it('COPY6 one tab decides for all, and what another has read before is no condit
   })
 })
 
-it('COPY7 a merge returns the lost timers once, and a member can neither read nor repeat one', async () => {
+it('REPL7 a merge returns the lost timers once, and a member can neither read nor repeat one', async () => {
   const { cluster, host, phone, serve, pause, backUp, restart, boot, tab } = household('timers')
   const schedule = (id: string) => host.db.transaction(tx => tx.schedule('remind', 'a secret', { id }))
   await cluster.run(async () => {
@@ -146,7 +146,7 @@ it('a member that was away for many epochs has no conflict', async () => {
   })
 })
 
-it.each(seedsOf(2, 200))('COPY6 merges bring back all that a copy has had, under kills (seed %i)', async seed => {
+it.each(seedsOf(2, 200))('REPL6 merges bring back all that a replica has had, under kills (seed %i)', async seed => {
   const random = seededRandom(`forks ${seed}`)
   const { cluster, world, host, serve, pause, backUp, restart, boot, kill, tab } = household(seed)
   const had = new Set<string>()

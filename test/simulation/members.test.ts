@@ -1,9 +1,9 @@
-/** The copies of members with a login, in simulated clusters. */
+/** The replicas of members with a login, in simulated clusters. */
 import { expect, it } from 'vitest'
 import { seedsOf } from '../seeds.ts'
 import { runMembers } from './member-run.ts'
 
-it('USER3 COPY1 COPY2 a copy is a state of the room in which its user was a member', async () => {
+it('USER3 REPL1 REPL2 a replica is a state of the room in which its user was a member', async () => {
   const all = { seen: 0, watched: 0, pages: 0 }
   for (const seed of seedsOf(3, 300)) {
     const run = await runMembers(seed)

@@ -1,4 +1,4 @@
-/** What a device shows between its admission and the end of its merge (ASIDE7). */
+/** What a device shows between its admission and the end of its merge (STAGE7). */
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { simulate } from '../../platform/simulation/cluster.ts'

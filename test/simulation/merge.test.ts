@@ -1,4 +1,4 @@
-/** `onConflict: 'merge'`: the ASIDE rules of `local/merge/staging.ts`. */
+/** `onConflict: 'merge'`: the STAGE rules of `local/merge/staging.ts`. */
 
 import { expect, test } from 'vitest'
 import { z } from 'zod'
@@ -148,7 +148,7 @@ test('a join returns a bounded number of conflicts, and the list has all', async
   expect((await cluster.run(conflictsOf(phone.db))).map(({ value }) => value)).toEqual(range(1100))
 })
 
-test('ASIDE1 no write is lost that is acknowledged while the device joins', async () => {
+test('STAGE1 no write is lost that is acknowledged while the device joins', async () => {
   const { cluster, laptop, phone, link } = await devices('writing')
   await cluster.run(phone.db.batch(puts('k', 500)))
   phone.slowSyncMs = 10
@@ -173,7 +173,7 @@ test('ASIDE1 no write is lost that is acknowledged while the device joins', asyn
   }
 })
 
-test('ASIDE1 a full disk or a prepared transaction ends the join, and the device keeps its data', async () => {
+test('STAGE1 a full disk or a prepared transaction ends the join, and the device keeps its data', async () => {
   const { cluster, phone, link } = await devices('refused')
   const { db } = phone
   const { clusterId } = db.cluster.status()
@@ -196,7 +196,7 @@ test('ASIDE1 a full disk or a prepared transaction ends the join, and the device
   expect(await cluster.run(db.getMany(['mine', 'laptop']))).toEqual([1, 1])
 })
 
-test('ASIDE5 ASIDE6 a join that ends after the data were dropped brings them back, for the next merge', async () => {
+test('STAGE5 STAGE6 a join that ends after the data were dropped brings them back, for the next merge', async () => {
   const { cluster, laptop, phone, link } = await devices('back')
   const { db } = phone
   await cluster.run(db.batch(puts('k', 600)))
@@ -271,7 +271,7 @@ test('a second room of the same name is healed, once its members have left it', 
   }
 })
 
-test('ASIDE2 ASIDE3 ASIDE4 100 kills during merges lose nothing, and double nothing', async () => {
+test('STAGE2 STAGE3 STAGE4 100 kills during merges lose nothing, and double nothing', async () => {
   const key = await crypto.subtle.importKey('raw', new Uint8Array(32), 'HKDF', false, ['deriveBits'])
   const killedWhile = { saving: 0, waiting: 0, adding: 0 }
   let deletions = 0

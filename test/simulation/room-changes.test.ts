@@ -25,7 +25,7 @@ function loseAnswer(core: LocalCore, at: number, isCommitted: boolean, meanwhile
   })
 }
 
-describe('a change of the register whose answer is lost', () => {
+describe('a change of the registry whose answer is lost', () => {
   it('is found out by a creation and by a deletion, at each of their steps', async () => {
     const { a, run } = await started()
     const { rooms, registry } = a.host

@@ -60,7 +60,7 @@ export async function host(options: HostCommandOptions, output: Output, stopped:
       `  address     ${url}`,
       ...(running.metricsUrl === undefined ? [] : [`  metrics     ${running.metricsUrl}`]),
     ])
-    // A cell may wait long for its register, or be refused it.
+    // A cell may wait long for its registry, or be refused it.
     await Promise.race([daemon.until(stopped), running.started.then(() => stopped), watch(running, daemon)])
   } finally {
     await daemon.end(running?.close())

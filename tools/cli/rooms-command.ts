@@ -1,4 +1,4 @@
-/** `harmonydb rooms`: the register of a running host. */
+/** `harmonydb rooms`: the registry of a running host. */
 import type { CreateRoomOptions, RoomChanges, RoomInfo } from '../../platform/node/hosting/entry.ts'
 import { CommandExit, exitStatus } from './exit-status.ts'
 import { askHost, type HostLocation } from './host-target.ts'

@@ -1,6 +1,6 @@
 /**
- * Where a page keeps the copy of a member: in the ordinary store that all its tabs share. An empty
- * IndexedDB database says that there is one, so that a guest starts no worker.
+ * Where a page keeps the replica of a member: in the ordinary store that all its tabs share. An
+ * empty IndexedDB database says that there is one, so that a guest starts no worker.
  */
 import type { GuestOptions } from '../../../src/api/types.ts'
 import { loadPart } from '../../../src/database/load-part.ts'

@@ -9,7 +9,7 @@ import { forOutbox } from './waits.ts'
 
 /**
  * Each user of this browser profile has an outbox of their own for each room. All tabs share it.
- * Pages without TLS have no locks for that, so their drafts are in memory, like those of members
+ * Pages without TLS have no locks for that, so their drafts are in memory, like those of peers
  * there.
  * @throws The errors of the outbox.
  */

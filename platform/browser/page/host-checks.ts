@@ -1,4 +1,6 @@
-/** Refuses hosts and options with which the build for browsers cannot work, and says what to do. */
+/**
+ * Refuses platforms and options with which the build for browsers cannot work, and says what to do.
+ */
 
 import type { OpenOptions } from '../../../src/api/types.ts'
 import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
@@ -37,7 +39,7 @@ export function assertWorker(worker: OpenOptions['worker'] = 'auto'): void {
   )
 }
 
-/** Errors of the host, such as a SecurityError, with advice. */
+/** Errors of the platform, such as a SecurityError, with advice. */
 export function typed(error: unknown): HarmonyError {
   if (isHarmonyError(error)) return error
   const { name, message } = error as Error

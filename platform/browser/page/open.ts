@@ -115,7 +115,7 @@ export async function openInPage<C extends CollectionDefinitions, M>(
   return db as unknown as Database<C, M>
 }
 
-/** Each tab has its own connection to the host. They share their drafts, and a member's copy. */
+/** Each tab has its own connection to the host. They share their drafts, and a member's replica. */
 async function openGuest(
   call: OpenCall,
   cluster: GuestOptions | HostedOptions,

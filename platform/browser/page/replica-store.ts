@@ -1,4 +1,4 @@
-/** Opens the store of a member's copy. `device.ts` loads this module only for members. */
+/** Opens the store of a member's replica. `device.ts` loads this module only for members. */
 import { openDB } from 'idb'
 import type { DatabaseEvent } from '../../../src/api/types.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'

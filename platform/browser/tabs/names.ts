@@ -19,7 +19,7 @@ export const holderLockName = (name: string): string => `${prefixOf(name)}holder
 /** Each connection to an outbox of the database shares this lock. */
 export const draftsLockName = (name: string): string => `${prefixOf(name)}drafts`
 
-/** An empty IndexedDB database, which exists if the store has the copy of a member. */
+/** An empty IndexedDB database, which exists if the store has the replica of a member. */
 export const replicaNoteName = (name: string): string => `${prefixOf(name)}copy`
 
 export const deletionNames = (name: string) => ({

@@ -12,7 +12,7 @@ import type { DirectoryUse } from '../directory-use.ts'
 import { type GuestStore, hasReplicaNote, newSeed, openGuestStore } from './guest-store.ts'
 
 export interface NodeDeviceOptions {
-  /** Undefined: a copy is in memory. */
+  /** Undefined: a replica is in memory. */
   readonly dir: string | undefined
   /** It has the directory from the start if a guest keeps drafts there. */
   readonly use: DirectoryUse
@@ -61,7 +61,7 @@ export class NodeDevice implements Device {
 
   async open(host: ReplicaHost): Promise<Replica> {
     const { dir, use, openCore, onEvent } = this.options
-    // A new visitor would take the copy from the stored one.
+    // A new visitor would take the replica from the stored one.
     if (isHarmonyError(this.found)) throw this.found
     if (dir !== undefined) await use.begin(dir)
     const { Replica, isForApp } = await import('../../../src/sync/replica/replica.ts')

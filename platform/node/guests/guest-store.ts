@@ -2,7 +2,7 @@
  * What a member, or a guest with drafts, keeps in the folder `guest` of its directory:
  *
  *   visitor                32 bytes: the seed of this visitor's key
- *   copy                   empty: the store around this folder has the copy of a member
+ *   copy                   empty: the store around this folder has the replica of a member
  *   outbox-<hash>.*.log    an outbox (`file-outbox.ts`) for each room and user
  *   outbox-<hash>.sent     the note of that outbox (`guest-drafts.ts`), or the rooms of an address
  *                          and a user. `deleteDatabase` of 0.3 knows no other name for a note.

@@ -1,5 +1,5 @@
 /**
- * Brings WebSockets and calls over HTTP to a door (`guest-gateway.ts`), within the limits on the
+ * Brings WebSockets and calls over HTTP to a gateway (`guest-gateway.ts`), within the limits on the
  * connections of the process. Cookies and the Origin header are not looked at: a page of another
  * site holds no visitor's key, and no token.
  */

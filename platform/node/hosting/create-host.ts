@@ -75,7 +75,7 @@ export interface HostOptions<C extends CollectionDefinitions = CollectionDefinit
 export interface Host<C = NoNames> extends Mountable, AsyncDisposable {
   readonly rooms: Rooms
   /**
-   * Resolves once the host has the register. In a cell that needs the other hosts, and they need
+   * Resolves once the host has the registry. In a cell that needs the other hosts, and they need
    * this one's port, so `createHost` does not wait for it. Calls do, for 30 seconds.
    */
   readonly started: Promise<void>

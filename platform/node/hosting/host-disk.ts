@@ -55,7 +55,7 @@ function setAside(path: string): string {
   }
 }
 
-/** Unlike `deleteDatabase`, it takes a damaged directory, too. The register has the truth. */
+/** Unlike `deleteDatabase`, it takes a damaged directory, too. The registry has the truth. */
 function remove(path: string): void {
   try {
     const found = fs.statSync(path, { throwIfNoEntry: false })

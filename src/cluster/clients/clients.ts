@@ -69,7 +69,7 @@ export interface ClientsHost {
   post(session: SessionId, serial: number, command: Command): PostResult
   readonly progressMs: WritesHost['progressMs']
   readonly resendAfterMs: WritesHost['resendAfterMs']
-  /** The time for a few round trips to the farthest member; next to nothing on fast lines. */
+  /** The time for a few round trips to the farthest member; next to nothing on fast connections. */
   graceMs(): number
   /** Writes in any group, for a transaction across spaces. */
   writeIn(group: GroupId, request: WriteRequest, timeoutMs: number, done: (result: WriteResult) => void): void

@@ -37,9 +37,9 @@ import { stretchedMs } from '../margin.ts'
 import type { PeerMessage, ReturnReason } from '../wire.ts'
 import type { PostResult } from './writes.ts'
 
-/** Time without an answer after which a small command is sent again on a fast line. */
+/** Time without an answer after which a small command is sent again on a fast connection. */
 const resendMs = 2000
-/** Slower than the slowest line on which a write meets its default deadline. */
+/** Slower than the slowest connection on which a write meets its default deadline. */
 const slowBytesPerMs = 32
 
 /** More than any key of a user or an index has, and no more than an engine takes. */

@@ -41,7 +41,7 @@ export interface LifeOptions extends PeerOptions {
   readonly storeOptions: StoreOptions
   /** The store is that of another process. The peer stops where it would replace or reopen it. */
   readonly adopted?: true
-  /** Whether another store on this host has the data of the room, or may have. */
+  /** Whether another store on this device has the data of the room, or may have. */
   readonly isHeldNearby?: (room: string) => boolean
   /**
    * For `onConflict: 'merge'`: copies the data, and holds back writes until `done` has returned.

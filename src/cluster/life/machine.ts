@@ -4,21 +4,22 @@
  * the phase stays the same. The machine outlives each `Peer`.
  *
  * A call sets the `desired`. A *job* is work on the disk or a departure, and is never interrupted.
- * Between two jobs, `advance` makes one move towards the wish. So two things at once need no rule
- * of their own. Take a `leave` during a join, on a full disk:
+ * Between two jobs, `advance` makes one move towards the desired state. So two things at once need
+ * no rule of their own. Take a `leave` during a join, on a full disk:
  *
- * 1. `call` sets the wish to `left`, and answers the join with ABORTED.
+ * 1. `call` sets the desired state to `left`, and answers the join with ABORTED.
  * 2. `advance` waits for a job that runs, and then starts `departing`.
  * 3. A write finds the disk full, and the peer stops. That ends the departure early, so the others
  *    may still list this peer. A failure is no event: `advance` finds it in `view.failure`, and
  *    calls `fail`, which reopens the store. That leads to `paused`.
  * 4. `advancePaused` records `left` in the superblock, which needs no new space, and answers the
  *    `leave`. A peer that was no member yet has nothing to record.
- * 5. If that write or the reopening fails, the `leave` is answered with QUOTA instead. The wish
+ * 5. If that write or the reopening fails, the `leave` is answered with QUOTA instead. The desired
+ * state
  *    stays, and `advanceOutside` records it once the disk has space.
  *
  * LIFE1  A call changes only `desired` and `callers`. It starts nothing itself.
- * LIFE2  At most one job runs. When none runs, the machine moves towards the wish.
+ * LIFE2  At most one job runs. When none runs, the machine moves towards the desired state.
  * LIFE3  Each caller gets exactly one answer.
  * LIFE4  A peer asks for admission only after `asked` is on disk. Otherwise, after a crash, it
  *       could enter another room as a member.
@@ -26,7 +27,8 @@
  * LIFE6  Data are dropped only by `replacing`. If others shared them, the peer gets a new id:
  *       a leader may still count on its vote and on what it has confirmed.
  * LIFE7  Health and refusals are functions of the state and the Raft status (`health.ts`).
- * LIFE8  A `leave` is carried out before any later wish. A `join` while the wish is `room` is
+ * LIFE8  A `leave` is carried out before any later desired state. A `join` while the desired state
+ * is `room` is
  *       VALIDATION.
  * LIFE9  A peer skips `looking` only if its configuration has other members, and `home` is neither
  *       `left` nor elsewhere. A lone founder looks again.
@@ -34,13 +36,15 @@
  *       peer can be admitted and promoted, and crash before it has recorded that.
  *
  * ROOM1  One peer founds a room: among newcomers that see each other the one with data, else a
- *       server, else the lowest id. Where the host has a founding lock, the others pass it on to
- *       that peer. A peer without data founds no room whose data another store on its host has.
+ *       server, else the lowest id. Where the platform has a founding lock, the others pass it on
+ *       to that peer. A peer without data founds no room whose data another store on its device
+ *       has.
  * ROOM3  When two clusters meet, the one without data dissolves, by an entry in its own log. So all
  *       its members agree, and no acknowledged write can slip in between. If neither has data, the
  *       one with the greater id dissolves. If both have data, nothing merges. A member that missed
  *       the entry sees that most of its voters belong to another cluster, and follows them.
- * ROOM4  A member asks for admission while it has no seat or no leader, because it may have been
+ * ROOM4  A member asks for admission while it is outside the configuration or has no leader,
+ * because it may have been
  *       removed while it was away.
  * ROOM6  Only a newcomer is kept out by a conflict. A peer whose cluster has other members stays in
  *       it and reports the conflict.
@@ -49,11 +53,11 @@
  *       nobody.
  * ROOM12 A peer that waits for the data of one room, and enters another one, starts as a new peer.
  * FORK5  A forked peer (`cluster/ancestry.ts`) stays outside with its data, also after a restart,
- *       until `recover` or a join with `merge` or `discard-local`. Such a join replaces the wish.
- *       The option of a join that was complete before the fork decides nothing.
+ *       until `recover` or a join with `merge` or `discard-local`. Such a join replaces the desired
+ *       state. The option of a join that was complete before the fork decides nothing.
  * ROOM13 A peer gives up user data only for a cluster whose leader has just answered it.
  * ROOM14 If a merge loses the room before the peer is admitted, the peer becomes a cluster of its
- *       own again. It gets its data back there (ASIDE6), and looks on.
+ *       own again. It gets its data back there (STAGE6), and looks on.
  * ROOM15 A member gives way to another cluster only if the application asks for it (`resolve`), and
  *       no linked member works with it. It first declares itself a newcomer, to which no peer gives
  *       way. So two clusters never give up their data for each other.
@@ -111,7 +115,7 @@ type DesiredState =
 
 interface DesiredRoom {
   readonly type: 'room'
-  /** The call of `join` that made this wish. */
+  /** The call of `join` that made this desired state. */
   readonly id: CallId
   readonly room: RoomHash
   readonly options: PeerJoin
@@ -209,7 +213,7 @@ interface Member extends Inside {
 /** A member waits for a leader of the cluster to which it gives way (ROOM15). */
 interface Yielding {
   readonly type: 'yielding'
-  /** Its wish takes effect when the data are dropped. */
+  /** Its desired state takes effect when the data are dropped. */
   readonly visit: Visit
   readonly sinceMs: number
   /** Where the peer goes on if it keeps its data. */
@@ -424,7 +428,7 @@ function call(machine: Machine, event: Call): void {
   machine.callers = [...machine.callers, { type, id } as Caller]
 }
 
-/** Makes one move towards the wish (LIFE2). */
+/** Makes one move towards the desired state (LIFE2). */
 function advance(machine: Machine): void {
   const { phase, view, desired } = machine
   if (isJob(phase)) return
@@ -938,7 +942,10 @@ function catchingUp({ view, now }: Machine, visit: Visit): CatchingUp {
   return { type: 'catchingUp', visit, askedMs: never, proposedMs: never, transfer, stage: 'reading', stageMs: never }
 }
 
-/** A member deals with another cluster in the room, keeps its seat, and completes its join. */
+/**
+ * A member deals with another cluster in the room, stays in the configuration, and completes its
+ * join.
+ */
 function advanceInRoom(machine: Machine, earlier: CatchingUp | Member): void {
   const { view, now } = machine
   const { visit } = earlier
@@ -974,8 +981,8 @@ function advanceInRoom(machine: Machine, earlier: CatchingUp | Member): void {
 }
 
 /**
- * A join is complete when a linearizable read has succeeded, and the leader had a moment to fill
- * the seats of the voters, so that writes after the join have their full safety.
+ * A join is complete when a linearizable read has succeeded, and the leader had a moment to choose
+ * the voters, so that writes after the join have their full safety.
  */
 function catchUp(machine: Machine, phase: CatchingUp): void {
   const { view, now } = machine

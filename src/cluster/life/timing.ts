@@ -14,8 +14,8 @@ export const waitMs = {
 export const discoveryWithLockMs = 800
 
 /**
- * Discovery on a slow line. Before the first link, the only measure of the line is how long
- * signalling took to open.
+ * Discovery on a slow connection. Before the first link, the only measure of the connection is how
+ * long signalling took to open.
  */
 export const slowDiscoveryMs = (openingMs: number): number => Math.min(2 * openingMs, waitMs.patience)
 
@@ -49,7 +49,7 @@ export const admissionMsMax = 60_000
 /** The time limit of the linearizable read which shows that a member has caught up. */
 export const barrierMs = 5000
 
-/** How long a join waits for the leader to fill the seats of the voters. */
+/** How long a join waits for the leader to choose the voters. */
 export const seatingMsMax = 1500
 
 /** The pause before a full disk is tried again. It doubles with each failure. */

@@ -39,7 +39,7 @@ export interface View {
   readonly dissolvedInto: ClusterId | undefined
   /** Changes with each part of the cluster's data that arrives. */
   readonly received: number
-  /** The leader has filled the seats of the voters. */
+  /** The leader has chosen the voters. */
   readonly hasAllVoters: boolean
   /** Linked peers and their latest adverts. */
   readonly linked: ReadonlyMap<PeerId, Advert>
@@ -54,7 +54,7 @@ export interface View {
   /** Signalling works. */
   readonly isReachable: boolean
   readonly hasFoundingLock: boolean
-  /** Another store on this host has the room's data, or may have. */
+  /** Another store on this device has the room's data, or may have. */
   readonly isHeldNearby: boolean
 }
 

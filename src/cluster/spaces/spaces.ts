@@ -237,7 +237,7 @@ export class Spaces implements SpaceClientsHost {
     })
   }
 
-  /** All groups have the configuration of space 0 (MIRROR2). */
+  /** All groups have the configuration of space 0 (RECON2). */
   get haveFollowed(): boolean {
     const { byName } = this.directory.spaces
     const isComplete = this.directory.isCurrent && [...byName.values()].every(({ group }) => this.running.has(group))

@@ -105,7 +105,8 @@ export class AdminRequests {
     if (leader === undefined) return
     one.askedMs = now
     const { order, id } = one
-    // Also on the leader: the steward acts on a tick, and a sleeping peer has none in time.
+    // Also on the leader: the membership controller acts on a tick, and a sleeping peer has none in
+    // time.
     this.host.replica()?.wake()
     if (leader === this.host.self) return this.take(order, id)
     this.host.links.send(leader, { type: 'order', order, id })

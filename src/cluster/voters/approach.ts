@@ -1,6 +1,6 @@
 /**
  * Brings a group from its present configuration to another one, step by step, from its leader. A
- * leader that is to give up its seat transfers leadership first, so that no election is needed, and
+ * leader that is to give up its vote transfers leadership first, so that no election is needed, and
  * its successor makes the change.
  */
 import type { PeerId } from '../../base/ids.ts'

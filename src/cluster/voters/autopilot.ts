@@ -5,29 +5,29 @@
  *  PILOT1  One change at a time: none while another one is pending.
  *  PILOT2  The number of voters is odd, at most `votersMax`, and as large as the live members that
  *          can vote allow.
- *  PILOT3  A learner is promoted only if it is linked, active and caught up. It fills an empty seat
+ *  PILOT3  A learner is promoted only if it is linked, active and caught up. It fills a vacancy
  *          at once, because that makes writes safer. It replaces a voter only after it was steady
  *          for `steadyAfterMs`, so that a peer that comes and goes moves no vote.
- *  PILOT4  A voter that was silent for `deadAfterMs` gives its seat to a learner that can take it.
- *          Without such a learner it keeps the seat: it may come back, and fewer voters would not
+ *  PILOT4  A voter that was silent for `deadAfterMs` gives its vote to a learner that can take it.
+ *          Without such a learner it keeps the vote: it may come back, and fewer voters would not
  *          be safer.
  *  PILOT5  Never without a live majority: no change whose old or new voters have none right now.
- *  PILOT6  A member that leaves in good order goes at once. Its seat is filled first, if possible.
+ *  PILOT6  A member that leaves in good order goes at once. It is replaced first, if possible.
  *  PILOT7  A learner that was silent for `removeAfterMs` is removed.
- *  PILOT8  If more members can vote than there are seats, this order decides: the leader; members
+ *  PILOT8  If more members can vote than voters are needed, this order decides: the leader; members
  *          that asked to vote or were promoted; one member of each failure domain (PILOT10); Node
- *          peers before tabs; members that have a seat. An unlinked member counts as a Node peer.
+ *          peers before tabs; members that have a vote. An unlinked member counts as a Node peer.
  *  PILOT9  While a server can vote, only servers vote, because all other peers may vanish at any
- *          moment. An unlinked voter that this leader never met may be a server and keeps its seat.
+ *          moment. An unlinked voter that this leader never met may be a server and keeps its vote.
  *          A server that closes keeps its vote unless another server takes it. One that leaves for
  *          good passes it to another server, or else to the other members. A room can choose
  *          otherwise (`everyone`).
  *  PILOT10 Peers that fail together, such as the tabs of a browser, are one failure domain. With
  *          three domains or more, none holds the majority of the votes.
- *  PILOT11 A room of a cell has three seats (`keepsVoterCount`). If only two members can vote, and
+ *  PILOT11 A room of a cell has three voters (`keepsVoterCount`). If only two members can vote, and
  *  no
- *          third is on its way, both vote beside a vacant seat. That is a voter which never speaks,
- *          so each commit is on two disks, and the third member takes the seat by PILOT4.
+ *          third is on its way, both vote beside a vacant voter. That is a voter which never
+ *          speaks, so each commit is on two disks, and the third member takes the vote by PILOT4.
  */
 import { type PeerId, peerId } from '../../base/ids.ts'
 import type { Configuration, ConfigurationChange } from '../../raft/types.ts'
@@ -128,7 +128,7 @@ export function planMembership(
   const silentSitters = presentVoters.filter(member => member.silentMs >= policy.deadAfterMs)
   const candidates = eligible.filter(member => !isVoter(member.id) && canVote(member))
 
-  // The leader keeps its seat (it cannot be silent to itself); the rest in a fixed order.
+  // The leader keeps its vote (it cannot be silent to itself); the rest in a fixed order.
   const rank = (member: MemberView): number =>
     (member.id === leader ? 8 : 0) +
     (member.requestedRole === 'voter' ? 4 : 0) +

@@ -1,4 +1,4 @@
-/** What the steward, departures and administrative requests use of their peer. */
+/** What the membership controller, departures and administrative requests use of their peer. */
 import type { PeerId } from '../../base/ids.ts'
 import type { Advert } from '../../mesh/types.ts'
 import type { Clock } from '../../platform.ts'

@@ -86,7 +86,7 @@ export class LevelRequests {
     if (leader === self) return this.take(level)
     const said = links.adverts.get(leader)
     if (said?.level !== undefined) links.send(leader, { type: 'raise', level })
-    // A leader without levels can neither give up its seat nor say so.
+    // A leader without levels can neither give up its vote nor say so.
     else if (said !== undefined) this.refused(level, [{ id: leader, why: 'old' }])
   }
 

@@ -108,7 +108,7 @@ export class MembershipController {
     this.reach.restart()
   }
 
-  /** As far as this peer can tell, all seats of voters are filled. Only then is a join complete. */
+  /** As far as this peer can tell, all voters are chosen. Only then is a join complete. */
   isSettled(status: RaftStatus | undefined): boolean {
     if (status === undefined || status.changePending || status.configuration.outgoing.length > 0) return false
     const { configuration } = status
@@ -128,7 +128,7 @@ export class MembershipController {
     )
   }
 
-  /** @param haveFollowed All other groups have this one's configuration (MIRROR2). */
+  /** @param haveFollowed All other groups have this one's configuration (RECON2). */
   tick(replica: Replica, ownDeparture: DepartureKind | 'no', haveFollowed: boolean): void {
     const status = replica.status()
     if (status.role !== 'leader' || status.transferee !== undefined) return

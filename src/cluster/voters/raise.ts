@@ -2,7 +2,7 @@
  * The next step towards a higher level: a pure function of what the leader sees.
  *
  * LEVEL4  The leader raises the level by a log entry, once every voter supports it. It first gives
- *       the seats of old voters to newer members. If it cannot, it changes nothing, and names them.
+ *       the votes of old voters to newer members. If it cannot, it changes nothing, and names them.
  * LEVEL5  Learners never hold a room back. The leader first commits the removal of those that are
  *       too old, in every space, and then raises the level.
  *
@@ -28,7 +28,7 @@ export const supportedLevel = ({ level, server }: NonNullable<ReturnType<BuildOf
 export type RaiseStep =
   | { readonly type: 'change'; readonly change: ConfigurationChange }
   | { readonly type: 'refuse'; readonly voters: readonly LevelObstacle[] }
-  /** A change is pending, or a member that is to take a seat has not caught up yet. */
+  /** A change is pending, or a member that is to become a voter has not caught up yet. */
   | { readonly type: 'wait' }
   /** The configuration has this level, and every member supports it. */
   | { readonly type: 'done' }
@@ -57,7 +57,7 @@ export function planRaise(
     return level > levelOf(configuration) ? { type: 'change', change: { voters, learners, level } } : { type: 'done' }
   }
 
-  // PILOT9: the seat of a server never goes to a visitor.
+  // PILOT9: the vote of a server never goes to a visitor.
   const isServer = (id: PeerId): boolean => buildOf(id)?.server === true
   const forServers = configuration.everyone !== true && voters.some(isServer)
   const isAlive = ({ silentMs }: MemberView): boolean => silentMs <= aliveWithinMs
@@ -75,7 +75,7 @@ export function planRaise(
 
   const sitting = members.filter(({ id }) => kept.includes(id))
   const ready = able.filter(({ caughtUp }) => caughtUp)
-  // PILOT10: failure domains without a seat come first.
+  // PILOT10: failure domains without a vote come first.
   const heirs = spread([...sitting, ...ready], member => sitting.includes(member)).slice(
     kept.length,
     kept.length + voterCount,

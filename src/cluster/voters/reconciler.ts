@@ -2,17 +2,17 @@
  * Gives every space the members and the leader of space 0. For space 0 the autopilot decides; in
  * each other group, the leader follows it.
  *
- * MIRROR1  A leader proposes the configuration of space 0 only after a linearizable read there that
+ * RECON1  A leader proposes the configuration of space 0 only after a linearizable read there that
  *       began in its own term. Otherwise it could bring back an older configuration than the one
  *       that an earlier leader of its group had proposed.
- * MIRROR2  The autopilot makes no further change, and a peer that leaves is not told so, until
+ * RECON2  The autopilot makes no further change, and a peer that leaves is not told so, until
  *       every group has followed. Otherwise peers that leave one after the other could take away
  *       the majority of a group that is slower than space 0. A group that has lost its leader for
  *       good does not hold up the others.
- * MIRROR3  Leadership goes to the leader of space 0, so that a transaction across spaces finds all
+ * RECON3  Leadership goes to the leader of space 0, so that a transaction across spaces finds all
  *       leaders on one peer. One group at a time, because its writes wait during a transfer.
- * MIRROR4  A leader that hears nothing from space 0 passes leadership on. Space 0 may have removed
- *       it. It does not know that, and would hold up all further changes (MIRROR2), its own return
+ * RECON4  A leader that hears nothing from space 0 passes leadership on. Space 0 may have removed
+ *       it. It does not know that, and would hold up all further changes (RECON2), its own return
  *       included.
  */
 import type { PeerId } from '../../base/ids.ts'
@@ -64,7 +64,7 @@ export class Reconciler {
     else this.passOn(group, status)
   }
 
-  /** Whether these groups have the configuration of space 0 (MIRROR2). */
+  /** Whether these groups have the configuration of space 0 (RECON2). */
   haveFollowed(groups: Iterable<Group>): boolean {
     const model = this.host.home.replica?.status()
     for (const { replica, leaderSeenMs } of groups) {
@@ -86,7 +86,7 @@ export class Reconciler {
       const status = replica?.status()
       const model = home.replica?.status()
       if (error !== undefined || replica === undefined || model === undefined) return
-      // MIRROR1
+      // RECON1
       if (status?.role !== 'leader' || status.term !== term || status.changePending || model.changePending) return
       const { voters, learners } = model.configuration
       if (hasSameMembers(status.configuration, model.configuration)) return
@@ -99,14 +99,14 @@ export class Reconciler {
     return home.leader === undefined && clock.now() - home.leaderSeenMs > home.stretchedMs(outOfTouchMs)
   }
 
-  /** MIRROR4 */
+  /** RECON4 */
   private giveUp(group: Group): void {
     const now = this.host.clock.now()
     if (now - this.transferredMs < transferEveryMs) return
     if (group.replica?.transferLeadership() === true) this.transferredMs = now
   }
 
-  /** MIRROR3 */
+  /** RECON3 */
   private passOn(group: Group, { configuration, progress, lastIndex, quiesced }: RaftStatus): void {
     const { home, self, clock } = this.host
     const { leader } = home

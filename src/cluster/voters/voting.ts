@@ -46,7 +46,7 @@ export function spread<T extends Placed>(ranked: readonly T[], isFirst: (member:
 }
 
 /**
- * At most `size` seats, and so few that no failure domain holds most of them, if there are three
+ * At most `size` voters, and so few that no failure domain holds most of them, if there are three
  * domains.
  */
 export function withinDomains(ordered: readonly Placed[], size: number): number {

@@ -57,7 +57,7 @@ type Activity =
   | { readonly type: 'idle'; readonly settled: KnownCatalog | undefined }
   | { readonly type: 'resting'; readonly error: HarmonyError; readonly untilMs: number }
 
-/** The collections of a space whose catalog has had this app's bounds, with its lineage then. */
+/** The collections of a space whose catalog has had this app's bounds, with its timeline then. */
 export interface Announced {
   get(collection: string): string | undefined
   set(collection: string, timeline: string): void

@@ -14,7 +14,7 @@ import type { WeakValues } from '../../platform.ts'
 import { headOf, versioned } from './document-head.ts'
 import { blobFormatVersion } from './value-format.ts'
 
-/** The part of `Blob` and `File` that is used. The core is compiled without a host's types. */
+/** The part of `Blob` and `File` that is used. The core is compiled without a platform's types. */
 export interface BlobLike {
   readonly size: number
   readonly type: string
@@ -66,7 +66,7 @@ export function areEqualBlobs(a: BlobLike, b: BlobLike): boolean {
 }
 
 /**
- * Undefined if the host lacks the class.
+ * Undefined if the platform lacks the class.
  * @param taken The Blobs that the same value has already: a Set must keep two equal ones apart.
  */
 export function blobOf(head: BlobHead, bytes: Uint8Array, taken?: Map<string, number>): BlobLike | undefined {

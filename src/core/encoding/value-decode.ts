@@ -49,7 +49,7 @@ interface TypedArrayConstructor {
   new (buffer: ArrayBuffer): ArrayBufferView
 }
 
-/** Undefined if the host lacks the type (Float16Array). */
+/** Undefined if the platform lacks the type (Float16Array). */
 const typedArrayOf = (kind: number): TypedArrayConstructor | undefined =>
   (globalThis as unknown as Record<string, TypedArrayConstructor | undefined>)[typedArrayKinds[kind] ?? '']
 

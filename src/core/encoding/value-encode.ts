@@ -45,7 +45,7 @@ import {
   valueDepthMax,
 } from './value-format.ts'
 
-/** Elements are stored in memory order. Every host with WebRTC or V8's JIT is little-endian. */
+/** Elements are stored in memory order. Every platform with WebRTC or V8's JIT is little-endian. */
 const littleEndian = new Uint8Array(Uint16Array.of(1).buffer)[0] === 1
 
 /**

@@ -17,7 +17,7 @@ const formats = ['binary', 'jsonl'] as const
 const loadExport = partOf(() => import('./export.ts'), 'chunksOfExport')
 const loadImport = partOf(() => import('./import.ts'), 'importFrom')
 
-/** For hosts in which a call cannot wait for a file. */
+/** For platforms in which a call cannot wait for a file. */
 export const loadBackup = (): Promise<unknown> => Promise.all([loadExport(), loadImport()])
 
 /**

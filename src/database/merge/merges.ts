@@ -1,6 +1,7 @@
 /**
  * Merges as the application sees them. Every open handle of a database goes on with an unfinished
- * one, so that neither a crash nor a closed tab stops it. The marks keep handles from doubling it.
+ * one, so that neither a crash nor a closed tab stops it. The watermarks keep handles from doubling
+ * it.
  */
 
 import type { Database, MergeConflict, Merged } from '../../api/types.ts'
@@ -20,7 +21,7 @@ import type { MergeWork } from './hosted.ts'
 export const loadMerge = partOf(() => import('../../collections/merge.ts'), 'addBatch')
 
 const retryPolicy = { minMs: 200, maxMs: 30_000 }
-/** How long the caller of a join waits while no piece can be added. */
+/** How long the caller of a join waits while no batch can be added. */
 const patienceMs = 60_000
 /** The same for `open`, which does not fail. */
 const openPatienceMs = 5_000
@@ -114,7 +115,7 @@ export class Merges {
     }
   }
 
-  /** For a peer that gets its data back (ASIDE6). That needs no network, so `open` waits for it. */
+  /** For a peer that gets its data back (STAGE6). That needs no network, so `open` waits for it. */
   async whileRestoring(): Promise<void> {
     const statusSnapshot = this.core.statusSnapshot()
     if (statusSnapshot.cluster.merge !== 'adding' || statusSnapshot.members.length > 1) return
@@ -139,7 +140,7 @@ export class Merges {
     }
   }
 
-  /** Goes on without a caller, for as long as the peer can add pieces. */
+  /** Goes on without a caller, for as long as the peer can add batches. */
   private async goOn(): Promise<void> {
     const { core, layers } = this
     const backoff = new Backoff(retryPolicy)
@@ -162,7 +163,7 @@ export class Merges {
     return this.state !== 'closed' && merge === 'adding' && (health === 'ok' || health === 'solo')
   }
 
-  /** Adds pieces for as long as there are some, and the peer is ready for them. */
+  /** Adds batches for as long as there are some, and the peer is ready for them. */
   private run(): Promise<void> {
     const { db, core, layers } = this
     const declared = layers.collections?.declared ?? []
@@ -184,7 +185,7 @@ export class Merges {
   }
 }
 
-/** Live results have shown the former state during the merge (ASIDE7). */
+/** Live results have shown the former state during the merge (STAGE7). */
 async function untilOnScreen(core: Backend): Promise<void> {
   const local = readOptions({ consistency: 'local' })
   const { name, version } = await core.snapshot(local)
@@ -192,7 +193,7 @@ async function untilOnScreen(core: Backend): Promise<void> {
   await untilShown(core, version, timeoutClock(core.clock).now() + local.timeoutMs)
 }
 
-/** The mark tells what became of a commit, so any attempt may be repeated. */
+/** The watermark tells what became of a commit, so any attempt may be repeated. */
 const mayPass = (error: unknown): boolean =>
   isHarmonyError(error) &&
   (error.retryable || ['COMMIT_UNKNOWN', 'TIMEOUT', 'CONFLICT', 'SNAPSHOT_TOO_OLD'].includes(error.code))

@@ -1,5 +1,5 @@
 /**
- * Validates the arguments of `open`, `deleteDatabase` and `listDatabases` for all hosts, before
+ * Validates the arguments of `open`, `deleteDatabase` and `listDatabases` for all platforms, before
  * anything is touched.
  */
 

@@ -261,7 +261,7 @@ function decodeDate(content: unknown): Result<unknown> {
   return Number.isNaN(date.getTime()) ? malformed('$date') : ok(date)
 }
 
-/** Missing in older hosts. */
+/** Missing in older platforms. */
 const { Float16Array } = globalThis as { readonly Float16Array?: Float32ArrayConstructor }
 
 const typedArrays = {

@@ -1,4 +1,4 @@
-/** The caller that a transaction runs for. Most are a member's own, and store nothing for it. */
+/** The caller that a transaction runs for. Most are a peer's own, and store nothing for it. */
 import type { Transaction, Who } from '../../api/types.ts'
 
 const member: Who = Object.freeze({ id: 'member', claims: Object.freeze({}) })

@@ -1,5 +1,5 @@
 /**
- * The backup of one host: an uploader for each awake room and for the register, the rooms that
+ * The backup of one host: an uploader for each awake room and for the registry, the rooms that
  * sleep with unsent commits, retention, and restores. `docs/internals/host-backup.md` has the
  * whole.
  *
@@ -106,7 +106,7 @@ export class Backups {
     return restoreAll(this.host, this.objectStore, this.settings.restore!, error => this.waits(error))
   }
 
-  /** Begins to save the register. @param wasAimed This host has run with the target before. */
+  /** Begins to save the registry. @param wasAimed This host has run with the target before. */
   start(wasAimed: boolean): void {
     this.ofRegistry = this.uploaderOf(registryFolder, this.host.registry.core, undefined, false)
     if (wasAimed) this.ofRegistry.expectChain()
@@ -205,7 +205,7 @@ export class Backups {
     }
   }
 
-  /** After the rooms have stopped, and before the register closes. */
+  /** After the rooms have stopped, and before the registry closes. */
   async close(): Promise<void> {
     this.cancelRetry?.()
     this.cancelExpiry?.()
@@ -237,7 +237,7 @@ export class Backups {
     return { isUnsent: !uploader.isSaved }
   }
 
-  /** SAVE8. Resolves when the marks are durable. @param room Undefined: the register. */
+  /** SAVE8. Resolves when the dirty flags are durable. @param room Undefined: the registry. */
   private saveAllAgain(room: string | undefined): Promise<void> {
     if (this.marking !== undefined) return this.marking
     const what = room === undefined ? 'the register' : `the room "${room}"`

@@ -10,7 +10,7 @@
  */
 
 export interface Listed {
-  /** With its folder. */
+  /** The object's key, including its prefix. */
   readonly name: string
   readonly bytes: number
 }

@@ -1,5 +1,5 @@
 /**
- * What the backup keeps in the register, and the register as its backup has it.
+ * What the backup keeps in the registry, and the registry as its backup has it.
  *
  *   ['backup', 'place']              the bucket that this cell has found free, or was restored from
  *   ['backup', 'restoring']          the moment of a whole restore that has not ended

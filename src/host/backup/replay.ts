@@ -23,7 +23,7 @@ export interface Sink {
 export interface Replaying {
   readonly objectStore: EncryptedObjectStore
   readonly folder: string
-  /** For messages: "the register", or the room with its name. */
+  /** For messages: "the registry", or the room with its name. */
   readonly what: string
   /** `Infinity`: the latest moment. */
   readonly atMs: number

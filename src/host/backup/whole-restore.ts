@@ -34,7 +34,7 @@ import { forEachOf } from './waits.ts'
 const latest = Number.POSITIVE_INFINITY
 const roomsAtOnce = 8
 const pollMs = 250
-/** A room this young may have reached the register's backup, and no backup of its own. */
+/** A room this young may have reached the registry's backup, and no backup of its own. */
 const youngMs = 60_000
 const problemsShown = 10
 const batchRows = 1000
@@ -66,7 +66,7 @@ export async function admit(
     ? { value: undefined }
     : await newestFirst(objectStore.bucket, registryFolder).next()
   const isForeign = newest !== undefined && newest.generation.cluster !== new CommitLog(core).cluster
-  // A wrong key must be refused before the register is sealed with it.
+  // A wrong key must be refused before the registry is sealed with it.
   if (isForeign && requested !== undefined) objectStore.assertKey(newest)
   return db.transaction(async tx => {
     if ((await tx.get(restoringKey)) !== undefined) {
@@ -96,7 +96,7 @@ export async function admit(
 }
 
 /**
- * The leader of the register does the work. Other hosts wait for it, and take its place.
+ * The leader of the registry does the work. Other hosts wait for it, and take its place.
  * @throws CORRUPT (a gap), ABSENT, UNAUTHORIZED, CLOSED, and the errors of the bucket.
  */
 export async function restoreAll(

@@ -6,7 +6,7 @@
  * - `recent`: it was held within `sleepAfterMs`. The others may evict it.
  * - `idle`: it is open for the others only.
  *
- * NAP3  Safety never rests on sleep: to Raft it is a stop of all voters. The leader decides it,
+ * SLEEP3  Safety never rests on sleep: to Raft it is a stop of all voters. The leader decides it,
  *       once no host uses the room and the linked hosts have applied everything. Any host wakes the
  *       others. A host that returns asks which rooms have changed meanwhile.
  *
@@ -231,8 +231,8 @@ export class CellRooms {
         this.follow(wanted)
       },
       error => {
-        // The host reports a wake that has failed, and repeats it (NAP4). If the cell did so, too,
-        // the hosts would wake a broken room for each other without end.
+        // The host reports a wake that has failed, and repeats it (SLEEP4). If the cell did so,
+        // too, the hosts would wake a broken room for each other without end.
         if (!(error instanceof LimitError)) for (const mux of wanted.uses.keys()) wanted.uses.set(mux, 'recent')
         if (this.wanted.has(wanted.id)) this.pause(wanted)
       },

@@ -1,8 +1,9 @@
 /**
- * The cell of three hosts, of which each keeps every room. It joins the trunks, the peers of the
- * rooms, their sleep, and the catching up. `docs/internals/cell.md` describes the whole.
+ * The cell of three hosts, of which each keeps every room. It joins the multiplexed connections,
+ * the peers of the rooms, their sleep, and the catching up. `docs/internals/cell.md` describes the
+ * whole.
  *
- *   starting ──▶ behind ◀── no trunk is left ── ready        any ──▶ ended
+ *   starting ──▶ behind ◀── no mux is left ──── ready        any ──▶ ended
  *                  └── has what the linked hosts have ──▲
  *
  * CELL2  Any host takes any connection. Two hosts share one socket and one heartbeat for all rooms.
@@ -198,7 +199,7 @@ export class CellOfThree implements Cell {
     this.versions.loaded.then(() => this.versions.sendAll(mux)).catch(() => {})
   }
 
-  /** A disk that cannot be listed must not let the others found a new register (CELL1). */
+  /** A disk that cannot be listed must not let the others found a new registry (CELL1). */
   private mayHaveRooms(): boolean {
     try {
       return this.host.platform.disk.hasRooms()
@@ -281,7 +282,7 @@ export class CellOfThree implements Cell {
     // The version of a marked room says nothing: this host may have been filling it.
     if (!this.isReady && list.isUnsettled(id)) return true
     if (this.rooms.isOpen(id)) return false
-    // A new local list knows no timers (NAP4). A host that was alone has no versions.
+    // A new local list knows no timers (SLEEP4). A host that was alone has no versions.
     const own = this.versions.get(id) ?? (list.isWhole ? 0 : -1)
     return own < version || !platform.disk.has(id)
   }

@@ -1,8 +1,8 @@
 /**
- * The meshes of all rooms of a host, on top of its trunks. A channel is the mesh of one peer. It
- * has no handshake and no pings: each host tells the others which peers it runs, and two peers of a
- * room are linked while both run and their trunk lasts. Hosts trust each other, because each has
- * the host key, and with it the secret of every room.
+ * The meshes of all rooms of a host, on top of its multiplexed connections. A channel is the mesh
+ * of one peer. It has no handshake and no pings: each host tells the others which peers it runs,
+ * and two peers of a room are linked while both run and their multiplexed connection lasts. Hosts
+ * trust each other, because each has the host key, and with it the secret of every room.
  */
 import { HarmonyError } from '../../base/errors.ts'
 import type { PeerId } from '../../base/ids.ts'
@@ -117,7 +117,7 @@ class Channel implements Mesh {
     for (const mux of this.options.remote.keys()) mux.send(this.news())
   }
 
-  /** Brings the link over this trunk in line with what its host has said. */
+  /** Brings the link over this multiplexed connection in line with what its host has said. */
   follow(mux: MuxConnection, reason = 'its host has closed the room'): void {
     if (this.state === 'closed') return
     const { events, remote, room } = this.options
@@ -233,7 +233,8 @@ class Channel implements Mesh {
     for (const mux of this.options.remote.keys()) mux.send({ type: 'noPeer', room: this.options.room })
   }
 
-  // Hosts do not look for each other, keep the pace of their trunk, and have all levels so far.
+  // Hosts do not look for each other, keep the pace of their multiplexed connection, and have all
+  // levels so far.
   reach = (): [] => []
   heard = (): [] => []
   isAnswered = (): boolean => true

@@ -2,7 +2,7 @@
  * Starts the peers of a cell's stores, and waits for them. It adds nothing to consensus. A store
  * with data enters as a member. Any other is a newcomer with a new id, which founds nothing, and
  * answers no call before a leader has admitted it. So a host that has lost its files has also lost
- * its vote, and its new peer takes the seat of the old one (PILOT4).
+ * its vote, and its new peer replaces the old one (PILOT4).
  */
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { membershipOf } from '../../cluster/peer-types.ts'
@@ -17,13 +17,13 @@ import type { Channels } from './channels.ts'
 const silentMs = 3000
 
 const peerOptions: Partial<LocalCoreOptions> = {
-  // A trunk tells of a lost leader sooner than a timeout could. Groups quiesce after 0.3 s,
-  // so that the trunk's heartbeat serves nearly all of them.
+  // A multiplexed connection tells of a lost leader sooner than a timeout could. Groups quiesce
+  // after 0.3 s, so that the multiplexed connection's heartbeat serves nearly all of them.
   limits: { isHasty: true, electionTicks: 12, heartbeatTicks: 3, idleTicks: 3 },
   // Calls outlast a change of the leader. Ticks of quiet rooms would be most of a host's work.
   timing: { noQuorumAfterMs: 4000, tickMs: 100, settleMs: 400 },
   // A member without a link counts as silent for longer than `aliveWithinMs`. So the new peer of a
-  // host takes the seat of its old one at once.
+  // host replaces its old one at once.
   policy: {
     ...{ keepsVoterCount: true, votersMax: 3, steadyAfterMs: 0 },
     ...{ aliveWithinMs: silentMs, deadAfterMs: silentMs + 1, removeAfterMs: silentMs + 1 },
@@ -74,7 +74,10 @@ export class HostedPeers {
     return core.peer.summary().hasData
   }
 
-  /** Resolves at once. The links of a room need no secret: its trunks have proved the host key. */
+  /**
+   * Resolves at once. The links of a room need no secret: its multiplexed connections have proved
+   * the host key.
+   */
   join(core: LocalCore, room: string, isMember: boolean): Promise<void> {
     return core.joinAsPeer({
       ...{ room, secret: '', rendezvous: [], mesh: this.host.channels.meshOf(room) },
@@ -104,7 +107,7 @@ export class HostedPeers {
   }
 
   /**
-   * Resolves once the room has three seats for good, and this peer has one of them. All that was
+   * Resolves once the room has three voters for good, and this peer has one of them. All that was
    * committed is then on two disks.
    * @throws NO_QUORUM
    */

@@ -1,15 +1,16 @@
 /**
- * A trunk: the one connection between two hosts, after its handshake. It carries the messages of
- * all rooms, and has one heartbeat for them.
+ * A multiplexed connection (mux): the only one between two hosts, after its handshake. It carries
+ * the messages of all rooms, and has one heartbeat for them.
  *
- * TRUNK1  The frames of one turn leave as one batch. A batch is cut into encrypted pieces, and a
+ * MUX1  The frames of one turn leave as one batch. A batch is cut into encrypted pieces, and a
  *       piece of the full length says that another follows. A piece that was changed, dropped or
- *       repeated ends the trunk.
- * TRUNK2  Messages of the bulk lane leave in chunks, from several rooms in turn, and only while
+ *       repeated ends the multiplexed connection.
+ * MUX2  Messages of the bulk lane leave in chunks, from several rooms in turn, and only while
  *       less than `windowBytes` are unconfirmed. So other frames wait behind that much at most.
- * TRUNK3  A trunk ends after `silentBeatsMax` beats in which nothing has arrived. Beats are
+ * MUX3  A multiplexed connection ends after `silentBeatsMax` beats in which nothing has arrived.
+ * Beats are
  *       counted, and not timed: a process that was stalled has not listened either.
- * TRUNK4  A trunk ends before it queues more than `queuedBytesMax`.
+ * MUX4  A multiplexed connection ends before it queues more than `queuedBytesMax`.
  */
 import { ByteWriter } from '../../base/byte-codec.ts'
 import { concatBytes } from '../../base/bytes.ts'
@@ -123,7 +124,7 @@ export class MuxConnection implements SocketEvents {
     this.gather()
   }
 
-  /** TRUNK2. The sender has one message under way for these channels, until `onSent`. */
+  /** MUX2. The sender has one message under way for these channels, until `onSent`. */
   sendBulk({ to, from }: Channels, bytes: Uint8Array, onSent: () => void): void {
     this.streams.push({ to, from, rest: bytes, onSent })
     this.gather()

@@ -1,15 +1,15 @@
 /**
- * Makes and keeps the trunks of a host. All hosts get the same list of addresses, so a host first
- * finds out which one is its own.
+ * Makes and keeps the multiplexed connections of a host. All hosts get the same list of addresses,
+ * so a host first finds out which one is its own.
  *
- * TRUNK5  A connection begins with a Noise handshake whose key comes from the host key. With a list
+ * MUX5  A connection begins with a Noise handshake whose key comes from the host key. With a list
  *       of keys, the dialling host tries each in turn, and the other accepts all. The hello can be
  *       replayed, so nothing follows from it before the dialling host has proved the new keys.
- * TRUNK6  A stranger gets no byte, and costs a few hashes. At most `strangersMax` connections are
+ * MUX6  A stranger gets no byte, and costs a few hashes. At most `strangersMax` connections are
  *       unproven, each for `handshakeMsMax`. The oldest gives way.
- * TRUNK7  A host that does not know its address dials all. It learns the address when it meets
+ * MUX7  A host that does not know its address dials all. It learns the address when it meets
  *       itself, when another host dials it, or when all others have answered. After that, the lower
- *       address dials the higher one. A newer trunk replaces an older one.
+ *       address dials the higher one. A newer multiplexed connection replaces an older one.
  */
 
 import { backoffMs } from '../../base/backoff.ts'
@@ -63,7 +63,7 @@ class Greeting implements SocketEvents {
     this.next = { onMessage, onClose: reason => this.fail(reason) }
   }
 
-  /** The trunk gets all further events. Without one, the connection is closed. */
+  /** The multiplexed connection gets all further events. Without one, the connection is closed. */
   finish(mux?: MuxConnection): void {
     this.cancel()
     this.onFailed = undefined
@@ -189,7 +189,8 @@ export class MuxConnections {
     const { addresses } = this.host
     const unlisted = [to, from].find(address => address !== '' && !addresses.includes(address))
     if (unlisted !== undefined) return this.refuse(`another host lists ${unlisted} in its cell, and this one does not`)
-    // Without a trunk, the newer word counts: a name may have led here by an outdated DNS record.
+    // Without a multiplexed connection, the newer word counts: a name may have led here by an
+    // outdated DNS record.
     if (this.linked.size === 0 && from !== '') this.self = to
     this.self ??= to
     return this.self === to || this.refuse(`both ${this.self} and ${to} lead to this host`)

@@ -1,9 +1,9 @@
 /**
- * Opens the register of a cell, or founds it.
+ * Opens the registry of a cell, or founds it.
  *
- * CELL1  The register is founded only when all listed hosts answer and all are empty, and only by
+ * CELL1  The registry is founded only when all listed hosts answer and all are empty, and only by
  *       the first of them. So a host with a new disk cannot found a second one. It gets the
- *       register from the others, and then room after room (`catch-up.ts`).
+ *       registry from the others, and then room after room (`catch-up.ts`).
  * CELL4  One host grows into three in the same way: its stores have one voter, and the empty hosts
  *       are admitted to each. Nothing recovers from a lost majority by itself.
  */
@@ -60,7 +60,7 @@ export async function openRegistry(host: RegistryHost): Promise<LocalCore> {
   }
 }
 
-/** Resolves with false once another host has a register. */
+/** Resolves with false once another host has a registry. */
 async function isToFound(host: RegistryHost, core: LocalCore): Promise<boolean> {
   for (; ; await host.peers.pause(lookMs)) {
     const others = host.channels.peersOf(registryRoom).flatMap(peer => peer?.advert ?? [])

@@ -1,8 +1,8 @@
 /**
  * For each room, the last entry that this host had applied when it closed the room. By comparing
  * these, a host that returns finds the rooms that have changed meanwhile. They are rows
- * `['version', id]` of the local list, written before the room's mark is removed. So a row that a
- * crash has left too low belongs to a room that is woken anyway.
+ * `['version', id]` of the local list, written before the room's dirty flag is removed. So a row
+ * that a crash has left too low belongs to a room that is woken anyway.
  */
 import type { Database } from '../../api/types.ts'
 import type { MuxConnection } from './mux-connection.ts'
@@ -32,7 +32,7 @@ export class Versions {
     return [...this.known.keys()]
   }
 
-  /** If the write fails, so does the removal of the mark, which reports it. */
+  /** If the write fails, so does the removal of the dirty flag, which reports it. */
   set(id: string, version: number): void {
     if (this.known.get(id) === version) return
     this.known.set(id, version)

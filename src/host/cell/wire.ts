@@ -71,7 +71,7 @@ export interface Closed {
   readonly isUnsent: boolean
 }
 
-/** What concerns the cell, and not the trunk. */
+/** What concerns the cell, and not the multiplexed connection. */
 export type News =
   | { readonly type: 'use'; readonly room: string; readonly name: string; readonly use: Use }
   | PeerNews

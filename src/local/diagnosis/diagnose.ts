@@ -22,13 +22,13 @@ export type CheckServer = (url: string) => Promise<readonly DiagnosisCheck[]>
 
 export interface DiagnosisHost {
   readonly platform: Platform
-  /** Absent where the host has no WebSockets. */
+  /** Absent where the platform has no WebSockets. */
   readonly checkServer?: CheckServer | undefined
 }
 
 type Ways = Pick<CoreJoin, 'signaling' | 'rtc'>
 
-/** How long attempts to connect may go on before they count as failed, on a fast line. */
+/** How long attempts to connect may go on before they count as failed, on a fast connection. */
 const patienceMs = 5_000
 const lookEveryMs = 100
 

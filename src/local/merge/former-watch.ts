@@ -1,5 +1,5 @@
 /**
- * A watch that continues a former state (ASIDE7): no commits until that ends, then a resync, then
+ * A watch that continues a former state (STAGE7): no commits until that ends, then a resync, then
  * those of the room. Until then it needs no store, which may still wait for the room's data.
  */
 import { HarmonyError } from '../../base/errors.ts'

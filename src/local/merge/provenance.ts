@@ -3,7 +3,7 @@
  *
  * FORK6  A merge leaves out the rows whose commits are in the history of the room. The room may
  *       have changed or deleted them since. The file has them all the same, because the peer may
- *       end up in another cluster (ASIDE6).
+ *       end up in another cluster (STAGE6).
  */
 import { keyText } from '../../base/key-map.ts'
 import type { Peer } from '../../cluster/peer.ts'

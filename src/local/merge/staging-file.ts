@@ -1,17 +1,17 @@
 /**
- * One file `merge-N` with data that were put aside. Its records:
+ * One file `merge-N` with data that were staged. Its records:
  *
  *   1 head        id128 id | text origin: the cluster whose data these were; empty if only
  *                 conflicts are left
- *   2 piece       `merge-batch.ts`
- *   3 seal        all pieces of the copy are before it
+ *   2 batch       `merge-batch.ts`
+ *   3 seal        all batches of the copy are before it
  *   4 dismissal   text name of a conflict
- *   5 provenance  for each item of the next piece: varint timestamp | text epoch. 0.3 skips it
- *   6 page        rows of the former state (ASIDE7), in the format of a piece. 0.3 skips it
+ *   5 provenance  for each item of the next batch: varint timestamp | text epoch. 0.3 skips it
+ *   6 page        rows of the former state (STAGE7), in the format of a batch. 0.3 skips it
  *   7 expiry      the former state is no longer shown. 0.3 skips it
  *
  * Behind the seal, the file is a queue: items that were refused or deferred are appended as new
- * pieces. So memory holds one piece, and the names of dismissed conflicts.
+ * batches. So memory holds one batch, and the names of dismissed conflicts.
  */
 
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
@@ -32,7 +32,7 @@ import { RecordFile, removeFile, type StoredRecord } from '../record-file.ts'
 import type { FormerPage } from './former-state.ts'
 
 const types = { head: 1, batch: 2, seal: 3, dismissal: 4, provenance: 5, page: 6, expiry: 7 } as const
-/** Bounds what the host buffers. */
+/** Bounds what the platform buffers. */
 const syncEveryBytes = 4 * 1024 * 1024
 
 export class StagingFile {
@@ -48,9 +48,12 @@ export class StagingFile {
   /** Undefined after a failure, until the next call reads the file anew. */
   private file: RecordFile | undefined
   private readonly dismissed = new Set<string>()
-  /** The items that were moved, by piece. The mark stays before pieces that have lost them all. */
+  /**
+   * The items that were moved, by batch. The watermark stays before batches that have lost them
+   * all.
+   */
   private readonly setBack = new Map<number, Set<number>>()
-  /** The newest of those pieces. */
+  /** The newest of those batches. */
   private setBackAt = 0
   /** No conflict that is still open lies before it. */
   private conflictsFrom = 0
@@ -96,12 +99,12 @@ export class StagingFile {
     })
   }
 
-  /** The first piece from this offset on with items that are still to be added, and only those. */
+  /** The first batch from this offset on with items that are still to be added, and only those. */
   open(from: number): Promise<PlacedBatch | undefined> {
     return this.find(from, ({ refusal }, position, at) => refusal === undefined && !this.isSetBack(at, position))
   }
 
-  /** The first piece from this offset on with conflicts that are not dismissed, and only those. */
+  /** The first batch from this offset on with conflicts that are not dismissed, and only those. */
   async conflicts(from: number): Promise<PlacedBatch | undefined> {
     const isOpen = ({ refusal }: Item): boolean => refusal !== undefined && !this.dismissed.has(refusal.name)
     const found = await this.find(Math.max(from, this.conflictsFrom), isOpen)
@@ -109,10 +112,10 @@ export class StagingFile {
     return found
   }
 
-  /** Moves items of the piece at this offset to the end of the file. Durable when it resolves. */
+  /** Moves items of the batch at this offset to the end of the file. Durable when it resolves. */
   setBackIn(at: number, rejectedItems: readonly RejectedItem[]): Promise<void> {
     return this.using(async file => {
-      // Another tab has added that piece, and gone on.
+      // Another tab has added that batch, and gone on.
       if (at < this.setBackAt) return
       const batch = batchIn(await this.recordAt(file, at))
       const items = rejectedItems.flatMap(({ index, refusal }): Item | [] => {
@@ -168,7 +171,7 @@ export class StagingFile {
     await removeFile(this.directory, mergeFile(this.number))
   }
 
-  /** In the result, the index of an item is its position in the stored piece. */
+  /** In the result, the index of an item is its position in the stored batch. */
   private find(
     from: number,
     isWanted: (item: Item, position: number, at: number) => boolean,

@@ -1,20 +1,20 @@
 /**
- * The data that a peer has put aside for a merge, in the realm of the peer. The application's realm
+ * The data that a peer has staged for a merge, in the realm of the peer. The application's realm
  * adds them to the room (`collections/merge.ts`), because the schemas are there.
  *
- * ASIDE1  The peer gives up its data only after a durable copy of all acknowledged writes exists.
- * ASIDE2  A file counts once the peer has another cluster than the file's origin. So the one write
+ * STAGE1  The peer gives up its data only after a durable copy of all acknowledged writes exists.
+ * STAGE2  A file counts once the peer has another cluster than the file's origin. So the one write
  *       that drops the data also makes their copy count, and no crash comes between the two.
- * ASIDE3  A piece is added in one transaction with the mark (`merge-watermark.ts`). A key that is
- * deleted in
+ * STAGE3  A batch is added in one transaction with the watermark (`merge-watermark.ts`). A key that
+ * is deleted in
  *       the room afterwards stays deleted.
- * ASIDE4  What the room refuses is durable in the file before that transaction commits.
- * ASIDE5  One file counts at a time. A new one takes over what is left in the one before: items
- *       behind the mark, and conflicts.
- * ASIDE6  The file is added to the cluster that the peer ends up in. If its join fails or stalls
+ * STAGE4  What the room refuses is durable in the file before that transaction commits.
+ * STAGE5  One file counts at a time. A new one takes over what is left in the one before: items
+ *       behind the watermark, and conflicts.
+ * STAGE6  The file is added to the cluster that the peer ends up in. If its join fails or stalls
  *       after the data were dropped, that is a new one of its own, and the peer has its data again.
- * ASIDE7  Until the merge ends, local snapshots show the state from before it. So do other local
- *       reads while no piece can be added. That ends early if the merge stalls despite a quorum.
+ * STAGE7  Until the merge ends, local snapshots show the state from before it. So do other local
+ *       reads while no batch can be added. That ends early if the merge stalls despite a quorum.
  */
 
 import type { ClusterStatus } from '../../api/types.ts'
@@ -61,14 +61,14 @@ export class Staging {
   private addedTo: string | undefined
   /** What reads have used of a file, by the text of the space's name. */
   private shown: { readonly file: StagingFile; readonly spaces: Map<string, FormerState> } | undefined
-  /** Since the mark has reached `from`, pieces could be added, and none was. */
+  /** Since the watermark has reached `from`, batches could be added, and none was. */
   private stall: { readonly from: number; readonly cancel: Cancel } | undefined
 
   constructor(host: StagingHost) {
     this.host = host
   }
 
-  /** ASIDE2 */
+  /** STAGE2 */
   private get current(): StagingFile | undefined {
     return this.files.filter(({ origin }) => origin !== this.host.life.peer.cluster).at(-1)
   }
@@ -114,7 +114,7 @@ export class Staging {
     return this.state === 'adding' && ['ok', 'solo'].includes(this.host.life.peer.summary().health)
   }
 
-  /** ASIDE7. Undefined: the store answers. */
+  /** STAGE7. Undefined: the store answers. */
   former(space: Uint8Array | undefined, by: 'snapshot' | 'read'): FormerState | undefined {
     const file = this.fileToShow
     if (file === undefined || (by === 'read' && this.canAdd)) return undefined
@@ -132,7 +132,7 @@ export class Staging {
     return state
   }
 
-  /** Call it when the peer or the files have changed. @param from Where the mark is. */
+  /** Call it when the peer or the files have changed. @param from Where the watermark is. */
   refresh(from = this.stall?.from ?? 0): void {
     const { fileToShow: file, shown } = this
     if (shown !== undefined && shown.file !== file) {
@@ -176,7 +176,7 @@ export class Staging {
   }
 
   /**
-   * ASIDE1. Writes wait from now until `done` has returned. For `discard-local`, it removes the
+   * STAGE1. Writes wait from now until `done` has returned. For `discard-local`, it removes the
    * copy of an earlier merge instead.
    * @param done Drops the data, unless it gets an error, or the join has ended meanwhile.
    */
@@ -223,7 +223,7 @@ export class Staging {
     }
   }
 
-  /** The next piece to add. If there is none, the merge ends, and only its conflicts are kept. */
+  /** The next batch to add. If there is none, the merge ends, and only its conflicts are kept. */
   batch(id: string, from: number): Promise<PlacedBatch | undefined> {
     return this.queue.run(async () => {
       const { current } = this
@@ -264,7 +264,7 @@ export class Staging {
     return undefined
   }
 
-  /** ASIDE4 */
+  /** STAGE4 */
   setBack(id: string, at: number, rejectedItems: readonly RejectedItem[]): Promise<void> {
     return this.queue.run(async () => {
       const { current } = this
@@ -317,7 +317,7 @@ export class Staging {
   }
 }
 
-/** ASIDE5 */
+/** STAGE5 */
 async function* withRestOf(
   before: StagingFile | undefined,
   states: readonly OwnState[],

@@ -41,7 +41,10 @@ const lowWaterBytes = 65_536
 /** A path holds this much of a lane. The rest waits here, where it can take another path. */
 const pathBytesMax = 4 * lowWaterBytes
 const bufferedBytesMax = 16 * 1024 * 1024
-/** On a narrow line the sender of much data needs signs of life before `ackWeight` has arrived. */
+/**
+ * On a narrow connection the sender of much data needs signs of life before `ackWeight` has
+ * arrived.
+ */
 const lifeSignMs = 150
 const lifeSignBytes = 4096
 /** A path is left after this much silence at least, */
@@ -71,7 +74,7 @@ export interface MovingOptions {
   readonly greeting: Uint8Array | undefined
   /** Opens another pipe for this link. Undefined: no server offers one now. */
   reopen(events: PipeEvents): Cancel | undefined
-  /** A path has gone silent, perhaps because this host has another address now. */
+  /** A path has gone silent, perhaps because this device has another address now. */
   onSilent(): void
   /** `medium` has changed. */
   onMoved(): void
@@ -442,6 +445,6 @@ const mediumOf = ({ medium = 'webrtc' }: Endpoint): LinkMedium => (medium === 'u
 function rank({ kind, medium }: Path, lane: Lane): number {
   if (kind === 'direct') return 2
   if (kind === 'shortcut') return lane === 'consensus' ? 3 : 0
-  // On a line that loses packets, TCP carries several times as much as SCTP.
+  // On a connection that loses packets, TCP carries several times as much as SCTP.
   return lane === 'bulk' && medium === 'websocket' ? 3 : 1
 }

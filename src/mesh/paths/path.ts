@@ -20,7 +20,7 @@ export type Carrier = Pick<Endpoint, 'listen' | 'send' | 'bufferedBytes' | 'clos
 
 /** An answer is overdue after this time and two round trips, */
 const patienceMs = 200
-/** and the first time also after the time that one message needs on a line of 512 kbit/s. */
+/** and the first time also after the time that one message needs on a connection of 512 kbit/s. */
 const slowBytesPerMs = 64
 const slowBytesMax = 65_536
 const unprovenMsMax = 5000

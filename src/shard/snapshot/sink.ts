@@ -4,11 +4,11 @@
  * the leader or this peer costs nothing but time.
  *
  * A request follows each piece that is written, and says how many pieces may be on their way: one
- * on a fast line, and more the longer its round trip is. Neither side holds more than those. A
- * request is repeated, to the current leader, if no part of a piece has arrived for `patienceMs`,
- * or longer on a slow line. The interval doubles each time. The request is repeated at once over a
- * new link, or when a leader appears where there was none. Another leader has another snapshot, so
- * the file starts again.
+ * on a fast connection, and more the longer its round trip is. Neither side holds more than those.
+ * A request is repeated, to the current leader, if no part of a piece has arrived for `patienceMs`,
+ * or longer on a slow connection. The interval doubles each time. The request is repeated at once
+ * over a new link, or when a leader appears where there was none. Another leader has another
+ * snapshot, so the file starts again.
  *
  * Whatever the leader sends is checked first. A snapshot with an invalid note or invalid rows is
  * refused, and requested again after `refusalMs`, or from another leader. While the snapshot is
@@ -42,7 +42,7 @@ import {
 
 const patienceMs = 2_000
 const patienceMsMax = 16_000
-/** For each such part of the line's allowance, one more piece is on its way. */
+/** For each such part of the connection's margin, one more piece is on its way. */
 const pieceEveryMs = 50
 /** If more than this arrives without the piece, it belongs to other groups: the piece is lost. */
 const aheadBytesMax = 32 * 1024 * 1024

@@ -5,10 +5,10 @@
  * If the log grows too far past the snapshot, it is released, and its receivers restart with a
  * newer one.
  *
- * While clients write, sending a snapshot over a fast line takes at most half of the time: after
- * each piece, the source waits once more for as long as the piece and the next request took. Writes
- * then keep more than half of their rate even if the processors are busy. While other pieces are on
- * their way, the line sets the pace, and the source does not wait.
+ * While clients write, sending a snapshot over a fast connection takes at most half of the time:
+ * after each piece, the source waits once more for as long as the piece and the next request took.
+ * Writes then keep more than half of their rate even if the processors are busy. While other pieces
+ * are on their way, the connection sets the pace, and the source does not wait.
  */
 import { crc32c } from '../../base/checksum.ts'
 import type { HarmonyError } from '../../base/errors.ts'

@@ -406,8 +406,8 @@ function locksOf({ ops, checks, ranges, phase }: Kept['write']): Lock[] {
 }
 
 /**
- * Joins adjacent spans, as the pages of a scan are. The result does not depend on how a host sorts
- * equal elements, because spans that begin with the same key are joined.
+ * Joins adjacent spans, as the pages of a scan are. The result does not depend on how a platform
+ * sorts equal elements, because spans that begin with the same key are joined.
  */
 function joined(ranges: readonly RangeCheck[]): Span[] {
   const spans = ranges

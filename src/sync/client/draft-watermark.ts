@@ -1,5 +1,5 @@
 /**
- * Drafts that run for the screen look whether they have taken effect. For members, that is a row of
+ * Drafts that run for the screen look whether they have taken effect. For peers, that is a row of
  * the database (`drafts/executed-watermark.ts`). A guest asks its host instead, and makes up the
  * row.
  */

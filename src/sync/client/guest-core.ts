@@ -40,8 +40,8 @@ export class GuestCore implements Backend {
   readonly context: CoreContext = {}
   readonly clock: Backend['clock']
   /**
-   * Joined ranges may contain keys that are closed to this guest, so the host would refuse them. A
-   * new watch starts before the old one ends.
+   * Joined ranges may contain keys that are forbidden to this guest, so the host would refuse them.
+   * A new watch starts before the old one ends.
    */
   readonly liveRangesMax = watchRangesMax / 2
   /** The host leaves out the documents that this guest may not read. */

@@ -1,5 +1,5 @@
 /**
- * The drafts of a guest. They wait in the browser like those of members, and the host executes each
+ * The drafts of a guest. They wait in the browser like those of peers, and the host executes each
  * as a call of the function with the same name in its rules.
  */
 
@@ -62,7 +62,7 @@ export async function formerDraftsOf(
     if (!isHarmonyError(error)) throw error
     onEvent({ type: 'error', error })
   }
-  // 0.3 kept no such note, but the copy of a member knows its last room.
+  // 0.3 kept no such note, but the replica of a member knows its last room.
   const stored = await note.read()
   const noted = (stored ?? core.formerRoom)?.split(' ') ?? []
   const rooms = [...noted.filter(room => room !== core.room), core.room]

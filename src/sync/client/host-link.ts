@@ -150,7 +150,7 @@ export class HostLink implements RequestsLink {
     return key === undefined ? roomId : hexEncode(key)
   }
 
-  /** The lineage of the host's data, as of the last admission. */
+  /** The timeline of the host's data, as of the last admission. */
   get history(): string {
     return this.seen.timelineOf(historyOf(this.last))
   }
@@ -319,7 +319,7 @@ export class HostLink implements RequestsLink {
   }
 
   /**
-   * COPY6: no request is sent, and the health is not `ok`, until the connection has passed this.
+   * REPL6: no request is sent, and the health is not `ok`, until the connection has passed this.
    */
   private async check(host: Host): Promise<Input> {
     const isNamedAlike = this.last !== undefined && historyOf(this.last) === historyOf(host)

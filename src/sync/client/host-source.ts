@@ -38,7 +38,7 @@ const interruptions: ReadonlySet<ErrorCode> = new Set(['SNAPSHOT_TOO_OLD', 'TIME
 interface Position {
   /** The last commit that was delivered. Undefined: the watch begins now. */
   since: number | undefined
-  /** The lineage of `since`. */
+  /** The timeline of `since`. */
   history: string
   /** The fingerprint of the rights under which the host has opened the watch. */
   rights: number | undefined
@@ -57,7 +57,7 @@ export class HostSource implements Source {
   private readonly snapshots = new Map<string | undefined, SnapshotReads>()
   /** The last of them, if it has expired before its reads were done. */
   private unfinished: SnapshotReads | undefined
-  /** The newest version that the app has been shown, and its lineage. */
+  /** The newest version that the app has been shown, and its timeline. */
   private shown = { version: 0, timeline: '' }
   /** The fingerprint of what the rules let this guest read (`rights-watch.ts`). */
   private rights: number | undefined

@@ -113,7 +113,7 @@ export class HostWrites {
     const { id } = this.writer.who()
     const leave = await this.direct.enter(bytes)
     const { version, result } = await this.writeNow(request, readIn?.(), endMs, id).finally(leave)
-    // The write stands, whatever becomes of the copy.
+    // The write stands, whatever becomes of the replica.
     await this.writer.untilReadable(version, endMs - this.link.timeouts.now()).catch(() => {})
     return { version: versionOf(version as never), result }
   }

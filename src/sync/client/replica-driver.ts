@@ -2,7 +2,7 @@
  * Connects the machine with the store of a member's replica: it runs the effects that concern the
  * store, and reports what the store has.
  *
- * COPY3  A replica is shown only to its owner. If the host cannot be reached, the token says who
+ * REPL3  A replica is shown only to its owner. If the host cannot be reached, the token says who
  *        asks.
  */
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'

@@ -1,7 +1,7 @@
 /**
  * Sends each read and watch where the machine says: to the replica, or to the host.
  *
- * COPY4  A linearizable read and a write end only when the replica has the host's version.
+ * REPL4  A linearizable read and a write end only when the replica has the host's version.
  */
 
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
@@ -41,7 +41,7 @@ export class RoutedSource implements Source {
   private readonly cursors = new Set<ResumingCursor>()
   /** Linearizable reads that begin together share one question. */
   private asking: { readonly timeoutMs: number; readonly version: Promise<number> } | undefined
-  /** The copy has all that was committed before this time. */
+  /** The replica has all that was committed before this time. */
   private confirmedMs = Number.NEGATIVE_INFINITY
 
   constructor(link: HostLink, clock: Backend['clock'], host: HostSource, replicaDriver: ReplicaDriver) {
@@ -180,7 +180,7 @@ export class RoutedSource implements Source {
         try {
           return (await this.link.ask('latest', number => ({ type: 'latest', number }), { timeoutMs: leftMs })).version
         } catch (error) {
-          // A loop of reads is slowed down, as it would be by a slower line.
+          // A loop of reads is slowed down, as it would be by a slower connection.
           if (limitOf(error) === undefined || this.link.timeouts.now() + limitedMs >= endMs) throw error
           await pause(this.clock, limitedMs)
         }

@@ -1,7 +1,7 @@
 /**
  * Compares what a device has seen with the history of its host. A host whose directory was put back
  * has the same name for its history, and other commits under the same versions. So this tab counts
- * the forks that it has met, and makes that number a part of its lineage.
+ * the forks that it has met, and makes that number a part of its timeline.
  */
 import { type Ancestry, type Position, type Verdict, verdictOf } from '../protocol/ancestry.ts'
 import { type Answer, wrongAnswer } from '../protocol/answers.ts'

@@ -167,7 +167,7 @@ export class SnapshotReads {
   }
 }
 
-/** Returns a copy of the bytes of each entry. */
+/** Returns a replica of the bytes of each entry. */
 function split(entries: PackedEntries): Uint8Array[] {
   const parts: Uint8Array[] = []
   let from = 0

@@ -13,7 +13,7 @@ export class Subscribers {
   private readonly ofEvents = new Set<(event: DatabaseEvent) => void>()
   /** The last status sent to subscribers. */
   private sent: StatusSnapshot['cluster'] | undefined
-  /** The lineage of the data that the app has been shown. */
+  /** The timeline of the data that the app has been shown. */
   private shownIn: string | undefined
 
   constructor(client: Observed) {
@@ -34,7 +34,7 @@ export class Subscribers {
     return () => this.ofEvents.delete(listener)
   }
 
-  /** Call it when data of this lineage are shown. */
+  /** Call it when data of this timeline are shown. */
   shown(timeline: string): void {
     this.shownIn ??= timeline
   }

@@ -1,6 +1,6 @@
 /**
  * The transport to a host before 0.4, which takes no chunks. An upload shows no progress there, so
- * a ping follows it. Timeouts pause until the pong, or for the time that a slow line needs.
+ * a ping follows it. Timeouts pause until the pong, or for the time that a slow connection needs.
  */
 import { backoffMs } from '../../base/backoff.ts'
 import { equalBytes } from '../../base/bytes.ts'

@@ -4,7 +4,7 @@
  *    1 hello     bytes host's hello | 64 proof (`mesh/guest-handshake.ts`)
  *    2 welcome   text who.id | bytes who.claims, encoded as a value
  *                | varint version of the database | varint version of the rules
- *                | varint mark of its rights | varint messageBytes
+ *                | varint fingerprint of its rights | varint messageBytes
  *                | from version 2 on: bytes `About`, encoded as a value
  *    3 refused   text code | text message | [details]. The host closes the connection.
  *    4 ancestry  that of the versions in the next messages (`ancestry.ts`), if the guest has asked
@@ -14,7 +14,7 @@
  *   17 page      number | varint version | varint state | bool done | bool has last | [bytes last]
  *                | varint count | packed entries
  *   18 state     number | varint version | varint state
- *   19 watching  number | varint version | varint watch | varint mark of its rights
+ *   19 watching  number | varint version | varint watch | varint fingerprint of its rights
  *   20 commits   number | packed batches (`core/watch-batches.ts`)
  *   21 pong      number
  *   23 written   number | varint version | from version 2 on: [the result of a call, as a value]
@@ -161,7 +161,7 @@ export interface Welcome {
   readonly version: number
   /** Version of the rules. */
   readonly rules: number
-  /** The mark of what the guest may read (`rights-watch.ts`). */
+  /** The fingerprint of what the guest may read (`rights-watch.ts`). */
   readonly rights: number
   /** The guest's limit. The host closes the connection of a guest that sends a larger message. */
   readonly messageBytes: number

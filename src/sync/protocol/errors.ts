@@ -1,4 +1,4 @@
-/** Turns errors into answers that tell a guest nothing of the host and of closed data. */
+/** Turns errors into answers that tell a guest nothing of the host and of unauthorized data. */
 
 import { detailsOf, withDetails } from '../../base/error-details.ts'
 import { HarmonyError, type Issue, isHarmonyError } from '../../base/errors.ts'

@@ -2,9 +2,9 @@
  * What a guest asks for when it enters, from version 2 of the protocol on. Its proof then has the
  * type `proofWithOptionsType`, and signs this in the place of the token:
  *
- *   bytes wishes, encoded as a value | token
+ *   bytes options, encoded as a value | token
  *
- * A host leaves out the wishes that it does not know, so a new one needs no new version.
+ * A host leaves out the handshake options that it does not know, so a new one needs no new version.
  */
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { decodeValue } from '../../core/encoding/value-decode.ts'

@@ -1,4 +1,4 @@
-/** Which rows the copy of a member has. Both ends know them. */
+/** Which rows the replica of a member has. Both ends know them. */
 import type { ByteRange } from '../../base/bytes.ts'
 import { dataRanges } from '../../core/backup-rows.ts'
 import { collectionsTag } from '../../core/encoding/range.ts'
@@ -8,7 +8,7 @@ export const replicatedRanges: readonly ByteRange[] = dataRanges
 
 /**
  * The host makes up this row for each device: `Executed`, encoded as a value. Without it, a page
- * that is offline could not tell which of its drafts are part of the copy.
+ * that is offline could not tell which of its drafts are part of the replica.
  */
 export const executedRow = Uint8Array.of(collectionsTag, 0, 2)
 

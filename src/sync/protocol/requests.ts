@@ -38,7 +38,7 @@
  *   moreChanges    number
  *   pipelined      a head (`pipelining.ts`) | a whole write, invoke or call
  *   acknowledge    id128 outbox | varint serial
- *   hurry          nothing
+ *   flush          nothing
  *   latest         number
  *   compare        number | an ancestry (`ancestry.ts`)
  *   wasLost        number | text registration
@@ -215,7 +215,7 @@ type PlainRequest =
     }
   /** Asks which draft of an outbox was the last one to take effect. */
   | { readonly type: 'done'; readonly number: number; readonly at: SnapshotSelector; readonly run: string }
-  /** The next page of a state, and the next commits, for a copy (`server/replica-feed.ts`). */
+  /** The next page of a state, and the next commits, for a replica (`server/replica-feed.ts`). */
   | { readonly type: 'rows'; readonly number: number; readonly after: Uint8Array | undefined }
   | { readonly type: 'changes'; readonly number: number; readonly since: number; readonly isUrgent: boolean }
   /** The commits after those of the request before, which may still be unanswered. */

@@ -58,7 +58,7 @@ export class ChangeRequests {
         throw error
       })
       asked.splice(0, part.isLast ? asked.length : 1)
-      // Another tab may have brought the copy beyond the gap.
+      // Another tab may have brought the replica beyond the gap.
       if (part.isGap) return chain.since === since ? undefined : this.next(connectionId, since, isUrgent)
       commits.push(...part.commits)
       chain.since = part.version

@@ -1,12 +1,12 @@
 /**
- * Keeps the stored copy up with the host. Each step starts from what the store has, so a step that
- * fails, a lost connection and a crash all leave nothing to repair.
+ * Keeps the stored replica up with the host. Each step starts from what the store has, so a step
+ * that fails, a lost connection and a crash all leave nothing to repair.
  *
  *   the store has                     step
  *   nothing of the host's history     empties the spare side, and stores the first page there
  *   some pages                        stores the next page
  *   all pages, of several versions    applies the commits since the first; then the side is shown
- *   a whole copy                      applies the next commits; after a gap, as in the first row
+ *   a whole replica                   applies the next commits; after a gap, as in the first row
  *   a fork (`forks.ts`)               none, or stages its rows; then as in the first row
  *
  * Each tab has a follower. One that finds its work done by another lets that one go first.
@@ -29,7 +29,7 @@ import type { Owned, StoredReplica } from './stored-replica.ts'
 const courtesyMs = { commits: 100, page: 1_000 } as const
 const retryPolicy = { minMs: 50, maxMs: 2_000 }
 const trimmedAfterSteps = 256
-/** They pass by themselves, and the app hears of them through its calls. */
+/** Transient errors: retry without an error event. */
 const interruptions: readonly ErrorCode[] = ['SNAPSHOT_TOO_OLD', 'TIMEOUT', 'NO_QUORUM', 'CLOSED', 'COMMIT_UNKNOWN']
 
 export interface FollowerHost {

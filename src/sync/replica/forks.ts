@@ -1,9 +1,10 @@
 /**
- * A copy that the host's history does not contain, because an older directory was put back there.
- * `Fork` in `replica-layout.ts` has the states. They are in the head, so all tabs and openings
- * agree.
+ * A replica that the host's history does not contain, because an older directory was put back
+ * there. `Fork` in `replica-layout.ts` has the states. They are in the head, so all tabs and
+ * openings agree.
  *
- * COPY6  A copy with commits that its host lacks is neither changed nor replaced until the app has
+ * REPL6  A replica with commits that its host lacks is neither changed nor replaced until the app
+ * has
  *        decided, or a host proves that it has them.
  */
 import { concatBytes, equalBytes, keySuccessor } from '../../base/bytes.ts'
@@ -97,7 +98,7 @@ export async function dropStaged(stored: StoredReplica, generation: number): Pro
 }
 
 /**
- * Call it before the copy gets another owner.
+ * Call it before the replica gets another owner.
  * @param onConflict `merge` only if the new owner may have the former one's data.
  * @throws ROOM_CONFLICT, and as a write.
  */

@@ -1,4 +1,4 @@
-/** What becomes of the data that a device has under a name before it gets a copy there. */
+/** What becomes of the data that a device has under a name before it gets a replica there. */
 import { HarmonyError } from '../../base/errors.ts'
 import { encodeValue } from '../../core/encoding/value-encode.ts'
 import { keysOf } from '../../core/entries.ts'

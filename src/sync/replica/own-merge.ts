@@ -1,7 +1,7 @@
 /**
  * Adds the data that a device had before it became a member to its hosted room. They are ordinary
  * writes of this member, so the rules decide about them. This file is loaded with such a merge.
- * The staged rows of a forked copy (`forks.ts`) take the same way.
+ * The staged rows of a forked replica (`forks.ts`) take the same way.
  *
  * OWN1  A row leaves the device's own data only when the room has it, or in the write that stores
  *       it as a conflict.
@@ -37,7 +37,7 @@ import { deletionOf, unchangedIn } from './own-deletion.ts'
 import { conflictRow, isMergingIn, type Sending, sendingRow, stagedPrefix } from './own-rows.ts'
 import { keysIn, type StoredReplica } from './stored-replica.ts'
 
-/** A piece of large values takes long on a narrow line. */
+/** A batch of large values takes long on a narrow connection. */
 const timeoutMs = 120_000
 /** A call takes no further row beyond this size. */
 const returnedBytes = 16 * 1024
@@ -86,7 +86,7 @@ export async function mergeOwnData(host: OwnMergeHost): Promise<void> {
   }
 }
 
-/** COPY7. The host ignores a row that it has taken before. */
+/** REPL7. The host ignores a row that it has taken before. */
 async function returnSealed(host: OwnMergeHost, generation: number, { from, to }: typeof sealedTimers): Promise<void> {
   const { local, db, core, onProgress } = host
   const call = (db.call as Readonly<Record<string, (args: unknown) => Promise<unknown>>>)[returnCall]!
@@ -159,7 +159,7 @@ class Pass {
       const known = batch.items.flatMap((item): Verdict[] => {
         const isEntry = batch.collection.length === 0
         if (isEntry && timerIdOf(item.key) !== undefined) return [[item, noTimers]]
-        // The marks of drafts and the blocked guests of the former database.
+        // The watermarks of drafts and the blocked guests of the former database.
         if (isEntry && !isUsers(item.key)) return [[item, undefined]]
         const refusal = batch.space.length > 0 ? noSpaces : this.final.get(keyText(this.keyOf(batch, item)))
         return refusal === undefined ? [] : [[item, refusal]]

@@ -1,11 +1,11 @@
 /**
  * The rows in which a device keeps a merge of its own data into a hosted room. They lie beside the
- * copy (`replica-layout.ts`). The data themselves stay where they are until each is settled.
+ * replica (`replica-layout.ts`). The data themselves stay where they are until each is settled.
  *
  *   73 00          `true` while a merge is under way
  *   73 01          a `Sending`, encoded as a value
- *   73 02 | name   a conflict: a piece (`core/merge-batch.ts`) with one item
- *   73 03 | generation | key   a row of a forked copy that waits for its merge (`forks.ts`)
+ *   73 02 | name   a conflict: a batch (`core/merge-batch.ts`) with one item
+ *   73 03 | generation | key   a row of a forked replica that waits for its merge (`forks.ts`)
  */
 import { ByteReader } from '../../base/byte-codec.ts'
 import { concatBytes, keySuccessor } from '../../base/bytes.ts'

@@ -1,8 +1,9 @@
 /**
- * How a copy lies in the ordinary store of a device. Its rows have tags that no key of a user has.
+ * How a replica lies in the ordinary store of a device. Its rows have tags that no key of a user
+ * has.
  *
  *   70                  the head (`Head`), encoded as a value
- *   71 or 72            a side. Generations of the copy use the two in turn.
+ *   71 or 72            a side. Generations of the replica use the two in turn.
  *   side 00             7 bytes: the version of the host that this side has reached
  *                       | [varint version of its last change | ancestry (`protocol/ancestry.ts`)]
  *   side 01 | version   empty. The local write of this row has applied that version.
@@ -28,16 +29,16 @@ export const versionBytes = 7
 export const rowPrefixBytes = 2
 const format = 1
 
-/** Whose copy it is. */
+/** Whose replica it is. */
 export interface Owner {
   /** As `GuestCore.room`. */
   readonly room: string
   readonly user: string
-  /** The copy tells which drafts of this visitor took effect. */
+  /** The replica tells which drafts of this visitor took effect. */
   readonly visitor: string
 }
 
-/** What lets the owner open the copy without a network. */
+/** What lets the owner open the replica without a network. */
 export interface Admission {
   /** The address of the room. */
   readonly address: string
@@ -65,15 +66,15 @@ export interface Filling {
 }
 
 export interface Reached extends Position {
-  /** The newest commit that has left a trace in the copy. */
+  /** The newest commit that has left a trace in the replica. */
   readonly changed: number
 }
 
 /**
  * The host's history does not contain the generation that is shown.
  *
- *   undecided   the copy has commits that the host lacks, and the app has not said what to do
- *   staging     their rows are being set aside for a merge
+ *   undecided   the replica has commits that the host lacks, and the app has not said what to do
+ *   staging     their rows are being staged for a merge
  *   replacing   the next generation is being filled
  */
 export interface Fork {

@@ -1,5 +1,5 @@
 /**
- * Reads one generation of a copy, with the keys and versions of the host. A read that names no
+ * Reads one generation of a replica, with the keys and versions of the host. A read that names no
  * snapshot returns undefined if another generation has taken its place.
  */
 import { concatBytes } from '../../base/bytes.ts'

@@ -1,5 +1,5 @@
 /**
- * Watches on one generation of a copy. Each commit of the host is one commit of the store, so a
+ * Watches on one generation of a replica. Each commit of the host is one commit of the store, so a
  * watch of the store does the work. It also covers the row with the version of the host.
  */
 

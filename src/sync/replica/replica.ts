@@ -1,6 +1,6 @@
 /**
- * The copy of one open database: its store, its owner, and the generation that it shows. Platforms
- * load this module only for a member.
+ * The replica of one open database: its store, its owner, and the generation that it shows.
+ * Platforms load this module only for a member.
  */
 
 import type { DatabaseEvent } from '../../api/types.ts'
@@ -30,20 +30,22 @@ const backoff = { minMs: 200, maxMs: 200 } as const
 export const isForApp = ({ type }: DatabaseEvent): boolean => type !== 'role' && type !== 'health' && type !== 'member'
 
 export interface ReplicaHost extends FollowerHost {
-  /** The copy has changed, here or in another tab. */
+  /** The replica has changed, here or in another tab. */
   onChange(): void
 }
 
 export class Replica {
-  /** The core of the store. It is closed with the copy. */
+  /** The core of the store. It is closed with the replica. */
   readonly local: Core
   readonly stored: StoredReplica
-  /** For whom this database uses the copy. It is set once. */
+  /** For whom this database uses the replica. It is set once. */
   owner: Owner | undefined
-  /** Undefined while the store has no whole copy of this owner. */
+  /** Undefined while the store has no whole replica of this owner. */
   view: ReplicaView | undefined
   follower: Follower | undefined
-  /** The data that the device has beside the copy. `settled`: none, or the app was told of them. */
+  /**
+   * The data that the device has beside the replica. `settled`: none, or the app was told of them.
+   */
   private ownData: 'unchecked' | 'merging' | 'settled' = 'unchecked'
   private readonly host: ReplicaHost
   private isClosed = false
@@ -66,7 +68,7 @@ export class Replica {
     return replica
   }
 
-  /** Takes the copy for this owner, also from another. @throws ROOM_CONFLICT, and as a write. */
+  /** Takes the replica for this owner, also from another. @throws ROOM_CONFLICT, and as a write. */
   async claim(owner: Owner, admission: Admission, onConflict: OnConflict): Promise<void> {
     const { head } = this.stored.state
     if (!this.belongsTo(owner)) {
@@ -93,8 +95,8 @@ export class Replica {
   }
 
   /**
-   * Compares the copy, whoever owns it, with the history of a host of this room.
-   * @returns The room of the copy. Undefined: it has nothing to do with this host.
+   * Compares the replica, whoever owns it, with the history of a host of this room.
+   * @returns The room of the replica. Undefined: it has nothing to do with this host.
    * @throws As `HostLink.ask`, and as a write.
    */
   async check(
@@ -124,7 +126,7 @@ export class Replica {
     return forkOf(this.stored.state.head)
   }
 
-  /** Why this owner must not use its host (COPY6). */
+  /** Why this owner must not use its host (REPL6). */
   conflictFor(owner: Owner): HarmonyError | undefined {
     return this.fork?.state === 'undecided' && this.belongsTo(owner) ? forkConflict() : undefined
   }
@@ -155,7 +157,7 @@ export class Replica {
     this.ownData = (await isMergingIn(this.local)) ? 'merging' : otherwise
   }
 
-  /** Shows and follows the copy for as long as it is this owner's. */
+  /** Shows and follows the replica for as long as it is this owner's. */
   use(owner: Owner): void {
     if (this.isClosed) return
     this.owner = owner
@@ -163,7 +165,7 @@ export class Replica {
     this.changed()
   }
 
-  /** Another tab has taken the copy for another user or room. */
+  /** Another tab has taken the replica for another user or room. */
   get isTaken(): boolean {
     return this.owner !== undefined && !this.belongsTo(this.owner)
   }
@@ -179,7 +181,7 @@ export class Replica {
     return this.local.close()
   }
 
-  /** Call it also when the lineage of the link may have changed. */
+  /** Call it also when the timeline of the link may have changed. */
   changed(): void {
     const { head } = this.stored.state
     if (head?.history === undefined || this.owner === undefined || this.isTaken) this.view = undefined
@@ -187,12 +189,12 @@ export class Replica {
     this.host.onChange()
   }
 
-  /** A view has the lineage of the link only while its versions may be conditions at the host. */
+  /** A view has the timeline of the link only while its versions may be conditions at the host. */
   private viewOf(head: Head, history: string): ReplicaView {
     const { view: former, fork } = this
     const { seen } = this.host.link
     const timeline = (): string => seen.timelineOf(timelineOf(history))
-    // Another tab has replaced a forked copy before this one heard of the fork.
+    // Another tab has replaced a forked replica before this one heard of the fork.
     if (former?.timeline === timeline() && former.forks !== (head.forks ?? 0)) seen.fork()
     const stays = former?.generation === head.generation && (fork !== undefined || former.timeline === timeline())
     const view = stays ? former : new ReplicaView(this.stored, head, history, timeline())

@@ -1,10 +1,10 @@
 /**
- * The copy in the store of a device, as one tab knows and changes it. Several tabs may do that at
- * the same time, and any of them may die.
+ * The replica in the store of a device, as one tab knows and changes it. Several tabs may do that
+ * at the same time, and any of them may die.
  *
- * COPY1  Each write checks the head, and that of a commit also the version before it. So a commit
+ * REPL1  Each write checks the head, and that of a commit also the version before it. So a commit
  *        is applied once and in order, whichever tab brings it.
- * COPY2  A new state is stored beside the one that is shown. One write of the head swaps them.
+ * REPL2  A new state is stored beside the one that is shown. One write of the head swaps them.
  */
 import { type ByteRange, equalBytes, keySuccessor } from '../../base/bytes.ts'
 import { isHarmonyError } from '../../base/errors.ts'
@@ -55,7 +55,7 @@ const nothing: Reached = { version: 0, changed: 0, ancestry: undefined }
 
 /** What the store had at one moment, and what the generation of the head had reached. */
 export interface ReplicaState extends Reached {
-  /** Undefined: there is no copy. */
+  /** Undefined: there is no replica. */
   readonly head: Head | undefined
   /** The local version of the head. */
   readonly at: Timestamp
@@ -117,7 +117,7 @@ export class StoredReplica {
     }
   }
 
-  /** Makes it the copy of this owner. What another one had is never shown again. */
+  /** Makes it the replica of this owner. What another one had is never shown again. */
   async claim(owner: Owner, admission: Admission): Promise<void> {
     for (;;) {
       const state = await this.refresh()
@@ -134,7 +134,7 @@ export class StoredReplica {
     }
   }
 
-  /** Does nothing if the copy has another owner by now. */
+  /** Does nothing if the replica has another owner by now. */
   admit(owner: Owner, change: Partial<Admission>): Promise<void> {
     return this.amend(head =>
       isSameOwner(owner, head.owner) ? { admission: { ...head.admission, ...change } } : undefined,
@@ -202,7 +202,7 @@ export class StoredReplica {
     return this.change(state, [...ops, ...side.reached({ version, changed, ancestry }), headOp(whole)])
   }
 
-  /** Gives a copy of 0.3 the ancestry of its version, unless another tab has gone further. */
+  /** Gives a replica of 0.3 the ancestry of its version, unless another tab has gone further. */
   async addAncestry(state: Owned, ancestry: Position['ancestry']): Promise<void> {
     const side = sideOf(state.head.generation)
     await this.write(state, side.reached({ ...state, ancestry }).slice(0, 1), isAt(side, state.version))

@@ -139,13 +139,13 @@ export class DocumentRights {
     return packer.finish()
   }
 
-  /** Whether a range that this guest may read can have a document that is closed to it. */
+  /** Whether a range that this guest may read can have a document that is forbidden to it. */
   hidesIn({ from }: ByteRange): boolean {
     const owner = from !== undefined && isRow(from) ? this.documents.ownerOf(from) : undefined
     return owner !== undefined && owner.index === undefined && this.scopes.get(owner.definition.name) !== 'all'
   }
 
-  /** Leaves closed documents out of a page that was read with its values. */
+  /** Leaves unauthorized documents out of a page that was read with its values. */
   visibleIn(page: PackedEntries, keysOnly: boolean): PackedEntries {
     const packer = new EntryPacker()
     const reader = new EntryReader(page)
@@ -159,7 +159,7 @@ export class DocumentRights {
     return packer.finish()
   }
 
-  /** Makes closed documents absent in a page that has followed an index. */
+  /** Makes unauthorized documents absent in a page that has followed an index. */
   followedIn(page: PackedEntries): PackedEntries {
     const packer = new EntryPacker()
     for (const reader = new EntryReader(page); reader.next(); ) {
@@ -321,7 +321,9 @@ function isOneDocument(from: Uint8Array, to: Uint8Array): boolean {
 export const forbidden = (what: string): HarmonyError =>
   new HarmonyError('FORBIDDEN', `the rules of this room do not let guests like this one read ${what}`)
 
-/** Passes. After a lasting refusal, a live result would not read again when the data are there. */
+/**
+ * Passes. After a permanent refusal, a live result would not read again when the data are there.
+ */
 export const restoring = (): HarmonyError =>
   new HarmonyError('TIMEOUT', 'the documents of this room are being restored; retry later')
 

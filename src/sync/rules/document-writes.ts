@@ -180,7 +180,7 @@ export class DocumentWrites {
     return stored !== undefined && rights.documents?.mayRead(key, stored) === true
   }
 
-  /** U12: a comparison with a closed document would tell what it has. */
+  /** U12: a comparison with an unauthorized document would tell what it has. */
   private knownBefore({ previous, stored, isSeen }: DocumentOp): Fields | undefined {
     if (previous !== undefined) return this.after(previous)
     return isSeen ? stored : undefined
@@ -231,7 +231,7 @@ export class DocumentWrites {
     } catch (error) {
       if (isHarmonyError(error, 'INVALID_KEY') || isHarmonyError(error, 'TOO_LARGE')) throw new ForGuest(error)
       if (!isHarmonyError(error, 'VALIDATION')) throw error
-      // The message of the error has values of the document, which may be closed to the guest.
+      // The message of the error has values of the document, which may be forbidden to the guest.
       const message = `the document of "${definition.name}" with this id is of an older version that the host cannot migrate; only peers can replace or delete it`
       throw refusal('VALIDATION', message)
     }

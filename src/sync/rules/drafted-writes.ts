@@ -54,7 +54,7 @@ export async function writeOfDraft(
   const refusal = write === 'insert' ? undefined : rights.refusesKey(key)
   if (refusal !== undefined) throw new ForGuest(refusal)
   const entry = onlyOf(await tx.entriesOf([key], readDefaults, undefined))
-  // U12: a document that is closed to the guest counts as absent.
+  // U12: a document that is forbidden to the guest counts as absent.
   const stored = entry !== undefined && rights.documents?.mayRead(key, entry) === true ? entry : undefined
   // Another host of the room was updated first. This schema would misjudge what it has migrated.
   if (stored !== undefined && schemaVersionOf(stored) > definition.version) throw olderThan('the room')

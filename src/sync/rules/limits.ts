@@ -39,7 +39,7 @@ export interface GuestLimits {
   readonly memoryBytes: number
   /** Writes of all guests at a time. */
   readonly writesInFlight: number
-  /** How long guests may keep the event loop busy before members have their turn. */
+  /** How long guests may keep the event loop busy before peers have their turn. */
   readonly turnMs: number
 }
 

@@ -1,6 +1,6 @@
 /**
  * USER2  A member may read all data of its room, and none of the rows that hosts keep for
- *        themselves. It reads from the host only until it has a copy, but the conditions of its
+ *        themselves. It reads from the host only until it has a replica, but the conditions of its
  *        writes always need these rights.
  */
 import { type ByteRange, compareBytes, isInRange } from '../../base/bytes.ts'
@@ -11,7 +11,7 @@ import { DocumentRights, forbidden, restoring } from './document-rights.ts'
 import type { HostDocuments } from './host-documents.ts'
 import { ReadRights } from './read-rights.ts'
 
-/** Also of collections that the rules do not have: the copy has them, too. */
+/** Also of collections that the rules do not have: the replica has them, too. */
 class AllDocuments extends DocumentRights {
   override mayRead = (): boolean => true
 }

@@ -1,4 +1,6 @@
-/** Runs the rules `access` and `read` for a user, in one state. If one fails, all is closed. */
+/**
+ * Runs the rules `access` and `read` for a user, in one state. If one fails, all is unauthorized.
+ */
 
 import type { Access, Reader, Who } from '../../api/types.ts'
 import { HarmonyError } from '../../base/errors.ts'

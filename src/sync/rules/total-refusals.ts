@@ -2,7 +2,7 @@
  * What a guest is told when a total refuses its write.
  *
  * SUM8  Unless the guest may read the sum, the refusal has no amount, and names the group only if
- *       the guest has sent a document of it. Both may come from documents that are closed to it.
+ *       the guest has sent a document of it. Both may come from documents that are forbidden to it.
  *       The text is built from fields. A refusal that lacks them tells only its code.
  */
 import { equalBytes } from '../../base/bytes.ts'

@@ -40,7 +40,7 @@ export interface Write {
   readonly ops: readonly RuledOp[]
   /** Before the write. */
   readonly state: Reader
-  /** Members have their turn between the operations of a large write. */
+  /** Peers have their turn between the operations of a large write. */
   readonly pause: () => Promise<void>
 }
 
@@ -95,7 +95,9 @@ export class WriteRules {
     await this.checkReferences(documents, rights)
   }
 
-  /** A closed document gets the refusal of an absent one, so a guest cannot tell them apart. */
+  /**
+   * An unauthorized document gets the refusal of an absent one, so a guest cannot tell them apart.
+   */
   private async checkReferences(documents: DocumentWrites, rightsOf: () => Promise<ReadRights>): Promise<void> {
     let rights: ReadRights | undefined
     for (const { name, rule } of this.rules) {

@@ -84,7 +84,8 @@ export class CallResult {
 
   /**
    * Undefined if this is no repetition.
-   * @param doneAt The version of the call, if the mark of its tab says that it has taken effect.
+   * @param doneAt The version of the call, if the watermark of its tab says that it has taken
+   * effect.
    * @throws ForGuest with VALIDATION
    */
   async earlier(tx: CoreTransaction, doneAt: number | undefined): Promise<Outcome | undefined> {
@@ -104,7 +105,7 @@ export class CallResult {
     return this.hasKey ? this.row.length + result.length : 0
   }
 
-  /** @param hasWatermark The tab's mark changes in the same commit. */
+  /** @param hasWatermark The tab's watermark changes in the same commit. */
   store(tx: CoreTransaction, result: Uint8Array, day: number, hasWatermark: boolean): void {
     if (!this.hasKey && !(hasWatermark && result.length > 0)) return
     tx.change({

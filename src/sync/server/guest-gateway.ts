@@ -1,7 +1,7 @@
 /**
  * The way in for the guests of all rooms of a process. It has what these rooms share: the checked
  * rules, the keys of logins, the queue, and the limits that hold for the process as a whole.
- * `serve --rules` has one room behind its door, and a host has many.
+ * `serve --rules` has one room behind its gateway, and a host has many.
  */
 import { Budget } from '../../base/budget.ts'
 import type { Clock, Random } from '../../platform.ts'

@@ -1,6 +1,6 @@
 /**
  * Accepts guests: reads for visitors who do not know the room's secret, under the rules of the app.
- * A host is a client of its own database. Members' calls go first: guests have a few milliseconds
+ * A host is a client of its own database. Peers' calls go first: guests have a few milliseconds
  * of each event-loop turn.
  */
 
@@ -67,7 +67,7 @@ export interface GuestRoomOptions {
   readonly report: (error: unknown) => void
 }
 
-/** For the only room of a process, which has a door of its own. */
+/** For the only room of a process, which has a gateway of its own. */
 export type GuestHostOptions = GuestRoomOptions & Omit<GuestGatewayOptions, 'clock'>
 
 export class GuestHost implements OpenRoom {
@@ -272,7 +272,7 @@ function once<T>(make: () => T): () => T {
 export const inviteKeysOf = (room: string, secret: string): TokenKeys =>
   keysOfInvitations(deriveInviteIdentity(room, secret).publicKey)
 
-/** HOST5: the drafts and the copy of a room never reach a later one with the same name. */
+/** HOST5: the drafts and the replica of a room never reach a later one with the same name. */
 export const otherRoom = (name: string): ForGuest =>
   new ForGuest(new HarmonyError('ABSENT', `the room "${name}" that this database was opened in has been deleted`))
 

@@ -1,6 +1,6 @@
 /**
- * Shares the event loop of a host between its members and its guests. What guests cause runs in
- * slices of a few milliseconds. After each, members have at least as long. Each room has a lane,
+ * Shares the event loop of a host between its peers and its guests. What guests cause runs in
+ * slices of a few milliseconds. After each, peers have at least as long. Each room has a lane,
  * and the lanes take turns, so the guests of a busy room do not hold up those of the others.
  */
 import type { Clock } from '../../platform.ts'

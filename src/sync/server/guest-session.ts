@@ -63,7 +63,7 @@ export class GuestSession implements Inside, Session {
   private readonly entrant: Entrant
   private readonly host: SessionHost
   private readonly onEnd: () => void
-  /** The lineage of the data that this guest reads. */
+  /** The timeline of the data that this guest reads. */
   private readonly timeline: string | undefined
   private readonly rights: RightsWatch
   private readonly expiry: TokenExpiry
@@ -191,7 +191,7 @@ export class GuestSession implements Inside, Session {
     this.endWhenIdle()
     if (signed !== undefined) this.expiry.set(signed.expiresMs)
     const about = host.about()
-    // The entrance has checked it. A restored room has two.
+    // The handshake has checked it. A restored room has two.
     const { roomId = about.roomId } = this.entrant.requested
     this.send({
       type: 'welcome',

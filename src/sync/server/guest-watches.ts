@@ -2,8 +2,8 @@
  * The watches of one guest on its host.
  *
  * When the guest may read other things than before, all its watches end: for good if their keys are
- * closed now. Otherwise the guest starts them again (`guest-core.ts`), and learns from the mark of
- * its rights that it has to read again. After a lost connection it is the same.
+ * unauthorized now. Otherwise the guest starts them again (`guest-core.ts`), and learns from the
+ * fingerprint of its rights that it has to read again. After a lost connection it is the same.
  *
  * U13 for commits: one that the guest could not watch in its own version is left out. A `resync`
  * takes its place.
@@ -43,7 +43,7 @@ interface Watched {
   readonly shared: SharedWatch
   readonly ranges: readonly ByteRange[]
   readonly rights: Rights
-  /** The rights with which the watch has started, and their mark. */
+  /** The rights with which the watch has started, and their fingerprint. */
   readonly allowed: ReadRights
   readonly fingerprint: number
   /** Undefined: the guest watches no collections. */

@@ -4,7 +4,7 @@
  *
  * U8   The record of the visitor changes in the same write. A guest whose host died repeats the
  *      write, with the same number, at another host, and is told what happened.
- * U9   Guests use neither sessions nor idempotency keys of members: a flood would push those out.
+ * U9   Guests use neither sessions nor idempotency keys of peers: a flood would push those out.
  * U10  Each write checks which rules are in force, so a host with older ones can commit none.
  */
 
@@ -108,7 +108,7 @@ const pendingMax = 8
 export class GuestWrites {
   private readonly host: WritesHost
   private readonly writer: Writer
-  /** The lineage of the data that the guest knows. */
+  /** The timeline of the data that the guest knows. */
   private readonly timeline: string | undefined
   private readonly time: WorkTime
   private readonly order: WriteOrder
@@ -361,7 +361,8 @@ export class GuestWrites {
       () => undefined,
       (error: unknown) => ({ error }),
     )
-    // This may be about documents that are closed to the guest, and a refusal would tell of them.
+    // This may be about documents that are forbidden to the guest, and a refusal would tell of
+    // them.
     if (documents.numbering !== numbering) throw new ForGuest(restoring())
     if (refusal !== undefined) throw refusal.error
   }

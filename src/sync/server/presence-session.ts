@@ -69,14 +69,14 @@ export class PresenceSession {
     this.states = new Budget(messagesBurst, (slack * 1000) / sayEveryMs, nowMs)
     this.messages = new Budget(slack * messagesBurst, slack * messagesPerSecond, nowMs)
     const readRule = new PresenceRule(host, guest.access)
-    // With other claims, the tab finds its seat gone, and takes a new one.
+    // With other claims, the tab finds its session gone, and takes a new one.
     const onChange = (): void => this.tell(this.rights.current instanceof PresenceRights ? lost : left)
     this.rights = new RightsWatch({ ...host, readRule }, guest.who, onChange, guest.turn)
     this.started = this.rights.start('local').then(
       () => {
         if (this.phase === 'starting') this.phase = 'open'
       },
-      // The guest comes back, and gets a new seat.
+      // The guest comes back, and gets a new session.
       () => guest.end(),
     )
   }

@@ -1,6 +1,6 @@
 /**
- * What each guest has used of its limits on this host. All connections with one `who.id` share an
- * allowance, and it outlives them until it has refilled. So neither another tab nor another `open`
+ * What each guest has used of its limits on this host. All connections with one `who.id` share a
+ * quota, and it outlives them until it has refilled. So neither another tab nor another `open`
  * gives a guest more.
  */
 import { Budget } from '../../base/budget.ts'
@@ -8,7 +8,7 @@ import type { Clock } from '../../platform.ts'
 import type { GuestLimits } from '../rules/limits.ts'
 import { SnapshotPlaces } from './snapshot-places.ts'
 
-/** A connection, as its allowance sees it. */
+/** A connection, as its quota sees it. */
 export interface Spender {
   /** The same for all connections of one `open`. */
   readonly tab: string
@@ -59,7 +59,7 @@ export class Quota {
   }
 }
 
-/** More than one, so that unused allowances go faster than new ones come. */
+/** More than one, so that unused quotas go faster than new ones come. */
 const checkedPerJoin = 4
 
 export class Quotas {

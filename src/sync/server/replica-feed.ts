@@ -1,5 +1,5 @@
 /**
- * What a host sends to the copy of one member: the pages of a state, and then the commits. The
+ * What a host sends to the replica of one member: the pages of a state, and then the commits. The
  * member asks for each part at most a few small parts ahead, so a slow member holds little memory.
  *
  * USER3  A page or a commit is sent only if the rule `access` has said `member` at its version.
@@ -26,7 +26,7 @@ import { type VisitorRecord, visitorRow } from './guest-rows.ts'
 import type { RightsWatch } from './rights-watch.ts'
 import type { SealedRows } from './sealed-rows.ts'
 
-/** An answer ends soon after this, so that it does not hold up others on a slow line. */
+/** An answer ends soon after this, so that it does not hold up others on a slow connection. */
 const answerBytes = 256 * 1024
 const rowsAtOnce = { first: 64, max: 4096 } as const
 const commitsMax = 512
@@ -197,7 +197,7 @@ export class ReplicaFeed {
   /** Waits for the first commit, unless the request is urgent. Undefined: some are missing. */
   private async commitsAfter(since: number): Promise<Found | undefined> {
     const { core } = this
-    // Another tab may have brought the copy further than this watch. Then commits are left out.
+    // Another tab may have brought the replica further than this watch. Then commits are left out.
     const watch = this.watch !== undefined && this.watch.at <= since ? this.watch : await this.watchAfter(since)
     const commits: CoreBatch[] = []
     let bytes = 0

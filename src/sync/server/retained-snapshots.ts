@@ -1,6 +1,6 @@
 /**
- * The states that one guest reads in several requests. Guests name them by numbers of their own, so
- * none can name a state of another.
+ * The snapshots that one guest reads in several requests. Guests name them by numbers of their own,
+ * so none can name a snapshot of another.
  */
 import { HarmonyError } from '../../base/errors.ts'
 import type { CoreSnapshot, Data } from '../../core/ports.ts'
@@ -9,7 +9,7 @@ import { ForGuest } from '../protocol/errors.ts'
 import type { GuestLimits } from '../rules/limits.ts'
 import { SnapshotPlaces } from './snapshot-places.ts'
 
-/** The most states retained for scans and cursors. The oldest is released for a new one. */
+/** The most snapshots retained for scans and cursors. The oldest is released for a new one. */
 const scansMax = 8
 
 interface Kept {
@@ -53,7 +53,7 @@ export class RetainedSnapshots {
   }
 
   /**
-   * Takes a state and keeps it. Waits for a place first.
+   * Takes a snapshot and keeps it. Waits for a place first.
    * @throws TIMEOUT, and the errors of `take`.
    */
   async hold(take: () => Promise<CoreSnapshot>): Promise<{ readonly state: CoreSnapshot; readonly number: number }> {
@@ -65,7 +65,7 @@ export class RetainedSnapshots {
     return { state, number: this.keep(state, false) }
   }
 
-  /** Keeps the state until it is released, or expires. Returns its number. */
+  /** Keeps the snapshot until it is released, or expires. Returns its number. */
   keep(state: CoreSnapshot, isScan: boolean): number {
     const number = this.next++
     if (this.isOver) {

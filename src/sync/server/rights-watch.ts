@@ -6,8 +6,8 @@
  * U13  A guest gets a state or a commit only if its rule allows that in the same version. What is
  *      newer than the last run of the rule waits until the rights in its version are known.
  *
- * The *mark* of the rights tells a guest whether what it has read is still what it may read, also
- * after it has come back to another host.
+ * The *fingerprint* of the rights tells a guest whether what it has read is still what it may read,
+ * also after it has come back to another host.
  */
 
 import { hmac } from '@noble/hashes/hmac.js'
@@ -97,10 +97,11 @@ export class RightsWatch {
   }
 
   /**
-   * A change that is taken back gives another mark, because the guest may have read meanwhile. So a
-   * guest may be told to read again once without need, at its next connection. The mark is keyed,
-   * so that a guest cannot find out by trying which rights it stands for. Other data under the same
-   * versions also give another one: those of a room for which the host has given up its own.
+   * A change that is taken back gives another fingerprint, because the guest may have read
+   * meanwhile. So a guest may be told to read again once without need, at its next connection. The
+   * fingerprint is keyed, so that a guest cannot find out by trying which rights it stands for.
+   * Other data under the same versions also give another one: those of a room for which the host
+   * has given up its own.
    */
   get fingerprint(): number {
     const { current, changes } = this

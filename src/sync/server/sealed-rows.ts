@@ -1,11 +1,12 @@
 /**
- * Members may neither read nor write timers, but their copies may be all that is left of a commit.
- * So a copy has the timers and receipts of its room, encrypted, and a merge returns them.
+ * Members may neither read nor write timers, but their replicas may be all that is left of a
+ * commit. So a replica has the timers and receipts of its room, encrypted, and a merge returns
+ * them.
  *
  *   key     60 000e | 01 for a timer, 02 for a receipt | 16 bytes: HMAC of the row's key
  *   value   nonce | XChaCha20-Poly1305 of: varint version | text epoch | bytes key | bytes value
  *
- * COPY7  A host takes back only rows that it has sealed for this database, and only those of
+ * REPL7  A host takes back only rows that it has sealed for this database, and only those of
  *        commits that its history provably lacks.
  */
 
@@ -59,7 +60,7 @@ export class SealedRows {
     return { ...op, key, value: concatBytes(nonce, this.cipher(nonce).encrypt(plain)) }
   }
 
-  /** COPY7. Returns how many rows are of another database, encoded. @throws ForGuest */
+  /** REPL7. Returns how many rows are of another database, encoded. @throws ForGuest */
   async takeBack(tx: CoreTransaction, { args }: CallRequest): Promise<Uint8Array> {
     const all = decodeArgument(args)
     if (!Array.isArray(all) || all.length > returnedRowsMax || !all.every(one => one instanceof Uint8Array))

@@ -1,6 +1,6 @@
 /**
  * A connection from its first byte until its guest is in a room. No room is touched before the
- * token has been checked (NAP5).
+ * token has been checked (SLEEP5).
  *
  *   hello     the guest has not said who it is
  *   proof     the host has answered, and waits for the guest's proof (U1)

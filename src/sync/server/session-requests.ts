@@ -121,7 +121,7 @@ export class SessionRequests {
   private readonly streams = new Map<'direct' | 'drafts', WriteStream>()
   private readonly renewals: Budget
   private flood: Budget
-  /** Undefined until a member asks for its copy. */
+  /** Undefined until a member asks for its replica. */
   private feed: ReplicaFeed | undefined
   /** Undefined until the guest uses presence. */
   private presenceSession: PresenceSession | undefined

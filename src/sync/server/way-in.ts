@@ -1,4 +1,4 @@
-/** What passes between the door (`guest-gateway.ts`) and the rooms behind it. */
+/** What passes between the gateway (`guest-gateway.ts`) and the rooms behind it. */
 
 import type { Who } from '../../api/types.ts'
 import type { Identity } from '../../mesh/types.ts'
@@ -6,7 +6,7 @@ import type { HandshakeOptions } from '../protocol/handshake-options.ts'
 import type { Lane } from './guest-queue.ts'
 import type { SignedIn, TokenKeys } from './logins.ts'
 
-/** With it, a host proves that it is a member of the room. */
+/** With it, a host proves that it is a peer of the room. */
 export interface HostProof {
   /** The key pair behind the guest key (`mesh/guest-key.ts`). */
   readonly identity: Identity
@@ -49,7 +49,7 @@ export interface Entrant extends Caller {
   readonly identify?: (token: string) => Promise<Omit<Caller, 'requested'>>
 }
 
-/** A guest's session, as its entrance sees it. */
+/** A guest's session, as its handshake sees it. */
 export interface Inside {
   readonly lane: Lane
   onMessage(bytes: Uint8Array): void
@@ -77,10 +77,10 @@ export interface Destination {
   enter(caller: Caller): Promise<{ readonly guests: OpenRoom; release(): void }>
 }
 
-/** Where a hosted room stands in its register (`host/registration.ts`). */
+/** Where a hosted room stands in its registry (`host/registration.ts`). */
 export interface Registration {
   /** As `About.registration`. */
   text(): Promise<string | undefined>
-  /** Whether the register has lost the room that had this text. */
+  /** Whether the registry has lost the room that had this text. */
   isLost(text: string): Promise<boolean>
 }

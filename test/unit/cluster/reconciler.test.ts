@@ -1,4 +1,4 @@
-/** How the groups of spaces follow the group of the database itself (MIRROR rules). */
+/** How the groups of spaces follow the group of the database itself (RECON rules). */
 import { expect, it } from 'vitest'
 import type { PeerId } from '../../../src/base/ids.ts'
 import type { Group } from '../../../src/cluster/group.ts'
@@ -6,7 +6,7 @@ import { Reconciler } from '../../../src/cluster/voters/reconciler.ts'
 
 const [self, other] = ['a'.repeat(32), 'b'.repeat(32)] as [PeerId, PeerId]
 
-/** What a mirror sees of a group with two voters. */
+/** What a reconciler sees of a group with two voters. */
 function groupOf(role: 'leader' | 'follower', leader: PeerId | undefined): Group & { transfers: number } {
   const configuration = { voters: [self, other], outgoing: [], learners: [], learnersNext: [] }
   const group = {

@@ -1,4 +1,4 @@
-/** COPY5 for a store that cannot be read. */
+/** REPL5 for a store that cannot be read. */
 import { expect, it } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { ReplicaGuard } from '../../../src/local/replica-guard.ts'
@@ -6,7 +6,7 @@ import { ReplicaGuard } from '../../../src/local/replica-guard.ts'
 it.each([
   ['CORRUPT', 'joined'],
   ['STORAGE_LOST', 'STORAGE_LOST'],
-] as const)('COPY5 a join after a read that fails with %s: %s', async (code, outcome) => {
+] as const)('REPL5 a join after a read that fails with %s: %s', async (code, outcome) => {
   const core = { peek: () => undefined, getMany: () => Promise.reject(new HarmonyError(code, 'unread')) }
   const guard = new ReplicaGuard(core, () => true)
   const joining = guard.unlessReplica(async () => 'joined').catch(error => error.code)

@@ -17,7 +17,7 @@ function setUp() {
   return { clock, quotas, connect }
 }
 
-test('an allowance is kept until it has refilled, and no longer', () => {
+test('a quota is kept until it has refilled, and no longer', () => {
   const { clock, quotas, connect } = setUp()
   const debtor = connect('debtor')
   debtor.quota.requests.spend(0, 1_000_000)

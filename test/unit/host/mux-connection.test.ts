@@ -1,4 +1,4 @@
-/** Trunks between hosts: strangers, changed and malformed bytes, and limits. */
+/** Multiplexed connections between hosts: strangers, changed and malformed bytes, and limits. */
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { World } from '../../../platform/simulation/world.ts'
@@ -64,11 +64,11 @@ function stranger(host: MuxConnections) {
   return { seen, events }
 }
 
-describe('a trunk', () => {
+describe('a multiplexed connection', () => {
   it.each([
     ['changed', (bytes: Uint8Array) => [bytes.map((byte, at) => (at === 0 ? byte ^ 1 : byte))]],
     ['repeated', (bytes: Uint8Array) => [bytes, bytes]],
-  ])('TRUNK1: ends at a piece that was %s', (how, change) => {
+  ])('MUX1: ends at a piece that was %s', (how, change) => {
     const { world, log, line, toB } = twoHosts()
     line.change = change
     toB.send(disk)
@@ -77,7 +77,7 @@ describe('a trunk', () => {
     expect(log).toContain('b: a message was changed, dropped or repeated on its way')
   })
 
-  it('TRUNK1: carries messages whose batch ends at the end of a piece, or next to it', () => {
+  it('MUX1: carries messages whose batch ends at the end of a piece, or next to it', () => {
     const { world, log, toB } = twoHosts()
     const lengths = Array.from({ length: 12 }, (_, at) => 65_508 + at)
     for (const length of lengths) {
@@ -87,7 +87,7 @@ describe('a trunk', () => {
     expect(log.slice(2)).toEqual(lengths.map(length => `b: ${length} bytes for 1`))
   })
 
-  it('TRUNK2: small bulk messages and other frames overtake a large one', () => {
+  it('MUX2: small bulk messages and other frames overtake a large one', () => {
     const { world, log, toB } = twoHosts()
     for (let to = 1; to <= 12; to++)
       toB.sendBulk({ to, from: 1 }, new Uint8Array(to === 1 ? 1_000_000 : 40_000), () => {})
@@ -98,7 +98,7 @@ describe('a trunk', () => {
     expect([log[2], log.at(-1)]).toEqual(['b: disk', 'b: 1000000 bytes for 1'])
   })
 
-  it('TRUNK3: ends after two seconds of silence, and is made again', () => {
+  it('MUX3: ends after two seconds of silence, and is made again', () => {
     const { world, log, line, b } = twoHosts()
     line.change = () => []
     world.run(2400)
@@ -108,7 +108,7 @@ describe('a trunk', () => {
     expect([...b.linked.keys()]).toEqual(['a'])
   })
 
-  it('TRUNK4: ends if the other host does not read', () => {
+  it('MUX4: ends if the other host does not read', () => {
     const { world, log, line, toB } = twoHosts()
     line.bufferedBytes = 2 ** 28
     toB.send(disk)
@@ -116,7 +116,7 @@ describe('a trunk', () => {
     expect(log).toContain('a: the other host does not read fast enough')
   })
 
-  it('TRUNK5: a handshake that is replayed replaces no trunk', () => {
+  it('MUX5: a handshake that is replayed replaces no multiplexed connection', () => {
     const { world, log, line, b } = twoHosts()
     for (const at of line.sent.keys()) {
       const { events, seen } = stranger(b)
@@ -127,7 +127,7 @@ describe('a trunk', () => {
     expect(log).toEqual(['a: linked to b', 'b: linked to a'])
   })
 
-  it('TRUNK6: strangers get no byte, are bounded, and keep no host out', () => {
+  it('MUX6: strangers get no byte, are bounded, and keep no host out', () => {
     const { world, b, toB } = twoHosts()
     const loud = [0, 1, 31, 48, 65_536].map(length => {
       const { events, seen } = stranger(b)
@@ -144,19 +144,19 @@ describe('a trunk', () => {
     expect(silent.every(({ isClosed }) => isClosed)).toBe(true)
   })
 
-  it('TRUNK7: a host that cannot reach its own address learns it from another', () => {
+  it('MUX7: a host that cannot reach its own address learns it from another', () => {
     const { a, b } = twoHosts(undefined, false)
     expect([a.self, b.self, b.linked.size]).toEqual(['a', 'b', 1])
   })
 
-  it('TRUNK7: says so if the lists differ', () => {
+  it('MUX7: says so if the lists differ', () => {
     const { log, b } = twoHosts(['b', 'c', 'd'])
     expect(b.linked.size).toBe(0)
     expect(log.join()).toContain('b: another host lists a in its cell, and this one does not')
   })
 })
 
-describe('the frames of a trunk', () => {
+describe('the frames of a multiplexed connection', () => {
   const advert = { kind: 'node', server: true, standing: 'member', hasData: true, level: 1, levelMax: 9 } as const
   const frames: readonly Frame[] = [
     { type: 'ping', atMs: 1 },

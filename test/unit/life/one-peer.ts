@@ -211,7 +211,7 @@ export function exploreOne(scene: Scene): Found {
       rule('ADOPT4', scene.role === 'own', `an adopted replica starts ${job.type}`)
     if (job.type !== 'replacing' || !disk.hasData || (job.what === 'store' && job.damage !== undefined)) return
     rule('ROOM2', scene.join.onConflict !== 'fail', 'data are dropped without permission')
-    rule('ASIDE1', scene.join.onConflict !== 'merge' || isSaved, 'data are dropped that were not saved just now')
+    rule('STAGE1', scene.join.onConflict !== 'merge' || isSaved, 'data are dropped that were not saved just now')
     rule('LIFE6', job.what === 'store' || disk.membership === 'alone', 'shared data are dropped under the same id')
     rule('ROOM8', disk.membership === 'alone' || disk.home.standing === 'left', 'a member drops its data')
   }
@@ -339,7 +339,7 @@ export function exploreOne(scene: Scene): Found {
   /** States from which the machine is known to come to its goal. */
   const arriving = new Set<string>()
 
-  /** Once failures stop, each caller is answered, and the machine reaches what was wished. */
+  /** Once failures stop, each caller is answered, and the machine reaches the desired state. */
   function checkProgress(first: World): void {
     const world = { ...first }
     const way = new Set<string>()

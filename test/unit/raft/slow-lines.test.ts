@@ -33,7 +33,7 @@ describe('times', () => {
     [10, 10, 12],
     [40, 40, 44],
   ])(
-    'WAIT1: with an allowance of %i ticks a leader steps down after %i, and a follower campaigns after %i',
+    'WAIT1: with a margin of %i ticks a leader steps down after %i, and a follower campaigns after %i',
     (margin, leader, follower) => {
       const { ticksOf } = ledGroup(margin)
       expect([ticksOf(1), ticksOf(2)]).toEqual([leader, follower])

@@ -1,6 +1,6 @@
 /**
- * What the directories of a browser have in common. Their hosts answer with promises, so each call
- * begins after the previous one has ended, and completes in order (PORT1).
+ * What the directories of a browser have in common. Their platforms answer with promises, so each
+ * call begins after the previous one has ended, and completes in order (PORT1).
  */
 import { HarmonyError } from '../../../../src/base/errors.ts'
 import { OrderedCompletions } from '../../../../src/base/ordered-completions.ts'
@@ -11,7 +11,7 @@ import type { Completion, Directory, Done, LogFile, PageFile, Result } from '../
 export interface HostFiles {
   /** Names the store in error messages. */
   readonly name: string
-  /** Set once the host has ended the access to the files. */
+  /** Set once the platform has ended the access to the files. */
   readonly lost?: HarmonyError | undefined
   openLog(name: string, beginAt: number, onClosed: () => void): Promise<LogFile>
   openPages(name: string, onClosed: () => void): Promise<PageFile>
