@@ -18,6 +18,8 @@ import {
   openGuestCore,
   type SocketEvents,
 } from '../../src/sync/client/guest-core.ts'
+import { ChunkedTransport } from '../../src/sync/client/transport.ts'
+import { isAck } from '../../src/sync/protocol/chunks.ts'
 import type { Rules } from '../../src/sync/rules/rules.ts'
 import { GuestHost } from '../../src/sync/server/guest-host.ts'
 
@@ -39,7 +41,7 @@ export interface SimulatedGuest<C = NoNames> {
 export class GuestWorld {
   /** What guests are not told. */
   readonly reports: unknown[] = []
-  /** Called with each message to a guest. */
+  /** Called with each whole message to a guest. */
   onBytes: (guest: string, bytes: Uint8Array) => void = () => {}
   /** Called after each message has arrived, in either direction. */
   onDelivered = (): void => {}
@@ -165,13 +167,15 @@ export class GuestWorld {
         connection?.onClosed()
       })
     }
+    const observer = new ChunkedTransport({ clock: this.clock, timeouts: { pause() {} }, write() {} })
     const connection = serving?.host.accept({
       send: (bytes, sent) => {
         const copy = bytes.slice()
         later(() => {
           sent()
           if (isOver) return
-          this.onBytes(guest, copy)
+          const message = isAck(copy) ? undefined : observer.receive(copy)
+          if (message !== undefined) this.onBytes(guest, message === 'malformed' ? copy : message)
           events.onMessage(copy)
           this.onDelivered()
         })
