@@ -179,6 +179,8 @@ export class Page {
   private decide(edit: Edit, outcome: Outcome): void {
     if (Number.isFinite(edit.outcome?.atMs)) return
     edit.outcome = outcome
+    if (outcome.type === 'committed' && this.db?.cluster.status().access === false)
+      this.context.history.afterRemoval.add(edit)
     const why = outcome.type === 'refused' ? ` with ${outcome.code}` : ''
     this.context.tell(`  edit ${edit.number} is ${outcome.type}${why}`)
   }

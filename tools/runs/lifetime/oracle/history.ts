@@ -81,6 +81,10 @@ export class History {
   readonly losses: Loss[] = []
   /** A device has heard that its history was replaced, or its app has asked for that. */
   readonly notices: { readonly device: string; readonly atMs: number }[] = []
+  /**
+   * Drafts whose commit their page reported after its user's removal, when it gets no more data.
+   */
+  readonly afterRemoval = new Set<Edit>()
   /** The devices that were told of timers which their merge could not return. */
   readonly lostTimers = new Set<string>()
   /** The devices whose app has opened the database with `onConflict: 'merge'`. */

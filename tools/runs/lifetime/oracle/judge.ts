@@ -103,6 +103,8 @@ class Judge {
   /** Whether the page has a reason, which its user can know, not to show this edit. */
   private isForgiven(edit: Edit, { viewer, atMs, doubted, isMerging }: Screen): boolean {
     if (doubted.includes(edit.number) || (isMerging && edit.device === viewer.device)) return true
+    if (edit.device === viewer.device && this.history.afterRemoval.has(edit) && atMs >= edit.outcome!.atMs - patienceMs)
+      return true
     const mayWait = edit.device === viewer.device && (edit.outcome?.atMs ?? never) > atMs - patienceMs
     if (mayWait && edit.release.some(change => !viewer.release.includes(change))) return true
     const failures = this.history.powerFailures.filter(one => one.device === viewer.device && one.atMs <= atMs)
