@@ -7,9 +7,9 @@
  * before the host forgot this outbox may have taken effect, and is refused.
  *
  * The newest note may be gone, because the storage was full, or the browser has crashed. An earlier
- * one does as well, since its version is older. But an application may clear the storage when a
- * user signs out. The host then takes this device for another visitor, and would execute again what
- * the former one has sent, perhaps from a tab that is still open. So that is refused.
+ * one does as well, since its version is older. But the note may name another visitor: a tab of 0.3
+ * gets a new one when local storage is cleared. The host would execute again what that visitor has
+ * sent, so such a draft is refused.
  */
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { decodeArgument, encodeArgument } from '../../drafts/arguments.ts'

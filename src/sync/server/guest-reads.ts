@@ -145,11 +145,10 @@ export class GuestReads {
     }
   }
 
-  /** Which draft of an outbox took effect last, in this state. */
   /**
+   * Which draft of an outbox took effect last, in this state.
    * @param knowsPipelining A tab of 0.3 gives up a draft that the watermark has passed. So its
-   * sender
-   *   is told a lower one, repeats the drafts of a dead tab, and gets their stored outcomes.
+   *   sender is told a lower one, repeats the drafts of a dead tab, and gets their stored outcomes.
    */
   done({ at, run }: Request<'done'>, visitor: string, knowsPipelining = false): Promise<Answer> {
     return this.reading(at, async state => {
