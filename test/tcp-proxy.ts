@@ -6,6 +6,7 @@ export type TcpProxy = Awaited<ReturnType<typeof startProxy>>
 
 export async function startProxy(port: number, roundTripMs = 0) {
   const sockets = new Set<Socket>()
+  const answering = new Set<Socket>()
   let held: (() => void)[] | undefined
   let connections = 0
   /** Until the cut. */
@@ -22,10 +23,12 @@ export async function startProxy(port: number, roundTripMs = 0) {
   }
   const forward = (from: Socket, to: Socket, isAnswer: boolean): void => {
     sockets.add(from)
+    if (isAnswer) answering.add(from)
     from.on('data', bytes => (isAnswer && answersLeft-- === 0 ? cut() : pass(() => to.write(bytes))))
     from.on('error', () => {})
     from.on('close', () => {
       sockets.delete(from)
+      answering.delete(from)
       pass(() => to.end())
     })
   }
@@ -43,6 +46,10 @@ export async function startProxy(port: number, roundTripMs = 0) {
     /** Lets so many packets of the server pass. It drops the next one, and all connections. */
     cutAfter(answers: number): void {
       answersLeft = answers
+    },
+    /** The present connections still carry requests, but no more answers. */
+    dropAnswers(): void {
+      for (const socket of answering) socket.removeAllListeners('data')
     },
     hold(): void {
       held ??= []

@@ -43,8 +43,8 @@ describe.each(builds.flatMap(page => builds.map(host => [page, host])))(
       await host.rooms.create('home')
       proxy = await startProxy(Number(new URL(listener.url).port))
       const build = ofPage === current ? { open } : await buildOf(ofPage)
-      const user = (name: string, token = () => name) =>
-        site.user(build, name, listener, { cluster: { host: `http://${proxy.address}/db`, room: 'home', token } })
+      const user = (name: string, token = () => name, of = build) =>
+        site.user(of, name, listener, { cluster: { host: `http://${proxy.address}/db`, room: 'home', token } })
       return { host, user }
     }
 
@@ -58,6 +58,27 @@ describe.each(builds.flatMap(page => builds.map(host => [page, host])))(
       }
       expect(proxy.connections()).toBeGreaterThan(2)
     })
+
+    // A host of 0.3 gets one draft at a time.
+    if (ofHost === current)
+      test.each(['member', 'guest'])('a %s takes over a batch of this build whose answers were lost', async name => {
+        const { host, user } = await start({ guests: { limits: { writesBurst: 1000, requestsBurst: 1000 } } })
+        const lines = () => host.use('home', own => own.get(['log', 'burst']))
+        const patient = { timeout: 20_000 }
+        const first = await user(name, undefined, { open })
+        await first.mutate.log({ list: 'before', text: '' }).committed
+        proxy.dropAnswers()
+        void burstOfDrafts(first, 'burst')
+        await expect.poll(lines, patient).toEqual(linesOfBurst.slice(0, outcomesOfBurst.indexOf('ABSENT')))
+        expect(first.drafts.current).toHaveLength(outcomesOfBurst.length)
+        await first.close()
+        const second = await user(name)
+        await second.mutate.log({ list: 'after', text: '' }).committed
+        expect(await lines()).toEqual(linesOfBurst)
+        await expect
+          .poll(() => second.drafts.current, patient)
+          .toMatchObject([{ reason: expect.stringContaining('missing') }])
+      })
 
     test('writes at once take effect once and in order around a refusal, also over a cut', async () => {
       const db = await (await start()).user('ada')
