@@ -72,7 +72,7 @@ const samples: { readonly [Type in RequestType]: GuestRequest & { readonly type:
   },
   pipelined: {
     type: 'pipelined',
-    sequence: { acknowledged: 0, predecessor: 0, isRepeated: true },
+    sequence: { acknowledged: 0, predecessor: 0, isRepeated: true, maxWaitMs: 0 },
     write: {
       type: 'call',
       number: 1,

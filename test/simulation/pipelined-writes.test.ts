@@ -11,10 +11,12 @@ import { pause } from '../../src/core/pause.ts'
 import { createDatabase } from '../../src/database/database.ts'
 import { openFileOutbox } from '../../src/drafts/file-outbox.ts'
 import { openDrafts } from '../../src/drafts/open-drafts.ts'
+import { limitOf } from '../../src/drafts/refusal.ts'
 import { createLivePage } from '../../src/live/live-page.ts'
 import { type Device, type GuestCoreOptions, openGuestCore } from '../../src/sync/client/guest-core.ts'
 import { draftsOf } from '../../src/sync/client/guest-drafts.ts'
 import { Replica } from '../../src/sync/replica/replica.ts'
+import type { MemberLimits } from '../../src/sync/rules/limits.ts'
 import type { Rules } from '../../src/sync/rules/rules.ts'
 import { resultRows } from '../../src/sync/server/call-results.ts'
 import { GuestWorld } from './guest-world.ts'
@@ -239,6 +241,49 @@ it.each([
     ),
   120_000,
 )
+
+describe('direct writes above the burst', () => {
+  const put = (db: App, i: number, timeoutMs = 120_000) => db.put(['n', i], i, { timeoutMs }).then(() => 'ok', limitOf)
+  const limited = (limits: Partial<MemberLimits>) => ({ members: { limits } })
+
+  it.each([
+    [600, { writesPerSecond: 10 }],
+    [100, { writesBurst: 20, writesPerSecond: 9 }],
+    [100, { writesBurst: 20, writesPerSecond: 1000, requestsBurst: 40, requestsPerSecond: 30 }],
+  ])('succeed if they would one at a time: %i with %o', (count, limits) =>
+    play(async ({ page }) => {
+      const db = await page('page').open()
+      expect(new Set(await Promise.all(upTo(count).map(i => put(db, i))))).toEqual(new Set(['ok']))
+      expect(await put(db, count)).toBe('ok')
+    }, limited(limits)),
+  )
+
+  it.each([
+    ['far above the rate', 1, 120_000],
+    ['whose turn comes after their timeout', 10, 1_000],
+  ])('%s name the limit, and have no effect', (_, writesPerSecond, timeoutMs) =>
+    play(
+      async ({ page, room, sleep }) => {
+        const db = await page('page').open()
+        const outcomes = await Promise.all(upTo(40).map(i => put(db, i, timeoutMs)))
+        expect(new Set(outcomes)).toEqual(new Set(['ok', 'writesPerSecond']))
+        await sleep(30_000)
+        const stored = await room().getMany(upTo(40).map(i => ['n', i]))
+        expect(stored).toEqual(outcomes.map((outcome, i) => (outcome === 'ok' ? i : undefined)))
+      },
+      limited({ writesBurst: 20, writesPerSecond }),
+    ),
+  )
+
+  it('do not wait if each follows the answer to the last', () =>
+    play(
+      async ({ page }) => {
+        const db = await page('page').open()
+        expect([await put(db, 0), await put(db, 1)]).toEqual(['ok', 'writesPerSecond'])
+      },
+      limited({ writesBurst: 1, writesPerSecond: 5 }),
+    ))
+})
 
 it('ORDER2 no draft overtakes one that a limit holds, and all of them can be withdrawn', () =>
   play(

@@ -12,6 +12,7 @@ import type { Declaration } from './declaration.ts'
 import type { DirectCall } from './direct-calls.ts'
 import { assertTakesBlobs } from './former-host.ts'
 import type { HostLink } from './host-link.ts'
+import { WriteSchedule } from './write-schedule.ts'
 import { WriteWindow } from './write-window.ts'
 
 /** `result` is what a call has returned, encoded. */
@@ -35,6 +36,7 @@ export interface Writer {
 export class HostWrites {
   private readonly link: HostLink
   private readonly writer: Writer
+  private readonly schedule: WriteSchedule
   private writes = 0
   private readonly direct = new WriteWindow(() => this.window ?? 1)
   /** The serials of the direct writes that may be sent again, in order. */
@@ -43,6 +45,7 @@ export class HostWrites {
   constructor(link: HostLink, writer: Writer) {
     this.link = link
     this.writer = writer
+    this.schedule = new WriteSchedule(writer.clock)
   }
 
   /** Undefined while offline, and at a host of 0.3, which takes one write at a time. */
@@ -126,11 +129,15 @@ export class HostWrites {
     const startVersion = this.link.startVersion ?? 0
     const serial = ++this.writes
     const [oldest] = this.unanswered.add(serial)
-    const sequence = { acknowledged: oldest! - 1, predecessor: 0, isRepeated: false }
+    const { maxWaitMs, onAnswer } = this.schedule.add(timeoutMs)
+    const sequence = { acknowledged: oldest! - 1, predecessor: 0, isRepeated: false, maxWaitMs }
     const asking = { timeoutMs, isWrite: true, history, user, sequence }
     return this.link
       .ask('written', number => request({ number, serial, startVersion }), asking)
-      .finally(() => this.unanswered.delete(serial))
+      .finally(() => {
+        this.unanswered.delete(serial)
+        onAnswer()
+      })
   }
 }
 

@@ -3,7 +3,7 @@
  * then puts a head before each `write`, `invoke` and `call`, and sends the next one without
  * waiting.
  *
- *   head   41 | varint acknowledged | varint predecessor | bool repeated
+ *   head   41 | varint acknowledged | varint predecessor | bool repeated | varint maxWaitMs
  */
 import { type ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import type { ErrorCode } from '../../base/errors.ts'
@@ -15,6 +15,8 @@ export interface Sequence {
   readonly predecessor: number
   /** A host may have got this write before. */
   readonly isRepeated: boolean
+  /** For how long after its arrival a direct write may wait for a rate limit. Default: 0. */
+  readonly maxWaitMs?: number
 }
 
 export const pipelinedType = 41
@@ -26,12 +28,16 @@ export const windowBytes = 512 * 1024
 export const writeWindowOf = ({ writesBurst }: { readonly writesBurst: number }): number =>
   Math.min(512, Math.max(8, Math.floor(writesBurst)))
 
-export const withSequence = ({ acknowledged, predecessor, isRepeated }: Sequence, request: Uint8Array): Uint8Array =>
+export const withSequence = (
+  { acknowledged, predecessor, isRepeated, maxWaitMs = 0 }: Sequence,
+  request: Uint8Array,
+): Uint8Array =>
   new ByteWriter(request.length + 32)
     .u8(pipelinedType)
     .varint(acknowledged)
     .varint(predecessor)
     .bool(isRepeated)
+    .varint(maxWaitMs)
     .raw(request)
     .finish()
 
@@ -39,6 +45,7 @@ export const readSequence = (reader: ByteReader): Sequence => ({
   acknowledged: reader.varint(),
   predecessor: reader.varint(),
   isRepeated: reader.bool(),
+  maxWaitMs: reader.varint(),
 })
 
 /** After any other error of a host, an outbox sends its draft again. */

@@ -268,17 +268,20 @@ export class SessionRequests {
     if (known?.isIdle === false) return void this.end()
     const { clock, limits, memory, report } = this.host
     const { writes, sent } = this.quota
+    const budgets = kind === 'drafts' ? [writes, sent] : [writes, sent, this.quota.requests]
     const host: StreamHost = {
       clock,
       memory,
       report,
       writes: this.writes,
       window: { writes: writeWindowOf(limits), bytes: windowBytes + limits.messageBytes },
-      waitMs: () => Math.max(writes.waitMs(clock.now()), sent.waitMs(clock.now())),
-      overload: (request, isPaced) =>
-        isPaced && memory.bytes <= limits.memoryBytes
-          ? void writes.spend(clock.now(), 1)
-          : (this.overload(request, clock.now()) ?? this.writeOverload(clock.now())),
+      waitMs: () => Math.max(...budgets.map(budget => budget.waitMs(clock.now()))),
+      overload: (request, isPaced) => {
+        const nowMs = clock.now()
+        const isExempt = kind === 'drafts' && isPaced && memory.bytes <= limits.memoryBytes
+        const refusal = isExempt ? undefined : this.overload(request, nowMs, isPaced)
+        return refusal ?? (isPaced ? void writes.spend(nowMs, 1) : this.writeOverload(nowMs))
+      },
       answer: (number, answer) => this.answer(number, answer),
       end: () => this.end(),
     }
@@ -365,14 +368,16 @@ export class SessionRequests {
       : overLimit('writesPerSecond', `a guest has ${writesPerSecond} writes a second, ${writesBurst} in a burst`)
   }
 
-  private overload(request: GuestRequest, nowMs: number): ForGuest | undefined {
+  /** @param isPaced As in `StreamHost.overload`. */
+  private overload(request: GuestRequest, nowMs: number, isPaced = false): ForGuest | undefined {
     const { limits, memory } = this.host
     const { requestsPerSecond, requestsBurst, memoryBytes } = limits
     const quota = this.quota
     const lookups = lookupsOf(request)
     if (lookups > lookupsMax)
       return new ForGuest(new HarmonyError('TOO_LARGE', `a request of a guest looks at most at ${lookupsMax} keys`))
-    if (!quota.requests.take(nowMs))
+    if (isPaced) quota.requests.spend(nowMs, 1)
+    else if (!quota.requests.take(nowMs))
       return overLimit(
         'requestsPerSecond',
         `a guest has ${requestsPerSecond} requests a second, ${requestsBurst} in a burst`,

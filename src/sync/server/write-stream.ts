@@ -17,7 +17,7 @@ import { type StoredOutcome, storedOutcome, type WriteAnswer } from './stored-ou
 import type { PendingWrite } from './write-ledger.ts'
 
 export interface StreamHost {
-  readonly clock: Pick<Clock, 'after'>
+  readonly clock: Pick<Clock, 'now' | 'after'>
   readonly writes: Pick<GuestWrites, 'execute' | 'storeRefusal'>
   readonly memory: { bytes: number }
   /** A client with twice as much unanswered is disconnected. Writes that time out need a margin. */
@@ -38,6 +38,8 @@ export interface StreamHost {
 interface Queued extends PendingWrite {
   readonly sequence: Sequence
   readonly bytes: number
+  /** It waits for no turn that comes later. */
+  readonly deadlineMs: number
 }
 
 /** A draft that would wait longer for a rate limit goes back, so that it can be withdrawn. */
@@ -70,7 +72,8 @@ export class WriteStream implements Backlog {
   add(request: PendingWrite['request'], sequence: Sequence, bytes: number): void {
     const { host, queue } = this
     if (queue.length >= 2 * host.window.writes || this.bytes > 2 * host.window.bytes) return host.end()
-    queue.push({ request, sequence, bytes, mayBeCommitted: false })
+    const deadlineMs = isDraft(request) ? Number.POSITIVE_INFINITY : host.clock.now() + (sequence.maxWaitMs ?? 0)
+    queue.push({ request, sequence, bytes, deadlineMs, mayBeCommitted: false })
     this.hold(bytes)
     this.acknowledge(sequence.acknowledged)
     if (this.state !== 'idle') return
@@ -96,16 +99,23 @@ export class WriteStream implements Backlog {
   at(position: number): PendingWrite | undefined {
     const [before, write] = [this.queue[position - 1], this.queue[position]]
     if (before === undefined || write === undefined || write.request.serial <= before.request.serial) return undefined
-    if (!isDraft(write.request)) return write
+    if (!isDraft(write.request)) return this.pacingMs(write) ? undefined : write
     const isPaced = !this.counted.has(write) && this.host.waitMs() > 0
     return write.sequence.predecessor === before.request.serial && !isPaced ? write : undefined
   }
 
-  admit(write: PendingWrite): void {
+  admit(write: Queued): void {
     if (this.counted.has(write)) return
-    const limit = this.host.overload(write.request, isDraft(write.request) && this.host.waitMs() <= pacingMsMax)
+    const limit = this.host.overload(write.request, this.pacingMs(write) !== undefined)
     if (limit !== undefined) throw limit
     this.counted.add(write)
+  }
+
+  /** How long until its turn. Undefined: it may not wait that long. */
+  private pacingMs(write: Queued): number | undefined {
+    if (this.counted.has(write)) return 0
+    const waitMs = this.host.waitMs()
+    return waitMs <= Math.min(pacingMsMax, write.deadlineMs - this.host.clock.now()) ? waitMs : undefined
   }
 
   private async work(): Promise<void> {
@@ -119,6 +129,8 @@ export class WriteStream implements Backlog {
     const { host } = this
     const obstacle = isDraft(first.request) ? await this.awaitTurn(first) : undefined
     if (obstacle !== undefined) return [obstacle]
+    const waitMs = this.pacingMs(first)
+    if (waitMs) await this.sleep(Math.ceil(waitMs), () => false)
     if (this.state === 'closed') return []
     try {
       return await host.writes.execute(first, this)
@@ -138,8 +150,6 @@ export class WriteStream implements Backlog {
     if (!isNext() && last !== undefined && last.serial <= predecessor && isUndecided(last.answer)) return last.answer
     if (!isNext()) await this.sleep(acknowledgementMs, isNext)
     if (!isNext()) return errorAnswer(unacknowledged(), host.report)
-    const waitMs = this.counted.has(draft) ? 0 : host.waitMs()
-    if (waitMs > 0 && waitMs <= pacingMsMax) await this.sleep(Math.ceil(waitMs), () => false)
     return undefined
   }
 
