@@ -119,8 +119,9 @@ it('the drafts of a page for one room are not found by its pages for another one
   const names: string[] = []
   vi.stubGlobal('navigator', { locks: { request: async () => {} } })
   vi.stubGlobal('indexedDB', {
+    databases: async () => [],
     open(name: string) {
-      names.push(name)
+      if (!name.endsWith('/notes')) names.push(name)
       throw new Error('no database')
     },
   })
