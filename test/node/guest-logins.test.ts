@@ -167,7 +167,8 @@ describe('revoke', () => {
     const db = await guest(token)
     const clock = { ...host.core.clock, wall: () => Date.now() - 600_000 }
     const behind = new Proxy(host.core, {
-      get: (core, name) => (name === 'clock' ? clock : Reflect.get(core, name).bind(core)),
+      get: (core, name) =>
+        name === 'clock' ? clock : (Reflect.get(core, name)?.bind?.(core) ?? Reflect.get(core, name)),
     })
     await revokeGuest(behind, 'shop:ada')
     await expect(db.put(['own', 'shop:ada'], 1)).rejects.toMatchObject(blocked)
