@@ -95,6 +95,11 @@ export class Device {
     return this.place.type === 'host' && this.line.state !== 'up'
   }
 
+  get isMergingSlowly(): boolean {
+    const { place, onConflict, line } = this
+    return place.type === 'host' && onConflict === 'merge' && line.state === 'up' && line.shape.bytesPerMs <= 300
+  }
+
   open(): Page {
     const { context, name, place, release, profile, onConflict, line } = this
     const tab = this.browser?.open()

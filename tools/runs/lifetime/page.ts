@@ -14,6 +14,8 @@ export interface Surroundings {
   readonly onConflict: string | undefined
   /** Nothing that it does now can take effect. */
   readonly isCutOff: boolean
+  /** `open` waits for a hosted merge that makes progress, and the line makes that take long. */
+  readonly isMergingSlowly: boolean
   /** As `Screen.undisturbedMs`. */
   readonly undisturbedMs: number
 }
@@ -28,6 +30,8 @@ export class Page {
   state: State = { type: 'opening' }
   private readonly context: Context
   private readonly device: Surroundings
+  /** Until when its opening has rightly waited for a merge. */
+  private mergingMs = 0
   private readonly followed = new Set<string>()
 
   constructor(context: Context, device: Surroundings, viewer: Page['viewer'], opening: Promise<AppDatabase>) {
@@ -117,6 +121,7 @@ export class Page {
   get screen(): Screen | undefined {
     const { state, viewer, context } = this
     if (state.type === 'ended') return undefined
+    this.noteMerge()
     const missing = state.type === 'open' ? state.view.missing : undefined
     const isOutdated = versionOf(viewer.release) < versionOf(context.newest)
     if (isOutdated && isHarmonyError(missing?.error, 'VERSION_MISMATCH')) return undefined
@@ -129,7 +134,7 @@ export class Page {
       viewer,
       shown,
       atMs: context.nowMs,
-      undisturbedMs: Math.max(viewer.openedMs, this.device.undisturbedMs),
+      undisturbedMs: Math.max(viewer.openedMs, this.mergingMs, this.device.undisturbedMs),
       doubted: doubted.flatMap(({ id }) => context.drafts.get(id)?.edit.number ?? []),
       isMerging: this.db?.cluster.status().merge === 'adding',
     }
@@ -140,7 +145,12 @@ export class Page {
     if (screen !== undefined) this.context.history.screens.push(screen)
   }
 
+  private noteMerge(): void {
+    if (this.state.type === 'opening' && this.device.isMergingSlowly) this.mergingMs = this.context.nowMs
+  }
+
   private show(db: AppDatabase): void {
+    this.noteMerge()
     if (this.state.type !== 'opening') return
     const view = new View(db, this.viewer.release)
     this.state = { type: 'open', db, view }
