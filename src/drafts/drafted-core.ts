@@ -108,6 +108,12 @@ export class DraftedCore implements Data {
     this.feed?.inner.flush()
   }
 
+  /** A guest's feed has lost its host, so it will not reach the state of a coming preview. */
+  onOffline(): void {
+    if (this.previews.size === 0) this.coming = undefined
+    this.renew(true)
+  }
+
   /** The draft whose change a value shows, as it was read from a live result. */
   authorOf(value: unknown): Call | undefined {
     if (this.shown === undefined || this.shown.state.writes.size === 0) return undefined
@@ -181,6 +187,8 @@ export class DraftedCore implements Data {
     for (;;) {
       if (this.coming === undefined && this.isDue()) await this.takePreview()
       if (this.coming === undefined && found.length > 0 && !awaitsPreview()) return packBatches(found)
+      // The preview became stale while it was made, and no commit will end the wait.
+      if (this.coming === undefined && this.isStale && this.isOfflineGuest() && this.isDue()) continue
       const next = feed.inner.next()
       // Commits up to the coming preview are there already.
       if (this.coming !== undefined || (this.isProgressRequested && !awaitsPreview())) feed.inner.flush()
@@ -282,7 +290,10 @@ export class DraftedCore implements Data {
 
   /** A guest has lost its snapshot with its connection. The next one is of its cache. */
   private isCutOff(error: unknown): boolean {
-    if (!isHarmonyError(error, 'SNAPSHOT_TOO_OLD')) return false
+    return isHarmonyError(error, 'SNAPSHOT_TOO_OLD') && this.isOfflineGuest()
+  }
+
+  private isOfflineGuest(): boolean {
     const { access, health } = this.core.statusSnapshot().cluster
     return access === 'guest' && health === 'no-quorum'
   }

@@ -25,7 +25,7 @@ import { opsOfAdditions } from '../database/additions.ts'
 import { coveredBy, mergedEntries, mergedPage } from '../database/transaction/merged-page.ts'
 import { OwnWrites } from '../database/transaction/own-writes.ts'
 import { byKey } from '../shard/additions/addition.ts'
-import { cachedName, endOfRow } from './read-cache.ts'
+import { cachedName, checkpointName, endOfRow } from './read-cache.ts'
 import { digestOf, type ReadKey, Trace, valueAt } from './trace.ts'
 
 /** What transactions use of a core. */
@@ -58,6 +58,8 @@ export class DraftedState implements TransactionCore {
   readonly snapshot: () => CoreSnapshot
   private readonly core: Data
   private readonly name: string
+  /** The snapshot that drafts read. It differs only for an offline guest. */
+  private readonly baseName: string
   private readonly packer = new EntryPacker()
   /** What comparisons have read below the writes. Most drafts read the same keys and ranges. */
   private readonly storedKeys = new KeyMap<Uint8Array | null>()
@@ -69,6 +71,7 @@ export class DraftedState implements TransactionCore {
   constructor(core: Data, state: CoreSnapshot) {
     this.core = core
     this.name = state.name
+    this.baseName = state.name === cachedName ? checkpointName : state.name
     this.snapshot = () => state
   }
 
@@ -100,7 +103,7 @@ export class DraftedState implements TransactionCore {
     const stored =
       others.length === 0
         ? undefined
-        : await traced(trace, () => this.core.getMany(others, inState(options, this.name)))
+        : await traced(trace, () => this.core.getMany(others, inState(options, trace ? this.baseName : this.name)))
     const entries = stored && others.length === keys.length ? stored : mergedEntries(this.packer, keys, own, stored)
     if (trace === undefined) return entries
     const reader = new EntryReader(entries)
@@ -160,7 +163,7 @@ export class DraftedState implements TransactionCore {
   }
 
   private async fetch(keys: readonly Uint8Array[]): Promise<void> {
-    const reader = new EntryReader(await this.core.getMany(keys, inState(local, this.name)))
+    const reader = new EntryReader(await this.core.getMany(keys, inState(local, this.baseName)))
     for (const key of keys) {
       reader.next()
       this.storedKeys.set(key, valueAt(reader) ?? null)
@@ -175,13 +178,13 @@ export class DraftedState implements TransactionCore {
       keysOnly,
       limit,
     ])
-    const page = this.storedPages.get(id) ?? (await this.core.scan({ ...request, ...inState(local, this.name) }))
+    const page = this.storedPages.get(id) ?? (await this.core.scan({ ...request, ...inState(local, this.baseName) }))
     this.storedPages.set(id, page)
     return page
   }
 
   private async pageOf(request: CoreScan, trace: Trace | undefined, read: Data['scan']): Promise<CorePage> {
-    const snapshot = this.name
+    const snapshot = trace ? this.baseName : this.name
     let after = request.continuation?.after
     for (;;) {
       const asked = { ...request, snapshot, continuation: after && { snapshot, after }, apart: false }

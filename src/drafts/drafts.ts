@@ -93,6 +93,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   private list: readonly Draft[] | undefined
   private former: readonly Draft[] = []
   private drafted: DraftedCore | undefined
+  private offlineSource: OfflineSource | undefined
   private readonly previewHost: PreviewHost
   private readonly bases: Bases
   /** Drafts that this tab could not send when it was their turn: the id, and the code or limit. */
@@ -129,6 +130,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       mutators,
       elsewhere,
       undecided: asOf => this.undecided(asOf),
+      checkpoint: () => this.offlineSource?.checkpoint(),
       outbox: outbox.id,
       argumentOf: call => (this.bases.isOld(call) ? this.bases.withBase(call) : decodeArgument(call.bytes)),
       saveDefaults: call => this.saveDefaults(call),
@@ -208,11 +210,10 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     const layers = offline === true ? { ...given, fallback: new OfflineReads(core) } : given
     const { live } = layers
     if (live === undefined) return layers
-    const drafted = new DraftedCore(
-      this.options.elsewhere === undefined ? core : new OfflineSource(core),
-      this.previewHost,
-    )
+    if (this.options.elsewhere !== undefined) this.offlineSource = new OfflineSource(core, this.hasDrafts)
+    const drafted = new DraftedCore(this.offlineSource ?? core, this.previewHost)
     this.drafted = drafted
+    if (this.offlineSource !== undefined) this.offlineSource.onOffline = () => drafted.onOffline()
     const { hasDrafts } = this
     return { ...layers, hasDrafts, live: host => live(host.core === core ? { ...host, core: drafted } : host) }
   }
@@ -387,6 +388,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       call.commit(version, result)
       this.stopWaiting(call)
     }
+    this.offlineSource?.onCommitted(commits.map(({ call }) => call))
     const { version } = commits.reduce((a, b) => (a.version > b.version ? a : b))
     // Without drafts, a preview costs nothing, so there is no reason to put it off.
     this.drafted?.renew(this.waiting.size === 0)

@@ -21,10 +21,13 @@ import type {
 } from '../core/ports.ts'
 import { packBatches, unpackBatches } from '../core/watch-batches.ts'
 import { parseVersion, versionOf } from '../shard/versioned.ts'
-import { cachedName, ReadCache } from './read-cache.ts'
+import type { Call } from './draft.ts'
+import { cachedName, checkpointName, ReadCache } from './read-cache.ts'
 
 const local = { ...readOptions({ consistency: 'local' }), isLive: true }
 const probePauseMs = 200
+/** Without live results, no feed moves the checkpoint past committed drafts. */
+const committedMax = 2048
 
 const expired = (): never => {
   throw new HarmonyError('SNAPSHOT_TOO_OLD', 'the connection to the host was lost, and with it this state')
@@ -34,6 +37,8 @@ export class OfflineSource implements Data {
   readonly context = {}
   readonly clock: Data['clock']
   readonly liveRangesMax: Data['liveRangesMax']
+  /** Called when the source changes to the cache. */
+  onOffline = (): void => {}
   private readonly core: Backend
   private cache = new ReadCache()
   private source: 'host' | 'cache' = 'host'
@@ -43,8 +48,11 @@ export class OfflineSource implements Data {
   private newest = { name: '', version: 0 }
   /** Waiting requests. Each is called when the health or the source changes. */
   private readonly waiting = new Set<() => void>()
+  private readonly hasDrafts: () => boolean
+  private committed: readonly Call[] = []
 
-  constructor(core: Backend) {
+  constructor(core: Backend, hasDrafts: () => boolean) {
+    this.hasDrafts = hasDrafts
     this.core = core
     this.clock = core.clock
     this.liveRangesMax = core.liveRangesMax
@@ -67,13 +75,32 @@ export class OfflineSource implements Data {
     })
   }
 
+  /** The state on which offline previews run, and the committed drafts that it lacks. */
+  checkpoint(): { readonly version: string; readonly committed: readonly Call[] } {
+    const version = versionOf(this.cache.checkpoint as never)
+    return { version, committed: this.committed.filter(call => call.isCommittedAfter(version)) }
+  }
+
+  onCommitted(calls: readonly Call[]): void {
+    if (!this.isGuest || this.cache.version === undefined) return
+    this.committed = [...this.committed, ...calls].slice(-committedMax)
+    this.advanceCheckpoint()
+  }
+
+  /** Once all drafts are decided, their versions tell which of them a state contains. */
+  private advanceCheckpoint(): void {
+    if (!this.hasDrafts()) this.cache.setCheckpoint(this.cache.version ?? 0)
+    this.committed = this.checkpoint().committed
+  }
+
   release(snapshot: string): void {
     if (snapshot !== cachedName) this.core.release(snapshot)
   }
 
   getMany(keys: readonly Uint8Array[], options: CoreReadOptions) {
     const { cache, newest } = this
-    if (options.snapshot === cachedName) return cache.getMany(keys)
+    if (options.snapshot === cachedName || options.snapshot === checkpointName)
+      return cache.getMany(keys, options.snapshot)
     if (options.snapshot !== newest.name) return this.core.getMany(keys, options)
     return this.either(async () => {
       const entries = await this.core.getMany(keys, options)
@@ -84,7 +111,8 @@ export class OfflineSource implements Data {
 
   scan(request: CoreScan) {
     const { cache, newest } = this
-    if (request.snapshot === cachedName) return { ...cache.scan(request), snapshot: cachedName }
+    if (request.snapshot === cachedName || request.snapshot === checkpointName)
+      return { ...cache.scan(request), snapshot: cachedName }
     if (request.snapshot !== newest.name) return this.core.scan(request)
     return this.either(async () => {
       const page = await this.core.scan(request)
@@ -100,6 +128,7 @@ export class OfflineSource implements Data {
     if (this.source === 'cache') this.cache.advance(since)
     else if (this.isGuest) this.cache.watch(request.ranges, since)
     else this.cache = new ReadCache()
+    this.advanceCheckpoint()
     const inner = await this.either<Cursor | undefined>(
       () => this.core.watch(request),
       () => undefined,
@@ -128,6 +157,8 @@ export class OfflineSource implements Data {
           this.wake()
         }
         return () => {
+          // Without a connection, only a preview can show the drafts that the feed still lacks.
+          if (this.committed.length > 0) this.usesCache()
           if (this.source === 'cache' || epoch === this.epoch) {
             if (isFlushed && this.usesCache()) resolve(packBatches([]))
           } else reject(new HarmonyError('SNAPSHOT_TOO_OLD', 'this watch has missed commits; read again'))
@@ -148,6 +179,7 @@ export class OfflineSource implements Data {
     if (commits.some(({ resync }) => resync)) this.cache = new ReadCache()
     else if (commits.length === 0) this.cache.advance(version)
     else for (const commit of commits) this.cache.addCommit(commit)
+    this.advanceCheckpoint()
     return packed
   }
 
@@ -161,6 +193,7 @@ export class OfflineSource implements Data {
     if (this.cache.version === undefined || this.core.statusSnapshot().cluster.health !== 'no-quorum') return false
     this.source = 'cache'
     void this.awaitHost()
+    this.onOffline()
     return true
   }
 
@@ -176,6 +209,7 @@ export class OfflineSource implements Data {
     }
     // The user, its rights or the history may have changed.
     this.cache = new ReadCache()
+    this.committed = []
     this.source = 'host'
     this.epoch++
     this.wake()

@@ -44,6 +44,8 @@ export interface PreviewHost {
   onForeseen(): void
   /** The drafts that are undecided, in order. @param asOf The version of a state. Default: now. */
   undecided(asOf?: string): readonly Call[]
+  /** `OfflineSource.checkpoint` */
+  checkpoint?(): { readonly version: string; readonly committed: readonly Call[] } | undefined
   /** A database like the real one, over another core. */
   over(core: TransactionCore): Pick<Database, 'transaction'>
 }
@@ -93,15 +95,14 @@ export class Preview {
    * @throws SNAPSHOT_TOO_OLD, CLOSED, and other errors of the core.
    */
   static async of(core: Data, snapshot: CoreSnapshot, host: PreviewHost, former?: Preview): Promise<Preview> {
-    const preview = new Preview(core, snapshot)
-    let calls = host.undecided(snapshot.version)
     // A connection may end between the answer for a draft and its commit in the feed, in either
-    // order. So an offline guest keeps the writes that it shows, which cannot count twice.
-    const keepsFormer = snapshot.name === cachedName && former !== undefined
-    if (keepsFormer) {
-      const committed = former.steps.map(({ call }) => call).filter(call => call.isCommittedAfter(''))
-      calls = [...new Set([...committed, ...calls])]
-    }
+    // order. So an offline guest runs its drafts on the last state whose watermark it knows.
+    const checkpoint = snapshot.name === cachedName ? host.checkpoint?.() : undefined
+    const { version } = checkpoint ?? snapshot
+    const preview = new Preview(core, { ...snapshot, version })
+    let calls = host.undecided(version)
+    if (checkpoint !== undefined) calls = [...new Set([...checkpoint.committed, ...calls])]
+    const keepsFormer = checkpoint !== undefined && former !== undefined && former.state.snapshot().version === version
     if (calls.length === 0) return preview
     const isSameBase = keepsFormer || former?.base === preview.base
     // The state may have drafts already whose sender does not know that yet.

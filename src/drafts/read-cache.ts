@@ -23,6 +23,12 @@ interface Entry {
   readonly asOf: number
 }
 
+/** What a commit has replaced. */
+interface Undo {
+  readonly version: number
+  readonly entry: Entry
+}
+
 interface Scanned {
   readonly keys: RangeSet
   readonly asOf: number
@@ -39,6 +45,8 @@ const provisional: Scanned = {
 
 /** The name of the snapshot that the cache answers. */
 export const cachedName = 'cached'
+/** The name under which drafts read the cache as of its checkpoint. */
+export const checkpointName = 'checkpoint'
 
 /** No other key lies between a stored one and this end, which the range of `liveOne` has. */
 export const endOfRow = (key: Uint8Array): Uint8Array =>
@@ -53,6 +61,23 @@ export class ReadCache {
   private early: { readonly asOf: number; readonly add: () => void }[] = []
   private watched = new RangeSet([])
   private bytes = 0
+  /** The newest version of which it is known which drafts it contains. */
+  checkpoint = 0
+  private watermark: Entry | undefined
+  /** By key, the commits after the checkpoint, oldest first. */
+  private readonly undo = new Map<string, Undo[]>()
+
+  setCheckpoint(version: number): void {
+    this.checkpoint = Math.max(this.checkpoint, version)
+    for (const [name, all] of this.undo) {
+      while (all.length > 0 && all[0]!.version <= version) this.bytes -= sizeOf(all.shift()!.entry)
+      if (all.length === 0) this.undo.delete(name)
+    }
+  }
+
+  private atCheckpoint(entry: Entry): Entry {
+    return this.undo.get(keyText(entry.key))?.[0]?.entry ?? entry
+  }
 
   addKeys(keys: readonly Uint8Array[], entries: PackedEntries, asOf: number): void {
     const reader = new EntryReader(entries)
@@ -73,7 +98,14 @@ export class ReadCache {
   addCommit({ version, ops }: CoreBatch): void {
     for (const op of ops) {
       const value = op.type === 'put' ? copyBytes(op.value) : undefined
-      this.set({ key: copyBytes(op.key), at: value === undefined ? 0 : version, value, asOf: version })
+      const [key, name] = [copyBytes(op.key), keyText(op.key)]
+      const entry = this.entries.get(name) ?? { key, at: 0, value: undefined, asOf: 0 }
+      if (version > Math.max(this.checkpoint, entry.asOf)) {
+        if (!this.undo.has(name)) this.undo.set(name, [])
+        this.undo.get(name)!.push({ version, entry })
+        this.bytes += sizeOf(entry)
+      }
+      this.set({ key, at: value === undefined ? 0 : version, value, asOf: version })
     }
     this.advance(version)
   }
@@ -102,13 +134,15 @@ export class ReadCache {
   }
 
   /** @throws A cache miss. */
-  getMany(keys: readonly Uint8Array[]): PackedEntries {
+  getMany(keys: readonly Uint8Array[], snapshot: string): PackedEntries {
     const scans = this.validScans()
     const found = keys.map(key => {
       const entry = this.entries.get(keyText(key))
-      if (entry !== undefined && this.isValid(entry, scans)) return entry
-      // Without the serial of the last applied draft, the outbox alone tells which ones wait.
-      if (outboxOf(key) !== undefined || scans.some(scan => scan.keys.has(key))) return undefined
+      if (outboxOf(key) !== undefined) return this.watermark
+      if (snapshot === checkpointName && entry?.asOf === this.checkpoint) return entry
+      if (entry !== undefined && this.isValid(entry, scans))
+        return snapshot === checkpointName ? this.atCheckpoint(entry) : entry
+      if (scans.some(scan => scan.keys.has(key))) return undefined
       throw cacheMiss()
     })
     return pack(found, false)
@@ -120,7 +154,9 @@ export class ReadCache {
     const scans = this.validScans()
     const rest = coveredBy(request, { entries: pack([], true), done: true, snapshot: '' })
     const wanted = new RangeSet([rest])
-    const within = [...this.entries.values()].filter(entry => wanted.has(entry.key) && this.isValid(entry, scans))
+    const within = [...this.entries.values()]
+      .filter(entry => wanted.has(entry.key) && this.isValid(entry, scans))
+      .map(entry => (request.snapshot === checkpointName ? this.atCheckpoint(entry) : entry))
     const known = new RangeSet([
       ...scans.flatMap(({ keys }) => keys.ranges),
       ...within.map(({ key, at }) => ({ from: key, to: at > 0 ? endOfRow(key) : keySuccessor(key) })),
@@ -158,6 +194,10 @@ export class ReadCache {
   }
 
   private set(seen: Entry): void {
+    if (outboxOf(seen.key) !== undefined && seen.asOf >= this.checkpoint) {
+      this.watermark = seen
+      this.setCheckpoint(seen.asOf)
+    }
     const name = keyText(seen.key)
     const old = this.entries.get(name)
     if (old !== undefined && old.asOf > seen.asOf) return
@@ -167,6 +207,7 @@ export class ReadCache {
     if (this.bytes <= bytesMax) return
     this.entries.clear()
     this.scans.clear()
+    this.undo.clear()
     this.bytes = 0
   }
 }

@@ -196,3 +196,22 @@ it('components wait through a transient error', async () => {
   expect([live.error, failureOf(live)]).toMatchObject([{ code: 'TIMEOUT' }, undefined])
   expect(await cluster.run(arrival)).toBe(5)
 })
+
+it.each([50, 90, 150])('drafts %i ms apart show once, whichever message is the last', async gapMs => {
+  const wrong: string[] = []
+  for (let last = 1, messages = 1; messages >= last - 1; last++) {
+    const { cluster, world, room, db, shown, leave } = await scene({}, [])
+    await cluster.run(room.collections.tasks.put({ id: 'a', text: '', list: 'done' }))
+    const task = shown(db.collections.tasks.liveOne('a'))
+    await advance(cluster, 500)
+    world.latencyMs = 20
+    messages = 0
+    world.onBytes = () => void (++messages === last && leave())
+    for (const count of [1, 2, 3, 4, 5, 6]) {
+      db.mutate.append('a')
+      await advance(cluster, count < 5 ? gapMs : 4000)
+      if (count >= 5 && task.current?.text.length !== count) wrong.push(`${last}: ${task.current?.text} of ${count}`)
+    }
+  }
+  expect(wrong).toEqual([])
+})
