@@ -7,8 +7,7 @@
  * PORT1  Each call completes by callback, exactly once. Calls of one method of one object complete
  *       in order. A read may overtake a sync.
  * PORT2  A callback may run before the call returns, where the platform answers synchronously.
- * Callers
- *       must handle both.
+ *       Callers must handle both.
  * PORT3  Errors are `HarmonyError`s (QUOTA, STORAGE_LOST, CORRUPT, LOCKED, CLOSED). They are passed
  *       to the callback, never thrown.
  * PORT4  Bytes passed to a port belong to the port until the call completes: the caller must not
@@ -206,8 +205,7 @@ export type Cancel = () => void
  * CLOCK1  `now` never goes back within one process; its origin is arbitrary. Milliseconds, with
  *       fractions.
  * CLOCK2  `wall` is the platform's estimate of the milliseconds since 1970: it may jump. For
- * display
- *       and hints only.
+ *       display and hints only.
  * CLOCK3  `after` runs the callback once, never before the call returns and not before `delayMs` by
  *       `now`; it may be (much) late.
  * CLOCK4  `soon` runs the callback after the current code has finished and, if possible, before the

@@ -9,9 +9,8 @@
  *   ['version', id]  in a cell: see `cell/versions.ts`
  *
  * SLEEP4  A host marks a room before it appends to its log. At sleep it replaces the dirty flag by
- * the time
- *       of the next timer, unless a backup is unsent. After a crash it wakes the marked rooms, a
- *       few at a time.
+ *       the time of the next timer, unless a backup is unsent. After a crash it wakes the marked
+ *       rooms, a few at a time.
  */
 
 import type { Database, Op } from '../api/types.ts'

@@ -2,8 +2,7 @@
  * The cell of one host. Each store has one voter, which joins nothing.
  *
  * SLEEP5  A waking room does not look for others, because the registry says that it exists. The
- * host
- *       checks a visitor's token before it wakes a room.
+ *       host checks a visitor's token before it wakes a room.
  */
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { membershipOf } from '../cluster/peer-types.ts'

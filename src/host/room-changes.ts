@@ -10,8 +10,7 @@
  * HOST5  The directory is named by the room's id, never by its name. So nothing of a deleted room
  *       comes back under its name. Deleting resumes after a crash.
  * SAVE9  A room that replaces another one is created in staging. One transaction makes it `ready`,
- * and
- *       the other one `deleting`. So the name is never free, and a failure changes nothing.
+ *       and the other one `deleting`. So the name is never free, and a failure changes nothing.
  * SAVE10  For devices, a restored room continues the one that it replaces, or else the deleted one
  *       whose name and backup it has. So they follow it, and send their drafts there.
  */

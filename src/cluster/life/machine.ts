@@ -15,8 +15,7 @@
  * 4. `advancePaused` records `left` in the superblock, which needs no new space, and answers the
  *    `leave`. A peer that was no member yet has nothing to record.
  * 5. If that write or the reopening fails, the `leave` is answered with QUOTA instead. The desired
- * state
- *    stays, and `advanceOutside` records it once the disk has space.
+ *    state stays, and `advanceOutside` records it once the disk has space.
  *
  * LIFE1  A call changes only `desired` and `callers`. It starts nothing itself.
  * LIFE2  At most one job runs. When none runs, the machine moves towards the desired state.
@@ -28,8 +27,7 @@
  *       a leader may still count on its vote and on what it has confirmed.
  * LIFE7  Health and refusals are functions of the state and the Raft status (`health.ts`).
  * LIFE8  A `leave` is carried out before any later desired state. A `join` while the desired state
- * is `room` is
- *       VALIDATION.
+ *       is `room` is VALIDATION.
  * LIFE9  A peer skips `looking` only if its configuration has other members, and `home` is neither
  *       `left` nor elsewhere. A lone founder looks again.
  * LIFE10 With other members in its configuration, `asked` counts as `member`, also for `leave`: a
@@ -44,8 +42,7 @@
  *       one with the greater id dissolves. If both have data, nothing merges. A member that missed
  *       the entry sees that most of its voters belong to another cluster, and follows them.
  * ROOM4  A member asks for admission while it is outside the configuration or has no leader,
- * because it may have been
- *       removed while it was away.
+ *       because it may have been removed while it was away.
  * ROOM6  Only a newcomer is kept out by a conflict. A peer whose cluster has other members stays in
  *       it and reports the conflict.
  * ROOM11 A newcomer that hears of no leader in the cluster that it has chosen tries another one.

@@ -2,8 +2,8 @@
  * Reads the backup of one room up to a moment.
  *
  * SAVE4  Objects are encrypted (`encrypted-object-store.ts`) and form a chain: each one continues
- * at a version that
- *       the ones before have reached. A gap is an error that tells the last moment before it.
+ *       at a version that the ones before have reached. A gap is an error that tells the last
+ *       moment before it.
  * SAVE6  The state at a moment is that before the first commit with a later time. So a restore has
  *       whole commits only, and none without those before it, even where a clock has jumped.
  */

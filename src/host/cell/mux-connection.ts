@@ -8,8 +8,7 @@
  * MUX2  Messages of the bulk lane leave in chunks, from several rooms in turn, and only while
  *       less than `windowBytes` are unconfirmed. So other frames wait behind that much at most.
  * MUX3  A multiplexed connection ends after `silentBeatsMax` beats in which nothing has arrived.
- * Beats are
- *       counted, and not timed: a process that was stalled has not listened either.
+ *       Beats are counted, and not timed: a process that was stalled has not listened either.
  * MUX4  A multiplexed connection ends before it queues more than `queuedBytesMax`.
  */
 import { ByteWriter } from '../../base/byte-codec.ts'

@@ -6,8 +6,7 @@
  * STAGE2  A file counts once the peer has another cluster than the file's origin. So the one write
  *       that drops the data also makes their copy count, and no crash comes between the two.
  * STAGE3  A batch is added in one transaction with the watermark (`merge-watermark.ts`). A key that
- * is deleted in
- *       the room afterwards stays deleted.
+ *       is deleted in the room afterwards stays deleted.
  * STAGE4  What the room refuses is durable in the file before that transaction commits.
  * STAGE5  One file counts at a time. A new one takes over what is left in the one before: items
  *       behind the watermark, and conflicts.

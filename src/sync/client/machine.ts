@@ -17,8 +17,8 @@
  *    connection presents Bob's token. If the host refuses that, calls and a pending `openDatabase`
  *    fail with its error, and the replica stays as it is.
  * 2. Otherwise `onChecked` makes Bob the identity. The replica stays `filling`, for Ada.
- * `isFollowing` is
- *    false, so no more rows arrive, and none are deleted. `sourceOf` sends Bob's reads to the host.
+ *    `isFollowing` is false, so no more rows arrive, and none are deleted. `sourceOf` sends Bob's
+ *    reads to the host.
  * 3. Ada's pending writes fail, and her drafts wait: `resume` sends no request of another user.
  *    A pending `openDatabase` resolves as Bob, because `isFilling` is false.
  * 4. If the token names Ada again, the replica goes on from its last page. If a database is opened

@@ -4,8 +4,7 @@
  * openings agree.
  *
  * REPL6  A replica with commits that its host lacks is neither changed nor replaced until the app
- * has
- *        decided, or a host proves that it has them.
+ *        has decided, or a host proves that it has them.
  */
 import { concatBytes, equalBytes, keySuccessor } from '../../base/bytes.ts'
 import { HarmonyError, unwrap } from '../../base/errors.ts'
