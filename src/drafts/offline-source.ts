@@ -19,7 +19,7 @@ import type {
   Cursor,
   Data,
 } from '../core/ports.ts'
-import { packBatches, unpackBatches } from '../core/watch-batches.ts'
+import { type CoreBatch, packBatches, unpackBatches } from '../core/watch-batches.ts'
 import { parseVersion, versionOf } from '../shard/versioned.ts'
 import type { Call } from './draft.ts'
 import { cachedName, checkpointName, ReadCache } from './read-cache.ts'
@@ -49,6 +49,8 @@ export class OfflineSource implements Data {
   /** Waiting requests. Each is called when the health or the source changes. */
   private readonly waiting = new Set<() => void>()
   private readonly hasDrafts: () => boolean
+  /** The feed's last answer. A watch that begins before its end expects those commits again. */
+  private lastCommits: readonly CoreBatch[] = []
   private committed: readonly Call[] = []
 
   constructor(core: Backend, hasDrafts: () => boolean) {
@@ -139,10 +141,13 @@ export class OfflineSource implements Data {
 
   /** @param inner Undefined if the watch has begun without the host. */
   private cursorOver(inner: Cursor | undefined, since: number, epoch: number): Cursor {
+    let missed = this.lastCommits.filter(({ version }) => version > since)
     let flush = (): void => {}
     const next = (): Promise<Uint8Array> => {
       const { version } = this.newest
       const isAtHost = (): boolean => this.source === 'host' && epoch === this.epoch
+      const repeated = missed
+      missed = []
       let isFlushed = false
       return this.wait<Uint8Array>((resolve, reject) => {
         if (isAtHost()) {
@@ -160,7 +165,8 @@ export class OfflineSource implements Data {
           // Without a connection, only a preview can show the drafts that the feed still lacks.
           if (this.committed.length > 0) this.usesCache()
           if (this.source === 'cache' || epoch === this.epoch) {
-            if (isFlushed && this.usesCache()) resolve(packBatches([]))
+            if (repeated.length > 0 && this.usesCache()) resolve(this.record(packBatches(repeated), version))
+            else if (isFlushed && this.usesCache()) resolve(packBatches([]))
           } else reject(new HarmonyError('SNAPSHOT_TOO_OLD', 'this watch has missed commits; read again'))
         }
       })
@@ -176,6 +182,7 @@ export class OfflineSource implements Data {
   /** @param version An answer without commits says that the feed has reached it. */
   private record(packed: Uint8Array, version: number): Uint8Array {
     const commits = unpackBatches(packed)
+    this.lastCommits = commits.some(({ resync }) => resync) ? [] : commits
     if (commits.some(({ resync }) => resync)) this.cache = new ReadCache()
     else if (commits.length === 0) this.cache.advance(version)
     else for (const commit of commits) this.cache.addCommit(commit)
@@ -210,6 +217,7 @@ export class OfflineSource implements Data {
     // The user, its rights or the history may have changed.
     this.cache = new ReadCache()
     this.committed = []
+    this.lastCommits = []
     this.source = 'host'
     this.epoch++
     this.wake()
