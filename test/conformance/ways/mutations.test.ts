@@ -23,20 +23,11 @@ const faults: readonly Fault[] = [
     foundBy: ['WAY2 a range', 'WAY2 a query that', 'WAY2 a query with', 'WAY9'],
   },
   {
-    title: 'a guest gets the mark of its outbox in the place of a document',
+    title: 'a guest loses a document when its preview ends',
     mutations: [
       {
-        file: 'src/sync/client/host-source.ts',
-        edits: [['keys.length === 1 ? outboxOf', 'keys.length > 0 ? outboxOf']],
-      },
-      {
-        file: 'src/drafts/preview.ts',
-        edits: [
-          [
-            'preview.executed = executed',
-            "preview.executed = executed; preview.state.writes.set({ type: 'delete', key: host.watermark.range.from })",
-          ],
-        ],
+        file: 'src/drafts/drafted-core.ts',
+        edits: [["return reader.present ? { type: 'put'", "return false ? { type: 'put'"]],
       },
     ],
     way: 'guest',
