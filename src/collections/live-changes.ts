@@ -1,5 +1,6 @@
 /** Documents as commits have changed them: decoded once for all live results that show them. */
 import { keyText } from '../base/key-map.ts'
+import { historyOf } from '../core/conflicts.ts'
 import type { CoreOp } from '../core/ports.ts'
 import { originalDocuments } from '../database/equal-results.ts'
 import type { Definition } from './definitions.ts'
@@ -63,13 +64,19 @@ export class ChangedDocuments {
   }
 
   /** The version of a document that was read. Changes have none: drafts may be among them. */
-  versionOf(document: Fields): number | undefined {
-    return this.known().get(document)
+  versionOf(document: Fields, snapshot: string): number | undefined {
+    return this.isFormer(snapshot) ? undefined : this.known().get(document)
   }
 
-  remember(document: Fields, at: number): Fields {
-    this.known().set(document, at)
+  remember(document: Fields, at: number, snapshot = ''): Fields {
+    if (!this.isFormer(snapshot)) this.known().set(document, at)
     return originalDocuments.record(document)
+  }
+
+  /** A replica may be replaced while one of its snapshots is read. */
+  private isFormer(snapshot: string): boolean {
+    const timeline = this.timeline()
+    return timeline !== '' && !timeline.startsWith(historyOf(snapshot))
   }
 
   /** The versions known in the present timeline. In another one, they name other documents. */

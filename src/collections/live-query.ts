@@ -164,7 +164,7 @@ export class LiveDocuments implements LiveQuery {
     const decode = (entry: EntryReader): Fields | Promise<Fields> => {
       const at = entry.timestamp()
       const known = this.group.rowOf(this, idIn(entry.bytes, entry.keyFrom, entry.keyTo))?.document
-      const isCurrent = known !== undefined && this.changes.versionOf(known) === at
+      const isCurrent = known !== undefined && this.changes.versionOf(known, snapshot.name) === at
       if (isCurrent && !originalDocuments.isModified(known)) return known
       const document = documentOf(entry, this.definition)
       const kept = (read: Fields): Fields => {
@@ -173,7 +173,7 @@ export class LiveDocuments implements LiveQuery {
         if (at === 0) markDrafted(read)
         const same =
           known !== undefined && originalDocuments.canKeep(known, read) ? known : originalDocuments.record(read)
-        return at === 0 ? same : this.changes.remember(same, at)
+        return at === 0 ? same : this.changes.remember(same, at, snapshot.name)
       }
       return document instanceof Promise ? document.then(kept) : kept(document)
     }

@@ -38,5 +38,9 @@ export const lifetimePlans: readonly { readonly plan: LifetimePlan; readonly fla
     plan: drawLifetimePlan(seed, { events }),
     flags: `--seed ${seed} --events ${events}`,
   })),
-  ...seedsOf(40, 2000).map(seed => ({ plan: drawLifetimePlan(seed), flags: `--seed ${seed}` })),
+  // 397: a rollback replaces the replica while a live result reads it.
+  ...[...(process.env.SEED === undefined ? [397] : []), ...seedsOf(40, 2000)].map(seed => ({
+    plan: drawLifetimePlan(seed),
+    flags: `--seed ${seed}`,
+  })),
 ]
