@@ -39,7 +39,8 @@ export const lifetimePlans: readonly { readonly plan: LifetimePlan; readonly fla
     flags: `--seed ${seed} --events ${events}`,
   })),
   // 397: a rollback replaces the replica while a live result reads it.
-  ...[...(process.env.SEED === undefined ? [397] : []), ...seedsOf(40, 2000)].map(seed => ({
+  // 1738: a full disk keeps the commit of a draft from the replica.
+  ...[...(process.env.SEED === undefined ? [397, 1738] : []), ...seedsOf(40, 2000)].map(seed => ({
     plan: drawLifetimePlan(seed),
     flags: `--seed ${seed}`,
   })),

@@ -176,13 +176,10 @@ export class GuestCore implements Backend {
     return this.writes.write(isBound ? request : { ...request, state: `${request.lineage ?? this.timeline()}.` })
   }
 
-  /** A replica that cannot be stored, which the app has been told, must not stop all drafts. */
+  /** Resolves when all reads see this write of its own. @throws TIMEOUT, CLOSED */
   async untilReadable(version: number, timeoutMs = callMs): Promise<void> {
-    const { replicaDriver } = this
     this.host.see(version)
-    await replicaDriver
-      .reach(version, timeoutMs)
-      .catch(error => replicaDriver.replica?.follower?.fault ?? Promise.reject(error))
+    await this.replicaDriver.reach(version, timeoutMs)
   }
 
   timeline(): string {
