@@ -77,7 +77,7 @@ type State =
 
 /**
  * Where a draft would be committed now. `away`: outside of the room of the drafts. `alone`: in this
- * database, which needs nobody else.
+ * database, which needs no other peer.
  */
 type Reach = 'nowhere' | 'away' | 'alone' | 'room'
 

@@ -71,7 +71,7 @@ export type Connection =
   | { readonly type: 'closed' }
 
 export type Identity =
-  /** Nobody was admitted yet, or the token no longer names the last user. */
+  /** No user was admitted yet, or the token no longer names the last user. */
   | { readonly type: 'unknown'; readonly last: Admitted | undefined }
   /** `cached`: the device vouches for the user, and the host has not confirmed that. */
   | { readonly type: 'cached' | 'guest' | 'member'; readonly last: Admitted }
@@ -79,7 +79,9 @@ export type Identity =
 
 export type Replica =
   | { readonly type: 'none' }
-  /** The store opens, and then waits to learn who asks. `isOverdue`: the grace period is over. */
+  /**
+   * The store opens, and then waits for the user's identity. `isOverdue`: the grace period is over.
+   */
   | { readonly type: 'opening'; readonly cached: Cached | undefined; readonly isOverdue: boolean }
   /** `taken`: another database on this device has claimed the store for another user or room. */
   | { readonly type: 'filling' | 'ready' | 'taken'; readonly user: string }
@@ -403,7 +405,7 @@ function fail(next: Next, error: HarmonyError): void {
   effects.push({ type: 'failRequests', error })
 }
 
-/** CLI3. The host knows best who the user is, so it gets one attempt, or the grace period. */
+/** CLI3. Only the host can verify the user, so it gets one attempt, or the grace period. */
 function openCached(next: Next): void {
   const { replica, connection, problem } = next
   if (replica.type !== 'opening' || replica.cached === undefined) return

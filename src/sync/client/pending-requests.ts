@@ -23,7 +23,7 @@ export interface Asking {
   readonly sequence?: Sequence | undefined
   /** The request means nothing in another history (`history-fingerprint.ts`). */
   readonly history?: string | undefined
-  /** Who asks. It must not take effect in the name of another user, who has signed in since. */
+  /** The caller's user id. The request must not take effect in the name of a later user. */
   readonly user?: string | undefined
 }
 

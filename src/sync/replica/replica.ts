@@ -95,7 +95,7 @@ export class Replica {
   }
 
   /**
-   * Compares the replica, whoever owns it, with the history of a host of this room.
+   * Compares the replica of any owner with the history of a host of this room.
    * @returns The room of the replica. Undefined: it has nothing to do with this host.
    * @throws As `HostLink.ask`, and as a write.
    */
