@@ -80,7 +80,7 @@ export class HostLink implements RequestsLink {
   private readonly requests: Requests
   private readonly silence: Silence
   private readonly waiters: Waiters
-  private readonly askToken: () => void
+  private readonly askToken: (retriesNull: boolean) => void
   /** The first input is being handled. Effects may cause more. */
   private readonly inputs: Input[] = []
   private run: Run
@@ -251,7 +251,7 @@ export class HostLink implements RequestsLink {
         this.connection?.close()
         return this.requests.failBound()
       case 'askToken':
-        return this.askToken()
+        return this.askToken(effect.retriesNull)
       case 'timer': {
         this.cancelTimer?.()
         const factor = effect.hasJitter ? 0.5 + randomBytes(random, 1)[0]! / 256 : 1

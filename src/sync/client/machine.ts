@@ -143,7 +143,9 @@ export type ReplicaEffect =
 
 export type Effect =
   /** `disconnect` also fails the requests that belong to the connection. */
-  | { readonly type: 'connect' | 'disconnect' | 'askToken' }
+  | { readonly type: 'connect' | 'disconnect' }
+  /** A login may return one `null` after a failed refresh, and signing out empties the screen. */
+  | { readonly type: 'askToken'; readonly retriesNull: boolean }
   /** Replaces the one timer. Undefined: none runs. */
   | { readonly type: 'timer'; readonly ms: number | undefined; readonly hasJitter?: boolean }
   | { readonly type: 'prove' | 'renew'; readonly token: Token }
@@ -287,7 +289,8 @@ function reconnectWith(next: Next, token: Token): void {
 
 function askToken(next: Next): void {
   next.login = { ...next.login, next: 'asked' }
-  next.effects.push({ type: 'askToken' })
+  const { answer } = next.login
+  next.effects.push({ type: 'askToken', retriesNull: typeof answer === 'string' || isSigned(answer) })
 }
 
 /** CLI3: while a replica waits for its owner, the token is needed without a host, too. */

@@ -13,19 +13,18 @@ export const isTokenFailure = (error: unknown): boolean =>
   isHarmonyError(error, 'UNAUTHORIZED') && error.cause !== undefined
 
 /** Returns a function that asks for a token. An answer is dropped if a later question has one. */
-export function tokenSource(token: HostedOptions['token'], dispatch: (input: Input) => void): () => void {
+export function tokenSource(
+  token: HostedOptions['token'],
+  dispatch: (input: Input) => void,
+): (retriesNull: boolean) => void {
   let [asked, answered] = [0, 0]
-  let wasNull = false
-  // A login may return one `null` after a failed refresh, and signing out empties the screen.
-  const confirmed = async (): Promise<Uint8Array> => {
-    const first = await tokenOf(token ?? '')
-    const bytes = first.length > 0 || wasNull ? first : await tokenOf(token ?? '')
-    wasNull = bytes.length === 0
-    return bytes
+  const ask = async (retriesNull: boolean): Promise<Uint8Array> => {
+    const bytes = await tokenOf(token ?? '')
+    return bytes.length === 0 && retriesNull ? ask(false) : bytes
   }
-  return async () => {
+  return async retriesNull => {
     const number = ++asked
-    const input = await confirmed().then(
+    const input = await ask(retriesNull).then(
       (bytes): Input => ({
         type: 'token',
         token: { bytes, hint: hintOf(decodeText(bytes)), isOpaque: isOpaque(decodeText(bytes)) },
