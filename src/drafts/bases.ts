@@ -45,6 +45,8 @@ export class Bases {
   private readonly queued = new Set<Call>()
   /** The drafts of other tabs whose bases are not read yet, with the time when they are stored. */
   private readonly expected = new WeakMap<Call, number>()
+  /** The bases of the drafts that have left. Previews of earlier states still run those. */
+  private readonly ofDecided = new WeakMap<Call, Fields | undefined>()
   private preview: Preview | undefined
   /** Resolves when the bases of the drafts so far are stored. Never rejects. */
   settled: Promise<void> = Promise.resolve()
@@ -117,7 +119,7 @@ export class Bases {
   /** The argument of a draft, for a receiver with a newer version. */
   withBase(call: Call): unknown {
     const run = this.runOf(call)
-    const base = this.basesOf(run.slice(0, run.indexOf(call) + 1)).at(-1)
+    const base = this.basesOf(run.slice(0, run.indexOf(call) + 1)).at(-1) ?? this.ofDecided.get(call)
     return { ...(decodeArgument(call.bytes) as object), base, made: call.defaults.base.made }
   }
 
@@ -132,7 +134,9 @@ export class Bases {
   private passOnFrom(call: Call): Promise<void> | undefined {
     const run = this.runOf(call)
     const at = run.indexOf(call)
-    const result = at < 0 ? undefined : this.after(call, this.basesOf(run.slice(0, at + 1))[at])
+    const bases = this.basesOf(run.slice(0, at + 1))
+    for (const [i, base] of bases.entries()) if (this.isOld(run[i]!)) this.ofDecided.set(run[i]!, base)
+    const result = at < 0 ? undefined : this.after(call, bases[at])
     if (result === undefined) return undefined
     const next = run[at + 1]
     if (next === undefined) this.target(call)!.remember(result)
