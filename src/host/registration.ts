@@ -6,9 +6,9 @@
  *   registration   8 digits of the registry's cluster id, the epoch and the version, with spaces
  */
 
+import { latestVersion } from '../core/latest-version.ts'
 import { epochAt } from '../shard/state-machine/epochs.ts'
 import { parseVersion } from '../shard/versioned.ts'
-import { latestVersion } from '../sync/server/replica-feed.ts'
 import type { Registration } from '../sync/server/way-in.ts'
 import { restoredKey } from './backup/registry-rows.ts'
 import type { RoomRow } from './ports.ts'

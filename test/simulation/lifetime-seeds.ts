@@ -39,8 +39,10 @@ export const lifetimePlans: readonly { readonly plan: LifetimePlan; readonly fla
     flags: `--seed ${seed} --events ${events}`,
   })),
   // 397: a rollback replaces the replica while a live result reads it.
+  // 925: a newer tab previews an older tab's draft, which is committed meanwhile.
+  // 1495: a merge is the first commit after a directory was put back.
   // 1738: a full disk keeps the commit of a draft from the replica.
-  ...[...(process.env.SEED === undefined ? [397, 1738] : []), ...seedsOf(40, 2000)].map(seed => ({
+  ...[...(process.env.SEED === undefined ? [397, 925, 1495, 1738] : []), ...seedsOf(40, 2000)].map(seed => ({
     plan: drawLifetimePlan(seed),
     flags: `--seed ${seed}`,
   })),

@@ -132,6 +132,20 @@ it('REPL7 a merge returns the lost timers once, and a member can neither read no
   })
 })
 
+it('REPL7 a lost timer returns also if the host has committed nothing since its restart', async () => {
+  const { cluster, host, serve, pause, backUp, restart, boot, tab } = household('quiet')
+  await cluster.run(async () => {
+    await Promise.all([serve(), boot()])
+    await tab('merge')
+    backUp()
+    await host.db.transaction(tx => tx.schedule('remind', null, { id: 'lost' }))
+    await pause(500)
+    await restart('older')
+    await pause(5000)
+    expect(await host.db.timers.list()).toMatchObject([{ id: 'lost' }])
+  })
+})
+
 it('a member that was away for many epochs has no conflict', async () => {
   const { cluster, host, serve, restart, boot, kill, tab } = household('away')
   await cluster.run(async () => {

@@ -11,6 +11,7 @@ import { HarmonyError, unwrap } from '../../base/errors.ts'
 import { decodeValue } from '../../core/encoding/value-decode.ts'
 import { encodeValue } from '../../core/encoding/value-encode.ts'
 import { EntryPacker, EntryReader } from '../../core/entries.ts'
+import { latestVersion } from '../../core/latest-version.ts'
 import { inState } from '../../core/options.ts'
 import type { CoreOp, CoreReadOptions, Cursor, Data } from '../../core/ports.ts'
 import { receiptRows, scheduledRows, timerRows } from '../../core/timer-rows.ts'
@@ -256,10 +257,3 @@ export class ReplicaFeed {
 
 const superseded = (): ForGuest =>
   new ForGuest(new HarmonyError('TIMEOUT', 'a copy has one sequence of requests at a time'))
-
-/** The version that a linearizable read has to reach. */
-export async function latestVersion(core: Data): Promise<number> {
-  const { name, version } = await core.snapshot(newest)
-  core.release(name)
-  return parseVersion(version) ?? 0
-}

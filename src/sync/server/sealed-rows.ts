@@ -22,6 +22,7 @@ import { encodeText } from '../../base/text.ts'
 import { decodeValue } from '../../core/encoding/value-decode.ts'
 import { encodeValue } from '../../core/encoding/value-encode.ts'
 import { EntryReader } from '../../core/entries.ts'
+import { latestVersion } from '../../core/latest-version.ts'
 import { readDefaults } from '../../core/options.ts'
 import { nextRow } from '../../core/own-row.ts'
 import type { CoreOp, Data } from '../../core/ports.ts'
@@ -41,11 +42,11 @@ interface DraftReceipt extends Receipt {
 }
 
 export class SealedRows {
-  private readonly core: Pick<Data, 'timeline' | 'epochs'>
+  private readonly core: Data
   private readonly seed: Uint8Array
 
   /** @param seed A secret of the room. */
-  constructor(core: Pick<Data, 'timeline' | 'epochs'>, seed: Uint8Array) {
+  constructor(core: Data, seed: Uint8Array) {
     this.core = core
     this.seed = seed
   }
@@ -66,10 +67,13 @@ export class SealedRows {
     if (!Array.isArray(all) || all.length > returnedRowsMax || !all.every(one => one instanceof Uint8Array))
       throw new ForGuest(new HarmonyError('VALIDATION', `a merge returns a list of up to ${returnedRowsMax} rows`))
     const rows = all.flatMap(sealed => this.open(sealed) ?? [])
+    const latest = await latestVersion(this.core)
     for (const row of rows) {
       const { at, epoch } = row.written
       const present = this.epochIdAt(at)
-      if (epoch === '' || present === '' || epoch === present) continue
+      // A new epoch begins only with the first commit after a restart.
+      const isLost = at > latest || (epoch !== '' && present !== '' && epoch !== present)
+      if (!isLost) continue
       await addTimerRow(tx, row)
       const { draft } = unwrap(decodeValue(row.value)) as Partial<DraftReceipt>
       if (draft !== undefined) await markAsMerged(tx, draft)
