@@ -66,12 +66,15 @@ async function scene(more: Partial<Rules>) {
         return Replica.open(coreOf(store), to)
       },
     }
-    const sent = { bytes: 0 }
+    const sent = { bytes: 0, connections: 0 }
     async function open(): Promise<App> {
       const born = life
       const openSocket: GuestCoreOptions['openSocket'] = (_, events) => {
         const socket = world.connect(name, {
-          onOpen: () => born === life && events.onOpen(),
+          onOpen() {
+            sent.connections++
+            if (born === life) events.onOpen()
+          },
           onMessage: bytes => born === life && events.onMessage(bytes),
           onClose: () => born === life && events.onClose(),
         })
@@ -106,11 +109,11 @@ async function scene(more: Partial<Rules>) {
     return { open, kill, sent }
   }
 
-  async function restartHost(): Promise<void> {
+  async function restartHost(changed: Partial<Rules> = {}): Promise<void> {
     world.leave(host)
     host.crash()
     await host.start()
-    await world.serve(host, rules)
+    await world.serve(host, { ...rules, ...changed } as Rules)
   }
   const room = () => host.db as unknown as App
   const addCards = (count: number) =>
@@ -283,6 +286,37 @@ describe('direct writes above the burst', () => {
       },
       limited({ writesBurst: 1, writesPerSecond: 5 }),
     ))
+})
+
+describe.each(['calls', 'drafts'] as const)('100 pending %s take effect in order over one new connection', kind => {
+  const small = { writesBurst: 8, writesPerSecond: 100 }
+
+  it.each([
+    ['the same small window', small, small, 0],
+    ['a smaller window', {}, small, 0],
+    ['a smaller window, which has committed some', {}, small, 1],
+    ['a small burst of requests', {}, { requestsBurst: 10, requestsPerSecond: 50 }, 0],
+  ])('to a host with %s', (_, before, after, committed) =>
+    play(
+      async ({ page, room, restartHost, sleep }) => {
+        const { open, sent } = page('page')
+        const db = await open()
+        const append = (n: number) =>
+          kind === 'calls' ? db.call.append!(n, { timeoutMs: 60_000 }) : resultOf(db.mutate.append(n))
+        await append(1)
+        const entries = upTo(100).map(i => i + 1)
+        const outcomes = outcomesOf(entries.map(append))
+        await sleep(roundTripMs / 4)
+        while ((await room().get<number[]>('log'))!.length <= committed) await sleep(1)
+        await restartHost({ members: { limits: after } })
+        await sleep(60_000)
+        expect(sent.connections).toBe(2)
+        expect(await outcomes).toEqual(entries)
+        expect(await room().get('log')).toEqual([1, ...entries])
+      },
+      { members: { limits: before } },
+    ),
+  )
 })
 
 it('ORDER2 no draft overtakes one that a limit holds, and all of them can be withdrawn', () =>

@@ -1,6 +1,6 @@
 /**
  * The requests that wait for a host's answer. Each new connection gets them again, unless they name
- * a snapshot or a watch of the former one.
+ * a snapshot or a watch of the former one. Its window of writes may be smaller than the former's.
  */
 
 import { HarmonyError } from '../../base/errors.ts'
@@ -59,6 +59,8 @@ export class Requests {
   private readonly clock: Pick<Clock, 'after'>
   private readonly link: RequestsLink
   private readonly pending = new Map<number, Pending>()
+  /** The pending direct writes that the present connection has got, and those that wait for it. */
+  private readonly writes = { inFlight: new Set<Pending>(), queued: new Set<Pending>() }
   private nextNumber = 1
 
   constructor(clock: Pick<Clock, 'after'>, link: RequestsLink) {
@@ -84,11 +86,14 @@ export class Requests {
           // The outbox would send the draft again, behind the upload that has only stalled.
           if (isDraft && link.isSending) cancel = expireIn(ms)
           else settle(mayCommit(pending) ? unknown(`no answer within ${ms} ms`) : link.late(ms))
+          this.fillWindow()
         })
       let cancel = timeoutMs === undefined ? undefined : expireIn(timeoutMs)
       const settle = (result: Answer | HarmonyError): void => {
         cancel?.()
         this.pending.delete(number)
+        this.writes.inFlight.delete(pending)
+        this.writes.queued.delete(pending)
         if (result instanceof HarmonyError) return reject(result)
         if (result.type !== 'error')
           return result.type === (type ?? result.type) ? resolve(result) : reject(wrongAnswer())
@@ -111,7 +116,7 @@ export class Requests {
         settle,
       }
       this.pending.set(number, pending)
-      if (link.host !== undefined || pending.isBound) this.send(pending)
+      if (link.host !== undefined || pending.isBound) this.submit(pending)
     })
   }
 
@@ -119,16 +124,19 @@ export class Requests {
   answer(number: number, answer: Answer): boolean {
     const pending = this.pending.get(number)
     pending?.settle(answer)
+    this.fillWindow()
     return pending !== undefined
   }
 
   /** Call it when a connection is online. */
   resume(): void {
-    for (const pending of [...this.pending.values()]) if (!pending.isBound) this.send(pending)
+    for (const pending of [...this.pending.values()]) if (!pending.isBound) this.submit(pending)
   }
 
   /** Call it when a connection has ended. */
   failBound(): void {
+    this.writes.inFlight.clear()
+    this.writes.queued.clear()
     for (const { isBound, settle } of [...this.pending.values()]) if (isBound) settle(lost())
   }
 
@@ -150,6 +158,23 @@ export class Requests {
     for (const pending of [...this.pending.values()])
       if (mayCommit(pending)) pending.settle(unknown('the host no longer knows the writes of this tab'))
     this.link.startRun()
+  }
+
+  private submit(pending: Pending): void {
+    if (!pending.isWrite) return this.send(pending)
+    this.writes.queued.add(pending)
+    this.fillWindow()
+  }
+
+  private fillWindow(): void {
+    const { inFlight, queued } = this.writes
+    for (const write of queued) {
+      const { host } = this.link
+      if (host === undefined || inFlight.size >= (host.about?.writeWindow ?? 1)) return
+      queued.delete(write)
+      inFlight.add(write)
+      this.send(write)
+    }
   }
 
   private send(pending: Pending): void {

@@ -24,9 +24,12 @@ export const pipelinedType = 41
 /** A client sends no further write while this much is unanswered. */
 export const windowBytes = 512 * 1024
 
-/** A larger window than the burst would only wait at the host, where nothing can be withdrawn. */
-export const writeWindowOf = ({ writesBurst }: { readonly writesBurst: number }): number =>
-  Math.min(512, Math.max(8, Math.floor(writesBurst)))
+/**
+ * Writes beyond `writesBurst` would only wait at the host, where nothing can be withdrawn. Far
+ * beyond `requestsBurst`, the host would close the connection as flooded.
+ */
+export const writeWindowOf = (limits: { readonly writesBurst: number; readonly requestsBurst: number }): number =>
+  Math.min(512, Math.max(8, Math.floor(Math.min(limits.writesBurst, limits.requestsBurst))))
 
 export const withSequence = (
   { acknowledged, predecessor, isRepeated, maxWaitMs = 0 }: Sequence,
