@@ -1,13 +1,14 @@
 /**
  * What released pages and hosts rely on. The encoders of 0.3 wrote the bytes in `guests/0.3.txt`,
- * so that file never changes.
+ * so that file never changes. `guests/negotiated.txt` has the messages that 0.3 lacks.
  */
 import { readFileSync } from 'node:fs'
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { hexDecode, hexEncode } from '../../src/base/hex.ts'
 import { levelRefusal } from '../../src/base/levels.ts'
 import { noAccess } from '../../src/sync/protocol/access.ts'
 import { decodeHostMessage, encodeHostMessage } from '../../src/sync/protocol/answers.ts'
+import { Chunks } from '../../src/sync/protocol/chunks.ts'
 import {
   errorAnswer,
   ForGuest,
@@ -16,20 +17,83 @@ import {
   overLimit,
   refusedMessage,
 } from '../../src/sync/protocol/errors.ts'
-import { decodeRequest, encodeRequest } from '../../src/sync/protocol/requests.ts'
-import { hostMessages, requests } from './guests/samples.ts'
+import { handshakeOptionsIn, withHandshakeOptions } from '../../src/sync/protocol/handshake-options.ts'
+import { decodeRequest, encodeRequest, requests as requestTypes } from '../../src/sync/protocol/requests.ts'
+import { expanded, ValueTable } from '../../src/sync/protocol/value-table.ts'
+import { features, hostMessages, negotiatedHostMessages, negotiatedRequests, requests } from './guests/samples.ts'
 
-const lines = readFileSync(new URL('guests/0.3.txt', import.meta.url), 'utf8').split(/\r?\n/)
-const sentBy = (side: string): string[] => lines.filter(line => line.startsWith(side)).map(line => line.split(' ')[2]!)
+const samplesIn = (file: string, side: string): string[] =>
+  readFileSync(new URL(`guests/${file}.txt`, import.meta.url), 'utf8')
+    .split(/\r?\n/)
+    .filter(line => line.startsWith(side))
+    .map(line => line.split(' ')[2]!)
 
-test('requests have their released bytes', () => {
-  expect(requests.map(one => hexEncode(encodeRequest(one)))).toEqual(sentBy('guest'))
-  expect(sentBy('guest').map(hex => decodeRequest(hexDecode(hex)!))).toMatchObject(requests)
+describe.each([
+  ['0.3', {}, requests, hostMessages],
+  ['negotiated', features, negotiatedRequests, negotiatedHostMessages],
+])('%s', (file, options, ofGuest, ofHost) => {
+  test('requests keep their bytes', () => {
+    const samples = samplesIn(file, 'guest')
+    expect(ofGuest.map(one => hexEncode(encodeRequest(one)))).toEqual(samples)
+    expect(samples.map(hex => decodeRequest(hexDecode(hex)!))).toMatchObject(ofGuest)
+  })
+
+  test('the messages of a host keep their bytes', () => {
+    const samples = samplesIn(file, 'host')
+    expect(ofHost.map(one => hexEncode(encodeHostMessage(negotiated(one, options))))).toEqual(samples)
+    expect(samples.map(hex => decodeHostMessage(hexDecode(hex)!))).toMatchObject(ofHost)
+  })
 })
 
-test('the messages of a host have their released bytes', () => {
-  expect(hostMessages.map(one => hexEncode(encodeHostMessage(negotiated(one, {}))))).toEqual(sentBy('host'))
-  expect(sentBy('host').map(hex => decodeHostMessage(hexDecode(hex)!))).toMatchObject(hostMessages)
+test('each type of request has a sample', () => {
+  const sampled = [...requests, ...negotiatedRequests].map(({ type }) => type)
+  expect(new Set(sampled)).toEqual(new Set(Object.keys(requestTypes)))
+})
+
+test('handshake options keep their bytes', () => {
+  const [sample] = samplesIn('negotiated', 'handshake')
+  const token = Uint8Array.of(7, 8)
+  expect(hexEncode(withHandshakeOptions(features, token))).toBe(sample)
+  expect(handshakeOptionsIn(hexDecode(sample!)!)).toEqual({ requested: features, token })
+})
+
+describe('frames', () => {
+  const chunk = 'aa'.repeat(16_384)
+
+  function endpoint() {
+    const written: string[] = []
+    const chunks = new Chunks({
+      clock: { now: () => 0 },
+      timeouts: { pause() {} },
+      messageBytesMax: 2 ** 20,
+      write: frame => void written.push(hexEncode(frame)),
+    })
+    return { chunks, written }
+  }
+
+  test('chunks and their acks keep their bytes', () => {
+    const [sender, receiver] = [endpoint(), endpoint()]
+    const message = hexDecode(`${chunk}${chunk}bbcc`)!
+    const frames = [`06828001${chunk}`, `0602${chunk}`, '0600bbcc']
+    sender.chunks.send(message)
+    expect(sender.written).toEqual(frames)
+    expect(frames.map(hex => receiver.chunks.receive(hexDecode(hex)!))).toEqual([undefined, undefined, message])
+    expect(receiver.written).toEqual(['07', '07'])
+  })
+
+  test('a backlog keeps its bytes', () => {
+    const { chunks, written } = endpoint()
+    chunks.queue.add(hexDecode('1501')!, undefined)
+    chunks.send(hexDecode('1502')!)
+    expect(written).toEqual(['081501', '1502'])
+    expect(chunks.receive(hexDecode('081501')!)).toEqual(hexDecode('1501'))
+  })
+
+  test('indexed values keep their meaning', () => {
+    const table = new ValueTable<number, Uint8Array>()
+    const frames = ['090001100102aabb0101cc', '0900011102010200']
+    expect(frames.map(hex => hexEncode(expanded(hexDecode(hex)!, table)!))).toEqual(['10aabbcc', '11ccaabb'])
+  })
 })
 
 test.each([

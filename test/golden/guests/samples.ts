@@ -1,8 +1,9 @@
-/** One message of each type that guests and hosts of 0.3 exchange, and their optional fields. */
+/** One message of each type that guests and hosts exchange: first those of 0.3, then later ones. */
 import { timestamp } from '../../../src/base/ids.ts'
 import { encodeKey } from '../../../src/core/encoding/key.ts'
 import { encodeValue } from '../../../src/core/encoding/value-encode.ts'
 import type { Answer, HostMessage } from '../../../src/sync/protocol/answers.ts'
+import type { HandshakeOptions } from '../../../src/sync/protocol/handshake-options.ts'
 import type { GuestRequest } from '../../../src/sync/protocol/requests.ts'
 
 const [key, to, value] = [encodeKey(['a']), encodeKey(['b']), encodeValue('v')]
@@ -79,4 +80,47 @@ export const hostMessages: readonly HostMessage[] = [
   { ...welcome, about: { room: 'r', roomId: 'i', peer: 'p', access: 'member', history: 'h', presence: true } },
   { type: 'refused', code: 'FORBIDDEN', message: 'm' },
   ...answers.map(answer => ({ type: 'answer', number, answer }) as const),
+]
+
+const sequence = { acknowledged: 3, predecessor: 0, isRepeated: false, maxWaitMs: 200 }
+const call = { ...head, name: 'f', args: value }
+const ancestry = [
+  { id: '0011223344556677', first: 1, last: 9 },
+  { id: '8899aabbccddeeff', first: 10, last: Number.POSITIVE_INFINITY },
+]
+const limit = { code: 'TIMEOUT', message: 'm', details: { limit: 'l' } } as const
+
+export const features: HandshakeOptions = {
+  details: true,
+  pipelining: true,
+  ancestry: true,
+  renewal: true,
+  chunks: true,
+}
+
+export const negotiatedRequests: readonly GuestRequest[] = [
+  { type: 'pipelined', sequence, write: { ...write, ops: [{ type: 'put', key, value }] } },
+  { type: 'pipelined', sequence, write: { type: 'invoke', ...call, idempotencyKey: 'k' } },
+  {
+    type: 'pipelined',
+    sequence: { acknowledged: 3, predecessor: 4, isRepeated: true, maxWaitMs: 0 },
+    write: { type: 'call', ...call, run },
+  },
+  { type: 'acknowledge', outbox: run, serial: 5 },
+  { type: 'moreChanges', number },
+  { type: 'renew', number, token: Uint8Array.of(7, 8) },
+  { type: 'compare', number, ancestry },
+  { type: 'wasLost', number, registration: 'r' },
+  { type: 'declare', fields: Uint8Array.of(7, 8) },
+]
+
+export const negotiatedHostMessages: readonly HostMessage[] = [
+  { ...welcome, about: { registration: 'r', writeWindow: 500, renewal: true, chunks: true, fields: true } },
+  { type: 'refused', ...limit },
+  { type: 'ancestry', ancestry },
+  { type: 'expiring' },
+  { type: 'answer', number, answer: { type: 'renewed', claims: { a: 1 } } },
+  { type: 'answer', number, answer: { type: 'compared', version, ancestry } },
+  { type: 'answer', number, answer: { type: 'lost', isLost: true } },
+  { type: 'answer', number, answer: { type: 'error', retryable: true, ...limit } },
 ]
