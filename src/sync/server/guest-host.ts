@@ -10,6 +10,7 @@ import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
 import { isGeneratedSecret } from '../../base/secret.ts'
 import { invalid } from '../../core/options.ts'
+import { pause } from '../../core/pause.ts'
 import type { Data } from '../../core/ports.ts'
 import type { ReadableSource } from '../../database/reader.ts'
 import { requireLevelIn } from '../../database/require-level.ts'
@@ -226,7 +227,7 @@ export class GuestHost implements OpenRoom {
         if (documents.isBuilt) return
         // If the level cannot rise, there is nothing to wait for.
         await requireLevelIn(core, documents.level, untilMs - clock.now())
-        await new Promise<void>(resolve => void clock.after(pauseMs, resolve))
+        await pause(clock, pauseMs)
       }
     } catch {
       // The guard tries again, and reports what is wrong.

@@ -10,6 +10,7 @@
 import type { Who } from '../../api/types.ts'
 import { Budget } from '../../base/budget.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { pause } from '../../core/pause.ts'
 import type { Data, Presences } from '../../core/ports.ts'
 import { flushEveryMs, messagesBurst, messagesPerSecond, sayEveryMs } from '../../presence/limits.ts'
 import { decodeTabRequest, encodeTabRequest, noBytes, type Say } from '../../presence/wire.ts'
@@ -114,7 +115,7 @@ export class PresenceSession {
     this.isListening = true
     try {
       const waitMs = this.listensAtMs - clock.now()
-      if (waitMs >= 1) await new Promise<void>(resolve => void clock.after(waitMs, resolve))
+      if (waitMs >= 1) await pause(clock, waitMs)
       const answer = await this.pass(bytes)
       const pauseMs = (1000 * answer.bytes.length) / (bytesShare * limits.bytesPerSecond)
       this.listensAtMs = clock.now() + Math.min(pauseMsMax, pauseMs)

@@ -19,6 +19,7 @@ import { isHarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
 import { encodeText } from '../../base/text.ts'
 import { readDefaults, readOptions, timeoutMsDefault } from '../../core/options.ts'
+import { pause } from '../../core/pause.ts'
 import type { CoreReadOptions, Cursor, Data } from '../../core/ports.ts'
 import { RangeSet } from '../../core/range-set.ts'
 import { unpackBatches } from '../../core/watch-batches.ts'
@@ -228,7 +229,7 @@ export class RightsWatch {
         if (last === undefined && isHarmonyError(error, 'CLOSED')) this.close()
         last = undefined
         this.fail()
-        if (!this.isOver) await new Promise<void>(resolve => void clock.after(pauseMs, resolve))
+        if (!this.isOver) await pause(clock, pauseMs)
       }
     }
   }

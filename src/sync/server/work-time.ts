@@ -1,6 +1,7 @@
 /** Charges the time that the app's code takes for one guest (`busyMsPerSecond`). */
 
 import type { Budget } from '../../base/budget.ts'
+import { pause } from '../../core/pause.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import type { Clock } from '../../platform.ts'
 import { overLimit } from '../protocol/errors.ts'
@@ -36,7 +37,7 @@ export class WorkTime {
     const waitMs = this.budget.waitMs(clock.now())
     if (waitMs > waitMsMax)
       throw overLimit('busyMsPerSecond', `the host works ${limits.busyMsPerSecond} ms a second for one guest`)
-    if (waitMs > 0) await new Promise<void>(resolve => void clock.after(waitMs, resolve))
+    if (waitMs > 0) await pause(clock, waitMs)
   }
 
   /** Runs the work in turns of its own, also after reads of the transaction that had to wait. */
@@ -76,6 +77,6 @@ export class WorkTime {
  */
 export async function turnOfReadRule({ clock, limits, turns }: WorkTimeHost, budget: Budget): Promise<void> {
   const waitMs = Math.min(budget.waitMs(clock.now()), waitMsMax)
-  if (waitMs > 0) await new Promise<void>(resolve => void clock.after(waitMs, resolve))
+  if (waitMs > 0) await pause(clock, waitMs)
   await turns.take(tookMs => budget.spend(clock.now(), Math.max(0, tookMs - limits.turnMs)))
 }
