@@ -145,6 +145,8 @@ export function errorFromRecord(record: ErrorRecord): HarmonyError {
   return error
 }
 
+export const databaseClosed = (): HarmonyError => new HarmonyError('CLOSED', 'this database was closed; open it again')
+
 /** The text of anything that was thrown. */
 export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error))
 

@@ -18,7 +18,7 @@ import type {
   WatchAllOptions,
 } from '../api/types.ts'
 import { deletionError } from '../base/deleted.ts'
-import { HarmonyError } from '../base/errors.ts'
+import { databaseClosed, type HarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
 import { callNames, optionsOf } from '../core/option-names.ts'
 import { invalid, signalOf, timeoutOf } from '../core/options.ts'
@@ -293,10 +293,6 @@ export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
   }
 
   ended(): HarmonyError | undefined {
-    return this.closing === undefined ? undefined : (this.deletion ?? closed())
+    return this.closing === undefined ? undefined : (this.deletion ?? databaseClosed())
   }
-}
-
-function closed(): HarmonyError {
-  return new HarmonyError('CLOSED', 'this database was closed; open it again')
 }

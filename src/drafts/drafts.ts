@@ -4,7 +4,7 @@
  */
 
 import type { Database, DatabaseEvent, Draft, Live } from '../api/types.ts'
-import { HarmonyError } from '../base/errors.ts'
+import { databaseClosed, HarmonyError } from '../base/errors.ts'
 import { hexEncode } from '../base/hex.ts'
 import { randomBytes } from '../base/random.ts'
 import { filled } from '../core/encoding/blobs.ts'
@@ -457,7 +457,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
 
   /** @throws INVALID_VALUE, TOO_LARGE, CLOSED, UNAUTHORIZED. */
   private call(mutator: string, args: unknown): Draft {
-    if (this.isOver) throw new HarmonyError('CLOSED', 'this database was closed; open it again')
+    if (this.isOver) throw databaseClosed()
     const { random, elsewhere } = this.options
     elsewhere?.assertOwner()
     const bytes = encodeArgument(args)

@@ -8,7 +8,7 @@
  * After a failed write, for example on a full disk, the file is closed, and the next call reads it
  * anew: what a failed sync has left behind is only known from the disk.
  */
-import { HarmonyError } from '../base/errors.ts'
+import { databaseClosed, HarmonyError } from '../base/errors.ts'
 import { type NextTurn, Turns } from '../local/turns.ts'
 import type { Clock, Directory, Done, LogFile, Random } from '../platform.ts'
 import type { NewDraft, Outbox, StoredDefaults, StoredDraft } from './outbox.ts'
@@ -137,7 +137,7 @@ class FileOutbox implements Outbox {
 
   /** Only for new calls: those that are queued already are still written. */
   private assertOpen(): void {
-    if (this.closed) throw new HarmonyError('CLOSED', 'this database was closed; open it again')
+    if (this.closed) throw databaseClosed()
   }
 
   private load(): Promise<Loaded> {

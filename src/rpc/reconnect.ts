@@ -18,7 +18,7 @@
 
 import type { DatabaseEvent } from '../api/types.ts'
 import { assert } from '../base/assert.ts'
-import { HarmonyError, isHarmonyError } from '../base/errors.ts'
+import { databaseClosed, HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
 import { SerialWindow } from '../base/serial-window.ts'
 import { AwakeClock } from '../cluster/awake-clock.ts'
@@ -179,7 +179,7 @@ export class ReconnectingClient {
       // A holder that is gone or silent has nothing left to close for this tab.
       if (!isHarmonyError(error, 'CLOSED') && !isHarmonyError(error, 'TIMEOUT')) throw error
     } finally {
-      this.end(new HarmonyError('CLOSED', 'this database was closed; open it again'))
+      this.end(databaseClosed())
     }
   }
 

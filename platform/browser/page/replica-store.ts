@@ -1,7 +1,7 @@
 /** Opens the store of a member's replica. `device.ts` loads this module only for members. */
 import { openDB } from 'idb'
 import type { DatabaseEvent } from '../../../src/api/types.ts'
-import { HarmonyError } from '../../../src/base/errors.ts'
+import { databaseClosed, type HarmonyError } from '../../../src/base/errors.ts'
 import type { Core } from '../../../src/core/ports.ts'
 import { connectCore } from '../../../src/rpc/client.ts'
 import { isForApp, Replica, type ReplicaHost } from '../../../src/sync/replica/replica.ts'
@@ -24,7 +24,7 @@ export interface ReplicaStoreOptions extends SharedTabOptions {
 export async function openReplicaStore(options: ReplicaStoreOptions, host: ReplicaHost): Promise<Replica> {
   const tell = options.tell && ((event: DatabaseEvent) => void (isForApp(event) && options.tell?.(event)))
   const opening = new Opening(wait => options.opening.progress(wait))
-  options.opening.onEnd(() => opening.fail(new HarmonyError('CLOSED', 'this database was closed; open it again')))
+  options.opening.onEnd(() => opening.fail(databaseClosed()))
   const openCore = options.request.storage === 'memory' ? inMemory : shared
   return opening
     .run(async () => Replica.open(await openCore({ ...options, opening, tell }), host))

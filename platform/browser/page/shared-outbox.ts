@@ -31,7 +31,7 @@
  */
 import { type DBSchema, type IDBPDatabase, type IDBPObjectStore, openDB, unwrap } from 'idb'
 import { equalBytes } from '../../../src/base/bytes.ts'
-import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
+import { databaseClosed, HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import type { NewDraft, Outbox, OutboxChange, StoredDefaults, StoredDraft } from '../../../src/drafts/outbox.ts'
 import { endingWithPage, giveUpDatabase, onPageCached } from '../../network/page-cached.ts'
 import { draftsLockName, nameIn } from '../tabs/names.ts'
@@ -296,7 +296,7 @@ class SharedOutbox implements Outbox {
 
   private async use<T>(run: (db: IDBPDatabase<Schema>) => Promise<T>): Promise<T> {
     while (this.awake.signal.aborted) await this.resumed()
-    if (this.closed) throw new HarmonyError('CLOSED', 'this database was closed; open it again')
+    if (this.closed) throw databaseClosed()
     this.connection ??= this.connect()
     const running = this.connection.db.then(run)
     this.pending.add(running)

@@ -5,7 +5,7 @@
  */
 
 import type { DatabaseEvent } from '../../../src/api/types.ts'
-import { type ErrorCode, HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
+import { databaseClosed, type ErrorCode, HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import { OutdatedError } from '../../../src/base/levels.ts'
 import { encodeKey } from '../../../src/core/encoding/key.ts'
 import type { Core } from '../../../src/core/ports.ts'
@@ -170,7 +170,7 @@ export class SharedTab {
   }
 
   private closed(error: HarmonyError | undefined): void {
-    this.client.end(error ?? new HarmonyError('CLOSED', 'this database was closed; open it again'))
+    this.client.end(error ?? databaseClosed())
     if (error === undefined) return
     if (this.about === undefined) this.options.opening.fail(error)
     else if (error.code === 'CLOSED') this.options.onDeleted()

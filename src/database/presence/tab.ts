@@ -9,7 +9,7 @@
 import type { PresenceEntry } from '../../api/presence-types.ts'
 import { Backoff } from '../../base/backoff.ts'
 import { equalBytes } from '../../base/bytes.ts'
-import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { databaseClosed, HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { encodeText } from '../../base/text.ts'
 import { decodeValue } from '../../core/encoding/value-decode.ts'
 import { encodeValue } from '../../core/encoding/value-encode.ts'
@@ -101,8 +101,7 @@ export class PresenceTab {
     this.phase = 'closed'
     for (const cancel of this.timers.values()) cancel()
     const { result, core } = this.own
-    if (result.isPending && result.fail(new HarmonyError('CLOSED', 'this database was closed; open it again')))
-      tellListeners([result], core.clock)
+    if (result.isPending && result.fail(databaseClosed())) tellListeners([result], core.clock)
   }
 
   private async ask(request: TabRequest): Promise<Uint8Array> {

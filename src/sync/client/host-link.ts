@@ -5,7 +5,7 @@
 
 import type { HostedOptions } from '../../api/types.ts'
 import { detailsOf, withDetails } from '../../base/error-details.ts'
-import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { databaseClosed, HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
 import { randomBytes } from '../../base/random.ts'
 import { type Cancel, type Clock, offlineReason, type Random } from '../../platform.ts'
@@ -14,7 +14,7 @@ import { historyIn } from '../protocol/history-fingerprint.ts'
 import { PausableClock } from '../protocol/pausable-clock.ts'
 import { encodeRequest, type GuestRequest } from '../protocol/requests.ts'
 import { Connection, type ConnectionOptions } from './connection.ts'
-import { closed, lost } from './link-errors.ts'
+import { lost } from './link-errors.ts'
 import {
   type Effect,
   type Host,
@@ -195,7 +195,7 @@ export class HostLink implements RequestsLink {
     request: (number: number) => GuestRequest,
     asking: Asking,
   ): Promise<Answer & { readonly type: T }> {
-    if (this.isClosed) return Promise.reject(closed())
+    if (this.isClosed) return Promise.reject(databaseClosed())
     if (this.problem?.retryable === false) return Promise.reject(this.problem)
     if (asking.connectionId !== undefined && !this.isOnline(asking.connectionId)) return Promise.reject(lost())
     return this.requests.add(type, request, asking) as Promise<Answer & { readonly type: T }>
@@ -368,7 +368,9 @@ export class HostLink implements RequestsLink {
   }
 
   private until(isDone: () => boolean, timeoutMs: number): Promise<void> {
-    return this.isClosed ? Promise.reject(closed()) : this.waiters.until(isDone, timeoutMs, () => this.late(timeoutMs))
+    return this.isClosed
+      ? Promise.reject(databaseClosed())
+      : this.waiters.until(isDone, timeoutMs, () => this.late(timeoutMs))
   }
 }
 

@@ -54,5 +54,3 @@ export const unknown = (why: string): HarmonyError =>
 
 export const lost = (): HarmonyError =>
   new HarmonyError('SNAPSHOT_TOO_OLD', 'the connection to the host was lost, and with it this state; read again')
-
-export const closed = (): HarmonyError => new HarmonyError('CLOSED', 'this database was closed; open it again')

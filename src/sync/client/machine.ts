@@ -28,11 +28,11 @@
 import type { Access } from '../../api/types.ts'
 import { assert, unreachable } from '../../base/assert.ts'
 import { backoffMs } from '../../base/backoff.ts'
-import type { HarmonyError } from '../../base/errors.ts'
+import { databaseClosed, type HarmonyError } from '../../base/errors.ts'
 import { limitOf } from '../../drafts/refusal.ts'
 import { userWithoutAccess } from '../protocol/access.ts'
 import type { Welcome } from '../protocol/answers.ts'
-import { closed, otherUser } from './link-errors.ts'
+import { otherUser } from './link-errors.ts'
 
 export interface Host extends Welcome {
   /** The id of the peer. */
@@ -208,7 +208,7 @@ function apply(next: Next, input: Input): void {
       return lose(next)
     case 'close':
       next.connection = { type: 'closed' }
-      effects.push({ type: 'timer', ms: undefined }, { type: 'failRequests', error: closed() })
+      effects.push({ type: 'timer', ms: undefined }, { type: 'failRequests', error: databaseClosed() })
       if (connection.type !== 'waiting') effects.push({ type: 'disconnect' })
       return
     case 'greeted':

@@ -5,14 +5,13 @@
  * REPL3  A replica is shown only to its owner. If the host cannot be reached, the token says who
  *        asks.
  */
-import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { databaseClosed, HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import type { Clock } from '../../platform.ts'
 import type { OnConflict } from '../replica/own-data.ts'
 import type { Replica, ReplicaHost } from '../replica/replica.ts'
 import type { Admission } from '../replica/replica-layout.ts'
 import type { ReplicaView } from '../replica/replica-view.ts'
 import type { Conflict, HostLink } from './host-link.ts'
-import { closed } from './link-errors.ts'
 import {
   type Admitted,
   accessOf,
@@ -164,7 +163,7 @@ export class ReplicaDriver {
   }
 
   async close(): Promise<void> {
-    this.waiters.fail(closed())
+    this.waiters.fail(databaseClosed())
     await this.replica?.close()
     // A job may be opening the store.
     await this.jobs?.last
@@ -206,7 +205,7 @@ export class ReplicaDriver {
     this.replica = replica
     if (!link.isClosed) return replica
     await replica.close()
-    throw closed()
+    throw databaseClosed()
   }
 
   private onStored(): void {
@@ -265,7 +264,7 @@ export class ReplicaDriver {
   }
 
   private until(isDone: () => boolean, timeoutMs: number): Promise<void> {
-    if (this.link.isClosed) return Promise.reject(closed())
+    if (this.link.isClosed) return Promise.reject(databaseClosed())
     return this.waiters.until(isDone, timeoutMs, () => {
       const why = this.replica?.follower?.problem?.message ?? 'retry'
       return new HarmonyError('TIMEOUT', `the copy on this device has not caught up with the host in time: ${why}`)

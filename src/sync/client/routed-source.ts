@@ -4,7 +4,7 @@
  * REPL4  A linearizable read and a write end only when the replica has the host's version.
  */
 
-import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { databaseClosed, HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { withResync } from '../../core/cursor.ts'
 import type { PackedEntries } from '../../core/entries.ts'
 import { pause } from '../../core/pause.ts'
@@ -25,7 +25,6 @@ import { parseVersion } from '../../shard/versioned.ts'
 import type { ReplicaView } from '../replica/replica-view.ts'
 import type { HostLink } from './host-link.ts'
 import type { HostSource } from './host-source.ts'
-import { closed } from './link-errors.ts'
 import { accessOf, exclusionOf } from './machine.ts'
 import type { ReplicaDriver } from './replica-driver.ts'
 
@@ -91,7 +90,7 @@ export class RoutedSource implements Source {
   }
 
   peek(key: Uint8Array): PackedEntries | undefined {
-    if (this.link.isClosed) throw closed()
+    if (this.link.isClosed) throw databaseClosed()
     return this.replicaDriver.view?.peek(key)
   }
 
@@ -148,7 +147,7 @@ export class RoutedSource implements Source {
     inReplica: (view: ReplicaView) => Promise<T | undefined>,
     atHost: () => Promise<T>,
   ): Promise<T> {
-    if (this.link.isClosed) throw closed()
+    if (this.link.isClosed) throw databaseClosed()
     if (state !== undefined && !isOfReplica(state)) return atHost()
     const isStale = consistency === 'linearizable' || this.clock.now() - this.confirmedMs > maxStalenessMs
     if (state === undefined && this.replicaDriver.view !== undefined && consistency !== 'local' && isStale)
