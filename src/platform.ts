@@ -366,8 +366,15 @@ export interface Relay {
   open(to: PeerId): Pipe | undefined
 }
 
-/** How the reason of 'down' begins if the platform knows that the device has no network. */
+/** What messages say if the platform knows that the device has no network. */
 export const offlineReason = 'this device is offline'
+
+/** The server of a rendezvous, if it has one. What wraps a Rendezvous passes it on. */
+export interface RendezvousServer {
+  readonly url: string
+  /** It is unreachable because this device has no network. */
+  readonly isDeviceOffline?: boolean
+}
 
 export interface RendezvousEvents {
   onMessage(from: string, message: unknown): void
@@ -377,7 +384,7 @@ export interface RendezvousEvents {
    */
   onPipe?: ((from: PeerId, pipe: Pipe) => void) | undefined
   /** The connection to the room is up or down. The adapter retries with back-off until closed. */
-  onState(state: 'open' | 'down', reason: string): void
+  onState(state: 'open' | 'down', reason: string, server?: RendezvousServer): void
 }
 
 /**

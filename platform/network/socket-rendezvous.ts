@@ -90,7 +90,7 @@ export function createSocketRendezvous(options: SocketRendezvousOptions): Rendez
       const session = new SocketSession(options, `${base}?${query}`, self, {
         onMessage: (from, message) => events.onMessage(from, message),
         onPipe: events.onPipe && ((from, pipe) => events.onPipe?.(from, pipe)),
-        onState: (state, reason) => events.onState(state, `${reason} (${base})`),
+        onState: (state, reason, server) => events.onState(state, `${reason} (${base})`, { ...server, url: base }),
       })
       return {
         send: (to, message) => session.send(to, message),
@@ -332,7 +332,10 @@ class SocketSession {
   private report(news: 'open' | 'down' | 'offline', reason: string): void {
     if (this.state.name === 'closed' || this.reported === news) return
     this.reported = news
-    this.events.onState(news === 'open' ? 'open' : 'down', reason)
+    this.events.onState(news === 'open' ? 'open' : 'down', reason, {
+      url: this.url,
+      isDeviceOffline: news === 'offline',
+    })
   }
 }
 

@@ -30,6 +30,8 @@ export interface NetworkOptions {
   readonly bytesPerMs: number
   /** Chance per message that its link is reset. */
   readonly resetChance: number
+  /** Chance that a close loses the messages that are still in transit. */
+  readonly closeLossChance: number
   readonly lossy: LossyOptions | undefined
   /** Chance per message that one to three of its bits flip in transit. */
   readonly corruptChance: number
@@ -63,6 +65,7 @@ export const defaultNetworkOptions: NetworkOptions = {
   spikeMsMax: 500,
   bytesPerMs: 40_000,
   resetChance: 0,
+  closeLossChance: 0.5,
   lossy: undefined,
   corruptChance: 0,
   resetNoticeMsMax: 3_000,

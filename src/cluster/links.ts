@@ -10,17 +10,7 @@ import { OutdatedError, type OutdatedSide } from '../base/levels.ts'
 import { linkFeatures } from '../mesh/frame.ts'
 import { makeIdentity } from '../mesh/identity.ts'
 import { startMesh } from '../mesh/mesh.ts'
-import {
-  type Advert,
-  type HeardPeer,
-  type LinkInfo,
-  type LinkQuality,
-  type Mesh,
-  type MeshCounters,
-  type Pace,
-  type Reach,
-  silence,
-} from '../mesh/types.ts'
+import type { Advert, HeardPeer, LinkInfo, LinkQuality, Mesh, MeshCounters, Pace, Reach } from '../mesh/types.ts'
 import type { OwnKey, Platform } from '../platform.ts'
 import { Hub } from '../presence/hub.ts'
 import { BulkBacklog } from './bulk-backlog.ts'
@@ -136,11 +126,11 @@ export class Links {
         this.remember(peer, said)
         this.host.onChange(undefined)
       },
-      onUnlinked: (peer, reason) => {
+      onUnlinked: (peer, reason, cause) => {
         this.known.delete(peer)
-        troubles.onUnlinked(peer, reason)
+        troubles.onUnlinked(peer, cause)
         this.bulk.unlinked(peer)
-        this.hub?.unlinked(peer, reason.startsWith(silence) ? 'silent' : 'lost')
+        this.hub?.unlinked(peer, cause === 'silent' ? 'silent' : 'lost')
         onEvent({ type: 'link', peer, up: false, message: reason })
         this.host.onChange(undefined)
       },
@@ -157,8 +147,8 @@ export class Links {
         onEvent({ type: 'link', peer, up: undefined, message })
       },
       onMoved: () => this.host.onMoved(),
-      onRendezvous: (state, message) => {
-        troubles.onRendezvous(state, message)
+      onRendezvous: (state, message, server) => {
+        troubles.onRendezvous(state, message, server)
         onEvent({ type: 'rendezvous', state, message })
       },
     })

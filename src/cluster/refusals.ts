@@ -102,5 +102,6 @@ export const spaceEnded = sharedError(() => new HarmonyError('CLOSED', 'the spac
 /** Adds to the error of a join that has timed out why its signalling servers were down. */
 export function withOutages(error: HarmonyError | undefined, { outages }: Troubles): HarmonyError | undefined {
   if (error?.code !== 'TIMEOUT' || outages.length === 0) return error
-  return new HarmonyError('TIMEOUT', `${error.message}. Signalling is down: ${outages.join('; ')}`, { cause: error })
+  const reasons = outages.map(({ reason }) => reason).join('; ')
+  return new HarmonyError('TIMEOUT', `${error.message}. Signalling is down: ${reasons}`, { cause: error })
 }

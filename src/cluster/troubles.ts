@@ -4,8 +4,12 @@
  */
 import type { HarmonyError } from '../base/errors.ts'
 import type { PeerId } from '../base/ids.ts'
-import { farewell, type Reach } from '../mesh/types.ts'
-import { offlineReason } from '../platform.ts'
+import type { LinkEnd, Reach } from '../mesh/types.ts'
+import type { RendezvousServer } from '../platform.ts'
+
+interface Outage extends Partial<RendezvousServer> {
+  readonly reason: string
+}
 
 const peersMax = 32
 
@@ -16,21 +20,20 @@ export class Troubles {
   readonly refusals = new Map<string, HarmonyError>()
   /** What had been tried when the mesh closed. */
   lastReach: readonly Reach[] = []
-  private readonly down = new Map<string, string>()
+  private readonly down = new Map<string | undefined, Outage>()
 
-  /** Why signalling servers are down. Each reason ends with its server's address in brackets. */
-  get outages(): readonly string[] {
+  /** Why signalling servers are down. */
+  get outages(): readonly Outage[] {
     return [...this.down.values()]
   }
 
   get isOffline(): boolean {
-    return this.outages.some(reason => reason.startsWith(offlineReason))
+    return this.outages.some(({ isDeviceOffline }) => isDeviceOffline)
   }
 
-  onRendezvous(state: 'open' | 'down', reason: string): void {
-    const server = /\(\S+\)$/.exec(reason)?.[0] ?? ''
-    if (state === 'down') this.down.set(server, reason)
-    else this.down.delete(server)
+  onRendezvous(state: 'open' | 'down', reason: string, server?: RendezvousServer): void {
+    if (state === 'down') this.down.set(server?.url, { ...server, reason })
+    else this.down.delete(server?.url)
   }
 
   onLinked(peer: PeerId): void {
@@ -38,8 +41,8 @@ export class Troubles {
     this.refusals.delete(peer)
   }
 
-  onUnlinked(peer: PeerId, reason: string): void {
-    if (reason.endsWith(farewell)) trim(this.farewells.add(peer))
+  onUnlinked(peer: PeerId, cause: LinkEnd): void {
+    if (cause === 'left') trim(this.farewells.add(peer))
   }
 
   onRefused(peer: string, error: HarmonyError): void {

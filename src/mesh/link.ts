@@ -36,7 +36,7 @@ import type { Handshake, HandshakeStep } from './handshake.ts'
 import { Inbox, type MessageFrame } from './inbox.ts'
 import { Outbox, type Traffic } from './outbox.ts'
 import { Pulse } from './pulse.ts'
-import { type Advert, type LinkQuality, type MeshTiming, type Pace, type SendResult, silence } from './types.ts'
+import type { Advert, LinkEnd, LinkQuality, MeshTiming, Pace, SendResult } from './types.ts'
 
 /** On the consensus lane, frames of this size count as bulk (`Mesh.bulkBytesFrom`). */
 const largeFrameBytes = 4096
@@ -67,8 +67,7 @@ export interface LinkHost {
   onAnswered(link: Link): void
   /** Called before `onClosed`. */
   onRefused(link: Link, error: HarmonyError): void
-  /** `left`: the other side closed the link on purpose. */
-  onClosed(link: Link, reason: string, left: boolean): void
+  onClosed(link: Link, reason: string, cause: LinkEnd): void
 }
 
 export interface LinkOptions {
@@ -139,7 +138,7 @@ export class Link {
     this.endpoint.listen({
       onMessage: (lane, bytes) => this.receive(lane, bytes),
       onDrain: () => this.flush(),
-      onClose: reason => this.end(reason, false),
+      onClose: reason => this.end(reason),
     })
     if (obstacle !== undefined) this.refuse({ kind: 'refused', error: obstacle, tell: undefined })
   }
@@ -211,7 +210,7 @@ export class Link {
   /** Sends the queued frames at the end of an event-loop turn. */
   flush(): void {
     if (this.isClosed) return
-    if (this.doomed !== undefined) return this.end(this.doomed, false)
+    if (this.doomed !== undefined) return this.end(this.doomed)
     this.queueDue()
     if (this.host.isCut()) this.outbox.clear()
     else this.outbox.flush()
@@ -234,13 +233,13 @@ export class Link {
     if (this.isClosed) return
     const now = this.host.clock.now()
     if (this.state !== 'linked') {
-      if (now - this.startedMs >= this.host.timing.handshakeMsMax) return this.end('handshake timed out', false)
+      if (now - this.startedMs >= this.host.timing.handshakeMsMax) return this.end('handshake timed out')
       if (now - this.repeatedMs >= repeatMs) this.repeatHandshake()
       return
     }
     if (this.host.isCut()) return
     const silentMs = this.pulse.deadForMs(now)
-    if (silentMs !== undefined) return this.end(`${silence} ${Math.round(silentMs)} ms`, false)
+    if (silentMs !== undefined) return this.end(`silent for ${Math.round(silentMs)} ms`, 'silent')
     this.keepPace()
   }
 
@@ -291,7 +290,7 @@ export class Link {
       this.outbox.control('bye', encodeBye(reason))
       this.outbox.flush()
     }
-    this.end(reason, false)
+    this.end(reason)
   }
 
   private receive(lane: Lane, bytes: Uint8Array): void {
@@ -305,7 +304,7 @@ export class Link {
   private take(lane: Lane, bytes: Uint8Array): void {
     const decoded = decodeFrames(bytes)
     if (!decoded.ok) {
-      if (decoded.reason === 'malformed') return this.end(`malformed: ${decoded.detail}`, false)
+      if (decoded.reason === 'malformed') return this.end(`malformed: ${decoded.detail}`)
       const error = new OutdatedError(decoded.isNewer ? 'self' : 'other', `the other peer sent ${decoded.detail}`)
       return this.refuse({ kind: 'refused', error, tell: 'version' })
     }
@@ -324,12 +323,12 @@ export class Link {
         if (this.state !== 'linked') return this.early(frame)
         if (lane === 'bulk' || frame.bytes.length >= largeFrameBytes) this.bulkBytesReceived += frame.bytes.length
         const message = this.inbox.accept(lane, frame, channelBytes)
-        if (message === 'malformed') return this.end(`malformed: fragments of the ${lane} lane`, false)
+        if (message === 'malformed') return this.end(`malformed: fragments of the ${lane} lane`)
         if (message !== undefined) this.host.onMessage(this, lane, message)
         return
       }
       default:
-        if (lane !== 'consensus') return this.end(`malformed: ${frame.type} frame on the bulk lane`, false)
+        if (lane !== 'consensus') return this.end(`malformed: ${frame.type} frame on the bulk lane`)
         return this.onControl(frame)
     }
   }
@@ -340,7 +339,7 @@ export class Link {
       case 'reject':
       case 'proof':
         if (frame.type === 'reject' && frame.code === 'copy') return this.onCopy()
-        if (this.state === 'linked' && frame.type === 'reject') return this.end('malformed: late rejection', false)
+        if (this.state === 'linked' && frame.type === 'reject') return this.end('malformed: late rejection')
         return this.step(this.handshake.onFrame(frame))
       case 'advert':
         // An advert before the proof is not authenticated. The other side will repeat it.
@@ -349,7 +348,7 @@ export class Link {
         if (this.state === 'proven') return this.onOwnProofAccepted({ ...frame.advert, ...this.levels })
         return this.host.onAdvert(this, { ...frame.advert, ...this.levels })
       case 'bye':
-        return this.end(frame.reason === '' ? 'left' : `left: ${frame.reason}`, true)
+        return this.end(frame.reason === '' ? 'left' : `left: ${frame.reason}`, 'left')
       default:
     }
     if (this.state !== 'linked') return this.early(frame)
@@ -371,7 +370,7 @@ export class Link {
    * this one is dropped too.
    */
   private early(frame: Frame): void {
-    if (this.state === 'proving') this.end(`malformed: ${frame.type} frame before the handshake was done`, false)
+    if (this.state === 'proving') this.end(`malformed: ${frame.type} frame before the handshake was done`)
   }
 
   private step(step: HandshakeStep): void {
@@ -412,7 +411,7 @@ export class Link {
    * from an authenticated peer.
    */
   private onCopy(): void {
-    if (this.state === 'proving') return this.end('malformed: rejection of a copy before the handshake was done', false)
+    if (this.state === 'proving') return this.end('malformed: rejection of a copy before the handshake was done')
     const message =
       'another process runs with a copy of this store, so this peer has stopped. Give each peer its own, new directory'
     this.refuse({ kind: 'refused', error: new HarmonyError('LOCKED', message), tell: undefined })
@@ -437,7 +436,7 @@ export class Link {
   private keepEarly(bytes: Uint8Array): void {
     this.earlyBulk.push(bytes)
     this.earlyBulkBytes += bytes.length
-    if (this.earlyBulkBytes > earlyBulkBytesMax) this.end('malformed: too much before the link was up', false)
+    if (this.earlyBulkBytes > earlyBulkBytesMax) this.end('malformed: too much before the link was up')
   }
 
   private queueAdvert(): void {
@@ -468,14 +467,14 @@ export class Link {
     this.conclude()
     this.host.clock.after(lingerMs, () => this.endpoint.close('refused'))
     this.host.onRefused(this, error)
-    this.host.onClosed(this, `refused: ${error.message}`, false)
+    this.host.onClosed(this, `refused: ${error.message}`, 'lost')
   }
 
-  private end(reason: string, left: boolean): void {
+  private end(reason: string, cause: LinkEnd = 'lost'): void {
     if (this.isClosed) return
     this.conclude()
     this.endpoint.close(reason)
-    this.host.onClosed(this, reason, left)
+    this.host.onClosed(this, reason, cause)
   }
 
   private conclude(): void {

@@ -42,6 +42,7 @@ import { type RoomForm, roomForms } from './room-key.ts'
 import type {
   Advert,
   HeardPeer,
+  LinkEnd,
   LinkInfo,
   LinkQuality,
   Mesh,
@@ -53,7 +54,9 @@ import type {
   Reach,
   SendResult,
 } from './types.ts'
-import { farewell } from './types.ts'
+
+/** Releases up to 0.3 recognize a peer that has left by this text. */
+const farewell = 'left the room'
 
 export const defaultTiming: MeshTiming = {
   pingEveryMs: 500,
@@ -123,7 +126,7 @@ class RunningMesh implements Mesh, LinkHost {
       onNews: () => this.rouse(),
       onSignal: (way, from, signal) => this.dialer.onSignal(way, from, signal),
       onPipe: options.isDirectOnly === true ? undefined : (way, from, pipe) => this.dialer.onPipe(way, from, pipe),
-      onState: (state, reason) => events.onRendezvous(state, reason),
+      onState: (state, reason, server) => events.onRendezvous(state, reason, server),
     })
     this.pipes = new Pipes({
       self: this.self,
@@ -349,7 +352,7 @@ class RunningMesh implements Mesh, LinkHost {
       // The adopted connection has been replaced, so its failure need not be reported.
       if (remote.adopted?.link === former) remote.adopted = undefined
       former.close('replaced by a new connection')
-      this.events.onUnlinked(link.peer, 'replaced by a new connection')
+      this.events.onUnlinked(link.peer, 'replaced by a new connection', 'lost')
       if (this.closed) return
     }
     remote.link = link
@@ -386,7 +389,7 @@ class RunningMesh implements Mesh, LinkHost {
     if (!this.closed && link.peer !== this.self) this.events.onRefused(link.peer, error, isStranger)
   }
 
-  onClosed(link: Link, reason: string, left: boolean): void {
+  onClosed(link: Link, reason: string, cause: LinkEnd): void {
     this.rouse()
     const remote = this.remotes.get(link.peer)
     if (remote === undefined || this.closed) return
@@ -401,12 +404,12 @@ class RunningMesh implements Mesh, LinkHost {
     if (remote.adopted?.link === link) remote.adopted = undefined
     remote.retryAtMs = now + this.timing.retryMs * this.unit()
     remote.doubtedUntilMs = Number.POSITIVE_INFINITY
-    if (left) remote.forgetWays()
+    if (cause === 'left') remote.forgetWays()
     else if (remote.challenger === undefined) this.dialer.onLost(remote)
     for (const other of this.remotes.all()) other.via.delete(link.peer)
     this.neighboursChanged = true
-    this.presence.onUnlinked(link.peer, left)
-    this.events.onUnlinked(link.peer, reason)
+    this.presence.onUnlinked(link.peer, cause === 'left')
+    this.events.onUnlinked(link.peer, reason, cause)
     if (!this.closed) this.succeed(remote)
   }
 

@@ -9,7 +9,7 @@
 
 import { Budget } from '../base/budget.ts'
 import { isId128, type PeerId, peerId } from '../base/ids.ts'
-import type { Clock, Pipe, Rendezvous, RendezvousSession } from '../platform.ts'
+import type { Clock, Pipe, Rendezvous, RendezvousServer, RendezvousSession } from '../platform.ts'
 import type { Way } from './attempt.ts'
 import { decodeSignal, encodeSignal, type Signal, type SignalHere } from './introduction.ts'
 import type { KeyedPipe } from './paths/pipes.ts'
@@ -39,7 +39,7 @@ export interface PresenceOptions {
   onSignal(way: number, from: PeerId, signal: Signal): void
   /** Undefined: this peer takes no pipes, and opens none. */
   readonly onPipe: ((way: number, from: PeerId, pipe: KeyedPipe) => void) | undefined
-  onState(state: 'open' | 'down', reason: string): void
+  onState(state: 'open' | 'down', reason: string, server?: RendezvousServer): void
 }
 
 interface RendezvousState {
@@ -97,7 +97,7 @@ export class Presence {
       place.session = host.connect(room, self, {
         onMessage: (from, message) => this.receive(way, place, from, message),
         onPipe: this.options.onPipe && ((from, pipe) => this.receivePipe(way, place, from, pipe)),
-        onState: (state, reason) => {
+        onState: (state, reason, server) => {
           if (this.closed) return
           place.open = state === 'open'
           if (place.past !== 'opened') place.past = place.open ? 'opened' : 'failed'
@@ -106,7 +106,7 @@ export class Presence {
           // A rendezvous may report this from within `connect`, before the session is returned.
           if (place.open && place.session !== undefined) this.speak(place)
           const news = `${state}: ${reason}`
-          if (news !== this.reportedState) onState(state, reason)
+          if (news !== this.reportedState) onState(state, reason, server)
           this.reportedState = news
         },
       })

@@ -6,7 +6,7 @@
  */
 import type { HarmonyError } from '../base/errors.ts'
 import type { ClusterId, PeerId } from '../base/ids.ts'
-import type { Lane, LinkMedium, Platform, Rendezvous } from '../platform.ts'
+import type { Lane, LinkMedium, Platform, Rendezvous, RendezvousServer } from '../platform.ts'
 
 /**
  * What a peer tells its linked peers about itself, after the handshake and again after every
@@ -36,10 +36,14 @@ export interface Advert {
   readonly levelMax?: number
 }
 
-/** How the reason of `onUnlinked` ends if the other peer has closed its mesh. */
-export const farewell = 'left the room'
-/** How it begins if the link was given up for its silence. */
-export const silence = 'silent for'
+/**
+ * Why a link has ended. The `reason` beside it is only for display.
+ *
+ *   left    the other peer has closed its mesh, and said so
+ *   silent  this peer has got no answer to its pings
+ *   lost    any other cause
+ */
+export type LinkEnd = 'left' | 'silent' | 'lost'
 
 export interface Identity {
   readonly id: PeerId
@@ -93,7 +97,7 @@ export interface MeshEvents {
   onLinked(peer: PeerId, advert: Advert): void
   onAdvert(peer: PeerId, advert: Advert): void
   /** Called once for each `onLinked`, also if the peer's next link replaces this one at once. */
-  onUnlinked(peer: PeerId, reason: string): void
+  onUnlinked(peer: PeerId, reason: string, cause: LinkEnd): void
   onMessage(from: PeerId, lane: Lane, bytes: Uint8Array): void
   /** The bulk lane to `peer` has room again after `send` returned 'full'. */
   onDrain(peer: PeerId): void
@@ -106,7 +110,7 @@ export interface MeshEvents {
   onAdoptionFailed(peer: PeerId, reason: string): void
   /** `LinkInfo.medium` of this peer has changed. */
   onMoved?(peer: PeerId): void
-  onRendezvous(state: 'open' | 'down', reason: string): void
+  onRendezvous(state: 'open' | 'down', reason: string, server?: RendezvousServer): void
 }
 
 /** A peer that announces itself where members meet, and to which there is no link. */

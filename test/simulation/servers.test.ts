@@ -1,6 +1,6 @@
 /** Rooms with servers: only servers vote, so visitors come and go without stopping the room. */
 import { afterAll, describe, expect, it } from 'vitest'
-import { World } from '../../platform/simulation/world.ts'
+import { World, type WorldOptions } from '../../platform/simulation/world.ts'
 import { HarmonyError } from '../../src/base/errors.ts'
 import type { PeerJoin } from '../../src/cluster/peer-types.ts'
 import { bundle, expectToApply, removeBundles } from '../mutated-bundle.ts'
@@ -15,8 +15,8 @@ const server: Partial<PeerJoin> = { server: true }
 
 class Room {
   readonly world: World
-  constructor(seed: number) {
-    this.world = new World(seed)
+  constructor(seed: number, options?: WorldOptions) {
+    this.world = new World(seed, options)
   }
 
   serve(name: string, options: Partial<PeerJoin> = {}): Host {
@@ -80,15 +80,18 @@ describe('a room with a server', () => {
     expect(shop.put('seat', 'bob')).toBe('ok')
   })
 
-  it('keeps the vote of the server through restarts, and names it while it is away', () => {
-    const room = new Room(1)
+  it.each([
+    ['arrives', 0, /Start the server again/],
+    ['is lost', 1, /the server does not answer/],
+  ])('keeps the vote of the server through restarts, and names it if its bye %s', (_, closeLossChance, advice) => {
+    const room = new Room(1, { network: { closeLossChance } })
     const shop = room.serve('shop')
     const [tab] = room.browser('ada', 1)
     shop.close()
     room.world.run(5000)
     const refusal = tab!.put('seat', 'ada')
     expect(refusal).toBeInstanceOf(HarmonyError)
-    expect(refusal).toMatchObject({ code: 'NO_QUORUM', message: expect.stringMatching(/Start the server again/) })
+    expect(refusal).toMatchObject({ code: 'NO_QUORUM', message: expect.stringMatching(advice) })
     expect((refusal as HarmonyError).message).toContain('1 of 1 voters')
     reopen(shop).startJoin(server)
     room.world.runUntil(() => tab!.status.health === 'ok', 15_000)

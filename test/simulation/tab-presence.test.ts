@@ -82,7 +82,7 @@ const mutations: readonly (readonly [string, Mutation])[] = [
   ['PRESENCE6 shared', mutation('presence/roster', 'nowMs + graceMs[why]', 'nowMs')],
   ['PRESENCE6 a peer', mutation('presence/roster', 'this.lose(id, why, nowMs)', "this.lose(id, 'lost', nowMs)")],
   ['PRESENCE6 a silent', mutation('presence/limits', 'silent: 400', 'silent: 0')],
-  ['PRESENCE6 a silent', mutation('cluster/links', 'reason.startsWith(silence)', 'false')],
+  ['PRESENCE6 a silent', mutation('cluster/links', "cause === 'silent'", 'false')],
   ['PRESENCE8', mutation('database/presence/tab', 'this.isStateDue ||= this.serial > 0', '')],
   ['PRESENCE9 a removed', mutation('sync/server/presence-session', 'isLost ? lost : left', 'lost')],
   [

@@ -18,7 +18,7 @@ const host: RelayHost = {
 export function runRelaySession({ relay, self }: NostrRequest, core: RelayEvents, ended: AbortSignal): RelaySession {
   const session = new RelaySession(host, relay, self, {
     onMessage: (from, signal) => core.signal({ from, signal }),
-    onState: (state, reason) => core.state({ state, reason }),
+    onState: (state, reason, server) => core.state({ state, reason, server }),
   })
   ended.addEventListener('abort', () => session.close())
   addEventListener('online', session.probe, { signal: ended })

@@ -59,7 +59,7 @@ export function announcedHere(rendezvous: Rendezvous): Rendezvous {
       const session = rendezvous.connect(room, self, {
         onMessage: (from, message) => events.onMessage(from, message),
         onPipe: events.onPipe,
-        onState: (state, reason) => void lock.held.then(() => events.onState(state, reason)),
+        onState: (state, reason, server) => void lock.held.then(() => events.onState(state, reason, server)),
       })
       return {
         send: (to, message) => session.send(to, message),

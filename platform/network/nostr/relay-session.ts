@@ -202,7 +202,8 @@ export class RelaySession implements RendezvousSession {
   private report(state: 'open' | 'down', reason: string): void {
     if (state === this.reported) return
     this.reported = state
-    this.events.onState(state, `${reason} (nostr+${this.url})`)
+    const url = `nostr+${this.url}`
+    this.events.onState(state, `${reason} (${url})`, { url })
   }
 }
 

@@ -3,7 +3,7 @@
  * session, because only it can load the code for signatures when that is first needed.
  */
 import type { PeerId } from '../../../src/base/ids.ts'
-import type { NostrRelay } from '../../../src/platform.ts'
+import type { NostrRelay, RendezvousServer } from '../../../src/platform.ts'
 
 /** Goes over the port of `rtc-host-wire.ts`, and brings a port for the session. */
 export interface NostrRequest {
@@ -22,5 +22,9 @@ export interface RelayCalls {
 /** What the worker offers. */
 export interface RelayEvents {
   signal(message: { readonly from: string; readonly signal: unknown }): void
-  state(change: { readonly state: 'open' | 'down'; readonly reason: string }): void
+  state(change: {
+    readonly state: 'open' | 'down'
+    readonly reason: string
+    readonly server?: RendezvousServer | undefined
+  }): void
 }

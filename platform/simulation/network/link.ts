@@ -130,7 +130,7 @@ export class SimulatedLink {
     const other = this.otherEnd(end)
     if (this.isCutFrom(end)) return other.closeLater(this.lossNoticeMs(), 'connection lost')
     // Messages that were sent before may or may not arrive.
-    if (this.conditions.random.chance(0.5)) end.abandon()
+    if (this.conditions.random.chance(this.conditions.options.closeLossChance)) end.abandon()
     other.closeLater(
       end.settledInMs() + this.conditions.delayMs(end.process.name, other.process.name),
       `closed by the other side: ${reason}`,

@@ -130,7 +130,7 @@ class Channel implements Mesh {
     } else if (link !== undefined) {
       this.linked = this.linked.filter(one => one !== link)
       this.announce()
-      events.onUnlinked(link.said.peer, reason)
+      events.onUnlinked(link.said.peer, reason, 'lost')
       this.follow(mux)
     } else if (said !== undefined) {
       this.linked = [...this.linked, { mux, said, bulk: 'free' }]

@@ -110,8 +110,8 @@ function checkRoom(links: Links, servers: readonly DiagnosisCheck[], isWorking: 
   const broken = servers.filter(({ result }) => result === 'failed')
   // A full room, or a rendezvous of another kind: the test of the servers cannot see these.
   const unexplained = outages
-    .filter(reason => !broken.some(({ subject }) => reason.endsWith(`(${subject})`)))
-    .map(reason =>
+    .filter(({ url }) => !broken.some(({ subject }) => url !== undefined && subject === url))
+    .map(({ reason }) =>
       checksOf()[isWorking ? 'warning' : 'failed'](
         'upgrade',
         `signalling is down: ${reason}`,

@@ -30,14 +30,14 @@ describe('a learner without its server', () => {
 
   test.each(['silent', 'none'] as const)('blames neither an election nor a stopped server: link %s', link => {
     const troubles = new Troubles()
-    troubles.onUnlinked(server, 'silent for 4000 ms')
+    troubles.onUnlinked(server, 'silent')
     expect(told(troubles, link)).toContain('the server does not answer')
     expect(told(troubles, link)).not.toMatch(/elected|Start the server/)
   })
 
   test('asks to start a server that has said goodbye, until it was back', () => {
     const troubles = new Troubles()
-    troubles.onUnlinked(server, 'left: left the room')
+    troubles.onUnlinked(server, 'left')
     expect(told(troubles, 'none')).toContain('Start the server again')
     troubles.onLinked(server)
     expect(told(troubles, 'none')).not.toContain('Start the server again')
@@ -45,10 +45,10 @@ describe('a learner without its server', () => {
 
   test('says that the device is offline, whatever other tabs report, until the server is reached', () => {
     const troubles = new Troubles()
-    troubles.onRendezvous('down', 'this device is offline (wss://a.test/signal)')
+    troubles.onRendezvous('down', 'no network', { url: 'wss://a.test/signal', isDeviceOffline: true })
     troubles.onRendezvous('open', 'tabs of this browser')
     expect(told(troubles, 'none')).toMatch(/^this device is offline: .* once the network is back/)
-    troubles.onRendezvous('open', 'connected (wss://a.test/signal)')
+    troubles.onRendezvous('open', 'connected', { url: 'wss://a.test/signal' })
     expect(told(troubles, 'none')).not.toContain('offline')
   })
 })

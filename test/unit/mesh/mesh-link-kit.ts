@@ -11,7 +11,7 @@ import { Link, type LinkHost } from '../../../src/mesh/link.ts'
 import { defaultTiming } from '../../../src/mesh/mesh.ts'
 import type { Traffic } from '../../../src/mesh/outbox.ts'
 import { deriveRoomKey, hashRoom } from '../../../src/mesh/room-key.ts'
-import type { Advert, Pace } from '../../../src/mesh/types.ts'
+import type { Advert, LinkEnd, Pace } from '../../../src/mesh/types.ts'
 import type { Clock, Endpoint, EndpointEvents, Lane } from '../../../src/platform.ts'
 import { secret } from '../../room-secret.ts'
 import { advert, identityOf, patterned } from './mesh-kit.ts'
@@ -90,7 +90,7 @@ export class LinkUnderTest implements LinkHost {
   readonly link: Link
   readonly received: { readonly lane: Lane; readonly bytes: Uint8Array }[] = []
   readonly refused: HarmonyError[] = []
-  readonly closed: { readonly reason: string; readonly left: boolean }[] = []
+  readonly closed: { readonly reason: string; readonly cause: LinkEnd }[] = []
   advertOfOther: Advert | undefined
   linked = 0
   drains = 0
@@ -158,8 +158,8 @@ export class LinkUnderTest implements LinkHost {
   onRefused(_link: Link, error: HarmonyError): void {
     this.refused.push(error)
   }
-  onClosed(_link: Link, reason: string, left: boolean): void {
-    this.closed.push({ reason, left })
+  onClosed(_link: Link, reason: string, cause: LinkEnd): void {
+    this.closed.push({ reason, cause })
   }
 }
 

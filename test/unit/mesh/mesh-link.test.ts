@@ -97,7 +97,7 @@ describe('coalescing and pressure', () => {
     expect(results.at(-1)).toBe('unlinked')
     expect(a.link.heldBytes).toBeLessThanOrEqual(9 * 1024 * 1024)
     world.run(1)
-    expect(a.closed).toEqual([{ reason: 'overflow', left: false }])
+    expect(a.closed).toEqual([{ reason: 'overflow', cause: 'lost' }])
     expect(a.link.heldBytes).toBe(0)
   })
 })
@@ -124,6 +124,7 @@ describe('liveness', () => {
     run(1600)
     expect(a.closed.length).toBe(1)
     expect(a.closed[0]!.reason).toMatch(/^silent for 4\d\d\d ms$/)
+    expect(a.closed[0]!.cause).toBe('silent')
   })
 
   it('keeps the link after this peer was frozen', () => {
@@ -186,7 +187,7 @@ describe('liveness', () => {
     const { world, a, b } = bench()
     a.link.close('left the room', true)
     world.run(10)
-    expect(b.closed).toEqual([{ reason: 'left: left the room', left: true }])
+    expect(b.closed).toEqual([{ reason: 'left: left the room', cause: 'left' }])
   })
 })
 
@@ -233,7 +234,7 @@ describe('handshake on a link', () => {
     expect(a.closed).toEqual([])
     expect(a.endpoint.sent.length).toBeGreaterThan(5)
     run(400)
-    expect(a.closed).toEqual([{ reason: 'handshake timed out', left: false }])
+    expect(a.closed).toEqual([{ reason: 'handshake timed out', cause: 'lost' }])
     expect(a.refused).toEqual([])
   })
 
@@ -329,6 +330,6 @@ describe('hostile input', () => {
     expect(a.closed).toEqual([])
     expect(a.linked).toBe(1)
     a.endpoint.inject('consensus', channelMessage('bye', encodeBye('')))
-    expect(a.closed).toEqual([{ reason: 'left', left: true }])
+    expect(a.closed).toEqual([{ reason: 'left', cause: 'left' }])
   })
 })

@@ -61,7 +61,8 @@ function client({ offers = true, url = 'ws://server.test' } = {}) {
   }).connect('r', peerId('a'.repeat(32)), {
     onMessage() {},
     onPipe() {},
-    onState: (state, reason) => told.push(`${state}: ${reason.replace(/ \(.*/, '')}`),
+    onState: (state, reason, server) =>
+      told.push(`${server?.isDeviceOffline ? 'offline' : state}: ${reason.replace(/ \(.*/, '')}`),
   })
   clock.pass(1)
   sockets[0]!.open(offers)
@@ -163,7 +164,7 @@ it('says that the device is offline, and connects at once when it is back', () =
   sockets[0]!.end()
   network.offline = true
   clock.pass(100_000)
-  expect(told).toEqual(['down: the connection to the server was lost', 'pipe ended', 'down: this device is offline'])
+  expect(told).toEqual(['down: the connection to the server was lost', 'pipe ended', 'offline: this device is offline'])
   const before = sockets.length
   network.offline = false
   change()
