@@ -37,7 +37,7 @@ import { Preview, type PreviewHost } from './preview.ts'
 
 const local = { ...readOptions({ consistency: 'local' }), isLive: true }
 /** As in `collections/layout.ts`, which drafts do not load. */
-const catalogKey = Uint8Array.of(collectionsTag, 0, 0)
+export const catalogKey = Uint8Array.of(collectionsTag, 0, 0)
 /** Many drafts that take longer than this to run are not run after each commit. */
 const quickMs = 20
 /** The pause between two runs of those, in relation to the time that one takes. */
@@ -49,6 +49,8 @@ interface Coming {
   readonly version: number
   /** The newest optimistic edit that it contains. */
   readonly sequence: number
+  /** Those of `unpreviewed` that it accounts for. */
+  readonly calls: readonly Call[]
   /** What it changes in the one that is shown. */
   readonly ops: readonly CoreOp[]
 }
@@ -66,7 +68,9 @@ export class DraftedCore implements Data {
   readonly context: CoreContext = {}
   readonly overlay: OptimisticEdits
   private readonly core: Data
-  private readonly host: PreviewHost
+  protected readonly host: PreviewHost
+  /** Drafts of `EarlyPreviews`, until the feed reaches a preview that was made after them. */
+  protected readonly unpreviewed = new Set<Call>()
   /** By the names of the snapshots. */
   private readonly previews = new Map<string, Preview>()
   private shown: Preview | undefined
@@ -116,9 +120,13 @@ export class DraftedCore implements Data {
 
   /** The draft whose change a value shows, as it was read from a live result. */
   authorOf(value: unknown): Call | undefined {
-    if (this.shown === undefined || this.shown.state.writes.size === 0) return undefined
+    return this.authorIn(this.shown, value)
+  }
+
+  protected authorIn(preview: Preview | undefined, value: unknown): Call | undefined {
+    if (preview === undefined || preview.state.writes.size === 0) return undefined
     try {
-      return this.shown.authorOf(encodeValue(originOf(value)))
+      return preview.authorOf(encodeValue(originOf(value)))
     } catch {
       return undefined // It cannot have been stored.
     }
@@ -261,6 +269,7 @@ export class DraftedCore implements Data {
     if (coming === undefined) return
     this.shown = coming.preview
     this.overlay.previewed = coming.sequence
+    for (const call of coming.calls) this.unpreviewed.delete(call)
   }
 
   /**
@@ -293,7 +302,7 @@ export class DraftedCore implements Data {
     return isHarmonyError(error, 'SNAPSHOT_TOO_OLD') && this.isOfflineGuest()
   }
 
-  private isOfflineGuest(): boolean {
+  protected isOfflineGuest(): boolean {
     const { access, health } = this.core.statusSnapshot().cluster
     return access === 'guest' && health === 'no-quorum'
   }
@@ -308,6 +317,7 @@ export class DraftedCore implements Data {
   private async previewOf(state: CoreSnapshot): Promise<Preview> {
     const startMs = this.clock.now()
     const { sequence } = this.overlay
+    const earlier = [...this.unpreviewed]
     const preview = await Preview.of(this.core, state, this.host, this.latest)
     const endMs = this.clock.now()
     this.restUntil = endMs - startMs > quickMs ? endMs + (endMs - startMs) * restFactor : 0
@@ -316,12 +326,14 @@ export class DraftedCore implements Data {
     // The usual case: there are no drafts, and have not been any.
     if (
       this.overlay.isEmpty &&
+      earlier.length === 0 &&
       ops.length === 0 &&
       preview.ranges.ranges.length === 0 &&
       !this.shown?.ranges.ranges.length
     )
       return preview
-    this.coming = { preview, version: parseVersion(state.version) ?? 0, sequence, ops }
+    const calls = this.unpreviewed.size === 0 ? [] : [...earlier, ...preview.calls]
+    this.coming = { preview, version: parseVersion(state.version) ?? 0, sequence, calls, ops }
     return preview
   }
 
@@ -366,5 +378,5 @@ export class DraftedCore implements Data {
   }
 }
 
-const isSame = (a: CoreOp | undefined, b: CoreOp): boolean =>
+export const isSame = (a: CoreOp | undefined, b: CoreOp): boolean =>
   a !== undefined && a.type === b.type && (a.type === 'delete' || b.type === 'delete' || equalBytes(a.value, b.value))

@@ -25,6 +25,7 @@ import { byName } from './by-name.ts'
 import type { DraftsElsewhere } from './channel.ts'
 import { Call, type CallHost } from './draft.ts'
 import { DraftedCore } from './drafted-core.ts'
+import { EarlyPreviews } from './early-previews.ts'
 import { firstEdits } from './first-edits.ts'
 import type { FormerDrafts } from './former-drafts.ts'
 import { KeptDefaults } from './kept-defaults.ts'
@@ -211,7 +212,9 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     const { live } = layers
     if (live === undefined) return layers
     if (this.options.elsewhere !== undefined) this.offlineSource = new OfflineSource(core, this.hasDrafts)
-    const drafted = new DraftedCore(this.offlineSource ?? core, this.previewHost)
+    const drafted = this.offlineSource
+      ? new EarlyPreviews(this.offlineSource, this.previewHost)
+      : new DraftedCore(core, this.previewHost)
     this.drafted = drafted
     if (this.offlineSource !== undefined) this.offlineSource.onOffline = () => drafted.onOffline()
     const { hasDrafts } = this
@@ -468,6 +471,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     const call = new Call(this, { id, mutator, args: bytes }, added)
     this.index(call)
     this.changed(true)
+    if (this.drafted instanceof EarlyPreviews) this.drafted.onCall(call)
     adding.then(
       stored => {
         this.onStored(call, stored)

@@ -120,6 +120,10 @@ export class Preview {
     return preview
   }
 
+  get calls(): readonly Call[] {
+    return this.steps.map(({ call }) => call)
+  }
+
   /** The draft that this value comes from. */
   authorOf(value: Uint8Array): Call | undefined {
     if (this.byValue === undefined) {

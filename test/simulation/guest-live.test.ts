@@ -215,3 +215,49 @@ it.each([50, 90, 150])('drafts %i ms apart show once, whichever message is the l
   }
   expect(wrong).toEqual([])
 })
+
+it.each([60, 140, 250, 700])('a connected guest sees drafts %i ms apart at once, and each once', async gapMs => {
+  const { cluster, world, room, db, list, errors, textsAfter } = await scene()
+  world.latencyMs = 150
+  const lengths: number[][] = []
+  list.subscribe(rows => void lengths.push(rows!.map(({ text }) => text.length)))
+  for (let count = 1; count <= 20; count++) {
+    db.mutate.append('a')
+    await advance(cluster, 60)
+    expect(list.current![0]!.text).toBe(`a${'+'.repeat(count)}`)
+    if (count % 4 === 0) void room.collections.tasks.update('b', task => ({ ...task, text: `${task.text}+` }))
+    await advance(cluster, gapMs - 60)
+  }
+  db.draft.tasks.insert({ id: 'c', text: 'c' })
+  expect(await textsAfter(60)).toMatch(/,c$/)
+  expect([await textsAfter(10_000), errors, db.drafts.current]).toEqual([`a${'+'.repeat(20)},b+++++,c`, [], []])
+  expect(lengths.filter((now, i) => lengths[i - 1]?.some((before, row) => before > (now[row] ?? 0)))).toEqual([])
+})
+
+it.each([60, 140, 250, 700])('drafts %i ms apart show once while other results come and go', async gapMs => {
+  const { cluster, world, db, list, errors, textsAfter } = await scene()
+  world.latencyMs = 70
+  let [typed, seen] = [1, 1]
+  const wrong: unknown[] = []
+  list.subscribe(rows => {
+    const { length } = rows![0]!.text
+    if (length < seen || length > typed) wrong.push({ length, seen, typed })
+    seen = length
+  })
+  while (typed < 60) {
+    db.mutate.append('a')
+    if (++typed % 7 === 0) void db.collections.tasks.liveOne(`other ${typed}`).ready
+    if (typed === 30) void db.live(['a'], state => state.collections.tasks.get('a')).ready
+    await advance(cluster, gapMs)
+  }
+  await textsAfter(15_000)
+  expect([seen, wrong, errors, db.drafts.current]).toEqual([typed, [], [], []])
+})
+
+it('a connected guest loses the preview of a draft that its host refuses', async () => {
+  const { cluster, world, room, db, textsAfter } = await scene()
+  world.latencyMs = 150
+  await cluster.run(room.collections.tasks.put({ id: 'c', text: 'taken', list: 'done' }))
+  db.draft.tasks.insert({ id: 'c', text: 'c' })
+  expect([await textsAfter(60), await textsAfter(5000)]).toEqual(['a,b,c', 'a,b'])
+})
