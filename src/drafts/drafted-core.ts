@@ -43,6 +43,9 @@ const quickMs = 20
 /** The pause between two runs of those, in relation to the time that one takes. */
 const restFactor = 3
 
+/** A write of a draft, or a return to the value that was committed at `timestamp`. */
+type Change = CoreOp & { readonly timestamp?: number }
+
 /** A preview that the feed has not reached yet. */
 interface Coming {
   readonly preview: Preview
@@ -52,7 +55,7 @@ interface Coming {
   /** Those of `unpreviewed` that it accounts for. */
   readonly calls: readonly Call[]
   /** What it changes in the one that is shown. */
-  readonly ops: readonly CoreOp[]
+  readonly ops: readonly Change[]
 }
 
 interface Feed {
@@ -71,6 +74,8 @@ export class DraftedCore implements Data {
   protected readonly host: PreviewHost
   /** Drafts of `EarlyPreviews`, until the feed reaches a preview that was made after them. */
   protected readonly unpreviewed = new Set<Call>()
+  /** The changes of the preview in the feed's last answer, if it had one. */
+  protected reported: readonly Change[] | undefined
   /** By the names of the snapshots. */
   private readonly previews = new Map<string, Preview>()
   private shown: Preview | undefined
@@ -189,6 +194,7 @@ export class DraftedCore implements Data {
   private async next(feed: Feed): Promise<Uint8Array> {
     if (this.feed !== feed) throw new HarmonyError('CLOSED', 'this feed has been closed')
     this.isProgressRequested = false
+    this.reported = undefined
     const found = feed.held.splice(0)
     // Under an older preview, commits would show as a state that the room never had.
     const awaitsPreview = (): boolean => found.length > 0 && this.isStale && this.previews.size === 0
@@ -218,6 +224,7 @@ export class DraftedCore implements Data {
       }
       if (commits.length > 0 && before.length === commits.length) continue
       this.take(coming)
+      this.reported = coming.ops
       // The next watch repeats the later commits, but not a `resync` among them.
       found.push({ version: Math.max(coming.version, feed.version), resync: isResync, ops: coming.ops })
       // The room may use the number of a drafted collection for other rows. So results must hear of
@@ -351,7 +358,7 @@ export class DraftedCore implements Data {
     return { ...commit, ops: commit.ops.filter(({ key }) => writes.get(key) === undefined) }
   }
 
-  private async difference(from: Preview | undefined, to: Preview, state: CoreSnapshot): Promise<readonly CoreOp[]> {
+  private async difference(from: Preview | undefined, to: Preview, state: CoreSnapshot): Promise<readonly Change[]> {
     const before = new KeyMap<CoreOp>()
     for (const op of from?.state.writes.ops ?? []) before.set(op.key, op)
     const after = to.state.writes
@@ -361,13 +368,14 @@ export class DraftedCore implements Data {
   }
 
   /** What is stored under these keys. A guest's draft may write keys that are closed to it. */
-  private async stored(keys: readonly Uint8Array[], state: CoreSnapshot): Promise<readonly CoreOp[]> {
+  private async stored(keys: readonly Uint8Array[], state: CoreSnapshot): Promise<readonly Change[]> {
     try {
       const reader = new EntryReader(await this.core.getMany(keys, inState(local, state.name)))
       return keys.map(key => {
         reader.next()
         const { bytes, valueFrom, valueTo } = reader
-        return reader.present ? { type: 'put', key, value: bytes.slice(valueFrom, valueTo) } : { type: 'delete', key }
+        const value = bytes.slice(valueFrom, valueTo)
+        return reader.present ? { type: 'put', key, value, timestamp: reader.timestamp() } : { type: 'delete', key }
       })
     } catch (error) {
       if (!isHarmonyError(error, 'FORBIDDEN') && !isCacheMiss(error)) throw error

@@ -3,9 +3,11 @@
  * what the live results show, and the feed reports their writes. Each answer of the real feed comes
  * between the undoing of those writes and another run of the drafts that it still lacks.
  */
+import { HarmonyError } from '../base/errors.ts'
 import { isCacheMiss } from '../core/cache-miss.ts'
 import { EntryReader } from '../core/entries.ts'
 import type { CoreOp, CoreReadOptions, CoreScan, CoreSnapshot, CoreWatch, Cursor, Data } from '../core/ports.ts'
+import { RangeSet } from '../core/range-set.ts'
 import { type CoreBatch, packBatches, unpackBatches } from '../core/watch-batches.ts'
 import { parseVersion, versionOf } from '../shard/versioned.ts'
 import type { Call } from './draft.ts'
@@ -13,6 +15,8 @@ import { catalogKey, DraftedCore, isSame } from './drafted-core.ts'
 import { Preview } from './preview.ts'
 import { cachedName, ReadCache } from './read-cache.ts'
 import { valueAt } from './trace.ts'
+
+type Source = Pick<Data, 'getMany' | 'scan'>
 
 interface Watch {
   readonly inner: Cursor
@@ -30,13 +34,20 @@ function cacheWithoutUndo(): ReadCache {
 export class EarlyPreviews extends DraftedCore {
   /** What the results have got, with real previews but without the early one. */
   private screen = cacheWithoutUndo()
+  private readonly source: Source = {
+    getMany: keys => this.screen.getMany(keys, cachedName),
+    scan: request => ({ ...this.screen.scan(request), snapshot: cachedName }),
+  }
   /** The drafts of this tab that `screen` lacks. */
   private calls: Call[] = []
   /** No draft runs early until a real preview has this one. */
   private barrier: Call | undefined
   private early: { readonly preview: Preview; readonly count: number } | undefined
-  /** The version of the snapshot that results are reading. */
-  private reading: number | undefined
+  /**
+   * What the results read: a real snapshot of this version, or `screen`. 'offered': they have just
+   * got changes while there are drafts, so their next snapshot is of `screen`.
+   */
+  private reading: number | 'offered' | 'screen' | undefined
   private open: Watch | undefined
   private wake = (): void => {}
 
@@ -53,6 +64,8 @@ export class EarlyPreviews extends DraftedCore {
 
   override snapshot(options: CoreReadOptions): Promise<CoreSnapshot> {
     if (this.open === undefined && !this.isGuest) return super.snapshot(options)
+    this.reading = this.reading === 'offered' && !this.isOfflineGuest() ? 'screen' : undefined
+    if (this.reading === 'screen') return Promise.resolve(this.screenSnapshot)
     return this.settle().then(async () => {
       const state = await super.snapshot(options)
       this.reading = parseVersion(state.version) ?? 0
@@ -61,16 +74,18 @@ export class EarlyPreviews extends DraftedCore {
   }
 
   override release(snapshot: string): void {
-    if (this.reading !== undefined) this.screen.advance(this.reading)
+    if (typeof this.reading === 'number') this.screen.advance(this.reading)
+    if (this.reading !== 'screen') super.release(snapshot)
     this.reading = undefined
-    super.release(snapshot)
   }
 
   override getMany(keys: readonly Uint8Array[], options: CoreReadOptions) {
+    if (this.reading === 'screen') return this.fromScreen(source => source.getMany(keys, options))
     return this.recorded(super.getMany(keys, options), (entries, asOf) => this.screen.addKeys(keys, entries, asOf))
   }
 
   override scan(request: CoreScan) {
+    if (this.reading === 'screen') return this.fromScreen(source => source.scan(request))
     return this.recorded(super.scan(request), (page, asOf) => this.screen.addPage(request, page, asOf))
   }
 
@@ -82,9 +97,22 @@ export class EarlyPreviews extends DraftedCore {
     return this.statusSnapshot().cluster.access === 'guest'
   }
 
+  private get screenSnapshot(): CoreSnapshot {
+    return { name: cachedName, version: versionOf(this.screen.version as never) }
+  }
+
+  /** After a cache miss, the results take another snapshot, which is a real one. */
+  private async fromScreen<T>(read: (source: Source) => T | Promise<T>): Promise<T> {
+    try {
+      return await read(this.early?.preview.state ?? this.source)
+    } catch (error) {
+      throw isCacheMiss(error) ? new HarmonyError('SNAPSHOT_TOO_OLD', 'only the host has these data') : error
+    }
+  }
+
   private recorded<T>(answer: T | Promise<T>, add: (answer: T, asOf: number) => void): T | Promise<T> {
     const { reading, screen } = this
-    if (reading === undefined) return answer
+    if (typeof reading !== 'number') return answer
     return Promise.resolve(answer).then(found => {
       if (screen === this.screen) add(found, reading)
       return found
@@ -99,10 +127,14 @@ export class EarlyPreviews extends DraftedCore {
   }
 
   private async watchAsGuest(request: CoreWatch): Promise<Cursor> {
+    if (this.reading === 'offered') this.reading = undefined
     // A new watch would not repeat the preview in the pending answer, so it continues after that.
     const last = (await this.settle()).at(-1)
     const inner = await super.watch(last ? { ...request, since: versionOf(last.version as never) } : request)
     const watch: Watch = { inner, ranges: request.ranges, pending: this.open?.pending }
+    // That answer lacks the commits in added ranges.
+    if (last && !new RangeSet(this.open?.ranges ?? []).covers(new RangeSet(request.ranges)))
+      watch.pending = Promise.resolve(packBatches([{ version: last.version, resync: true, ops: [] }]))
     this.open = watch
     this.screen.watch(request.ranges, parseVersion(request.since ?? '') ?? 0)
     return {
@@ -114,6 +146,7 @@ export class EarlyPreviews extends DraftedCore {
         if (this.open !== watch) return
         this.open = undefined
         this.calls = []
+        if (this.reading === 'offered') this.reading = undefined
         this.forgetScreen()
       },
     }
@@ -125,6 +158,8 @@ export class EarlyPreviews extends DraftedCore {
   }
 
   private async nextOf(watch: Watch): Promise<Uint8Array> {
+    if (this.reading === 'screen') return packBatches([])
+    if (this.reading === 'offered') this.reading = undefined
     const isResumed = watch.pending !== undefined
     if (!isResumed) this.dropPreviewed()
     const pending = watch.pending ?? watch.inner.next()
@@ -138,7 +173,9 @@ export class EarlyPreviews extends DraftedCore {
         this.wake()
       })
       const written = answer === undefined ? await this.runCalls() : []
-      if (written.length > 0) return packBatches(written)
+      if (written.length === 0) continue
+      this.reading = 'offered'
+      return packBatches(written)
     } while (answer === undefined)
     watch.pending = undefined
     const commits = unpackBatches(answer)
@@ -158,10 +195,13 @@ export class EarlyPreviews extends DraftedCore {
     }
     const undone = this.changeTo(undefined)
     for (const commit of commits) this.screen.addCommit(commit)
+    for (const { key, timestamp = 0 } of this.reported ?? []) this.screen.setTimestamp(key, timestamp)
     this.dropPreviewed()
     // Only while a snapshot is read do commits pass without a preview of all drafts before them.
-    if (this.reading !== undefined && commits.at(-1)!.version > this.reading) this.barrier = this.calls.at(-1)
-    return [...undone, ...commits, ...(this.hasNewCalls ? await this.runCalls() : [])]
+    if (typeof this.reading === 'number' && commits.at(-1)!.version > this.reading) this.barrier = this.calls.at(-1)
+    const written = this.hasNewCalls ? await this.runCalls() : []
+    if (this.reported !== undefined || this.host.undecided().length > 0) this.reading ??= 'offered'
+    return [...undone, ...commits, ...written]
   }
 
   private dropPreviewed(): void {
@@ -174,19 +214,12 @@ export class EarlyPreviews extends DraftedCore {
   }
 
   private async runCalls(): Promise<readonly CoreBatch[]> {
-    const { screen } = this
     const count = this.calls.length
     const calls = this.calls.filter(({ reason }) => reason === undefined)
-    const source: Pick<Data, 'clock' | 'statusSnapshot' | 'getMany' | 'scan'> = {
-      clock: this.clock,
-      statusSnapshot: this.statusSnapshot,
-      getMany: keys => screen.getMany(keys, cachedName),
-      scan: request => ({ ...screen.scan(request), snapshot: cachedName }),
-    }
-    const state = { name: cachedName, version: versionOf(screen.version as never) }
+    const source = { ...this.source, clock: this.clock, statusSnapshot: this.statusSnapshot }
     const host = { ...this.host, undecided: () => calls, checkpoint: () => undefined }
     // A preview uses nothing else of a core.
-    const preview = await Preview.of(source as Data, state, host, this.early?.preview)
+    const preview = await Preview.of(source as Data, this.screenSnapshot, host, this.early?.preview)
     if (preview.state.writes.get(catalogKey) === undefined) return this.changeTo({ preview, count })
     // Another catalog has all results read again, which takes a real preview anyway.
     this.barrier = calls.at(-1)

@@ -17,6 +17,8 @@ interface Entry {
   readonly key: Uint8Array
   /** The version of its last write. 0: it is absent. */
   readonly at: number
+  /** The version that readers get in place of `at`. 0: a draft has written it. */
+  readonly timestamp?: number
   /** Undefined if it is absent, or only its key was read. */
   readonly value: Uint8Array | undefined
   /** The version of the state in which it was seen. */
@@ -108,6 +110,12 @@ export class ReadCache {
       this.set({ key, at: value === undefined ? 0 : version, value, asOf: version })
     }
     this.advance(version)
+  }
+
+  /** Corrects the version of a key whose change came as a commit, but was none. */
+  setTimestamp(key: Uint8Array, timestamp: number): void {
+    const entry = this.entries.get(keyText(key))
+    if (entry !== undefined) this.entries.set(keyText(key), { ...entry, timestamp })
   }
 
   advance(version: number): void {
@@ -214,8 +222,9 @@ export class ReadCache {
 
 function entryAt(reader: EntryReader, key: Uint8Array, asOf: number, hasValue: boolean): Entry {
   const value = hasValue ? copyBytes(reader.bytes, reader.valueFrom, reader.valueTo) : undefined
+  const timestamp = reader.present ? reader.timestamp() : 0
   // The entry with the serial of the last applied draft has no version of its own.
-  return { key, at: reader.present ? reader.timestamp() || asOf : 0, value, asOf }
+  return { key, at: reader.present ? timestamp || asOf : 0, timestamp, value, asOf }
 }
 
 function pack(entries: readonly (Entry | undefined)[], keysOnly: boolean): PackedEntries {
@@ -224,7 +233,7 @@ function pack(entries: readonly (Entry | undefined)[], keysOnly: boolean): Packe
     const value = keysOnly ? noBytes : entry?.value
     if (entry === undefined || entry.at === 0) packer.absent()
     else if (value === undefined) throw cacheMiss()
-    else packer.add(entry.key, entry.key.length, entry.at, value, 0, value.length)
+    else packer.add(entry.key, entry.key.length, entry.timestamp ?? entry.at, value, 0, value.length)
   }
   return packer.finish()
 }

@@ -254,6 +254,35 @@ it.each([60, 140, 250, 700])('drafts %i ms apart show once while other results c
   expect([seen, wrong, errors, db.drafts.current]).toEqual([typed, [], [], []])
 })
 
+it.each([100, 300, 900])('functions and totals of a connected guest show drafts %i ms apart at once', async gapMs => {
+  const { cluster, world, db, shown, errors, textsAfter } = await scene()
+  const total = shown(db.collections.tasks.liveTotal('each', ['open']))
+  const task = shown(db.live(['a'], state => state.collections.tasks.get('a')))
+  await advance(cluster, 1000)
+  world.latencyMs = 150
+  for (let count = 1; count <= 8; count++) {
+    db.mutate.append('a')
+    db.draft.tasks.insert({ id: `c${count}`, text: 'c' })
+    await advance(cluster, 100)
+    expect([task.current?.text.length, total.current]).toEqual([1 + count, 2 + count])
+    await advance(cluster, gapMs - 100)
+  }
+  await textsAfter(10_000)
+  expect([task.current?.text.length, total.current, errors, db.drafts.current]).toEqual([9, 10, [], []])
+})
+
+it.each(['b', 'closed'])('a function follows a draft to the document %s, which changes meanwhile', async id => {
+  const { cluster, world, room, db, shown, errors } = await scene()
+  await cluster.run(room.collections.tasks.put({ id: 'closed', text: '', list: 'done' }))
+  const linked = shown(db.live(['link'], async ({ collections: { tasks } }) => tasks.get((await tasks.get('a'))!.text)))
+  await advance(cluster, 1000)
+  world.latencyMs = 150
+  db.draft.tasks.update('a', { text: id })
+  await cluster.run(room.collections.tasks.update(id, { text: 'new' }))
+  await advance(cluster, 10_000)
+  expect([linked.current?.text, errors]).toEqual(['new', []])
+})
+
 it('a connected guest loses the preview of a draft that its host refuses', async () => {
   const { cluster, world, room, db, textsAfter } = await scene()
   world.latencyMs = 150
