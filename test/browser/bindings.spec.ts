@@ -1,5 +1,15 @@
 /** `harmonydb/react` and `harmonydb/vue` in a real browser, over a real database. */
-import { expect, test } from '@playwright/test'
+import { once } from 'node:events'
+import { mkdtemp, rm } from 'node:fs/promises'
+import http from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, type Page, test } from '@playwright/test'
+import { createHost } from '../../platform/node/hosting/entry.ts'
+import { defineRules } from '../../src/sync/rules/rules.ts'
+import { secret } from '../room-secret.ts'
+import { collections, mutators } from './inputs-app.ts'
 import { callsTo } from './page-calls.ts'
 import { type PageServer, startPageServer } from './page-server.ts'
 
@@ -42,13 +52,45 @@ test('keepPrevious shows the former result, and no fallback, until the next one 
   expect(problems).toEqual([])
 })
 
-test('a controlled input over a live document keeps its caret and every key', async ({ page }) => {
+async function expectEveryKey(page: Page, host?: string): Promise<void> {
   await page.goto(server.url)
-  for (const id of (await callsTo<typeof import('./inputs-page.ts')>('./inputs-page.ts')(page, 'mount')) as string[]) {
+  for (const id of (await callsTo<typeof import('./inputs-page.ts')>('./inputs-page.ts')(
+    page,
+    'mount',
+    host,
+  )) as string[]) {
     await page.press(`#${id}`, 'End')
     await page.keyboard.press('ArrowLeft')
     await page.keyboard.type('as fast as it can, ')
     await page.keyboard.type('slowly', { delay: 40 })
     expect.soft(await page.inputValue(`#${id}`), id).toBe('<as fast as it can, slowly>')
   }
-})
+}
+
+test('a controlled input over a live document keeps its caret and every key', ({ page }) => expectEveryKey(page))
+
+for (const access of ['member', 'guest'] as const) {
+  test(`a controlled input of a ${access} keeps its caret and every key`, async ({ page }) => {
+    const rules = defineRules({
+      version: 1,
+      collections,
+      calls: mutators,
+      create: () => true,
+      access: () => access,
+      read: () => [{ notes: true }],
+      write: { notes: { collection: 'notes', allow: () => true } },
+    })
+    const dir = await mkdtemp(join(tmpdir(), 'harmonydb-inputs-'))
+    const host = await createHost({ dir, key: secret, rules })
+    const listener = http.createServer()
+    host.attach(listener, { path: '/db' })
+    await once(listener.listen(0, '127.0.0.1'), 'listening')
+    try {
+      await expectEveryKey(page, `http://127.0.0.1:${(listener.address() as AddressInfo).port}/db`)
+    } finally {
+      await host.close()
+      listener.close().closeAllConnections()
+      await rm(dir, { recursive: true, force: true })
+    }
+  })
+}

@@ -2,22 +2,15 @@
 import { createElement as h } from 'react'
 import { createRoot } from 'react-dom/client'
 import { createApp, h as element, ref } from 'vue'
-import { z } from 'zod'
 import * as react from '../../integrations/bindings/react.ts'
 import * as vue from '../../integrations/bindings/vue.ts'
-import { collection, open } from '../../platform/browser/page/entry.ts'
-import type { Transaction } from '../../src/api/types.ts'
-
-const schema = z.object({ id: z.string(), text: z.string(), parent: z.string().optional() })
-const collections = { notes: collection({ schema, key: 'id', references: { parent: 'notes' } }) }
-const mutators = {
-  rename: (tx: Transaction<typeof collections>, { id, text }: { id: string; text: string }) =>
-    tx.collections.notes.update(id, { text }),
-}
+import { open } from '../../platform/browser/page/entry.ts'
+import { collections, mutators } from './inputs-app.ts'
 
 /** Returns the ids of the inputs. Each shows the document with its id. */
-export async function mount(): Promise<string[]> {
-  const db = await open({ name: 'inputs', offline: true, collections, mutators })
+export async function mount(host?: string): Promise<string[]> {
+  const where = host === undefined ? { offline: true } : { cluster: { host, room: 'hall', create: true } }
+  const db = await open({ name: 'inputs', ...where, collections, mutators })
   const { notes } = db.collections
   const ids = ['one', 'put', 'mutator', 'row', 'function', 'vue']
   for (const id of ids) await notes.put({ id, text: '<>', parent: 'one' })
