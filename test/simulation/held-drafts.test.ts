@@ -131,7 +131,9 @@ test('a waiting draft that has read what its guest may not watch does not make t
   await cluster.advance(1_000)
   db.mutate.add(taskOf('b'))
   await cluster.advance(5_000)
-  expect([list.current, runs]).toEqual([[taskOf('a'), taskOf('b')], 2])
+  // The first read, the early preview and the real one. A failing watch would add one for each
+  // retry.
+  expect([list.current, runs]).toEqual([[taskOf('a'), taskOf('b')], 3])
 })
 
 test('a draft for a newer schema than that of its host says so, and can be withdrawn', async () => {
