@@ -88,7 +88,9 @@ export class PeerChannel implements DraftChannel {
       ({ draft, isRepeated }, i) => draft.serial === serial + i && (last < serial || isRepeated),
     )
     if (last < serial) await note()
-    return this.execute(run, this.options.core.statusSnapshot().cluster.health !== 'solo')
+    // An earlier attempt may still be on a slow line. A read at the leader waits behind it.
+    const startsLocally = !deliveries[0]!.isRepeated && this.options.core.statusSnapshot().cluster.health !== 'solo'
+    return this.execute(run, startsLocally)
   }
 
   private async execute(deliveries: readonly Delivery[], startsLocally = false): Promise<readonly Outcome[]> {

@@ -96,6 +96,8 @@ export const linkFeatures = {
   presence: 4,
   /** The peer sends its position as a leader, and checks that of others (`cluster/ancestry.ts`). */
   ancestry: 8,
+  /** The peer counts fragments of any size as a sign of life. */
+  smallChunks: 16,
 } as const
 
 const rejectCodes = ['unauthorized', 'version', 'copy'] as const

@@ -31,6 +31,7 @@ import {
   encodeNumber,
   encodeReject,
   type Frame,
+  linkFeatures,
 } from './frame.ts'
 import type { Handshake, HandshakeStep } from './handshake.ts'
 import { Inbox, type MessageFrame } from './inbox.ts'
@@ -38,8 +39,16 @@ import { Outbox, type Traffic } from './outbox.ts'
 import { Pulse } from './pulse.ts'
 import type { Advert, LinkEnd, LinkQuality, MeshTiming, Pace, SendResult } from './types.ts'
 
-/** On the consensus lane, frames of this size count as bulk (`Mesh.bulkBytesFrom`). */
+/** On the consensus lane, whole messages of this size count as bulk, as all fragments do. */
 const largeFrameBytes = 4096
+/** A link with a shorter round trip stays within a machine or a local network. */
+const nearRoundTripMs = 2
+/**
+ * Small chunks cost processor time, so they are rate-limited. The burst covers a sender's window of
+ * 4 MiB. A line that carries more than this rate is fast enough for large chunks.
+ */
+const smallChunksBurstMax = 2048
+const smallChunksPerSecondMax = 128
 const relaysBurstMax = 1024
 const relaysPerSecondMax = 128
 const earlyBulkBytesMax = 1024 * 1024
@@ -85,6 +94,7 @@ export class Link {
   private readonly ownAdvert: () => Advert
   private readonly host: LinkHost
   private readonly outbox: Outbox
+  private readonly smallChunks: Budget
   private readonly inbox = new Inbox()
   private state: 'proving' | 'proven' | 'linked' | 'closed' = 'proving'
   private readonly startedMs: number
@@ -123,8 +133,9 @@ export class Link {
     this.handshake = handshake
     this.ownAdvert = advert
     this.host = host
-    this.outbox = new Outbox(endpoint, host.traffic)
+    this.outbox = new Outbox(endpoint, host.traffic, () => this.takeSmallChunk())
     this.startedMs = host.clock.now()
+    this.smallChunks = new Budget(smallChunksBurstMax, smallChunksPerSecondMax, this.startedMs)
     this.pulse = new Pulse(host.timing, handshake.initiator, this.startedMs)
     this.relays = new Budget(relaysBurstMax, relaysPerSecondMax, this.startedMs)
   }
@@ -169,7 +180,9 @@ export class Link {
     return this.isClosed ? 0 : this.outbox.bufferedBytes
   }
   get unsentBulkBytes(): number {
-    return this.isClosed ? 0 : this.outbox.held('bulk')
+    if (this.isClosed) return 0
+    // A forwarded write takes the consensus lane. Heartbeats alone must not look like a transfer.
+    return this.outbox.held('bulk') + Math.max(0, this.outbox.held('consensus') - largeFrameBytes)
   }
   /** All memory that this link holds. */
   get heldBytes(): number {
@@ -215,6 +228,11 @@ export class Link {
     if (this.host.isCut()) this.outbox.clear()
     else this.outbox.flush()
     if (!this.isClosed && this.state === 'linked' && this.outbox.takeDrain()) this.host.onDrain(this)
+  }
+
+  private takeSmallChunk(): boolean {
+    const isUseful = (this.features & linkFeatures.smallChunks) !== 0 && this.rttMs >= nearRoundTripMs
+    return isUseful && this.smallChunks.take(this.host.clock.now())
   }
 
   /** Adverts and pongs are sent once per turn, however often they were requested. */
@@ -321,7 +339,8 @@ export class Link {
       case 'first':
       case 'more': {
         if (this.state !== 'linked') return this.early(frame)
-        if (lane === 'bulk' || frame.bytes.length >= largeFrameBytes) this.bulkBytesReceived += frame.bytes.length
+        if (lane === 'bulk' || frame.type !== 'whole' || frame.bytes.length >= largeFrameBytes)
+          this.onBulkBytes(frame.bytes.length)
         const message = this.inbox.accept(lane, frame, channelBytes)
         if (message === 'malformed') return this.end(`malformed: fragments of the ${lane} lane`)
         if (message !== undefined) this.host.onMessage(this, lane, message)
@@ -331,6 +350,12 @@ export class Link {
         if (lane !== 'consensus') return this.end(`malformed: ${frame.type} frame on the bulk lane`)
         return this.onControl(frame)
     }
+  }
+
+  /** The sender's pings may wait behind these bytes, so it must hear from this side unasked. */
+  private onBulkBytes(bytes: number): void {
+    this.bulkBytesReceived += bytes
+    if (this.host.clock.now() >= this.pulse.dueMs('busy')) this.ping()
   }
 
   private onControl(frame: Exclude<Frame, MessageFrame>): void {

@@ -36,6 +36,11 @@ const bulkChunkBytes = 16 * 1024
  */
 const shortChunkBytes = 1000
 const shortChunksMax = 16
+/**
+ * The receiver hears nothing until a channel message is whole. This size crosses a line of 15 kB/s
+ * well within an election timeout, also if two links share the line.
+ */
+const smallChunkBytes = 2048
 const bulkHighWaterBytes = 256 * 1024
 const bulkQueueBytesMax = 1024 * 1024
 /** Memory of a queued item besides its payload. */
@@ -107,11 +112,14 @@ export class Outbox {
   /** So many of the next channel messages of the bulk lane are short. */
   private shortChunks = 0
   private readonly traffic: Traffic
+  private readonly prefersSmall: () => boolean
 
-  constructor(endpoint: Endpoint, traffic: Traffic) {
+  /** @param prefersSmall Asked for each channel message that could exceed `smallChunkBytes`. */
+  constructor(endpoint: Endpoint, traffic: Traffic, prefersSmall = () => false) {
     assert(endpoint.messageBytesMax >= endpointBytesMin, 'the endpoint takes too little per message')
     this.endpoint = endpoint
     this.traffic = traffic
+    this.prefersSmall = prefersSmall
   }
 
   /** Bytes waiting here and in the endpoint, in both lanes. */
@@ -183,7 +191,7 @@ export class Outbox {
     const isBehindBulk =
       lane === 'consensus' && this.queues.bulk.first !== undefined && this.endpoint.bufferedBytes('bulk') > 0
     if (isBehindBulk) this.shortChunks = Math.min(shortChunksMax, this.shortChunks + 2)
-    return channelBytesMax
+    return this.queues[lane].payloadBytes > smallChunkBytes && this.prefersSmall() ? smallChunkBytes : channelBytesMax
   }
 
   /** Fills one channel message with frames. */

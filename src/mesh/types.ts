@@ -211,11 +211,11 @@ export interface Mesh {
   /** At first `busy`. Links that are overdue at the new pace are pinged at once. */
   setPace(pace: Pace): void
   /**
-   * Bytes received from this peer on the lane `bulk`, or in large frames; 0 without a link. Those
+   * Bytes received from this peer on the lane `bulk`, or of large messages; 0 without a link. Those
    * of an unfinished message count, so the number grows while a large one crosses a slow link.
    */
   bulkBytesFrom(peer: PeerId): number
-  /** Bytes that wait for this peer on the lane `bulk`. Absent between the platforms of a cell. */
+  /** Bytes of large messages that wait for this peer. Absent between the platforms of a cell. */
   unsentBulkBytes?(peer: PeerId): number
   /**
    * Number of announced or connecting peers without a link or a failure so far. The founding of a

@@ -84,6 +84,8 @@ function sendHeartbeats(state: State): void {
 
 function append(state: State, kind: EntryKind, data: Uint8Array): Entry {
   wake(state)
+  // After quiescence a heartbeat goes first: only an awake follower reports arriving bytes (WAIT4).
+  if (state.heartbeatElapsed >= state.limits.heartbeatTicks) sendHeartbeats(state)
   const entry = { index: index(state.log.last + 1), term: state.term, kind, data }
   state.log.append(entry)
   state.uncommittedBytes += entryBytes(entry)

@@ -19,8 +19,8 @@
 import type { PeerId } from '../base/ids.ts'
 import type { State } from './state.ts'
 
-/** WAIT4, in units of `electionTicks`. */
-const bytesAloneMax = 50
+/** WAIT4, in units of `electionTicks`: longer than a full bulk lane takes on a narrow line. */
+const bytesAloneMax = 150
 
 /** For what takes two round trips: a forwarded read, or a leadership transfer. */
 export const exchangeTicks = ({ limits, links }: State, id: PeerId): number =>

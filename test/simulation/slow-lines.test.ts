@@ -141,6 +141,7 @@ describe('on narrow lines', () => {
   it.each([
     ['server', 500_000, 30],
     ['phone', 500_000, 30],
+    ['phone', 1_000_000, 15],
     ['phone', 2_000_000, 30],
     ['phone', isDeep ? 16_000_000 : 3_000_000, 62.5],
   ])('a draft of the %s with %i bytes crosses a line of %i kB/s once', async (writer, bytes, bytesPerMs) => {
@@ -158,6 +159,47 @@ describe('on narrow lines', () => {
     for (const peer of peers) {
       expect(await cluster.run(peer.db.collections.photos.count())).toBe(2)
       expect(peer.db.status().frames.bytesSent / bytes).toBeLessThan(1.2)
+    }
+  })
+
+  const exchanges = [2, 3].flatMap(count =>
+    [15, 30].flatMap(bytesPerMs =>
+      [40_000, isDeep ? 500_000 : 300_000].map(bytes => [count, bytesPerMs, bytes] as const),
+    ),
+  )
+  it.each(exchanges)('%i peers at %i kB/s exchange photos of %i bytes, once each', async (count, bytesPerMs, bytes) => {
+    const cluster = simulate(8)
+    const peers = ['a', 'b', 'c'].slice(0, count).map(name => cluster.peer(name, { collections, offline: true }))
+    for (const peer of peers) {
+      await peer.open()
+      await peer.join()
+      // The first writes of a collection settle its catalog, and would conflict.
+      await cluster.run(peer.db.collections.photos.insert({ id: -1 }))
+      await cluster.run(peer.db.collections.photos.delete(-1))
+    }
+    await cluster.advance(15_000)
+    for (const { name } of peers) cluster.shape(name, { bytesPerMs, roundTripMs: 50 })
+    // The links measure the line, and the group quiesces.
+    await cluster.advance(60_000)
+    const before = peers.map(({ db }) => db.cluster.status())
+    const { lastIndex } = peers[0]!.db.status().log
+    const drafts = peers.flatMap(({ db }, n) =>
+      [0, count].map(offset => db.draft.photos.insert({ id: n + offset, value: photo(bytes) }).committed),
+    )
+    // The leader sends each photo to each follower.
+    const copies = drafts.length * (count - 1)
+    const healths = new Set<string>()
+    for (let ms = 0; ms < 10_000 + (2 * copies * bytes) / bytesPerMs; ms += 500) {
+      await cluster.advance(500)
+      for (const { db } of peers) healths.add(db.cluster.status().health)
+    }
+    expect([...healths]).toEqual(['ok'])
+    await cluster.run(Promise.all(drafts), 1000)
+    for (const [n, { db }] of peers.entries()) {
+      expect(db.cluster.status().term).toBe(before[n]!.term)
+      expect(await cluster.run(db.collections.photos.count())).toBe(drafts.length)
+      // Each upload becomes an entry, also a repeated one. Two small photos share an upload.
+      expect(db.status().log.lastIndex - lastIndex).toBe(bytes === 40_000 ? count : drafts.length)
     }
   })
 

@@ -31,6 +31,8 @@ export class MembershipController {
   private readonly host: ControllerHost
   private readonly policy: AutopilotPolicy
   private readonly heardMs = new Map<PeerId, number>()
+  /** `Links.bulkBytesFrom` each member, at the last look. */
+  private readonly bulkBytes = new Map<PeerId, number>()
   private readonly requestedRoles = new Map<PeerId, { readonly requestedRole: RequestedRole; readonly atMs: number }>()
   private readonly departures = new Map<PeerId, { readonly kind: 'demote' | 'remove'; readonly atMs: number }>()
   /** When an administrator last asked for the removal of each member. */
@@ -247,6 +249,7 @@ export class MembershipController {
         return { id, kind, server, domain, silentMs: 0, steadyMs: nowMs, caughtUp: true, requestedRole, departing }
       }
       const match = progress.get(id)?.match ?? 0
+      this.hearBytes(id)
       const unheardMs = nowMs - Math.max(this.heardMs.get(id) ?? 0, this.electedMs)
       // A member without a link does not count as alive, however lately it spoke.
       const silentMs = linked.has(id)
@@ -268,6 +271,14 @@ export class MembershipController {
     const everyone = this.fresh(this.rule?.atMs) ? this.rule?.everyone === true : configuration.everyone === true
     const isAwaiting = this.policy.keepsVoterCount === true && (linked.size > 1 || links.linking() !== 'none')
     return { leader: self, configuration, changePending: status.changePending, everyone, isAwaiting, members }
+  }
+
+  /** The answers of a member may wait behind its upload. */
+  private hearBytes(from: PeerId): void {
+    const bytes = this.host.links.bulkBytesFrom(from)
+    if (bytes > (this.bulkBytes.get(from) ?? bytes)) this.heard(from)
+    this.bulkBytes.set(from, bytes)
+    forgetOldest(this.bulkBytes)
   }
 
   private steadyMs(id: PeerId, isAlive: boolean, nowMs: number): number {

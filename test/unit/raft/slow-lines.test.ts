@@ -17,7 +17,7 @@ function ledGroup(marginTicks = 0) {
   const ticksOf = (n: number, before = (): void => {}): number => {
     const { role, term } = group.status(n)
     let ticks = 0
-    for (; ticks < 1000 && group.status(n).role === role && group.status(n).term === term; ticks++) {
+    for (; ticks < 2000 && group.status(n).role === role && group.status(n).term === term; ticks++) {
       before()
       group.tick(n)
     }
@@ -66,7 +66,7 @@ describe('times', () => {
 
   test('WAIT4: a leader that only gets bytes of a follower stays', () => {
     const { ticksOf, bytesFrom } = ledGroup()
-    expect([ticksOf(1, bytesFrom(2)), ticksOf(1)]).toEqual([1000, 10])
+    expect([ticksOf(1, bytesFrom(2)), ticksOf(1)]).toEqual([2000, 10])
   })
 
   test('WAIT4: a follower that only gets bytes of its leader says so, and waits within a limit', () => {
@@ -80,7 +80,7 @@ describe('times', () => {
       for (const message of group.take(() => true)) if (message.to === idOf(1)) group.receive(message)
     }
     expect([1, 2].map(n => group.status(n).role)).toEqual(['leader', 'follower'])
-    expect(ticksOf(2, bytesFrom(1))).toBe(411)
+    expect(ticksOf(2, bytesFrom(1))).toBe(1411)
   })
 
   test('a forwarded read lives while its answer is on the way, and is repeated over a new link', () => {
