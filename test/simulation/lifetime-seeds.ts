@@ -1,11 +1,5 @@
 /** The seeds of the lifetime simulation that the tests run. */
-import {
-  drawLifetimePlan,
-  type EventKind,
-  eventKinds,
-  type LifetimePlan,
-  switchedOff,
-} from '../../tools/runs/lifetime/plan.ts'
+import { drawLifetimePlan, type EventKind, eventKinds, type LifetimePlan } from '../../tools/runs/lifetime/plan.ts'
 import { seedsOf } from '../seeds.ts'
 
 /** Seeds with a meeting that few others have. */
@@ -28,22 +22,37 @@ const rare = [
   1750, // A page closes after the answer to a draft, and before the copy has the commit.
 ]
 
-/** With more kinds of events, the rare seeds would draw other plans. */
-const later: readonly EventKind[] = ['narrow-line', 'token-slow', 'token-hangs', 'token-throws', 'token-null']
-const events = eventKinds.filter(kind => !(kind in switchedOff) && !later.includes(kind))
+const rareWithLogins = [
+  397, // A rollback replaces the replica while a live result reads it.
+  544, // Two peers exchange photos over narrow lines.
+  925, // A newer tab previews an older tab's draft, which is committed meanwhile.
+  1495, // A merge is the first commit after a directory was put back.
+  1738, // A full disk keeps the commit of a draft from the replica.
+]
+
+const ofLogins: readonly EventKind[] = ['narrow-line', 'token-slow', 'token-hangs', 'token-throws', 'token-null']
+const ofOperators: readonly EventKind[] = [
+  'version-rolled-back',
+  'host-disk-full',
+  'key-change',
+  'second-host',
+  'host-clock-jump',
+  'bucket-unsorted',
+  'bucket-moved',
+]
+
+/** With more kinds of events, these seeds would draw other plans. */
+function pinned(seeds: readonly number[], without: readonly EventKind[]) {
+  const events = eventKinds.filter(kind => !without.includes(kind))
+  return (process.env.SEED === undefined ? seeds : []).map(seed => ({
+    plan: drawLifetimePlan(seed, { events }),
+    flags: `--seed ${seed} --events ${events}`,
+  }))
+}
 
 /** `flags` repeat the plan with `harmonydb simulate`. */
 export const lifetimePlans: readonly { readonly plan: LifetimePlan; readonly flags: string }[] = [
-  ...(process.env.SEED === undefined ? rare : []).map(seed => ({
-    plan: drawLifetimePlan(seed, { events }),
-    flags: `--seed ${seed} --events ${events}`,
-  })),
-  // 397: a rollback replaces the replica while a live result reads it.
-  // 925: a newer tab previews an older tab's draft, which is committed meanwhile.
-  // 1495: a merge is the first commit after a directory was put back.
-  // 1738: a full disk keeps the commit of a draft from the replica.
-  ...[...(process.env.SEED === undefined ? [397, 925, 1495, 1738] : []), ...seedsOf(40, 2000)].map(seed => ({
-    plan: drawLifetimePlan(seed),
-    flags: `--seed ${seed}`,
-  })),
+  ...pinned(rare, [...ofLogins, ...ofOperators]),
+  ...pinned(rareWithLogins, ofOperators),
+  ...seedsOf(40, 2000).map(seed => ({ plan: drawLifetimePlan(seed), flags: `--seed ${seed}` })),
 ]
