@@ -94,7 +94,9 @@ export class History {
       const applied = this.host.applied()
       if (from >= applied) return done(found ?? 'gone')
       this.host.log.read({ from: index(from + 1), through: applied, bytesMax: bytesAtOnce }, entries => {
-        if (entries.length === 0 || entries[0]?.index !== from + 1) return done('gone')
+        // A checkpoint has cut the log during the search. The rest may still reach back to `at`.
+        if (from < this.host.base()) return this.find(at, done)
+        if (entries[0]?.index !== from + 1) return done('gone')
         for (const entry of entries) {
           const stamps = stampsIn(entry)
           if (stamps === undefined) {
