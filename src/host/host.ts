@@ -315,6 +315,14 @@ export class HostCore implements RoomsHost {
     })
   }
 
+  takeOverBackup(): Promise<void> {
+    return this.call(async () => {
+      if (this.backups === undefined)
+        throw invalid('this host has no backup to take over; start it with the option backup (--backup)')
+      await this.backups.takeOver()
+    })
+  }
+
   delete(name: string): Promise<boolean> {
     return this.call(async () => {
       await this.backups?.beforeDelete(roomNameOf(name))

@@ -5,6 +5,8 @@
  *   ['room', id]   [name, time]. The time 0 is the dirty flag.
  *   ['start', id]  name. The next start marks the room.
  *   ['backup']     where the rooms are saved, and with which key: see `aimAt`
+ *   ['claim']      this host's last claim to the backup: see `backup/ownership.ts`
+ *   ['sent', id]   the last entry of the room that this host has uploaded
  *   ['whole']      the list knows of all rooms. A new one does not: see `fill`.
  *   ['version', id]  in a cell: see `cell/versions.ts`
  *

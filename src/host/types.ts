@@ -107,6 +107,11 @@ export interface BackupStats {
   readonly lagSeconds: number
   /** Rooms with such a commit. The registry counts as one. */
   readonly unsentRooms: number
+  /**
+   * Another host has taken the backup over, or this host's directory is older than the backup. It
+   * saves nothing until `takeOverBackup`, and `unsentRooms` is at least 1.
+   */
+  readonly fenced: boolean
   /** Uploaded. */
   readonly objects: number
   readonly bytes: number

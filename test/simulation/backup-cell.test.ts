@@ -5,6 +5,7 @@ import { seededRandom } from '../../src/base/random.ts'
 import type { BackupSettings } from '../../src/host/backup/backup-host.ts'
 import { SimulatedBucket } from '../../tools/runs/hosts/bucket.ts'
 import { type CellMachine, CellWorld } from '../../tools/runs/hosts/cell.ts'
+import { HostMachine } from '../../tools/runs/hosts/machine.ts'
 import { seedsOf } from '../seeds.ts'
 import { latest, Steps } from './backup-world.ts'
 
@@ -39,14 +40,14 @@ describe('the backup of a cell', () => {
   it('SAVE2: only the leader asks the bucket, and no host does when the room sleeps or wakes', async () => {
     const { cell, cluster, machines, bucket, rooms } = await world(1, ['hall'])
     await cell.untilAsleep()
-    const before = bucket.requests.length
+    const before = bucket.chainRequests.length
     await cell.use(machines[1], 'hall', db => rooms[0]!.steps.take(db))
     await cell.untilAsleep()
     for (const machine of machines) {
       await cell.use(machine, 'hall', db => db.get(['a']))
       await cluster.advance(40_000)
     }
-    expect(bucket.requests.slice(before).map(({ verb }) => verb)).toEqual(['list', 'put'])
+    expect(bucket.chainRequests.slice(before).map(({ verb }) => verb)).toEqual(['list', 'put'])
   })
 
   it('SLEEP4: a room that sleeps unsent is saved although its leader never returns', async () => {
@@ -77,9 +78,9 @@ describe('the backup of a cell', () => {
       // Whichever host has led them, and although the others have no backup yet.
       expect(machine.roomIds.filter(id => bucket.namesOf(id).length === 0)).toEqual([])
     }
-    const requests = bucket.requests.length
+    const requests = bucket.chainRequests.length
     await cluster.advance(40_000)
-    expect(bucket.requests).toHaveLength(requests)
+    expect(bucket.chainRequests).toHaveLength(requests)
   })
 
   it('SLEEP4: a host whose local list is new does not take a room for saved', async () => {
@@ -129,6 +130,35 @@ describe('the backup of a cell', () => {
     for (const machine of machines) await boot(machine, restoreTo(latest))
     await expectRooms(latest)
   })
+
+  it.each(['a second host', 'old directories'])(
+    'OWNER1: after %s, all hosts are fenced, and one takes over',
+    async cause => {
+      const { cell, cluster, machines, bucket, rooms, boot, loseDisks, expectRooms } = await world(1, ['hall'])
+      const fenced = () => machines.map(({ host }) => host.backups!.stats().fenced)
+      await cell.untilAsleep()
+      if (cause === 'a second host') {
+        const second = new HostMachine(cluster, 'second')
+        await cluster.run(second.start({ backup: bucket.settingsFor(second.process, restoreTo(latest)) }))
+      } else {
+        const copies = machines.map(machine => machine.copyDirectories())
+        await cell.use(machines[0], 'hall', db => db.put(['a'], -1))
+        await cell.untilAsleep()
+        for (const machine of machines) machine.crash()
+        for (const putBack of copies) putBack()
+        for (const machine of machines) await boot(machine)
+      }
+      await cluster.advance(40_000)
+      expect(fenced()).toEqual([true, true, true])
+      await cell.use(machines[1], 'hall', db => rooms[0]!.steps.take(db))
+      await cluster.run(machines[2].host.takeOverBackup())
+      await cluster.advance(20_000)
+      expect(fenced()).toEqual([false, false, false])
+      loseDisks()
+      for (const machine of machines) await boot(machine, restoreTo(latest))
+      await expectRooms(latest)
+    },
+  )
 
   it('SAVE9: a rollback reaches all hosts, also one that is away, and survives the death of its host', async () => {
     const { cell, cluster, machines, wall, rooms, boot, loseDisks, expectRooms } = await world(1, ['hall'])

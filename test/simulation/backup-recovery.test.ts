@@ -18,7 +18,7 @@ describe('a bucket that was emptied', () => {
       await w.close()
       empty()
       await w.start()
-      while (w.bucket.objects.size === 0) await w.cluster.advance(1)
+      while (w.bucket.namesOf('register/', '.changes').length === 0) await w.cluster.advance(1)
       w.machine.crash()
       await w.start()
     },
@@ -46,7 +46,7 @@ describe('a bucket that was emptied', () => {
     },
     async 'a restore that fails'(w, empty) {
       empty()
-      await expect(w.restore(undefined, 'copy')).rejects.toMatchObject({ code: 'ABSENT' })
+      await expect(w.restore(Math.floor(w.wall()), 'copy')).rejects.toMatchObject({ code: 'ABSENT' })
     },
   }
 
@@ -61,9 +61,9 @@ describe('a bucket that was emptied', () => {
     await notice(w, () => w.bucket.objects.clear())
     await w.cluster.advance(10_000)
     expect(w.reported()).toEqual([expect.stringContaining('saves all rooms again')])
-    const requests = w.bucket.requests.length
+    const requests = w.bucket.chainRequests.length
     await w.cluster.advance(120_000)
-    expect(w.bucket.requests).toHaveLength(requests)
+    expect(w.bucket.chainRequests).toHaveLength(requests)
     w.loseDisks()
     await w.start(toLatest)
     expect(await w.use(db => w.steps.faultOf(db, latest))).toBeUndefined()
@@ -83,7 +83,7 @@ describe('the count of unsent rooms', () => {
     }
     w.bucket.state = 'hanging'
     await w.cluster.advance(3000)
-    expect([w.bucket.requests.at(-1)!.verb, unsent()]).toEqual(['list', 0])
+    expect([w.bucket.chainRequests.at(-1)!.verb, unsent()]).toEqual(['list', 0])
     await w.write(1)
     expect(unsent()).toBe(1)
     expect(w.host.backups!.stats().lagSeconds).toBeGreaterThan(0)
@@ -122,6 +122,9 @@ it('a directory that was put back does not continue the base of another history'
     await w.start()
     for (let n = 0; n < commits; n++) await w.use(db => db.put(['runs', n], name))
     w.bucket.state = 'up'
+    await w.cluster.advance(20_000)
+    expect(w.host.backups!.stats().fenced).toBe(name !== 'first')
+    await w.cluster.run(w.host.takeOverBackup())
     await w.cluster.advance(20_000)
     await w.close()
     copies.pop()?.()

@@ -50,7 +50,14 @@ describe('a backup under faults', () => {
       new Uint8Array(32),
     ])
     const source = { id: '0'.repeat(32), name: 'hall' }
-    const quiet = { hold: () => undefined, onBase() {}, async onLost() {}, onError() {} }
+    const ownership = {
+      epoch: 0,
+      async confirmed() {},
+      async check() {},
+      async renew() {},
+      fence: () => expect.unreachable(),
+    }
+    const quiet = { ownership, what: 'hall', hold: () => undefined, onBase() {}, async onLost() {}, onError() {} }
     // Each takes itself for the leader, all the time.
     const shared = { ...quiet, objectStore, random, folder: roomFolder(source.id), wasSaved: false, isAlone: true }
     for (const peer of peers) new Uploader({ ...shared, limiter: new UploadLimiter(clock), core: coreOf(peer) })
@@ -83,7 +90,7 @@ describe('uploads', () => {
   it('SAVE2: an idle room causes no request, awake, asleep, woken or after a restart', async () => {
     const w = await world()
     await w.write(3)
-    const before = w.bucket.requests.length
+    const before = w.bucket.chainRequests.length
     await w.cluster.advance(10_000)
     await w.use(async db => {
       await db.get(['a'])
@@ -95,9 +102,9 @@ describe('uploads', () => {
     await w.use(db => db.get(['a']))
     await w.cluster.advance(dayMs / 20)
     // A host that starts asks once where the registry stands.
-    expect(w.bucket.requests.slice(before)).toMatchObject([{ verb: 'list', name: 'register/' }])
+    expect(w.bucket.chainRequests.slice(before)).toMatchObject([{ verb: 'list', name: 'register/' }])
     await w.write(1)
-    expect(w.bucket.requests.slice(before + 1).map(({ verb }) => verb)).toEqual(['list', 'put'])
+    expect(w.bucket.chainRequests.slice(before + 1).map(({ verb }) => verb)).toEqual(['list', 'put'])
     await w.expectRestores(latest)
     expect(w.bucket.namesOf(w.id, '.base')).toEqual([])
   })
@@ -196,7 +203,7 @@ describe('uploads', () => {
     await expect(w.restore(early, 'old')).rejects.toMatchObject(refusal('UNAUTHORIZED', 'another host key'))
   })
 
-  it('begins a new generation if the room has lost commits that the bucket has', async () => {
+  it('begins a new generation on request if the room has lost commits that the bucket has', async () => {
     const w = await world()
     await w.write(2)
     await w.close()
@@ -211,6 +218,8 @@ describe('uploads', () => {
     await w.use(async db => {
       for (let i = 0; i < 9; i++) await db.put(['other'], i)
     })
+    await expect(w.restore(undefined, 'now')).rejects.toMatchObject(refusal('LOCKED', 'the room "hall" lacks'))
+    await w.cluster.run(w.host.takeOverBackup())
     await w.restore(undefined, 'now')
     expect(await w.use(db => db.getMany([['a'], ['other']]), 'now')).toEqual([2, 8])
     await w.expectRestores(beforeLoss)

@@ -39,6 +39,7 @@ const ofOperators: readonly EventKind[] = [
   'host-clock-jump',
   'bucket-unsorted',
   'bucket-moved',
+  'restore-rehearsed',
 ]
 
 /** With more kinds of events, these seeds would draw other plans. */

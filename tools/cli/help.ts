@@ -61,6 +61,7 @@ const examples: Readonly<Record<string, readonly string[]>> = {
   'rooms create': ['$ harmonydb rooms create acme.hall --user login:ada --bytes 50MB --label plan=free'],
   'rooms update': ['$ harmonydb rooms update acme.hall --bytes 1GiB --links default --remove-label plan'],
   'rooms delete': ['$ harmonydb rooms delete acme.hall'],
+  'rooms take-over-backup': ['$ harmonydb rooms take-over-backup --dir ./rooms'],
   'rooms restore': [
     '$ harmonydb rooms restore acme.hall --at 2026-11-23T14:00:00Z --as acme.hall-2',
     '$ harmonydb rooms restore acme.hall --at 2026-11-23T14:00:00Z --replace',

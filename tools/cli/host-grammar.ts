@@ -144,6 +144,10 @@ export function addRooms(program: Command, output: Output): void {
     .option('--as <name>', "the name of the new room (default: the room's own)")
     .option('--replace', 'if a room has that name, delete it once the new one is complete', false)
     .action(async (room: string, options) => (await loaded()).restoreRoom(room, options, output))
+
+  add('take-over-backup', 'let a fenced host save again: its rooms become the latest moment of the backup').action(
+    async options => (await loaded()).takeOverBackup(options, output),
+  )
 }
 
 const limitsHeading = (more = ''): string => `Limits (a number, a size such as 50MB or 1GiB, none${more}):`

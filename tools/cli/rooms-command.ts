@@ -60,6 +60,12 @@ export async function restoreRoom(
   output.note(`Its timers are paused. To run them: harmonydb timers resume --room ${room.name} --dir ${options.dir}`)
 }
 
+export async function takeOverBackup(options: RoomsOptions, output: Output): Promise<void> {
+  await askHost(options, 'takeOverBackup')
+  const text = 'this host owns the backup, and saves all rooms again; `harmonydb status` counts those that are unsent'
+  await output.line(options.json ? JSON.stringify({ takenOver: true }) : text)
+}
+
 const noRoom = (name: string): CommandExit => new CommandExit(exitStatus.notFound, `no such room: ${name}`)
 
 async function print(room: RoomInfo, { json }: RoomsOptions, output: Output): Promise<void> {

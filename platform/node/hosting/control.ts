@@ -23,6 +23,7 @@ import { storageError } from '../storage/files.ts'
 const operationsOf = (host: HostCore, stats: () => HostStats) => ({
   ...host.rooms,
   invite: (room: string, invitation: GuestInvitation) => host.use(room, db => db.cluster.invite(invitation)),
+  takeOverBackup: () => host.takeOverBackup(),
   stats,
 })
 

@@ -84,6 +84,12 @@ export interface Host<C = NoNames> extends Mountable, AsyncDisposable {
    * @throws ABSENT, CORRUPT (its directory is missing or damaged), TIMEOUT (`awakeMax`), CLOSED.
    */
   use<T>(room: string, run: (db: Database<C>) => T | Promise<T>): Promise<T>
+  /**
+   * Makes this cell the owner of its backup, and fences any other. Its present state becomes the
+   * latest moment: all rooms are saved again, until `stats().backup.unsentRooms` is 0.
+   * @throws VALIDATION (no backup), and the errors of the bucket.
+   */
+  takeOverBackup(): Promise<void>
   stats(): HostStats
   /** The text of `/metrics`, for Prometheus. */
   metrics(): string
@@ -184,6 +190,7 @@ export async function createHost(options: HostOptions): Promise<Host> {
     rooms: core.rooms,
     started: core.started,
     use: (room, run) => core.use(room, run),
+    takeOverBackup: () => core.takeOverBackup(),
     stats: () => {
       const { counters } = core
       const { links, linksPerAddress } = front.guestListener.refused

@@ -9,6 +9,7 @@
 
 import { backoffMs } from '../../base/backoff.ts'
 import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
+import type { Index } from '../../base/ids.ts'
 import type { LocalCore } from '../../local/local-core.ts'
 import type { Cancel, Clock } from '../../platform.ts'
 import type { Listed } from '../local-list.ts'
@@ -24,9 +25,11 @@ import {
 import type { OnReplaced } from '../registry.ts'
 import type { BackupStats } from '../types.ts'
 import type { BackupHost, BackupSettings } from './backup-host.ts'
+import { addressOf } from './bucket.ts'
 import { EncryptedObjectStore } from './encrypted-object-store.ts'
 import { fillFrom } from './fill.ts'
 import { registryFolder, roomFolder } from './names.ts'
+import { Ownership } from './ownership.ts'
 import { erase, prune } from './prune.ts'
 import { type Deleted, deletedKey, deletedOf, deletedPrefix } from './registry-rows.ts'
 import { survey } from './survey.ts'
@@ -44,6 +47,9 @@ const standByMs = 30_000
 const reportEveryMs = 60_000
 const hourMs = 60 * 60 * 1000
 const dayMs = 24 * hourMs
+
+/** In the local list of a lone host. In a cell, the other hosts correct an old copy of a room. */
+const sentKey = (id: string): string[] => ['sent', id]
 
 interface Waiting {
   readonly id: string
@@ -64,6 +70,7 @@ export class Backups {
   private readonly settings: BackupSettings
   private readonly clock: Clock
   private readonly objectStore: EncryptedObjectStore
+  private readonly ownership: Ownership
   private readonly limiter: UploadLimiter
   /** Of the awake rooms, by id. */
   private readonly uploaders = new Map<string, Uploader>()
@@ -84,13 +91,22 @@ export class Backups {
     this.host = host
     this.settings = settings
     this.clock = host.platform.clock
-    this.objectStore = new EncryptedObjectStore(settings.bucket, host.keys.derive('backup'))
+    this.ownership = new Ownership(host, settings.bucket, {
+      onEpoch: () => this.markAll(),
+      onLost: () => this.saveAllAgain('objects that this host has put there'),
+      onFenced: error => {
+        this.reportedMs = this.clock.now()
+        host.report(error)
+      },
+      onError: error => this.report('the backup is behind, and writes go on', error, undefined),
+    })
+    this.objectStore = new EncryptedObjectStore(this.ownership.guarded, host.keys.derive('backup'))
     this.limiter = new UploadLimiter(this.clock)
   }
 
   /** Changes with the bucket and with the first key. Then every room needs a new base. */
   get target(): string {
-    return `${this.objectStore.key} ${this.objectStore.bucket.place}`
+    return `${this.objectStore.key} ${addressOf(this.settings.bucket)}`
   }
 
   /** SAVE7. Resolves with whether `restoreAll` must follow. */
@@ -110,7 +126,13 @@ export class Backups {
   start(wasAimed: boolean): void {
     this.ofRegistry = this.uploaderOf(registryFolder, this.host.registry.core, undefined, false)
     if (wasAimed) this.ofRegistry.expectChain()
+    this.ownership.start()
     this.expireLater()
+  }
+
+  /** OWNER1: the operator's overrule. */
+  takeOver(): Promise<void> {
+    return this.ownership.takeOver()
   }
 
   /** The service of each room. It must stop after all that write. */
@@ -122,6 +144,11 @@ export class Backups {
     this.waiting.delete(id)
     this.uploaders.set(id, uploader)
     if (this.doubted.delete(id)) uploader.doubt()
+    // Without that row, the next commit reveals an old copy.
+    this.host.list.db.get<Index>(sentKey(id)).then(
+      sent => uploader.expectEntry(sent),
+      () => {},
+    )
     return { stop: why => this.stopRoom(room, uploader, why) }
   }
 
@@ -131,7 +158,9 @@ export class Backups {
     this.uploaders.delete(id)
     if (uploader === undefined) return
     const { list } = this.host
-    const { leads } = uploader
+    const { leads, sentThrough } = uploader
+    if (sentThrough !== undefined && this.host.cell.hosts.length === 1)
+      list.db.put(sentKey(id), sentThrough).catch(() => {})
     if (leads ? uploader.isSavedWhole : !list.isUnsent(id)) return
     if (why === 'delete') return leads ? this.reportLoss(name) : undefined
     list.noteUnsent(id, true)
@@ -141,15 +170,23 @@ export class Backups {
   }
 
   stats(): BackupStats {
-    const uploaders = [...this.uploaders.values(), ...(this.ofRegistry === undefined ? [] : [this.ofRegistry])]
-    const times = uploaders.flatMap(({ waitsSinceMs }) => waitsSinceMs ?? [])
+    const { inDoubtSinceMs, isFenced: fenced } = this.ownership
+    const times = [...this.uploaders.values()].flatMap(({ waitsSinceMs }) => waitsSinceMs ?? [])
+    const ofRegistry = [inDoubtSinceMs, this.ofRegistry?.waitsSinceMs].filter(ms => ms !== undefined)
+    if (ofRegistry.length > 0) times.push(Math.min(...ofRegistry))
     for (const { sinceMs } of this.due()) times.push(sinceMs)
     const nowMs = this.clock.wall()
     // These wait for their first wake, so the age of their commits is unknown.
     for (const id of this.host.list.uncheckedIds)
       if (!this.uploaders.has(id) && !this.waiting.has(id)) times.push(nowMs)
     const lagSeconds = Math.round(nowMs - times.reduce((a, b) => Math.min(a, b), nowMs)) / 1000
-    return { lagSeconds, unsentRooms: times.length, ...this.objectStore.counts, failures: this.limiter.failures }
+    return {
+      lagSeconds,
+      unsentRooms: times.length,
+      fenced,
+      ...this.objectStore.counts,
+      failures: this.limiter.failures,
+    }
   }
 
   /** Sends what the room has, and remembers where its objects are. */
@@ -176,6 +213,8 @@ export class Backups {
       const remedy = 'restore under another name, with as (--as), or in its place, with replace (--replace)'
       throw new HarmonyError('EXISTS', `there is a room "${as}" already; ${remedy}`)
     }
+    // The newest objects may be those of another host.
+    if (atMs === Number.POSITIVE_INFINITY) await this.ownership.check()
     const isSaved = isLive && (await this.flushUpTo(source, atMs))
     let momentMs = 0
     let unsent: string | undefined
@@ -210,19 +249,22 @@ export class Backups {
     this.cancelRetry?.()
     this.cancelExpiry?.()
     if (this.ofRegistry === undefined) return
-    await within(this.clock, tailMs.registry, this.ofRegistry.flush(), 'not saved').catch(() => {})
+    const flushing = this.ofRegistry.flush().then(() => this.ownership.flush())
+    await within(this.clock, tailMs.registry, flushing, 'not saved').catch(() => {})
     this.ofRegistry.stop()
+    this.ownership.stop()
   }
 
   private uploaderOf(folder: string, core: LocalCore, room: AwakeRoom | undefined, wasSaved: boolean): Uploader {
-    const { objectStore, limiter, host } = this
+    const { objectStore, limiter, ownership, host } = this
+    const what = room === undefined ? 'the register' : `the room "${room.name}"`
     return new Uploader({
-      ...{ objectStore, limiter, folder, core, wasSaved },
+      ...{ objectStore, limiter, ownership, what, folder, core, wasSaved },
       random: host.platform.random,
       isAlone: host.cell.hosts.length === 1,
       hold: () => room?.hold()?.release,
       onBase: formerMs => this.prune(folder, formerMs, room?.name),
-      onLost: () => this.saveAllAgain(room?.name),
+      onLost: () => this.saveAllAgain(`the backup of ${what}`),
       onError: error => this.report('the backup is behind, and writes go on', error, room?.name),
     })
   }
@@ -237,19 +279,20 @@ export class Backups {
     return { isUnsent: !uploader.isSaved }
   }
 
-  /** SAVE8. Resolves when the dirty flags are durable. @param room Undefined: the registry. */
-  private saveAllAgain(room: string | undefined): Promise<void> {
+  /** SAVE8. Resolves when the dirty flags are durable. */
+  private saveAllAgain(lost: string): Promise<void> {
     if (this.marking !== undefined) return this.marking
-    const what = room === undefined ? 'the register' : `the room "${room}"`
-    const message = `${this.objectStore.bucket.place} lacks the backup of ${what}, so this host saves all rooms again. Earlier moments and deleted rooms may be lost. Check whether that place was emptied, replaced or unmounted`
+    const message = `${this.objectStore.bucket.place} lacks ${lost}, so this host saves all rooms again. Earlier moments and deleted rooms may be lost. Check whether that place was emptied, replaced or unmounted`
     this.host.report(new HarmonyError('CORRUPT', message))
-    this.marking = this.host.list
-      .fill(this.doubtAll())
-      .then(() => this.ofRegistry?.doubt())
-      .finally(() => {
-        this.marking = undefined
-      })
+    this.marking = this.markAll().finally(() => {
+      this.marking = undefined
+    })
     return this.marking
+  }
+
+  private async markAll(): Promise<void> {
+    await this.host.list.fill(this.doubtAll())
+    this.ofRegistry?.doubt()
   }
 
   private async *doubtAll(): AsyncGenerator<Listed> {
@@ -264,8 +307,10 @@ export class Backups {
 
   /** For a room that has nothing to send. */
   private async checkChain({ id, name }: Listed): Promise<void> {
+    await this.ownership.check()
     const found = await survey(this.objectStore.bucket, roomFolder(id))
-    if (found?.base === undefined && !this.host.list.isUnsent(id)) await this.saveAllAgain(name)
+    if (found?.base === undefined && !this.host.list.isUnsent(id))
+      await this.saveAllAgain(`the backup of the room "${name}"`)
   }
 
   /** Before a room is deleted. Returns its name if it sleeps with unsent commits. */
@@ -356,7 +401,8 @@ export class Backups {
 
   /** A busy room has many bases a day and a long list, so only the first base of a day prunes. */
   private prune(folder: string, formerMs: number | undefined, room: string | undefined): void {
-    const { keepMs, bucket } = this.settings
+    const { keepMs } = this.settings
+    const { bucket } = this.objectStore
     const nowMs = this.clock.wall()
     const periodMs = Math.min(dayMs, keepMs)
     if (formerMs !== undefined && Math.floor(formerMs / periodMs) === Math.floor(nowMs / periodMs)) return
@@ -378,7 +424,8 @@ export class Backups {
   /** Erases the backups of rooms that were deleted before the time that is kept. */
   private async expire(): Promise<void> {
     const { registry } = this.host
-    const { keepMs, bucket } = this.settings
+    const { keepMs } = this.settings
+    const { bucket } = this.objectStore
     if (this.ofRegistry?.leads !== true) return
     const expired: Deleted[] = []
     for await (const { value } of registry.db.scan<Deleted>({ prefix: deletedPrefix }))
@@ -387,6 +434,7 @@ export class Backups {
       // The row is written before the deletion, which may have failed.
       const exists = (await registry.get(room.name))?.id === room.id
       if (!exists) await this.deleting.run(() => erase(bucket, roomFolder(room.id)))
+      if (!exists) await this.host.list.db.delete(sentKey(room.id))
       await registry.db.delete(deletedKey(room))
     }
   }

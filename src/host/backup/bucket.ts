@@ -24,6 +24,8 @@ export interface ListPage {
 export interface Bucket {
   /** Where it is, for messages. It contains no secret. */
   readonly place: string
+  /** The service that has it. Two services may each have a bucket of this name. */
+  readonly endpoint?: string
   put(name: string, bytes: Uint8Array): Promise<void>
   get(name: string): Promise<Uint8Array | undefined>
   /**
@@ -33,3 +35,6 @@ export interface Bucket {
   list(folder: string, next: string | undefined, wanted: number): Promise<ListPage>
   delete(name: string): Promise<void>
 }
+
+/** Tells buckets apart. */
+export const addressOf = ({ place, endpoint = 'file:' }: Bucket): string => `${endpoint} ${place}`

@@ -2,6 +2,7 @@
  * What the backup keeps in the registry, and the registry as its backup has it.
  *
  *   ['backup', 'place']              the bucket that this cell has found free, or was restored from
+ *   ['backup', 'epoch']              an `Epoch`: this cell's title to the backup
  *   ['backup', 'restoring']          the moment of a whole restore that has not ended
  *   ['backup', 'restored']           that of the one that this cell came from
  *   ['backup', 'deleted', name, id]  a `Deleted`: it leads from a name to the objects of its room
@@ -16,6 +17,7 @@ import { registryFolder } from './names.ts'
 import { type Replayed, replay } from './replay.ts'
 
 export const placeKey = ['backup', 'place']
+export const epochKey = ['backup', 'epoch']
 export const restoringKey = ['backup', 'restoring']
 export const restoredKey = ['backup', 'restored']
 export const deletedPrefix = ['backup', 'deleted']

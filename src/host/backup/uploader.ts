@@ -28,7 +28,8 @@ import { bytesOf, encodeCommits, isSavedOp, type SavedCommit } from './changes.t
 import { CommitLog } from './commit-log.ts'
 import type { EncryptedObjectStore } from './encrypted-object-store.ts'
 import { filledRow } from './fill.ts'
-import type { Generation, Saved } from './names.ts'
+import { type Generation, isSameGeneration, type Saved } from './names.ts'
+import { type Ownership, superseded } from './ownership.ts'
 import { isBaseDue, type Survey, survey, type Weight } from './survey.ts'
 import type { Reserve, UploadLimiter } from './upload-limiter.ts'
 import { Places } from './waits.ts'
@@ -47,6 +48,9 @@ export interface UploaderHost {
   readonly limiter: UploadLimiter
   readonly random: Random
   readonly folder: string
+  readonly ownership: Pick<Ownership, 'epoch' | 'confirmed' | 'check' | 'renew' | 'fence'>
+  /** For messages: the registry, or the room with its name. */
+  readonly what: string
   /** Opened with `keepsLog`. */
   readonly core: LocalCore
   /** The bucket is known to have all that the room had when it was opened. */
@@ -103,6 +107,8 @@ export class Uploader {
   private notBeforeMs = Number.NEGATIVE_INFINITY
   private askedMs = Number.NEGATIVE_INFINITY
   private failures = 0
+  /** OWNER3: the host has made a claim since it marked the room. */
+  private isClaimed = false
   private stopped: { readonly led: boolean } | undefined
 
   constructor(host: UploaderHost) {
@@ -129,6 +135,11 @@ export class Uploader {
     return this.isSaved ? undefined : (this.unsentSinceMs ?? this.host.core.clock.wall())
   }
 
+  /** The last entry that the bucket has. Undefined: this uploader has sent nothing. */
+  get sentThrough(): Index | undefined {
+    return this.isClaimed ? this.place : undefined
+  }
+
   /** After `stop`: whether it led then. */
   get leads(): boolean {
     return this.stopped?.led ?? (this.host.isAlone || this.log.leads)
@@ -147,6 +158,11 @@ export class Uploader {
   /** An earlier run has saved to this place, although perhaps not everything. */
   expectChain(): void {
     if (this.known === 'unknown') this.known = 'begun'
+  }
+
+  /** An earlier wake has sent this entry. A room that lacks it comes from an older copy. */
+  expectEntry(sent: Index | undefined): void {
+    if (sent !== undefined && this.known === 'trusted' && this.log.atStart < sent) this.doubt()
   }
 
   /** Asks the bucket anew. A follower does it itself, because its leader has no such doubt. */
@@ -211,6 +227,7 @@ export class Uploader {
       if (await this.skipsAll()) return
       await this.host.limiter.run(async reserve => {
         this.assertRuns()
+        await this.host.ownership.confirmed()
         await this.check()
         await this.send(typeof this.known === 'object' ? this.known : await this.resume(), reserve)
       })
@@ -234,7 +251,8 @@ export class Uploader {
     const { known } = this
     if (typeof known !== 'object' || !isStored(known)) return
     if (!this.needsBase && this.host.core.clock.now() < this.askedMs + checkEveryMs) return
-    await this.ask()
+    const found = await this.ask()
+    if (found !== undefined && !isSameGeneration(found.newest.generation, known.generation)) this.known = 'unknown'
   }
 
   /** SAVE8. Compares the bucket with what it must have. */
@@ -245,8 +263,15 @@ export class Uploader {
     const found = await survey(host.objectStore.bucket, host.folder)
     this.assertRuns()
     const isLost = isWhole ? found?.base === undefined || found.newest.last < last : known === 'begun' && !found?.base
+    const generation = found?.newest.generation
+    const isReplaced =
+      generation !== undefined &&
+      (generation.cluster !== this.log.cluster ||
+        (typeof known === 'object' && generation.number > known.generation.number))
+    // The claims may explain it.
+    if (isLost) await host.ownership.check()
     // After a `doubt` meanwhile, the loss is known.
-    if (isLost && this.known !== 'unknown') {
+    if (isLost && !isReplaced && this.known !== 'unknown') {
       await host.onLost()
       this.assertRuns()
       this.known = 'unknown'
@@ -255,14 +280,23 @@ export class Uploader {
     return found
   }
 
-  /** Asks the bucket where the chain ends, and finds that place in the log. */
   private async resume(): Promise<Chain> {
+    for (;;) {
+      const { epoch } = this.host.ownership
+      const chain = await this.resumeIn(epoch)
+      if (epoch === this.host.ownership.epoch) return chain
+      this.known = 'unknown'
+    }
+  }
+
+  /** Asks the bucket where the chain ends, and finds that place in the log. */
+  private async resumeIn(epoch: number): Promise<Chain> {
     const { log } = this
     const { objectStore, folder, core } = this.host
     const found = await this.ask()
     const { cluster } = log
     if (found === undefined) {
-      const generation = { folder, number: 0, cluster }
+      const generation = { folder, number: epoch, cluster }
       // The log of a restored room begins with states that it never had.
       const isFilled = onlyOf(await core.getMany([filledRow], locally)) !== undefined
       const base = { bytes: 0, timeMs: core.clock.wall(), key: objectStore.key }
@@ -272,12 +306,25 @@ export class Uploader {
     }
     const { newest, ...weight } = found
     const { generation, last, timeMs } = newest
-    if (generation.cluster !== cluster || !(await this.isOwnPast(newest)))
-      return this.beginAnew({ folder, number: generation.number + 1, cluster })
+    if (generation.number < epoch) return this.beginAnew({ folder, number: epoch, cluster })
+    if (generation.cluster !== cluster) return this.fence(epoch, superseded)
+    if (!(await this.isOwnPast(newest))) {
+      // Only the time of a base contradicts the log then, and a clock may have gone back.
+      if (newest.kind !== 'changes' && last <= log.version)
+        return this.beginAnew({ folder, number: generation.number + 1, cluster })
+      return this.fence(epoch, `it has commits that ${this.host.what} lacks, whose directory is an older copy`)
+    }
     const place = await log.find(last)
     return place === undefined
       ? this.beginAnew(generation)
       : this.continueAt(place, { ...weight, generation, last, timeMs })
+  }
+
+  /** OWNER1. Goes on only if the cell has begun another epoch meanwhile. */
+  private async fence(epoch: number, reason: string): Promise<Chain> {
+    this.known = 'unknown'
+    await this.host.ownership.fence(epoch, reason)
+    return this.resume()
   }
 
   /** False if the room has lost commits that the bucket has, as on a disk from an older copy. */
@@ -329,6 +376,11 @@ export class Uploader {
       const { commits, through, isFull } = found
       const { generation, last: after } = chain
       const newest = commits.at(-1)
+      if (!this.isClaimed && (newest !== undefined || snapshot !== undefined)) {
+        await this.host.ownership.renew()
+        this.isClaimed = true
+        if (this.known !== chain) return
+      }
       if (newest !== undefined) {
         this.assertRuns()
         this.unsentSinceMs = Math.min(this.unsentSinceMs ?? begunMs, commits[0]!.wallMs)

@@ -16,12 +16,14 @@ import type { RoomRow } from '../ports.ts'
 import type { BackupHost } from './backup-host.ts'
 import { CommitLog } from './commit-log.ts'
 import type { EncryptedObjectStore } from './encrypted-object-store.ts'
+import { nextEpoch } from './epochs.ts'
 import { fillFrom } from './fill.ts'
 import { newestFirst, registryFolder } from './names.ts'
 import type { WholeRestore } from './options.ts'
 import {
   deletedKey,
   deletedOf,
+  epochKey,
   placeKey,
   restoredKey,
   restoringKey,
@@ -150,6 +152,7 @@ async function work(host: BackupHost, objectStore: EncryptedObjectStore, request
   await rememberOthers(host, objectStore, requested, saved)
   await db.batch([
     { type: 'put', key: placeKey, value: objectStore.bucket.place },
+    { type: 'put', key: epochKey, value: await nextEpoch(host, objectStore.bucket) },
     { type: 'put', key: restoredKey, value: requested.atMs },
     { type: 'delete', key: restoringKey },
   ])

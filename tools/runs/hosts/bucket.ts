@@ -18,6 +18,7 @@ export class SimulatedBucket {
   state: 'up' | 'down' | 'shaky' | 'hanging' = 'up'
   /** `sparse`: some pages are empty, although more follow. */
   listing: 'sorted' | 'unsorted' | 'sparse' = 'sorted'
+  endpoint = 'https://simulated'
   private readonly cluster: SimulatedCluster
   private readonly random: SeededRandom
   private readonly place: string
@@ -32,8 +33,14 @@ export class SimulatedBucket {
   copy(): SimulatedBucket {
     const copy = new SimulatedBucket(this.cluster, this.requests.length, this.place)
     for (const [name, bytes] of this.objects) copy.objects.set(name, bytes)
+    copy.endpoint = `${this.endpoint}/copy`
     copy.listing = this.listing
     return copy
+  }
+
+  /** Without those for the claims, which even an idle host lists. */
+  get chainRequests(): SimulatedBucket['requests'] {
+    return this.requests.filter(({ name }) => !name.startsWith('owner/'))
   }
 
   /** The oldest first. */
@@ -63,6 +70,7 @@ export class SimulatedBucket {
       })
     const bucket: Bucket = {
       place: this.place,
+      endpoint: this.endpoint,
       put: (name, bytes) =>
         request('put', name, () => {
           if (objects.has(name) && !equalBytes(objects.get(name)!, bytes)) this.changed.push(name)

@@ -67,6 +67,7 @@ const kinds = {
   'bucket-unsorted': hosted,
   'bucket-empty-pages': hosted,
   'bucket-moved': hosted,
+  'restore-rehearsed': hosted,
 } as const satisfies Record<string, readonly Setup[]>
 
 export type EventKind = keyof typeof kinds
@@ -77,10 +78,8 @@ export const switchedOff: Readonly<Partial<Record<EventKind, string>>> = {
   'version-rolled-back': 'older rules under a greater version cannot read the room',
   'host-disk-full': 'a cell does not go on without the full host',
   'key-change': 'a restore needs the retired key',
-  'second-host': 'nothing fences the bucket: a second host takes it over, an old directory trusts it',
   'host-clock-jump': 'restores stop at the commit with the fast clock',
   'bucket-unsorted': 'a restore gives an old state',
-  'bucket-moved': 'the new endpoint gets no new backup',
 }
 
 export const deviceNames = ['ada', 'bob', 'cy'] as const

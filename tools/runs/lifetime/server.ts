@@ -17,7 +17,6 @@ import { type Context, said } from './context.ts'
 import type { Listener } from './line.ts'
 import { authenticate } from './login.ts'
 import { roomName } from './open.ts'
-import { switchedOff } from './plan.ts'
 import { collectionsOf, type Release } from './releases.ts'
 
 export const sleepAfterMs = 3000
@@ -29,8 +28,8 @@ export class Server {
   bucket: SimulatedBucket
   keys = [hostKey]
   release: Release = []
-  /** When the directory of the host was last put back. */
-  putBackMs: number | undefined
+  /** The operator has given the hosts a reason to be fenced. Any other fence is a fault. */
+  expectsFence = false
   private rulesVersion = 1
   private readonly context: Context
   private readonly random: SeededRandom
@@ -51,7 +50,7 @@ export class Server {
     return ready.length === 0 ? undefined : this.random.pick(ready)[1]
   }
 
-  get isSaved(): boolean {
+  private get isSaved(): boolean {
     return this.machines.every(({ running }) => running?.backups?.stats().unsentRooms === 0)
   }
 
@@ -117,21 +116,43 @@ export class Server {
     return this.context.within(120_000, using).finally(() => spare.crash())
   }
 
-  /** While no user writes. */
+  /** Overrules a fence that the operator expects. Returns whether nothing is unsent. */
+  async untilSaved(limitMs: number): Promise<boolean> {
+    const { context } = this
+    const isDue = () => this.expectsFence && this.isFenced
+    await context.until(() => this.isSaved || isDue(), limitMs)
+    if (isDue()) {
+      context.tell('the operator takes the backup over')
+      await this.insist(host => host.takeOverBackup())
+    }
+    const isSaved = await context.until(() => this.isSaved, limitMs)
+    if (isSaved) this.expectsFence = false
+    return isSaved
+  }
+
+  get isFenced(): boolean {
+    return this.machines.some(({ running }) => running?.backups?.stats().fenced)
+  }
+
+  /** Restores a copy of the bucket from a moment at which nothing is unsent. */
   async rehearseRestore(): Promise<void> {
     const { history } = this.context
     const read = async (db: AppDatabase) => (await readRoom(db, this.release)).values
-    if ('second-host' in switchedOff && this.trustsOldDirectory) await this.use(db => db.put('rehearsal', 0))
-    const room = await this.use(read)
-    if (await this.context.until(() => this.isSaved, 180_000))
-      history.restores.push({ room, restored: await this.withSpare(this.bucket.copy(), read).catch(said) })
-    else history.stuck.push('the backup has unsent commits')
-  }
-
-  /** A room that slept in the copy does not look at the bucket before its next commit. */
-  private get trustsOldDirectory(): boolean {
-    const last = this.bucket.requests.findLast(({ name }) => name.startsWith('rooms/'))
-    return this.putBackMs !== undefined && (last?.atMs ?? 0) <= this.putBackMs
+    const versionOf = async (db: AppDatabase) => {
+      const snapshot = await db.snapshot()
+      await snapshot.close()
+      return snapshot.version
+    }
+    for (let tries = 0; tries < 40; tries++) {
+      const [version, room] = await this.use(async db => [await versionOf(db), await read(db)] as const)
+      if (!(await this.untilSaved(180_000))) return void history.stuck.push('the backup has unsent commits')
+      const copy = this.bucket.copy()
+      // After a commit meanwhile, the state of the room at that moment is unknown.
+      if ((await this.use(versionOf)) !== version) continue
+      history.restores.push({ room, restored: await this.withSpare(copy, read).catch(said) })
+      return
+    }
+    history.stuck.push('the room never stops changing')
   }
 
   private async untilReady(): Promise<void> {

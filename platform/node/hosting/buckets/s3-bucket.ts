@@ -35,6 +35,7 @@ interface Answer {
 
 export class S3Bucket implements Bucket {
   readonly place: string
+  readonly endpoint: string
   private readonly settings: S3Settings
   private readonly signingKeys = new Map<string, ArrayBuffer>()
   private readonly running = new Set<AbortController>()
@@ -42,6 +43,7 @@ export class S3Bucket implements Bucket {
   constructor(settings: S3Settings) {
     this.settings = settings
     this.place = settings.place
+    this.endpoint = settings.address
     settings.signal.addEventListener('abort', () => {
       for (const request of this.running) request.abort()
     })

@@ -40,14 +40,15 @@ export const hostEvents = {
     context.tell('the directory of the host is put back')
     await server.restart(machine, 'close', () => {
       putBack()
-      server.putBackMs = context.nowMs
+      server.expectsFence = true
       context.lose(fromMs)
     })
+    await server.untilSaved(120_000)
   }),
   'room-replaced': task('the operator notes the time', async ({ context, server, forMs }) => {
     const [fromMs, at] = [context.nowMs, Math.ceil(context.wallMs)]
     await context.sleep(forMs / 2)
-    await context.until(() => server.isSaved, 120_000)
+    await server.untilSaved(120_000)
     context.tell(`the room is rolled back to ${seconds(fromMs)}`)
     const loss = context.lose(fromMs)
     // A restore may fail, for example if the moment is no longer kept.
@@ -82,11 +83,16 @@ export const hostEvents = {
       await server.restartAll()
     }
   }),
-  'second-host': task('a second host restores from the bucket, and writes', ({ context, server, forMs }) =>
-    server
-      .withSpare(server.bucket, db => db.put('rehearsal', forMs).then(() => context.sleep(forMs)))
-      .catch(error => context.tell(`  it fails with ${said(error)}`)),
-  ),
+  'second-host': task('a second host restores from the bucket, and writes', async ({ context, server, forMs }) => {
+    server.expectsFence = true
+    await server
+      .withSpare(server.bucket, db => db.put(['register', 'second host'], forMs).then(() => context.sleep(forMs)))
+      .catch(error => context.tell(`  it fails with ${said(error)}`))
+    // An idle host looks every 30 seconds, and a request may hang for a minute.
+    await context.until(() => server.isFenced, 130_000)
+    await server.untilSaved(120_000)
+  }),
+  'restore-rehearsed': task('the operator restores a copy of the bucket', ({ server }) => server.rehearseRestore()),
   'host-clock-jump': task('the clock of a host is 40 days ahead', async ({ context, machine, forMs }) => {
     context.setClock(machine.process, 40 * dayMs)
     await context.sleep(forMs)

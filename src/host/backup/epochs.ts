@@ -1,0 +1,80 @@
+/**
+ * The epochs of a backup, and the claims by which the bucket knows of them. A claim is an empty
+ * object with a name that is never used again. So the bucket needs no conditional writes.
+ *
+ *   owner/<epoch>-<epoch id>-<host id>-<sequence>-<nonce>
+ *
+ * `epoch` and `sequence` are decimal. The other parts are random, with 16 hexadecimal digits.
+ */
+import { hexEncode } from '../../base/hex.ts'
+import { randomBytes } from '../../base/random.ts'
+import type { Random } from '../../platform.ts'
+import type { BackupHost } from './backup-host.ts'
+import type { Bucket } from './bucket.ts'
+import { newestFirst, registryFolder, roomFolder } from './names.ts'
+import { epochKey } from './registry-rows.ts'
+import { forEachOf } from './waits.ts'
+
+/** The time in which one cell owns the backup. A row of that cell's registry. */
+export interface Epoch {
+  /** The owner writes to no generation with a lower number. */
+  readonly number: number
+  readonly id: string
+  /** The ids of the epochs that it has ended. */
+  readonly supersedes: readonly string[]
+  /** Present once a host of the cell has found that it must not write to this bucket. */
+  readonly fenced?: { readonly address: string; readonly reason: string }
+}
+
+export interface Claim {
+  readonly epoch: number
+  readonly epochId: string
+  /** Names a directory, and all copies of it. */
+  readonly hostId: string
+  readonly sequence: number
+  /** Tells two copies of a directory apart. */
+  readonly nonce: string
+}
+
+const claimsFolder = 'owner/'
+const form = /^owner\/(\d{1,5})-([0-9a-f]{16})-([0-9a-f]{16})-(\d{1,15})-([0-9a-f]{16})$/
+const listsAtOnce = 16
+
+export const newId = (random: Random): string => hexEncode(randomBytes(random, 8))
+
+export const nameOfClaim = ({ epoch, epochId, hostId, sequence, nonce }: Claim): string =>
+  `${claimsFolder}${epoch}-${epochId}-${hostId}-${sequence}-${nonce}`
+
+/** The lowest sequence number first. Other names are left out. */
+export async function claimsIn(bucket: Bucket): Promise<Claim[]> {
+  const claims: Claim[] = []
+  let next: string | undefined
+  do {
+    const page = await bucket.list(claimsFolder, next, 1000)
+    for (const { name } of page.objects) {
+      const [found, epoch, epochId = '', hostId = '', sequence, nonce = ''] = form.exec(name) ?? []
+      if (found !== undefined) claims.push({ epoch: Number(epoch), epochId, hostId, sequence: Number(sequence), nonce })
+    }
+    next = page.next
+  } while (next !== undefined)
+  return claims.sort((a, b) => a.sequence - b.sequence)
+}
+
+/** An epoch that supersedes all that the bucket has. It begins when the registry has it. */
+export async function nextEpoch({ registry, platform }: BackupHost, bucket: Bucket): Promise<Epoch> {
+  const former = await registry.db.get<Epoch>(epochKey)
+  let highest = former?.number ?? 0
+  // A room may be ahead of all claims, because release 0.3 counts its generations without them.
+  const consider = async (folder: string): Promise<void> => {
+    const { value: newest } = await newestFirst(bucket, folder).next()
+    highest = Math.max(highest, newest?.generation.number ?? 0)
+  }
+  await consider(registryFolder)
+  await forEachOf(registry.rows(), listsAtOnce, ({ id }) => consider(roomFolder(id)))
+  const ended = new Set(former === undefined ? [] : [...former.supersedes, former.id])
+  for (const { epoch, epochId } of await claimsIn(bucket)) {
+    highest = Math.max(highest, epoch)
+    ended.add(epochId)
+  }
+  return { number: highest + 1, id: newId(platform.random), supersedes: [...ended] }
+}
