@@ -157,13 +157,24 @@ describe('a call', () => {
     const { room, release } = await coreOfHost(hosted.host).enter('hall')
     // Each tab also has the outcome that it has not acknowledged.
     expect(await countOfResults(room.core)).toBe(2 * 8 + 1)
-    const clock = Object.create(room.core.clock, { wall: { value: () => Date.now() + 32 * 24 * 3_600_000 } })
-    const later = new OldRows(Object.create(room.core, { clock: { value: clock } }), error =>
-      hosted.reports.push(error),
-    )
-    await later.start()
+    const sweep = async (days: number): Promise<void> => {
+      const clock = Object.create(room.core.clock, { wall: { value: () => Date.now() + days * 24 * 3_600_000 } })
+      const later = new OldRows(Object.create(room.core, { clock: { value: clock } }), error =>
+        hosted.reports.push(error),
+      )
+      await later.start()
+      later.close()
+    }
+    for (const days of [40, 0]) await sweep(days)
+    expect(await countOfResults(room.core)).toBe(2 * 8 + 1)
+    await sweep(32)
+    // For these sweeps, a slow clock has dated this call. It gets a grace period of its own.
+    await call(hosted, 'who', undefined, { 'idempotency-key': 'late' })
+    await sweep(39)
+    // Its result, and the notice.
+    expect(await countOfResults(room.core)).toBe(2)
+    await sweep(46)
     expect(await countOfResults(room.core)).toBe(0)
-    later.close()
     release()
   })
 

@@ -192,7 +192,9 @@ describe('writes of guests', () => {
     }
     // The visitor, the rules, and the key.
     expect(await sweep(29)).toBe(3)
-    expect(await sweep(32)).toBe(1)
+    // A clock that is wrong for some days deletes nothing, however often that happens.
+    for (const days of [40, 46, 0, 50, -40, 32]) expect(await sweep(days)).toBe(3)
+    expect(await sweep(39)).toBe(1)
     await expect(write(losingNext(old), 2)).rejects.toMatchObject({ code: 'COMMIT_UNKNOWN' })
     await write(old, 3)
     expect(await host.db.get(['own', idOf(old)])).toBe(3)

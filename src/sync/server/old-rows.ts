@@ -3,8 +3,13 @@
  * results that are as old. Each host does it when it starts and then every few hours. Row 0003
  * keeps the newest write of all deleted rows, in the same commit: a page that began before it may
  * repeat a write whose row is gone, and is told COMMIT_UNKNOWN.
+ *
+ * The clock may be wrong, so a deletion takes two sweeps. The first one stores a notice. A sweep
+ * after the grace period deletes the rows that were old at the notice, and have not changed since.
+ *
+ *   60 000d 03   `{ day }` of the notice. Hosts of 0.3 delete it as they do a result.
  */
-import type { ByteRange } from '../../base/bytes.ts'
+import { type ByteRange, equalBytes } from '../../base/bytes.ts'
 import { isHarmonyError } from '../../base/errors.ts'
 import type { Timestamp } from '../../base/ids.ts'
 import { pagesOf } from '../../collections/background.ts'
@@ -13,15 +18,31 @@ import { encodeValue } from '../../core/encoding/value-encode.ts'
 import { EntryReader } from '../../core/entries.ts'
 import { readDefaults } from '../../core/options.ts'
 import { onlyOf } from '../../core/own-row.ts'
-import type { Data } from '../../core/ports.ts'
+import type { CoreOp, Data } from '../../core/ports.ts'
 import type { Cancel } from '../../platform.ts'
 import type { WriteCheck } from '../../shard/state-machine/command.ts'
 import { resultRows, type StoredResult } from './call-results.ts'
 import { dayOf, type RulesInForce, rulesRow, usedKeyRows, type VisitorRecord, visitorRows } from './guest-rows.ts'
 
 const keptDays = 30
+const graceDays = 7
 export const sweepPauseMs = 6 * 60 * 60 * 1000
 const rowsAtOnce = 200
+
+const noticeRow = Uint8Array.of(...resultRows.from, 3)
+
+interface Notice {
+  readonly day: number
+  readonly at: Timestamp
+}
+
+const datedRows: readonly (readonly [ByteRange, dayIn: (value: unknown) => unknown])[] = [
+  [visitorRows, value => (value as VisitorRecord).day],
+  [usedKeyRows, value => value],
+  [resultRows, value => (value as StoredResult).day],
+]
+
+const isOld = (day: unknown, today: number): boolean => typeof day !== 'number' || today - day > keptDays
 
 export class OldRows {
   private readonly core: Data
@@ -56,25 +77,45 @@ export class OldRows {
   }
 
   private async sweep(): Promise<void> {
+    if (this.isOver) return
     const today = dayOf(this.core.clock.wall())
-    const isOld = (day: unknown): boolean => typeof day !== 'number' || today - day > keptDays
-    await this.deleteFrom(visitorRows, value => isOld((value as VisitorRecord).day))
-    await this.deleteFrom(usedKeyRows, isOld)
-    await this.deleteFrom(resultRows, value => isOld((value as StoredResult).day))
+    const notice = await this.notice()
+    if (notice !== undefined && today >= notice.day && today < notice.day + graceDays) return
+    // A notice from the future is withdrawn.
+    const hasMore = await this.deleteNoticed(notice !== undefined && notice.day < today ? notice : undefined, today)
+    if (this.isOver || (!hasMore && notice === undefined)) return
+    const op: CoreOp = hasMore
+      ? { type: 'put', key: noticeRow, value: encodeValue({ day: today }) }
+      : { type: 'delete', key: noticeRow }
+    await this.core.write({ ops: [op], checks: [], idempotencyKey: undefined, timeoutMs: readDefaults.timeoutMs })
   }
 
-  private async deleteFrom(range: ByteRange, isOld: (value: unknown) => boolean): Promise<void> {
-    if (this.isOver) return
-    for await (const page of pagesOf(this.core, range, rowsAtOnce)) {
-      const old: WriteCheck[] = []
-      const reader = new EntryReader(page)
-      while (reader.next()) {
-        const decoded = decodeValue(reader.bytes, reader.valueFrom, reader.valueTo)
-        if (decoded.ok && isOld(decoded.value)) old.push({ key: reader.key(), at: reader.timestamp() })
+  private async notice(): Promise<Notice | undefined> {
+    const row = onlyOf(await this.core.getMany([noticeRow], readDefaults))
+    const decoded = row && decodeValue(row.bytes, row.valueFrom, row.valueTo)
+    return row !== undefined && decoded?.ok ? { day: (decoded.value as Notice).day, at: row.timestamp() } : undefined
+  }
+
+  /** Returns whether other rows are old today. */
+  private async deleteNoticed(notice: Notice | undefined, today: number): Promise<boolean> {
+    let hasMore = false
+    for (const [range, dayIn] of datedRows) {
+      if (this.isOver) break
+      for await (const page of pagesOf(this.core, range, rowsAtOnce)) {
+        const old: WriteCheck[] = []
+        const reader = new EntryReader(page)
+        while (reader.next()) {
+          const decoded = decodeValue(reader.bytes, reader.valueFrom, reader.valueTo)
+          if (!decoded.ok || !isOld(dayIn(decoded.value), today)) continue
+          const [key, at] = [reader.key(), reader.timestamp()]
+          if (notice !== undefined && at <= notice.at && isOld(dayIn(decoded.value), notice.day)) old.push({ key, at })
+          else hasMore ||= !equalBytes(key, noticeRow)
+        }
+        if (old.length > 0) await this.delete(old)
+        if (this.isOver) break
       }
-      if (old.length > 0) await this.delete(old)
-      if (this.isOver) return
     }
+    return hasMore
   }
 
   private async delete(old: readonly WriteCheck[]): Promise<void> {
