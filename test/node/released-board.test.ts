@@ -178,6 +178,7 @@ describe.each(releasesWith('board'))('the stores of release %s', release => {
     test.each([
       ['the host starts with the new key', 'rekeyedIdle', 'rekeyedIdle', [secondHostKey]],
       ['the new key restores rooms that were in use', 'rekeyed', 'empty', [secondHostKey]],
+      ['the new key alone restores an idle room', 'rekeyedIdle', 'empty', [secondHostKey]],
       ['both keys restore an idle room, too', 'rekeyedIdle', 'empty', [secondHostKey, hostKey]],
     ] as const)('%s', async (_, bucket, name, key) => {
       const { backup } = await site.bucket(stored.buckets[bucket])
@@ -185,15 +186,6 @@ describe.each(releasesWith('board'))('the stores of release %s', release => {
       expect(await host.use('home', continueBoard)).toEqual([])
       if (bucket === 'rekeyedIdle') expect(await host.use('idle', db => db.get('owner'))).toBe('member')
       expect(site.errors).toEqual([])
-    })
-
-    // A known fault: the restore begins at an object with the old key, although a base has the new
-    // one. Once it is mended, this bucket must give both rooms.
-    test('the new key alone fails to restore an idle room, and leaves the bucket as it is', async () => {
-      const { backup, objects } = await site.bucket(stored.buckets.rekeyedIdle)
-      const restoring = site.host(current, 'empty', { backup, key: secondHostKey, restore: { partial: true } })
-      await expect(restoring).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
-      expect(Object.fromEntries(objects)).toEqual(stored.buckets.rekeyedIdle)
     })
   })
 })

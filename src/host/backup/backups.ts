@@ -32,6 +32,7 @@ import { registryFolder, roomFolder } from './names.ts'
 import { Ownership } from './ownership.ts'
 import { erase, prune } from './prune.ts'
 import { type Deleted, deletedKey, deletedOf, deletedPrefix } from './registry-rows.ts'
+import { afterExpiry, Retention } from './retention.ts'
 import { survey } from './survey.ts'
 import { UploadLimiter } from './upload-limiter.ts'
 import { Uploader } from './uploader.ts'
@@ -41,6 +42,10 @@ import { admit, restoreAll } from './whole-restore.ts'
 /** How long the last upload may take. Callers wait while a room goes to sleep, so that is short. */
 const tailMs = { sleep: 1000, delete: 5000, close: 5000, registry: 2000, restore: 30_000 } as const
 const retryPolicy = { minMs: 1000, maxMs: 8000 }
+/**
+ * Differs from 0.3, which took a room with a former key for saved. So each room is checked once.
+ */
+const targetVersion = 2
 const retriesAtOnce = 8
 /** A follower leaves a room to its leader for this long. That host may never return. */
 const standByMs = 30_000
@@ -81,6 +86,7 @@ export class Backups {
   private readonly doubted = new Set<string>()
   /** Present while all rooms are being marked. */
   private marking: Promise<void> | undefined
+  private readonly retention: Retention
   private readonly deleting = new Places(2)
   /** Present from when the next try of the waiting rooms is planned until it has ended. */
   private cancelRetry: Cancel | undefined
@@ -102,11 +108,12 @@ export class Backups {
     })
     this.objectStore = new EncryptedObjectStore(this.ownership.guarded, host.keys.derive('backup'))
     this.limiter = new UploadLimiter(this.clock)
+    this.retention = new Retention(this.clock, settings.keepMs)
   }
 
   /** Changes with the bucket and with the first key. Then every room needs a new base. */
   get target(): string {
-    return `${this.objectStore.key} ${addressOf(this.settings.bucket)}`
+    return `${this.objectStore.key} ${targetVersion} ${addressOf(this.settings.bucket)}`
   }
 
   /** SAVE7. Resolves with whether `restoreAll` must follow. */
@@ -392,7 +399,14 @@ export class Backups {
     const deleted = await registry.db.scan<Deleted>({ prefix: [...deletedPrefix, name] }).toArray()
     const all = [...deleted.map(({ value }) => value).filter(({ id }) => id !== live?.id), ...(live ? [live] : [])]
     all.sort((a, b) => a.createdMs - b.createdMs)
-    const found = all.findLast(({ createdMs }) => createdMs <= atMs) ?? all[0]
+    let found = all.findLast(({ createdMs }) => createdMs <= atMs) ?? all[0]
+    // A fast clock has dated these rooms. Each may have begun with the end of its predecessor.
+    for (const next of all.filter(({ createdMs }) => createdMs > Math.max(atMs, this.clock.wall()))) {
+      if (found === undefined || found === live) break
+      const former = await survey(this.objectStore.bucket, roomFolder(found.id))
+      const endMs = former?.newest.timeMs ?? 0
+      if (Math.min(endMs, this.clock.wall()) < atMs) found = next
+    }
     // After a whole restore, a room that was created later may count as deleted.
     const source = atMs === Number.POSITIVE_INFINITY ? (live ?? found) : found
     if (source !== undefined) return { source, isLive: source === live }
@@ -407,7 +421,7 @@ export class Backups {
     const periodMs = Math.min(dayMs, keepMs)
     if (formerMs !== undefined && Math.floor(formerMs / periodMs) === Math.floor(nowMs / periodMs)) return
     this.deleting
-      .run(async () => (this.host.isOpen ? prune(bucket, folder, nowMs - keepMs) : undefined))
+      .run(async () => (this.host.isOpen ? prune(bucket, folder, this.retention.horizon()) : undefined))
       .catch(error => this.report('old objects of the backup were not deleted', error, room))
   }
 
@@ -424,13 +438,18 @@ export class Backups {
   /** Erases the backups of rooms that were deleted before the time that is kept. */
   private async expire(): Promise<void> {
     const { registry } = this.host
-    const { keepMs } = this.settings
     const { bucket } = this.objectStore
     if (this.ofRegistry?.leads !== true) return
-    const expired: Deleted[] = []
+    const horizon = this.retention.horizon()
+    const changing: Deleted[] = []
     for await (const { value } of registry.db.scan<Deleted>({ prefix: deletedPrefix }))
-      if (value.deletedMs < this.clock.wall() - keepMs) expired.push(value)
-    for (const room of expired) {
+      if (afterExpiry(horizon, value) !== value) changing.push(value)
+    for (const room of changing) {
+      const next = afterExpiry(horizon, room)
+      if (next !== undefined) {
+        await registry.db.put(deletedKey(room), next)
+        continue
+      }
       // The row is written before the deletion, which may have failed.
       const exists = (await registry.get(room.name))?.id === room.id
       if (!exists) await this.deleting.run(() => erase(bucket, roomFolder(room.id)))

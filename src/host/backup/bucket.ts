@@ -3,7 +3,8 @@
  *
  * BUCKET1  After `put` has resolved, `get` returns these bytes, and `list` has the name. No call
  *       shows a part of an object.
- * BUCKET2  `list` returns the objects of one folder in the order of their names, page by page.
+ * BUCKET2  `list` returns the objects of one folder page by page, in any order. The order of
+ *       their names saves requests.
  * BUCKET3  `get` of a missing object resolves with undefined, and `delete` of one succeeds.
  * BUCKET4  Every call settles within a time limit. It rejects with a `HarmonyError` that names the
  *       bucket and the cause. A `put` that has rejected may still take effect.

@@ -36,6 +36,9 @@ const keyOf = (secret: Uint8Array): Key => ({
   forNonces: hashed(secret, 'nonces'),
 })
 
+/** A bucket that refuses its credentials has the same code, UNAUTHORIZED. */
+export class MissingKey extends HarmonyError {}
+
 export class EncryptedObjectStore {
   readonly bucket: Bucket
   /** Uploaded since the start. */
@@ -82,6 +85,10 @@ export class EncryptedObjectStore {
     }
   }
 
+  opens(saved: Saved): boolean {
+    return this.keys.some(({ name }) => name === saved.key)
+  }
+
   /** @throws UNAUTHORIZED if no key opens the object. */
   assertKey(saved: Saved): void {
     this.keyFor(saved)
@@ -90,7 +97,7 @@ export class EncryptedObjectStore {
   private keyFor(saved: Saved): Key {
     const key = this.keys.find(({ name }) => name === saved.key)
     if (key !== undefined) return key
-    throw new HarmonyError(
+    throw new MissingKey(
       'UNAUTHORIZED',
       `the backup in ${this.bucket.place} was encrypted with another host key (object ${nameOf(saved)}); add that key to the list of host keys`,
     )

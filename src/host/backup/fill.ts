@@ -34,6 +34,7 @@ export async function fillFrom(
     folder: roomFolder(source.id),
     what: `the room "${source.name}"`,
     atMs,
+    nowMs: core.clock.wall(),
     sink,
   })
   await sink.finish()

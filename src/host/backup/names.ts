@@ -11,7 +11,8 @@
  * decimal. A base consists of the objects `-0.part` to `-<n - 1>.part`, and then `-<n>.base`.
  */
 import { type Timestamp, timestamp } from '../../base/ids.ts'
-import type { Bucket } from './bucket.ts'
+import { invalid } from '../../core/options.ts'
+import type { Bucket, Listed } from './bucket.ts'
 
 /** One history of a room. The next one begins when its versions count anew, as after a restore. */
 export interface Generation {
@@ -90,15 +91,36 @@ export const isSameGeneration = (a: Generation, b: Generation): boolean =>
 const firstPage = 128
 const laterPages = 1000
 
-/** The objects of a folder, the newest first. Other names are left out. */
-export async function* newestFirst(bucket: Bucket, folder: string): AsyncGenerator<Stored> {
+/**
+ * The objects of a folder, the newest first. Other names are left out.
+ * @param sample If so many names come in order, the bucket counts as sorted, and later pages are
+ *   read on demand. Otherwise the whole list is read and sorted first.
+ * @throws VALIDATION if the order ends after the sample.
+ */
+export async function* newestFirst(bucket: Bucket, folder: string, sample = 10_000): AsyncGenerator<Stored> {
+  const pending: Listed[] = []
+  let order: 'unknown' | 'sorted' | 'unsorted' = 'unknown'
+  let [lastListed, lastYielded] = ['', '']
   let next: string | undefined
   do {
     const page = await bucket.list(folder, next, next === undefined ? firstPage : laterPages)
-    for (const { name, bytes } of page.objects) {
-      const saved = parseName(folder, name)
+    next = page.next
+    for (const object of page.objects) {
+      if (!form.test(object.name.slice(folder.length))) continue
+      if (object.name < lastListed) {
+        if (order === 'sorted')
+          throw invalid(`${bucket.place} lists only a part of ${folder} in order; copy the backup to another place`)
+        order = 'unsorted'
+      }
+      lastListed = object.name
+      pending.push(object)
+    }
+    if (order === 'unknown' && pending.length >= sample) order = 'sorted'
+    if (order !== 'sorted' && next !== undefined) continue
+    for (const { name, bytes } of pending.splice(0).sort((a, b) => (a.name < b.name ? -1 : 1))) {
+      const saved = name === lastYielded ? undefined : parseName(folder, name)
+      lastYielded = name
       if (saved !== undefined) yield { ...saved, bytes }
     }
-    next = page.next
   } while (next !== undefined)
 }

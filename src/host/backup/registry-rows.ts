@@ -24,6 +24,8 @@ export const deletedPrefix = ['backup', 'deleted']
 
 export interface Deleted extends Pick<RoomRow, 'name' | 'id' | 'continues' | 'limits' | 'labels' | 'createdMs'> {
   readonly deletedMs: number
+  /** When a host first found it older than the retention (`retention.ts`). */
+  readonly expiredMs?: number
 }
 
 export const deletedKey = ({ name, id }: Pick<RoomRow, 'name' | 'id'>): string[] => [...deletedPrefix, name, id]
@@ -40,7 +42,11 @@ export interface SavedRegistry extends Replayed {
 }
 
 /** @throws As `replay`. */
-export async function savedRegistry(objectStore: EncryptedObjectStore, atMs: number): Promise<SavedRegistry> {
+export async function savedRegistry(
+  objectStore: EncryptedObjectStore,
+  atMs: number,
+  nowMs = atMs,
+): Promise<SavedRegistry> {
   const rooms = new Map<unknown, unknown>()
   const deleted = new Map<unknown, unknown>()
   const apply = (op: CoreOp): void => {
@@ -58,6 +64,6 @@ export async function savedRegistry(objectStore: EncryptedObjectStore, atMs: num
     },
     write: async (ops: readonly CoreOp[]) => ops.forEach(apply),
   }
-  const replayed = await replay({ objectStore, folder: registryFolder, what: 'the register', atMs, sink })
+  const replayed = await replay({ objectStore, folder: registryFolder, what: 'the register', atMs, nowMs, sink })
   return { ...replayed, rooms: [...rooms.values()] as RoomRow[], deleted: [...deleted.values()] as Deleted[] }
 }

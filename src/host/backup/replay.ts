@@ -5,13 +5,15 @@
  *       at a version that the ones before have reached. A gap is an error that tells the last
  *       moment before it.
  * SAVE6  The state at a moment is that before the first commit with a later time. So a restore has
- *       whole commits only, and none without those before it, even where a clock has jumped.
+ *       whole commits only, and none without those before it, even where a clock has jumped
+ *       (`commit-times.ts`).
  */
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import type { CoreOp } from '../../core/ports.ts'
 import { rowsOfBase } from './base.ts'
 import { decodeCommits, type SavedCommit } from './changes.ts'
-import type { EncryptedObjectStore } from './encrypted-object-store.ts'
+import { correctedTimes, shownTime, skewMsMax, type TimeOf } from './commit-times.ts'
+import { type EncryptedObjectStore, MissingKey } from './encrypted-object-store.ts'
 import { type Base, type Changes, isSameGeneration, nameOf, newestFirst, type Stored } from './names.ts'
 
 export interface Sink {
@@ -27,6 +29,8 @@ export interface Replaying {
   readonly what: string
   /** `Infinity`: the latest moment. */
   readonly atMs: number
+  /** By the wall clock. */
+  readonly nowMs: number
   readonly sink: Sink
 }
 
@@ -51,33 +55,40 @@ interface Start {
 const aheadMax = 16
 const aheadBytesMax = 256 * 1024
 
-export const shownTime = (ms: number): string => new Date(ms).toISOString()
+/** Other objects may have the same commits: whole, or with another key. */
+const isUnreadable = (error: unknown): error is HarmonyError =>
+  isHarmonyError(error, 'CORRUPT') || error instanceof MissingKey
 
 /**
  * @throws ABSENT if the backup begins after the moment; CORRUPT if it has no usable beginning;
- *   UNAUTHORIZED; the errors of the bucket and of the sink.
+ *   UNAUTHORIZED if it needs another key; VALIDATION if the clock was wrong at the moment; the
+ *   errors of the bucket and of the sink.
  */
 export async function replay(replaying: Replaying): Promise<Replayed> {
-  const { objectStore, what, atMs, sink } = replaying
-  const seen: Seen = { isOld: false, laterMs: undefined }
-  let damage: HarmonyError | undefined
-  for await (const start of startsOf(replaying, seen)) {
+  const { objectStore, folder, what, atMs, sink } = replaying
+  const timeOf = await correctedTimes({
+    ...replaying,
+    objects: newestFirst(objectStore.bucket, folder),
+    commitsOf: saved =>
+      commitsOf(objectStore, saved).catch(error => (isUnreadable(error) ? [] : Promise.reject(error))),
+  })
+  const seen: Seen = { isOld: false, laterMs: undefined, unreadable: undefined }
+  for await (const start of startsOf(replaying, timeOf, seen)) {
     try {
       if (start.base !== undefined) for await (const ops of rowsOfBase(objectStore, start.base)) await sink.write(ops)
     } catch (error) {
-      if (!isHarmonyError(error, 'CORRUPT')) throw error
-      damage = error
+      noteUnreadable(seen, error)
       await sink.clear()
       continue
     }
-    const replayed = await follow(replaying, start, damage, seen)
+    const replayed = await follow(replaying, start, timeOf, seen)
     if (replayed !== undefined) return replayed
   }
   const later = seen.laterMs === undefined ? '' : `; the next moment that can be restored is ${shownTime(seen.laterMs)}`
   const when = atMs === Number.POSITIVE_INFINITY ? '' : ` at or before ${shownTime(atMs)}`
   const { place } = objectStore.bucket
   if (!seen.isOld) throw new HarmonyError('ABSENT', `${place} has no backup of ${what}${when}${later}`)
-  const cause = damage?.message ?? 'its first objects are missing'
+  const cause = causeOfGap(seen) ?? 'its first objects are missing'
   const message = `the backup of ${what} in ${place} has a gap at its beginning (${cause}), so no moment${when} can be restored${later}`
   throw new HarmonyError('CORRUPT', message)
 }
@@ -87,10 +98,24 @@ interface Seen {
   isOld: boolean
   /** The earliest known moment after it that can be restored. */
   laterMs: number | undefined
+  /** Why an object was passed over. */
+  unreadable: HarmonyError | undefined
+}
+
+function noteUnreadable(seen: Seen, error: unknown): void {
+  if (!isUnreadable(error)) throw error
+  // Behind a damaged object, a former key is not the cause.
+  if (seen.unreadable === undefined || seen.unreadable.code === error.code) seen.unreadable = error
+}
+
+/** @throws UNAUTHORIZED, because a missing key is no damage. */
+function causeOfGap({ unreadable }: Seen): string | undefined {
+  if (unreadable?.code === 'UNAUTHORIZED') throw unreadable
+  return unreadable?.message
 }
 
 /** The newest one first. Keeps only the names that a replay can need. */
-async function* startsOf({ objectStore, folder, atMs }: Replaying, seen: Seen): AsyncGenerator<Start> {
+async function* startsOf({ objectStore, folder, atMs }: Replaying, timeOf: TimeOf, seen: Seen): AsyncGenerator<Start> {
   let first: Stored | undefined
   let changes: Stored<Changes>[] = []
   let newest = 0
@@ -102,7 +127,7 @@ async function* startsOf({ objectStore, folder, atMs }: Replaying, seen: Seen): 
       // If a later history had begun by then, this one does not lead to the moment.
       newest = seen.isOld ? Number.POSITIVE_INFINITY : saved.last
     }
-    const isLater = saved.timeMs > atMs
+    const isLater = timeOf(saved) > atMs
     seen.isOld ||= !isLater
     if (saved.kind === 'changes') {
       if (isLater) changes = changes.filter(({ after }) => after < saved.last)
@@ -117,12 +142,11 @@ async function* startsOf({ objectStore, folder, atMs }: Replaying, seen: Seen): 
 async function follow(
   { objectStore, what, atMs, sink }: Replaying,
   { base, changes, newest }: Start,
-  damagedBase: HarmonyError | undefined,
+  timeOf: TimeOf,
   seen: Seen,
 ): Promise<Replayed | undefined> {
   let version: number = base?.last ?? 0
-  let momentMs = base?.timeMs
-  let damage = damagedBase
+  let momentMs = base && timeOf(base)
   const ahead = new Map<Changes, Promise<readonly SavedCommit[]>>()
   for (const [i, saved] of changes.entries()) {
     for (const next of changes.slice(i, i + aheadMax)) {
@@ -136,12 +160,12 @@ async function follow(
     // An object of another leader may still cover what is missing before this one.
     if (saved.last <= version || saved.after > version) continue
     const commits = await (reading ?? commitsOf(objectStore, saved)).catch(error => {
-      if (!isHarmonyError(error, 'CORRUPT')) throw error
-      damage = error
+      noteUnreadable(seen, error)
       return []
     })
-    for (const { at, wallMs, ops } of commits) {
+    for (const { at, wallMs: timeMs, ops } of commits) {
       if (at <= version) continue
+      const wallMs = timeOf({ generation: saved.generation, last: at, timeMs })
       if (wallMs > atMs) {
         if (momentMs !== undefined) return { momentMs, gap: undefined }
         seen.laterMs = wallMs
@@ -149,7 +173,7 @@ async function follow(
       }
       await sink.write(ops)
       version = at
-      momentMs = Math.max(momentMs ?? 0, wallMs)
+      if (momentMs === undefined || wallMs > momentMs || wallMs < momentMs - skewMsMax) momentMs = wallMs
     }
   }
   if (momentMs === undefined) {
@@ -157,7 +181,7 @@ async function follow(
     return undefined
   }
   if (version >= newest || momentMs >= atMs) return { momentMs, gap: undefined }
-  const cause = damage?.message ?? 'an object is missing, or the bucket was out of reach for long'
+  const cause = causeOfGap(seen) ?? 'an object is missing, or the bucket was out of reach for long'
   const later = seen.laterMs === undefined ? '' : `, and the next one after the gap is ${shownTime(seen.laterMs)}`
   const message = `the backup of ${what} in ${objectStore.bucket.place} has a gap (${cause}); the last moment that can be restored is ${shownTime(momentMs)}${later}`
   return { momentMs, gap: new HarmonyError('CORRUPT', message) }

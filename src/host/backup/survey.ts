@@ -1,5 +1,6 @@
 /** Learns from a list of names where the backup of a room stands, usually with one request. */
 import type { Bucket } from './bucket.ts'
+import type { EncryptedObjectStore } from './encrypted-object-store.ts'
 import { isSameGeneration, newestFirst, type Saved, type Stored } from './names.ts'
 
 /** A base is cut into objects of this size. */
@@ -7,8 +8,11 @@ export const partBytes = 4 * 1024 * 1024
 
 /** What a restore to the latest moment would read. */
 export interface Weight {
-  /** The newest base. Undefined: there is none from which the changes lead to the end. */
-  base: { readonly bytes: number; readonly timeMs: number; readonly key: string } | undefined
+  /**
+   * The newest base. Undefined: there is none from which the changes lead to the end. Its `key`
+   * opens it and all those changes; it is undefined if they need a former key.
+   */
+  base: { readonly bytes: number; readonly timeMs: number; readonly key: string | undefined } | undefined
   /** Of the changes after it. */
   bytes: number
   objects: number
@@ -18,29 +22,49 @@ export interface Survey extends Weight {
   readonly newest: Saved
 }
 
-/** Undefined: the folder has no backup. */
-export async function survey(bucket: Bucket, folder: string): Promise<Survey | undefined> {
+/** So many names do not come in order by chance. */
+const orderSample = 100
+
+/** Undefined: the folder has no backup. @param key The name of the present key. */
+export async function survey(bucket: Bucket, folder: string, key?: string): Promise<Survey | undefined> {
   let found: Survey | undefined
-  /** The changes seen so far lead from this version to the end. */
-  let from = 0
-  for await (const saved of newestFirst(bucket, folder)) {
+  /** The changes seen so far lead from these versions to the end: all, and those with the key. */
+  let [from, fromWithKey] = [0, 0]
+  for await (const saved of newestFirst(bucket, folder, orderSample)) {
     if (saved.kind === 'part') continue
     if (found === undefined) {
       found = { newest: saved, base: undefined, bytes: 0, objects: 0 }
-      from = saved.last
+      from = fromWithKey = saved.last
     }
-    if (!isSameGeneration(saved.generation, found.newest.generation) || saved.last < from) break
-    if (saved.kind !== 'changes') return { ...found, base: startAt(saved, saved.part * partBytes + saved.bytes) }
-    found.bytes += saved.bytes
-    found.objects++
-    from = Math.min(from, saved.after)
-    // Before version 1 a room is empty, so these changes need no base.
-    if (from === 0) return { ...found, base: startAt(saved, 0) }
+    const needed = found.base === undefined ? from : fromWithKey
+    if (!isSameGeneration(saved.generation, found.newest.generation) || saved.last < needed) break
+    const hasKey = saved.key === key && saved.last >= fromWithKey
+    if (saved.kind === 'changes') {
+      found.bytes += saved.bytes
+      found.objects++
+      from = Math.min(from, saved.after)
+      if (hasKey) fromWithKey = Math.min(fromWithKey, saved.after)
+      // Before version 1 a room is empty, so its first changes need no base.
+      if (saved.after > 0) continue
+    }
+    if (hasKey) return { ...found, base: startAt(saved, key) }
+    found.base ??= startAt(saved, undefined)
   }
   return found
 }
 
-const startAt = ({ timeMs, key }: Stored, bytes: number): Weight['base'] => ({ bytes, timeMs, key })
+function startAt(saved: Stored, key: string | undefined): Weight['base'] {
+  return { bytes: saved.kind === 'changes' ? 0 : saved.part * partBytes + saved.bytes, timeMs: saved.timeMs, key }
+}
+
+/** @throws UNAUTHORIZED if no key opens any object at the version of the newest one. */
+export async function assertKeyOfEnd(objectStore: EncryptedObjectStore, newest: Saved): Promise<void> {
+  for await (const saved of newestFirst(objectStore.bucket, newest.generation.folder)) {
+    if (!isSameGeneration(saved.generation, newest.generation) || saved.last < newest.last) break
+    if (objectStore.opens(saved)) return
+  }
+  objectStore.assertKey(newest)
+}
 
 /** A small base is not renewed for every few commits. */
 const baseBytesMin = 64 * 1024

@@ -71,7 +71,7 @@ interface Chain extends Weight {
   readonly generation: Generation
   /** The next changes follow this version. */
   last: Timestamp
-  /** No commit up to there is later. */
+  /** The latest time in the last changes. */
   timeMs: number
 }
 
@@ -132,7 +132,9 @@ export class Uploader {
   /** As `unsentSinceMs`, with the commits that the core has not announced yet. */
   get waitsSinceMs(): number | undefined {
     if (this.stopped !== undefined || !this.leads) return this.unsentSinceMs
-    return this.isSaved ? undefined : (this.unsentSinceMs ?? this.host.core.clock.wall())
+    const nowMs = this.host.core.clock.wall()
+    // The clock may have gone back.
+    return this.isSaved ? undefined : Math.min(this.unsentSinceMs ?? nowMs, nowMs)
   }
 
   /** The last entry that the bucket has. Undefined: this uploader has sent nothing. */
@@ -183,7 +185,12 @@ export class Uploader {
 
   private hasSaved(through: Index): boolean {
     const { known } = this
-    return this.place >= through && (known === 'trusted' || (typeof known === 'object' && known.base !== undefined))
+    return this.place >= through && (known === 'trusted' || (typeof known === 'object' && this.isRestorable(known)))
+  }
+
+  /** The present key alone restores the end of the chain. */
+  private isRestorable({ base }: Chain): boolean {
+    return base?.key === this.host.objectStore.key
   }
 
   private get mustAsk(): boolean {
@@ -202,7 +209,7 @@ export class Uploader {
     if (!this.leads) {
       // Another leader continues the chain.
       if (typeof this.known === 'object' && this.base === undefined && this.log.applied > this.place)
-        this.known = isStored(this.known) ? 'trusted' : 'unknown'
+        this.known = isStored(this.known) && this.isRestorable(this.known) ? 'trusted' : 'unknown'
       this.unsentSinceMs = undefined
       return
     }
@@ -260,7 +267,7 @@ export class Uploader {
     const { known, host } = this
     const isWhole = known === 'trusted' || (typeof known === 'object' && isStored(known))
     const last = typeof known === 'object' ? known.last : 0
-    const found = await survey(host.objectStore.bucket, host.folder)
+    const found = await survey(host.objectStore.bucket, host.folder, host.objectStore.key)
     this.assertRuns()
     const isLost = isWhole ? found?.base === undefined || found.newest.last < last : known === 'begun' && !found?.base
     const generation = found?.newest.generation
@@ -391,13 +398,13 @@ export class Uploader {
         this.assertRuns()
         this.failures = 0
         chain.last = last
-        chain.timeMs = commits.reduce((latest, { wallMs }) => Math.max(latest, wallMs), chain.timeMs)
+        chain.timeMs = commits.reduce((latest, { wallMs }) => Math.max(latest, wallMs), 0)
         chain.bytes += content.length
         chain.objects++
         this.log.release(through)
       }
       this.place = through
-      if (chain.base !== undefined) this.unsentSinceMs = this.isSaved ? undefined : isFull ? chain.timeMs : begunMs
+      if (this.isRestorable(chain)) this.unsentSinceMs = this.isSaved ? undefined : isFull ? chain.timeMs : begunMs
       const version = snapshot && parseVersion(snapshot.version)
       if (snapshot === undefined || version === undefined || (isFull && chain.last < version)) return
       // Entries that change nothing have versions, too. The name has that of the last commit, so

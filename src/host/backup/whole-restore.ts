@@ -15,7 +15,8 @@ import { hostClosed } from '../hibernation.ts'
 import type { RoomRow } from '../ports.ts'
 import type { BackupHost } from './backup-host.ts'
 import { CommitLog } from './commit-log.ts'
-import type { EncryptedObjectStore } from './encrypted-object-store.ts'
+import { shownTime } from './commit-times.ts'
+import { type EncryptedObjectStore, MissingKey } from './encrypted-object-store.ts'
 import { nextEpoch } from './epochs.ts'
 import { fillFrom } from './fill.ts'
 import { newestFirst, registryFolder } from './names.ts'
@@ -30,7 +31,7 @@ import {
   type SavedRegistry,
   savedRegistry,
 } from './registry-rows.ts'
-import { shownTime } from './replay.ts'
+import { assertKeyOfEnd } from './survey.ts'
 import { forEachOf } from './waits.ts'
 
 const latest = Number.POSITIVE_INFINITY
@@ -69,7 +70,7 @@ export async function admit(
     : await newestFirst(objectStore.bucket, registryFolder).next()
   const isForeign = newest !== undefined && newest.generation.cluster !== new CommitLog(core).cluster
   // A wrong key must be refused before the registry is sealed with it.
-  if (isForeign && requested !== undefined) objectStore.assertKey(newest)
+  if (isForeign && requested !== undefined) await assertKeyOfEnd(objectStore, newest)
   return db.transaction(async tx => {
     if ((await tx.get(restoringKey)) !== undefined) {
       if (requested === undefined) throw unfinishedRestore()
@@ -130,7 +131,7 @@ export async function restoreAll(
 async function work(host: BackupHost, objectStore: EncryptedObjectStore, requested: WholeRestore): Promise<void> {
   const { registry, changes } = host
   const { db } = registry
-  const saved = await savedRegistry(objectStore, requested.atMs)
+  const saved = await savedRegistry(objectStore, requested.atMs, host.platform.clock.wall())
   if (saved.gap !== undefined && !requested.isPartial) throw withAdvice([saved.gap])
   if (saved.gap !== undefined) host.report(saved.gap)
   const begun = await db.get(restoringKey)
@@ -144,7 +145,7 @@ async function work(host: BackupHost, objectStore: EncryptedObjectStore, request
   await forEachOf(rooms, roomsAtOnce, async row => {
     const problem = await restoreRoom(host, objectStore, requested, row)
     if (problem === undefined) return
-    const isYoung = problem.code === 'ABSENT' && row.createdMs > saved.momentMs - youngMs
+    const isYoung = problem.code === 'ABSENT' && Math.abs(saved.momentMs - row.createdMs) < youngMs
     if (!requested.isPartial && !isYoung) problems.push(problem)
     else host.report(new HarmonyError(problem.code, `this room is left out: ${problem.message}`), row.name)
   })
@@ -173,6 +174,7 @@ async function restoreRoom(host: BackupHost, objectStore: EncryptedObjectStore, 
       async fill(room) {
         const { gap } = await fillFrom(objectStore, row, requested.atMs, room.local).catch(error => {
           if (isHarmonyError(error, 'ABSENT') || isHarmonyError(error, 'CORRUPT')) problem = error
+          if (requested.isPartial && error instanceof MissingKey) problem = error
           throw error
         })
         if (gap === undefined) return
