@@ -77,9 +77,6 @@ export const eventKinds = Object.keys(kinds) as readonly EventKind[]
 export const switchedOff: Readonly<Partial<Record<EventKind, string>>> = {
   'version-rolled-back': 'older rules under a greater version cannot read the room',
   'host-disk-full': 'a cell does not go on without the full host',
-  'key-change': 'a restore needs the retired key',
-  'host-clock-jump': 'restores stop at the commit with the fast clock',
-  'bucket-unsorted': 'a restore gives an old state',
 }
 
 export const deviceNames = ['ada', 'bob', 'cy'] as const
