@@ -80,6 +80,7 @@ test('each refusal has its status, and creates nothing', async () => {
   expect(await harmonydb('rooms', 'create', '../up')).toEqual(refusal(2, '../up'))
   expect(await harmonydb('rooms', 'create', 'x', '--user', 'login:nobody')).toEqual(refusal(8, 'nobody has no rooms'))
   expect(await harmonydb('rooms', 'create', 'x', '--bytes', '5 apples')).toEqual(refusal(2, '50MB'))
+  expect(await harmonydb('rooms', 'take-over-backup')).toEqual(refusal(2, '--backup'))
   expect(await harmonydb('rooms', 'update', 'hall')).toEqual(refusal(2, 'name a limit or a label'))
   expect(await harmonydb('put', 'a', '1')).toEqual(refusal(2, 'name one of its rooms with --room'))
   expect(await harmonydb('serve', '--port', '0')).toEqual(refusal(2, 'harmonydb host'))
@@ -163,6 +164,29 @@ test('a room is restored under another name, and the lag of the backup is a metr
   await use('a', db => db.put('seat', 2))
   expect((await harmonydb('rooms', 'restore', 'b', '--as', 'a', '--replace')).status).toBe(0)
   expect(await use('a', db => db.get('seat'))).toBe(1)
+})
+
+test('a former host is fenced off from its backup folder, says so, and takes it over on command', async () => {
+  const backup = folder.in('saved')
+  const restored = (name: string) => start({ backup, dir: folder.in(name), restore: true })
+  const first = await start({ backup })
+  await first.rooms.create('a')
+  await first.close()
+  const second = await restored('second')
+  await second.use('a', db => db.put('by', 'second'))
+  await second.close()
+  const errors: unknown[] = []
+  const former = await start({ backup, onError: error => errors.push(error) })
+  await former.use('a', db => db.put('by', 'former'))
+  await until(() => errors.length > 0, 'the report')
+  expect(errors).toMatchObject([{ code: 'LOCKED' }])
+  expect(former.metrics()).toContain('\nharmonydb_backup_fenced 1\n')
+  expect(await out('status')).toMatch(/fenced/)
+  expect(await json('rooms', 'take-over-backup')).toEqual([{ takenOver: true }])
+  await until(() => former.stats().backup?.unsentRooms === 0, 'the upload')
+  expect(former.metrics()).toContain('\nharmonydb_backup_fenced 0\n')
+  await former.close()
+  expect(await (await restored('third')).use('a', db => db.get('by'))).toBe('former')
 })
 
 test('the control channel is on loopback, and needs the token that only the owner can read', async () => {
