@@ -25,7 +25,9 @@ export const nodeClock: Clock = {
       timer.unref()
     }
     arm()
-    return () => clearTimeout(timer)
+    // Node has a list for each delay. It keeps that of a cleared timer until the delay has passed,
+    // unless the timer is referenced. Short delays recur, so their lists are worth keeping.
+    return () => clearTimeout(delayMs > 60_000 ? timer.ref() : timer)
   },
   soon: run => soon(run),
 }

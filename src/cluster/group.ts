@@ -2,6 +2,8 @@
  * One Raft group on this peer: its replica, and the clients of this process that use it. Links,
  * membership and storage belong to the peer (`peer.ts`), which may have several groups.
  */
+
+import type { CommitBudget } from '../base/commit-budget.ts'
 import { HarmonyError } from '../base/errors.ts'
 import {
   type ClusterId,
@@ -50,6 +52,7 @@ export interface GroupHost {
   readonly links: Links
   readonly store: Pick<Store, 'directory' | 'wal' | 'generation'>
   readonly limits: RaftLimits
+  readonly commitBudget?: CommitBudget | undefined
   readonly checkpoints: Checkpoints
   readonly leaseMs: number
   readonly timing: PeerTiming
@@ -144,6 +147,7 @@ export class Group {
     this.clients = new Clients({
       clock: clientClock,
       hostClock: clock,
+      commitBudget: host.commitBudget,
       random,
       engine,
       self,
@@ -376,6 +380,7 @@ export class Group {
       clock,
       directory: store.directory,
       wal: store.wal,
+      commitBudget: host.commitBudget,
       engine: this.engine,
       checkpoints,
       leaseMs,

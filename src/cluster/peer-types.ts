@@ -1,4 +1,6 @@
 /** The options, events and status of a peer (`peer.ts`). */
+
+import type { CommitBudget } from '../base/commit-budget.ts'
 import type { HarmonyError } from '../base/errors.ts'
 import { type ClusterId, type GroupId, type Index, index, type PeerId, term } from '../base/ids.ts'
 import type { OutdatedSide } from '../base/levels.ts'
@@ -39,6 +41,8 @@ export interface PeerOptions {
   readonly checkpointBytes?: number
   /** Keeps the tail of the log from the start on, until a backup sets `History.keptAfter`. */
   readonly keepsLog?: boolean | undefined
+  /** A limit that the caches of recent commits share with those of other peers. */
+  readonly commitBudget?: CommitBudget | undefined
   readonly limits?: Partial<RaftLimits>
   readonly timing?: Partial<PeerTiming>
   /**
@@ -58,6 +62,8 @@ export interface PeerOptions {
   /** Something in `status()` changed. Called at most once per event-loop turn. */
   readonly onChange: () => void
   readonly onEvent: (event: PeerEvent) => void
+  /** A read has met damage that no other peer can repair. This peer goes on with the rest. */
+  readonly onDamaged?: (error: HarmonyError) => void
 }
 
 export type StartMesh = (self: PeerId, advert: Advert, events: MeshEvents) => Mesh

@@ -6,6 +6,7 @@
 import { assert } from '../base/assert.ts'
 import { HarmonyError } from '../base/errors.ts'
 import { type ClusterId, clusterId, type PeerId } from '../base/ids.ts'
+import { markPermanent } from '../base/permanent-damage.ts'
 import { hashDomain } from '../mesh/room-key.ts'
 import type { Advert } from '../mesh/types.ts'
 import type { Done, Platform } from '../platform.ts'
@@ -136,7 +137,7 @@ export class Peer {
       ...{ clock, clientClock: host.clientClock, ...this.timing },
       tick: () => {
         this.guarded(() => this.onTick())
-        return this.isDone ? 'done' : this.links.pace === 'busy' ? 'busy' : 'quiet'
+        return this.isDone ? 'done' : this.links.pace === 'busy' || this.awaitsVoters ? 'busy' : 'quiet'
       },
       onSlept: () => {
         for (const group of this.groups) group.leaderSeenMs = clock.now()
@@ -427,7 +428,9 @@ export class Peer {
    * be the last one that has the data, and no leader could admit a new member.
    */
   private damaged(error: HarmonyError): void {
-    if (this.clusterNote.isSpare(id => this.links.adverts.has(id))) this.fail(error)
+    if (this.clusterNote.isSpare(id => this.links.adverts.has(id))) return this.fail(error)
+    markPermanent(error)
+    this.options.onDamaged?.(error)
   }
 
   // Groups and links
@@ -468,6 +471,7 @@ export class Peer {
       ...{ platform, clientClock, self, links, store, limits, checkpoints, acknowledged },
       timing: this.timing,
       leaseMs: leaseMs(options, limits, this.timing),
+      commitBudget: options.commitBudget,
       trace: options.trace,
       traceReceived: options.traceReceived,
       unusable: () => this.unusable(),
@@ -558,6 +562,12 @@ export class Peer {
     if (isQuiet) return links.setPace(this.groups.some(of => of.clients.watchers.size > 0) ? 'watching' : 'resting')
     links.setPace('busy')
     if (!this.isDone) this.ticker.rouse()
+  }
+
+  /** PILOT11: only a tick ends the wait for a third member that does not come. */
+  private get awaitsVoters(): boolean {
+    if (this.options.policy?.keepsVoterCount !== true || this.links.adverts.size === 0) return false
+    return this.replica?.status().configuration.voters.length === 1
   }
 
   /** The peer is alone, outside any room and without spaces, and no tick would do anything. */

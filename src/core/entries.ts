@@ -48,14 +48,22 @@ const ownBytesMin = 4096
 let spare = noBytes
 const spareBytesMax = 4 * 1024 * 1024
 
+/**
+ * The buffer of the last copied value, usually the memory of a page cache. All packers share it,
+ * because each idle one would otherwise retain memory that its cache has given up.
+ */
+let source: { readonly bytes: Uint8Array; readonly view: DataView } | undefined
+
+/** For a database that has closed. */
+export function releasePackerSource(): void {
+  source = undefined
+}
+
 /** Reusable. Packed results stay valid. */
 export class EntryPacker {
   count = 0
   private buffer: Uint8Array = new Uint8Array(1024)
   private view = viewOf(this.buffer)
-  /** The buffer of the last copied value, usually the memory of the page cache. */
-  private source: Uint8Array = this.buffer
-  private sourceView = this.view
   /** Start of the entries that are being packed. */
   private start = 0
   private used = 0
@@ -191,11 +199,9 @@ export class EntryPacker {
       this.used += to - from
       return
     }
-    if (bytes !== this.source) {
-      this.source = bytes
-      this.sourceView = viewOf(bytes)
-    }
-    const { view, sourceView } = this
+    if (bytes !== source?.bytes) source = { bytes, view: viewOf(bytes) }
+    const { view } = this
+    const sourceView = source.view
     const wideTo = to - 3
     let at = this.used
     let i = from

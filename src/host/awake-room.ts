@@ -2,6 +2,7 @@
 
 import type { Database, DatabaseEvent } from '../api/types.ts'
 import { HarmonyError } from '../base/errors.ts'
+import { markPermanent } from '../base/permanent-damage.ts'
 import { collectionLayer } from '../collections/layer.ts'
 import { provideTextRules } from '../collections/words/loaded.ts'
 import { textRules } from '../collections/words/text-rules.ts'
@@ -10,11 +11,13 @@ import { createLivePage } from '../live/live-page.ts'
 import type { LocalCore } from '../local/local-core.ts'
 import { LimitError } from '../sync/protocol/errors.ts'
 import type { Rules } from '../sync/rules/rules.ts'
+import type { DiskSpace } from './disk-space.ts'
 import type { Hibernation } from './hibernation.ts'
 import type { HostKeys } from './host-keys.ts'
 import type { LocalList } from './local-list.ts'
 import type {
   AwakeRoom,
+  Cell,
   Hold,
   HostPlatform,
   MakeService,
@@ -39,6 +42,9 @@ export interface RoomHost {
   readonly services: readonly MakeService[]
   /** Before that, rooms get no services, because a whole restore may be under way. */
   readonly hasStarted: boolean
+  readonly space: DiskSpace
+  readonly cell: Cell
+  countCorruption(): void
   refused(error: LimitError): LimitError
   report(error: unknown, room?: string): void
 }
@@ -125,6 +131,12 @@ export class HostedRoom implements AwakeRoom {
       random: host.platform.random,
       ...(host.platform.spool && { spool: host.platform.spool }),
     })
+    local.onDamaged = error => {
+      // Once for each wake, and not for each read.
+      local.onDamaged = undefined
+      host.countCorruption()
+      this.report(error)
+    }
     local.events(onEvent)
   }
 
@@ -268,12 +280,25 @@ export class HostedRoom implements AwakeRoom {
     }
   }
 
+  private onPaused(why: HarmonyError): void {
+    const { host } = this
+    this.report(why)
+    if (why.code === 'CORRUPT') return host.countCorruption()
+    host.space.onRefusedWrite()
+    // DISK2
+    if (host.cell.hosts.length > 1 && host.space.isFull) void host.hibernation.end(this.id, 'close')
+  }
+
   private onEvent(event: DatabaseEvent): void {
-    if (event.type === 'paused') this.report(new HarmonyError(event.code, event.message))
+    if (event.type === 'paused') this.onPaused(new HarmonyError(event.code, event.message))
     if (event.type === 'duplicate')
       this.report(new HarmonyError('UNIQUE', `the index ${event.collection}.${event.index} has a duplicate`))
     if (event.type !== 'error') return
     this.report(event.error)
+    if (this.local.isStopped && event.error.code === 'CORRUPT') {
+      markPermanent(event.error)
+      this.host.countCorruption()
+    }
     // The next wake reads what the disk really has.
     if (this.local.isStopped && this.isAwake) void this.host.hibernation.end(this.id, 'close')
   }

@@ -16,6 +16,8 @@ import { FollowedPlace, HostedRoom } from './awake-room.ts'
 import type { BackupSettings } from './backup/backup-host.ts'
 import { Backups, keepingLogs } from './backup/backups.ts'
 import { assertNoRestore } from './backup/whole-restore.ts'
+import { Deletions } from './deletions.ts'
+import { DiskSpace } from './disk-space.ts'
 import { type Held, Hibernation, hostClosed } from './hibernation.ts'
 import { HostKeys } from './host-keys.ts'
 import { LocalList } from './local-list.ts'
@@ -62,6 +64,7 @@ export class HostCore implements RoomsHost {
   readonly list: LocalList
   readonly hibernation: Hibernation<HostedRoom>
   readonly cell: Cell
+  readonly space: DiskSpace
   readonly timers = new SharedRuns()
   readonly backups: Backups | undefined
   readonly changes: RoomChanges = new RoomChanges(this)
@@ -88,6 +91,8 @@ export class HostCore implements RoomsHost {
     roomsMax: 0,
     creationsPerUser: 0,
   }
+  private readonly deletions: Deletions = new Deletions(this)
+  private corruptions = 0
   private calls = 0
   private onCallsEnded: (() => void) | undefined
   private closing: Promise<void> | undefined
@@ -124,6 +129,7 @@ export class HostCore implements RoomsHost {
     this.roomLimits = { ...roomLimitsDefault, ...options.roomLimits }
     this.rooms = roomsOf(this)
     this.list = list
+    this.space = new DiskSpace(platform.disk, error => this.report(error))
     this.hibernation = new Hibernation<HostedRoom>({
       clock: platform.clock,
       awakeMax: this.limits.awakeMax,
@@ -194,9 +200,12 @@ export class HostCore implements RoomsHost {
 
   /** All rooms need these two stores, and nothing opens them again. */
   private reportTrouble(store: string, core: HostedRoom['local']): void {
+    this.space.stores.push(core)
     core.events(event => {
       if (event.type !== 'error' && event.type !== 'paused') return
       const { code, message } = event.type === 'error' ? event.error : event
+      if (code === 'QUOTA') this.space.onRefusedWrite()
+      if (code === 'CORRUPT') this.countCorruption()
       const remedy = core.isStopped ? '; mend the disk, and restart the host' : ''
       this.report(new HarmonyError(code, `${this.platform.disk.pathOf(store)}: ${message}${remedy}`))
     })
@@ -217,9 +226,12 @@ export class HostCore implements RoomsHost {
     return this.list.core.isStopped || (this.hasStarted && this.registry.core.isStopped)
   }
 
-  /** For `/ready`: it has the registry, and has caught up with the other hosts (CELL3). */
+  /**
+   * For `/ready`: it has the registry and disk space, and has caught up with the other hosts
+   * (CELL3).
+   */
   get isReady(): boolean {
-    return this.hasStarted && !this.needsRestart && this.isOpen && this.cell.isReady
+    return this.hasStarted && !this.needsRestart && this.isOpen && !this.space.isFull && this.cell.isReady
   }
 
   get isOpen(): boolean {
@@ -231,6 +243,7 @@ export class HostCore implements RoomsHost {
     return {
       ...this.hibernation.counts,
       ...this.changes.counts,
+      corruptions: this.corruptions,
       timers: { ...this.timers.counts },
       refusals: { ...this.refusals },
     }
@@ -254,6 +267,10 @@ export class HostCore implements RoomsHost {
 
   report(error: unknown, room?: string): void {
     this.options.report(error, room)
+  }
+
+  countCorruption(): void {
+    this.corruptions++
   }
 
   refused(error: LimitError): LimitError {
@@ -324,10 +341,7 @@ export class HostCore implements RoomsHost {
   }
 
   delete(name: string): Promise<boolean> {
-    return this.call(async () => {
-      await this.backups?.beforeDelete(roomNameOf(name))
-      return this.changes.delete(roomNameOf(name))
-    })
+    return this.call(() => this.deletions.delete(roomNameOf(name)))
   }
 
   /**
@@ -400,7 +414,8 @@ export class HostCore implements RoomsHost {
     })
   }
 
-  private created(name: string, creation: Creation): Promise<Hold | undefined> {
+  private async created(name: string, creation: Creation): Promise<Hold | undefined> {
+    this.cell.assertMayWake()
     return this.changes.create(name, creation).catch(error => {
       // Other limits count their refusals themselves.
       if (error instanceof LimitError && ['roomsMax', 'creationsPerUser'].includes(error.limit)) this.refused(error)
@@ -410,6 +425,7 @@ export class HostCore implements RoomsHost {
 
   /** Undefined: no room of this name is `ready`. */
   private async holdNamed(name: string): Promise<Hold | undefined> {
+    if (this.registry.core.isOutOfSpace) this.cell.assertMayWake()
     for (let row = await this.changes.readyRow(name); row !== undefined; ) {
       try {
         return await this.hold(row, 'use')
@@ -424,6 +440,7 @@ export class HostCore implements RoomsHost {
   }
 
   private async hold(room: Named, to: 'use' | 'found' | 'attend'): Promise<Held<HostedRoom>> {
+    if (this.hibernation.stateOf(room.id) !== 'awake') this.cell.assertMayWake(room)
     try {
       const held = await this.hibernation.hold(room.id, () => this.openRoom(room, to === 'found'), to !== 'attend')
       this.failing.delete(room.id)
@@ -433,6 +450,7 @@ export class HostCore implements RoomsHost {
       else if (!isTransient(error) && !isHarmonyError(error, 'ABSENT') && !this.failing.has(room.id)) {
         if (this.failing.size >= failingMax) this.failing.clear()
         this.failing.add(room.id)
+        if (isHarmonyError(error, 'CORRUPT')) this.countCorruption()
         this.report(error, room.name)
       }
       throw error
@@ -454,6 +472,7 @@ export class HostCore implements RoomsHost {
     const { cell, list, registry } = this
     const entry = (await registry.find({ id, name }, { consistency: 'local' })) ?? (await registry.find({ id, name }))
     if (entry === undefined || entry.value.state === 'deleting') throw noRoom(name)
+    this.deletions.assertKept({ id, name })
     const place = new FollowedPlace(entry, this.keys)
     this.places.set(name, (this.places.get(name) ?? new Set()).add(place))
     let local: HostedRoom['local'] | undefined

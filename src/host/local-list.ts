@@ -33,6 +33,8 @@ interface Entry extends Listed {
 }
 
 const storeName = 'local'
+/** No follower ever asks for its log entries, and a cache of them would grow with each wake. */
+const coreOptions = { limits: { cacheBytesMax: 0 } }
 const wakesAtOnce = 16
 /** The wall clock may jump, so no timer runs longer. */
 const lookMsMax = 10_000
@@ -59,7 +61,7 @@ export class LocalList {
   /** Its directory's lock is that of the host. @throws LOCKED, and the errors of the storage. */
   static async open(platform: HostPlatform, report: (error: unknown) => void): Promise<LocalList> {
     const load = async (directory: Directory): Promise<LocalList> => {
-      const list = new LocalList(await platform.openCore(storeName, directory), platform.clock)
+      const list = new LocalList(await platform.openCore(storeName, directory, coreOptions), platform.clock)
       await list.load().catch(error => list.close().finally(() => Promise.reject(error)))
       return list
     }

@@ -46,6 +46,7 @@ export function loneCell(platform: HostPlatform): Cell {
     isReady: true,
     stats: () => undefined,
     start() {},
+    assertMayWake() {},
     openRegistry,
     found: async ({ id }) => start(id, await disk.open(id)),
     spread: async () => {},

@@ -2,6 +2,7 @@
  * What a host asks of its platform and of its cell, and what it offers to the services of a room.
  */
 import type { Database } from '../api/types.ts'
+import type { CommitBudget } from '../base/commit-budget.ts'
 import type { Core } from '../core/ports.ts'
 import type { OpenSpool } from '../database/backup/spool.ts'
 import type { LocalCore } from '../local/local-core.ts'
@@ -15,6 +16,8 @@ export interface HostDisk {
   has(name: string): boolean
   /** Whether there is a directory of any room. */
   hasRooms(): boolean
+  /** `Infinity` if the system does not tell. */
+  freeBytes(): number
   /** Creates the directory if it is missing. */
   open(name: string): Promise<Directory>
   /** Removes a closed directory with all its files, if it is there. */
@@ -31,6 +34,8 @@ export interface HostPlatform {
   /** Runs the callback in a later turn of the event loop. */
   readonly nextTurn: (run: () => void) => void
   readonly disk: HostDisk
+  /** For all rooms. `openCore` gives it to their peers. */
+  readonly commitBudget?: CommitBudget | undefined
   /** Where an import keeps its file. Default: in memory. */
   readonly spool?: OpenSpool
   /** Starts the peer of a store, in no room. It closes the directory, also if it fails. */
@@ -144,6 +149,8 @@ export interface Cell {
   openRegistry(): Promise<LocalCore>
   /** The host can wake rooms from now on. */
   start(): void
+  /** DISK2. @param room Undefined for a new one. @throws TIMEOUT (limit `disk`) */
+  assertMayWake(room?: Pick<RoomPlace, 'id' | 'name'>): void
   /** HOST2: founds the cluster of a new room. Only its founder calls it, and only once. */
   found(room: RoomPlace): Promise<LocalCore>
   /** HOST2: resolves when enough hosts have what the founder has written. `ready` follows. */

@@ -76,6 +76,17 @@ export class Registry {
     return this.db.get<RoomRow>(['room', name])
   }
 
+  /** A store that is out of space answers only local reads, and none while it opens again. */
+  async getWhilePaused(name: string, retries = 10): Promise<RoomRow | undefined> {
+    try {
+      return await this.db.get<RoomRow>(['room', name], { consistency: 'local' })
+    } catch (error) {
+      if (retries === 0) throw error
+      await pause(this.core.clock, unsureMs.pause)
+      return this.getWhilePaused(name, retries - 1)
+    }
+  }
+
   /** The row of a certain room, also if it is staged. */
   async find({ id, name }: Named, options?: ReadOptions): Promise<RowEntry | undefined> {
     const named = ['room', name]

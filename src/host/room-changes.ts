@@ -28,7 +28,7 @@ import type { RoomHost } from './awake-room.ts'
 import { hostClosed } from './hibernation.ts'
 import type { HostKeys } from './host-keys.ts'
 import { markerOf } from './marker.ts'
-import type { AwakeRoom, Cell, Hold, RoomRow } from './ports.ts'
+import type { AwakeRoom, Hold, RoomRow } from './ports.ts'
 import { isSameCreation, isUnsure, type OnReplaced, type Registry } from './registry.ts'
 import type { HostLimits } from './types.ts'
 
@@ -47,7 +47,6 @@ export interface Creation
 }
 
 export interface ChangesHost extends RoomHost {
-  readonly cell: Cell
   readonly registry: Registry
   readonly keys: HostKeys
   readonly limits: HostLimits
@@ -318,14 +317,17 @@ export class RoomChanges {
     return finishing
   }
 
-  /** The row is `deleting` or gone, so no wake that begins from now on opens the directory. */
-  private removeFiles(id: string): Promise<void> {
+  /** The caller has made sure that no wake which begins from now on opens the directory. */
+  removeFiles(id: string): Promise<void> {
     const { hibernation, list, platform, cell } = this.host
     const remove = async (): Promise<void> => {
       await hibernation.end(id, 'delete')
       await platform.disk.remove(id)
       cell.forget(id)
-      await list.forget(id)
+      await list.forget(id).catch(error => {
+        // The next start finds the room absent, and forgets it then.
+        if (!list.core.isOutOfSpace) throw error
+      })
     }
     const removing: Promise<void> = remove().finally(() => this.removing.delete(removing))
     this.removing.add(removing)

@@ -4,7 +4,7 @@
  * guest, and each connection holds the room awake.
  */
 import { type ErrorCode, isHarmonyError } from '../base/errors.ts'
-import { ForGuest, LimitError } from '../sync/protocol/errors.ts'
+import { ForGuest, LimitError, lostData } from '../sync/protocol/errors.ts'
 import { GuestGateway } from '../sync/server/guest-gateway.ts'
 import { GuestHost, inviteKeysOf, otherRoom } from '../sync/server/guest-host.ts'
 import type { TokenVerifier } from '../sync/server/logins.ts'
@@ -100,6 +100,7 @@ export class RoomGuests {
     const registration = registrationOf(this.host.registry, room)
     const guests = new GuestHost({
       gateway: this.gateway,
+      commitBudget: this.host.platform.commitBudget,
       db,
       core,
       room: name,
@@ -143,8 +144,7 @@ export class RoomGuests {
 function forGuest(error: unknown): unknown {
   if (!isHarmonyError(error) || error instanceof LimitError) return error
   if (told.includes(error.code)) return new ForGuest(error)
-  if (error.code === 'CORRUPT')
-    return refusal('CORRUPT', 'the host has lost the data of this room; its operator has to restore them')
+  if (error.code === 'CORRUPT') return lostData()
   const why =
     error.code === 'CLOSED' ? 'the host or the room is closing' : 'the host cannot open the room at the moment'
   return refusal('TIMEOUT', `${why}; retry later`)

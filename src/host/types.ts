@@ -20,7 +20,7 @@ export interface HostLimits {
   readonly roomsMax: number
   /** Rooms that are open on this host at a time. Default: 1,000. */
   readonly awakeMax: number
-  /** For the page caches of all rooms together. Default: an eighth of the machine's memory. */
+  /** For the caches of all rooms together. Default: an eighth of the machine's memory. */
   readonly memoryBytes: number
   /** Existing rooms that one user has created under the rule `create`. Default: 100. */
   readonly creationsPerUser: number
@@ -153,7 +153,9 @@ export interface CellStats {
 
 /** Numbers of this host. Counts begin at its start. */
 export interface HostStats {
-  /** What `/ready` says: it has the registry, and has caught up with the other hosts. */
+  /**
+   * What `/ready` says: it has the registry and disk space, and has caught up with the other hosts.
+   */
   readonly ready: boolean
   /** Undefined for a host that is alone. */
   readonly cell: CellStats | undefined
@@ -165,6 +167,8 @@ export interface HostStats {
   readonly overdue: number
   readonly wakes: number
   readonly wakeFailures: number
+  /** How often this host has found a store damaged or lost. */
+  readonly corruptions: number
   readonly sleeps: number
   /** Sleeps that `awakeMax` has caused. */
   readonly evictions: number

@@ -8,6 +8,7 @@ import { keyText } from '../base/key-map.ts'
 import { Adoption } from '../cluster/adoption.ts'
 import type { Clients } from '../cluster/clients/clients.ts'
 import type { Life } from '../cluster/life/driver.ts'
+import { fullDiskIn } from '../cluster/life/machine.ts'
 import { closed } from '../cluster/life/messages.ts'
 import type { Peer } from '../cluster/peer.ts'
 import { membershipOf, type PeerJoin, type PeerStatus } from '../cluster/peer-types.ts'
@@ -15,6 +16,7 @@ import { fatalError, withOutages } from '../cluster/refusals.ts'
 import type { DataClients } from '../cluster/spaces/space-clients.ts'
 import { decodeKey } from '../core/encoding/key.ts'
 import { encodeValue } from '../core/encoding/value-encode.ts'
+import { releasePackerSource } from '../core/entries.ts'
 import { isDirectOnly } from '../core/join-options.ts'
 import type { PlacedBatch, RejectedItem } from '../core/merge-batch.ts'
 import { shownKey } from '../core/options.ts'
@@ -103,6 +105,10 @@ export function openLocalCore(options: LocalCoreOptions): Promise<LocalCore> {
 const noReads = { answered: 0, declined: 0 }
 
 export class LocalCore extends LocalSpace implements Core {
+  /** See `PeerOptions.onDamaged`. */
+  onDamaged: ((error: HarmonyError) => void) | undefined
+  /** Its opening has found the store damaged, and has begun a new one. */
+  readonly wasDamaged: boolean
   protected readonly life: Life
   private readonly adoption: Adoption
   private readonly room: Room
@@ -124,6 +130,7 @@ export class LocalCore extends LocalSpace implements Core {
     const { clock } = options.platform
     super(options.platform, new Turns(clock, options.nextTurn), new WriteGate(clock), options.heldBytesMin)
     this.options = options
+    this.wasDamaged = store.isReplacement && store.repairs.length > 0
     const { platform, limits, timing, policy, checkpointBytes, leaseDriftMax, levelMax, slots } = options
     this.adoption = new Adoption(
       {
@@ -131,6 +138,7 @@ export class LocalCore extends LocalSpace implements Core {
         storeOptions,
         ...(checkpointBytes === undefined ? {} : { checkpointBytes }),
         keepsLog: options.keepsLog,
+        commitBudget: options.commitBudget,
         leaseDriftMax,
         levelMax,
         ...(limits === undefined ? {} : { limits }),
@@ -145,6 +153,7 @@ export class LocalCore extends LocalSpace implements Core {
         stageData: done => this.staging.stageData(error => done(error === undefined ? undefined : fatalError(error))),
         // A tool that inspects a store leaves it as it is.
         hasStagedData: () => options.refuseDamaged !== true && this.staging?.hasItems === true,
+        onDamaged: error => this.onDamaged?.(error),
         onReplaced: () => this.onReplaced(),
         onForkDropped: () =>
           this.eventFeed.emit({ type: 'replaced', message: "this peer follows its room's history now" }),
@@ -298,6 +307,11 @@ export class LocalCore extends LocalSpace implements Core {
   /** An error has ended the peer, and no other follows it. */
   get isStopped(): boolean {
     return this.life.current.phase.type === 'stopped'
+  }
+
+  /** It is paused until its disk has space. */
+  get isOutOfSpace(): boolean {
+    return fullDiskIn(this.life.current.phase) !== undefined
   }
 
   /** What other threads need to read cached pages. */
@@ -479,6 +493,7 @@ export class LocalCore extends LocalSpace implements Core {
       this.adoption.close(error => {
         this.statusFeed.cancel()
         this.staging.stopTiming()
+        releasePackerSource()
         done(error)
       })
     })

@@ -4,6 +4,7 @@
  */
 
 import type { DatabaseEvent } from '../api/types.ts'
+import type { CommitBudget } from '../base/commit-budget.ts'
 import { HarmonyError } from '../base/errors.ts'
 import type { AdoptionMode } from '../cluster/other-slots.ts'
 import type { PeerOptions } from '../cluster/peer-types.ts'
@@ -51,6 +52,8 @@ export interface LocalCoreOptions {
   readonly cacheBytes?: number
   /** A limit that the cache shares with those of other databases in this thread. */
   readonly cacheBudget?: CacheBudget | undefined
+  /** See `PeerOptions.commitBudget`. */
+  readonly commitBudget?: CommitBudget | undefined
   /** Puts the page cache in memory that other threads can map, if the host supports it. */
   readonly shared?: boolean
   /** Starts reader threads. Needs `shared`. */

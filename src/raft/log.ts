@@ -22,6 +22,8 @@ import { TermRuns } from './term-runs.ts'
 import type { Entry, RestoredLog } from './types.ts'
 
 const entryOverheadBytes = 32
+/** What the objects of an entry take on the heap. */
+const entryObjectBytes = 192
 /** Empty slots that evicted entries may leave at the front before the list is compacted. */
 const emptySlotsMax = 1024
 
@@ -63,6 +65,10 @@ export class RaftLog {
   }
   get bytesInMemory(): number {
     return this.cachedBytes + this.windowBytes
+  }
+  /** The memory of the newest entries, without the window. */
+  get heldBytes(): number {
+    return this.cachedBytes + (this.cached.length - this.head) * entryObjectBytes
   }
   /** There are entries that no Ready has handed out for the log file. */
   get hasUnhanded(): boolean {
@@ -189,6 +195,10 @@ export class RaftLog {
       this.cached = this.cached.slice(this.head)
       this.head = 0
     }
+  }
+
+  halve(applied: Index): void {
+    this.evict(applied, this.cachedBytes / 2)
   }
 
   private evictFirst(): void {

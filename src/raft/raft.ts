@@ -400,6 +400,15 @@ export class Raft implements RaftCore {
     state.log.evict(state.applied, state.limits.cacheBytesMax)
   }
 
+  /** With `halve`, the log's entries in memory as a `CommitCache`. */
+  get cachedBytes(): number {
+    return this.state.log.heldBytes
+  }
+
+  halve(): void {
+    this.state.log.halve(this.state.applied)
+  }
+
   applied(through: Index): void {
     const { state } = this
     assert(through >= state.applied && through <= state.delivered, `applied ${through} of ${state.delivered}`)

@@ -1,4 +1,6 @@
 /** What a replica needs from the peer that it belongs to, and what it reports to it. */
+
+import type { CommitBudget } from '../base/commit-budget.ts'
 import type { Index, PeerId, Timestamp } from '../base/ids.ts'
 import type { Clock, Directory } from '../platform.ts'
 import type { Message } from '../raft/types.ts'
@@ -16,6 +18,7 @@ export interface ReplicaHost {
   readonly engine: GroupEngine
   /** The peer's checkpoints, which all its replicas share. */
   readonly checkpoints: Checkpoints
+  readonly commitBudget?: CommitBudget | undefined
   /**
    * How long a leader may answer reads after it sent a round that a majority confirmed
    * (`lease.ts`); 0: no leases.

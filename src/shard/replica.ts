@@ -419,6 +419,7 @@ export class Replica {
   /** The replica causes no effects after this. Pending callbacks are dropped. */
   stop(): void {
     this.stopped = true
+    this.host.commitBudget?.release(this.raft)
     this.waiters.clear()
     this.host.checkpoints.stopped()
     this.exchange?.source.stop()
@@ -555,6 +556,8 @@ export class Replica {
   private allApplied(): void {
     this.applying = false
     this.raft.applied(this.machine.applied)
+    this.machine.releaseBuffers()
+    if (!this.stopped) this.host.commitBudget?.charge(this.raft)
     this.waiters.wake(this.machine.applied)
     this.exchange?.installer.resume()
     this.host.checkpoints.step()

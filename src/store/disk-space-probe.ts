@@ -6,7 +6,7 @@ import type { Directory } from '../platform.ts'
 
 export const probeFile = 'probe'
 /** More than a log allocates at a time. */
-const probeBytes = 8 * 1024 * 1024
+export const probeBytes = 8 * 1024 * 1024
 
 export function probeSpace(directory: Directory, done: (hasSpace: boolean) => void): void {
   directory.openPages(probeFile, pages => {

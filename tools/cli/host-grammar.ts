@@ -15,7 +15,7 @@ const hostDir = ['--dir <directory>', 'directory of the host', hostDirDefault] a
 const hostLimits = {
   roomsMax: 'rooms that exist (default: 100000)',
   awakeMax: 'rooms that are open at a time (default: 1000)',
-  memoryBytes: 'size of the page caches of all rooms (default: an eighth of the memory)',
+  memoryBytes: 'size of the caches of all rooms (default: an eighth of the memory)',
   creationsPerUser: 'existing rooms that one user has created (default: 100)',
 } as const
 

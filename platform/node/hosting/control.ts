@@ -6,7 +6,9 @@
  *   POST /control/NAME    one of `Operations` (`control/operations.ts`)
  *   /control?room=NAME    WebSocket: the peer of a room, which stays awake (`control/server.ts`)
  */
+import { rm, writeFile } from 'node:fs/promises'
 import http from 'node:http'
+import { join } from 'node:path'
 import type { Duplex } from 'node:stream'
 import type { GuestInvitation } from '../../../src/api/types.ts'
 import type { HostCore } from '../../../src/host/host.ts'
@@ -19,6 +21,9 @@ import { collectionsOf } from '../guests/server.ts'
 import { listen, pathOf } from '../listener.ts'
 import { refuseUpgrade } from '../signaling/server.ts'
 import { storageError } from '../storage/files.ts'
+
+/** Keeps the block of the address file while no host runs, so that one starts on a full disk. */
+const reserveFile = '.reserve'
 
 const operationsOf = (host: HostCore, stats: () => HostStats) => ({
   ...host.rooms,
@@ -50,9 +55,15 @@ export async function openControl(host: HostCore, dir: string, stats: () => Host
     peers.close()
     listener.close()
   }
+  const reserve = join(dir, reserveFile)
   try {
+    for (const path of [reserve, join(dir, hostFile)]) await rm(path, { force: true })
     const withdraw = await announceControl(dir, hostFile, { url: `ws://${listener.local}${controlPath}`, token })
-    return () => withdraw().then(close)
+    return async () => {
+      await withdraw()
+      await writeFile(reserve, 'Space for the next start.\n').catch(() => {})
+      close()
+    }
   } catch (error) {
     close()
     throw storageError(error, `writing ${hostFile} in ${dir}`)

@@ -4,6 +4,7 @@
 import { resolve } from 'node:path'
 import { inspect } from 'node:util'
 import type { CollectionDefinitions, Database, NoNames } from '../../../src/api/types.ts'
+import { CommitBudget } from '../../../src/base/commit-budget.ts'
 import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import { definitionsOf } from '../../../src/collections/definitions.ts'
 import { optionsOf } from '../../../src/core/option-names.ts'
@@ -29,6 +30,7 @@ import { type BackupOptions, openBucket } from './buckets/open-bucket.ts'
 import { cellAddresses, dialHost } from './cell-sockets.ts'
 import { Front, type Mountable } from './front.ts'
 import { hostDiskIn } from './host-disk.ts'
+import { openFilesWarning } from './open-files.ts'
 import { openOperator, operatorOptionsOf } from './operator.ts'
 
 export interface HostOptions<C extends CollectionDefinitions = CollectionDefinitions> {
@@ -154,6 +156,8 @@ export async function createHost(options: HostOptions): Promise<Host> {
   const backup =
     given.backup === undefined ? undefined : { ...openBucket(given.backup, process.env, requests.signal), restore }
   const platform = platformIn(dir, limits.memoryBytes)
+  const fewFiles = openFilesWarning({ ...hostLimitsDefault, ...limits })
+  if (fewFiles !== undefined) report(fewFiles, undefined)
 
   const keepAlive = new KeepAlive()
   keepAlive.hold()
@@ -232,7 +236,9 @@ const alone: Platform = {
 
 function platformIn(dir: string, memoryBytes: number): HostPlatform {
   const disk = hostDiskIn(dir)
-  const cacheBudget = new CacheBudget(memoryBytes)
+  // The remaining twelfth is for the filters of leaves, which take up to an eighth of a page cache.
+  const cacheBudget = new CacheBudget((memoryBytes * 2) / 3)
+  const commitBudget = new CommitBudget(memoryBytes / 4)
   // One busy room may have as much as a database that is alone, if the others leave it that.
   const cacheBytes = cacheBytesOf()
   return {
@@ -240,6 +246,7 @@ function platformIn(dir: string, memoryBytes: number): HostPlatform {
     random: nodeRandom,
     nextTurn,
     disk,
+    commitBudget,
     spool: openFileSpool,
     openCore: (name, directory, options) =>
       openLocalCore({
@@ -248,6 +255,7 @@ function platformIn(dir: string, memoryBytes: number): HostPlatform {
         storageKind: disk.pathOf(name),
         cacheBytes,
         cacheBudget,
+        commitBudget,
         nextTurn,
         rendezvous: unlinked,
         ...options,

@@ -30,6 +30,7 @@ export function hostDiskIn(dir: string): HostDisk {
         throw storageError(cause, `looking for ${pathOf(name)}`)
       }
     },
+    freeBytes: () => freeBytesIn(dir),
     hasRooms: () => namesIn(rooms).some(folder => namesIn(join(rooms, folder)).some(isId128)),
     open: name =>
       new Promise((resolve, reject) =>
@@ -40,6 +41,16 @@ export function hostDiskIn(dir: string): HostDisk {
       remove(pathOf(name))
     },
     setAside: async name => setAside(pathOf(name)),
+  }
+}
+
+function freeBytesIn(dir: string): number {
+  try {
+    const { blocks, bavail, bfree, bsize } = fs.statfsSync(dir)
+    // Some file systems report no sizes. Root may use the reserved blocks, too.
+    return blocks === 0 ? Number.POSITIVE_INFINITY : (process.getuid?.() === 0 ? bfree : bavail) * bsize
+  } catch {
+    return Number.POSITIVE_INFINITY
   }
 }
 

@@ -8,7 +8,11 @@ import { addTimerCounts } from '../metrics/timers.ts'
 
 export function metricsOfHost(stats: HostStats, limits: HostLimits): string {
   const text = new MetricsText()
-  text.add('ready', stats.ready, gauge('1 if this host has the register, and has caught up with its cell.'))
+  text.add(
+    'ready',
+    stats.ready,
+    gauge('1 if this host has the register and disk space, and has caught up with its cell.'),
+  )
   text.add('rooms', stats.rooms, gauge('Rooms that exist.'))
   text.add('rooms_max', limits.roomsMax, gauge('The limit roomsMax.'))
   text.add('rooms_awake', stats.awake, gauge('Rooms that are open on this host.'))
@@ -16,6 +20,7 @@ export function metricsOfHost(stats: HostStats, limits: HostLimits): string {
   text.add('rooms_overdue', stats.overdue, gauge('Sleeping rooms whose time to wake has come.'))
   text.add('rooms_wakes_total', stats.wakes, counter('Wakes of rooms.'))
   text.add('rooms_wake_failures_total', stats.wakeFailures, counter('Wakes that have failed.'))
+  text.add('corruptions_total', stats.corruptions, counter('Stores that were found damaged or lost.'))
   text.add('rooms_sleeps_total', stats.sleeps, counter('Rooms that went to sleep.'))
   text.add('rooms_evictions_total', stats.evictions, counter('Sleeps that awakeMax has caused.'))
   text.add('rooms_creations_total', stats.creations, counter('Rooms that this host has created.'))

@@ -135,7 +135,7 @@ function writeZeros(file: number, from: number, to: number, done: (error: unknow
   })
 }
 
-const outOfSpace: ReadonlySet<unknown> = new Set(['ENOSPC', 'EDQUOT', 'EFBIG'])
+export const outOfSpace: ReadonlySet<unknown> = new Set(['ENOSPC', 'EDQUOT', 'EFBIG'])
 
 const denied: ReadonlySet<unknown> = new Set(['EACCES', 'EPERM', 'EROFS'])
 
@@ -165,6 +165,10 @@ export function storageError(cause: unknown, doing: string): HarmonyError {
       `no space was left while ${doing}: free some; a database that is open then continues by itself (${reason})`,
       { cause },
     )
+  }
+  if (systemCode(cause) === 'EMFILE') {
+    const message = `the limit of open files was reached while ${doing}: raise it (ulimit -n), and open the database again (${reason})`
+    return new HarmonyError('STORAGE_LOST', message, { cause })
   }
   const isDenied = denied.has(systemCode(cause))
   return new HarmonyError(

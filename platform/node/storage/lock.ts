@@ -19,7 +19,7 @@ import { join } from 'node:path'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { loadPackage } from '../native-package.ts'
 import { isEarlyBun } from '../runtime.ts'
-import { systemCode } from './files.ts'
+import { outOfSpace, systemCode } from './files.ts'
 
 export const lockName = 'lock'
 
@@ -48,7 +48,7 @@ export function takeLock(directory: string, retries = 3): Lock {
     // Windows lets only the holder of a lock write.
     const mayWrite = inDeno === undefined || process.platform !== 'win32'
     if (mayWrite && !isEmpty) fs.ftruncateSync(file, 0)
-    if (mayWrite) fs.writeSync(file, `${process.pid}\n`, 0)
+    if (mayWrite) writeHolder(file)
     if (kind === 'FLOCK' && isHeld(file, 'OFDLCK')) throw inUse(directory)
     const emptyAndRelease = (): void => {
       try {
@@ -68,6 +68,17 @@ export function takeLock(directory: string, retries = 3): Lock {
   release()
   if (retries > 0) return takeLock(directory, retries - 1)
   throw new HarmonyError('LOCKED', `${directory} is being deleted by another process: open it again afterwards`)
+}
+
+/** A directory on a full disk must be locked, too, to read it or to delete it. */
+function writeHolder(file: number): void {
+  try {
+    fs.writeSync(file, `${process.pid}\n`, 0)
+  } catch (error) {
+    if (!outOfSpace.has(systemCode(error))) throw error
+    // A hole takes no space, and still shows the other kind of lock that the file is not empty.
+    fs.ftruncateSync(file, 1)
+  }
 }
 
 const inUse = (directory: string): HarmonyError =>

@@ -25,6 +25,9 @@ const sectorBytes = 512
 const sectorBytesOnce = 4096
 const extentBytesMax = 1024 * 1024
 const gatheredBytesMax = 256 * 1024
+/** The files that have borrowed a buffer, the oldest first. An idle file may not sync for long. */
+const borrowers = new WeakMap<Files, Set<NodePageFile>>()
+const borrowersMax = 4
 /**
  * Fastest in measurements: 0.90, 1.02 and 0.94 million gets per second from memory with 4, 8 and 16
  * KiB.
@@ -83,7 +86,7 @@ class NodePageFile implements PageFile {
     if (!follows || this.gatheredBytes + bytes.length > gatheredBytesMax) this.handOver()
     if (bytes.length > gatheredBytesMax) this.writeNow(bytes, offset)
     else {
-      this.gathered ??= takeMemory(gatheredBytesMax)
+      this.gathered ??= this.borrow()
       if (this.gatheredBytes === 0) this.gatheredFrom = offset
       this.gathered.set(bytes, this.gatheredBytes)
       this.gatheredBytes += bytes.length
@@ -146,7 +149,16 @@ class NodePageFile implements PageFile {
     this.writeNow(gathered.subarray(0, gatheredBytes), gatheredFrom)
   }
 
+  private borrow(): Uint8Array {
+    const all = borrowers.get(this.files) ?? new Set()
+    const [oldest] = all
+    if (all.size === borrowersMax) oldest?.handOverAll()
+    borrowers.set(this.files, all.add(this))
+    return takeMemory(gatheredBytesMax)
+  }
+
   private handOverAll(): void {
+    borrowers.get(this.files)?.delete(this)
     this.handOver()
     if (this.gathered !== undefined) giveBackMemory(this.gathered)
     this.gathered = undefined

@@ -3,6 +3,7 @@
  * writes, locks and watches.
  */
 import type { ByteRange } from '../../base/bytes.ts'
+import type { CommitBudget } from '../../base/commit-budget.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { type GroupId, type Index, type PeerId, type Timestamp, timestamp } from '../../base/ids.ts'
 import { type LockAnswer, type LockParameters, Locks } from '../../locks/locks.ts'
@@ -53,6 +54,7 @@ export interface ClientsHost {
   readonly hostClock: Clock
   readonly random: Random
   readonly engine: GroupEngine
+  readonly commitBudget?: CommitBudget | undefined
   readonly self: PeerId
   readonly group: GroupId
   send(to: PeerId, message: PeerMessage): void
@@ -165,6 +167,7 @@ export class Clients {
       heldIn: (home, id, timeoutMs, done) => host.heldIn(home, id, timeoutMs, done),
     })
     this.watchers = new Watchers({
+      commitBudget: host.commitBudget,
       replica: () => host.replica(),
       unusable: () => host.unusable(),
       onOpen: () => host.onWatch(),

@@ -12,6 +12,7 @@
  *       last 32 MiB of the log (`chooseBase` in `shard/checkpoints.ts`).
  */
 import { type ByteRange, compareBytes, isInRange } from '../../base/bytes.ts'
+import type { CommitBudget } from '../../base/commit-budget.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { type Index, index, type Timestamp, timestamp } from '../../base/ids.ts'
 import { repeat } from '../../base/repeat.ts'
@@ -37,6 +38,7 @@ export interface WatchedCommit {
 }
 
 export interface WatchersHost {
+  readonly commitBudget?: CommitBudget | undefined
   /** Undefined while the peer starts a new history. */
   replica(): Replica | undefined
   /** Why every operation is refused. */
@@ -109,14 +111,23 @@ export class Watchers {
     }
     if (commits.length === 0) return
     this.recent.push(commits)
-    if (this.recentBytes > recentBytesMax) this.forgetOldest()
+    // A quarter at once, because what stays has to be moved each time.
+    if (this.recentBytes > recentBytesMax) this.forgetOldest(0.75 * recentBytesMax, 1)
+    this.host.commitBudget?.charge(this)
     for (const watcher of concerned) watcher.wake(commits)
   }
 
-  /** A quarter at once, because what stays has to be moved each time. */
-  private forgetOldest(): void {
+  get cachedBytes(): number {
+    return this.recentBytes
+  }
+
+  halve(): void {
+    this.forgetOldest(this.recentBytes / 2, 0)
+  }
+
+  private forgetOldest(bytesMax: number, entriesMin: number): void {
     let count = 0
-    while (this.recentBytes > 0.75 * recentBytesMax && count < this.recent.length - 1) {
+    while (this.recentBytes > bytesMax && count < this.recent.length - entriesMin) {
       const oldest = this.recent[count++] as Commit[]
       this.recentFrom = (oldest[0] as Commit).index
       this.recentSince = (oldest.at(-1) as Commit).at
@@ -194,6 +205,7 @@ export class Watchers {
   private forget(): void {
     this.recent = []
     this.recentBytes = 0
+    this.host.commitBudget?.release(this)
     this.recentFrom = this.appliedIndex
     this.recentSince = this.host.replica()?.stateTimestamp ?? timestamp(0)
   }

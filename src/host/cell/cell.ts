@@ -13,7 +13,7 @@
 import { isHarmonyError } from '../../base/errors.ts'
 import type { LocalCore } from '../../local/local-core.ts'
 import type { Cancel } from '../../platform.ts'
-import { isTransient } from '../../sync/protocol/errors.ts'
+import { isTransient, LimitError } from '../../sync/protocol/errors.ts'
 import type { HostCore } from '../host.ts'
 import type { Listed } from '../local-list.ts'
 import { lostRoom } from '../marker.ts'
@@ -69,7 +69,13 @@ export class CellOfThree implements Cell {
     this.hosts = options.addresses
     this.versions = new Versions(host.list.db)
     this.channels = new Channels(clock)
-    this.peers = new HostedPeers({ platform, channels: this.channels, isOpen: () => host.isOpen, report })
+    this.peers = new HostedPeers({
+      platform,
+      channels: this.channels,
+      isOpen: () => host.isOpen,
+      report,
+      countCorruption: () => host.countCorruption(),
+    })
     this.muxes = new MuxConnections({
       ...{ ...options, clock, random, report, keys: host.keys.derive('cell') },
       onLinked: mux => this.onLinked(mux),
@@ -123,6 +129,15 @@ export class CellOfThree implements Cell {
     this.catchUp.start()
     this.rooms.followAll()
     this.spreadLater()
+  }
+
+  assertMayWake(room?: Listed): void {
+    if (!this.host.space.isFull) return
+    if (room !== undefined) {
+      if (this.state === 'ready') this.state = 'behind'
+      this.catchUp.add(room.id, room.name, false)
+    }
+    throw new LimitError('TIMEOUT', 'disk', 'the disk of this host is full')
   }
 
   found(room: RoomPlace): Promise<LocalCore> {

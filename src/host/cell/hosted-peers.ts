@@ -40,6 +40,7 @@ export interface PeersHost {
   readonly platform: HostPlatform
   readonly channels: Channels
   isOpen(): boolean
+  countCorruption(): void
   report(error: unknown): void
 }
 
@@ -55,9 +56,12 @@ export class HostedPeers {
     const { platform, report } = this.host
     const open = async (): Promise<LocalCore> => platform.openCore(store, await platform.disk.open(store), peerOptions)
     try {
-      return await open()
+      const core = await open()
+      if (core.wasDamaged) this.host.countCorruption()
+      return core
     } catch (cause) {
       if (!isHarmonyError(cause, 'CORRUPT')) throw cause
+      this.host.countCorruption()
       const path = await platform.disk.setAside(store)
       const message = `${cause.message} The damaged files are kept in ${path}, and the other hosts send the data again`
       report(new HarmonyError('CORRUPT', message, { cause }))

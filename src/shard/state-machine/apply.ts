@@ -336,6 +336,12 @@ export class ApplyMachine {
     )
   }
 
+  /** Between two entries. Otherwise an idle group would retain its last entries and values. */
+  releaseBuffers(): void {
+    this.failed = thrown
+    this.values.reset()
+  }
+
   private inOrder(batch: readonly Writes[], checks: ChecksInOrder, done: Completion<readonly Applied[]>): void {
     this.values.reset()
     const changes: Change[] = []

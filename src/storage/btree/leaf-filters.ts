@@ -34,8 +34,8 @@ export class LeafFilters {
   readonly bytesMax: number
   private readonly filterBytes: number
   private readonly bitMask: number
-  private readonly slots: number
-  private readonly table: PageTable
+  private slots: number
+  private table: PageTable
   // The memory grows with the filters: while all pages fit in the cache, there is none.
   private bits = new Uint8Array(0)
   private pages = new Uint32Array(0)
@@ -58,6 +58,20 @@ export class LeafFilters {
     this.slots = Math.max(1, Math.floor(bytesMax / this.filterBytes))
     this.bytesMax = this.slots * this.filterBytes
     this.table = new PageTable(this.slots)
+  }
+
+  /** Sets a limit below `bytesMax`. Drops all filters if they take more. */
+  limitTo(bytes: number): void {
+    this.slots = Math.max(1, Math.floor(Math.min(bytes, this.bytesMax) / this.filterBytes))
+    this.hand = 0
+    if (this.pages.length <= this.slots) return
+    this.table = new PageTable(this.bytesMax / this.filterBytes)
+    this.bits = new Uint8Array(0)
+    this.pages = new Uint32Array(0)
+    this.asked = new Uint8Array(0)
+    this.free.length = 0
+    this.unusedFrom = 0
+    this.count = 0
   }
 
   /** Whether a leaf that leaves the cache gets a filter. */

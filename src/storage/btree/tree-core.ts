@@ -71,6 +71,7 @@ export class TreeCore implements RestOrder {
       // Unused rows would keep the old arena alive.
       this.rows.length = 0
       this.hashIndex.resize(placesFor(pool))
+      this.filters?.limitTo(pool.arena.length / filterShare)
     }
     this.found = new TreeRow(this.pages, this)
     this.snapshots = new TreeSnapshots(page => this.freePage(page))

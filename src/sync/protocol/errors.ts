@@ -3,6 +3,7 @@
 import { detailsOf, withDetails } from '../../base/error-details.ts'
 import { HarmonyError, type Issue, isHarmonyError } from '../../base/errors.ts'
 import { levelRefusal } from '../../base/levels.ts'
+import { isPermanentDamage } from '../../base/permanent-damage.ts'
 import type { Answer, HostMessage } from './answers.ts'
 import type { HandshakeOptions } from './handshake-options.ts'
 
@@ -24,6 +25,9 @@ export function limited(limit: string, meaning: string, remedy?: string): ForGue
 
 export const overLimit = (name: string, meaning: string): ForGuest =>
   limited(name, `too much at once: ${meaning}`, 'wait a moment, then retry')
+
+export const lostData = (): ForGuest =>
+  new ForGuest(new HarmonyError('CORRUPT', 'the host has lost the data of this room; its operator has to restore them'))
 
 /** A limit of a hosted room or of its host. Guests are told the same as the app. */
 export class LimitError extends HarmonyError {
@@ -70,6 +74,10 @@ export function errorAnswer(error: unknown, report: (error: unknown) => void): E
     }
     const answer = answerTo(error)
     if (answer !== undefined) return answer
+    if (isPermanentDamage(error)) {
+      report(error)
+      return disclosed(lostData().error)
+    }
   } catch {
     // The app's code can throw objects that throw when they are looked at.
   }

@@ -4,6 +4,7 @@
 
 import type { Access, Reader, Who } from '../../api/types.ts'
 import { HarmonyError } from '../../base/errors.ts'
+import { isPermanentDamage } from '../../base/permanent-damage.ts'
 import { invalid, isArray, shown } from '../../core/options.ts'
 import { noAccess } from '../protocol/access.ts'
 import { ForGuest, isTransient } from '../protocol/errors.ts'
@@ -54,6 +55,11 @@ export interface ReadRuleHost extends RulesHost {
   readonly collectionsIn?: CollectionsIn
 }
 
+/** Damage is no failure of a rule, and no retry mends it. */
+function rethrowDamage(error: unknown): undefined {
+  if (isPermanentDamage(error)) throw error
+}
+
 export class ReadRule {
   private readonly host: ReadRuleHost
   private readonly ofMembers: ReadRights
@@ -67,7 +73,7 @@ export class ReadRule {
   /** @param isRetry It has failed with the same data before, which the operator was told. */
   async run(who: Who, state: Reader, isRetry = false): Promise<ReadRights> {
     const { rules, limits, documents, clock, report, collectionsIn } = this.host
-    const access = rules.access === undefined ? 'guest' : await this.access(who, state, isRetry).catch(() => undefined)
+    const access = rules.access === undefined ? 'guest' : await this.access(who, state, isRetry).catch(rethrowDamage)
     if (access !== 'guest')
       return access === 'member' ? this.ofMembers : access === false ? withoutAccess : unknownAccess
     if (rules.read === undefined) return noRights
@@ -78,6 +84,7 @@ export class ReadRule {
       if (!this.hasWarned && isArray(given)) this.warnIfFlat(given, who)
       return rights
     } catch (error) {
+      rethrowDamage(error)
       const isLate = error instanceof ForGuest
       if (!isRetry) report(isLate ? error : new Error('the rule "read" has failed', { cause: error }))
       return isLate || isTransient(error) ? unknownRights : failedRights
@@ -110,7 +117,7 @@ export class ReadRule {
       if (access === 'member' || access === 'guest' || access === false) return access
       throw invalid(`the rule "access" must return 'member', 'guest' or false, not ${shown(access)}`)
     } catch (error) {
-      if (isTransient(error)) throw error
+      if (isTransient(error) || isPermanentDamage(error)) throw error
       if (!isRetry)
         report(error instanceof ForGuest ? error : new Error('the rule "access" has failed', { cause: error }))
       throw error instanceof ForGuest ? error : accessUnknown()

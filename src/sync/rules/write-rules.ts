@@ -10,6 +10,7 @@
 import type { Key, KeyPart, Range, Reader, Who } from '../../api/types.ts'
 import { HarmonyError, unwrap } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
+import { isPermanentDamage } from '../../base/permanent-damage.ts'
 import { encodeKey, partsOf } from '../../core/encoding/key.ts'
 import { decodeValue } from '../../core/encoding/value-decode.ts'
 import { shownKey } from '../../core/options.ts'
@@ -163,7 +164,7 @@ export class WriteRules {
   /** @throws The error, if the rule has not decided. */
   private reasonOf(error: unknown, name: string): string {
     // The state has expired, or there is no leader.
-    if (isTransient(error)) throw error
+    if (isTransient(error) || isPermanentDamage(error)) throw error
     if (error instanceof ForGuest) {
       this.host.report(error)
       throw error

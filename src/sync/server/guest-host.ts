@@ -6,6 +6,7 @@
 
 import { sha256 } from '@noble/hashes/sha2.js'
 import type { Database, Reader } from '../../api/types.ts'
+import type { CommitBudget } from '../../base/commit-budget.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
 import { isGeneratedSecret } from '../../base/secret.ts'
@@ -61,6 +62,7 @@ export interface GuestRoomOptions {
   /** Default: one that follows from the name and the secret. */
   readonly roomId?: string
   readonly registration?: Registration
+  readonly commitBudget?: CommitBudget | undefined
   readonly mayShareCommits?: SessionHost['mayShareCommits']
   /** A generated one. */
   readonly secret: string
@@ -129,7 +131,7 @@ export class GuestHost implements OpenRoom {
       ...ofRules,
       db,
       core,
-      watches: new SharedWatches(core),
+      watches: new SharedWatches(core, options.commitBudget),
       queue: gateway.queue.lane(),
       turns,
       room: { seed },
@@ -193,7 +195,7 @@ export class GuestHost implements OpenRoom {
   admit(link: GuestLink, entrant: Entrant, onEnd: () => void): Inside {
     if (!this.isAdmitting) {
       onEnd()
-      throw notAdmitting()
+      throw this.guard.damage ?? notAdmitting()
     }
     const session: GuestSession = new GuestSession(this.host, link, entrant, () => {
       this.sessions.delete(session)

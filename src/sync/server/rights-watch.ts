@@ -17,6 +17,7 @@ import { Backoff } from '../../base/backoff.ts'
 import { type ByteRange, keySuccessor } from '../../base/bytes.ts'
 import { isHarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
+import { isPermanentDamage } from '../../base/permanent-damage.ts'
 import { encodeText } from '../../base/text.ts'
 import { readDefaults, readOptions, timeoutMsDefault } from '../../core/options.ts'
 import { pause } from '../../core/pause.ts'
@@ -228,7 +229,7 @@ export class RightsWatch {
         // A watch also ends when its peer is replaced. A closed database has no states either.
         if (last === undefined && isHarmonyError(error, 'CLOSED')) this.close()
         last = undefined
-        this.fail()
+        this.fail(isPermanentDamage(error) ? error : undecided())
         if (!this.isOver) await pause(clock, pauseMs)
       }
     }
@@ -302,8 +303,8 @@ export class RightsWatch {
     this.waiters = this.waiters.filter(({ version }) => version > to)
   }
 
-  private fail(): void {
-    for (const { reject } of this.waiters) reject(undecided())
+  private fail(error: unknown = undecided()): void {
+    for (const { reject } of this.waiters) reject(error)
     this.waiters = []
   }
 }

@@ -6,6 +6,7 @@
 
 import { equalBytes, keySuccessor } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { isPermanentDamage } from '../../base/permanent-damage.ts'
 import { catalogKey } from '../../collections/layout.ts'
 import { encodeValue } from '../../core/encoding/value-encode.ts'
 import { EntryReader } from '../../core/entries.ts'
@@ -39,6 +40,8 @@ export interface RulesGuardOptions {
 }
 
 export class RulesGuard {
+  /** The error of damaged data that have kept the rules from being compared. */
+  damage: unknown
   private readonly options: RulesGuardOptions
   private stop: Cancel | undefined
   private reportedInForce: boolean | undefined
@@ -51,7 +54,7 @@ export class RulesGuard {
     this.options = options
   }
 
-  /** Runs until `close`. Resolves when the rules were compared for the first time. */
+  /** Runs until `close`. Resolves when the rules were compared for the first time, or cannot be. */
   start(): Promise<void> {
     return new Promise(resolve => {
       this.onReported = resolve
@@ -86,6 +89,8 @@ export class RulesGuard {
         const problem = String(error)
         if (isPermanent && problem !== this.problem) report(error)
         this.problem = problem
+        this.damage = isPermanentDamage(error) ? error : undefined
+        if (this.damage !== undefined) this.onReported()
       },
     })
   }

@@ -8,6 +8,7 @@
  */
 
 import type { ByteRange } from '../../base/bytes.ts'
+import type { CommitBudget } from '../../base/commit-budget.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
 import type { Cursor, Data } from '../../core/ports.ts'
@@ -21,6 +22,8 @@ const keptMs = 10_000
 const keptBytesMax = 1024 * 1024
 /** By all feeds. Each guest can cause many, with ranges that differ a little. */
 const allKeptBytesMax = 64 * 1024 * 1024
+/** What the objects of a commit take on the heap. */
+const pieceObjectBytes = 512
 const answerBytesMax = 256 * 1024
 
 interface Piece {
@@ -42,8 +45,10 @@ interface Packed {
 export class SharedWatches {
   private readonly core: Data
   private readonly feeds = new Map<string, Feed>()
+  private readonly budget: CommitBudget | undefined
 
-  constructor(core: Data) {
+  constructor(core: Data, budget?: CommitBudget) {
+    this.budget = budget
     this.core = core
   }
 
@@ -56,7 +61,7 @@ export class SharedWatches {
     let feed = this.feeds.get(name)
     if (feed === undefined) {
       const bytesMax = (): number => allKeptBytesMax / this.feeds.size
-      feed = new Feed(this.core, ranges, since, bytesMax, () => {
+      feed = new Feed(this.core, ranges, since, bytesMax, this.budget, () => {
         if (this.feeds.get(name) === feed) this.feeds.delete(name)
       })
       this.feeds.set(name, feed)
@@ -89,6 +94,7 @@ class Feed {
   private readonly core: Data
   /** Its share of what all feeds may keep. */
   private readonly bytesMax: () => number
+  private readonly budget: CommitBudget | undefined
   private readonly onEnd: () => void
   private pieces: Piece[] = []
   private bytes = 0
@@ -100,8 +106,10 @@ class Feed {
     ranges: readonly ByteRange[],
     since: number | undefined,
     bytesMax: () => number,
+    budget: CommitBudget | undefined,
     onEnd: () => void,
   ) {
+    this.budget = budget
     this.core = core
     this.bytesMax = bytesMax
     this.ranges = ranges
@@ -170,13 +178,27 @@ class Feed {
     const bytes = commit.ops.reduce((sum, op) => sum + bytesOf(op), 32)
     this.pieces.push({ commit, bytes, atMs: nowMs })
     this.bytes += bytes
-    let old = 0
     const bytesMax = this.bytesMax()
     // Where few feeds share the memory, a single large commit may take more.
-    const least = bytesMax < keptBytesMax ? 0 : 1
+    this.trim(Math.min(keptBytesMax, bytesMax), bytesMax < keptBytesMax ? 0 : 1)
+    if (this.why === undefined) this.budget?.charge(this)
+  }
+
+  /** `packed` may have a copy of the pieces. */
+  get cachedBytes(): number {
+    return 2 * this.bytes + this.pieces.length * pieceObjectBytes
+  }
+
+  halve(): void {
+    this.trim(this.bytes / 2, 0)
+  }
+
+  private trim(bytesMax: number, least: number): void {
+    const nowMs = this.core.clock.now()
+    let old = 0
     while (old < this.pieces.length - least) {
       const piece = this.pieces[old]!
-      if (this.bytes <= Math.min(keptBytesMax, bytesMax) && piece.atMs > nowMs - keptMs) break
+      if (this.bytes <= bytesMax && piece.atMs > nowMs - keptMs) break
       this.bytes -= piece.bytes
       this.before = piece.commit.version
       old++
@@ -193,6 +215,7 @@ class Feed {
   private end(error: unknown): void {
     if (this.why !== undefined) return
     this.why = { error }
+    this.budget?.release(this)
     this.cursor?.close()
     for (const done of this.syncs.splice(0)) done()
     this.onEnd()

@@ -23,6 +23,7 @@ export class HostMachine {
   private readonly cluster: SimulatedCluster
   private readonly options: MachineOptions
   private readonly directories = new Map<string, SimulatedProcess>()
+  private isFull = false
   private made = 0
   private life = 0
 
@@ -50,6 +51,12 @@ export class HostMachine {
 
   get disks(): SimulatedDisk[] {
     return [...this.directories.values()].map(({ disk }) => disk)
+  }
+
+  /** Fills or frees the disks of all directories, also of future ones. */
+  setFull(isFull: boolean): void {
+    this.isFull = isFull
+    for (const disk of this.disks) disk.full = isFull
   }
 
   /** Copies all directories at one moment. The result puts them back, while no host runs. */
@@ -111,12 +118,14 @@ export class HostMachine {
     const disk: HostDisk = {
       has: name => directories.has(name),
       hasRooms: () => this.roomIds.length > 0,
+      freeBytes: () => (this.isFull ? 0 : Number.POSITIVE_INFINITY),
       pathOf: name => `${this.name}/${name}`,
       open: async name => {
         await later(0.1)
         this.opened.push(name)
         const process = directories.get(name) ?? this.newDirectory()
         directories.set(name, process)
+        if (this.isFull) process.disk.full = true
         return new Promise((resolve, reject) =>
           process.openDirectory(result => (result.ok ? resolve(result.value) : reject(result.error))),
         )

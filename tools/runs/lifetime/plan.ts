@@ -76,7 +76,6 @@ export const eventKinds = Object.keys(kinds) as readonly EventKind[]
 /** Events under which the product still breaks a promise. Only `--events` switches them on. */
 export const switchedOff: Readonly<Partial<Record<EventKind, string>>> = {
   'version-rolled-back': 'older rules under a greater version cannot read the room',
-  'host-disk-full': 'a cell does not go on without the full host',
 }
 
 export const deviceNames = ['ada', 'bob', 'cy'] as const

@@ -23,10 +23,10 @@ export const hostEvents = {
   ),
   'room-sleeps': scene =>
     Promise.all(scene.devices.map(device => interrupt({ ...scene, device, forMs: 2 * sleepAfterMs }, 'offline'))),
-  'host-disk-full': task('the disk of a host is full', async ({ context, machine: { disks }, forMs }) => {
-    for (const disk of disks) disk.full = true
+  'host-disk-full': task('the disk of a host is full', async ({ context, machine, forMs }) => {
+    machine.setFull(true)
     await context.sleep(forMs)
-    for (const disk of disks) disk.full = false
+    machine.setFull(false)
   }),
   'room-limit': task('the room reaches a limit', async ({ context, server, random, forMs }) => {
     const limit = random.pick(['bytes', 'writesPerSecond'])
