@@ -70,6 +70,35 @@ describe('a token', () => {
       await expect(guest(signer.token({ aud: undefined, ...claims }))).rejects.toMatchObject(unauthorized('azp'))
   })
 
+  it('with aud is refused if it names a client that authorizedParties lacks', async () => {
+    await start({ audience: 'api', authorizedParties: ['web'] })
+    for (const claim of ['azp', 'client_id', 'cid', 'appid']) {
+      const token = (client: unknown) => signer.token({ aud: ['api', 'more'], [claim]: client })
+      for (const client of ['web', 'api', undefined]) expect(idOf(await guest(token(client)))).toBe('shop:ada')
+      for (const client of ['other', ['web'], ''])
+        await expect(guest(token(client))).rejects.toMatchObject(unauthorized('another app'))
+    }
+  })
+
+  it('without aud and azp is for its client_id', async () => {
+    await start({ audience: 'web' })
+    for (const claims of [
+      { aud: undefined, client_id: 'web' },
+      { aud: 'web', azp: 'any' },
+    ])
+      expect(idOf(await guest(signer.token(claims)))).toBe('shop:ada')
+    for (const claims of [{ client_id: 'other' }, { azp: 'other' }, { aud: 'other' }])
+      await expect(guest(signer.token({ aud: undefined, client_id: 'web', ...claims }))).rejects.toMatchObject(
+        unauthorized('another app'),
+      )
+  })
+
+  it('of a pending session is refused', async () => {
+    await start()
+    expect(idOf(await guest(signer.token({ sts: 'active' })))).toBe('shop:ada')
+    await expect(guest(signer.token({ sts: 'pending' }))).rejects.toMatchObject(unauthorized('sts'))
+  })
+
   it('may be larger than a request, and is refused by name above 32 KiB', async () => {
     await start({}, { guests: { limits: { messageBytes: 1_000 } } })
     expect(idOf(await guest(signer.token({ groups: 'g'.repeat(20_000) })))).toBe('shop:ada')

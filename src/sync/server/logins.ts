@@ -90,15 +90,24 @@ async function heldBy(token: string, { rules, inviteKeys, tokens, clock }: Login
   }
 }
 
-function loginOf({ iss, aud, azp }: Claims, { logins = {} }: Rules): readonly [name: string, keys: TokenKeys] {
-  const ofIssuer = Object.entries(logins).filter(([, { issuer }]) => issuer === iss)
+function loginOf(claims: Claims, { logins = {} }: Rules): readonly [name: string, keys: TokenKeys] {
+  const ofIssuer = Object.entries(logins).filter(([, { issuer }]) => issuer === claims.iss)
   if (ofIssuer.length === 0) throw refused('it is of no login that the rules know (iss)')
-  // Clerk names no audience, only the page that has asked for the token.
-  const found = ofIssuer.find(([, { audience, authorizedParties = [] }]) =>
-    aud === undefined ? [audience, ...authorizedParties].some(party => party === azp) : [aud].flat().includes(audience),
-  )
-  if (found === undefined) throw refused('it is meant for another app (aud, or azp without it)')
+  const found = ofIssuer.find(([, login]) => isMeantFor(login, claims))
+  if (found === undefined) throw refused('it is meant for another app (aud, azp or client_id)')
+  // Clerk issues tokens while the user has yet to set up a second factor, or replace a password.
+  if (claims.sts === 'pending') throw refused('it is not complete yet (sts)')
   return [found[0], found[1].jwks]
+}
+
+function isMeantFor({ audience, authorizedParties = [] }: Login, claims: Claims): boolean {
+  // The names of OpenID Connect, RFC 9068, Okta and Entra.
+  const client = claims.azp ?? claims.client_id ?? claims.cid ?? claims.appid
+  const isAuthorized = [audience, ...authorizedParties].some(party => party === client)
+  // Clerk's tokens, and the access tokens of Cognito, name only the client.
+  if (claims.aud === undefined) return isAuthorized
+  if (![claims.aud].flat().includes(audience)) return false
+  return isAuthorized || client === undefined || authorizedParties.length === 0
 }
 
 function checked(login: string, { sub, exp, iat }: Claims, claims: Claims, nowMs: number): SignedIn {
