@@ -23,6 +23,7 @@ import {
   type GuestServer,
   guestPath,
   isGuestPath,
+  memberWarnings,
   newerRules,
 } from '../../platform/node/guests/server.ts'
 import { nextTurn, nodeRandom } from '../../platform/node/host.ts'
@@ -173,6 +174,7 @@ export async function serve(given: ServeOptions, output: Output, stopped: Promis
       ...(guest === undefined ? [] : [`  guests      ${guest}`]),
       ...(metrics.url === undefined ? [] : [`  metrics     ${metrics.url}`]),
     ])
+    for (const { message } of rules ? memberWarnings(rules.rules) : []) tell('guests', { message }, [message])
     const kept = db.status().history
     if (kept !== undefined && kept.bytesMax === undefined) tell('history', { bytes: kept.bytes }, [unlimited])
     const unsubscribe = db.cluster.subscribe(changesOf(tell))

@@ -13,12 +13,15 @@ export default defineRules({
   create: who => !who.id.startsWith('visitor:'),
   setUp: (tx, who) => tx.collections.people.insert({ id: who.id, name: String(who.claims.name), role: 'owner' }),
 
-  // A member has a copy of the board, and may write all that no rule covers: cards and the kitty.
+  // A member has a copy of the whole board, and writes only what a rule allows.
   async access(who, { collections }) {
     const person = await collections.people.get(who.id)
     return person && person.role !== 'moved out' ? 'member' : false
   },
+  members: { write: 'deny' },
   write: {
+    cards: { collection: 'cards', allow: () => true },
+    kitty: { prefix: ['kitty'], allow: () => true },
     people: {
       collection: 'people',
       async allow(who, { key }, { collections }) {

@@ -9,6 +9,7 @@ import {
   type Destination,
   GuestHost,
   type GuestHostOptions,
+  memberWarnings,
   newerRules,
   refusal,
   rulesOf,
@@ -107,4 +108,4 @@ export async function collectionsOf(
   return layer
 }
 
-export { newerRules, rulesOf }
+export { memberWarnings, newerRules, rulesOf }

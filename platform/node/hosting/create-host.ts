@@ -20,6 +20,7 @@ import type { HostLimits, HostStats, RestoreOptions, RoomLimits, Rooms } from '.
 import { openLocalCore } from '../../../src/local/local-core.ts'
 import type { Platform } from '../../../src/platform.ts'
 import { CacheBudget } from '../../../src/storage/buffer-pool/cache-budget.ts'
+import { memberWarnings } from '../../../src/sync/rules/member-warnings.ts'
 import { checkedRules, type Rules } from '../../../src/sync/rules/rules.ts'
 import { cacheBytesOf, nextTurn, nodeClock, nodeRandom, nodeWebAssembly } from '../host.ts'
 import { KeepAlive } from '../keep-alive.ts'
@@ -158,6 +159,12 @@ export async function createHost(options: HostOptions): Promise<Host> {
   const platform = platformIn(dir, limits.memoryBytes)
   const fewFiles = openFilesWarning({ ...hostLimitsDefault, ...limits })
   if (fewFiles !== undefined) report(fewFiles, undefined)
+
+  for (const { message, isLikelyMistake } of memberWarnings(rules)) {
+    // Apps raise alarms in `onError`, and open rules may be meant so.
+    if (isLikelyMistake) report(new Error(message), undefined)
+    else console.warn(`harmonydb host: ${message}`)
+  }
 
   const keepAlive = new KeepAlive()
   keepAlive.hold()

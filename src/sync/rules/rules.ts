@@ -95,9 +95,12 @@ type PresenceDecider<W, R> = (who: W, read: R, access: 'member' | 'guest') => Pr
 export interface Login {
   /** `iss` of its tokens. */
   readonly issuer: string
-  /** `aud` of its tokens, or `azp` of those that have no `aud`. */
+  /** `aud` of its tokens, or `azp` or `client_id` of those that have no `aud`. */
   readonly audience: string
-  /** Further values of `azp` that are accepted in tokens without `aud`. */
+  /**
+   * The clients whose tokens are accepted, beside `audience`. A token that names another client in
+   * `azp`, `client_id`, `cid` or `appid` is refused. Default: any client, if `aud` fits.
+   */
   readonly authorizedParties?: readonly string[]
   /** The address of its keys (JWKS), or the keys. */
   readonly jwks: string | { readonly keys: readonly object[] }
@@ -107,8 +110,8 @@ export interface Rules {
   /** A positive whole number. Increase it with each change of the rules. */
   readonly version: number
   /**
-   * Says what a user is in this room. A `member` has a copy of all data, and may write what no rule
-   * covers. `false` refuses everything. What it reads is watched, as for `read`. Default: `guest`.
+   * Says what a user is in this room. A `member` has a copy of all data, whatever `read`
+   * says. `false` refuses everything. What it reads is watched, as for `read`. Default: `guest`.
    */
   readonly access?: (who: Who, read: RuleState) => Access | Promise<Access>
   /**
@@ -117,7 +120,9 @@ export interface Rules {
    * runs again.
    */
   readonly read?: (who: Who, read: RuleState) => Readable | Promise<Readable>
-  /** By name. What no rule covers is forbidden to guests, and open to members. */
+  /**
+   * By name. What no rule covers is forbidden to guests, and left to `members.write` for members.
+   */
   readonly write?: Readonly<Record<string, WriteRule>>
   /**
    * Says whether this user takes part in `db.presence`. Without it, or if it returns `undefined`,
@@ -161,7 +166,14 @@ export interface Rules {
    */
   readonly setUp?: (tx: Transaction, who: Who) => unknown
   readonly guests?: { readonly limits?: Partial<GuestLimits> }
-  readonly members?: { readonly limits?: Partial<MemberLimits> }
+  readonly members?: {
+    /**
+     * For keys and documents that no rule in `write` covers. It does not bind `calls`. Default:
+     * `allow`.
+     */
+    readonly write?: 'allow' | 'deny'
+    readonly limits?: Partial<MemberLimits>
+  }
 }
 
 /** The rules, and what it takes to run their functions. */
@@ -317,7 +329,10 @@ export function checkedRules(rules: Rules): Rules {
     throw invalid(`presence must be true, false or a function, not ${shown(rules.presence)}`)
   assertTimerCode(rules)
   const limits = limitsOf(optionsOf(guests, { limits: 1 }, 'guests').limits)
-  memberLimitsOf(limits, optionsOf(rules.members, { limits: 1 }, 'members').limits)
+  const members = optionsOf(rules.members, { write: 1, limits: 1 }, 'members')
+  if (![undefined, 'allow', 'deny'].includes(members.write))
+    throw invalid(`members.write must be 'allow' or 'deny', not ${shown(members.write)}`)
+  memberLimitsOf(limits, members.limits)
   return rules
 }
 

@@ -35,7 +35,7 @@ export type RuledOp = CoreOp & { readonly onSeen?: () => void }
 /** One attempt of a guest's write. */
 export interface Write {
   readonly who: Who
-  /** What no rule covers is open to a member. */
+  /** `members.write` then decides about what no rule covers. */
   readonly isMember?: boolean
   /** Without those on documents. */
   readonly ops: readonly RuledOp[]
@@ -88,7 +88,7 @@ export class WriteRules {
       const isEarly = (): boolean => documents.missed > missed
       const verdict = await this.verdictOn(write, all, i, reader, isEarly)
       if (isEarly()) again.push(i)
-      else assertAllowed(verdict)
+      else assertAllowed(verdict, write.isMember)
     }
     await documents.validate()
     reader = this.readerOf(write, all)
@@ -143,7 +143,7 @@ export class WriteRules {
       bytes === undefined ? rule.collection === collection : prefix?.every((byte, at) => bytes[at] === byte),
     )
     const about = collection === undefined ? { key } : { key, collection }
-    if (named === undefined && isMember)
+    if (named === undefined && isMember && this.host.rules.members?.write !== 'deny')
       return { ...about, allowed: true, rule: undefined, reason: undefined, reads: [] }
     if (named === undefined)
       return { ...about, allowed: false, rule: undefined, reason: 'there is no rule for this key', reads: [] }
@@ -174,10 +174,11 @@ export class WriteRules {
   }
 }
 
-function assertAllowed({ key, collection, allowed, rule, reason }: Verdict): void {
+function assertAllowed({ key, collection, allowed, rule, reason }: Verdict, isMember = false): void {
   if (allowed) return
   const shown = collection === undefined ? shownKey(key) : `${collection} ${shownKey(key)}`
-  const message = rule === undefined ? `no rule lets guests write ${shown}` : `rule "${rule}": ${reason} (${shown})`
+  const users = isMember ? 'members' : 'guests'
+  const message = rule === undefined ? `no rule lets ${users} write ${shown}` : `rule "${rule}": ${reason} (${shown})`
   throw new ForGuest(new HarmonyError('FORBIDDEN', message))
 }
 

@@ -42,6 +42,7 @@ import type { Destination, Entrant, GuestConnection, GuestLink, Inside, OpenRoom
 export { overLimit } from '../protocol/errors.ts'
 export { proofBytesMax } from '../protocol/requests.ts'
 export { explainWrite } from '../rules/explain.ts'
+export { memberWarnings } from '../rules/member-warnings.ts'
 export type { Verdict } from '../rules/write-rules.ts'
 export type { GuestGateway } from './guest-gateway.ts'
 export { newerRules } from './guest-rows.ts'

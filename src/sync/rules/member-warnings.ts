@@ -1,0 +1,36 @@
+/** What a host tells its operator at the start about the rights of members. */
+import { partsOf } from '../../core/encoding/key.ts'
+import { shownKey } from '../../core/options.ts'
+import { prefixBytes, type Rules } from './rules.ts'
+
+export interface MemberWarning {
+  readonly message: string
+  /** A rule seems to forbid what members may do, and the rules do not set `members.write`. */
+  readonly isLikelyMistake: boolean
+}
+
+/** @param rules Checked. */
+export function* memberWarnings({ access, read, write, collections, members }: Rules): Iterable<MemberWarning> {
+  if (access === undefined) return
+  const rules = Object.values(write ?? {})
+  const prefixes = rules.flatMap(({ prefix }) => (prefix === undefined ? [] : [prefixBytes(prefix, 'prefix')]))
+  const coversAllKeys = prefixes.some(({ length }) => length === 0)
+  const uncovered = Object.keys(collections ?? {}).filter(name => !rules.some(({ collection }) => collection === name))
+  const open: string[] = []
+  if (prefixes.length === 0) open.push('all keys')
+  else if (!coversAllKeys) open.push(`all keys outside ${prefixes.map(one => shownKey(partsOf(one))).join(', ')}`)
+  if (uncovered.length > 0) open.push(`all documents of ${uncovered.map(name => `"${name}"`).join(', ')}`)
+  if (open.length > 0 && members?.write !== 'deny') {
+    const why = coversAllKeys ? ' A rule with the prefix [] covers keys, and no documents.' : ''
+    yield {
+      message: `WARNING: members may read everything, and write ${open.join(', and ')}.${why} Set members: { write: 'deny' } in the rules to refuse the writes that no rule covers.`,
+      isLikelyMistake: coversAllKeys && members?.write === undefined,
+    }
+  }
+  if (read !== undefined)
+    yield {
+      message: `WARNING: the rule "read" does not bind members: each has a copy of the whole room. Let "access" return 'guest' for users who may read only a part.`,
+      // It is right for the guests of the same room.
+      isLikelyMistake: false,
+    }
+}
