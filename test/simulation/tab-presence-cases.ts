@@ -66,8 +66,8 @@ const rules: Rules = {
 }
 
 /** A cell of three, whose users each enter by a host of their choice. */
-async function hosted(seed: string) {
-  const cell = await new CellWorld(seed, { rules }).start()
+async function hosted(seed: string, more?: Partial<Rules>) {
+  const cell = await new CellWorld(seed, { rules: { ...rules, ...more } }).start()
   const { cluster, machines } = cell
   const { clock } = cluster.world.process('users').platform
   const random = seededRandom(seed)
@@ -334,6 +334,73 @@ export const cases: Readonly<Record<string, () => Promise<void>>> = {
     expect(statesAt(ada.db)).toEqual(['ada'])
     await isShut()
     expect(errors).toEqual(['FORBIDDEN', 'FORBIDDEN'])
+  },
+
+  async 'PRESENCE11 nothing passes after the commit that takes the right, while a slow rule still runs'() {
+    for (const [rule, prefix, verdict] of [
+      ['access', 'member', 'guest'],
+      ['access', 'member', false],
+      ['presence', 'shown', false],
+    ] as const) {
+      let delay: Promise<void> | undefined
+      const slow = async (...args: unknown[]) => {
+        await delay
+        return (rules[rule] as (...args: unknown[]) => unknown)(...args)
+      }
+      const { cluster, write, flatmate } = await hosted('slow rule', { [rule]: slow })
+      const [ada, bob] = [await flatmate('ada', 0), await flatmate('bob', 0)]
+      const seen = [ada, bob].flatMap(({ db }) => [wavesAt(db), listsAt(db)])
+      delay = new Promise(resolve => cluster.world.after(500, 'rule', resolve))
+      await write([prefix, 'token:bob'], verdict)
+      ada.db.presence.set('late')
+      for (const { db } of [ada, bob]) db.presence.send('wave', 'late')
+      await cluster.advance(2_000)
+      expect([seen[0], seen[2], seen[3]].flat(2)).not.toContain('late')
+      expect(statesAt(ada.db)).toEqual(['late'])
+    }
+  },
+
+  async 'PRESENCE11 nothing passes a host of the cell that has not applied that commit yet'() {
+    for (const host of [0, 1, 2])
+      for (const how of ['demoted', 'blocked']) {
+        const { cell, cluster, flatmate } = await hosted('follower')
+        const other = (host + 1) % 3
+        const [ada, bob] = [await flatmate('ada', other), await flatmate('bob', host)]
+        const waves = [wavesAt(ada.db), wavesAt(bob.db)]
+        await cell.use(cell.machines[other]!, 'flat', async db => {
+          await (how === 'blocked' ? db.cluster.revoke('token:bob') : db.put([...member, 'token:bob'], 'guest'))
+          for (const one of [ada, bob]) one.db.presence.send('wave', `${how} at ${host}`)
+        })
+        await cluster.advance(1_000)
+        expect(waves).toEqual([[], []])
+      }
+  },
+
+  async 'PRESENCE11 the last message of a member that closes its database arrives'() {
+    const { cluster, flatmate } = await hosted('last message')
+    const waves = wavesAt((await flatmate('ada', 0)).db)
+    for (const host of [0, 1, 2]) {
+      const { db } = await flatmate(`user ${host}`, host)
+      db.presence.send('wave', host)
+      await cluster.run(db.close())
+    }
+    await cluster.advance(1_000)
+    expect(waves).toEqual([0, 1, 2])
+  },
+
+  async 'PRESENCE11 the members of a host without a quorum still hear each other'() {
+    const { cell, cluster, flatmate } = await hosted('no quorum')
+    const [ada, bob] = [await flatmate('ada', 0), await flatmate('bob', 0)]
+    const waves = wavesAt(bob.db)
+    for (const machine of cell.machines.slice(1)) machine.crash()
+    for (const wave of [1, 2, 3]) {
+      ada.db.presence.send('wave', wave)
+      await cluster.advance(5_000)
+    }
+    expect([waves, statesAt(bob.db)]).toEqual([
+      [1, 2, 3],
+      ['ada', 'bob'],
+    ])
   },
 
   async 'PRESENCE10 others see the id of a user, and only the claims that the rule shows'() {

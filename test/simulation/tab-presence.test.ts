@@ -91,6 +91,12 @@ const mutations: readonly (readonly [string, Mutation])[] = [
   ],
   ['PRESENCE9 a guest has', mutation('sync/protocol/presence-id', 'string => hexEncode', 'string => key ?? hexEncode')],
   ['PRESENCE9 a guest takes', mutation('sync/rules/presence-rule', "= this.access === 'member'", '= true')],
+  [
+    'PRESENCE11 nothing passes after',
+    mutation('sync/server/presence-session', ', this.guest.rights.reach(version)', ''),
+  ],
+  ['PRESENCE11 nothing passes a host', mutation('sync/server/read-barrier', "'linearizable'", "'local'")],
+  ['PRESENCE11 the last', mutation('sync/server/presence-session', 'void last.then(run)', 'run()')],
   ['PRESENCE10', mutation('sync/rules/presence-rule', ' || Object.keys(others).length > 0', '')],
 ]
 

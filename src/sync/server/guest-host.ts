@@ -33,6 +33,7 @@ import { GuestSession } from './guest-session.ts'
 import { keysOfInvitations, type TokenKeys } from './logins.ts'
 import { OldRows } from './old-rows.ts'
 import { Quotas } from './quotas.ts'
+import { ReadBarrier } from './read-barrier.ts'
 import { RulesGuard } from './rules-guard.ts'
 import { SealedRows } from './sealed-rows.ts'
 import type { SessionHost } from './session-requests.ts'
@@ -133,6 +134,7 @@ export class GuestHost implements OpenRoom {
       db,
       core,
       watches: new SharedWatches(core, options.commitBudget),
+      barrier: new ReadBarrier(core),
       queue: gateway.queue.lane(),
       turns,
       room: { seed },

@@ -70,7 +70,8 @@ export class GuestReads {
     rights: RightsWatch,
   ): Promise<readonly DocumentRights[]> {
     const then = await rights.in(state.version, new CoreStateReader(this.core, state, () => undefined))
-    const { current } = rights
+    // A retained snapshot may be older than a commit that the rule has not taken in yet.
+    const current = request.at.state === 0 ? rights.current : await rights.latest('local')
     const refusal =
       current.refuses(request) ?? (then !== current && then.refuses(request) ? unauthorizedThen() : undefined)
     if (refusal !== undefined) throw new ForGuest(refusal)

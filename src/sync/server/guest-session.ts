@@ -153,7 +153,9 @@ export class GuestSession implements Inside, Session {
     if (type === 'closed') return
     this.become({ type: 'closed' })
     this.expiry.stop()
-    this.rights.close()
+    // A tab sends its last messages as it closes. They still need the rights.
+    if (requests === undefined) this.rights.close()
+    else requests.afterPresence(() => this.rights.close())
     requests?.close()
     this.transport.close()
     this.onEnd()

@@ -72,7 +72,7 @@ export interface Writer extends Author {
   readonly order?: WriteOrder | undefined
   /** The version of the protocol. Guests before version 2 are told no results. */
   readonly protocol?: number
-  readonly rights: Pick<RightsWatch, 'in' | 'reach' | 'current' | 'inputsAt'>
+  readonly rights: Pick<RightsWatch, 'in' | 'reach' | 'latest' | 'inputsAt'>
   /** Milliseconds of the event loop that it has left. */
   readonly busy: Budget
 }
@@ -256,9 +256,12 @@ export class GuestWrites {
     await this.host.turns.together()
     ledger.store(attempt.backlog)
     const { additions = [] } = tx.writes
-    const committed = await tx.commit().catch(error => {
+    const committed = await tx.commit().catch(async error => {
       const sent = request.type === 'write' ? request.ops : []
-      throw concealed(error, { additions, sent, rights: this.writer.rights.current, documents: this.host.documents })
+      const write = { additions, sent, rights: noRights, documents: this.host.documents }
+      if (concealed(error, write) === error) throw error
+      // The amount is that at the commit, so the rights must be as new.
+      throw concealed(error, { ...write, rights: await this.writer.rights.latest().catch(() => noRights) })
     })
     const version = parseVersion(committed.version) ?? 0
     // Its live results are to show what it may read after its own write. That stands in any case.
@@ -342,9 +345,10 @@ export class GuestWrites {
       return void (await this.applyChecked(tx, write, isMember).catch(asRefusal))
     }
     if (isDraft(request) && rules.access !== undefined) this.host.sealed.recordDraft(tx, this.writer.visitor, request)
+    const readable = async () => this.host.documents && (await rights.in(tx.reads.version!, tx)).documents
     // Only a draft has been on a screen with ids of its own.
     const settle = isDraft(request)
-      ? deriveIds(tx, request, { user: who.id, rights: rights.current.documents, core: this.host.core })
+      ? deriveIds(tx, request, { user: who.id, rights: await readable(), core: this.host.core })
       : () => tx.documentsWritten()
     const result = await this.host.calls.run(request, who, tx, this.page)
     await settle()

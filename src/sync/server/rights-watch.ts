@@ -167,14 +167,23 @@ export class RightsWatch {
    */
   async allow(request: ReadRequest): Promise<void> {
     if (this.current.refuses(request) === undefined) return
+    const refusal = (await this.latest()).refuses(request)
+    if (refusal !== undefined) throw new ForGuest(refusal)
+  }
+
+  /**
+   * As `current`, once the rule has taken in all commits so far.
+   * @param state `local`: those that this peer has applied.
+   * @throws TIMEOUT, and the errors of reads.
+   */
+  async latest(state: 'newest' | 'local' = 'newest'): Promise<ReadRights> {
     if (this.history.newest.to !== forever) {
       const { core } = this.host
-      const { name, version } = await core.snapshot(readDefaults)
+      const { name, version } = await core.snapshot(state === 'local' ? local : readDefaults)
       core.release(name)
       await this.reach(parseVersion(version) ?? 0)
     }
-    const refusal = this.current.refuses(request)
-    if (refusal !== undefined) throw new ForGuest(refusal)
+    return this.current
   }
 
   /** Finds out whether the rights at admission held in an earlier version already. */

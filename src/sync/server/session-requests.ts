@@ -20,6 +20,7 @@ import {
 } from '../protocol/requests.ts'
 import type { Rules } from '../rules/rules.ts'
 import type { Admitted } from './blocked-guests.ts'
+import { exclusionOf } from './exclusion.ts'
 import type { Lane } from './guest-queue.ts'
 import { GuestReads } from './guest-reads.ts'
 import { GuestWatches } from './guest-watches.ts'
@@ -36,7 +37,7 @@ import { type StreamHost, WriteStream } from './write-stream.ts'
 
 export interface SessionHost
   extends Omit<RightsHost, 'rules' | 'readRule'>,
-    Pick<PresenceSessionHost, 'collectionsIn'>,
+    Pick<PresenceSessionHost, 'collectionsIn' | 'barrier'>,
     Omit<WritesHost, 'db' | 'clock' | 'queue' | 'rules'> {
   readonly rules: Rules
   readonly db: Database
@@ -59,6 +60,7 @@ export interface SessionHost
 /** The connection, as its requests see it. */
 export interface Session {
   readonly isLeaving: boolean
+  readonly admitted: Admitted
   readonly transport: Pick<SessionTransport, 'timeouts' | 'isCongested'>
   /** @param answer Called when it is sent. */
   answer(number: number, answer: () => Answer, hasData: boolean): void
@@ -189,6 +191,12 @@ export class SessionRequests {
     this.presenceSession?.end(mayReturn)
   }
 
+  /** As `PresenceSession.afterSaid`. */
+  afterPresence(run: () => void): void {
+    if (this.presenceSession === undefined) run()
+    else this.presenceSession.afterSaid(run)
+  }
+
   /** Resolves when the writes so far have an outcome, and the commits that are due were sent. */
   drained(): Promise<unknown> {
     return Promise.all([this.writes.settled, this.feed?.drained])
@@ -295,7 +303,15 @@ export class SessionRequests {
     if (this.session.isLeaving) return
     const turn = () => turnOfReadRule(host, this.quota.busy)
     if (this.presenceSession === undefined) this.flood = this.floodBudget(presenceRequestsPerSecond)
-    this.presenceSession ??= new PresenceSession(host, { who: entrant.who, access, key, turn, end: () => this.end() })
+    this.presenceSession ??= new PresenceSession(host, {
+      who: entrant.who,
+      access,
+      key,
+      turn,
+      rights: this.rights,
+      exclusion: () => exclusionOf(host.core, this.session.admitted, host.inForce),
+      end: () => this.end(),
+    })
     const answer = this.presenceSession.answer(key, request)
     if (answer === undefined) this.end()
     else this.answerWith(number, answer)

@@ -1,0 +1,35 @@
+/**
+ * Finds the version whose rights decide about presence, which has no version of its own. It travels
+ * beside the log, so it can reach a follower before a commit that its sender has seen.
+ */
+import { readDefaults } from '../../core/options.ts'
+import type { CoreReadOptions, Data } from '../../core/ports.ts'
+import { parseVersion } from '../../shard/versioned.ts'
+
+/** Well below the time after which the hub gives up a tab. */
+const timeoutMs = 2_000
+
+export class ReadBarrier {
+  private readonly core: Data
+  /** The read that has not started yet. The receivers of one broadcast share it. */
+  private next: Promise<number> | undefined
+
+  constructor(core: Data) {
+    this.core = core
+  }
+
+  /** The newest version of the room. Presence needs no quorum: without one, that of this peer. */
+  version(): Promise<number> {
+    this.next ??= Promise.resolve().then(() => {
+      this.next = undefined
+      return this.read('linearizable').catch(() => this.read('local'))
+    })
+    return this.next
+  }
+
+  private async read(consistency: CoreReadOptions['consistency']): Promise<number> {
+    const { name, version } = await this.core.snapshot({ ...readDefaults, consistency, timeoutMs })
+    this.core.release(name)
+    return parseVersion(version) ?? 0
+  }
+}
