@@ -4,6 +4,7 @@
  *   60 000b 00        `true` while the timers are paused
  *   60 000b 01 | id   a `TimerRow`, as an encoded value
  *   60 000b 02 | …    see `receipts.ts`
+ *   60 000b 03 | id   see `timers/lease.ts`
  */
 import { type ByteRange, concatBytes, startsWith } from '../base/bytes.ts'
 import { isHarmonyError } from '../base/errors.ts'
@@ -76,19 +77,28 @@ export function nextStops(entry: EntryReader, stop: Stop): boolean {
 export const rowsOf = (stops: readonly Stop[]): Uint8Array[] => stops.map(({ key }) => key)
 
 /** Visits all timers of one state. */
-export async function scanTimers(
+export function scanTimers(
   core: Pick<Data, 'scan'>,
   read: CoreReadOptions,
   visit: (id: string, row: TimerRow) => void,
 ): Promise<void> {
-  const request = { ...read, ...scheduledRows, reverse: false, keysOnly: false, limit: 1000 }
+  return scanRows(core, read, scheduledRows, entry => {
+    const id = timerIdOf(entry.bytes.subarray(entry.keyFrom, entry.keyTo))
+    const row = timerAt(entry)
+    if (id !== undefined && row !== undefined) visit(id, row)
+  })
+}
+
+export async function scanRows(
+  core: Pick<Data, 'scan'>,
+  read: CoreReadOptions,
+  range: ByteRange,
+  visit: (entry: EntryReader) => void,
+): Promise<void> {
+  const request = { ...read, ...range, reverse: false, keysOnly: false, limit: 1000 }
   for (let continuation: CoreScan['continuation']; ; ) {
     const page = await core.scan({ ...request, continuation })
-    for (const entry = new EntryReader(page.entries); entry.next(); ) {
-      const id = timerIdOf(entry.bytes.subarray(entry.keyFrom, entry.keyTo))
-      const row = timerAt(entry)
-      if (id !== undefined && row !== undefined) visit(id, row)
-    }
+    for (const entry = new EntryReader(page.entries); entry.next(); ) visit(entry)
     if (page.done) return
     continuation = { snapshot: page.snapshot, after: lastKey(page.entries) }
   }

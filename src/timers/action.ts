@@ -16,6 +16,7 @@ import { changeTimer, type Stop, type TimerRow } from '../core/timer-rows.ts'
 import { receiptOf } from '../database/timers/receipts.ts'
 import type { Cancel } from '../platform.ts'
 import { isListed, type Listed } from './agenda.ts'
+import { changeLease, type Lease, leasedToOther, leaseOp } from './lease.ts'
 import { afterFailure, failureOf, type Outcome, triesMax } from './tries.ts'
 
 /** A claim that has not changed for this long is abandoned. */
@@ -42,6 +43,7 @@ export interface ActionHost {
   readonly newAborter: () => Aborter
 }
 
+type Change = Parameters<typeof changeTimer>[2]
 type Result = { readonly isDone: true } | { readonly isDone: false; readonly cause: unknown }
 
 export class ActionTry {
@@ -49,6 +51,7 @@ export class ActionTry {
   private readonly timer: Listed
   private readonly aborter: Aborter
   private readonly tries: number
+  private lease: Lease
   private isStopped = false
   /** Ends the present wait: for the action, or between two writes. */
   private giveUp: Cancel = () => {}
@@ -58,6 +61,7 @@ export class ActionTry {
     this.timer = timer
     this.aborter = host.newAborter()
     this.tries = timer.tries + 1
+    this.lease = { key: timer.key, tries: this.tries, by: host.core.statusSnapshot().cluster.self, beats: 0 }
   }
 
   /** The database is about to close. An action that then throws has not failed. */
@@ -71,8 +75,11 @@ export class ActionTry {
     this.giveUp()
   }
 
-  /** @throws What keeps the row from being claimed. */
-  async run(action: AnyAction): Promise<Outcome> {
+  /**
+   * @param expired A lease on the timer's id that this try may take over.
+   * @throws What keeps the row from being claimed.
+   */
+  async run(action: AnyAction, expired: Lease | undefined): Promise<Outcome> {
     const { timer, tries } = this
     const { core } = this.host
     if (timer.tries >= triesMax) return this.failAbandoned()
@@ -83,9 +90,10 @@ export class ActionTry {
       if (unclaimed === 'changed' || (row.claim === undefined && core.clock.wall() < row.atMs)) return undefined
       args = row.args
       // The try counts from here, so an action that ends its process is given up, too.
-      return { ...row, tries, claim: { by: core.statusSnapshot().cluster.self, beats: 0 } }
+      return { ...row, tries, claim: { by: this.lease.by, beats: 0 } }
     }
-    if (!(await changeTimer(core, timer.id, claimed, this.host.stops))) return unclaimed
+    const stops = [...this.host.stops, leasedToOther(timer.id, timer.key, expired)]
+    if (!(await changeTimer(core, timer.id, claimed, stops, [leaseOp(timer.id, this.lease)]))) return unclaimed
     const result = this.isStopped ? { isDone: false, cause: undefined } : await this.resultOf(action, args)
     // The action may still run, so its claim stays.
     if (result === undefined) return 'postponed'
@@ -106,9 +114,9 @@ export class ActionTry {
     const { timer } = this
     const { core } = this.host
     const cause = new HarmonyError('TIMEOUT', 'the peer that ran this action has stopped')
-    const isRecorded = await changeTimer(core, timer.id, row =>
-      isListed(row, timer) ? afterFailure(row, timer.tries, cause, core.clock.wall()) : undefined,
-    )
+    const failed: Change = row =>
+      isListed(row, timer) ? afterFailure(row, timer.tries, cause, core.clock.wall()) : undefined
+    const isRecorded = await changeTimer(core, timer.id, failed, [], [leaseOp(timer.id, null)])
     return isRecorded ? failureOf(timer, timer.tries, cause) : 'changed'
   }
 
@@ -128,9 +136,8 @@ export class ActionTry {
           return this.aborter.abort(cause)
         }
         cancelBeat = clock.after(beatMs, beat)
-        const renewed = this.ifOwn(row => ({ ...row, claim: { ...row.claim!, beats: row.claim!.beats + 1 } }))
         // The next beat tries again.
-        changeTimer(core, this.timer.id, renewed).catch(() => {})
+        this.renew().catch(() => {})
       }
       cancelBeat = clock.after(beatMs, beat)
       this.giveUp = () => resolve(undefined)
@@ -140,12 +147,30 @@ export class ActionTry {
     return result
   }
 
+  private async renew(): Promise<void> {
+    const { core } = this.host
+    const { id } = this.timer
+    const lease = { ...this.lease, beats: this.lease.beats + 1 }
+    this.lease = lease
+    const renewed = this.ifOwn(row => ({ ...row, claim: { ...row.claim!, beats: row.claim!.beats + 1 } }))
+    if (!(await changeTimer(core, id, renewed, [], [leaseOp(id, lease)]))) await changeLease(core, id, lease, lease)
+  }
+
+  /** Changes the row, and releases the lease. A try that still has the claim needs one commit. */
+  private async release(change: Change, also: readonly CoreOp[]): Promise<boolean> {
+    const { core } = this.host
+    const { id } = this.timer
+    if (await changeTimer(core, id, this.ifOwn(change), [], [...also, leaseOp(id, null)])) return true
+    await changeLease(core, id, this.lease, null)
+    return changeTimer(core, id, change, [], also)
+  }
+
   /** Repeats until it works. Otherwise each outage would make a finished action run again. */
-  private async record(change: Parameters<typeof changeTimer>[2], also?: readonly CoreOp[]): Promise<boolean> {
+  private async record(change: Change, also: readonly CoreOp[] = []): Promise<boolean> {
     const { core } = this.host
     for (let retries = 0; ; retries++) {
       try {
-        return await changeTimer(core, this.timer.id, change, [], also)
+        return await this.release(change, also)
       } catch (error) {
         if (this.isStopped) throw error
         await new Promise<void>((resolve, reject) => {
@@ -160,7 +185,7 @@ export class ActionTry {
   }
 
   /** Another peer may have taken over, or the id may have been scheduled anew. */
-  private ifOwn(change: (row: TimerRow) => TimerRow): (row: TimerRow) => TimerRow | undefined {
+  private ifOwn(change: Change): Change {
     return row =>
       row.key === this.timer.key && row.tries === this.tries && row.claim !== undefined ? change(row) : undefined
   }

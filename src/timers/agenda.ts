@@ -17,12 +17,14 @@ import {
   pausedRow,
   rowsOf,
   type Stop,
+  scanRows,
   scanTimers,
   scheduledRows,
   type TimerRow,
   timerIdOf,
 } from '../core/timer-rows.ts'
 import type { Cancel } from '../platform.ts'
+import { decodeLease, type Lease, leaseIdOf, leaseRows } from './lease.ts'
 
 /** Nothing begins while one of these rows exists. An import brings timers before all their data. */
 export const ownStops: readonly Stop[] = [{ key: pausedRow }, { key: importRow }]
@@ -56,6 +58,8 @@ const isBefore = (a: Listed, b: Listed): boolean => a.atMs < b.atMs || (a.atMs =
 export class Agenda {
   /** By name: the timers that may run, the earliest first. Only names that this code has. */
   readonly lanes = new Map<string, Listed[]>()
+  /** By the ids of their timers. */
+  readonly leases = new Map<string, Lease & Pick<Listed, 'seenMs'>>()
   private readonly all = new Map<string, Listed>()
   private readonly stops: readonly Stop[]
   private applying = new Set<Stop>()
@@ -104,7 +108,7 @@ export class Agenda {
 
   /** A watch ends when the peer pauses, or when another tab becomes the holder. */
   private follow(): Cancel {
-    const ranges = [scheduledRows, ...rowsOf(this.stops).map(from => ({ from, to: keySuccessor(from) }))]
+    const ranges = [scheduledRows, leaseRows, ...rowsOf(this.stops).map(from => ({ from, to: keySuccessor(from) }))]
     ranges.sort((a, b) => compareBytes(a.from!, b.from!))
     return follow(this.core, {
       ranges,
@@ -133,6 +137,11 @@ export class Agenda {
     await scanTimers(this.core, locally, (id, row) => {
       if (this.mayList(row)) found.push(this.listed(id, row))
     })
+    this.leases.clear()
+    await scanRows(this.core, locally, leaseRows, entry => {
+      const id = leaseIdOf(entry.key())
+      if (id !== undefined) this.noteLease(id, decodeLease(entry.bytes, entry.valueFrom, entry.valueTo))
+    })
     this.applying = new Set(this.stops.filter(stop => nextStops(rows, stop)))
     this.all.clear()
     for (const lane of this.lanes.values()) lane.length = 0
@@ -145,6 +154,8 @@ export class Agenda {
       const applies = isStoppedBy(stop, op.type === 'put' ? op.value : undefined)
       return void (applies ? this.applying.add(stop) : this.applying.delete(stop))
     }
+    const leased = leaseIdOf(op.key)
+    if (leased !== undefined) return this.noteLease(leased, op.type === 'put' ? decodeLease(op.value) : undefined)
     const id = timerIdOf(op.key)
     if (id === undefined) return
     const former = this.all.get(id)
@@ -152,6 +163,11 @@ export class Agenda {
     if (former !== undefined && this.take(former)) this.events.onGone(former)
     const row = op.type === 'put' ? decodeTimer(op.value) : undefined
     if (row !== undefined && this.mayList(row)) this.add(this.listed(id, row))
+  }
+
+  private noteLease(id: string, lease: Lease | undefined): void {
+    if (lease === undefined) this.leases.delete(id)
+    else this.leases.set(id, { ...lease, seenMs: this.core.clock.now() })
   }
 
   private mayList({ name, isFailed }: TimerRow): boolean {

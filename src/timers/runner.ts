@@ -100,6 +100,9 @@ interface Next {
   readonly isDue: boolean
 }
 
+/** Actions of one id must not overlap (TIME9). Jobs may, because only one of them commits. */
+const runningKeyOf = ({ id, key }: Listed, kind: Kind): string => (kind === 'actions' ? id : key)
+
 const unheld: Held = { release() {} }
 
 export class TimerRunner {
@@ -113,7 +116,7 @@ export class TimerRunner {
   private readonly shared: SharedRuns
   private readonly codes = new Map<string, Code>()
   private readonly agenda: Agenda
-  /** By the keys of their rows. */
+  /** By `runningKeyOf`. */
   private readonly running = new Map<string, Running>()
   private readonly busy: Record<Kind, number> = { jobs: 0, actions: 0 }
   /** Since when the peer can write, as far as the runner has looked. */
@@ -249,8 +252,10 @@ export class TimerRunner {
       const { kind, othersMs, pausedUntilMs } = this.codes.get(name)!
       if (!this.hasPlace(kind)) continue
       for (const timer of lane) {
-        if (this.running.has(timer.key)) continue
-        const { claim, seenMs, atMs } = timer
+        if (this.running.has(runningKeyOf(timer, kind))) continue
+        const { atMs } = timer
+        const lease = kind === 'actions' && atMs <= wallMs ? this.agenda.leases.get(timer.id) : undefined
+        const { claim, seenMs } = lease && lease.key !== timer.key ? { claim: lease, seenMs: lease.seenMs } : timer
         const isClaimed = claim !== undefined && !this.isOwnFormer(claim.by)
         const freeInMs = isClaimed ? Math.max(seenMs, this.ableMs) + claimMs - nowMs : atMs - wallMs
         const turnInMs = delayMs === 0 ? freeInMs : Math.max(freeInMs, seenMs - nowMs, othersMs - nowMs) + delayMs
@@ -280,16 +285,18 @@ export class TimerRunner {
     this.agenda.take(timer)
     if (this.busy[kind]++ > 0) spare[kind]--
     const action = kind === 'actions' ? new ActionTry(this.host, timer) : undefined
-    const trying = action?.run(code.run as AnyAction) ?? tryJob(this.host, timer, code.run as AnyJob)
+    const trying =
+      action?.run(code.run as AnyAction, this.agenda.leases.get(timer.id)) ??
+      tryJob(this.host, timer, code.run as AnyJob)
     const ended = trying
       .catch((): Outcome => 'postponed')
       .then(outcome => {
-        this.running.delete(timer.key)
+        this.running.delete(runningKeyOf(timer, kind))
         if (--this.busy[kind] > 0) spare[kind]++
         this.settle(timer, code, outcome)
         this.lookSoon()
       })
-    this.running.set(timer.key, { ended, action })
+    this.running.set(runningKeyOf(timer, kind), { ended, action })
   }
 
   /** Unless it was postponed, the watch brings what has become of the row. */

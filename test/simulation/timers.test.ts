@@ -306,6 +306,42 @@ describe('actions', () => {
     expect([new Set(ids).size, await list()]).toEqual([2, []])
   })
 
+  it.each([
+    [1, 'replaced'],
+    [3, 'replaced'],
+    [3, 'deleted'],
+  ])('TIME9: on %i peers, an action waits for the %s one of its id, and others do not', async (count, how) => {
+    const events: string[] = []
+    const push = async (state: string): Promise<void> => {
+      events.push(state)
+      if (state === 'old') await sleep(40_000).then(() => events.push('ended'))
+    }
+    const { cluster, first, schedule, list, sleep } = await roomOf(count, () => ({ actions: { push } }))
+    const id = await schedule('push', 'old')
+    await cluster.advance(500)
+    if (how === 'deleted') await cluster.run(first.db.timers.delete(id))
+    for (const state of ['skipped', 'new']) await schedule('push', state, { id })
+    await schedule('push', 'other')
+    await cluster.advance(41_000)
+    expect([events, await list()]).toEqual([['old', 'other', 'ended', 'new'], []])
+  })
+
+  it.each(['returns', 'throws', 'dies'])('TIME9: another peer goes on when the replaced action %s', async end => {
+    const events: string[] = []
+    const old = (): Promise<unknown> => sleep(30_000).then(() => end === 'throws' && Promise.reject(new Error('down')))
+    const { cluster, peers, schedule, list, sleep } = await roomOf(3, at => ({
+      actions: at === 0 ? { old: end === 'dies' ? never : old } : { next: () => events.push('next') },
+    }))
+    await schedule('old', undefined, { id: 'a' })
+    await cluster.advance(500)
+    await schedule('next', undefined, { id: 'a' })
+    await cluster.advance(29_000)
+    expect(events).toEqual([])
+    if (end === 'dies') peers[0]!.crash()
+    await cluster.advance(end === 'dies' ? 20_000 : 2500)
+    expect([events, await list(peers[1])]).toEqual([['next'], []])
+  })
+
   it('close fires the signal, which uses up no try; an action that ignores it holds nothing up', async () => {
     const tries: string[] = []
     const heeds = (_: never, context: ActionContext) => {
