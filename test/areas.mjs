@@ -18,7 +18,7 @@ export const areas = {
   encryption: 'encrypt',
   examples: 'apps/ examples guide manual booking',
   guests: 'guest rules call- pipelined',
-  hosts: 'host(?!ile) cell room-changes deploy key-server',
+  hosts: 'host(?!ile) cell room-changes operating rules-rollback deploy key-server',
   integrations: 'bindings devtools vite node/level keyv hot-update',
   live: 'live\\b watch bindings first-results conformance/queries',
   members: 'members\\b member- engines/device database-names simulation/copies golden/copy households',

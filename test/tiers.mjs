@@ -23,7 +23,7 @@ export const split = {
       damage deploy event-loop full-disk guest-attack guest-memory held-states host-backup* hosted-heap
       log-* *memory open-cost pool-writers released-mixed released-peers released-upgrade routers/* rtc
       rtc-adoption rtc-own-stack runtimes serve-app-errors signaling-attack threads vite writers
-      cli-serve member-histories readers released-sync`,
+      cli-serve host-rebuild operating member-histories readers released-sync`,
   },
   conformance: { extended: 'database-local database-space ways/mutations' },
   package: { extended: 'bundlers examples git-url linked' },

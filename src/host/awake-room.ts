@@ -30,6 +30,7 @@ import type {
 import type { RowEntry } from './registry.ts'
 import { RoomCore, RoomDatabase } from './room-core.ts'
 import type { RoomLimits } from './types.ts'
+import { outdatedSchema } from './used-versions.ts'
 import { WriteLimits } from './write-limits.ts'
 
 export interface RoomHost {
@@ -291,6 +292,7 @@ export class HostedRoom implements AwakeRoom {
 
   private onEvent(event: DatabaseEvent): void {
     if (event.type === 'paused') this.onPaused(new HarmonyError(event.code, event.message))
+    if (event.type === 'outdated') this.report(outdatedSchema(event.collection))
     if (event.type === 'duplicate')
       this.report(new HarmonyError('UNIQUE', `the index ${event.collection}.${event.index} has a duplicate`))
     if (event.type !== 'error') return

@@ -24,11 +24,13 @@ import { LocalList } from './local-list.ts'
 import { loneCell } from './lone-cell.ts'
 import { hasMarker, lostRoom } from './marker.ts'
 import type { AwakeRoom, Cell, Hold, HostPlatform, MakeService, RoomPlace, RoomRow, StopReason } from './ports.ts'
-import { Registry, type RowEntry } from './registry.ts'
+import { howToRebuild, Registry, type RowEntry } from './registry.ts'
 import { type Creation, RoomChanges } from './room-changes.ts'
 import { hostLimitsDefault, roomLimitsDefault, roomNameOf } from './room-options.ts'
 import { noRoom, type RoomsHost, roomsOf } from './rooms.ts'
+import { copyAllRows, copyRow } from './row-copies.ts'
 import type { HostLimits, RoomLimits, Rooms } from './types.ts'
+import { UsedVersions } from './used-versions.ts'
 
 export interface HostCoreOptions {
   readonly platform: HostPlatform
@@ -67,6 +69,7 @@ export class HostCore implements RoomsHost {
   readonly space: DiskSpace
   readonly timers = new SharedRuns()
   readonly backups: Backups | undefined
+  readonly usedVersions: UsedVersions = new UsedVersions(this)
   readonly changes: RoomChanges = new RoomChanges(this)
   /**
    * Resolves when the registry is open. Calls wait for it. Rejects with UNAUTHORIZED (wrong key),
@@ -167,9 +170,14 @@ export class HostCore implements RoomsHost {
       },
       report: error => this.report(error),
     })
+    // After a failure, the next start tries again.
+    await copyAllRows(this.platform.disk, registry, list, this.keys).catch(() => {})
     if (!this.isOpen) return
     this.cell.start()
-    if (isRestoring) await backups?.restoreAll()
+    if (isRestoring) {
+      await backups?.restoreAll()
+      await this.usedVersions.afterRestore()
+    }
     const wasAimed = await list.aimAt(backups?.target, wasWhole || isRestoring ? registry.rows() : undefined)
     if (!this.isOpen) return
     this.hasStarted = true
@@ -183,11 +191,12 @@ export class HostCore implements RoomsHost {
     const { disk, clock } = this.platform
     try {
       if ((await this.registry.isNew()) && disk.hasRooms()) {
-        const message = `there are directories of rooms, but the register in ${disk.pathOf('register')} is missing or empty. Put it back, or start in an empty directory`
+        const message = `there are directories of rooms, but the register in ${disk.pathOf('register')} is missing or empty. Put it back, start in an empty directory, or ${howToRebuild}`
         throw new HarmonyError('CORRUPT', message)
       }
       const isRestoring = await (this.backups?.admit() ?? assertNoRestore(this.registry))
       await this.registry.adopt(this.keys)
+      if (!isRestoring) await this.usedVersions.check()
       return isRestoring
     } catch (error) {
       // The other hosts of a cell may have gone for a moment.
@@ -480,11 +489,13 @@ export class HostCore implements RoomsHost {
       // The watch may have reported a change between the read and now.
       const newest = await registry.find(place, { consistency: 'local' })
       if (newest !== undefined) place.learn(newest)
+      await this.usedVersions.record('wake')
       // Other hosts append to the log at any time.
       if (cell.hosts.length > 1) await list.markDirty(place)
       local = await (isFounder ? cell.found(place) : cell.open(place))
       if (place.row.state === 'ready' && !(await hasMarker(local, id)))
         throw lostRoom(this.platform.disk, place, 'does not have the data of this room')
+      copyRow(this.platform.disk, place.row)
       return new HostedRoom(this, place, local)
     } catch (error) {
       if (local !== undefined) await cell.close(place, local, 'close').catch(() => {})
@@ -522,6 +533,7 @@ export class HostCore implements RoomsHost {
   private onRow(name: string, entry: RowEntry | undefined): void {
     // A row is `deleting` before it is gone. A host that has missed that is told by `onGone`.
     if (entry === undefined) return
+    copyRow(this.platform.disk, entry.value)
     if (entry.value.state !== 'ready') this.changes.sweepLater()
     for (const place of this.places.get(name) ?? []) {
       if (!place.learn(entry)) continue

@@ -4,6 +4,7 @@
  *
  *   ['room', id]   [name, time]. The time 0 is the dirty flag.
  *   ['start', id]  name. The next start marks the room.
+ *   ['copied']     see `row-copies.ts`
  *   ['backup']     where the rooms are saved, and with which key: see `aimAt`
  *   ['claim']      this host's last claim to the backup: see `backup/ownership.ts`
  *   ['sent', id]   the last entry of the room that this host has uploaded
@@ -120,6 +121,10 @@ export class LocalList {
     if (target !== undefined && rooms !== undefined) await this.fill(rooms)
     await (target === undefined ? this.db.delete(['backup']) : this.db.put(['backup'], target))
     return false
+  }
+
+  nameOf(id: string): string | undefined {
+    return this.entries.get(id)?.name
   }
 
   isUnsent(id: string): boolean {

@@ -11,6 +11,7 @@ import type { Directory } from '../platform.ts'
 import { storeFileKind } from '../store/files.ts'
 import { lostRoom } from './marker.ts'
 import type { Cell, HostPlatform, RoomPlace } from './ports.ts'
+import { howToRebuild } from './registry.ts'
 
 const self = 'self'
 
@@ -21,7 +22,14 @@ export function loneCell(platform: HostPlatform): Cell {
     platform.openCore(name, directory, { refuseDamaged: true })
 
   async function openRegistry(): Promise<LocalCore> {
-    const core = await start('register', await disk.open('register'))
+    const core = await disk
+      .open('register')
+      .then(directory => start('register', directory))
+      .catch(cause => {
+        if (!isHarmonyError(cause, 'CORRUPT') || !disk.hasRooms()) throw cause
+        const message = `the register is damaged (${cause.message}). Restore a backup, or ${howToRebuild}`
+        throw new HarmonyError('CORRUPT', message, { cause })
+      })
     if (!membershipOf(core.peer.id, core.peer.progress().raft).hasOtherMembers) return core
     await core.close()
     const message = `${disk.pathOf('register')} belongs to a cell of three hosts, and one of them cannot go on alone. Start with the option cell (--cell)`

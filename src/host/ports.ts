@@ -18,6 +18,12 @@ export interface HostDisk {
   hasRooms(): boolean
   /** `Infinity` if the system does not tell. */
   freeBytes(): number
+  /** Those that have a directory, in order. */
+  roomIds(): string[]
+  /** The file of `row-copies.ts`, if this room has one. @throws STORAGE_LOST */
+  readRow(id: string): Uint8Array | undefined
+  /** Replaces that file, and does not sync it. @throws QUOTA, STORAGE_LOST */
+  writeRow(id: string, bytes: Uint8Array): void
   /** Creates the directory if it is missing. */
   open(name: string): Promise<Directory>
   /** Removes a closed directory with all its files, if it is there. */

@@ -7,13 +7,14 @@
  *   ['aside', id]         a `RoomRow` that is never `ready`: see `exchange`
  *   ['sealed']            the number of rooms for each fingerprint of a host key
  *   ['made', who.id]      the number of rooms that this user has created
+ *   ['rules']             see `used-versions.ts`
  *   ['gone', host, id]    that host has yet to remove the directory of a deleted room
  *
  * HOST1  A room comes into being by one conditional write to the registry. A connection to an
  *       unknown name creates nothing, on disk or in memory.
  */
 
-import type { Database, Entry, ReadOptions, Transaction } from '../api/types.ts'
+import type { Database, Entry, Op, ReadOptions, Transaction } from '../api/types.ts'
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { pause } from '../core/pause.ts'
 import { createDatabase } from '../database/database.ts'
@@ -53,6 +54,8 @@ const contended = { retries: 1_000 }
 const behindNames = '~'
 
 const sum = (sealed: Sealed | undefined): number => Object.values(sealed ?? {}).reduce((all, one) => all + one, 0)
+
+export const howToRebuild = 'rebuild it from the rooms with `harmonydb rooms rebuild-register`'
 
 export const isUnsure = (error: unknown): error is HarmonyError => isHarmonyError(error) && error.maybeCommitted
 
@@ -154,6 +157,26 @@ export class Registry {
       if (rooms.length >= pageRows) await this.sealAgain(rooms.splice(0), keys)
     }
     await this.sealAgain(rooms, keys)
+  }
+
+  /**
+   * For a rebuild. Until it has ended, the registry counts as new, so no host starts with a part.
+   * @param rows All rooms.
+   * @param renamed The former rows of those whose names change.
+   */
+  async replaceRows(rows: readonly RoomRow[], renamed: readonly RoomRow[]): Promise<void> {
+    const sealed: Record<string, number> = {}
+    const made = new Map<string, number>()
+    const ops: Op[] = [sealedKey, ...renamed.map(keyOf)].map(key => ({ type: 'delete', key }))
+    for (const row of rows) {
+      const print = fingerprintOf(row.sealed)
+      sealed[print] = (sealed[print] ?? 0) + 1
+      if (row.creator !== undefined) made.set(row.creator, (made.get(row.creator) ?? 0) + 1)
+      ops.push({ type: 'put', key: keyOf(row), value: row })
+    }
+    for (const [creator, value] of made) ops.push({ type: 'put', key: ['made', creator], value })
+    ops.push({ type: 'put', key: sealedKey, value: sealed })
+    while (ops.length > 0) await this.db.batch(ops.splice(0, pageRows))
   }
 
   private sealAgain(rooms: readonly Named[], keys: HostKeys): Promise<void> {

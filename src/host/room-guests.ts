@@ -76,6 +76,7 @@ export class RoomGuests {
     try {
       // The room may have been replaced since the look above.
       if (isKnown && !isWanted(hold.room.row)) throw otherRoom(name)
+      await this.host.usedVersions.record('entry')
       return await this.linked(hold)
     } catch (error) {
       hold.release()

@@ -62,6 +62,7 @@ const examples: Readonly<Record<string, readonly string[]>> = {
   'rooms update': ['$ harmonydb rooms update acme.hall --bytes 1GiB --links default --remove-label plan'],
   'rooms delete': ['$ harmonydb rooms delete acme.hall'],
   'rooms take-over-backup': ['$ harmonydb rooms take-over-backup --dir ./rooms'],
+  'rooms rebuild-register': ['$ harmonydb rooms rebuild-register --host-key-file host.key'],
   'rooms restore': [
     '$ harmonydb rooms restore acme.hall --at 2026-11-23T14:00:00Z --as acme.hall-2',
     '$ harmonydb rooms restore acme.hall --at 2026-11-23T14:00:00Z --replace',

@@ -139,6 +139,11 @@ export function addRooms(program: Command, output: Output): void {
     async (room: string, options) => (await loaded()).deleteRoom(room, options, output),
   )
 
+  add('rebuild-register', 'on a stopped host: register the rooms on its disk again, after the register was lost')
+    .option('--host-key-file <file>', 'as for `host`, or use HARMONYDB_HOST_KEY')
+    .option('--names <file>', 'lines with an id and a name, for rooms whose names are lost')
+    .action(async options => (await import('./rebuild-command.ts')).rebuild(options, output))
+
   add('restore <room>', 'make a new room from the backup of a room, with its timers paused; needs `host --backup`')
     .option('--at <time>', 'as it was at this time, such as 2026-11-23T14:00:00Z (default: the latest)')
     .option('--as <name>', "the name of the new room (default: the room's own)")

@@ -1,5 +1,5 @@
 /**
- * Finds the running host for a command. A command never opens a host's directory itself: that takes
+ * Finds the running host for a command. A command never opens a hosted room itself: that takes
  * the key, the rules, and in a cell the other hosts.
  */
 import { existsSync } from 'node:fs'

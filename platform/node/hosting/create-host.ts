@@ -241,7 +241,7 @@ const alone: Platform = {
   webAssembly: nodeWebAssembly,
 }
 
-function platformIn(dir: string, memoryBytes: number): HostPlatform {
+export function platformIn(dir: string, memoryBytes: number): HostPlatform {
   const disk = hostDiskIn(dir)
   // The remaining twelfth is for the filters of leaves, which take up to an eighth of a page cache.
   const cacheBudget = new CacheBudget((memoryBytes * 2) / 3)

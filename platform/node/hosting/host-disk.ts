@@ -4,6 +4,7 @@
  *   register/              which rooms there are
  *   local/                 which of them this host has to wake. Its lock is that of the host.
  *   rooms/3f/3f09…c2/      a room, by its id. 256 folders keep each listing short.
+ *   rooms/3f/3f09…c2/.row  a copy of its row in the registry
  */
 import fs from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -11,10 +12,11 @@ import { isHarmonyError } from '../../../src/base/errors.ts'
 import { isId128 } from '../../../src/base/ids.ts'
 import type { HostDisk } from '../../../src/host/ports.ts'
 import { openDirectory } from '../storage/directory.ts'
-import { exists, storageError, systemFiles } from '../storage/files.ts'
+import { exists, storageError, systemCode, systemFiles } from '../storage/files.ts'
 import { takeLock } from '../storage/lock.ts'
 import { namesIn } from '../storage/stored-database.ts'
 
+const rowFile = '.row'
 const damagedSuffix = '.damaged'
 
 /** @param dir An absolute path. */
@@ -32,6 +34,12 @@ export function hostDiskIn(dir: string): HostDisk {
     },
     freeBytes: () => freeBytesIn(dir),
     hasRooms: () => namesIn(rooms).some(folder => namesIn(join(rooms, folder)).some(isId128)),
+    roomIds: () =>
+      namesIn(rooms)
+        .flatMap(folder => namesIn(join(rooms, folder)).filter(isId128))
+        .sort(),
+    readRow: id => readIfPresent(join(pathOf(id), rowFile)),
+    writeRow: (id, bytes) => replaceFile(join(pathOf(id), rowFile), bytes),
     open: name =>
       new Promise((resolve, reject) =>
         openDirectory(pathOf(name), result => (result.ok ? resolve(result.value) : reject(result.error))),
@@ -51,6 +59,24 @@ function freeBytesIn(dir: string): number {
     return blocks === 0 ? Number.POSITIVE_INFINITY : (process.getuid?.() === 0 ? bfree : bavail) * bsize
   } catch {
     return Number.POSITIVE_INFINITY
+  }
+}
+
+function readIfPresent(path: string): Uint8Array | undefined {
+  try {
+    return new Uint8Array(fs.readFileSync(path))
+  } catch (cause) {
+    if (systemCode(cause) === 'ENOENT' || systemCode(cause) === 'ENOTDIR') return undefined
+    throw storageError(cause, `reading ${path}`)
+  }
+}
+
+function replaceFile(path: string, bytes: Uint8Array): void {
+  try {
+    fs.writeFileSync(`${path}.new`, bytes, { mode: 0o600 })
+    fs.renameSync(`${path}.new`, path)
+  } catch (cause) {
+    throw storageError(cause, `writing ${path}`)
   }
 }
 

@@ -12,6 +12,7 @@ import { decodeKey } from '../../core/encoding/key.ts'
 import { decodeValue } from '../../core/encoding/value-decode.ts'
 import type { CoreOp } from '../../core/ports.ts'
 import type { RoomRow } from '../ports.ts'
+import { usedVersionsKey } from '../used-versions.ts'
 import type { EncryptedObjectStore } from './encrypted-object-store.ts'
 import { registryFolder } from './names.ts'
 import { type Replayed, replay } from './replay.ts'
@@ -39,6 +40,8 @@ export const deletedOf = (
 export interface SavedRegistry extends Replayed {
   readonly rooms: readonly RoomRow[]
   readonly deleted: readonly Deleted[]
+  /** The row of `used-versions.ts`, if there is one. */
+  readonly usedVersions: unknown
 }
 
 /** @throws As `replay`. */
@@ -49,9 +52,11 @@ export async function savedRegistry(
 ): Promise<SavedRegistry> {
   const rooms = new Map<unknown, unknown>()
   const deleted = new Map<unknown, unknown>()
+  let usedVersions: unknown
   const apply = (op: CoreOp): void => {
     const key = decodeKey(op.key)
     const [first, second, , id] = key.ok ? key.value : []
+    if (first === usedVersionsKey[0]) usedVersions = op.type === 'put' ? unwrap(decodeValue(op.value)) : undefined
     const [rows, name] = first === 'room' ? [rooms, second] : [deleted, id]
     if (first !== 'room' && !(first === 'backup' && second === 'deleted')) return
     if (op.type === 'put') rows.set(name, unwrap(decodeValue(op.value)))
@@ -59,11 +64,17 @@ export async function savedRegistry(
   }
   const sink = {
     async clear() {
+      usedVersions = undefined
       rooms.clear()
       deleted.clear()
     },
     write: async (ops: readonly CoreOp[]) => ops.forEach(apply),
   }
   const replayed = await replay({ objectStore, folder: registryFolder, what: 'the register', atMs, nowMs, sink })
-  return { ...replayed, rooms: [...rooms.values()] as RoomRow[], deleted: [...deleted.values()] as Deleted[] }
+  return {
+    ...replayed,
+    usedVersions,
+    rooms: [...rooms.values()] as RoomRow[],
+    deleted: [...deleted.values()] as Deleted[],
+  }
 }

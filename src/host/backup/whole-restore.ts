@@ -13,6 +13,7 @@ import { pause } from '../../core/pause.ts'
 import { isTransient } from '../../sync/protocol/errors.ts'
 import { hostClosed } from '../hibernation.ts'
 import type { RoomRow } from '../ports.ts'
+import { usedVersionsKey } from '../used-versions.ts'
 import type { BackupHost } from './backup-host.ts'
 import { CommitLog } from './commit-log.ts'
 import { shownTime } from './commit-times.ts'
@@ -150,6 +151,7 @@ async function work(host: BackupHost, objectStore: EncryptedObjectStore, request
     else host.report(new HarmonyError(problem.code, `this room is left out: ${problem.message}`), row.name)
   })
   if (problems.length > 0) throw withAdvice(problems)
+  await (saved.usedVersions === undefined ? db.delete(usedVersionsKey) : db.put(usedVersionsKey, saved.usedVersions))
   await rememberOthers(host, objectStore, requested, saved)
   await db.batch([
     { type: 'put', key: placeKey, value: objectStore.bucket.place },

@@ -9,6 +9,7 @@
  */
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import type { LocalCore } from '../../local/local-core.ts'
+import { howToRebuild } from '../registry.ts'
 import type { Channels } from './channels.ts'
 import type { HostedPeers } from './hosted-peers.ts'
 
@@ -70,8 +71,7 @@ async function isToFound(host: RegistryHost, core: LocalCore): Promise<boolean> 
     if (haveRooms.includes(true)) {
       // The other hosts can come to this verdict only while this one's peer is open.
       await host.peers.pause(10 * lookMs)
-      const message =
-        'there are directories of rooms, but no host of the cell has the register. Put it back on two hosts, or start all in empty directories'
+      const message = `there are directories of rooms, but no host of the cell has the register. Put it back on two hosts, start all in empty directories, or on one host ${howToRebuild}`
       throw new HarmonyError('CORRUPT', message)
     }
     if (host.isFirst()) return true

@@ -24,6 +24,7 @@ export class HostMachine {
   private readonly options: MachineOptions
   private readonly directories = new Map<string, SimulatedProcess>()
   private isFull = false
+  private readonly rowFiles = new Map<SimulatedProcess | undefined, Uint8Array>()
   private made = 0
   private life = 0
 
@@ -119,6 +120,9 @@ export class HostMachine {
       has: name => directories.has(name),
       hasRooms: () => this.roomIds.length > 0,
       freeBytes: () => (this.isFull ? 0 : Number.POSITIVE_INFINITY),
+      roomIds: () => this.roomIds,
+      readRow: id => this.rowFiles.get(directories.get(id)),
+      writeRow: (id, bytes) => void this.rowFiles.set(directories.get(id), bytes),
       pathOf: name => `${this.name}/${name}`,
       open: async name => {
         await later(0.1)

@@ -74,9 +74,7 @@ export type EventKind = keyof typeof kinds
 export const eventKinds = Object.keys(kinds) as readonly EventKind[]
 
 /** Events under which the product still breaks a promise. Only `--events` switches them on. */
-export const switchedOff: Readonly<Partial<Record<EventKind, string>>> = {
-  'version-rolled-back': 'older rules under a greater version cannot read the room',
-}
+export const switchedOff: Readonly<Partial<Record<EventKind, string>>> = {}
 
 export const deviceNames = ['ada', 'bob', 'cy'] as const
 

@@ -3,6 +3,7 @@
  */
 
 import { newAborter } from '../../../platform/simulation/cluster.ts'
+import { isHarmonyError } from '../../../src/base/errors.ts'
 import type { SeededRandom } from '../../../src/base/random.ts'
 import type { BackupSettings } from '../../../src/host/backup/backup-host.ts'
 import type { HostCore } from '../../../src/host/host.ts'
@@ -17,7 +18,7 @@ import { type Context, said } from './context.ts'
 import type { Listener } from './line.ts'
 import { authenticate } from './login.ts'
 import { roomName } from './open.ts'
-import { collectionsOf, type Release } from './releases.ts'
+import { collectionsOf, needsVersion, type Release } from './releases.ts'
 
 export const sleepAfterMs = 3000
 const toLatest = { restore: { atMs: Number.POSITIVE_INFINITY, isPartial: false } }
@@ -89,6 +90,29 @@ export class Server {
     this.release = release
     this.rulesVersion++
     await this.restartAll()
+  }
+
+  /** The first host must refuse to start, which ends the rollback. It gets its former rules. */
+  async tryOlderSchema(): Promise<void> {
+    const last = this.release.findLastIndex(needsVersion)
+    if (last < 0) return
+    await this.use(db => db.collections.notes.find())
+    const machine = this.random.pick(this.machines)
+    await this.restart(machine, 'close', async () => {
+      const present = this.optionsFor(machine, this.bucket)
+      const collections = collectionsOf(this.release.slice(0, last))
+      const options = { ...present, rules: { ...present.rules, version: this.rulesVersion + 1, collections } }
+      const starting = machine instanceof CellMachine ? machine.open(options) : machine.start(options)
+      const outcome = await this.context
+        .within(
+          120_000,
+          starting.then(host => host.started),
+        )
+        .catch(error => error)
+      if (!isHarmonyError(outcome, 'VERSION_MISMATCH'))
+        this.context.history.stuck.push('a host does not refuse rules that cannot read its room')
+      machine.crash('kept')
+    })
   }
 
   async restartAll(): Promise<void> {

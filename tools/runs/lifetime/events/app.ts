@@ -43,10 +43,10 @@ async function publish(scene: Scene, release: Release): Promise<void> {
   await Promise.all(reloads)
 }
 
-function rollBack(scene: Scene, hasVersion: boolean): Promise<void> | undefined {
+function rollBack(scene: Scene): Promise<void> | undefined {
   const { context } = scene
   const last = context.published.at(-1)
-  if (last === undefined || needsVersion(last) !== hasVersion) return undefined
+  if (last === undefined || needsVersion(last)) return undefined
   context.tell(`the release that ${last} is rolled back`)
   context.excuse(({ release }) => (release.includes(last) ? '*' : undefined))
   return publish(scene, context.published.slice(0, -1))
@@ -81,6 +81,7 @@ export const appEvents = {
     onDeployed?.()
   },
   // `run.ts` does that in the end, if the plan has this event.
-  'release-rolled-back': scene => rollBack(scene, false),
-  'version-rolled-back': scene => rollBack(scene, true),
+  'release-rolled-back': rollBack,
+  'version-rolled-back': ({ server }) =>
+    server?.inTurn('the operator tries an older schema', () => server.tryOlderSchema()),
 } satisfies Events

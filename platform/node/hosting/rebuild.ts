@@ -1,0 +1,27 @@
+/** Rebuilds the registry in the directory of a host that does not run. */
+import { isHarmonyError } from '../../../src/base/errors.ts'
+import { invalid } from '../../../src/core/options.ts'
+import { HostKeys } from '../../../src/host/host-keys.ts'
+import { type RebuildOptions, type RebuiltRoom, rebuildRegistry } from '../../../src/host/rebuild-registry.ts'
+import { hostLimitsDefault } from '../../../src/host/room-options.ts'
+import { KeepAlive } from '../keep-alive.ts'
+import { platformIn } from './create-host.ts'
+
+/** @param dir An absolute path. @throws As `rebuildRegistry`. */
+export async function rebuildRegistryIn(
+  dir: string,
+  keys: readonly string[],
+  options: Pick<RebuildOptions, 'names' | 'report'>,
+): Promise<RebuiltRoom[]> {
+  const platform = platformIn(dir, hostLimitsDefault.memoryBytes)
+  if (!platform.disk.hasRooms()) throw invalid(`${dir} has no rooms; name the directory of the host`)
+  const keepAlive = new KeepAlive()
+  keepAlive.hold()
+  try {
+    return await rebuildRegistry({ ...options, platform, keys: new HostKeys(keys, platform.random) })
+  } catch (error) {
+    throw isHarmonyError(error, 'LOCKED') ? invalid(`a host runs in ${dir}; stop it first`) : error
+  } finally {
+    keepAlive.close()
+  }
+}

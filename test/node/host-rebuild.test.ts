@@ -1,0 +1,109 @@
+/** `harmonydb rooms rebuild-register` on real directories, also those of release 0.3. */
+import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { afterEach, beforeEach, expect, test } from 'vitest'
+import { open } from '../../platform/node/entry.ts'
+import { createHost, type RoomInfo } from '../../platform/node/hosting/entry.ts'
+import { boardDifferences, sentDifferences } from '../released/board-content.ts'
+import { hostKey, Site, secondHostKey, storedPorts } from '../released/board-site.ts'
+import { putFiles, readFixture } from '../released/fixture.ts'
+import type { StoredBoard } from '../released/make-board.ts'
+import { runHere, type TemporaryFolder, temporaryFolder } from './cli-kit.ts'
+
+const current = { open, createHost }
+let folder: TemporaryFolder
+let site: Site
+
+beforeEach(() => {
+  folder = temporaryFolder()
+  site = new Site(folder.path)
+})
+afterEach(() => site.close().finally(() => folder.remove()))
+
+const start = (options = {}) => site.host(current, 'host', options)
+const lose = (path: string): void => rmSync(folder.in(`host/${path}`), { recursive: true })
+const pathOf = (id: string): string => `rooms/${id.slice(0, 2)}/${id}`
+const registered = (rooms: readonly RoomInfo[]) => rooms.map(({ isAwake, ...room }) => room)
+
+function rebuild({ key = hostKey, names = '' } = {}) {
+  writeFileSync(folder.in('key'), key)
+  writeFileSync(folder.in('names'), names)
+  const files = ['--dir', folder.in('host'), '--host-key-file', folder.in('key'), '--names', folder.in('names')]
+  return runHere(['rooms', 'rebuild-register', ...files])
+}
+
+function damage(): void {
+  for (const name of readdirSync(folder.in('host/register')).filter(name => /\.(pages|log)$/.test(name))) {
+    const path = folder.in(`host/register/${name}`)
+    writeFileSync(path, readFileSync(path).fill(7))
+  }
+}
+
+test.each(['lost', 'damaged'])('a %s register returns with all that changed while its rooms slept', async how => {
+  let host = await start()
+  for (const name of ['hall', 'deleted']) await host.rooms.create(name, { who: { id: 'ada' } })
+  await host.close()
+  host = await start({ key: [secondHostKey, hostKey] })
+  await host.rooms.update('hall', { labels: { plan: 'free' }, limits: { bytes: Infinity }, timersPaused: true })
+  await host.rooms.delete('deleted')
+  const before = registered(await host.rooms.list())
+  expect((await rebuild()).err).toContain('stop it first')
+  await host.close()
+  if (how === 'lost') for (const store of ['register', 'local']) lose(store)
+  else damage()
+  await expect(start()).rejects.toThrow('rebuild-register')
+  expect((await rebuild()).err).toContain('wrong host key')
+  await expect(start()).rejects.toThrow('rebuild-register')
+  expect(await rebuild({ key: secondHostKey })).toEqual({ status: 0, out: `${before[0]!.id}\thall\n`, err: '' })
+  expect(existsSync(folder.in('host/register.damaged'))).toBe(how === 'damaged')
+  host = await start({ key: secondHostKey })
+  expect([registered(await host.rooms.list()), host.stats().rooms]).toEqual([before, 1])
+  expect(await host.use('hall', db => db.get('owner'))).toBe('ada')
+})
+
+test('HOST9: a name that is damaged, or that two rooms have, is left to the operator', async () => {
+  const host = await start()
+  const [old, shop] = [await host.rooms.create('hall'), await host.rooms.create('shop')]
+  cpSync(folder.in(`host/${pathOf(old.id)}`), folder.in('old'), { recursive: true })
+  await host.rooms.delete('hall')
+  const { id } = await host.rooms.create('hall')
+  await host.close()
+  cpSync(folder.in('old'), folder.in(`host/${pathOf(old.id)}`), { recursive: true })
+  const row = folder.in(`host/${pathOf(shop.id)}/.row`)
+  writeFileSync(row, readFileSync(row, 'latin1').replace('shop', 'ship'), 'latin1')
+  lose('register')
+  expect((await rebuild()).err).toContain('Rooms without a name: 3')
+  for (const [names, message] of [
+    [`${id} hall\n${old.id} hall`, 'another room has that name'],
+    [`${id} a/b`, 'the name of a room'],
+    ['hall', 'line 1'],
+    [`hall ${id}`, 'no room with the id'],
+  ] as const)
+    expect((await rebuild({ names })).err).toContain(message)
+  expect((await rebuild({ names: `${id} hall\r\n${shop.id}\tshop\n` })).status).toBe(0)
+  expect((await rebuild({ names: `${id} other` })).err).toContain('has the name "hall"')
+  expect(await (await start()).rooms.list()).toMatchObject([
+    { name: 'hall', id },
+    { name: 'shop', id: shop.id },
+    { name: `unnamed.${old.id}`, timersPaused: true },
+  ])
+})
+
+test.each([false, true])('the rooms of 0.3 return to their devices; upgraded before: %s', async isUpgraded => {
+  const stored: StoredBoard = readFixture('0.3', 'board')
+  putFiles(folder.path, stored.files)
+  if (isUpgraded) await (await start()).close()
+  lose('register')
+  const { id } = stored.rooms.find(({ name }) => name === 'home')!
+  expect((await rebuild()).status).toBe(0)
+  if (!isUpgraded) {
+    lose('register')
+    expect((await rebuild({ names: `${id} home` })).out).toContain(`${id}\thome`)
+  }
+  const listener = await site.listen(storedPorts.node)
+  const host = await site.host(current, 'host', {}, listener)
+  expect(await host.rooms.list()).toHaveLength(stored.rooms.length)
+  await host.rooms.update('home', { timersPaused: false })
+  const ada = await site.user(current, 'ada', listener)
+  expect(await boardDifferences(ada)).toEqual([])
+  expect(await sentDifferences(ada, 'ada')).toEqual([])
+})
