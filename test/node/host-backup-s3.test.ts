@@ -1,32 +1,28 @@
 /**
  * Three hosts save to SeaweedFS, which checks their signatures. Runs with `--deep`, where `weed` is
- * installed; `WEED_PATH` names another one. It listens on loopback only, and sends no telemetry.
+ * installed.
  */
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
-import { once } from 'node:events'
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import type { ChildProcess } from 'node:child_process'
+import { rmSync } from 'node:fs'
 import { createServer } from 'node:http'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { AwsClient } from 'aws4fetch'
-import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { openBucket } from '../../platform/node/hosting/buckets/open-bucket.ts'
 import { createHost, type Host, type HostOptions } from '../../platform/node/hosting/entry.ts'
 import { messageOf } from '../../src/base/errors.ts'
 import { nameOf, newestFirst, roomFolder } from '../../src/host/backup/names.ts'
 import { secret } from '../room-secret.ts'
-import { isDeep } from '../seeds.ts'
 import { Steps } from '../simulation/backup-world.ts'
 import { expectBucketRules } from './bucket-suite.ts'
 import { originOf } from './hosted-kit.ts'
 import { s3Keys } from './s3-mock.ts'
+import { startSeaweed, usesSeaweed } from './seaweed.ts'
 
-const weedPath = process.env.WEED_PATH ?? 'weed'
 const roomCount = 12
 const slowly = { timeout: 120_000, interval: 250 }
 
-describe.runIf(isDeep && spawnSync(weedPath, ['version']).status === 0)('a backup in SeaweedFS', () => {
+describe.runIf(usesSeaweed)('a backup in SeaweedFS', () => {
   let root: string
   let weed: ChildProcess
   let endpoint: string
@@ -34,28 +30,9 @@ describe.runIf(isDeep && spawnSync(weedPath, ['version']).status === 0)('a backu
     openBucket({ url, endpoint, ...s3Keys, ...more }, {}, new AbortController().signal).bucket
 
   beforeAll(async () => {
-    root = mkdtempSync(join(tmpdir(), 'harmonydb-weed-'))
-    const credentials = [{ accessKey: s3Keys.accessKeyId, secretKey: s3Keys.secretAccessKey }]
-    const identities = [{ name: 'host', credentials, actions: ['Admin', 'Read', 'List', 'Write'] }]
-    writeFileSync(join(root, 's3.json'), JSON.stringify({ identities }))
-    mkdirSync(join(root, 'weed'))
-    const flags = ['s3', 'master', 'volume', 'filer'].flatMap(part => [`-${part}.port`, `-${part}.port.grpc`])
-    const servers = flags.map(() => createServer())
-    const origins = await Promise.all(servers.map(originOf))
-    await Promise.all(servers.map(server => once(server.close(), 'close')))
-    endpoint = origins[0]!
-    const ports = flags.map((flag, i) => `${flag}=${new URL(origins[i]!).port}`)
-    const local = ['-ip=127.0.0.1', '-ip.bind=127.0.0.1', '-master.telemetry=false', '-s3.port.iceberg=0']
-    const storage = ['-dir=weed', '-master.volumeSizeLimitMB=64', '-volume.max=32', '-s3', '-s3.config=s3.json']
-    weed = spawn(weedPath, ['server', ...local, ...ports, ...storage], { cwd: root, stdio: 'ignore' })
-    const client = new AwsClient({ ...s3Keys, service: 's3', retries: 0 })
-    const create = async () => (await client.fetch(`${endpoint}/bucket`, { method: 'PUT' })).status
-    await vi.waitFor(async () => expect(await create()).toBe(200), slowly)
-  })
-
-  afterAll(async () => {
-    if (weed.kill('SIGKILL')) await once(weed, 'exit')
-    rmSync(root, { recursive: true, force: true })
+    const seaweed = await startSeaweed()
+    ;({ root, weed, endpoint } = seaweed)
+    return seaweed.close
   })
 
   it('BUCKET1 to BUCKET3: holds the rules, and refuses a wrong signature', async () => {
