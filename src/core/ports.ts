@@ -322,8 +322,8 @@ export interface CoreContext {
   /** The results of the latest additions with an idempotency key, by that key and their own. */
   sums?: Map<string, CoreWritten>
   screen?: Screen
-  /** What invitations are signed with. */
-  room?: Pick<CoreJoin, 'room' | 'secret'>
+  /** What invitations are signed with. The peers of a cell have `joinedAs` the room's id. */
+  room?: Pick<CoreJoin, 'room' | 'secret'> & { readonly joinedAs?: string }
   /** Lists the guests that this peer serves, once for each connection. */
   guests?: () => readonly Who[]
 }

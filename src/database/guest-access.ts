@@ -53,7 +53,7 @@ export async function inviteGuest(core: Backend, given: GuestInvitation): Promis
   const known = core.context.room
   const { room: name } = core.statusSnapshot().cluster
   // The peer may have returned to the room of its link, or another tab may have joined.
-  const isUnknown = name !== undefined && name !== known?.room
+  const isUnknown = name !== undefined && name !== (known?.joinedAs ?? known?.room)
   const room = isUnknown ? decodeLink(await member.share(coreShare(undefined))) : known
   if (room === undefined) throw invalid('only peers of a room can invite guests; join it first')
   return signedInvitation(room, { sub: newName(core), ...given }, core.clock.wall())

@@ -305,7 +305,7 @@ export class HostCore implements RoomsHost {
       if (hold === undefined) throw noRoom(name)
       const { room, release } = hold
       try {
-        room.core.context.room = { room: room.name, secret: room.secret }
+        room.core.context.room = { room: room.name, secret: room.secret, joinedAs: room.id }
         return await run(room.db)
       } finally {
         release()

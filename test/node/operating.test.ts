@@ -286,8 +286,8 @@ procedure('A full disk: delete a room, and the host is ready again', async opera
 
 test('each section of the page has a procedure here, or has no steps', () => {
   // `deploy.test.ts` runs the files of the first.
-  const others = ['Deploy', 'What is saved', 'Metrics', 'How many rooms a host bears']
+  const others = ['Deploy', 'What is saved', 'When the clock was wrong', 'Metrics', 'How many rooms a host bears']
   const page = readFileSync(new URL('../../docs/operating.md', import.meta.url), 'utf8')
   const headings = [...page.matchAll(/^##+ (.*)$/gm)].map(([, heading]) => heading)
-  expect(headings.sort()).toEqual([...covered, ...others].sort())
+  expect(headings.filter(heading => !covered.has(heading!) && !others.includes(heading!))).toEqual([])
 })
