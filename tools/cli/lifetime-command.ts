@@ -8,7 +8,6 @@ import {
   eventKinds,
   isLifetimePlan,
   type LifetimePlan,
-  switchedOff,
 } from '../runs/lifetime/plan.ts'
 import { type LifetimeRun, runLifetime } from '../runs/lifetime/run.ts'
 import { runShrunk } from '../runs/shrink.ts'
@@ -104,7 +103,6 @@ async function many(
     )
     await printCounts('Judged', judged, output)
     await printCounts('Events', faults, output)
-    if (events === undefined) await output.line(`Switched off (see --events): ${Object.keys(switchedOff).join(', ')}`)
     for (const command of again) await output.line(`again: ${command}`)
   }
   if (again.length > 0) throw new CommandExit(exitStatus.failed, `${again.length} runs broke a promise`)

@@ -73,9 +73,6 @@ const kinds = {
 export type EventKind = keyof typeof kinds
 export const eventKinds = Object.keys(kinds) as readonly EventKind[]
 
-/** Events under which the product still breaks a promise. Only `--events` switches them on. */
-export const switchedOff: Readonly<Partial<Record<EventKind, string>>> = {}
-
 export const deviceNames = ['ada', 'bob', 'cy'] as const
 
 export interface LifeEvent {
@@ -97,7 +94,7 @@ export interface LifetimePlan {
 }
 
 export interface LifetimeShape {
-  /** Default: all that are not switched off. */
+  /** Default: all. */
   readonly events?: readonly EventKind[] | undefined
   readonly durationMs?: number | undefined
 }
@@ -111,9 +108,7 @@ const everyday: readonly EventKind[] = ['release', 'offline', 'reload']
 export function drawLifetimePlan(seed: number, { events, durationMs = 25_000 }: LifetimeShape = {}): LifetimePlan {
   const random = seededRandom(`lifetime ${seed}`)
   const setup = random.pick(setups.flatMap(one => Array<Setup>(shares[one]).fill(one)))
-  const possible = (events ?? eventKinds.filter(kind => !(kind in switchedOff))).filter(kind =>
-    kinds[kind].some(one => one === setup),
-  )
+  const possible = (events ?? eventKinds).filter(kind => kinds[kind].some(one => one === setup))
   const common = possible.filter(kind => everyday.includes(kind) && random.chance(0.6))
   const chosen = [...common, ...random.shuffle(possible).slice(0, random.between(2, 6))]
   const schedule: LifeEvent[] = []
