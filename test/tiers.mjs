@@ -20,7 +20,7 @@ export const split = {
   node: {
     extended: `
       bench cell cli-bench cli-host* cli-input cli-output cli-past cli-rooms cli-simulate cli-workloads
-      damage deploy event-loop full-disk guest-attack guest-memory held-states host-backup* hosted-heap
+      damage deploy event-loop full-disk guest-attack guest-memory held-states host-backup* hosted-fairness hosted-heap
       log-* *memory open-cost pool-writers released-mixed released-peers released-upgrade routers/* rtc
       rtc-adoption rtc-own-stack runtimes serve-app-errors signaling-attack threads vite writers
       cli-serve host-rebuild operating member-histories readers released-sync`,

@@ -7,7 +7,7 @@
  * SLEEP1  Callers share one wake. One that comes while the room is stopping waits, and wakes it
  *       again. So a room's files are open at most once. A sleeping room takes no memory.
  * SLEEP2  A room is idle after `sleepAfterMs` without a hold. At `awakeMax`, the longest unused one
- *       goes first. If all are held, the answer is a retryable error.
+ *       goes first. If all are held, and none is vacated, the answer is a retryable error.
  */
 import { assert } from '../base/assert.ts'
 import { HarmonyError } from '../base/errors.ts'
@@ -75,6 +75,10 @@ export class Hibernation<R> {
     return state?.name === 'awake' ? state.room : undefined
   }
 
+  holdsOf(id: string): number {
+    return this.lives.get(id)?.holds ?? 0
+  }
+
   *awake(): Generator<R> {
     for (const { state } of this.lives.values()) if (state.name === 'awake') yield state.room
   }
@@ -82,12 +86,13 @@ export class Hibernation<R> {
   /**
    * @param open Called if the room is asleep.
    * @param isUse False for a hold on behalf of another host.
+   * @param vacate Called if all rooms are held. It may release holds.
    * @throws What `open` throws; TIMEOUT (`awakeMax`), CLOSED.
    */
-  async hold(id: string, open: () => Promise<R>, isUse = true): Promise<Held<R>> {
+  async hold(id: string, open: () => Promise<R>, isUse = true, vacate?: () => void): Promise<Held<R>> {
     for (;;) {
       if (this.isClosed) throw hostClosed()
-      const life = this.lives.get(id) ?? this.wake(id, open)
+      const life = this.lives.get(id) ?? this.wake(id, open, vacate)
       const { state } = life
       if (state.name === 'awake') return this.holdAwake(id, isUse)!
       if (state.name === 'stopping') await state.done
@@ -137,8 +142,8 @@ export class Hibernation<R> {
     await Promise.all([...this.lives.keys()].map(id => this.end(id, 'close')))
   }
 
-  private wake(id: string, open: () => Promise<R>): Life<R> {
-    const done = this.takePlace()
+  private wake(id: string, open: () => Promise<R>, vacate?: () => void): Life<R> {
+    const done = this.takePlace(vacate)
       .then(open)
       .then(
         room => {
@@ -161,10 +166,11 @@ export class Hibernation<R> {
   }
 
   /** The place is the caller's at once. Resolves when the room that had it has closed its files. */
-  private takePlace(): Promise<void> {
+  private takePlace(vacate?: () => void): Promise<void> {
     const { awakeMax } = this.options
     let freed = Promise.resolve()
     if (this.places >= awakeMax) {
+      if (this.unused.size === 0) vacate?.()
       const [oldest] = this.unused
       if (oldest === undefined) throw new LimitError('TIMEOUT', 'awakeMax', `${awakeMax} other rooms are in use`)
       this.counts.evictions++

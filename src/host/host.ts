@@ -11,6 +11,8 @@ import { ForGuest, isTransient, LimitError } from '../sync/protocol/errors.ts'
 import { inTime } from '../sync/rules/in-time.ts'
 import { limitsOf } from '../sync/rules/limits.ts'
 import type { Rules } from '../sync/rules/rules.ts'
+import { FairSemaphore } from '../sync/server/fair/semaphore.ts'
+import type { Tenant } from '../sync/server/fair/shares.ts'
 import { SharedRuns } from '../timers/runner.ts'
 import { FollowedPlace, HostedRoom } from './awake-room.ts'
 import type { BackupSettings } from './backup/backup-host.ts'
@@ -26,6 +28,7 @@ import { hasMarker, lostRoom } from './marker.ts'
 import type { AwakeRoom, Cell, Hold, HostPlatform, MakeService, RoomPlace, RoomRow, StopReason } from './ports.ts'
 import { howToRebuild, Registry, type RowEntry } from './registry.ts'
 import { type Creation, RoomChanges } from './room-changes.ts'
+import { RoomConnections } from './room-connections.ts'
 import { hostLimitsDefault, roomLimitsDefault, roomNameOf } from './room-options.ts'
 import { noRoom, type RoomsHost, roomsOf } from './rooms.ts'
 import { copyAllRows, copyRow } from './row-copies.ts'
@@ -54,6 +57,8 @@ type Named = Pick<RoomPlace, 'id' | 'name'>
 /** How long `close` waits for the calls that are under way. */
 const graceMs = 5_000
 const startMsMax = 30_000
+/** Wakes, and creations, for users at a time. A room cannot be preempted while it opens. */
+const openingMax = { wakes: 64, creations: 16 } as const
 const failingMax = 1_000
 
 export class HostCore implements RoomsHost {
@@ -67,6 +72,7 @@ export class HostCore implements RoomsHost {
   readonly hibernation: Hibernation<HostedRoom>
   readonly cell: Cell
   readonly space: DiskSpace
+  readonly connections = new RoomConnections()
   readonly timers = new SharedRuns()
   readonly backups: Backups | undefined
   readonly usedVersions: UsedVersions = new UsedVersions(this)
@@ -81,6 +87,7 @@ export class HostCore implements RoomsHost {
   services: readonly MakeService[] = []
   hasStarted = false
   private readonly options: HostCoreOptions
+  private readonly opening: Readonly<Record<keyof typeof openingMax, FairSemaphore>>
   /** The rooms whose stores are open or opening, by name. */
   private readonly places = new Map<string, Set<FollowedPlace>>()
   /** Ids of rooms whose last wake has failed, and was reported. */
@@ -133,6 +140,10 @@ export class HostCore implements RoomsHost {
     this.rooms = roomsOf(this)
     this.list = list
     this.space = new DiskSpace(platform.disk, error => this.report(error))
+    const busy = () => new HarmonyError('TIMEOUT', 'the host is busy opening other rooms; retry')
+    const atMost = (max: number) =>
+      new FairSemaphore(platform.clock, Math.min(max, Math.ceil(this.limits.awakeMax / 2)), busy)
+    this.opening = { wakes: atMost(openingMax.wakes), creations: atMost(openingMax.creations) }
     this.hibernation = new Hibernation<HostedRoom>({
       clock: platform.clock,
       awakeMax: this.limits.awakeMax,
@@ -318,14 +329,17 @@ export class HostCore implements RoomsHost {
    * @param visitor With `create`, a missing room is created if the rule `create` allows it.
    * @throws ABSENT, FORBIDDEN, REFUSED (`setUp`), QUOTA, TIMEOUT, CORRUPT, VALIDATION, CLOSED.
    */
-  enter(name: string, visitor: { readonly who?: Who; readonly create?: boolean | undefined } = {}): Promise<Hold> {
+  enter(
+    name: string,
+    visitor: { readonly who?: Who; readonly tenant?: Tenant; readonly create?: boolean | undefined } = {},
+  ): Promise<Hold> {
     return this.call(async () => {
-      const { who, create } = visitor
+      const { who, tenant, create } = visitor
       for (;;) {
-        const found = await this.holdNamed(roomNameOf(name))
+        const found = await this.holdNamed(roomNameOf(name), tenant)
         if (found !== undefined) return found
         if (create !== true || who === undefined) throw noRoom(name)
-        const hold = await this.createFor({ ...who, room: name }, name)
+        const hold = await this.createFor({ ...who, room: name }, name, tenant)
         if (hold !== undefined) return hold
       }
     })
@@ -362,8 +376,8 @@ export class HostCore implements RoomsHost {
     return this.hold(room, this.cell.hosts.length > 1 ? 'attend' : 'use')
   }
 
-  found(row: RoomRow): Promise<Hold> {
-    return this.hold(row, 'found')
+  found(row: RoomRow, tenant?: Tenant): Promise<Hold> {
+    return this.hold(row, 'found', tenant)
   }
 
   async refresh(name: string): Promise<void> {
@@ -403,7 +417,7 @@ export class HostCore implements RoomsHost {
     }
   }
 
-  private async createFor(who: Who, name: string): Promise<Hold | undefined> {
+  private async createFor(who: Who, name: string, tenant: Tenant | undefined): Promise<Hold | undefined> {
     const { create, guests } = this.rules
     const ask = async (): Promise<unknown> => create?.(who, name)
     const verdict = await inTime(this.platform.clock, limitsOf(guests?.limits).ruleMs, 'the rule create', ask).catch(
@@ -416,7 +430,8 @@ export class HostCore implements RoomsHost {
       const reason = typeof verdict === 'string' && verdict !== '' ? `: ${verdict}` : ''
       throw new HarmonyError('FORBIDDEN', `the rules do not let this user create the room "${name}"${reason}`)
     }
-    return this.created(name, { who, creator: who.id }).catch(error => {
+    const begin = () => this.created(name, { who, tenant, creator: who.id })
+    return (tenant === undefined ? begin() : this.opening.creations.run(tenant, begin)).catch(error => {
       if (error instanceof LimitError || isTransient(error)) throw error
       this.report(error, name)
       throw new HarmonyError('REFUSED', `the room "${name}" could not be set up`)
@@ -433,11 +448,14 @@ export class HostCore implements RoomsHost {
   }
 
   /** Undefined: no room of this name is `ready`. */
-  private async holdNamed(name: string): Promise<Hold | undefined> {
+  private async holdNamed(name: string, tenant?: Tenant): Promise<Hold | undefined> {
     if (this.registry.core.isOutOfSpace) this.cell.assertMayWake()
     for (let row = await this.changes.readyRow(name); row !== undefined; ) {
       try {
-        return await this.hold(row, 'use')
+        const room = row
+        const hold = () => this.hold(room, 'use', tenant)
+        const isWake = ['asleep', 'stopping'].includes(this.hibernation.stateOf(room.id))
+        return await (isWake && tenant !== undefined ? this.opening.wakes.run(tenant, hold) : hold())
       } catch (error) {
         // Another room may have replaced it during the wake.
         const next = isHarmonyError(error, 'ABSENT') ? await this.changes.readyRow(name) : undefined
@@ -448,10 +466,16 @@ export class HostCore implements RoomsHost {
     return undefined
   }
 
-  private async hold(room: Named, to: 'use' | 'found' | 'attend'): Promise<Held<HostedRoom>> {
+  private async hold(room: Named, to: 'use' | 'found' | 'attend', tenant?: Tenant): Promise<Held<HostedRoom>> {
     if (this.hibernation.stateOf(room.id) !== 'awake') this.cell.assertMayWake(room)
+    const vacate = (): void => this.connections.vacateFor(tenant, ({ id }) => this.hibernation.holdsOf(id))
     try {
-      const held = await this.hibernation.hold(room.id, () => this.openRoom(room, to === 'found'), to !== 'attend')
+      const held = await this.hibernation.hold(
+        room.id,
+        () => this.openRoom(room, to === 'found'),
+        to !== 'attend',
+        vacate,
+      )
       this.failing.delete(room.id)
       return held
     } catch (error) {

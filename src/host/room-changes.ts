@@ -24,6 +24,7 @@ import type { CoreTransaction } from '../database/transaction/transaction.ts'
 import type { Cancel } from '../platform.ts'
 import { randomId } from '../store/store.ts'
 import { isTransient } from '../sync/protocol/errors.ts'
+import type { Tenant } from '../sync/server/fair/shares.ts'
 import type { RoomHost } from './awake-room.ts'
 import { hostClosed } from './hibernation.ts'
 import type { HostKeys } from './host-keys.ts'
@@ -36,6 +37,8 @@ export interface Creation
   extends Partial<Pick<RoomRow, 'limits' | 'labels' | 'creator' | 'timersPaused' | 'continues'>> {
   /** For `setUp`. */
   readonly who?: Who
+  /** In whose share the room wakes. */
+  readonly tenant?: Tenant | undefined
   /** For a whole restore: the room gets this id, secret and time, and no new ones. */
   readonly origin?: RoomRow
   /** For a rollback: the room gets the secret of this one, so that invitations stay valid. */
@@ -52,7 +55,7 @@ export interface ChangesHost extends RoomHost {
   readonly limits: HostLimits
   readonly isOpen: boolean
   /** Founds the cluster of a room in `creating`. */
-  found(row: RoomRow): Promise<Hold>
+  found(row: RoomRow, tenant?: Tenant): Promise<Hold>
   /** Gives an awake room its newest row. */
   refresh(name: string): Promise<void>
 }
@@ -231,7 +234,7 @@ export class RoomChanges {
     const stopTouching = this.keepTouching(row)
     let hold: Hold | undefined
     try {
-      hold = await this.host.found(row)
+      hold = await this.host.found(row, creation.tenant)
       await this.setUp(hold.room, who, fill).catch(notCreated)
       await cell.spread(hold.room)
       const ready = await registry.surely(() =>

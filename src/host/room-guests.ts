@@ -5,12 +5,13 @@
  */
 import { type ErrorCode, isHarmonyError } from '../base/errors.ts'
 import { ForGuest, LimitError, lostData } from '../sync/protocol/errors.ts'
+import type { Tenant } from '../sync/server/fair/shares.ts'
 import { GuestGateway } from '../sync/server/guest-gateway.ts'
 import { GuestHost, inviteKeysOf, otherRoom } from '../sync/server/guest-host.ts'
 import type { TokenVerifier } from '../sync/server/logins.ts'
 import { sweepPauseMs } from '../sync/server/old-rows.ts'
 import { refusal } from '../sync/server/single-call.ts'
-import type { Caller, Destination } from '../sync/server/way-in.ts'
+import type { Caller, Destination, Inside, OpenRoom } from '../sync/server/way-in.ts'
 import type { HostCore } from './host.ts'
 import { type AwakeRoom, type Hold, idForDevices, type RoomRow, type RoomService } from './ports.ts'
 import { registrationOf } from './registration.ts'
@@ -67,32 +68,45 @@ export class RoomGuests {
     return isRoomName(room) ? this.host.call(() => this.host.registry.get(room)) : undefined
   }
 
-  private async enter(name: string, { who, requested: { create, roomId } }: Caller) {
+  private async enter(name: string, { who, tenant, requested: { create, roomId } }: Caller) {
     const isKnown = roomId !== undefined
     // A host of 0.3 tells devices the own id of a restored room.
     const isWanted = (row: RoomRow | undefined): boolean => row?.id === roomId || row?.continues === roomId
     if (isKnown && !isWanted(await this.rowOf(name))) throw otherRoom(name)
-    const hold = await this.host.enter(name, { who, create: create === true && !isKnown })
+    const hold = await this.host.enter(name, { who, tenant, create: create === true && !isKnown })
     try {
       // The room may have been replaced since the look above.
       if (isKnown && !isWanted(hold.room.row)) throw otherRoom(name)
       await this.host.usedVersions.record('entry')
-      return await this.linked(hold)
+      return await this.linked(hold, tenant)
     } catch (error) {
       hold.release()
       throw error
     }
   }
 
-  private async linked(hold: Hold) {
+  private async linked(hold: Hold, tenant: Tenant) {
     const { guests, started } = hold.room.service(this.guestsOf)
-    const unlink = hold.room.link()
-    await started
+    let state: 'entering' | Inside | LimitError = 'entering'
+    const unlink = this.host.connections.add(hold.room, tenant, why => {
+      if (state !== 'entering' && !(state instanceof LimitError)) state.refuse(why)
+      state = this.host.refused(why)
+      release()
+    })
     const release = (): void => {
       unlink()
       hold.release()
     }
-    return { guests, release }
+    const admit: OpenRoom['admit'] = (link, entrant, onEnd) => {
+      if (state instanceof LimitError) {
+        onEnd()
+        throw state
+      }
+      state = guests.admit(link, entrant, onEnd)
+      return state
+    }
+    await started
+    return { guests: { admit }, release }
   }
 
   private readonly guestsOf = (room: AwakeRoom): Guests => {

@@ -5,6 +5,7 @@ import type { AddressInfo } from 'node:net'
 import { pathToFileURL } from 'node:url'
 import type { Host, HostOptions } from '../../platform/node/hosting/entry.ts'
 import type { Database, Rules, Transaction } from '../../src/index.ts'
+import { pushes, rulesFor, startPushing } from './hosts/pushes.ts'
 import { type Visit, valueBytes, valuesInRoom } from './hosts/room-server.ts'
 
 const server = createServer()
@@ -68,12 +69,14 @@ const calls = {
     await once(server.listen(port, '127.0.0.1'), 'listening')
     return (server.address() as AddressInfo).port
   },
-  async start(modulePath: string, options: Omit<HostOptions, 'rules'>): Promise<void> {
+  async start(modulePath: string, options: Omit<HostOptions, 'rules'>, push?: string): Promise<void> {
     const built = (await import(pathToFileURL(modulePath).href)) as { createHost(options: HostOptions): Promise<Host> }
-    host = await built.createHost({ ...options, rules })
+    host = await built.createHost({ ...options, rules: push === undefined ? rules : rulesFor(pushes[push]!) })
     host.attach(server)
     await host.started
   },
+  /** Makes this process a client of another host, until it is killed. */
+  push: async (url: string, name: string) => void (await startPushing(url, pushes[name]!)),
   stats: async () => host.stats(),
   visit: (visit: Visit, rooms: readonly string[], callers: number) => each(rooms, callers, visits[visit]),
   /** All rooms at once, each until it has succeeded. */

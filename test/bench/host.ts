@@ -8,7 +8,9 @@ import { nodeRandom } from '../../platform/node/host.ts'
 import { generateSecret } from '../../src/base/secret.ts'
 import { measureBackup } from './hosts/backup-case.ts'
 import { type HostsRun, measureFirstWrite, measureKill, measureTimers } from './hosts/cell-cases.ts'
+import { measureFairness } from './hosts/fairness-case.ts'
 import { type Build, harmonydbOf, killHosts } from './hosts/host-process.ts'
+import { pushes } from './hosts/pushes.ts'
 import { measureCreation, measurePuts, measureWaking, populate, type RoomsRun, wakeAll } from './hosts/room-costs.ts'
 import type { Keep } from './hosts/room-server.ts'
 import { endWorkerd, hasWorkerd, workerdAdvice, workerdIn } from './hosts/workerd.ts'
@@ -27,6 +29,7 @@ const ofHosts: Record<string, (run: HostsRun) => Promise<void>> = {
   kill: measureKill,
   timers: measureTimers,
   backup: measureBackup,
+  fairness: measureFairness,
 }
 
 export const hostCaseNames = [...Object.keys(ofOneProcess), ...Object.keys(ofHosts)]
@@ -55,6 +58,10 @@ const forHosts: readonly Figure[] = [
   ['timers', 'timers with one effect, hosts killed', '%'],
   ['backup-lag', 'from the last write to its backup', 'ms'],
   ['backup-idle', 'requests to the bucket while idle', ''],
+  ...Object.keys(pushes).flatMap((name): Figure[] => [
+    [`quiet-${name}`, `${name}: p99 of a user alone`, 'ms'],
+    [`pushed-${name}`, `${name}: the same while another pushes`, 'ms'],
+  ]),
 ]
 
 /** One line of `--json`. */

@@ -8,7 +8,7 @@ import {
   type CallBody,
   type CallFailure,
   type CallOutcome,
-  type GuestGateway,
+  type MemoryAccount,
   overLimit,
   refusal,
   tooLarge,
@@ -110,7 +110,7 @@ function asJson(_: string, value: unknown): unknown {
  */
 export async function bodyOf(
   request: http.IncomingMessage,
-  gateway: GuestGateway,
+  memory: MemoryAccount,
   bytesMax: number,
   parsed: unknown,
 ): Promise<CallBody> {
@@ -118,7 +118,7 @@ export async function bodyOf(
   const isEmpty = length === '0' || (length === undefined && coding === undefined && request.httpVersionMajor < 2)
   if (isEmpty) return { bytes: 0, parse: () => undefined }
   if (Number(length) > bytesMax) throw tooLarge(bytesMax)
-  if (!request.readableDidRead) return ofJson(await bytesOf(request, gateway, bytesMax))
+  if (!request.readableDidRead) return ofJson(await bytesOf(request, memory, bytesMax))
   const body = parsed === undefined ? (request as { readonly body?: unknown }).body : parsed
   const isJson = /^[^;]*[/+]json\b/i.test(type)
   if (body instanceof Uint8Array || (typeof body === 'string' && !isJson)) return ofJson(Buffer.from(body))
@@ -137,7 +137,7 @@ const ofJson = (body: Buffer): CallBody => ({
   },
 })
 
-function bytesOf(request: http.IncomingMessage, { memory, limits }: GuestGateway, bytesMax: number): Promise<Buffer> {
+function bytesOf(request: http.IncomingMessage, memory: MemoryAccount, bytesMax: number): Promise<Buffer> {
   // One buffer, because a list of chunks of one byte would take a hundred times their size.
   let body = Buffer.alloc(0)
   let length = 0
@@ -145,7 +145,7 @@ function bytesOf(request: http.IncomingMessage, { memory, limits }: GuestGateway
     const settle = (error?: unknown): void => {
       clearTimeout(timer)
       request.off('data', onData).off('end', settle).off('close', onLate)
-      memory.bytes -= body.length
+      memory.add(-body.length)
       if (error === undefined) resolve(body.subarray(0, length))
       else reject(error)
     }
@@ -154,9 +154,8 @@ function bytesOf(request: http.IncomingMessage, { memory, limits }: GuestGateway
       if (needed > bytesMax) return settle(tooLarge(bytesMax))
       if (needed > body.length) {
         const size = Math.min(2 * needed, bytesMax)
-        if (memory.bytes + size > limits.memoryBytes)
-          return settle(overLimit('memoryBytes', 'the host is busy with other guests'))
-        memory.bytes += size - body.length
+        if (memory.isExhausted(size)) return settle(overLimit('memoryBytes', 'the host is busy with other guests'))
+        memory.add(size - body.length)
         body = Buffer.concat([body], size)
       }
       length += chunk.copy(body, length)

@@ -11,7 +11,9 @@ import {
   type CallOutcome,
   type Destination,
   type GuestGateway,
+  type MemoryAccount,
   proofBytesMax,
+  Shares,
   singleCall,
   turnedAway,
 } from '../../../src/sync/server/guest-host.ts'
@@ -40,13 +42,12 @@ interface Refusal {
 export class GuestListener {
   /** Connections, by limit. */
   readonly refused = { links: 0, linksPerAddress: 0 }
-  /** WebSockets, and calls that are under way. */
-  connections = 0
   /** Each resolves when its call has been answered. */
   readonly calls = new Set<Promise<void>>()
   private readonly options: ListenerOptions
   private readonly acceptor: WebSocketServer
-  private readonly perAddress = new Map<string, number>()
+  /** By address and room, because the user is not known yet. Each item ends its connection. */
+  private readonly links = new Shares<() => void>()
   private readonly sockets = new Set<WebSocket>()
   private readonly notice: (limit: string, message: string) => void
 
@@ -56,6 +57,11 @@ export class GuestListener {
     this.options = options
     this.acceptor = new WebSocketServer({ noServer: true, maxPayload, perMessageDeflate: false })
     this.notice = limitNotices(message => gateway.report(new HarmonyError('TIMEOUT', message)))
+  }
+
+  /** WebSockets, and calls that are under way. */
+  get connections(): number {
+    return this.links.total
   }
 
   /** The routes of rooms that guests name. */
@@ -82,7 +88,7 @@ export class GuestListener {
   upgrade(request: http.IncomingMessage, socket: Duplex, head: Buffer, destination: Destination): void {
     socket.on('error', () => {})
     const address = this.options.addressOf(request)
-    const refusal = this.refusalOf(address)
+    const refusal = this.refusalOf(address, destination)
     // A page cannot see the status of a failed upgrade, so it gets the reason as a message.
     if (refusal !== undefined && request.headers.origin === undefined && request.headers[readsRefusals] === undefined)
       return refuseUpgrade(socket, refusal.status)
@@ -101,9 +107,10 @@ export class GuestListener {
   }
 
   private accept(socket: WebSocket, address: string, destination: Destination): void {
-    const uncount = this.count(address)
+    const uncount = this.count(address, destination, () => socket.terminate())
     this.sockets.add(socket)
     const link = {
+      address,
       send: (bytes: Uint8Array, sent: () => void) => socket.send(bytes, () => sent()),
       close: () => closeSoon(socket),
     }
@@ -127,7 +134,7 @@ export class GuestListener {
   ): Promise<CallOutcome> {
     const { gateway, addressOf } = this.options
     const address = addressOf(request)
-    const refusal = this.refusalOf(address)
+    const refusal = this.refusalOf(address, to)
     if (refusal !== undefined)
       return {
         type: 'error',
@@ -137,24 +144,25 @@ export class GuestListener {
         details: { limit: refusal.limit },
       }
     const caller = { address, token: tokenOf(request), idempotencyKey: idempotencyKeyOf(request) }
-    const body = (bytesMax: number) => bodyOf(request, gateway, bytesMax, parsed)
-    return singleCall(gateway, to, { ...caller, name, body }).finally(this.count(address))
+    const body = (bytesMax: number, memory: MemoryAccount) => bodyOf(request, memory, bytesMax, parsed)
+    return singleCall(gateway, to, { ...caller, name, body }).finally(
+      this.count(address, to, () => request.socket.destroy()),
+    )
   }
 
   /** Counts a connection until the result is called. */
-  private count(address: string): () => void {
-    const { perAddress } = this
-    this.connections++
-    perAddress.set(address, (perAddress.get(address) ?? 0) + 1)
-    return () => {
-      this.connections--
-      const left = perAddress.get(address)! - 1
-      if (left > 0) perAddress.set(address, left)
-      else perAddress.delete(address)
-    }
+  private count(address: string, { room }: Destination, end: () => void): () => void {
+    const { links } = this
+    if (links.total >= this.options.gateway.limits.links) links.preemptedBy([address, room])?.()
+    const claim = links.add([address, room], () => {
+      this.refused.links++
+      links.delete(claim)
+      end()
+    })
+    return () => links.delete(claim)
   }
 
-  private refusalOf(address: string): Refusal | undefined {
+  private refusalOf(address: string, { room }: Destination): Refusal | undefined {
     const { gateway, whyShut, proxyOption } = this.options
     const { links, linksPerAddress } = gateway.limits
     const busy = '503 Service Unavailable'
@@ -170,8 +178,9 @@ export class GuestListener {
     }
     const why = whyShut()
     if (why !== undefined) return { status: busy, message: `${why}; retry later` }
-    if (this.connections >= links) return overLimit('links', busy, `the host has ${links} connections`)
-    if ((this.perAddress.get(address) ?? 0) < linksPerAddress) return undefined
+    if (this.connections >= links && this.links.preemptedBy([address, room]) === undefined)
+      return overLimit('links', busy, `the host has ${links} connections`)
+    if (this.links.amountOf([address]) < linksPerAddress) return undefined
     const meaning = `the host has ${linksPerAddress} connections from one network address`
     const advice = `; it is ${address}. If that is a proxy, name it in ${proxyOption}`
     return overLimit('linksPerAddress', '429 Too Many Requests', meaning, advice)

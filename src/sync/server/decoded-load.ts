@@ -4,38 +4,23 @@
  */
 import { tagDate, tagNamedArray } from '../../core/encoding/value-format.ts'
 import type { CallRequest, WriteRequest } from '../protocol/requests.ts'
+import type { FairSemaphore } from './fair/semaphore.ts'
+import type { Tenant } from './fair/shares.ts'
 
 /** About 50 MB. One write with more runs alone. */
-const objectsMax = 250_000
+export const objectsMax = 250_000
 /** Ordinary writes never wait. `writesInFlight` bounds their sum. */
 const objectsMin = 500
 
-export class DecodedLoad {
-  private objects = 0
-  private readonly waiting: { readonly objects: number; readonly begin: () => void }[] = []
-
-  during<T>(request: WriteRequest | CallRequest, run: () => Promise<T>): Promise<T> {
-    const objects = objectsIn(request)
-    if (objects < objectsMin) return run()
-    return new Promise<void>(begin => {
-      this.waiting.push({ objects, begin })
-      this.admit()
-    })
-      .then(run)
-      .finally(() => {
-        this.objects -= objects
-        this.admit()
-      })
-  }
-
-  private admit(): void {
-    for (let next = this.waiting[0]; next !== undefined; next = this.waiting[0]) {
-      if (this.objects > 0 && this.objects + next.objects > objectsMax) return
-      this.waiting.shift()
-      this.objects += next.objects
-      next.begin()
-    }
-  }
+/** @param load Has the capacity `objectsMax`. */
+export function whileDecoded<T>(
+  load: FairSemaphore,
+  tenant: Tenant,
+  request: WriteRequest | CallRequest,
+  run: () => Promise<T>,
+): Promise<T> {
+  const objects = objectsIn(request)
+  return objects < objectsMin ? run() : load.run(tenant, run, objects)
 }
 
 export const isLight = (request: WriteRequest | CallRequest): boolean => objectsIn(request) < objectsMin

@@ -3,15 +3,19 @@
  * rules, the keys of logins, the queue, and the limits that hold for the process as a whole.
  * `serve --rules` has one room behind its gateway, and a host has many.
  */
-import { Budget } from '../../base/budget.ts'
 import type { Clock, Random } from '../../platform.ts'
 import { frameHeadBytesMax } from '../protocol/chunks.ts'
 import { overLimit } from '../protocol/errors.ts'
 import { visitorName } from '../protocol/requests.ts'
 import { type GuestLimits, limitsOf, memberLimitsOf } from '../rules/limits.ts'
 import { checkedRules, type Rules } from '../rules/rules.ts'
-import { DecodedLoad } from './decoded-load.ts'
-import { GuestQueue, type Lane } from './guest-queue.ts'
+import { objectsMax } from './decoded-load.ts'
+import { Admissions } from './fair/admissions.ts'
+import { MessageMemory } from './fair/message-memory.ts'
+import { FairSemaphore } from './fair/semaphore.ts'
+import { Shares } from './fair/shares.ts'
+import { Tenants } from './fair/tenants.ts'
+import { GuestQueue } from './guest-queue.ts'
 import { signedIn, type TokenVerifier } from './logins.ts'
 import { OwnTurns } from './own-turns.ts'
 import { ServerHandshake } from './server-handshake.ts'
@@ -45,19 +49,18 @@ export class GuestGateway {
   readonly limits: GuestLimits
   /** Those of guests, if the rules make no user a member. */
   readonly memberLimits: GuestLimits
-  /** Each room has a lane in it. The queue's own lane is for handshakes. */
   readonly queue: GuestQueue
-  /** Where the bodies of calls over HTTP are parsed. */
-  readonly bodies: Lane
   readonly turns: OwnTurns
   /** The largest message that any guest may send. */
   readonly messageBytesMax: number
   readonly frameBytesMax: number
-  /** Memory for the messages of all guests. */
-  readonly memory = { bytes: 0 }
-  /** Writes of all guests that are being executed. */
-  readonly writing = { count: 0, load: new DecodedLoad() }
-  private readonly handshakes: Budget
+  readonly memory: MessageMemory
+  /** Writes of all guests that are being executed, and the objects in their values. */
+  readonly writing: { readonly places: FairSemaphore; readonly load: FairSemaphore }
+  readonly admissions: Admissions
+  readonly tenants = new Tenants()
+  /** Calls over HTTP that have no answer yet. */
+  readonly singleCalls = new Shares()
   private readonly tokens: TokenVerifier | undefined
   private readonly entering = new Set<ServerHandshake>()
 
@@ -84,11 +87,16 @@ export class GuestGateway {
     this.memberLimits = rules.access === undefined ? this.limits : memberLimitsOf(this.limits, rules.members?.limits)
     this.messageBytesMax = Math.max(this.limits.messageBytes, this.memberLimits.messageBytes)
     this.frameBytesMax = this.messageBytesMax + frameHeadBytesMax
-    const { turnMs, handshakesPerSecond } = this.limits
+    const { turnMs, handshakesPerSecond, memoryBytes, writesInFlight } = this.limits
     this.queue = new GuestQueue(clock, nextTurn, turnMs)
-    this.bodies = this.queue.lane()
     this.turns = new OwnTurns(clock, nextTurn, turnMs)
-    this.handshakes = new Budget(handshakesPerSecond, handshakesPerSecond, clock.now())
+    this.admissions = new Admissions(clock, handshakesPerSecond)
+    this.memory = new MessageMemory(memoryBytes)
+    const busy = () => overLimit('writesInFlight', 'the host is busy with other writes')
+    this.writing = {
+      places: new FairSemaphore(clock, writesInFlight, busy),
+      load: new FairSemaphore(clock, objectsMax, busy),
+    }
   }
 
   accept(link: GuestLink, destination: Destination): GuestConnection {
@@ -99,18 +107,18 @@ export class GuestGateway {
     return { onMessage: bytes => handshake.receive(bytes), onClosed: () => handshake.end() }
   }
 
-  /** @throws ForGuest */
-  countHandshake(): void {
-    if (this.handshakes.take(this.clock.now())) return
-    throw overLimit('handshakesPerSecond', `the host admits ${this.limits.handshakesPerSecond} guests a second`)
-  }
-
   /** @throws ForGuest, as `signedIn`. */
-  async identify(to: Destination, visitor: string, token: string | undefined): Promise<Omit<Caller, 'requested'>> {
+  async identify(
+    to: Destination,
+    address: string,
+    visitor: string,
+    token: string | undefined,
+  ): Promise<Omit<Caller, 'requested'>> {
     const { rules, tokens, clock, report } = this
     const host = { rules, tokens, clock, report, inviteKeys: () => to.inviteKeys() }
     const signed = token === undefined ? undefined : await signedIn(token, host)
-    return { signed, who: { ...(signed?.who ?? { id: visitorName(visitor), claims: {} }), room: to.room } }
+    const tenant = this.tenants.of(address, signed?.who.id, to.room)
+    return { signed, tenant, who: { ...(signed?.who ?? { id: visitorName(visitor), claims: {} }), room: to.room } }
   }
 
   /** Ends the connections that are in no room yet. */

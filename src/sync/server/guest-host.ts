@@ -27,6 +27,7 @@ import { ReadRule } from '../rules/read-rule.ts'
 import { checkedRules, type Rules } from '../rules/rules.ts'
 import { WriteRules } from '../rules/write-rules.ts'
 import { blockedOf, blockToken } from './blocked-guests.ts'
+import type { Tenant } from './fair/shares.ts'
 import { GuestCalls } from './guest-calls.ts'
 import { GuestGateway, type GuestGatewayOptions } from './guest-gateway.ts'
 import { GuestSession } from './guest-session.ts'
@@ -45,6 +46,8 @@ export { proofBytesMax } from '../protocol/requests.ts'
 export { explainWrite } from '../rules/explain.ts'
 export { memberWarnings } from '../rules/member-warnings.ts'
 export type { Verdict } from '../rules/write-rules.ts'
+export type { MemoryAccount } from './fair/message-memory.ts'
+export { Shares } from './fair/shares.ts'
 export type { GuestGateway } from './guest-gateway.ts'
 export { newerRules } from './guest-rows.ts'
 export type { TokenCheck, TokenKeys, TokenVerifier } from './logins.ts'
@@ -80,7 +83,8 @@ export class GuestHost implements OpenRoom {
   /** This room, for callers that have its guest key. */
   readonly destination: Destination
   readonly limits: GuestLimits
-  private readonly host: SessionHost
+  private readonly host: Omit<SessionHost, 'tenant' | 'queue' | 'memory'>
+  private readonly laneOf: (tenant: Tenant) => SessionHost['queue']
   private readonly hasOwnGateway: boolean
   /** Derived at its first use: a hosted room needs none, and has to wake quickly. */
   private readonly identity: () => Identity
@@ -105,12 +109,13 @@ export class GuestHost implements OpenRoom {
     }
     this.hasOwnGateway = !('gateway' in options)
     const gateway = 'gateway' in options ? options.gateway : new GuestGateway({ ...options, clock: core.clock })
-    const { rules, limits, turns, memory, writing } = gateway
+    const { rules, limits, turns, writing } = gateway
     const self = (): string => db.cluster.status().self
     const seed = deriveGuestSeed(room, secret)
     const roomId = options.roomId ?? hexEncode(sha256(seed), 0, 16)
     this.gateway = gateway
     this.limits = limits
+    this.laneOf = gateway.queue.lanes()
     this.identity = once(() => deriveGuestIdentity(room, secret))
     this.destination = {
       room,
@@ -135,7 +140,6 @@ export class GuestHost implements OpenRoom {
       core,
       watches: new SharedWatches(core, options.commitBudget),
       barrier: new ReadBarrier(core),
-      queue: gateway.queue.lane(),
       turns,
       room: { seed },
       sealed: new SealedRows(core, seed),
@@ -145,13 +149,12 @@ export class GuestHost implements OpenRoom {
       quotas: new Quotas(core.clock, limits),
       members: { limits: gateway.memberLimits, quotas: new Quotas(core.clock, gateway.memberLimits) },
       blockedTokens: new Set(),
-      memory,
       readRule: new ReadRule({ ...ofRules, collectionsIn }),
       collectionsIn,
       writeRules: new WriteRules(ofRules),
       calls: new GuestCalls(ofRules),
       inForce,
-      writing,
+      writing: { ...writing, count: 0 },
     }
     this.oldRows = new OldRows(core, report)
     core.context.guests = () => [...this.sessions].flatMap(({ who }) => who ?? [])
@@ -200,7 +203,9 @@ export class GuestHost implements OpenRoom {
       onEnd()
       throw this.guard.damage ?? notAdmitting()
     }
-    const session: GuestSession = new GuestSession(this.host, link, entrant, () => {
+    const { tenant } = entrant
+    const host = { ...this.host, tenant, queue: this.laneOf(tenant), memory: this.gateway.memory.accountOf(tenant) }
+    const session: GuestSession = new GuestSession(host, link, entrant, () => {
       this.sessions.delete(session)
       onEnd()
     })

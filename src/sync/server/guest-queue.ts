@@ -1,9 +1,10 @@
 /**
  * Shares the event loop of a host between its peers and its guests. What guests cause runs in
- * slices of a few milliseconds. After each, peers have at least as long. Each room has a lane,
- * and the lanes take turns, so the guests of a busy room do not hold up those of the others.
+ * slices of a few milliseconds. After each, peers have at least as long. Tenants take turns
+ * (FAIR1).
  */
 import type { Clock } from '../../platform.ts'
+import { Shares, type Tenant } from './fair/shares.ts'
 
 const gatherMs = 10
 /** How often a guest hears of commits, if the host is not busy. */
@@ -13,7 +14,7 @@ const paceMsMax = 2_000
 const shareMax = 0.1
 const windowMs = 1_000
 
-/** A room's part of the queue. Its jobs run in their order. */
+/** A tenant's part of the queue. Its jobs run in their order. */
 export interface Lane {
   /** Runs the job now, or when it is its turn. It must not throw. */
   add(job: () => void): void
@@ -25,19 +26,11 @@ export interface Lane {
   readonly paceMs: number
 }
 
-interface Waiting {
-  jobs: (() => void)[]
-  /** The first job that has not run. */
-  next: number
-}
-
-export class GuestQueue implements Lane {
+export class GuestQueue {
   private readonly clock: Pick<Clock, 'now' | 'after'>
   private readonly nextTurn: (run: () => void) => void
   private readonly turnMs: number
-  /** The lanes that have jobs. The first one has its turn. */
-  private readonly waiting = new Set<Waiting>()
-  private readonly own = this.lane()
+  private readonly waiting = new Shares<() => void>()
   private isWorking = false
   /** A guest gets the commits of this time together. */
   paceMs = paceMsMin
@@ -52,37 +45,35 @@ export class GuestQueue implements Lane {
     this.sinceMs = clock.now()
   }
 
-  add(job: () => void): void {
-    this.own.add(job)
+  /** As `Lane.add`. */
+  add(job: () => void, tenant: Tenant = ['', '', '']): void {
+    this.waiting.add(tenant, job)
+    if (!this.isWorking) this.work()
   }
 
-  together(): Promise<void> {
-    return this.own.together()
+  /** Resolves with what the work returns in the tenant's turn. */
+  run<T>(tenant: Tenant, work: () => T | Promise<T>): Promise<T> {
+    return new Promise(resolve => this.add(() => resolve((async () => work())()), tenant))
   }
 
-  /** A lane without jobs costs nothing, and need not be closed. */
-  lane(): Lane {
+  /** Makes the lanes of one room. A lane without jobs costs nothing, and need not be closed. */
+  lanes(): (tenant: Tenant) => Lane {
     const queue = this
-    const lane: Waiting = { jobs: [], next: 0 }
     let gathering: Promise<void> | undefined
-    const add = (job: () => void): void => {
-      lane.jobs.push(job)
-      this.waiting.add(lane)
-      if (!this.isWorking) this.work()
-    }
-    return {
-      add,
+    return tenant => ({
+      add: job => this.add(job, tenant),
       together: () =>
         (gathering ??= new Promise(resolve => {
           this.clock.after(gatherMs, () => {
             gathering = undefined
-            add(resolve)
+            // Not behind the jobs of the first caller, because other users wait for it, too.
+            this.add(resolve)
           })
         })),
       get paceMs() {
         return queue.paceMs
       },
-    }
+    })
   }
 
   private work(): void {
@@ -91,14 +82,10 @@ export class GuestQueue implements Lane {
     const beganMs = clock.now()
     const endMs = beganMs + this.turnMs
     let done = 0
-    // A lane that is added again comes last in this loop.
-    for (const lane of waiting) {
+    while (waiting.total > 0) {
       // At least one: the process may have been paused since the turn began.
       if (done > 0 && clock.now() >= endMs) break
-      const job = lane.jobs[lane.next++]!
-      waiting.delete(lane)
-      if (2 * lane.next >= lane.jobs.length) [lane.jobs, lane.next] = [lane.jobs.slice(lane.next), 0]
-      if (lane.jobs.length > 0) waiting.add(lane)
+      const job = waiting.serve()!
       done++
       job()
     }
@@ -107,7 +94,7 @@ export class GuestQueue implements Lane {
     this.count(tookMs, nowMs)
     // Also if nothing is left: jobs of the same turn share its time.
     if (done === 0) this.isWorking = false
-    else if (waiting.size > 0 && tookMs >= 1) clock.after(tookMs, () => this.work())
+    else if (waiting.total > 0 && tookMs >= 1) clock.after(tookMs, () => this.work())
     else this.nextTurn(() => this.work())
   }
 

@@ -16,6 +16,7 @@ import { isRow } from '../protocol/rows.ts'
 import { type DocumentRights, restoring } from '../rules/document-rights.ts'
 import type { HostDocuments } from '../rules/host-documents.ts'
 import type { GuestLimits } from '../rules/limits.ts'
+import type { MemoryAccount } from './fair/message-memory.ts'
 import { type VisitorRecord, visitorRow } from './guest-rows.ts'
 import { RetainedSnapshots } from './retained-snapshots.ts'
 import type { RightsWatch } from './rights-watch.ts'
@@ -33,15 +34,12 @@ type Request<T extends GuestRequest['type']> = GuestRequest & { readonly type: T
 
 export class GuestReads {
   private readonly core: Data
-  private readonly limits: GuestLimits
-  /** What all guests take up. */
-  private readonly memory: { bytes: number }
+  private readonly memory: MemoryAccount
   private readonly documents: HostDocuments | undefined
   readonly states: RetainedSnapshots
 
-  constructor(core: Data, limits: GuestLimits, memory: { bytes: number }, documents?: HostDocuments) {
+  constructor(core: Data, limits: GuestLimits, memory: MemoryAccount, documents?: HostDocuments) {
     this.core = core
-    this.limits = limits
     this.memory = memory
     this.documents = documents
     this.states = new RetainedSnapshots(core, limits)
@@ -93,7 +91,7 @@ export class GuestReads {
     documents: readonly DocumentRights[],
     options: CoreReadOptions,
   ): Promise<Uint8Array> {
-    const { memory, limits } = this
+    const { memory } = this
     const parts: Uint8Array[] = []
     let bytes = 0
     try {
@@ -103,13 +101,13 @@ export class GuestReads {
         const part = documents.reduce((left, rights) => rights.visible(some, left), found)
         parts.push(part.bytes)
         bytes += part.bytes.length
-        memory.bytes += part.bytes.length
+        memory.add(part.bytes.length)
         if (bytes > answerBytesMax) throw tooLarge()
-        if (memory.bytes > limits.memoryBytes) throw overLimit('memoryBytes', 'the host is busy with other guests')
+        if (memory.isExhausted()) throw overLimit('memoryBytes', 'the host is busy with other guests')
       }
       return concatBytes(...parts)
     } finally {
-      memory.bytes -= bytes
+      memory.add(-bytes)
     }
   }
 

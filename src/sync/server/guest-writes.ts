@@ -36,9 +36,10 @@ import { concealed } from '../rules/total-refusals.ts'
 import type { WriteRules } from '../rules/write-rules.ts'
 import { deriveIds } from './call-ids.ts'
 import { CommitGroup } from './commit-group.ts'
-import type { DecodedLoad } from './decoded-load.ts'
+import { whileDecoded } from './decoded-load.ts'
+import type { FairSemaphore } from './fair/semaphore.ts'
 import type { GuestCalls } from './guest-calls.ts'
-import type { GuestQueue } from './guest-queue.ts'
+import type { Lane } from './guest-queue.ts'
 import type { RulesInForce } from './guest-rows.ts'
 import { PageFields } from './page-fields.ts'
 import type { WriteOrder } from './quotas.ts'
@@ -57,14 +58,14 @@ export interface WritesHost extends DocumentWritesHost, WorkTimeHost {
   readonly writeRules: WriteRules
   readonly calls: GuestCalls
   readonly sealed: SealedRows
-  readonly queue: Pick<GuestQueue, 'together'>
+  readonly queue: Pick<Lane, 'together'>
   readonly readRule: ReadRule
   /** The rules that are in force on this host. */
   readonly inForce: RulesInForce
   /** False while the room limits its writes a second, because it counts commits. */
   readonly mayShareCommits?: (() => boolean) | undefined
-  /** Writes of all guests that are being executed. */
-  readonly writing: { count: number; readonly load: DecodedLoad }
+  /** `count` is of the writes in this room that have no outcome. All rooms share the rest. */
+  readonly writing: { count: number; readonly places: FairSemaphore; readonly load: FairSemaphore }
 }
 
 export interface Writer extends Author {
@@ -113,14 +114,13 @@ export class GuestWrites {
   private readonly time: WorkTime
   private readonly order: WriteOrder
   private readonly additions = new GuestAdditions()
-  private pending = 0
   private aloneLeft = 0
   private page: PageFields | undefined
 
   constructor(host: WritesHost, writer: Writer) {
     this.host = host
     this.writer = writer
-    this.order = writer.order ?? { last: Promise.resolve() }
+    this.order = writer.order ?? { last: Promise.resolve(), pending: 0 }
     this.time = new WorkTime(host, writer.busy)
     this.timeline = host.core.timeline?.()
   }
@@ -141,7 +141,8 @@ export class GuestWrites {
    * @throws The error of `first`.
    */
   execute(first: PendingWrite, backlog?: Backlog): Promise<readonly WriteAnswer[]> {
-    return this.inOrder(() => this.host.writing.load.during(first.request, () => this.withRetries(first, backlog)))
+    const { writing, tenant } = this.host
+    return this.inOrder(() => whileDecoded(writing.load, tenant, first.request, () => this.withRetries(first, backlog)))
   }
 
   /**
@@ -168,17 +169,19 @@ export class GuestWrites {
 
   /** The commits of a connection change the same row, so they run one after the other. */
   private inOrder<T>(work: () => Promise<T>): Promise<T> {
-    const { writing, limits } = this.host
-    if (writing.count >= limits.writesInFlight)
-      return Promise.reject(overLimit('writesInFlight', 'the host is busy with writes of other guests'))
-    if (this.pending >= pendingMax)
-      return Promise.reject(overLimit('writesInFlight', `a connection has at most ${pendingMax} writes at a time`))
+    const { writing, limits, tenant } = this.host
+    const [what, max] = this.writer.order === undefined ? ['connection', pendingMax] : ['caller', limits.writesInFlight]
+    if (this.order.pending >= max)
+      return Promise.reject(overLimit('writesInFlight', `a ${what} has at most ${max} writes at a time`))
     writing.count++
-    this.pending++
-    const written = this.order.last.then(work).finally(() => {
-      writing.count--
-      this.pending--
-    })
+    this.order.pending++
+    // A write takes no place while it waits for those before it.
+    const written = this.order.last
+      .then(() => writing.places.run(tenant, work))
+      .finally(() => {
+        writing.count--
+        this.order.pending--
+      })
     this.order.last = written.catch(() => {})
     return written
   }
@@ -187,8 +190,8 @@ export class GuestWrites {
     const { clock, writing, queue, mayShareCommits } = this.host
     const { request } = first
     const endMs = clock.now() + writeMs
-    // The delay pays only if other connections write, too.
-    if (writing.count > this.pending && backlog?.at(1) === undefined) await queue.together()
+    // The delay pays only if other connections of this room write, too.
+    if (writing.count > this.order.pending && backlog?.at(1) === undefined) await queue.together()
     const leavesTrace = this.writer.account === undefined || idempotencyKeyIn(request) !== undefined
     let writesMax: number = this.aloneLeft > 0 || mayShareCommits?.() === false ? 1 : groupLimits.writes
     this.aloneLeft = Math.max(0, this.aloneLeft - 1)

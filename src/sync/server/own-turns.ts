@@ -6,6 +6,7 @@
  * I/O runs in the microtasks of that turn, and has ended when the next turn begins.
  */
 import type { Clock } from '../../platform.ts'
+import { Shares, type Tenant } from './fair/shares.ts'
 
 /** The time of day can be set while a turn runs. */
 const turnMsMax = 10_000
@@ -19,7 +20,7 @@ export class OwnTurns {
   private readonly clock: Pick<Clock, 'wall'>
   private readonly nextTurn: (run: () => void) => void
   private readonly roundMs: number
-  private readonly waiting: Turn[] = []
+  private readonly waiting = new Shares<Turn>()
   /** Callers of `together`. Undefined between two rounds. */
   private finished: (() => void)[] | undefined
 
@@ -35,9 +36,10 @@ export class OwnTurns {
   }
 
   /** Resolves at the beginning of a turn, whose length `charge` gets. */
-  take(charge: (ms: number) => void): Promise<void> {
+  take(tenant: Tenant, charge: (ms: number) => void): Promise<void> {
     return new Promise(begin => {
-      if (this.waiting.push({ begin, charge }) === 1 && this.finished === undefined) this.nextTurn(() => this.round())
+      this.waiting.add(tenant, { begin, charge })
+      if (this.waiting.total === 1 && this.finished === undefined) this.nextTurn(() => this.round())
     })
   }
 
@@ -59,10 +61,10 @@ export class OwnTurns {
       running = undefined
     }
     // All callbacks are queued now, so that no others come between them.
-    for (let left = this.waiting.length; left > 0; left--)
+    for (let left = this.waiting.total; left > 0; left--)
       this.nextTurn(() => {
         endTurn()
-        const turn = usedMs < this.roundMs ? this.waiting.shift() : undefined
+        const turn = usedMs < this.roundMs ? this.waiting.serve() : undefined
         running = turn && { turn, beganMs: this.clock.wall() }
         turn?.begin()
       })
@@ -70,7 +72,7 @@ export class OwnTurns {
       endTurn()
       this.finished = undefined
       for (const resolve of finished) resolve()
-      if (this.waiting.length > 0) this.round()
+      if (this.waiting.total > 0) this.round()
     })
   }
 }

@@ -20,6 +20,7 @@ export interface Spender {
 /** Writes that are executed one after the other. */
 export interface WriteOrder {
   last: Promise<unknown>
+  pending: number
 }
 
 export class Quota {
@@ -31,7 +32,7 @@ export class Quota {
   /**
    * Of its calls over HTTP. All of them change one row, so at the same time they would conflict.
    */
-  readonly singleCalls: WriteOrder = { last: Promise.resolve() }
+  readonly singleCalls: WriteOrder = { last: Promise.resolve(), pending: 0 }
   readonly spenders = new Set<Spender>()
 
   constructor(clock: Pick<Clock, 'now' | 'after'>, limits: GuestLimits) {

@@ -3,6 +3,7 @@
  * token has been checked (SLEEP5).
  *
  *   hello     the guest has not said who it is
+ *   queued    it waits for its turn among the admissions
  *   proof     the host has answered, and waits for the guest's proof (U1)
  *   entering  the token is checked, and then the room is found. The guest has to wait.
  *   inside    a `GuestSession` has the connection
@@ -35,19 +36,26 @@ import { isAck } from '../protocol/chunks.ts'
 import { negotiated, overLimit, refusedMessage } from '../protocol/errors.ts'
 import { type HandshakeOptions, handshakeOptionsIn } from '../protocol/handshake-options.ts'
 import { helloType, proofBytesMax, proofType, proofWithOptionsType } from '../protocol/requests.ts'
-import type { GuestLimits } from '../rules/limits.ts'
-import type { Lane } from './guest-queue.ts'
+import type { Admissions } from './fair/admissions.ts'
+import type { MemoryAccount, MessageMemory } from './fair/message-memory.ts'
+import type { Tenant } from './fair/shares.ts'
+import { anonymous } from './fair/tenants.ts'
+import type { GuestQueue } from './guest-queue.ts'
 import type { Caller, Destination, Entrant, GuestLink, Inside } from './way-in.ts'
 
 export interface HandshakeGateway {
   readonly clock: Pick<Clock, 'now' | 'after'>
   readonly random: Random
   readonly report: (error: unknown) => void
-  readonly limits: GuestLimits
-  readonly queue: Lane
-  readonly memory: { bytes: number }
-  countHandshake(): void
-  identify(to: Destination, visitor: string, token: string | undefined): Promise<Omit<Caller, 'requested'>>
+  readonly queue: GuestQueue
+  readonly memory: MessageMemory
+  readonly admissions: Admissions
+  identify(
+    to: Destination,
+    address: string,
+    visitor: string,
+    token: string | undefined,
+  ): Promise<Omit<Caller, 'requested'>>
 }
 
 interface Hello {
@@ -58,7 +66,7 @@ interface Hello {
 }
 
 type State =
-  | { readonly type: 'hello' | 'over' }
+  | { readonly type: 'hello' | 'queued' | 'over' }
   | { readonly type: 'entering'; readonly requested: HandshakeOptions }
   | { readonly type: 'proof'; readonly hello: Hello }
   | { readonly type: 'inside'; readonly session: Inside }
@@ -72,6 +80,9 @@ export class ServerHandshake {
   private readonly destination: Destination
   private readonly onLeft: () => void
   private readonly cancelDeadline: () => void
+  /** Both become those of the user when it is inside. */
+  private tenant: Tenant
+  private memory: MemoryAccount
   private state: State = { type: 'hello' }
 
   /** @param onLeft Called once, when the guest is inside or gone. */
@@ -80,27 +91,22 @@ export class ServerHandshake {
     this.link = link
     this.destination = destination
     this.onLeft = onLeft
+    this.tenant = anonymous(link.address ?? '', 'handshake', destination.room)
+    this.memory = gateway.memory.accountOf(this.tenant)
     this.cancelDeadline = gateway.clock.after(handshakeMs, () => this.end())
   }
 
-  /** Takes a message, and processes it when it is the turn of its room. */
+  /** Takes a message, and processes it when it is the turn of its tenant. */
   receive(bytes: Uint8Array): void {
-    const { memory, limits, queue, report } = this.gateway
+    const { memory } = this
     if (this.state.type === 'over') return
     // Messages come faster than they are processed. An `ack` frees memory.
-    if (memory.bytes + bytes.length > 2 * limits.memoryBytes && !isAck(bytes))
+    if (memory.isExhausted(bytes.length, 2) && !isAck(bytes))
       return this.fail(overLimit('memoryBytes', 'the host is busy with other guests'))
-    memory.bytes += bytes.length
-    const lane = this.state.type === 'inside' ? this.state.session.lane : queue
-    lane.add(() => {
-      memory.bytes -= bytes.length
-      try {
-        this.onMessage(bytes)
-      } catch (error) {
-        // A bug costs one guest its connection, not the host its life.
-        report(error)
-        this.end()
-      }
+    memory.add(bytes.length)
+    this.inTurn(() => {
+      memory.add(-bytes.length)
+      this.onMessage(bytes)
     })
   }
 
@@ -112,6 +118,18 @@ export class ServerHandshake {
     this.link.close()
   }
 
+  private inTurn(work: () => void): void {
+    this.gateway.queue.add(() => {
+      try {
+        work()
+      } catch (error) {
+        // A bug costs one guest its connection, not the host its life.
+        this.gateway.report(error)
+        this.end()
+      }
+    }, this.tenant)
+  }
+
   private onMessage(bytes: Uint8Array): void {
     const { state } = this
     switch (state.type) {
@@ -121,6 +139,7 @@ export class ServerHandshake {
         return this.onProof(bytes, state.hello)
       case 'inside':
         return state.session.onMessage(bytes)
+      case 'queued':
       case 'entering':
       case 'over':
         return this.end()
@@ -139,16 +158,27 @@ export class ServerHandshake {
       const ours = `${versions.version} (oldest ${versions.versionMin})`
       return this.refuse('VERSION_MISMATCH', `the guest speaks version ${hello.version}, its host ${ours}`)
     }
-    try {
-      gateway.countHandshake()
-    } catch (error) {
-      return this.fail(error)
-    }
+    this.state = { type: 'queued' }
+    const greet = (): void => this.greet(payload, versions, { publicKey: hello.publicKey, run: hello.run, version })
+    gateway.admissions.request(
+      this.tenant,
+      () => this.inTurn(greet),
+      error => this.fail(error),
+    )
+  }
+
+  private greet(
+    payload: Uint8Array,
+    versions: typeof hostedVersions | typeof ownVersions,
+    hello: Omit<Hello, 'transcript'>,
+  ): void {
+    if (this.state.type !== 'queued') return
+    const { gateway, destination } = this
     const proof = destination.proof?.()
     const nonce = randomBytes(gateway.random, guestNonceBytes)
     const own = encodeHostHello({ ...versions, peer: peerId(proof?.peer ?? noPeer), nonce })
     const transcript = guestTranscript(payload, own)
-    this.state = { type: 'proof', hello: { publicKey: hello.publicKey, transcript, run: hello.run, version } }
+    this.state = { type: 'proof', hello: { ...hello, transcript } }
     const signature = proof === undefined ? new Uint8Array(signatureBytes) : proveHost(proof.identity, transcript)
     this.send({ type: 'hello', hello: own, proof: signature })
   }
@@ -170,13 +200,17 @@ export class ServerHandshake {
     )
   }
 
-  private async enter(known: Omit<Entrant, 'who' | 'signed'>, token: string | undefined): Promise<void> {
+  private async enter(known: Omit<Entrant, 'who' | 'signed' | 'tenant'>, token: string | undefined): Promise<void> {
     const { gateway, destination } = this
-    const identify = (text: string | undefined) => gateway.identify(destination, known.visitor, text)
-    const entrant = { ...known, identify, ...(await identify(token)) }
+    const check = (text: string | undefined) =>
+      gateway.identify(destination, this.link.address ?? '', known.visitor, text)
+    const identify = (text: string) => gateway.queue.run(this.tenant, () => check(text))
+    const entrant = { ...known, identify, ...(await check(token)) }
     if (this.state.type !== 'entering') return
     const { guests, release } = await destination.enter(entrant)
     if (this.state.type !== 'entering') return release()
+    this.tenant = entrant.tenant
+    this.memory = gateway.memory.accountOf(entrant.tenant)
     this.leave({ type: 'inside', session: guests.admit(this.link, entrant, release) })
   }
 

@@ -21,6 +21,7 @@ import {
 import type { Rules } from '../rules/rules.ts'
 import type { Admitted } from './blocked-guests.ts'
 import { exclusionOf } from './exclusion.ts'
+import type { MemoryAccount } from './fair/message-memory.ts'
 import type { Lane } from './guest-queue.ts'
 import { GuestReads } from './guest-reads.ts'
 import { GuestWatches } from './guest-watches.ts'
@@ -53,8 +54,7 @@ export interface SessionHost
   readonly members: Pick<SessionHost, 'limits' | 'quotas'>
   /** Blocked guests whose rows may not refuse their tokens yet. */
   readonly blockedTokens: Set<Admitted>
-  /** Memory for the messages of all guests. */
-  readonly memory: { bytes: number }
+  readonly memory: MemoryAccount
 }
 
 /** The connection, as its requests see it. */
@@ -287,7 +287,7 @@ export class SessionRequests {
       waitMs: () => Math.max(...budgets.map(budget => budget.waitMs(clock.now()))),
       overload: (request, isPaced) => {
         const nowMs = clock.now()
-        const isExempt = kind === 'drafts' && isPaced && memory.bytes <= limits.memoryBytes
+        const isExempt = kind === 'drafts' && isPaced && !memory.isExhausted()
         const refusal = isExempt ? undefined : this.overload(request, nowMs, isPaced)
         return refusal ?? (isPaced ? void writes.spend(nowMs, 1) : this.writeOverload(nowMs))
       },
@@ -388,7 +388,7 @@ export class SessionRequests {
   /** @param isPaced As in `StreamHost.overload`. */
   private overload(request: GuestRequest, nowMs: number, isPaced = false): ForGuest | undefined {
     const { limits, memory } = this.host
-    const { requestsPerSecond, requestsBurst, memoryBytes } = limits
+    const { requestsPerSecond, requestsBurst } = limits
     const quota = this.quota
     const lookups = lookupsOf(request)
     if (lookups > lookupsMax)
@@ -404,7 +404,7 @@ export class SessionRequests {
       return overLimit('requestsBurst', `a guest has at most ${requestsBurst} requests at a time`)
     return (
       this.bytesOverload() ??
-      (memory.bytes > memoryBytes ? overLimit('memoryBytes', 'the host is busy with other guests') : undefined)
+      (memory.isExhausted() ? overLimit('memoryBytes', 'the host is busy with other guests') : undefined)
     )
   }
 
@@ -445,8 +445,8 @@ export class SessionRequests {
 
   /** Requests are refused above the same limits. */
   private commitsWaitMs(): number {
-    const { core, memory, limits } = this.host
+    const { core, memory } = this.host
     const waitMs = this.quota.sent.waitMs(core.clock.now())
-    return memory.bytes > limits.memoryBytes || this.isCongested ? Math.max(waitMs, crowdedMs) : waitMs
+    return memory.isExhausted() || this.isCongested ? Math.max(waitMs, crowdedMs) : waitMs
   }
 }

@@ -4,6 +4,7 @@ import { encodeHostMessage, type HostMessage } from '../protocol/answers.ts'
 import { Chunks, control, type Received } from '../protocol/chunks.ts'
 import { PausableClock } from '../protocol/pausable-clock.ts'
 import { windowBytes } from '../protocol/send-window.ts'
+import type { MemoryAccount } from './fair/message-memory.ts'
 import { SentValues } from './sent-values.ts'
 import type { GuestLink } from './way-in.ts'
 
@@ -11,7 +12,7 @@ export class SessionTransport {
   readonly timeouts: PausableClock
   private readonly link: GuestLink
   private readonly clock: Pick<Clock, 'now'>
-  private readonly memory: { bytes: number }
+  private readonly memory: MemoryAccount
   private readonly values = new SentValues()
   /** Undefined before the welcome, and for a client before 0.4. */
   private chunks: Chunks | undefined
@@ -20,7 +21,7 @@ export class SessionTransport {
   private heldBytes = 0
   private heardMs: number
 
-  constructor(link: GuestLink, clock: Pick<Clock, 'now' | 'after'>, memory: { bytes: number }) {
+  constructor(link: GuestLink, clock: Pick<Clock, 'now' | 'after'>, memory: MemoryAccount) {
     this.link = link
     this.clock = clock
     this.memory = memory
@@ -84,17 +85,17 @@ export class SessionTransport {
 
   private count(): void {
     const heldBytes = this.chunks?.heldBytes ?? 0
-    this.memory.bytes += heldBytes - this.heldBytes
+    this.memory.add(heldBytes - this.heldBytes)
     this.heldBytes = heldBytes
   }
 
   private readonly write = (frame: Uint8Array): void => {
     const { length } = frame
     this.socketBytes += length
-    this.memory.bytes += length
+    this.memory.add(length)
     this.link.send(frame, () => {
       this.socketBytes -= length
-      this.memory.bytes -= length
+      this.memory.add(-length)
     })
   }
 }

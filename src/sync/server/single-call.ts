@@ -12,10 +12,11 @@ import { decodeArgument, encodeArgument } from '../../drafts/arguments.ts'
 import { guestProtocolVersion } from '../../mesh/guest-handshake.ts'
 import { versionOf } from '../../shard/versioned.ts'
 import { type Answer, decodeHostMessage } from '../protocol/answers.ts'
-import { errorAnswer, ForGuest } from '../protocol/errors.ts'
+import { errorAnswer, ForGuest, overLimit } from '../protocol/errors.ts'
 import { callNameLengthMax, encodeRequest } from '../protocol/requests.ts'
+import type { MemoryAccount } from './fair/message-memory.ts'
+import { userOf } from './fair/tenants.ts'
 import type { GuestGateway } from './guest-gateway.ts'
-import type { Lane } from './guest-queue.ts'
 import type { Destination, Entrant, Inside } from './way-in.ts'
 
 export interface SingleCall {
@@ -26,7 +27,7 @@ export interface SingleCall {
   readonly address: string
   readonly idempotencyKey: string | undefined
   /** Called once the token is accepted. @throws ForGuest */
-  body(bytesMax: number): Promise<CallBody>
+  body(bytesMax: number, memory: MemoryAccount): Promise<CallBody>
 }
 
 export interface CallBody {
@@ -44,23 +45,45 @@ export async function singleCall(gateway: GuestGateway, to: Destination, call: S
     const { name, token, address } = call
     const idempotencyKey = told(() => idempotencyKeyOf(call))
     if (name.length > callNameLengthMax) throw refusal('VALIDATION', 'no call has so long a name')
-    gateway.countHandshake()
+    const { tenants, admissions, singleCalls, limits } = gateway
+    const digest = token === undefined ? undefined : digestOf('token', token)
+    await new Promise<void>((admit, refuse) =>
+      admissions.request(tenants.expected(address, digest, to.room), admit, refuse),
+    )
     const run = hexEncode(randomBytes(gateway.random, 16))
     // A visitor has no key pair here. A repetition has to be the same visitor, to find its result.
     const visitor = idempotencyKey === undefined ? run : digestOf('idempotency key', idempotencyKey)
-    const { who, signed } = await gateway.identify(to, visitor, token)
+    const { who, signed, tenant } = await gateway.identify(to, address, visitor, token)
+    if (digest !== undefined) tenants.noteAccepted(digest, who.id)
+    // Calls that wait for each other must leave connections to the other users of their address.
+    if (signed !== undefined && singleCalls.amountOf(userOf(tenant)) >= limits.linksPerAddress / 2)
+      throw overLimit('linksPerAddress', 'the calls of a user take at most half of the connections of an address')
     const account = signed === undefined ? `visitor:${digestOf('address', address)}` : who.id
-    const entrant = { who, signed, visitor, run, account, requested: { details: true }, version: guestProtocolVersion }
+    const entrant = {
+      who,
+      signed,
+      tenant,
+      visitor,
+      run,
+      account,
+      requested: { details: true },
+      version: guestProtocolVersion,
+    }
     const head = { type: 'invoke', number: 1, serial: 1, startVersion: Number.MAX_SAFE_INTEGER } as const
-    // A visitor is hardly a member, so it gets no room for the larger messages of one.
-    const body = await call.body(signed === undefined ? gateway.limits.messageBytes : gateway.messageBytesMax)
-    gateway.memory.bytes += body.bytes
+    const memory = gateway.memory.accountOf(tenant)
+    const claim = singleCalls.add(tenant, undefined)
+    let bytes = 0
     try {
+      // A visitor is hardly a member, so it gets no room for the larger messages of one.
+      const body = await call.body(signed === undefined ? limits.messageBytes : gateway.messageBytesMax, memory)
+      bytes = body.bytes
+      memory.add(bytes)
       // Only bytes wait for the room: as objects, the argument can be twenty times as large.
       const encoded = () => encodeRequest({ ...head, name, idempotencyKey, args: encodeArgument(body.parse()) })
-      return await asGuest(to, entrant, await inTurn(gateway.bodies, () => told(encoded)))
+      return await asGuest(to, entrant, await gateway.queue.run(tenant, () => told(encoded)))
     } finally {
-      gateway.memory.bytes -= body.bytes
+      memory.add(-bytes)
+      singleCalls.delete(claim)
     }
   } catch (error) {
     return errorAnswer(error, gateway.report)
@@ -106,17 +129,6 @@ function outcomeOf(answer: Answer): CallOutcome {
 /** The text is longer than a public key, so no visitor with a key pair has such an id. */
 const digestOf = (kind: string, text: string): string =>
   hexEncode(sha256(encodeText(`harmonydb visitor of a single call, by its ${kind}: ${text}`)), 0, 16)
-
-const inTurn = <T>(lane: Lane, work: () => T): Promise<T> =>
-  new Promise((resolve, reject) =>
-    lane.add(() => {
-      try {
-        resolve(work())
-      } catch (error) {
-        reject(error)
-      }
-    }),
-  )
 
 /** What the check throws is about the caller's own input. */
 function told<T>(check: () => T): T {

@@ -3,6 +3,7 @@
 import type { Who } from '../../api/types.ts'
 import type { Identity } from '../../mesh/types.ts'
 import type { HandshakeOptions } from '../protocol/handshake-options.ts'
+import type { Tenant } from './fair/shares.ts'
 import type { Lane } from './guest-queue.ts'
 import type { SignedIn, TokenKeys } from './logins.ts'
 
@@ -15,6 +16,8 @@ export interface HostProof {
 
 /** A connection of a guest, whatever carries it. */
 export interface GuestLink {
+  /** The network address of the guest. Links without one share their budgets. */
+  readonly address?: string
   /** Calls `sent` when the bytes have left this process, or the link has ended. */
   send(bytes: Uint8Array, sent: () => void): void
   /** Sends what is left first. */
@@ -31,6 +34,7 @@ export interface Caller {
   readonly who: Who
   /** Undefined for a visitor. */
   readonly signed: SignedIn | undefined
+  readonly tenant: Tenant
   readonly requested: HandshakeOptions
 }
 

@@ -6,6 +6,7 @@ import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import type { Clock } from '../../platform.ts'
 import { overLimit } from '../protocol/errors.ts'
 import type { GuestLimits } from '../rules/limits.ts'
+import type { Tenant } from './fair/shares.ts'
 import type { OwnTurns } from './own-turns.ts'
 
 /** A write that would have to wait longer is refused. */
@@ -15,6 +16,7 @@ export interface WorkTimeHost {
   readonly clock: Pick<Clock, 'now' | 'after'>
   readonly limits: GuestLimits
   readonly turns: OwnTurns
+  readonly tenant: Tenant
 }
 
 export class WorkTime {
@@ -57,13 +59,13 @@ export class WorkTime {
   }
 
   private turn(): Promise<void> {
-    const { clock, limits, turns } = this.host
+    const { clock, limits, turns, tenant } = this.host
     const charge = (tookMs: number): void => {
       this.turnEndMs = undefined
       this.budget.spend(clock.now(), Math.max(0, tookMs - this.freeMs))
       this.freeMs = Math.max(0, this.freeMs - tookMs)
     }
-    this.next ??= turns.take(charge).then(() => {
+    this.next ??= turns.take(tenant, charge).then(() => {
       this.next = undefined
       this.turnEndMs = clock.now() + limits.turnMs
     })
@@ -75,8 +77,8 @@ export class WorkTime {
  * Resolves at the beginning of a turn for the rule `read`. A guest without time left waits first.
  * It is not refused, because commits of others make the rule run, too.
  */
-export async function turnOfReadRule({ clock, limits, turns }: WorkTimeHost, budget: Budget): Promise<void> {
+export async function turnOfReadRule({ clock, limits, turns, tenant }: WorkTimeHost, budget: Budget): Promise<void> {
   const waitMs = Math.min(budget.waitMs(clock.now()), waitMsMax)
   if (waitMs > 0) await pause(clock, waitMs)
-  await turns.take(tookMs => budget.spend(clock.now(), Math.max(0, tookMs - limits.turnMs)))
+  await turns.take(tenant, tookMs => budget.spend(clock.now(), Math.max(0, tookMs - limits.turnMs)))
 }

@@ -12,6 +12,7 @@ import type { Clock } from '../../platform.ts'
 import { errorAnswer, ForGuest } from '../protocol/errors.ts'
 import { refusesDraft, type Sequence } from '../protocol/pipelining.ts'
 import { isDraft } from '../protocol/requests.ts'
+import type { MemoryAccount } from './fair/message-memory.ts'
 import type { Backlog, GuestWrites } from './guest-writes.ts'
 import { type StoredOutcome, storedOutcome, type WriteAnswer } from './stored-outcomes.ts'
 import type { PendingWrite } from './write-ledger.ts'
@@ -19,7 +20,7 @@ import type { PendingWrite } from './write-ledger.ts'
 export interface StreamHost {
   readonly clock: Pick<Clock, 'now' | 'after'>
   readonly writes: Pick<GuestWrites, 'execute' | 'storeRefusal'>
-  readonly memory: { bytes: number }
+  readonly memory: MemoryAccount
   /** A client with twice as much unanswered is disconnected. Writes that time out need a margin. */
   readonly window: { readonly writes: number; readonly bytes: number }
   /** How long until the rate limits admit another write. */
@@ -170,7 +171,7 @@ export class WriteStream implements Backlog {
 
   private hold(bytes: number): void {
     this.bytes += bytes
-    this.host.memory.bytes += bytes
+    this.host.memory.add(bytes)
   }
 
   private sleep(ms: number, isDue: () => boolean): Promise<void> {

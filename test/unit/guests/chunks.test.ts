@@ -9,6 +9,7 @@ import { encodeHostMessage } from '../../../src/sync/protocol/answers.ts'
 import { Chunks } from '../../../src/sync/protocol/chunks.ts'
 import { chunkBytes } from '../../../src/sync/protocol/send-queue.ts'
 import { expanded, ValueTable } from '../../../src/sync/protocol/value-table.ts'
+import { MessageMemory } from '../../../src/sync/server/fair/message-memory.ts'
 import { SentValues } from '../../../src/sync/server/sent-values.ts'
 import { SessionTransport } from '../../../src/sync/server/session-transport.ts'
 
@@ -84,8 +85,8 @@ test('both ends evict the same values', () => {
 
 test('CHUNK2 a host counts unfinished transfers, limits them, and frees them', () => {
   const clock = { ms: 0, now: () => clock.ms, after: () => () => {} }
-  const memory = { bytes: 0 }
-  const host = new SessionTransport({ send: (_, sent) => sent(), close() {} }, clock, memory)
+  const memory = new MessageMemory(1e9)
+  const host = new SessionTransport({ send: (_, sent) => sent(), close() {} }, clock, memory.accountOf([]))
   const about = { chunks: true }
   host.send({ type: 'welcome', id: '', claims: {}, version: 0, rules: 0, rights: 0, messageBytes: 1e6, about })
   host.receive(chunk(900_000))

@@ -4,7 +4,7 @@ import { GuestQueue } from '../../../src/sync/server/guest-queue.ts'
 it('HOST6 the rooms take turns in the queue, and the jobs of each keep their order', () => {
   const turns: (() => void)[] = []
   const queue = new GuestQueue({ now: () => 0, after: () => () => {} }, run => turns.push(run), 5)
-  const [busy, quiet] = [queue.lane(), queue.lane()]
+  const [busy, quiet] = [queue.lanes()(['busy']), queue.lanes()(['quiet'])]
   const done: string[] = []
   for (let i = 0; i < 1_000; i++) busy.add(() => done.push(`busy ${i}`))
   for (let i = 0; i < 2; i++) quiet.add(() => done.push(`quiet ${i}`))

@@ -24,6 +24,7 @@ import {
 import { defaultLimits } from '../../../src/sync/rules/limits.ts'
 import { ReadRights } from '../../../src/sync/rules/read-rights.ts'
 import { WriteRules } from '../../../src/sync/rules/write-rules.ts'
+import { MessageMemory } from '../../../src/sync/server/fair/message-memory.ts'
 import { GuestCalls } from '../../../src/sync/server/guest-calls.ts'
 import { GuestQueue } from '../../../src/sync/server/guest-queue.ts'
 import { GuestReads } from '../../../src/sync/server/guest-reads.ts'
@@ -240,7 +241,7 @@ it('a write of many operations leaves the event loop to others while the rules d
   let turnsTaken = 0
   const clock = { now: () => ++nowMs, after: () => () => {} }
   const turns = { take: async () => void turnsTaken++ } as unknown as OwnTurns
-  const { pause } = new WorkTime({ clock, limits: defaultLimits, turns }, new Budget(1, 1, 0))
+  const { pause } = new WorkTime({ clock, limits: defaultLimits, turns, tenant: [] }, new Budget(1, 1, 0))
   const rules = { version: 1, write: { all: { prefix: [], allow: () => true } } }
   const ops = Array.from({ length: 100 }, (_, i) => ({ type: 'delete' as const, key: encodeKey(i) }))
   const write = { who: { id: 'a', claims: {} }, ops, state: {} as Reader, pause }
@@ -385,7 +386,7 @@ it('a guest that asks for many snapshots at once gets no more than the limit', a
     return { name, version: '00000000000001' }
   }
   const core = { clock: nodeClock, snapshot, release() {} } as unknown as SpaceCore
-  const reads = new GuestReads(core, { ...defaultLimits, snapshots: 1 }, { bytes: 0 })
+  const reads = new GuestReads(core, { ...defaultLimits, snapshots: 1 }, new MessageMemory(1e9).accountOf([]))
   const hold = () => reads.hold({ type: 'hold', number: 1, at: { state: 0, staleMs: 0, seen: 0 } })
   const [first, second, third] = [hold(), hold(), hold()]
   expect(await first).toMatchObject({ state: 1 })

@@ -8,7 +8,7 @@ it('charges each turn with its own microtasks, and lets others in after a long o
   const turns = new OwnTurns({ wall: () => nowMs }, nextTurn, 5)
   const events: string[] = []
   const work = async (name: string, steps: number): Promise<void> => {
-    await turns.take(ms => events.push(`${name} took ${ms}`))
+    await turns.take([], ms => events.push(`${name} took ${ms}`))
     nextTurn(() => {
       nowMs += 1_000
       if (name === 'slow') events.push('others')

@@ -1,0 +1,84 @@
+/** FAIR1 in each kind of budget, in virtual time. */
+import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { Admissions } from '../../../src/sync/server/fair/admissions.ts'
+import { MessageMemory } from '../../../src/sync/server/fair/message-memory.ts'
+import { FairSemaphore } from '../../../src/sync/server/fair/semaphore.ts'
+import { Shares } from '../../../src/sync/server/fair/shares.ts'
+import { Tenants } from '../../../src/sync/server/fair/tenants.ts'
+
+beforeEach(() => void vi.useFakeTimers())
+afterEach(() => void vi.useRealTimers())
+
+const clock = {
+  now: () => Date.now(),
+  after(ms: number, run: () => void) {
+    const timer = setTimeout(run, ms)
+    return () => clearTimeout(timer)
+  },
+}
+
+/** A claim is a letter each for address, user and room, and then anything. */
+function sharesOf(claims: string): Shares<string> {
+  const shares = new Shares<string>()
+  for (const claim of claims.split(' ')) shares.add([...claim.slice(0, 3)], claim)
+  return shares
+}
+
+it('addresses take turns, then their users, then their rooms', () => {
+  const shares = sharesOf('Aax1 Aax2 Aay Abx Bcz1 Bcz2')
+  expect(Array.from({ length: 6 }, () => shares.serve()).join(' ')).toBe('Aax1 Bcz1 Abx Bcz2 Aay Aax2')
+  expect([shares.total, shares.peek(), shares.shareOf([...'Cdx'])]).toEqual([0, undefined, 1])
+})
+
+it('only a far larger holder is preempted, and loses its newest claim', () => {
+  const shares = sharesOf('Aax1 Aax2 Aax3 Aby Bcz')
+  const preempted = ['Cdz', 'Adz', 'Aax', 'Aby', 'Bcz'].map(tenant => shares.preemptedBy([...tenant]))
+  expect(preempted).toEqual(['Aax3', 'Aax3', undefined, undefined, undefined])
+})
+
+it('a user has one share at all its addresses, also before the next check of its token', () => {
+  const tenants = new Tenants()
+  const first = tenants.of('A', 'app:bob', 'x')
+  expect(tenants.expected('B', 'digest', 'x')).not.toEqual(first)
+  tenants.noteAccepted('digest', 'app:bob')
+  expect(tenants.expected('B', 'digest', 'x')).toEqual(first)
+})
+
+it('admissions keep their rate, and refuse only the address that floods', async () => {
+  const admissions = new Admissions(clock, 100)
+  const counts = { A: { admitted: 0, refused: 0 }, B: { admitted: 0, refused: 0 } }
+  for (let ms = 0; ms < 1_000; ms++) {
+    const address = ms % 25 === 0 ? 'B' : 'A'
+    admissions.request(
+      [address, `${ms}`, 'x'],
+      () => counts[address].admitted++,
+      () => counts[address].refused++,
+    )
+    vi.advanceTimersByTime(1)
+  }
+  vi.runAllTimers()
+  expect(counts.B).toEqual({ admitted: 40, refused: 0 })
+  expect(counts.A.admitted + counts.A.refused).toBe(960)
+  expect(counts.A.admitted + 40).toBeLessThanOrEqual(250)
+})
+
+it('work that hangs takes half of the places, and refused work never runs', async () => {
+  const semaphore = new FairSemaphore(clock, 4, () => new Error('busy'))
+  const ends: (() => void)[] = []
+  const hang = () => new Promise<string>(resolve => ends.push(() => resolve('done')))
+  const all = [...'wxyz'].map(room => semaphore.run(['A', 'a', room], hang).catch(error => error.message))
+  expect(await semaphore.run([...'Abx'], async () => ends.length)).toBe(2)
+  await vi.runAllTimersAsync()
+  for (const end of ends) end()
+  expect(await Promise.all(all)).toEqual(['done', 'done', 'busy', 'busy'])
+  expect(await semaphore.run([...'Aax'], async () => ends.length, 100)).toBe(2)
+})
+
+it('full memory stops its holder, and leaves others a reserve', () => {
+  const memory = new MessageMemory(1_000)
+  const [large, small] = [memory.accountOf([...'Aax']), memory.accountOf([...'Aby'])]
+  large.add(2_000)
+  expect([large.isExhausted(), small.isExhausted(125), small.isExhausted(126)]).toEqual([true, false, true])
+  large.add(-2_000)
+  expect([memory.bytes, small.isExhausted(1_000)]).toEqual([0, false])
+})
