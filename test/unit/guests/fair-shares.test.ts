@@ -62,6 +62,21 @@ it('admissions keep their rate, and refuse only the address that floods', async 
   expect(counts.A.admitted + 40).toBeLessThanOrEqual(250)
 })
 
+it('a user above its share of admissions is refused at once, and a burst of another one waits', () => {
+  const admissions = new Admissions(clock, 100)
+  const refused: string[] = []
+  let admitted = 0
+  for (const user of 'a'.repeat(103) + 'b'.repeat(20))
+    admissions.request(
+      ['A', user, 'x'],
+      () => admitted++,
+      () => refused.push(user),
+    )
+  expect(refused).toEqual(['a', 'a'])
+  vi.runAllTimers()
+  expect(admitted).toBe(121)
+})
+
 it('work that hangs takes half of the places, and refused work never runs', async () => {
   const semaphore = new FairSemaphore(clock, 4, () => new Error('busy'))
   const ends: (() => void)[] = []

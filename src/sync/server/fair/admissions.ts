@@ -1,8 +1,12 @@
-/** The limit `handshakesPerSecond`. Above it, tenants wait briefly, and take turns (FAIR1). */
+/**
+ * The limit `handshakesPerSecond`. Above it, tenants wait briefly, and take turns (FAIR1). A tenant
+ * that has had its share is refused at once, because each waiter holds a connection.
+ */
 import { Budget } from '../../../base/budget.ts'
 import type { Cancel, Clock } from '../../../platform.ts'
 import { type ForGuest, overLimit } from '../../protocol/errors.ts'
-import { Shares, type Tenant } from './shares.ts'
+import { type Claim, Shares, type Tenant } from './shares.ts'
+import { userOf } from './tenants.ts'
 
 const waitMs = 500
 
@@ -11,6 +15,9 @@ export class Admissions {
   private readonly perSecond: number
   private readonly budget: Budget
   private readonly waiting = new Shares<() => void>()
+  /** The requests of the last second that were admitted or wait, with their times. */
+  private readonly recent = new Shares<number>()
+  private readonly byAge: Claim<number>[] = []
   private cancelRefill: Cancel | undefined
 
   constructor(clock: Pick<Clock, 'now' | 'after'>, perSecond: number) {
@@ -21,13 +28,19 @@ export class Admissions {
 
   /** Calls one of the two, perhaps at once. They must not throw. */
   request(tenant: Tenant, admit: () => void, refuse: (error: ForGuest) => void): void {
-    const { clock, waiting } = this
-    if (waiting.total === 0 && this.budget.take(clock.now())) return admit()
+    const { clock, waiting, recent, byAge, perSecond } = this
+    const nowMs = clock.now()
+    const refusal = () => overLimit('handshakesPerSecond', `the host admits ${perSecond} guests a second`)
+    while (byAge.length > 0 && byAge[0]!.item <= nowMs - 1_000) recent.delete(byAge.shift()!)
+    // Each user may have one waiter, so that it gets what others leave of their shares.
+    if (waiting.amountOf(userOf(tenant)) > 0 && recent.amountOf(tenant) + 1 > perSecond * recent.shareOf(tenant))
+      return refuse(refusal())
+    byAge.push(recent.add(tenant, nowMs))
+    if (waiting.total === 0 && this.budget.take(nowMs)) return admit()
     const cancel = clock.after(waitMs, () => {
       // After a stall of the process, this timer may run before that of the refill.
       this.grant()
-      if (waiting.delete(claim))
-        refuse(overLimit('handshakesPerSecond', `the host admits ${this.perSecond} guests a second`))
+      if (waiting.delete(claim)) refuse(refusal())
     })
     const claim = waiting.add(tenant, () => {
       cancel()
