@@ -39,6 +39,7 @@ test('memoryBytes bounds what watched rooms keep of their writes, and a late wat
       await Promise.all([watch.next(), db.put('second', 0)])
       for (const n of [0, 1, 2]) await db.put(n, new Uint8Array(randomBytes(600_000)))
       for (const n of [0, 1, 2]) expect((await watch.next()).value.events[0].key).toEqual([n])
+      expect(await db.get(0)).toHaveLength(600_000)
     })
   }
   // The process keeps up to 12 MiB of spare buffers.

@@ -94,7 +94,7 @@ export function findRow(
   key: Uint8Array,
 ): Row | undefined {
   const base = leafWith(core, root, snapshot, key)
-  return base === absent ? undefined : core.found.found(base, core.slot, key)
+  return base === absent ? undefined : core.found.found(base, core.slot, key).handOver()
 }
 
 /** Offset of the leaf that has the key, whose slot is in `core.slot`; -1 if the key is absent. */
@@ -138,6 +138,7 @@ export function readRange(
   try {
     visitRange(core, root, snapshot, from, to, reverse, row, visit)
   } finally {
+    row.release()
     core.rows.push(row)
   }
 }

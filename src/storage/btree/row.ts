@@ -84,6 +84,18 @@ export class TreeRow implements Row, LongValue {
     return this.valueOf(slot, cell, this.pages.isLong(cell))
   }
 
+  /** This row, or a copy if the value has memory of its own, which an idle tree must not retain. */
+  handOver(): Row {
+    if (this.valueTo - this.valueFrom <= reusedBytesMax) return this
+    const { key, keyBytes, value, valueFrom, valueTo } = this
+    this.release()
+    return { key, keyBytes, value, valueFrom, valueTo }
+  }
+
+  release(): void {
+    this.value = this.scratch
+  }
+
   /** The length of the long value. */
   get valueBytes(): number {
     return this.pages.valueBytes(this.pages.cell(this.base, this.slot))

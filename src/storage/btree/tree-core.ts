@@ -38,7 +38,7 @@ export class TreeCore implements RestOrder {
   /** Rows of finished scans, for reuse. */
   readonly rows: TreeRow[] = []
   /** The row that `find` returns. */
-  readonly found: TreeRow
+  found: TreeRow
   /** Chains that nothing refers to any more: freed at the end of the running batch. */
   private readonly unlinked: { first: PageId; readonly total: number }[] = []
   private slab = new Uint8Array(0)
@@ -70,6 +70,7 @@ export class TreeCore implements RestOrder {
       this.chains.moved()
       // Unused rows would keep the old arena alive.
       this.rows.length = 0
+      this.found = new TreeRow(this.pages, this)
       this.hashIndex.resize(placesFor(pool))
       this.filters?.limitTo(pool.arena.length / filterShare)
     }
