@@ -32,7 +32,7 @@ import { RoomConnections } from './room-connections.ts'
 import { hostLimitsDefault, roomLimitsDefault, roomNameOf } from './room-options.ts'
 import { noRoom, type RoomsHost, roomsOf } from './rooms.ts'
 import { copyAllRows, copyRow } from './row-copies.ts'
-import type { HostLimits, RoomLimits, Rooms } from './types.ts'
+import type { HostLimits, RoomLimits, Rooms, VerifiedBackup, VerifyBackupOptions } from './types.ts'
 import { UsedVersions } from './used-versions.ts'
 
 export interface HostCoreOptions {
@@ -374,6 +374,13 @@ export class HostCore implements RoomsHost {
    */
   attend(room: Named): Promise<Hold> {
     return this.hold(room, this.cell.hosts.length > 1 ? 'attend' : 'use')
+  }
+
+  verifyBackup(options?: VerifyBackupOptions): Promise<VerifiedBackup> {
+    return this.call(async () => {
+      if (this.backups !== undefined) return this.backups.verify(options)
+      throw invalid('this host has no backup to verify; start it with the option backup (--backup)')
+    })
   }
 
   found(row: RoomRow, tenant?: Tenant): Promise<Hold> {

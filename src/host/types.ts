@@ -1,4 +1,5 @@
 /** The public types of a host's core: rooms, their limits, and those of the host. */
+import type { ErrorCode } from '../base/errors.ts'
 
 /** `Infinity` lifts a limit. */
 export interface RoomLimits {
@@ -117,6 +118,31 @@ export interface BackupStats {
   readonly bytes: number
   /** Uploads that have failed. */
   readonly failures: number
+}
+
+export interface VerifyProgress {
+  /** Rooms that have been compared, of `total`. */
+  readonly done: number
+  readonly total: number
+  /** Rows read from the backup. This number also grows during a large room. */
+  readonly rows: number
+}
+
+export interface VerifyBackupOptions {
+  /** Names of rooms. Default: all. The registry is always verified. */
+  readonly rooms?: readonly string[] | undefined
+  readonly onProgress?: ((progress: VerifyProgress) => void) | undefined
+}
+
+export interface VerifiedBackup {
+  /** The number of rooms, including those with a problem. */
+  readonly rooms: number
+  /** Empty if a restore gives the running state. A problem without a room concerns all. */
+  readonly problems: readonly {
+    readonly room: string | undefined
+    readonly code: ErrorCode
+    readonly message: string
+  }[]
 }
 
 export interface Rooms {

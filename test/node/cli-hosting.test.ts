@@ -5,6 +5,7 @@ import { generateSecret, open } from '../../platform/node/entry.ts'
 import { systemFiles } from '../../platform/node/storage/files.ts'
 import { bundle, eventOf, runHere, type TemporaryFolder, temporaryFolder, Watched } from './cli-kit.ts'
 import { until } from './network-kit.ts'
+import { s3Keys, startS3Mock } from './s3-mock.ts'
 
 const rules = `export default {
   version: 1,
@@ -115,6 +116,28 @@ test('after the loss of its disk, it starts beside its backup only with --restor
   })
   await startHere(...backup, '--restore', '--at', new Date().toISOString(), '--partial')
   expect((await harmonydb('get', 'seat', '--room', 'hall')).out).toBe('1\n')
+})
+
+test('it saves with the keys from a module, and verifies its backup', async () => {
+  const s3 = await startS3Mock()
+  onTestFinished(s3.close)
+  vi.stubEnv('AWS_ENDPOINT_URL_S3', s3.endpoint)
+  onTestFinished(() => void vi.unstubAllEnvs())
+  const keys = folder.in('keys.mjs')
+  writeFileSync(keys, `export default async () => (${JSON.stringify(s3Keys)})`)
+  expect(await (await startHere('--backup-credentials', keys)).ended).toMatchObject({ status: 2 })
+  await startHere('--backup', 's3://bucket/app', '--backup-credentials', keys, '--backup-interval', '3s')
+  await harmonydb('rooms', 'create', 'hall')
+  await harmonydb('put', 'seat', '1', '--room', 'hall')
+  const verify = (...args: string[]) => harmonydb('rooms', 'verify-backup', ...args)
+  expect(await verify()).toMatchObject({ status: 0, err: expect.stringContaining('compared 1 of 1 rooms') })
+  expect(await verify('none')).toMatchObject({ status: 3 })
+  for (const [name, bytes] of s3.objects) if (name.includes('rooms/')) bytes.fill(0, 30)
+  // The first request is slow, so that the command has time to show progress.
+  s3.faults.push(response => setTimeout(() => response.writeHead(503).end(), 2500))
+  const { status, out, err } = await verify('hall', '--json')
+  expect([status, JSON.parse(out)]).toMatchObject([1, { rooms: 1, problems: [{ room: 'hall', code: 'CORRUPT' }] }])
+  expect(err).toContain('compared 0 of 1 rooms')
 })
 
 test('it ends when its registry has failed, so that it can be restarted', async () => {

@@ -90,14 +90,18 @@ describe('buckets', () => {
   it('takes what the option lacks from the environment, and refuses what is incomplete', () => {
     const url = 's3://bucket//app/'
     const keys = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret', AWS_SESSION_TOKEN: 'token' }
-    expect(s3SettingsOf({ url }, { ...keys, AWS_REGION: 'eu-west-1', AWS_ENDPOINT_URL: '' })).toMatchObject({
+    const resolved = (...given: Parameters<typeof s3SettingsOf>) => {
+      const settings = s3SettingsOf(...given)
+      return { ...settings, ...settings.credentials() }
+    }
+    expect(resolved({ url }, { ...keys, AWS_REGION: 'eu-west-1', AWS_ENDPOINT_URL: '' })).toMatchObject({
       place: 's3://bucket/app',
       address: 'https://bucket.s3.eu-west-1.amazonaws.com/',
       prefix: 'app/',
       sessionToken: 'token',
     })
     const endpoints = { AWS_ENDPOINT_URL: 'http://127.0.0.1:1', AWS_ENDPOINT_URL_S3: 'http://127.0.0.1:2/s3/' }
-    expect(s3SettingsOf({ url, ...s3Keys }, { ...keys, ...endpoints })).toMatchObject({
+    expect(resolved({ url, ...s3Keys }, { ...keys, ...endpoints })).toMatchObject({
       ...s3Keys,
       address: 'http://127.0.0.1:2/s3/bucket/',
       sessionToken: undefined,
@@ -131,7 +135,8 @@ describe('createHost with a backup', () => {
     await expect.poll(() => [...s3.objects.keys()].some(name => name.endsWith('-1.base'))).toBe(true)
     await first.use('hall', db => db.delete(['large', 0]))
     await first.close()
-    expect(first.stats().backup).toMatchObject({ lagSeconds: 0, failures: 0, objects: s3.objects.size })
+    const objects = [...s3.objects.keys()].filter(name => !name.startsWith('app/owner/')).length
+    expect(first.stats().backup).toMatchObject({ lagSeconds: 0, failures: 0, objects })
     expect(Buffer.concat([...s3.objects.values()]).includes('hall')).toBe(false)
 
     await expect(hostWith({ backup })).rejects.toMatchObject(refusal('EXISTS', '--restore'))

@@ -15,7 +15,7 @@ export const backupMutations: readonly (Mutation & { readonly name: string })[] 
   {
     name: 'SAVE6: a restore takes whole objects',
     file: 'src/host/backup/replay.ts',
-    edits: [['if (wallMs > atMs) {', 'if (wallMs > atMs && at === commits[0]!.at) {']],
+    edits: [['if (wallMs > atMs ||', 'if ((wallMs > atMs && at === commits[0]!.at) ||']],
   },
   {
     name: 'SLEEP4: a room with an unsent backup sleeps unmarked',

@@ -63,6 +63,7 @@ const examples: Readonly<Record<string, readonly string[]>> = {
   'rooms delete': ['$ harmonydb rooms delete acme.hall'],
   'rooms take-over-backup': ['$ harmonydb rooms take-over-backup --dir ./rooms'],
   'rooms rebuild-register': ['$ harmonydb rooms rebuild-register --host-key-file host.key'],
+  'rooms verify-backup': ['$ harmonydb rooms verify-backup', '$ harmonydb rooms verify-backup acme.hall --json'],
   'rooms restore': [
     '$ harmonydb rooms restore acme.hall --at 2026-11-23T14:00:00Z --as acme.hall-2',
     '$ harmonydb rooms restore acme.hall --at 2026-11-23T14:00:00Z --replace',

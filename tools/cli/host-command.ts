@@ -10,6 +10,7 @@ import { coreOfHost, createHost, type Host, type HostOptions } from '../../platf
 import { answerStatus } from '../../platform/node/listener.ts'
 import { HarmonyError } from '../../src/index.ts'
 import { textOfReport } from './app-errors.ts'
+import { type BackupFlags, backupOptionsOf } from './backup-flags.ts'
 import { Daemon, type DaemonOptions, type Route } from './daemon.ts'
 import { usage } from './exit-status.ts'
 import { hostKeysIn } from './host-keys.ts'
@@ -19,12 +20,12 @@ import { hasDatabase } from './target.ts'
 
 export interface HostCommandOptions
   extends DaemonOptions,
+    BackupFlags,
     Pick<HostOptions, 'limits' | 'roomLimits' | 'cell' | 'restore'> {
   readonly dir: string
   readonly rules: string
   readonly hostKeyFile: string | undefined
   readonly path: string
-  readonly backup: string | undefined
   readonly sleepAfter: number | undefined
 }
 
@@ -48,11 +49,11 @@ export async function host(options: HostCommandOptions, output: Output, stopped:
   try {
     daemon.surviveAppErrors(error => onError(error, undefined))
     const { server, address } = await daemon.listen(`${path}/health`)
-    const settings = { limits, roomLimits, metrics, trustProxy, cell, backup, restore }
+    const settings = { limits, roomLimits, metrics, trustProxy, cell, backup: await backupOptionsOf(options), restore }
     running = await createHost({ dir, key, rules, ...settings, sleepAfterMs: options.sleepAfter, onError })
     running.attach(server, { path })
     const backupFolder = backup?.startsWith('file:') ? fileURLToPath(backup) : backup
-    daemon.answer(unavailableAfter(running), { secrets: [dir, hostKeyFile, backupFolder] })
+    daemon.answer(unavailableAfter(running), { secrets: [dir, hostKeyFile, backupFolder, options.backupCredentials] })
     const url = `http://${address}${path}`
     tell('listening', { url, dir, metrics: running.metricsUrl }, [
       'HarmonyDB host',

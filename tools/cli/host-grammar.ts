@@ -42,6 +42,9 @@ export function addHost(program: Command, output: Output, untilStopped: (endMsMa
     .option(...trustProxy)
     .option('--cell <urls>', 'the addresses of all three hosts of a cell, with commas between', list)
     .option('--backup <url>', 'save all rooms to s3://bucket/prefix, with the keys in AWS_*, or to a folder')
+    .option('--backup-interval <duration>', 'the time between two uploads of a room (default: 1s)', duration)
+    .option('--backup-addressing <style>', 'path, or virtual to put the bucket into the host name')
+    .option('--backup-credentials <file>', 'a JavaScript module whose default export is a function that returns keys')
     .option('--restore', 'if the cell is empty, fill it from --backup', false)
     .option('--at <time>', 'with --restore: as it was at this time, such as 2026-11-23T14:00:00Z')
     .option('--partial', 'with --restore: a room whose backup has a gap returns as it was before the gap', false)
@@ -53,6 +56,11 @@ export function addHost(program: Command, output: Output, untilStopped: (endMsMa
     .option('--sleep-after <duration>', 'how long an unused room stays awake (default: 30s)', duration)
     .action(async ({ restore, at, partial, ...given }) => {
       if (restore && given.backup === undefined) throw usage('--restore needs --backup')
+      if (
+        given.backup === undefined &&
+        (given.backupInterval ?? given.backupAddressing ?? given.backupCredentials) !== undefined
+      )
+        throw usage('--backup-interval, --backup-addressing and --backup-credentials need --backup')
       if (!restore && (at !== undefined || partial)) throw usage('--at and --partial need --restore')
       const { host } = await import('./host-command.ts')
       const options = {
@@ -82,7 +90,7 @@ export function addRooms(program: Command, output: Output): void {
       .command(name)
       .description(description)
       .option(...hostDir)
-      .option('--json', 'print one JSON object for each room', false)
+      .option('--json', 'print JSON, one object a line', false)
       .addHelpText('after', examplesOf(`rooms ${name.split(' ', 1)[0]}`))
   const timed = (command: Command): Command =>
     command.option('--timeout-ms <number>', 'how long to wait for the host', positive, 30_000)
@@ -143,6 +151,11 @@ export function addRooms(program: Command, output: Output): void {
     .option('--host-key-file <file>', 'as for `host`, or use HARMONYDB_HOST_KEY')
     .option('--names <file>', 'lines with an id and a name, for rooms whose names are lost')
     .action(async options => (await import('./rebuild-command.ts')).rebuild(options, output))
+
+  add(
+    'verify-backup [rooms...]',
+    'rehearse a restore, and compare it with the running rooms; only reads the bucket',
+  ).action(async (names: string[], options) => (await loaded()).verifyBackup(names, options, output))
 
   add('restore <room>', 'make a new room from the backup of a room, with its timers paused; needs `host --backup`')
     .option('--at <time>', 'as it was at this time, such as 2026-11-23T14:00:00Z (default: the latest)')

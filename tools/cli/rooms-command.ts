@@ -1,14 +1,16 @@
 /** `harmonydb rooms`: the registry of a running host. */
+import { randomUUID } from 'node:crypto'
 import type { CreateRoomOptions, RoomChanges, RoomInfo } from '../../platform/node/hosting/entry.ts'
 import { CommandExit, exitStatus } from './exit-status.ts'
 import { askHost, type HostLocation } from './host-target.ts'
-import type { Output } from './output.ts'
+import { evenUnread, type Output } from './output.ts'
 
 export interface RoomsOptions extends HostLocation {
   readonly json: boolean
 }
 
 const pageRooms = 500
+const progressEveryMs = 1000
 
 export async function listRooms(
   options: RoomsOptions & { readonly prefix: string | undefined; readonly limit: number | undefined },
@@ -42,6 +44,24 @@ export const updateRoom = async (name: string, changes: RoomChanges, options: Ro
 export async function deleteRoom(name: string, options: RoomsOptions, output: Output): Promise<void> {
   if (!(await askHost(options, 'delete', name))) throw noRoom(name)
   await output.line(options.json ? JSON.stringify({ deleted: name }) : `deleted ${name}`)
+}
+
+export async function verifyBackup(names: readonly string[], options: RoomsOptions, output: Output): Promise<void> {
+  const id = randomUUID()
+  const { line, note } = evenUnread(output)
+  const showProgress = async (): Promise<void> => {
+    // The main request reports a failure.
+    const now = await askHost({ ...options, timeoutMs: progressEveryMs }, 'verifyProgress', id).catch(() => undefined)
+    if (now !== undefined) note(`compared ${now.done} of ${now.total} rooms, ${now.rows} rows`)
+  }
+  const timer = setInterval(showProgress, progressEveryMs)
+  const verifying = askHost(options, 'verifyBackup', id, names.length > 0 ? names : undefined)
+  const { rooms, problems } = await verifying.finally(() => clearInterval(timer))
+  note(`compared ${rooms} of ${rooms} rooms`)
+  if (options.json) await line(JSON.stringify({ rooms, problems }))
+  else if (problems.length === 0) await line('the backup matches the running rooms')
+  else for (const { room = '(host)', code, message } of problems) await line([room, code, message].join('\t'))
+  if (problems.length > 0) throw new CommandExit(exitStatus.failed, 'the backup has not passed the verification')
 }
 
 export async function restoreRoom(

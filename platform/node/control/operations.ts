@@ -13,7 +13,12 @@ import { controlPath, isOperator } from './server.ts'
 
 const valueType = 'application/x-harmonydb-value'
 
-export type OperationTable = Readonly<Record<string, (...args: never[]) => unknown>>
+export interface Caller {
+  /** The command has ended, so a long operation can stop. */
+  isGone(): boolean
+}
+
+export type OperationTable = Readonly<Record<string, (this: Caller, ...args: never[]) => unknown>>
 
 /** Never rejects. */
 export async function answerOperation(
@@ -29,7 +34,8 @@ export async function answerOperation(
     const args = decodeValue(await buffer(request))
     if (!Object.hasOwn(operations, name) || !args.ok || !Array.isArray(args.value))
       throw new HarmonyError('VERSION_MISMATCH', 'the running host has another version of HarmonyDB than this command')
-    const result = encodeValue({ value: await operations[name]!(...(args.value as never[])) }, 'the answer')
+    const caller: Caller = { isGone: () => request.socket.destroyed }
+    const result = encodeValue({ value: await operations[name]!.apply(caller, args.value as never[]) }, 'the answer')
     response.writeHead(200, { 'content-type': valueType }).end(result)
   } catch (error) {
     response.writeHead(refusedStatus).end(encodeRefusal(error))

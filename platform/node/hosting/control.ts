@@ -11,11 +11,12 @@ import http from 'node:http'
 import { join } from 'node:path'
 import type { Duplex } from 'node:stream'
 import type { GuestInvitation } from '../../../src/api/types.ts'
+import { HarmonyError } from '../../../src/base/errors.ts'
 import type { HostCore } from '../../../src/host/host.ts'
 import type { RoomService } from '../../../src/host/ports.ts'
-import type { HostStats } from '../../../src/host/types.ts'
+import type { HostStats, VerifyProgress } from '../../../src/host/types.ts'
 import { announceControl, hostFile, newToken } from '../control/address-file.ts'
-import { answerOperation } from '../control/operations.ts'
+import { answerOperation, type Caller } from '../control/operations.ts'
 import { attachControl, type ControlledPeer, controlPath } from '../control/server.ts'
 import { collectionsOf } from '../guests/server.ts'
 import { listen, pathOf } from '../listener.ts'
@@ -27,10 +28,26 @@ const reserveFile = '.reserve'
 
 const operationsOf = (host: HostCore, stats: () => HostStats) => ({
   ...host.rooms,
+  ...verificationsOf(host),
   invite: (room: string, invitation: GuestInvitation) => host.use(room, db => db.cluster.invite(invitation)),
   takeOverBackup: () => host.takeOverBackup(),
   stats,
 })
+
+/** A command gives its verification an id, and polls the progress under that id. */
+function verificationsOf(host: HostCore) {
+  const running = new Map<string, VerifyProgress>()
+  return {
+    verifyBackup(this: Caller, id: string, rooms: readonly string[] | undefined) {
+      const onProgress = (progress: VerifyProgress): void => {
+        if (this.isGone()) throw new HarmonyError('ABORTED', 'the command has ended')
+        running.set(id, progress)
+      }
+      return host.verifyBackup({ rooms, onProgress }).finally(() => running.delete(id))
+    },
+    verifyProgress: (id: string) => running.get(id),
+  }
+}
 
 export type Operations = ReturnType<typeof operationsOf>
 

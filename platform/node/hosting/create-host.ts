@@ -16,7 +16,15 @@ import { hostKeysOf } from '../../../src/host/host-keys.ts'
 import type { HostPlatform } from '../../../src/host/ports.ts'
 import { checkedLimits, hostLimitsDefault, roomLimitsDefault } from '../../../src/host/room-options.ts'
 import { roomTimers } from '../../../src/host/room-timers.ts'
-import type { HostLimits, HostStats, RestoreOptions, RoomLimits, Rooms } from '../../../src/host/types.ts'
+import type {
+  HostLimits,
+  HostStats,
+  RestoreOptions,
+  RoomLimits,
+  Rooms,
+  VerifiedBackup,
+  VerifyBackupOptions,
+} from '../../../src/host/types.ts'
 import { openLocalCore } from '../../../src/local/local-core.ts'
 import type { Platform } from '../../../src/platform.ts'
 import { CacheBudget } from '../../../src/storage/buffer-pool/cache-budget.ts'
@@ -94,6 +102,11 @@ export interface Host<C = NoNames> extends Mountable, AsyncDisposable {
    */
   takeOverBackup(): Promise<void>
   stats(): HostStats
+  /**
+   * Rehearses a restore without writing to the bucket, and compares it with the running rooms.
+   * @throws ABSENT (a named room), TIMEOUT (the bucket), VALIDATION, CLOSED.
+   */
+  verifyBackup(options?: VerifyBackupOptions): Promise<VerifiedBackup>
   /** The text of `/metrics`, for Prometheus. */
   metrics(): string
   /** Undefined without `metrics.port`. */
@@ -209,6 +222,7 @@ export async function createHost(options: HostOptions): Promise<Host> {
       const backup = core.backups?.stats()
       return { ready: core.isReady, cell: core.cell.stats(), backup, ...core.gauges(), ...counters, refusals }
     },
+    verifyBackup: options => core.verifyBackup(options),
     metrics: operator.text,
     metricsUrl: operator.metrics.url,
     close,

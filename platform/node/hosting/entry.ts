@@ -16,6 +16,8 @@ export type {
   RoomLimits,
   RoomList,
   Rooms,
+  VerifiedBackup,
+  VerifyBackupOptions,
 } from '../../../src/host/types.ts'
 export type { MetricsOptions } from '../metrics/endpoint.ts'
 export type { BackupOptions } from './buckets/open-bucket.ts'

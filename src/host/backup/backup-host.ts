@@ -11,9 +11,13 @@ export interface BackupHost extends RoomsHost {
   attend(room: Pick<RoomPlace, 'id' | 'name'>): Promise<Hold>
 }
 
+export const intervalMsDefault = 1000
+
 export interface BackupSettings {
   readonly bucket: Bucket
   /** Every moment within this time can be restored. */
   readonly keepMs: number
+  /** The time between two uploads of a room's changes. */
+  readonly intervalMs?: number
   readonly restore?: WholeRestore | undefined
 }

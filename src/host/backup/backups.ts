@@ -23,7 +23,7 @@ import {
   type StopReason,
 } from '../ports.ts'
 import type { OnReplaced } from '../registry.ts'
-import type { BackupStats } from '../types.ts'
+import type { BackupStats, VerifiedBackup, VerifyBackupOptions } from '../types.ts'
 import type { BackupHost, BackupSettings } from './backup-host.ts'
 import { addressOf } from './bucket.ts'
 import { EncryptedObjectStore } from './encrypted-object-store.ts'
@@ -36,6 +36,7 @@ import { afterExpiry, Retention } from './retention.ts'
 import { survey } from './survey.ts'
 import { UploadLimiter } from './upload-limiter.ts'
 import { Uploader } from './uploader.ts'
+import { Verification } from './verify.ts'
 import { forEachOf, Places, within } from './waits.ts'
 import { admit, restoreAll } from './whole-restore.ts'
 
@@ -251,6 +252,14 @@ export class Backups {
     }
   }
 
+  verify(options: VerifyBackupOptions | undefined): Promise<VerifiedBackup> {
+    const uploads = {
+      isSaved: (id?: string) => (id === undefined ? this.ofRegistry : this.uploaders.get(id))?.isSaved === true,
+      isFenced: () => this.ownership.isFenced,
+    }
+    return new Verification(this.host, this.settings, uploads, options).run()
+  }
+
   /** After the rooms have stopped, and before the registry closes. */
   async close(): Promise<void> {
     this.cancelRetry?.()
@@ -268,6 +277,8 @@ export class Backups {
     return new Uploader({
       ...{ objectStore, limiter, ownership, what, folder, core, wasSaved },
       random: host.platform.random,
+      // A restore finds a new room only through the registry, so that keeps the default.
+      intervalMs: room && this.settings.intervalMs,
       isAlone: host.cell.hosts.length === 1,
       hold: () => room?.hold()?.release,
       onBase: formerMs => this.prune(folder, formerMs, room?.name),

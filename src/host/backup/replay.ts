@@ -31,6 +31,8 @@ export interface Replaying {
   readonly atMs: number
   /** By the wall clock. */
   readonly nowMs: number
+  /** The replay ends at this version of the newest generation, to be compared with a snapshot. */
+  readonly through?: number
   readonly sink: Sink
 }
 
@@ -115,7 +117,11 @@ function causeOfGap({ unreadable }: Seen): string | undefined {
 }
 
 /** The newest one first. Keeps only the names that a replay can need. */
-async function* startsOf({ objectStore, folder, atMs }: Replaying, timeOf: TimeOf, seen: Seen): AsyncGenerator<Start> {
+async function* startsOf(
+  { objectStore, folder, atMs, through = Number.POSITIVE_INFINITY }: Replaying,
+  timeOf: TimeOf,
+  seen: Seen,
+): AsyncGenerator<Start> {
   let first: Stored | undefined
   let changes: Stored<Changes>[] = []
   let newest = 0
@@ -134,13 +140,13 @@ async function* startsOf({ objectStore, folder, atMs }: Replaying, timeOf: TimeO
       changes.push(saved)
       if (saved.after === 0) yield { base: undefined, changes: changes.toReversed(), newest }
     } else if (isLater) seen.laterMs = saved.timeMs
-    else yield { base: saved, changes: changes.toReversed(), newest }
+    else if (saved.last <= through) yield { base: saved, changes: changes.toReversed(), newest }
   }
 }
 
 /** Applies the changes after a start. Undefined: the empty room has got no commit. */
 async function follow(
-  { objectStore, what, atMs, sink }: Replaying,
+  { objectStore, what, atMs, through = Number.POSITIVE_INFINITY, sink }: Replaying,
   { base, changes, newest }: Start,
   timeOf: TimeOf,
   seen: Seen,
@@ -166,7 +172,7 @@ async function follow(
     for (const { at, wallMs: timeMs, ops } of commits) {
       if (at <= version) continue
       const wallMs = timeOf({ generation: saved.generation, last: at, timeMs })
-      if (wallMs > atMs) {
+      if (wallMs > atMs || at > through) {
         if (momentMs !== undefined) return { momentMs, gap: undefined }
         seen.laterMs = wallMs
         return undefined

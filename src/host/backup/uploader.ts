@@ -2,7 +2,7 @@
  * Sends the commits of one awake room to the bucket.
  *
  * SAVE1  The leader uploads a base, and then changes. Changes from version 1 on need no base.
- * SAVE2  At most one object a second, and only after a commit. Only a backlog and the parts of a
+ * SAVE2  At most one object an interval, and only after a commit. Only a backlog and the parts of a
  *       large base go faster. The log is kept from the last upload on. If it does not reach back
  *       that far, a new base begins a new chain.
  * SAVE3  An object has only applied entries. So any host may upload, and two that overlap cannot
@@ -23,6 +23,7 @@ import type { CoreSnapshot } from '../../core/ports.ts'
 import type { LocalCore } from '../../local/local-core.ts'
 import type { Cancel, Random } from '../../platform.ts'
 import { parseVersion } from '../../shard/versioned.ts'
+import { intervalMsDefault } from './backup-host.ts'
 import { uploadBase } from './base.ts'
 import { bytesOf, encodeCommits, isSavedOp, type SavedCommit } from './changes.ts'
 import { CommitLog } from './commit-log.ts'
@@ -48,6 +49,8 @@ export interface UploaderHost {
   readonly limiter: UploadLimiter
   readonly random: Random
   readonly folder: string
+  /** The time between two objects of changes. */
+  readonly intervalMs?: number | undefined
   readonly ownership: Pick<Ownership, 'epoch' | 'confirmed' | 'check' | 'renew' | 'fence'>
   /** For messages: the registry, or the room with its name. */
   readonly what: string
@@ -392,7 +395,7 @@ export class Uploader {
         this.assertRuns()
         this.unsentSinceMs = Math.min(this.unsentSinceMs ?? begunMs, commits[0]!.wallMs)
         const content = encodeCommits(commits)
-        if (!isFull) this.pace()
+        if (!isFull) this.pace('changes')
         const { at: last, wallMs: timeMs } = newest
         await objectStore.put({ kind: 'changes', generation, after, last, timeMs, key: objectStore.key }, content)
         this.assertRuns()
@@ -458,7 +461,7 @@ export class Uploader {
       // Not for the first part, or a bucket that fails would keep the room awake.
       if (part === 1) release = host.hold()
     }
-    this.pace()
+    this.pace('base')
     const upload = async (): Promise<void> => {
       try {
         const size = await uploadBase({ objectStore, limiter, core, snapshot, named, onPart })
@@ -480,10 +483,13 @@ export class Uploader {
     this.base.catch(() => {})
   }
 
-  /** Accounts for one object. */
-  private pace(): void {
+  /** Accounts for one object. A base does not double a long interval. */
+  private pace(kind: 'changes' | 'base'): void {
+    const { intervalMs = intervalMsDefault } = this.host
+    const baseMs = Math.min(intervalMs, objectEveryMs)
+    const pauseMs = kind === 'base' ? baseMs : intervalMs
     const nowMs = this.host.core.clock.now()
-    this.notBeforeMs = Math.min(Math.max(this.notBeforeMs, nowMs) + objectEveryMs, nowMs + 2 * objectEveryMs)
+    this.notBeforeMs = Math.min(Math.max(this.notBeforeMs, nowMs) + pauseMs, nowMs + intervalMs + baseMs)
   }
 
   private failed(error: unknown): void {

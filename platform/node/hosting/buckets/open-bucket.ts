@@ -3,7 +3,8 @@ import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { optionsOf } from '../../../../src/core/option-names.ts'
 import { invalid, shown } from '../../../../src/core/options.ts'
-import type { Bucket } from '../../../../src/host/backup/bucket.ts'
+import { type BackupSettings, intervalMsDefault } from '../../../../src/host/backup/backup-host.ts'
+import type { CredentialProvider } from './credentials.ts'
 import { FolderBucket } from './folder-bucket.ts'
 import { S3Bucket, type S3Settings } from './s3-bucket.ts'
 
@@ -20,12 +21,20 @@ export interface BackupOptions {
   readonly secretAccessKey?: string | undefined
   /** Default: `AWS_SESSION_TOKEN`, if the keys are from the environment, too. */
   readonly sessionToken?: string | undefined
+  /** In place of fixed keys, for a role. It is called again before its result expires. */
+  readonly credentials?: CredentialProvider | undefined
+  /** `virtual` puts the bucket into the host name. Default: `path` if there is an endpoint. */
+  readonly addressing?: 'path' | 'virtual' | undefined
+  /** The time between two uploads of a room, from 100 ms to an hour. Default: 1,000. */
+  readonly intervalMs?: number | undefined
   /** Every moment of so many days can be restored. Default: 30. */
   readonly keepDays?: number | undefined
 }
 
 const texts = { url: 1, endpoint: 1, region: 1, accessKeyId: 1, secretAccessKey: 1, sessionToken: 1 } as const
-const dayMs = 24 * 60 * 60 * 1000
+const names = { ...texts, credentials: 1, addressing: 1, intervalMs: 1, keepDays: 1 } as const
+const hourMs = 60 * 60 * 1000
+const dayMs = 24 * hourMs
 
 type Environment = Readonly<Record<string, string | undefined>>
 
@@ -38,20 +47,22 @@ export function openBucket(
   given: string | BackupOptions,
   environment: Environment,
   signal: AbortSignal,
-): { readonly bucket: Bucket; readonly keepMs: number } {
-  const options = typeof given === 'string' ? { url: given } : optionsOf(given, { ...texts, keepDays: 1 }, 'backup')
-  const { url, keepDays = 30 } = options as BackupOptions
+): BackupSettings {
+  const options = typeof given === 'string' ? { url: given } : optionsOf(given, names, 'backup')
+  const { url, keepDays = 30, intervalMs = intervalMsDefault } = options as BackupOptions
   for (const [name, value] of Object.entries({ ...options, url }))
     if (name in texts && (name === 'url' || value !== undefined) && (typeof value !== 'string' || value === ''))
       throw invalid(`backup.${name} must be a text that is not empty`)
   if (typeof keepDays !== 'number' || !(keepDays > 0))
     throw invalid(`backup.keepDays must be a number above 0, not ${shown(keepDays)}`)
-  const keepMs = keepDays * dayMs
+  if (typeof intervalMs !== 'number' || !(intervalMs >= 100 && intervalMs <= hourMs))
+    throw invalid(`backup.intervalMs (--backup-interval) must be from 100 ms to an hour, not ${shown(intervalMs)}`)
+  const times = { keepMs: keepDays * dayMs, intervalMs }
   if (url.startsWith('s3://'))
-    return { bucket: new S3Bucket({ ...s3SettingsOf(options, environment), signal }), keepMs }
-  if (url.startsWith('file:///')) return { bucket: new FolderBucket(pathIn(url)), keepMs }
+    return { bucket: new S3Bucket({ ...s3SettingsOf(options, environment), signal }), ...times }
+  if (url.startsWith('file:///')) return { bucket: new FolderBucket(pathIn(url)), ...times }
   const scheme = /^[a-z][a-z0-9+.-]+:(?=\/)|^s3:/i.exec(url)?.[0]
-  if (scheme === undefined) return { bucket: new FolderBucket(resolve(url)), keepMs }
+  if (scheme === undefined) return { bucket: new FolderBucket(resolve(url)), ...times }
   throw invalid(
     `backup must be s3://bucket/prefix or a folder, but it begins with ${shown(scheme)}; name the address of another service in AWS_ENDPOINT_URL or backup.endpoint`,
   )
@@ -72,28 +83,54 @@ export function s3SettingsOf(options: BackupOptions, environment: Environment): 
   const folders = path.filter(part => part !== '')
   if (!/^[A-Za-z0-9][A-Za-z0-9._-]*$/.test(name) || folders.some(part => /^\.\.?$|[?#]/.test(part)))
     throw invalid('backup must have the form s3://bucket/prefix, without keys, a port or a query')
-  const hasOwnKeys = options.accessKeyId !== undefined || options.secretAccessKey !== undefined
-  const accessKeyId = hasOwnKeys ? options.accessKeyId : of('AWS_ACCESS_KEY_ID')
-  const secretAccessKey = hasOwnKeys ? options.secretAccessKey : of('AWS_SECRET_ACCESS_KEY')
-  const sessionToken = options.sessionToken ?? (hasOwnKeys ? undefined : of('AWS_SESSION_TOKEN'))
   const place = ['s3:/', name, ...folders].join('/')
-  if (accessKeyId === undefined || secretAccessKey === undefined) {
-    throw invalid(
-      `the backup to ${place} needs keys: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or backup.accessKeyId and backup.secretAccessKey`,
-    )
-  }
+  const credentials = credentialsOf(options, of, place)
   const region = options.region ?? of('AWS_REGION') ?? of('AWS_DEFAULT_REGION') ?? 'us-east-1'
   if (!/^[\w-]+$/.test(region)) throw invalid(`the region of the backup must be like eu-west-1, not ${shown(region)}`)
   const endpoint = options.endpoint ?? of('AWS_ENDPOINT_URL_S3') ?? of('AWS_ENDPOINT_URL')
-  const address = endpoint === undefined ? amazonAddress(name, region) : `${checked(endpoint)}/${name}/`
+  const address = addressOf(name, region, endpoint, options)
   const prefix = folders.map(part => `${part}/`).join('')
-  return { place, address, prefix, region, accessKeyId, secretAccessKey, sessionToken }
+  return { place, address, prefix, region, credentials }
 }
 
-/** The certificate covers no name with further dots. */
-function amazonAddress(bucket: string, region: string): string {
-  const host = `s3.${region}.amazonaws.com${region.startsWith('cn-') ? '.cn' : ''}`
-  return /^[a-z0-9-]+$/.test(bucket) ? `https://${bucket}.${host}/` : `https://${host}/${bucket}/`
+function credentialsOf(
+  options: BackupOptions,
+  of: (name: string) => string | undefined,
+  place: string,
+): CredentialProvider {
+  const { credentials } = options
+  const hasOwnKeys = options.accessKeyId !== undefined || options.secretAccessKey !== undefined
+  if (credentials !== undefined) {
+    if (typeof credentials !== 'function') throw invalid('backup.credentials must be a function that returns the keys')
+    if (hasOwnKeys || options.sessionToken !== undefined)
+      throw invalid('backup takes credentials or fixed keys, not both')
+    return credentials
+  }
+  const accessKeyId = hasOwnKeys ? options.accessKeyId : of('AWS_ACCESS_KEY_ID')
+  const secretAccessKey = hasOwnKeys ? options.secretAccessKey : of('AWS_SECRET_ACCESS_KEY')
+  const sessionToken = options.sessionToken ?? (hasOwnKeys ? undefined : of('AWS_SESSION_TOKEN'))
+  if (accessKeyId !== undefined && secretAccessKey !== undefined)
+    return () => ({ accessKeyId, secretAccessKey, sessionToken })
+  throw invalid(
+    `the backup to ${place} needs keys: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or backup.accessKeyId and backup.secretAccessKey, or backup.credentials`,
+  )
+}
+
+function addressOf(
+  bucket: string,
+  region: string,
+  endpoint: string | undefined,
+  { addressing }: BackupOptions,
+): string {
+  if (addressing !== undefined && addressing !== 'path' && addressing !== 'virtual')
+    throw invalid(`backup.addressing must be 'path' or 'virtual', not ${shown(addressing)}`)
+  const service = checked(endpoint ?? `https://s3.${region}.amazonaws.com${region.startsWith('cn-') ? '.cn' : ''}`)
+  // Amazon's certificate covers no name with further dots.
+  const usual = endpoint === undefined && /^[a-z0-9-]+$/.test(bucket) ? 'virtual' : 'path'
+  if ((addressing ?? usual) === 'path') return `${service}/${bucket}/`
+  const address = `${service.replace('://', `://${bucket}.`)}/`
+  if (/^[a-z0-9.-]+$/.test(bucket) && URL.canParse(address)) return address
+  throw invalid(`the bucket "${bucket}" and the endpoint ${service} form no host name; set backup.addressing to 'path'`)
 }
 
 function checked(endpoint: string): string {

@@ -1,10 +1,11 @@
 /** A bucket of S3, or of a service with its interface. `aws4fetch` signs the requests. */
-import { createHash } from 'node:crypto'
+import { createHash, getFips } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { AwsV4Signer } from 'aws4fetch'
 import { backoffMs } from '../../../../src/base/backoff.ts'
 import { HarmonyError, messageOf } from '../../../../src/base/errors.ts'
 import type { Bucket, ListPage } from '../../../../src/host/backup/bucket.ts'
+import { CredentialCache, type CredentialProvider, type Credentials } from './credentials.ts'
 
 export interface S3Settings {
   /** As the operator has named it. */
@@ -14,29 +15,43 @@ export interface S3Settings {
   /** Empty, or with a slash at its end. */
   readonly prefix: string
   readonly region: string
-  readonly accessKeyId: string
-  readonly secretAccessKey: string
-  readonly sessionToken: string | undefined
+  readonly credentials: CredentialProvider
   /** Ends all requests. */
   readonly signal: AbortSignal
   /** How long a request may make no progress. Default: 15 s. */
   readonly timeoutMs?: number
 }
 
+const timeoutMsDefault = 15_000
 const attemptsMax = 4
 const firstPauseMs = 100
 /** `fetch` does not tell how far an upload is. So it gets the time that this speed needs. */
 const uploadBytesPerMs = 100
+const signingKeysMax = 8
+const errorBytesMax = 64 * 1024
+const failureLengthMax = 600
+/** A shorter text would also match parts of ordinary words. */
+const secretLengthMin = 7
+
+/** S3 sends these codes with status 400 or 409, so the status does not tell them apart. */
+const tokenCodes = ['ExpiredToken', 'InvalidToken', 'TokenRefreshRequired']
+const regionCodes = ['AuthorizationHeaderMalformed', 'IllegalLocationConstraintException', 'InvalidRegion']
+const transientCodes = ['RequestTimeout', 'BadDigest', 'IncompleteBody', 'OperationAborted']
 
 interface Answer {
   readonly status: number
   readonly body: Buffer
+  /** The provider's error code. */
+  readonly code?: string | undefined
+  /** The status, code and message of an error, for the operator. */
+  readonly failure?: string
 }
 
 export class S3Bucket implements Bucket {
   readonly place: string
   readonly endpoint: string
   private readonly settings: S3Settings
+  private readonly credentials: CredentialCache
   private readonly signingKeys = new Map<string, ArrayBuffer>()
   private readonly running = new Set<AbortController>()
 
@@ -44,6 +59,11 @@ export class S3Bucket implements Bucket {
     this.settings = settings
     this.place = settings.place
     this.endpoint = settings.address
+    this.credentials = new CredentialCache(
+      settings.credentials,
+      settings.timeoutMs ?? timeoutMsDefault,
+      settings.signal,
+    )
     settings.signal.addEventListener('abort', () => {
       for (const request of this.running) request.abort()
     })
@@ -90,17 +110,16 @@ export class S3Bucket implements Bucket {
       let cause: string
       try {
         signal.throwIfAborted()
-        const answer = await this.attempt(method, path, body)
-        const { status } = answer
-        if (status >= 200 && status < 300) return answer
-        const code = textIn(answer.body.toString(), 'Code')?.slice(0, 100)
+        const answer = await this.authorized(method, path, body)
+        const { status, code = '' } = answer
+        if (answer.failure === undefined) return answer
         if (status === 404 && code !== 'NoSuchBucket' && method !== 'PUT' && !path.startsWith('?')) return answer
-        cause = code === undefined ? `status ${status}` : `status ${status}, ${code}`
-        if (status < 500 && status !== 408 && status !== 429 && code !== 'RequestTimeout')
-          throw this.refusal(method, status, cause)
+        cause = answer.failure
+        if (status < 500 && status !== 408 && status !== 429 && !transientCodes.includes(code))
+          throw this.refusal(method, answer)
       } catch (error) {
-        if (error instanceof HarmonyError) throw error
         if (signal.aborted) throw new HarmonyError('CLOSED', 'the host is closed')
+        if (error instanceof HarmonyError) throw error
         cause = messageOf((error as Error).cause ?? error)
       }
       if (attempt === attemptsMax) {
@@ -111,8 +130,26 @@ export class S3Bucket implements Bucket {
     }
   }
 
-  private async attempt(method: string, path: string, body: Uint8Array | undefined): Promise<Answer> {
-    const { address, region, accessKeyId, secretAccessKey, sessionToken, timeoutMs = 15_000 } = this.settings
+  /** Credentials may be revoked before they expire, so a refusal is followed by one renewal. */
+  private async authorized(method: string, path: string, body: Uint8Array | undefined): Promise<Answer> {
+    const { credentials } = this
+    const used = await credentials.get()
+    const answer = await this.attempt(method, path, body, used)
+    if (!isUnauthorized(answer) || !(await credentials.replace(used))) return answer
+    return this.attempt(method, path, body, await credentials.get())
+  }
+
+  private async attempt(
+    method: string,
+    path: string,
+    body: Uint8Array | undefined,
+    credentials: Credentials,
+  ): Promise<Answer> {
+    const { address, region, signal, timeoutMs = timeoutMsDefault } = this.settings
+    const { accessKeyId, secretAccessKey, sessionToken } = credentials
+    signal.throwIfAborted()
+    // Each renewal of the credentials, and each day, adds a key.
+    if (this.signingKeys.size > signingKeysMax) this.signingKeys.clear()
     const request = new AbortController()
     const limitMs = timeoutMs + Math.floor((body?.length ?? 0) / uploadBytesPerMs)
     const timer = setTimeout(() => request.abort(new Error(`no answer within ${limitMs} ms`)), limitMs)
@@ -125,7 +162,7 @@ export class S3Bucket implements Bucket {
         service: 's3',
         cache: this.signingKeys,
         // With this hash, the service refuses an object that was damaged on its way.
-        headers: { 'x-amz-content-sha256': hash.digest('hex') },
+        headers: { 'x-amz-content-sha256': hash.digest('hex'), ...(body && checksumOf(body)) },
       }).sign()
       // A redirect would lead the session token to an address that the operator has not named.
       const how = { method, headers, redirect: 'manual', signal: request.signal } as const
@@ -135,22 +172,49 @@ export class S3Bucket implements Bucket {
         chunks.push(chunk)
         timer.refresh()
       }
-      return { status: response.status, body: Buffer.concat(chunks) }
+      const answer = { status: response.status, body: Buffer.concat(chunks) }
+      return response.ok ? answer : failureOf(answer, credentials)
     } finally {
       clearTimeout(timer)
       this.running.delete(request)
     }
   }
 
-  private refusal(method: string, status: number, cause: string): HarmonyError {
-    const what = `the bucket ${this.place} refuses ${method} (${cause})`
-    if (status === 401 || status === 403) {
-      const advice = "check the access key, its rights to put, get, list and delete, and this machine's clock"
-      return new HarmonyError('UNAUTHORIZED', `${what}; ${advice}`)
-    }
-    const advice = status === 404 ? 'create the bucket, or check its name' : 'check the region and the endpoint'
-    return new HarmonyError('VALIDATION', `${what}; ${advice}`)
+  private refusal(method: string, answer: Answer): HarmonyError {
+    const message = `the bucket ${this.place} refuses ${method} (${answer.failure}); ${adviceOn(answer)}`
+    return new HarmonyError(isUnauthorized(answer) ? 'UNAUTHORIZED' : 'VALIDATION', message)
   }
+}
+
+/** Object Lock requires one. More services know MD5, but Node has none in FIPS mode. */
+function checksumOf(body: Uint8Array): Record<string, string> {
+  const [header, algorithm] = getFips() ? ['x-amz-checksum-sha256', 'sha256'] : ['content-md5', 'md5']
+  return { [header]: createHash(algorithm).update(body).digest('base64') }
+}
+
+function failureOf({ status, body }: Answer, { secretAccessKey, sessionToken }: Credentials): Answer {
+  const xml = body.toString('utf8', 0, errorBytesMax)
+  const code = textIn(xml, 'Code')
+  // A proxy answers with text or HTML.
+  let message = textIn(xml, 'Message') ?? (code === undefined ? xml.replace(/<[^<>]*>/g, ' ').trim() : '')
+  // Some services quote the request.
+  for (const secret of [secretAccessKey, sessionToken])
+    if (secret && secret.length >= secretLengthMin) message = message.replaceAll(secret, '[secret]')
+  const text = `status ${status}${code ? `, ${code}` : ''}${message && `: ${message}`}`
+  return { status, body, code, failure: text.replace(/[\s\p{Cc}]+/gu, ' ').slice(0, failureLengthMax) }
+}
+
+const isUnauthorized = ({ status, code = '' }: Answer): boolean =>
+  status === 401 || status === 403 || tokenCodes.includes(code)
+
+function adviceOn(answer: Answer): string {
+  const { status, code } = answer
+  if (tokenCodes.includes(code ?? '')) return 'renew the session token, or let the function backup.credentials do that'
+  if (isUnauthorized(answer))
+    return "check the access key, its rights to put, get, list and delete, and this machine's clock"
+  if (status === 404) return 'create the bucket, or check its name and backup.addressing'
+  if (status < 400 || code === undefined || regionCodes.includes(code)) return 'check the region and the endpoint'
+  return "check the bucket's settings"
 }
 
 /** As the signature encodes it. */

@@ -1,0 +1,89 @@
+/**
+ * Compares a replay with a snapshot, byte for byte, without storing the replayed rows.
+ *
+ * A base is sorted, so it is merged with a scan of the snapshot. A key that the scan has passed is
+ * looked up. Only the keys that differ so far stay in memory: those that changed after the base.
+ */
+import { compareBytes, equalBytes } from '../../base/bytes.ts'
+import { hexEncode } from '../../base/hex.ts'
+import { EntryReader, lastKey } from '../../core/entries.ts'
+import { readDefaults } from '../../core/options.ts'
+import type { CoreOp, Data } from '../../core/ports.ts'
+import { roomRanges } from './changes.ts'
+import type { Sink } from './replay.ts'
+
+const pageRows = 1000
+
+const valueAt = (row: EntryReader): Uint8Array => row.bytes.subarray(row.valueFrom, row.valueTo)
+
+export class Comparison implements Sink {
+  private readonly core: Data
+  private readonly snapshot: string
+  private readonly onRows: (count: number) => void
+  private readonly differing = new Set<string>()
+  private scan = this.rows()
+  /** The last row that the scan has returned. */
+  private position: Uint8Array | 'end' = new Uint8Array()
+
+  constructor(core: Data, snapshot: string, onRows: (count: number) => void) {
+    this.core = core
+    this.snapshot = snapshot
+    this.onRows = onRows
+  }
+
+  async clear(): Promise<void> {
+    this.differing.clear()
+    this.scan = this.rows()
+    this.position = new Uint8Array()
+  }
+
+  async write(ops: readonly CoreOp[]): Promise<void> {
+    for (const op of ops) {
+      const value = (await this.scanTo(op.key)) ?? (await this.lookUp(op.key))
+      const isEqual = op.type === 'put' ? value !== undefined && equalBytes(value, op.value) : value === undefined
+      if (!isEqual) this.differing.add(hexEncode(op.key))
+      else if (this.differing.size > 0) this.differing.delete(hexEncode(op.key))
+    }
+    this.onRows(ops.length)
+  }
+
+  /** Resolves with the number of rows that are missing, surplus or different in the replay. */
+  async finish(): Promise<number> {
+    let count = this.differing.size
+    for await (const _ of this.scan) count++
+    return count
+  }
+
+  /** Returns the key's value if the scan meets it. The replay has none of the other rows yet. */
+  private async scanTo(key: Uint8Array): Promise<Uint8Array | undefined> {
+    while (this.position !== 'end' && compareBytes(this.position, key) < 0) {
+      const { done, value: row } = await this.scan.next()
+      if (done === true) this.position = 'end'
+      else {
+        this.position = row.key()
+        if (equalBytes(this.position, key)) return valueAt(row)
+        this.differing.add(hexEncode(this.position))
+      }
+    }
+    return undefined
+  }
+
+  private async lookUp(key: Uint8Array): Promise<Uint8Array | undefined> {
+    const row = new EntryReader(await this.core.getMany([key], { ...readDefaults, snapshot: this.snapshot }))
+    return row.next() && row.present ? valueAt(row) : undefined
+  }
+
+  private async *rows(): AsyncGenerator<EntryReader, void> {
+    const { core, snapshot } = this
+    const how = { ...readDefaults, snapshot, reverse: false, keysOnly: false, limit: pageRows }
+    for (const range of roomRanges) {
+      let after: Uint8Array | undefined
+      for (let done = false; !done; ) {
+        const page = await core.scan({ ...how, ...range, continuation: after && { snapshot, after } })
+        done = page.done
+        if (page.entries.count > 0) after = lastKey(page.entries)
+        for (const row = new EntryReader(page.entries); row.next(); ) yield row
+      }
+    }
+  }
+}
