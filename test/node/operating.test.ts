@@ -187,6 +187,30 @@ procedure('Back up and restore: add a backup to rooms that exist, and move it', 
   }
 })
 
+procedure('Roles: keys that the bucket refuses are asked for again', async operator => {
+  await operator.setUp(1)
+  const { url, endpoint, ...keys } = operator.backup
+  const expired = [{ ...keys, accessKeyId: 'expired' }]
+  operator.options = { rules, backup: { url, endpoint, credentials: async () => expired.pop() ?? keys } }
+  await operator.restartInTurn()
+  await operator.untilSaved()
+  expect(expired).toEqual([])
+})
+
+procedure('Verify the backup: find a lost object, and save all rooms again', async operator => {
+  await operator.setUp(1)
+  await operator.run('rooms', 'verify-backup')
+  await operator.write('idle')
+  await operator.untilSaved()
+  const objects = await objectsIn(operator, roomFolder((await operator.host.rooms.get('idle'))!.id))
+  await operator.bucket.delete(nameOf(objects.at(-1)!))
+  const verified = await runHere(['rooms', 'verify-backup', '--dir', operator.folder.in('0')])
+  expect(verified).toMatchObject({ status: 1, out: expect.stringContaining('idle') })
+  await operator.run('rooms', 'take-over-backup')
+  await operator.untilSaved()
+  await operator.run('rooms', 'verify-backup')
+})
+
 procedure('When the bucket fails: writes go on, and are sent after a restart', async operator => {
   await operator.setUp(1)
   await operator.stop()
@@ -286,7 +310,14 @@ procedure('A full disk: delete a room, and the host is ready again', async opera
 
 test('each section of the page has a procedure here, or has no steps', () => {
   // `deploy.test.ts` runs the files of the first.
-  const others = ['Deploy', 'What is saved', 'When the clock was wrong', 'Metrics', 'How many rooms a host bears']
+  const others = [
+    'Deploy',
+    'Costs',
+    'What is saved',
+    'When the clock was wrong',
+    'Metrics',
+    'How many rooms a host bears',
+  ]
   const page = readFileSync(new URL('../../docs/operating.md', import.meta.url), 'utf8')
   const headings = [...page.matchAll(/^##+ (.*)$/gm)].map(([, heading]) => heading)
   expect(headings.filter(heading => !covered.has(heading!) && !others.includes(heading!))).toEqual([])
