@@ -24,50 +24,84 @@ export function serviceWorkerPlugin(): Plugin {
       const base = config.base === './' ? `${posix.relative(posix.dirname(path), '/') || '.'}/` : config.base
       return [{ tag: 'script', attrs: { src: base + registerFile, async: true }, injectTo: 'body' }]
     },
-    writeBundle({ dir }) {
+    writeBundle({ dir, entryFileNames, chunkFileNames, assetFileNames }, bundle) {
       const folder = resolve(config.root, dir ?? config.build.outDir)
       writeFileSync(join(folder, registerFile), registerText)
       const files = filesIn(folder)
-      const hash = createHash('sha256')
-      for (const file of files) hash.update(file).update(readFileSync(join(folder, file)))
-      const build = { id: hash.digest('hex').slice(0, 16), assets: `${config.build.assetsDir}/`, files }
+      const read = (file: string): Buffer => readFileSync(join(folder, file))
+      const hash = createHash('sha256').update(workerText)
+      for (const file of files) hash.update(file).update(read(file))
+      const built = files.filter(file => file in bundle)
+      const hasHashes = [entryFileNames, chunkFileNames, assetFileNames].every(names => `${names}`.includes('[hash'))
+      const immutable = hasHashes ? built.filter(file => hashedName.test(file)) : []
+      const namedIn = (page: Buffer) => immutable.map(file => posix.basename(file)).filter(name => page.includes(name))
+      const build = {
+        id: hash.digest('hex').slice(0, 16),
+        files,
+        immutable,
+        required: built.filter(file => /\.(html|m?js|css|wasm)$/.test(file)),
+        pages: Object.fromEntries(files.filter(file => /\.html?$/.test(file)).map(file => [file, namedIn(read(file))])),
+      }
       writeFileSync(join(folder, workerFile), `const build = ${JSON.stringify(build)}\n${workerText}`)
     },
   }
 }
 
-/**
- * Source maps, and what servers keep to themselves. One missing file would fail the installation.
- */
-const unserved = /\.map$|(^|\/)\.|^_(headers|redirects)$/
+const hashedName = /[-./][\w-]{8,}\.(?!html?$)\w+$/
+/** Source maps, and hidden files. */
+const unused = /\.map$|(^|\/)\./
 
 const filesIn = (folder: string): string[] =>
   readdirSync(folder, { recursive: true, encoding: 'utf8' })
     .filter(file => statSync(join(folder, file)).isFile())
     .map(file => file.replaceAll('\\', '/'))
-    .filter(file => file !== workerFile && !unserved.test(file))
+    .filter(file => file !== workerFile && !unused.test(file))
     .sort()
 
 /**
- * Assets have their hash in their name, so the stored ones are right. Other files come from the
- * network while it answers, so that one reload gets a new version. The build before stays stored
- * for tabs that still run it.
+ * Files with their hash in their name come from the cache. Other files come from the network while
+ * it answers, so that one reload gets a new version. The build before stays stored for tabs that
+ * still run it. A failed installation changes nothing, and the browser retries it at the next
+ * visit.
+ *
+ * The precache of Workbox would not replace this: it fails on one missing file, serves the former
+ * page first, and deletes the files of open tabs.
  */
 const workerText = `const scope = new URL(registration.scope)
 const prefix = 'harmonydb ' + scope.pathname + ' '
-const own = () => caches.open(prefix + build.id)
-const addressOf = file => file.split('/').map(encodeURIComponent).join('/')
+const own = prefix + build.id
+const others = async () => (await caches.keys()).filter(name => name.startsWith(prefix) && name !== own)
+const addressOf = file => './' + file.split('/').map(encodeURIComponent).join('/')
+const storedIn = (cacheName, file) => caches.match(addressOf(file), { cacheName, ignoreVary: true })
 const networkMsMax = 3000
 
-oninstall = event => {
-  const requests = build.files.map(file => new Request(addressOf(file), { cache: 'no-cache' }))
-  event.waitUntil(own().then(cache => cache.addAll(requests)).then(() => skipWaiting()))
+// Many web hosts answer an unknown path with the page, and status 200.
+const isFallback = (file, { headers }) => !(file in build.pages) && /^text.html/i.test(headers.get('content-type'))
+
+oninstall = event => event.waitUntil(install())
+async function install() {
+  const responses = await Promise.all(build.files.map(download))
+  // After a rollback it exists, and has to become the newest.
+  await caches.delete(own)
+  const cache = await caches.open(own)
+  await Promise.all(responses.map((response, i) => response && cache.put(addressOf(build.files[i]), response)))
+  await skipWaiting()
+}
+
+async function download(file) {
+  const response = await fetch(addressOf(file), { cache: 'no-cache' })
+  const body = await response.blob()
+  const text = file in build.pages ? await body.text() : undefined
+  const isRight = text === undefined ? !isFallback(file, response) : build.pages[file].every(name => text.includes(name))
+  // A copy, because a navigation refuses a response that was redirected.
+  if (response.status === 200 && isRight) return new Response(body, response)
+  if (build.required.includes(file) || response.status === 429 || response.status >= 500)
+    throw new Error('the server does not have ' + file + ' of this build (status ' + response.status + ')')
 }
 
 onactivate = event => event.waitUntil(activate())
 async function activate() {
-  const others = (await caches.keys()).filter(name => name.startsWith(prefix) && name !== prefix + build.id)
-  for (const name of others.slice(0, -1)) await caches.delete(name)
+  for (const name of (await others()).slice(0, -1)) await caches.delete(name)
   await clients.claim()
 }
 
@@ -76,19 +110,23 @@ onfetch = event => {
   if (request.method !== 'GET' || !request.url.startsWith(scope.href)) return
   const path = new URL(request.url).pathname.slice(scope.pathname.length)
   const file = decodeURIComponent(path).replace(/(^|\\/)$/, '$1index.html')
-  if (file.startsWith(build.assets)) event.respondWith(storedFirst(request))
-  else if (build.files.includes(file)) event.respondWith(networkFirst(request, file))
+  if (build.files.includes(file) && !build.immutable.includes(file)) event.respondWith(networkFirst(request, file))
+  else if (${hashedName}.test(file)) event.respondWith(storedFirst(request, file))
 }
 
-const storedFirst = async request => (await caches.match(request, { ignoreVary: true })) ?? fetch(request)
+async function storedFirst(request, file) {
+  for (const name of [own, ...(await others())]) {
+    const stored = await storedIn(name, file)
+    if (stored !== undefined && !isFallback(file, stored)) return stored
+  }
+  return fetch(request)
+}
 
 async function networkFirst(request, file) {
   const fetching = fetch(request)
   const late = new Promise(resolve => setTimeout(resolve, networkMsMax))
   const fetched = await Promise.race([fetching, late]).catch(() => undefined)
-  if (fetched !== undefined && fetched.status < 500) return fetched
-  const stored = await (await own()).match(addressOf(file), { ignoreVary: true })
-  // A copy, because a navigation refuses a response that was redirected.
-  return stored === undefined ? fetching : new Response(stored.body, stored)
+  if (fetched !== undefined && fetched.status < 500 && !(fetched.ok && isFallback(file, fetched))) return fetched
+  return (await storedIn(own, file)) ?? fetching
 }
 `
