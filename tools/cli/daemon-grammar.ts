@@ -1,13 +1,16 @@
 /** The options that `serve`, `host` and `signal` share. */
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
 import { isMetricsToken, type MetricsOptions, metricsTokenForm } from '../../platform/node/metrics/endpoint.ts'
 import { usage } from './exit-status.ts'
 import { port, secretOf } from './option-values.ts'
 
-export const listening = (command: Command): Command =>
-  command
-    .option('--port <number>', 'port to listen on; 0 takes any free port', port, 8787)
+/** @param variable An environment variable that replaces the default port, unless it is empty. */
+export function listening(command: Command, variable?: string): Command {
+  const option = new Option('--port <number>', 'port to listen on; 0 takes any free port').argParser(port).default(8787)
+  return command
+    .addOption(variable === undefined || process.env[variable] === '' ? option : option.env(variable))
     .option('--host <address>', 'address to listen on; 0.0.0.0 for all interfaces', '127.0.0.1')
+}
 
 export const trustProxy = [
   '--trust-proxy <addresses>',

@@ -26,10 +26,16 @@ export interface DaemonOptions {
 /** Returns false if it leaves the request to others. */
 export type Route = (request: http.IncomingMessage, response: http.ServerResponse) => boolean
 
+/**
+ * A load balancer must be the one that closes an idle connection, or it sends requests into closing
+ * ones. Amazon's waits 60 seconds, and Google's 600.
+ */
+const idleMsMax = 620_000
+
 export class Daemon {
   readonly tell: Tell
   private readonly options: DaemonOptions
-  private readonly server = http.createServer()
+  private readonly server = http.createServer({ keepAliveTimeout: idleMsMax })
   private readonly closers: (() => void)[] = []
   /** Undefined while it starts. */
   private route: Route | undefined

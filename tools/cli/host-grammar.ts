@@ -36,7 +36,7 @@ export function addHost(program: Command, output: Output, untilStopped: (endMsMa
       '--host-key-file <file>',
       'a file from `harmonydb host-key`, or use HARMONYDB_HOST_KEY. Of several keys, on lines or with commas between, the first seals and all open',
     )
-  listening(command)
+  listening(command, 'PORT')
     .option('--path <path>', 'answer below this path, such as /db', mountPath, '/')
     .option('--web <folder>', 'serve the files of this folder as web pages')
     .option(...trustProxy)

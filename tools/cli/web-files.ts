@@ -5,6 +5,7 @@
 import { realpath, stat } from 'node:fs/promises'
 import type http from 'node:http'
 import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path'
+import compression from 'compression'
 import send from 'send'
 import { isOfDatabase } from '../../platform/node/storage/directory.ts'
 
@@ -19,6 +20,11 @@ export interface Closed {
   /** The arguments of Node. A file of `--env-file` may have the secret, under any name. */
   readonly execArgv?: readonly string[]
 }
+
+/** A range counts the bytes of the file, so only whole files are compressed. */
+const compress = compression({
+  filter: (request, response) => response.statusCode === 200 && compression.filter(request, response),
+}) as (...args: [...Parameters<Handler>, next: () => void]) => void
 
 export function webFiles(folder: string, closed: Closed = {}): Handler {
   const root = resolve(folder)
@@ -47,7 +53,9 @@ async function respond(
   }
   // The files may have been rebuilt a moment ago.
   response.setHeader('cache-control', 'no-cache').setHeader('x-content-type-options', 'nosniff')
-  send(request, encodeURIComponent(basename(file)), { root: dirname(file), dotfiles: 'ignore' }).pipe(response)
+  compress(request, response, () =>
+    send(request, encodeURIComponent(basename(file)), { root: dirname(file), dotfiles: 'ignore' }).pipe(response),
+  )
 }
 
 /** The parts of a path. Undefined if it is malformed. */
