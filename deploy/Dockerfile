@@ -2,12 +2,15 @@
 # package.json, package-lock.json and rules.ts:
 #
 #   docker build -f deploy/Dockerfile -t my-app .
+#
+# For a private registry, add --secret id=npmrc,src=.npmrc. That file does not get into the image.
 
 # The full image has git, which npm needs for a dependency with a git URL.
 FROM node:22-bookworm AS install
 WORKDIR /app
 COPY . .
-RUN npm ci --omit=dev
+RUN node deploy/check-context.mjs
+RUN --mount=type=secret,id=npmrc,target=/app/.npmrc npm ci --omit=dev
 
 FROM node:22-bookworm-slim
 WORKDIR /app
@@ -19,9 +22,9 @@ USER 1000
 VOLUME /data
 EXPOSE 8787
 HEALTHCHECK --interval=10s --timeout=5s --start-period=60s \
-  CMD ["node", "-e", "fetch('http://127.0.0.1:8787/ready').then(answer => process.exit(answer.ok ? 0 : 1))"]
+  CMD ["node", "-e", "fetch(`http://127.0.0.1:${process.env.PORT || 8787}/ready`).then(answer => process.exit(answer.ok ? 0 : 1))"]
 
 # Neither a shell nor npx is in between, so the host itself gets SIGTERM. The key comes from
-# HARMONYDB_HOST_KEY.
+# HARMONYDB_HOST_KEY, and another port from PORT.
 ENTRYPOINT ["harmonydb"]
 CMD ["host", "--dir=/data/rooms", "--rules=rules.ts", "--host=0.0.0.0"]

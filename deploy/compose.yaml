@@ -4,6 +4,8 @@
 #   docker compose -f deploy/compose.yaml up --build --detach
 #   docker compose -f deploy/compose.yaml exec a harmonydb rooms list --dir /data/rooms
 #
+# For a backup, switch --backup on below, and export the AWS_ variables that your bucket needs.
+#
 # Three hosts on one machine share its disk and its power. For one host, delete b, c and --cell, and
 # set CELL_1 to a:8787.
 name: harmonydb
@@ -23,8 +25,14 @@ x-host: &host
     - --metrics-port=9464
     - --metrics-host=0.0.0.0
     - --json
+    # - --backup=s3://bucket/app
   environment:
     HARMONYDB_HOST_KEY: ${HARMONYDB_HOST_KEY:?make a key with `npx harmonydb host-key`}
+    AWS_ACCESS_KEY_ID:
+    AWS_SECRET_ACCESS_KEY:
+    AWS_SESSION_TOKEN:
+    AWS_REGION:
+    AWS_ENDPOINT_URL:
   restart: unless-stopped
   stop_grace_period: 60s
   ulimits:

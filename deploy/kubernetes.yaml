@@ -1,10 +1,14 @@
-# A cell of three hosts. Put the name of your image below, and then:
+# A cell of three hosts. Put the names of your image and your site below, and then:
 #
 #   kubectl create secret generic harmonydb --from-file=host.key
 #   kubectl apply -f deploy/kubernetes.yaml
 #   kubectl exec harmonydb-0 -- harmonydb rooms list --dir /data/rooms
 #
-# Point your ingress at the service `harmonydb`, for the path /rooms/. It has to pass on WebSockets.
+# For a backup, switch --backup on below, and put the AWS_ variables of your bucket into a secret:
+#
+#   kubectl create secret generic harmonydb-bucket --from-env-file=.env.bucket
+#
+# After each change of the pods, such as a new image, apply this file and run `node deploy/roll.mjs`.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -14,9 +18,10 @@ spec:
   replicas: 3
   serviceName: harmonydb-cell
   # No host of a new cell is ready before all three answer. In order, the second would never start.
-  # An update still replaces one host at a time.
   podManagementPolicy: Parallel
-  minReadySeconds: 5
+  # With Parallel, a rolling update would stop a pod while another one is not ready.
+  updateStrategy:
+    type: OnDelete
   selector:
     matchLabels:
       app.kubernetes.io/name: harmonydb
@@ -58,6 +63,11 @@ spec:
             - --metrics-port=9464
             - --metrics-host=0.0.0.0
             - --json
+            # - --backup=s3://bucket/app
+          envFrom:
+            - secretRef:
+                name: harmonydb-bucket
+                optional: true
           ports:
             - name: http
               containerPort: 8787
@@ -144,6 +154,27 @@ spec:
     - name: http
       port: 80
       targetPort: http
+---
+# Only the rooms are public. The controller has to pass on WebSockets that are silent for a minute.
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata:
+  name: harmonydb
+spec:
+  tls:
+    - hosts: [app.example]
+      secretName: harmonydb-tls
+  rules:
+    - host: app.example
+      http:
+        paths:
+          - path: /rooms
+            pathType: Prefix
+            backend:
+              service:
+                name: harmonydb
+                port:
+                  name: http
 ---
 # Draining nodes never takes two hosts away.
 apiVersion: policy/v1

@@ -26,7 +26,7 @@ export const split = {
       cli-serve host-rebuild operating member-histories readers released-sync`,
   },
   conformance: { extended: 'database-local database-space ways/mutations' },
-  package: { extended: 'bundlers examples git-url linked' },
+  package: { extended: 'bundlers examples git-url image linked' },
   browser: { basic: 'built-worker drafts hosted live open' },
   demo: { basic: 'demo-bank' },
   chromium: { basic: 'blobs members tabs' },

@@ -7,7 +7,7 @@ import { generateKeyPairSync } from 'node:crypto'
 import { once } from 'node:events'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import net, { type AddressInfo } from 'node:net'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest'
 import { createProgram } from '../../tools/cli/program.ts'
@@ -129,7 +129,7 @@ describe.runIf(isDeep)('the programs that read them', () => {
     await expect(run(compose, args, { HARMONYDB_HOST_KEY: '' })).rejects.toThrow('harmonydb host-key')
   })
 
-  test('a dry run against kube-apiserver', async ({ skip }) => {
+  test('Kubernetes takes the file, and roll.mjs never stops a second pod', async ({ skip }) => {
     const [client, peer, port] = await freePorts(3)
     const [store, peers] = [`http://127.0.0.1:${client}`, `http://127.0.0.1:${peer}`]
     const kubectl = find('kubectl', 'kubernetes-client') ?? skip()
@@ -170,8 +170,39 @@ describe.runIf(isDeep)('the programs that read them', () => {
     await ask('label', 'namespace', 'default', 'pod-security.kubernetes.io/warn=restricted')
     const apply = (file: string) =>
       ask('apply', '--dry-run=server', '--validate=strict', '--warnings-as-errors', '-f', file)
-    expect((await apply(pathOf('kubernetes.yaml'))).stdout.match(/created \(server dry run\)/g)).toHaveLength(4)
+    expect((await apply(pathOf('kubernetes.yaml'))).stdout.match(/created \(server dry run\)/g)).toHaveLength(5)
     writeFileSync(folder.in('wrong.yaml'), textOf('kubernetes.yaml').replace('Parallel', 'Together'))
     await expect(apply(folder.in('wrong.yaml'))).rejects.toThrow('podManagementPolicy')
+
+    const cluster = { server: `https://127.0.0.1:${port}`, 'certificate-authority': 'certificates/apiserver.crt' }
+    const config = {
+      clusters: [{ name: 'test', cluster }],
+      users: [{ name: 'test', user: { token: 'test' } }],
+      contexts: [{ name: 'test', context: { cluster: 'test', user: 'test' } }],
+      'current-context': 'test',
+    }
+    writeFileSync(folder.in('kubeconfig'), JSON.stringify(config))
+    const controllers = ['--controllers=statefulset,serviceaccount', '--secure-port=0', '--leader-elect=false']
+    started(join(dirname(server), 'kube-controller-manager'), ['--kubeconfig=kubeconfig', ...controllers])
+    const images = async () => (await ask('get', 'pods', '-o', 'jsonpath={..containers[0].image}')).stdout.match(/\d/g)
+    const until = (tags: string) => expect.poll(images, { interval: 1000, timeout: 60_000 }).toEqual([...tags])
+    // There is no node, so the test reports for it.
+    const status = JSON.stringify({ status: { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] } })
+    const ready = (pod: number) => ask('patch', 'pod', `harmonydb-${pod}`, '--subresource=status', '-p', status)
+    await ask('apply', '-f', pathOf('kubernetes.yaml'))
+    await until('111')
+    for (const pod of [0, 2]) await ready(pod)
+    await ask('set', 'image', 'statefulset/harmonydb', 'host=registry.example/my-app:2')
+    const env = { KUBECONFIG: folder.in('kubeconfig'), HOME: folder.path, PATH: dirname(kubectl) }
+    const rolled = once(started(process.execPath, [pathOf('roll.mjs')], env), 'exit')
+    for (const [tags, replaced] of [
+      ['121', 1],
+      ['221', 0],
+      ['222', 2],
+    ] as const) {
+      await until(tags)
+      await ready(replaced)
+    }
+    expect(await rolled).toEqual([0, null])
   })
 })

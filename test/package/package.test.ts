@@ -62,7 +62,7 @@ describe('the tarball', () => {
       expect(paths).toContain(path)
     const others = paths.filter(
       path =>
-        !/^(dist\/(node|browser|simulation|level|bindings|devtools)\/[\w.-]+|deploy\/[\w.]+|docs\/[\w/-]+\.(md|txt|png)|examples\/(\w+\/((src|server)\/)?)?\w[\w.-]+|[A-Z]+(\.md)?|package\.json)$/.test(
+        !/^(dist\/(node|browser|simulation|level|bindings|devtools)\/[\w.-]+|deploy\/[\w.-]+|docs\/[\w/-]+\.(md|txt|png)|examples\/(\w+\/((src|server)\/)?)?\w[\w.-]+|[A-Z]+(\.md)?|package\.json)$/.test(
           path,
         ),
     )

@@ -381,6 +381,7 @@ const isRoot = (path: string): boolean =>
   /^demo\/(index\.html|start\.mjs|vite\.config\.ts)$/.test(path) ||
   /^test\/(run|released\/make)\.mjs$/.test(path) ||
   /^scripts\/(prepare|unicode-tables)\.mjs$/.test(path) ||
+  /^deploy\/[\w-]+\.mjs$/.test(path) ||
   path.endsWith('.d.ts')
 
 /** Files that no entry, test or configuration reaches. */
