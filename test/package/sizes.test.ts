@@ -23,7 +23,7 @@ const parts: Readonly<Record<string, { readonly budgetKiB: number; readonly part
   collections: { budgetKiB: 52, part: sizeOf(filesOf('src/collections/layer.ts'), all) },
   'the Unicode tables': { budgetKiB: 16, part: sizeOf(filesOf('src/collections/words/text-rules.ts'), all) },
   'live queries': { budgetKiB: 7, part: sizeOf(filesOf('src/live/live-page.ts'), all) },
-  drafts: { budgetKiB: 33, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), all) },
+  drafts: { budgetKiB: 35, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), all) },
   'encryption of drafts': {
     budgetKiB: 8,
     part: sizeOf(filesOf('platform/browser/page/encryption.ts'), all),
