@@ -77,6 +77,24 @@ it('a user above its share of admissions is refused at once, and a burst of anot
   expect(admitted).toBe(121)
 })
 
+it('a user within its share of admissions does not wait behind a flood', () => {
+  const admissions = new Admissions(clock, 100)
+  const admitted = { a: 0, b: 0 }
+  const request = (user: 'a' | 'b') =>
+    admissions.request(
+      ['A', user, 'x'],
+      () => admitted[user]++,
+      () => {},
+    )
+  for (let round = 1; round <= 60; round++) {
+    for (let i = 0; i < 200; i++) request('a')
+    request('b')
+    expect(admitted.b).toBe(round)
+    vi.advanceTimersByTime(50)
+  }
+  expect(admitted.a + admitted.b).toBeLessThanOrEqual(401)
+})
+
 it('work that hangs takes half of the places, and refused work never runs', async () => {
   const semaphore = new FairSemaphore(clock, 4, () => new Error('busy'))
   const ends: (() => void)[] = []

@@ -32,11 +32,17 @@ export class Admissions {
     const nowMs = clock.now()
     const refusal = () => overLimit('handshakesPerSecond', `the host admits ${perSecond} guests a second`)
     while (byAge.length > 0 && byAge[0]!.item <= nowMs - 1_000) recent.delete(byAge.shift()!)
+    const hasWaiter = waiting.amountOf(userOf(tenant)) > 0
+    const isWithinShare = recent.amountOf(tenant) + 1 <= perSecond * recent.shareOf(tenant)
     // Each user may have one waiter, so that it gets what others leave of their shares.
-    if (waiting.amountOf(userOf(tenant)) > 0 && recent.amountOf(tenant) + 1 > perSecond * recent.shareOf(tenant))
-      return refuse(refusal())
+    if (hasWaiter && !isWithinShare) return refuse(refusal())
     byAge.push(recent.add(tenant, nowMs))
     if (waiting.total === 0 && this.budget.take(nowMs)) return admit()
+    // It borrows the next token, so that a flood adds nothing to its latency.
+    if (isWithinShare && !hasWaiter && this.budget.waitMs(nowMs) <= 1_000 / perSecond) {
+      this.budget.spend(nowMs, 1)
+      return admit()
+    }
     const cancel = clock.after(waitMs, () => {
       // After a stall of the process, this timer may run before that of the refill.
       this.grant()
