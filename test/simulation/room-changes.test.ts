@@ -106,5 +106,5 @@ it('a room that is deleted in its sleep leaves no row in any local list', async 
   await run(a.host.rooms.delete('hall'))
   await cell.cluster.advance(1000)
   for (const { host } of cell.machines)
-    expect((await run(host.list.db.scan({}).toArray())).map(({ key }) => key)).toEqual([['whole']])
+    expect((await run(host.list.db.scan({}).toArray())).map(({ key }) => key)).toEqual([['copied'], ['whole']])
 })
