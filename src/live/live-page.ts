@@ -55,6 +55,8 @@ class Page implements LivePage {
   private queue: readonly CoreBatch[] = []
   /** The last commit that the results have taken in. */
   private version = 0
+  /** As `Data.timeline`, before the results were read. Their version means nothing in another. */
+  private timeline: string | undefined
   /** Everything is shown up to this commit. */
   private shown = 0
   /** Writes that wait until they are shown. */
@@ -131,6 +133,7 @@ class Page implements LivePage {
     this.isWorking = true
     while (this.queries.size > 0) {
       try {
+        this.followTimeline()
         if (this.due.size > 0) await this.readDue()
         else if (this.isWide) await this.openFeed()
         else await this.advance()
@@ -148,6 +151,18 @@ class Page implements LivePage {
     this.writes.shown(Number.POSITIVE_INFINITY)
     this.host.core.overlay?.retire(Number.POSITIVE_INFINITY)
     this.isWorking = false
+  }
+
+  /** A watch that opens just after the history was replaced reports no `resync`. */
+  private followTimeline(): void {
+    if (!this.isReplaced) return
+    this.timeline = this.host.core.timeline?.()
+    this.feed.close()
+    this.renew()
+  }
+
+  private get isReplaced(): boolean {
+    return this.timeline !== this.host.core.timeline?.()
   }
 
   private pause(): Promise<void> {
@@ -176,7 +191,7 @@ class Page implements LivePage {
     const { newest } = this.writes
     const commits = this.queue.length > 0 ? this.queue : await this.feed.next(!this.writes.areReported)
     this.queue = []
-    if (commits.some(({ resync }) => resync)) return this.renew()
+    if (this.isReplaced || commits.some(({ resync }) => resync)) return this.renew()
     for (const commit of commits) this.apply(commit, none)
     if (this.due.size > 0) return
     this.show()
@@ -205,7 +220,7 @@ class Page implements LivePage {
       const first = this.read(state, reading)
       // Reads that are under way must not overtake those of the next round.
       const isSameHistory = await this.catchUp(state, reading).finally(() => first)
-      if (!isSameHistory) return this.renew()
+      if (!isSameHistory || this.isReplaced) return this.renew()
       if (!(await first) || !(await this.read(state, reading))) {
         // The snapshot has expired. The feed has kept the other results up to date.
         for (const query of reading) if (this.queries.get(query.result) === query) this.due.add(query)

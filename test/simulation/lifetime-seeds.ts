@@ -30,6 +30,10 @@ const rareWithLogins = [
   1738, // A full disk keeps the commit of a draft from the replica.
 ]
 
+const rareWithAll = [
+  1264, // A rollback replaces the replica between the first read of a page and its watch.
+]
+
 const ofLogins: readonly EventKind[] = ['narrow-line', 'token-slow', 'token-hangs', 'token-throws', 'token-null']
 const ofOperators: readonly EventKind[] = [
   'version-rolled-back',
@@ -55,5 +59,6 @@ function pinned(seeds: readonly number[], without: readonly EventKind[]) {
 export const lifetimePlans: readonly { readonly plan: LifetimePlan; readonly flags: string }[] = [
   ...pinned(rare, [...ofLogins, ...ofOperators]),
   ...pinned(rareWithLogins, ofOperators),
+  ...pinned(rareWithAll, []),
   ...seedsOf(40, 2000).map(seed => ({ plan: drawLifetimePlan(seed), flags: `--seed ${seed}` })),
 ]
