@@ -302,6 +302,14 @@ export class Registry {
     return (await this.db.scan({ prefix: ['gone', host] }).toArray()).map(({ key }) => key[2] as string)
   }
 
+  /** Deleted rooms that are noted for other addresses than these. */
+  async goneExceptFor(hosts: readonly string[]): Promise<{ host: string; id: string }[]> {
+    const notes = await this.db.scan({ prefix: ['gone'] }).toArray()
+    return notes
+      .map(({ key }) => ({ host: key[1] as string, id: key[2] as string }))
+      .filter(({ host }) => !hosts.includes(host))
+  }
+
   async isGoneFor(host: string, id: string): Promise<boolean> {
     return (await this.db.get(['gone', host, id])) !== undefined
   }

@@ -175,8 +175,26 @@ export class RoomChanges {
         else this.sweepLater()
       }
       for (const id of await registry.goneFor(cell.self)) await this.finishDeletion({ id }).catch(failed)
+      if (cell.hosts.length > 1) await this.sweepAfterMove()
     } catch (error) {
       failed(error)
+    }
+  }
+
+  /** Hosts with another list note deletions under an address that this host does not know. */
+  private async sweepAfterMove(): Promise<void> {
+    const { registry, cell, platform } = this.host
+    const notes = (await registry.goneExceptFor(cell.hosts)).filter(({ id }) => platform.disk.has(id))
+    if (notes.length === 0) return
+    // A whole restore uses ids again, and waits only for the notes of listed hosts.
+    if (!this.host.hasStarted) return this.sweepLater()
+    const deleted = new Set(notes.map(({ id }) => id))
+    for await (const { id } of registry.rows()) deleted.delete(id)
+    for (const { host, id } of notes) {
+      // A host that has a note under its own address is not the one that has moved.
+      if ((await registry.isGoneFor(cell.self, id)) || !platform.disk.has(id)) continue
+      if (deleted.has(id)) await this.removeFiles(id)
+      await registry.removedAt(host, id)
     }
   }
 

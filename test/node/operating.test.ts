@@ -80,8 +80,7 @@ procedure('Three hosts: grow from one, and move a host to another address', asyn
   await operator.start(all)
   operator.listeners[0] = await operator.site.listen()
   operator.useCell()
-  await operator.stop()
-  await operator.start(all)
+  await operator.restartInTurn(all)
   await operator.expectUserToEnter()
 })
 

@@ -24,6 +24,50 @@ async function cellWith(rooms: number, options: MachineOptions = {}, seed = 1): 
 const useAll = <T>(cell: CellWorld, { host }: CellMachine, rooms: number, run: (db: Database) => Promise<T>) =>
   cell.cluster.run(Promise.all(names(rooms).map(name => host.use(name, run))))
 
+describe('a host that moves to another address', () => {
+  const moves = ['0', 'z'].flatMap(to => ['bac', 'abc', 'cab'].map(order => ({ to, order })))
+
+  it.each(moves.flatMap(move => [false, true].map(isAlias => ({ ...move, isAlias }))))(
+    'MUX8: b to $to, with restarts in the order $order; both addresses work: $isAlias',
+    async ({ to, order, isAlias }) => {
+      const cell = await cellWith(4)
+      const [, b] = cell.machines
+      if (isAlias) b.reachedAt = ['b', to]
+      for (const [step, name] of [...order].entries()) {
+        const machine = cell.machines.find(one => one.name === name)!
+        await cell.cluster.run(machine.close())
+        await cell.use(cell.running[0]!, 'r3', db => db.put('step', step))
+        await cell.cluster.run(cell.running[1]!.host.rooms.delete(`r${step}`))
+        if (machine === b && !isAlias) b.reachedAt = [to]
+        machine.listed = ['a', 'c', to].sort()
+        await cell.start()
+        expect(await cell.use(machine, 'r3', db => db.get('step'))).toBe(step)
+      }
+      await cell.until('the deleted rooms are removed', () => cell.machines.every(one => one.roomIds.length === 1))
+      expect(cell.machines.map(({ host }) => host.cell.self)).toEqual(['a', to, 'c'])
+      expect(cell.machines.map(({ host }) => host.cell.stats()!.hostsLinked)).toEqual([2, 2, 2])
+    },
+  )
+
+  it('keeps a room whose id a restore has used again after a deletion', async () => {
+    const cell = await cellWith(1)
+    const { host, roomIds } = cell.machines[0]
+    await cell.cluster.run(host.registry.db.put(['gone', 'former', roomIds[0]!], true))
+    await cell.cluster.advance(5000)
+    expect(await cell.use(cell.machines[0], 'r0', readName)).toBe('r0')
+  })
+
+  it('CELL1: two hosts that are each first in their lists found one register', async () => {
+    const cell = new CellWorld(1)
+    const [a, b] = cell.machines
+    b.reachedAt = ['0']
+    b.listed = ['0', 'a', 'c']
+    await cell.start()
+    const { id } = await cell.cluster.run(a.host.rooms.create('hall'))
+    expect(await cell.cluster.run(b.host.rooms.get('hall'))).toMatchObject({ id })
+  })
+})
+
 describe('the start of a cell', () => {
   it('CELL1: needs all three hosts, each of which finds its own address', async () => {
     const cell = new CellWorld(1)

@@ -117,7 +117,8 @@ export class CellOfThree implements Cell {
     this.muxes.dialAll()
     return openRegistry({
       ...{ peers, channels, report: error => host.report(error) },
-      isFirst: () => this.self === this.hosts[0],
+      // An unlisted host may be the first of its own list (MUX8).
+      isFirst: () => this.self === this.hosts[0] && this.hosts.slice(1).every(other => this.muxes.linked.has(other)),
       haveRooms: () => [this.mayHaveRooms(), ...[...this.others.values()].flatMap(one => one.hasRooms ?? [])],
     })
   }

@@ -9,7 +9,10 @@
  *       unproven, each for `handshakeMsMax`. The oldest gives way.
  * MUX7  A host that does not know its address dials all. It learns the address when it meets
  *       itself, when another host dials it, or when all others have answered. After that, the lower
- *       address dials the higher one. A newer multiplexed connection replaces an older one.
+ *       address connects to the higher one. A newer multiplexed connection replaces an older one.
+ * MUX8  While a host moves, two lists differ in one address. The host that the other one does not
+ *       list connects, so the higher address dials too, to learn the list. It is accepted in place
+ *       of the address that its own list lacks, unless a host is linked at that address.
  */
 
 import { backoffMs } from '../../base/backoff.ts'
@@ -99,6 +102,8 @@ export class MuxConnections {
   private readonly dials = new Map<string, Greeting | Cancel>()
   private readonly strangers = new Set<Greeting>()
   private readonly told = new Set<string>()
+  /** MUX8: the linked host that this one does not list, and the address whose place it has. */
+  private moved: { readonly address: string; readonly replaces: string } | undefined
   private isClosed = false
 
   constructor(host: MuxHost) {
@@ -134,14 +139,14 @@ export class MuxConnections {
 
   private dial(to: string, failures: number): void {
     const { self, run, host } = this
-    const { clock, random, keys } = host
+    const { clock, random, keys, addresses } = host
     this.dials.delete(to)
-    if (this.isClosed || this.linked.has(to) || (self === undefined ? this.others.has(to) : to <= self)) return
-    const hello = encodeHello({ version: muxVersion, run, from: self ?? '', to })
+    if (this.isClosed || this.linked.has(to) || (self === undefined ? this.others.has(to) : to === self)) return
+    const hello = encodeHello({ version: muxVersion, run, from: self ?? '', to, addresses })
     const psk = keys[failures % keys.length]!
     const initiation = initiate({ prologue, psk }, randomBytes(random, noiseKeyBytes), hello)
     const retry = (reason: string): void => {
-      if (failures === failuresUntold) host.report(unreachable(to, reason))
+      if (failures === failuresUntold && to !== this.moved?.replaces) host.report(unreachable(to, reason))
       const again = (): void => this.dial(to, failures + 1)
       this.dials.set(to, clock.after(retryMs(failures), again))
     }
@@ -153,6 +158,8 @@ export class MuxConnections {
       const answer = finished && decodeAnswer(finished.payload)
       if (finished === undefined || answer === undefined) return greeting.fail('it has not proved the host key')
       if (answer.version !== muxVersion) return greeting.fail(`it speaks version ${answer.version} of the protocol`)
+      const obstacle = self === undefined ? undefined : whyNotConnect(self, to, answer.addresses)
+      if (obstacle !== undefined) return greeting.fail(obstacle)
       const seals = new Seals(finished.session)
       greeting.socket.send(seals.seal(nothing))
       if (self !== undefined && answer.run === run) return greeting.fail(`it leads to this host, which is ${self}`)
@@ -167,10 +174,10 @@ export class MuxConnections {
   }
 
   private answer(greeting: Greeting, bytes: Uint8Array): void {
-    const { keys, random } = this.host
+    const { keys, random, addresses } = this.host
     const invitation = keys.map(psk => respond({ prologue, psk }, bytes)).find(one => one !== undefined)
     const hello = invitation && decodeHello(invitation.payload)
-    const reply = encodeAnswer({ version: muxVersion, run: this.run })
+    const reply = encodeAnswer({ version: muxVersion, run: this.run, addresses })
     const answered = hello && invitation?.answer(randomBytes(random, noiseKeyBytes), reply)
     if (hello === undefined || answered === undefined) return greeting.fail('')
     const seals = new Seals(answered.session)
@@ -178,41 +185,57 @@ export class MuxConnections {
     greeting.expect(proof => {
       if (seals.open(proof) === undefined) return greeting.fail('')
       this.strangers.delete(greeting)
-      if (this.admits(hello) && hello.from !== '' && hello.run !== this.run) this.link(hello.from, greeting, seals)
+      if (this.admits(hello) && hello.from !== '' && hello.run !== this.run)
+        this.link(hello.from, greeting, seals, this.replacedBy(hello))
       else greeting.finish()
       // A host that has just started waits for no pause of this one.
       if (hello.run !== this.run && this.self === hello.to) this.dialAll()
     })
   }
 
-  private admits({ from, to }: Hello): boolean {
+  /** MUX8. The listed address in whose place the sender's list has the sender. */
+  private replacedBy({ from, addresses }: Hello): string | undefined {
+    if (from === '' || this.host.addresses.includes(from)) return undefined
+    const lacking = this.host.addresses.filter(address => !addresses.includes(address))
+    return lacking.length === 1 ? lacking[0] : undefined
+  }
+
+  private admits(hello: Hello): boolean {
+    const { from, to } = hello
     const { addresses } = this.host
     const unlisted = [to, from].find(address => address !== '' && !addresses.includes(address))
-    if (unlisted !== undefined) return this.refuse(`another host lists ${unlisted} in its cell, and this one does not`)
+    if (unlisted !== undefined) {
+      this.tell(`another host lists ${unlisted} in its cell, and this one does not`)
+      const replaced = this.replacedBy(hello)
+      if (replaced === undefined || this.linked.has(replaced) || (this.moved?.address ?? from) !== from) return false
+    }
     // Without a multiplexed connection, the newer word counts: a name may have led here by an
     // outdated DNS record.
     if (this.linked.size === 0 && from !== '') this.self = to
     this.self ??= to
-    return this.self === to || this.refuse(`both ${this.self} and ${to} lead to this host`)
+    if (this.self !== to) this.tell(`both ${this.self} and ${to} lead to this host`)
+    return this.self === to
   }
 
-  private refuse(problem: string): false {
+  private tell(problem: string): void {
     const message = `${problem}. Give all hosts the same list, with an address of its own for each`
     if (!this.told.has(problem)) this.host.report(new HarmonyError('VALIDATION', message))
     this.told.add(problem)
-    return false
   }
 
-  private link(address: string, greeting: Greeting, seals: Seals): void {
+  private link(address: string, greeting: Greeting, seals: Seals, replaces?: string): void {
     const { host } = this
     this.linked.get(address)?.end('it has connected again')
+    if (this.moved?.replaces === address) this.linked.get(this.moved.address)?.end(`${address} has connected`)
+    if (replaces !== undefined) this.moved = { address, replaces }
     const mux = new MuxConnection(address, greeting.socket, seals, host.clock, {
       onNews: host.onNews,
       onData: host.onData,
       onEnd: (_, reason) => {
         this.linked.delete(address)
+        if (replaces !== undefined) this.moved = undefined
         host.onEnd(mux, reason)
-        if (this.isClosed || this.dials.has(address)) return
+        if (this.isClosed || replaces !== undefined || this.dials.has(address)) return
         const again = (): void => this.dial(address, 0)
         this.dials.set(address, host.clock.after(retryMs(1), again))
       },
@@ -221,6 +244,16 @@ export class MuxConnections {
     this.linked.set(address, mux)
     host.onLinked(mux)
   }
+}
+
+/** MUX7, MUX8: only one host of a pair connects. @param listed The list of the other one. */
+function whyNotConnect(self: string, to: string, listed: readonly string[]): string | undefined {
+  if (listed.length === 0)
+    return to < self
+      ? `it does not connect to ${self}. It runs release 0.3, so restart it if its list differs`
+      : undefined
+  if (!listed.includes(to)) return 'its list lacks that address'
+  return to < self && listed.includes(self) ? `it answers, but does not connect to ${self}` : undefined
 }
 
 const unreachable = (address: string, reason: string): HarmonyError =>

@@ -2,8 +2,9 @@
  * What two hosts of a cell send to each other, as bytes. Decoding is total.
  *
  *   hello, answer   the payloads of the Noise handshake (`mux-connections.ts`)
- *     hello         u8 version | id128 run | text from ('': not known yet) | text to
- *     answer        u8 version | id128 run
+ *     hello         u8 version | id128 run | text from ('': not known yet) | text to | list
+ *     answer        u8 version | id128 run | list
+ *     list          after 0.3: u8 count | count × text address
  *   batch           frames, each: u8 type | bytes body. A host skips a type that it does not know,
  *                   and the rest of a body.
  *     1 ping        f64 the sender's clock
@@ -34,9 +35,11 @@ export interface Hello {
   readonly run: string
   readonly from: string
   readonly to: string
+  /** The sender's list of the cell. Empty from release 0.3. */
+  readonly addresses: readonly string[]
 }
 
-export type Answer = Pick<Hello, 'version' | 'run'>
+export type Answer = Pick<Hello, 'version' | 'run' | 'addresses'>
 
 /** A channel is the mesh of one peer. Its number is not used again in its process. */
 export interface Channels {
@@ -90,24 +93,35 @@ export type Frame =
 const types = ['ping', 'pong', 'data', 'chunk', 'taken', 'use', 'peer', 'noPeer', 'closed', 'versions', 'disk'] as const
 const textBytesMax = 2048
 
-export const encodeHello = ({ version, run, from, to }: Hello): Uint8Array =>
-  new ByteWriter().u8(version).id128(run).text(from).text(to).finish()
+export const encodeHello = ({ version, run, from, to, addresses }: Hello): Uint8Array =>
+  endWithList(new ByteWriter().u8(version).id128(run).text(from).text(to), addresses)
 
 export function decodeHello(bytes: Uint8Array): Hello | undefined {
   const reader = new ByteReader(bytes)
-  const hello = { ...readAnswer(reader), from: reader.text(textBytesMax), to: reader.text(textBytesMax) }
-  return reader.failed ? undefined : hello
+  const hello = { ...readSender(reader), from: reader.text(textBytesMax), to: reader.text(textBytesMax) }
+  const addresses = readList(reader)
+  return reader.failed ? undefined : { ...hello, addresses }
 }
 
-export const encodeAnswer = ({ version, run }: Answer): Uint8Array => new ByteWriter().u8(version).id128(run).finish()
+export const encodeAnswer = ({ version, run, addresses }: Answer): Uint8Array =>
+  endWithList(new ByteWriter().u8(version).id128(run), addresses)
 
 export function decodeAnswer(bytes: Uint8Array): Answer | undefined {
   const reader = new ByteReader(bytes)
-  const answer = readAnswer(reader)
+  const answer = { ...readSender(reader), addresses: readList(reader) }
   return reader.failed ? undefined : answer
 }
 
-const readAnswer = (reader: ByteReader): Answer => ({ version: reader.u8(), run: reader.id128() })
+const readSender = (reader: ByteReader) => ({ version: reader.u8(), run: reader.id128() })
+
+function endWithList(writer: ByteWriter, addresses: readonly string[]): Uint8Array {
+  writer.u8(addresses.length)
+  for (const address of addresses) writer.text(address)
+  return writer.finish()
+}
+
+const readList = (reader: ByteReader): string[] =>
+  Array.from({ length: reader.remaining > 0 ? reader.u8() : 0 }, () => reader.text(textBytesMax))
 
 const head = new ByteWriter()
 

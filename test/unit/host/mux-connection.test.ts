@@ -149,9 +149,12 @@ describe('a multiplexed connection', () => {
     expect([a.self, b.self, b.linked.size]).toEqual(['a', 'b', 1])
   })
 
-  it('MUX7: says so if the lists differ', () => {
-    const { log, b } = twoHosts(['b', 'c', 'd'])
-    expect(b.linked.size).toBe(0)
+  it.each([
+    [['b', 'c', 'd'], 1],
+    [['b', 'd', 'e'], 0],
+  ])('MUX8: says so if the lists differ, and accepts only one other address: %j', (list, links) => {
+    const { log, b } = twoHosts(list)
+    expect(b.linked.size).toBe(links)
     expect(log.join()).toContain('b: another host lists a in its cell, and this one does not')
   })
 })

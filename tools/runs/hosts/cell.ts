@@ -20,6 +20,10 @@ interface End {
 }
 
 export class CellMachine extends HostMachine {
+  /** The addresses that lead to this machine. */
+  reachedAt: readonly string[] = [this.name]
+  /** The list of the cell, sorted, for the next start. */
+  listed: readonly string[] = addresses
   private readonly cell: CellWorld
 
   constructor(cell: CellWorld, name: string, options: MachineOptions) {
@@ -35,7 +39,7 @@ export class CellMachine extends HostMachine {
   /** As `boot`, but does not advance time. */
   async open(options: MachineOptions): Promise<HostCore> {
     const cell = (host: HostCore): CellOfThree =>
-      new CellOfThree(host, { addresses, dial: (to, events) => this.cell.dial(this, host, to, events) })
+      new CellOfThree(host, { addresses: this.listed, dial: (to, events) => this.cell.dial(this, host, to, events) })
     const { platform, ...all } = this.optionsWith({ cell, ...options })
     const openCore: HostPlatform['openCore'] = (name, directory, own) =>
       platform.openCore(name, directory, { ...own, ...this.cell.coreOptions })
@@ -114,9 +118,9 @@ export class CellWorld {
 
   dial(machine: CellMachine, host: HostCore, address: string, events: SocketEvents): CellSocket {
     const near: End = { machine, host, events, lastMs: 0 }
-    const target = this.machines.find(({ name }) => name === address)!
-    const { running } = target
-    if (!(running?.cell instanceof CellOfThree)) {
+    const target = this.machines.find(({ reachedAt }) => reachedAt.includes(address))
+    const running = target?.running
+    if (target === undefined || !(running?.cell instanceof CellOfThree)) {
       host.platform.clock.after(1, () => events.onClose('connection refused'))
       return { bufferedBytes: 0, send() {}, close() {} }
     }
