@@ -30,7 +30,7 @@ import type {
 import type { RowEntry } from './registry.ts'
 import { RoomCore, RoomDatabase } from './room-core.ts'
 import type { RoomLimits } from './types.ts'
-import { outdatedSchema } from './used-versions.ts'
+import { outdatedSchema, type UsedVersions } from './used-versions.ts'
 import { WriteLimits } from './write-limits.ts'
 
 export interface RoomHost {
@@ -38,6 +38,7 @@ export interface RoomHost {
   readonly rules: Rules
   readonly roomLimits: RoomLimits
   readonly list: LocalList
+  readonly usedVersions: UsedVersions
   readonly hibernation: Hibernation<HostedRoom>
   /** Made for each room that is `ready`. */
   readonly services: readonly MakeService[]
@@ -112,7 +113,7 @@ export class HostedRoom implements AwakeRoom {
   private readonly services = new Map<MakeService, RoomService>()
   /** `born`: it has no services yet, because its row is not `ready`. */
   private phase: 'born' | 'serving' | 'stopped' = 'born'
-  /** A promise while the dirty flag is being written. */
+  /** A promise while the dirty flag and the versions of the schemas are being written. */
   private marked: boolean | Promise<void>
 
   constructor(host: RoomHost, place: FollowedPlace, local: LocalCore) {
@@ -120,7 +121,7 @@ export class HostedRoom implements AwakeRoom {
     this.place = place
     this.local = local
     this.limits = limitsIn(place.row, host.roomLimits)
-    this.marked = host.list.isMarked(place.id)
+    this.marked = host.list.isMarked(place.id) && host.usedVersions.areSchemasRecorded
     this.writes = new WriteLimits(this)
     this.core = new RoomCore(local, this.writes)
     const { collections } = host.rules
@@ -210,7 +211,9 @@ export class HostedRoom implements AwakeRoom {
 
   markDirty(): Promise<void> | undefined {
     if (this.marked === true) return undefined
-    this.marked ||= this.host.list.markDirty(this).then(
+    const { list, usedVersions } = this.host
+    // A wake records no versions, because a verification of the backup must cause no upload.
+    this.marked ||= Promise.all([list.markDirty(this), usedVersions.record('write')]).then(
       () => {
         this.marked = true
       },

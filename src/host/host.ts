@@ -520,7 +520,6 @@ export class HostCore implements RoomsHost {
       // The watch may have reported a change between the read and now.
       const newest = await registry.find(place, { consistency: 'local' })
       if (newest !== undefined) place.learn(newest)
-      await this.usedVersions.record('wake')
       // Other hosts append to the log at any time.
       if (cell.hosts.length > 1) await list.markDirty(place)
       local = await (isFounder ? cell.found(place) : cell.open(place))

@@ -7,7 +7,7 @@
  *   ['copied']     see `row-copies.ts`
  *   ['backup']     where the rooms are saved, and with which key: see `aimAt`
  *   ['claim']      this host's last claim to the backup: see `backup/ownership.ts`
- *   ['sent', id]   the last entry of the room that this host has uploaded
+ *   ['sent', id]   the last version of the room that this host has uploaded
  *   ['whole']      the list knows of all rooms. A new one does not: see `fill`.
  *   ['version', id]  in a cell: see `cell/versions.ts`
  *

@@ -15,7 +15,7 @@ interface Versions {
   readonly entered: number
   /** Of the rules that have last changed this row. */
   readonly recordedBy: number
-  /** By collection: the schema version under which a room was awake. */
+  /** By collection: the schema version under which a room was written. */
   readonly schemas: ReadonlyMap<string, number>
 }
 
@@ -26,7 +26,7 @@ interface VersionsHost {
   report(error: unknown): void
 }
 
-type Occasion = 'wake' | 'entry'
+type Occasion = 'write' | 'entry'
 
 export const usedVersionsKey = ['rules']
 const none: Versions = { entered: 1, recordedBy: 1, schemas: new Map() }
@@ -41,7 +41,7 @@ export const outdatedSchema = (name: string): HarmonyError =>
 
 export class UsedVersions {
   private readonly host: VersionsHost
-  private readonly recorded = new Map<Occasion, Promise<void>>()
+  private readonly recorded = new Map<Occasion, Promise<void> | 'done'>()
 
   constructor(host: VersionsHost) {
     this.host = host
@@ -49,6 +49,11 @@ export class UsedVersions {
 
   private get schemas(): (readonly [name: string, version: number])[] {
     return Object.entries(this.host.rules.collections ?? {}).map(([name, { version = 1 }]) => [name, version])
+  }
+
+  /** A write needs no `record` first. */
+  get areSchemasRecorded(): boolean {
+    return this.recorded.get('write') === 'done' || this.schemas.every(([, version]) => version === 1)
   }
 
   /** @throws VERSION_MISMATCH */
@@ -81,18 +86,22 @@ export class UsedVersions {
   async afterRestore(): Promise<void> {
     await this.check()
     this.recorded.clear()
-    await this.record('wake')
+    await this.record('write')
   }
 
   /**
-   * Call it before a room can store a version. It does not reject, so rooms also open on a full
-   * disk. The next call then tries again.
+   * Call it before a room can store a version. It does not reject, so a registry on a full disk
+   * stops no room. The next call then tries again.
    */
-  record(occasion: Occasion): Promise<void> {
+  async record(occasion: Occasion): Promise<void> {
     const recording =
-      this.recorded.get(occasion) ?? this.raise(occasion).catch(() => void this.recorded.delete(occasion))
+      this.recorded.get(occasion) ??
+      this.raise(occasion).then(
+        () => void this.recorded.set(occasion, 'done'),
+        () => void this.recorded.delete(occasion),
+      )
     this.recorded.set(occasion, recording)
-    return recording
+    await recording
   }
 
   private async raise(occasion: Occasion): Promise<void> {

@@ -1,10 +1,12 @@
 /** `verifyBackup` and the upload interval, in virtual time. */
 import { describe, expect, it } from 'vitest'
+import { z } from 'zod'
 import type { Database } from '../../src/api/types.ts'
+import { collection } from '../../src/collections/define.ts'
 import type { VerifyBackupOptions, VerifyProgress } from '../../src/host/types.ts'
 import { SimulatedBucket } from '../../tools/runs/hosts/bucket.ts'
 import { CellWorld } from '../../tools/runs/hosts/cell.ts'
-import { HostMachine, hostKey } from '../../tools/runs/hosts/machine.ts'
+import { HostMachine, hostKey, type MachineOptions } from '../../tools/runs/hosts/machine.ts'
 import { latest } from './backup-world.ts'
 import { newKey, refusal, toLatest, world } from './saved-host.ts'
 
@@ -74,14 +76,25 @@ describe('verifyBackup', () => {
     await w.close()
     await w.start({}, { keys: [newKey, hostKey] })
     expect(await verify(w)).toEqual(passed)
-    // The room stays awake, because its uploader may replace the missing base at a wake.
-    await w.use(db => db.get('a'))
-    await w.cluster.advance(1000)
+    await w.cluster.advance(5000)
     for (const name of w.bucket.namesOf(w.id, '.base')) w.bucket.objects.delete(name)
     expect(await verify(w)).toEqual(inHall('UNAUTHORIZED', 'another host key'))
     w.loseDisks()
     await w.start(toLatest, { keys: [newKey, hostKey] })
     expect(await verify(w)).toEqual(passed)
+  })
+
+  it('reports a loss that the host finds and mends before the turn of the room', async () => {
+    const w = await world({ limits: { awakeMax: 4 } })
+    await w.cluster.run(w.host.rooms.create('a'))
+    await w.close()
+    await w.start({ intervalMs: 10_000 }, { sleepAfterMs: 20_000 })
+    await w.cluster.advance(30_000)
+    for (const n of [1, 2]) await w.use(db => db.put('n', n), 'a').then(() => w.cluster.advance(1000))
+    for (const name of w.bucket.namesOf(w.id)) w.bucket.objects.delete(name)
+    const verifying = w.host.verifyBackup()
+    await w.write(1)
+    expect((await w.cluster.run(verifying)).problems).toContainEqual(refusal('CORRUPT', 'the room "hall"'))
   })
 
   it('fails on a host whose backup another host has taken over', async () => {
@@ -134,6 +147,66 @@ describe('verifyBackup', () => {
       await cell.untilAsleep()
       expect(new Set(bucket.requests.map(({ verb }) => verb))).toEqual(new Set(['list', 'get']))
     }
+  })
+})
+
+describe.each([1, 3])('verifyBackup of sleeping rooms on %d hosts', count => {
+  const rulesOf = (version: number) => {
+    const notes = collection({ key: 'id', version, schema: z.object({ id: z.number() }) })
+    return { version, collections: { notes } }
+  }
+  const restarts = {
+    'a restart': {},
+    'a key change': { keys: [newKey, hostKey] },
+    'a new schema': { rules: rulesOf(2) },
+  }
+
+  async function asleepAfter(options: MachineOptions) {
+    const cell = new CellWorld(1, { sleepAfterMs: 2000, rules: rulesOf(1) })
+    const { cluster } = cell
+    const machines = cell.machines.slice(0, count)
+    const [first] = cell.machines
+    const bucket = new SimulatedBucket(cluster)
+    const start = async (more: MachineOptions) => {
+      for (const one of machines)
+        await cluster.run(one[count === 1 ? 'start' : 'open']({ backup: bucket.settingsFor(one.process), ...more }))
+      await cell.untilReady()
+    }
+    await start({})
+    const { id } = await cluster.run(first.host.rooms.create('hall'))
+    for (let n = 0; n < 3; n++) {
+      await cell.use(first, 'hall', db =>
+        (db as unknown as Database<ReturnType<typeof rulesOf>['collections']>).collections.notes.put({ id: n }),
+      )
+      await cell.untilAsleep()
+    }
+    await cluster.run(Promise.all(machines.map(one => one.close())))
+    await start(options)
+    await cluster.advance(70_000)
+    const verifyOnEach = async () => {
+      bucket.requests.length = 0
+      const found = []
+      for (const { host } of machines) {
+        expect(host.gauges().awake).toBe(0)
+        found.push((await cluster.run(host.verifyBackup())).problems.map(({ room }) => room))
+        await cluster.advance(35_000)
+      }
+      return { found, writes: bucket.requests.filter(({ verb }) => verb !== 'list' && verb !== 'get') }
+    }
+    return { bucket, id, verifyOnEach }
+  }
+
+  describe.each(Object.entries(restarts))('after %s', (_, options) => {
+    it.each<[string, (names: string[]) => string[]]>([
+      ['nothing', () => []],
+      ['the newest objects', names => names.slice(-2)],
+      ['all objects', names => names],
+    ])('writes nothing, and tells that the bucket has lost %s', async (_, select) => {
+      const { bucket, id, verifyOnEach } = await asleepAfter(options)
+      const lost = select(bucket.namesOf(id))
+      if (lost.length > 0) for (const name of [...lost, ...bucket.namesOf(id, '.base')]) bucket.objects.delete(name)
+      expect(await verifyOnEach()).toEqual({ found: Array(count).fill(lost.length > 0 ? ['hall'] : []), writes: [] })
+    })
   })
 })
 

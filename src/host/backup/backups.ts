@@ -9,7 +9,7 @@
 
 import { backoffMs } from '../../base/backoff.ts'
 import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
-import type { Index } from '../../base/ids.ts'
+import type { Timestamp } from '../../base/ids.ts'
 import type { LocalCore } from '../../local/local-core.ts'
 import type { Cancel, Clock } from '../../platform.ts'
 import type { Listed } from '../local-list.ts'
@@ -87,6 +87,7 @@ export class Backups {
   private readonly doubted = new Set<string>()
   /** Present while all rooms are being marked. */
   private marking: Promise<void> | undefined
+  private readonly verifications = new Set<Verification>()
   private readonly retention: Retention
   private readonly deleting = new Places(2)
   /** Present from when the next try of the waiting rooms is planned until it has ended. */
@@ -153,8 +154,8 @@ export class Backups {
     this.uploaders.set(id, uploader)
     if (this.doubted.delete(id)) uploader.doubt()
     // Without that row, the next commit reveals an old copy.
-    this.host.list.db.get<Index>(sentKey(id)).then(
-      sent => uploader.expectEntry(sent),
+    this.host.list.db.get<Timestamp>(sentKey(id)).then(
+      sent => uploader.expectVersion(sent),
       () => {},
     )
     return { stop: why => this.stopRoom(room, uploader, why) }
@@ -257,7 +258,9 @@ export class Backups {
       isSaved: (id?: string) => (id === undefined ? this.ofRegistry : this.uploaders.get(id))?.isSaved === true,
       isFenced: () => this.ownership.isFenced,
     }
-    return new Verification(this.host, this.settings, uploads, options).run()
+    const verification = new Verification(this.host, this.settings, uploads, options)
+    this.verifications.add(verification)
+    return verification.run().finally(() => this.verifications.delete(verification))
   }
 
   /** After the rooms have stopped, and before the registry closes. */
@@ -301,7 +304,9 @@ export class Backups {
   private saveAllAgain(lost: string): Promise<void> {
     if (this.marking !== undefined) return this.marking
     const message = `${this.objectStore.bucket.place} lacks ${lost}, so this host saves all rooms again. Earlier moments and deleted rooms may be lost. Check whether that place was emptied, replaced or unmounted`
-    this.host.report(new HarmonyError('CORRUPT', message))
+    const error = new HarmonyError('CORRUPT', message)
+    this.host.report(error)
+    for (const verification of this.verifications) verification.onLoss(error)
     this.marking = this.markAll().finally(() => {
       this.marking = undefined
     })

@@ -140,9 +140,9 @@ export class Uploader {
     return this.isSaved ? undefined : Math.min(this.unsentSinceMs ?? nowMs, nowMs)
   }
 
-  /** The last entry that the bucket has. Undefined: this uploader has sent nothing. */
-  get sentThrough(): Index | undefined {
-    return this.isClaimed ? this.place : undefined
+  /** The last version that the bucket has. Undefined: this uploader has sent nothing. */
+  get sentThrough(): Timestamp | undefined {
+    return this.isClaimed && typeof this.known === 'object' ? this.known.last : undefined
   }
 
   /** After `stop`: whether it led then. */
@@ -165,9 +165,12 @@ export class Uploader {
     if (this.known === 'unknown') this.known = 'begun'
   }
 
-  /** An earlier wake has sent this entry. A room that lacks it comes from an older copy. */
-  expectEntry(sent: Index | undefined): void {
-    if (sent !== undefined && this.known === 'trusted' && this.log.atStart < sent) this.doubt()
+  /**
+   * An earlier wake has sent this version. A room that lacks it comes from an older copy. A log
+   * index would not tell, because a wake without a write drops its entry (LONE1).
+   */
+  expectVersion(sent: Timestamp | undefined): void {
+    if (sent !== undefined && this.known === 'trusted' && this.log.version < sent) this.doubt()
   }
 
   /** Asks the bucket anew. A follower does it itself, because its leader has no such doubt. */

@@ -91,6 +91,11 @@ export class Verification {
     return { rooms: progress.done, problems: this.problems }
   }
 
+  /** The host saves all rooms again, so their comparisons may no longer show the loss. */
+  onLoss({ code, message }: HarmonyError): void {
+    this.problems.push({ room: undefined, code, message })
+  }
+
   private async roomNames(): Promise<readonly string[]> {
     const { registry, changes } = this.host
     const { rooms } = this.options
