@@ -80,7 +80,8 @@ it('a guest cannot foresee the id of a document that is closed to it', async () 
   await draft.committed
   const ids = Object.fromEntries((await stored()).map(task => [task.owner, task.id]))
   expect(ids[own!.owner]).toBe(own!.id)
-  expect(foreseen).toEqual([expect.any(String), own!.id])
+  // The early preview and the real one draw the same ids.
+  expect(foreseen).toEqual([expect.any(String), own!.id, foreseen[0], own!.id])
   expect(foreseen).not.toContain(ids.boss)
 })
 
