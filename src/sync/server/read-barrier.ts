@@ -2,9 +2,10 @@
  * Finds the version whose rights decide about presence, which has no version of its own. It travels
  * beside the log, so it can reach a follower before a commit that its sender has seen.
  */
+
+import { latestVersion } from '../../core/latest-version.ts'
 import { readDefaults } from '../../core/options.ts'
 import type { CoreReadOptions, Data } from '../../core/ports.ts'
-import { parseVersion } from '../../shard/versioned.ts'
 
 /** Well below the time after which the hub gives up a tab. */
 const timeoutMs = 2_000
@@ -27,9 +28,7 @@ export class ReadBarrier {
     return this.next
   }
 
-  private async read(consistency: CoreReadOptions['consistency']): Promise<number> {
-    const { name, version } = await this.core.snapshot({ ...readDefaults, consistency, timeoutMs })
-    this.core.release(name)
-    return parseVersion(version) ?? 0
+  private read(consistency: CoreReadOptions['consistency']): Promise<number> {
+    return latestVersion(this.core, { ...readDefaults, consistency, timeoutMs })
   }
 }

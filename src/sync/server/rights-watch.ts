@@ -19,6 +19,7 @@ import { isHarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
 import { isPermanentDamage } from '../../base/permanent-damage.ts'
 import { encodeText } from '../../base/text.ts'
+import { latestVersion } from '../../core/latest-version.ts'
 import { readDefaults, readOptions, timeoutMsDefault } from '../../core/options.ts'
 import { pause } from '../../core/pause.ts'
 import type { CoreReadOptions, Cursor, Data } from '../../core/ports.ts'
@@ -177,12 +178,8 @@ export class RightsWatch {
    * @throws TIMEOUT, and the errors of reads.
    */
   async latest(state: 'newest' | 'local' = 'newest'): Promise<ReadRights> {
-    if (this.history.newest.to !== forever) {
-      const { core } = this.host
-      const { name, version } = await core.snapshot(state === 'local' ? local : readDefaults)
-      core.release(name)
-      await this.reach(parseVersion(version) ?? 0)
-    }
+    if (this.history.newest.to !== forever)
+      await this.reach(await latestVersion(this.host.core, state === 'local' ? local : readDefaults))
     return this.current
   }
 
