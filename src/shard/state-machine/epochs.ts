@@ -76,8 +76,10 @@ export function readEpochs(reader: ByteReader): readonly Epoch[] {
   const known: Epoch[] = []
   while (known.length < count && !reader.failed) {
     const before = known.at(-1) ?? origin
-    const start = { term: term(after(before.term)), index: index(after(before.index)) }
-    known.push({ ...start, first: timestamp(after(before.first)), id: idOf(start.term, reader.u32()) })
+    // No spread: it is slow in V8, and each wake of a room reads all epochs.
+    const of = term(after(before.term))
+    const at = index(after(before.index))
+    known.push({ term: of, index: at, first: timestamp(after(before.first)), id: idOf(of, reader.u32()) })
   }
   return known
 }
