@@ -11,12 +11,15 @@ import type { StoredDraft } from './outbox.ts'
 /** The version of a draft's commit and its encoded result, or why the draft was refused. */
 export type Outcome =
   | { readonly version: string; readonly result?: Uint8Array | undefined }
-  | { readonly reason: string; readonly cause: unknown }
+  /** With `watermark`, the sender first tries to renumber the draft. No later one has left. */
+  | { readonly reason: string; readonly cause: unknown; readonly watermark?: number | undefined }
 
 export interface Delivery {
   readonly draft: StoredDraft
   /** The draft may have been sent before, by any tab. */
   readonly isRepeated: boolean
+  /** It cannot have run, even if the watermark has passed it (D21). */
+  readonly isNew?: boolean
   /** Returns the argument with the draft's base. Undefined: drafts of this mutator have none. */
   readonly withBase?: (() => Promise<unknown>) | undefined
 }
@@ -70,6 +73,8 @@ export interface DraftsElsewhere {
   assertOwner(): void
   /** Lets a run for the screen draw the ids that the host will draw. */
   shareIds?(defaults: TransactionDefaults, outbox: Uint8Array, serial: number): void
+  /** Whether this default may be such an id, which depends on the serial. */
+  isSharedId?(value: unknown): boolean
   /**
    * Called under the outbox lock, also without drafts, so that the channel can ask the host for its
    * watermark before the first edit.
@@ -81,11 +86,12 @@ export interface DraftsElsewhere {
 /**
  * The room has got a draft that this outbox has not sent. So the outbox is an older copy, for
  * example from a backup of the device. The lost outbox may have committed this draft, or not.
+ * @param watermark Only for a draft with `Delivery.isNew`.
  */
-export function untraceable(): Outcome {
+export function untraceable(watermark?: number): Outcome {
   const reason =
     'the storage of this device was restored or cleared in part, so it is not known whether this was done; look, and repeat it if not'
-  return { reason, cause: new HarmonyError('COMMIT_UNKNOWN', reason) }
+  return { reason, cause: new HarmonyError('COMMIT_UNKNOWN', reason), watermark }
 }
 
 export const duringMerge = (): HarmonyError =>

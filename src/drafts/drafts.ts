@@ -29,6 +29,7 @@ import { EarlyPreviews } from './early-previews.ts'
 import { firstEdits } from './first-edits.ts'
 import type { FormerDrafts } from './former-drafts.ts'
 import { KeptDefaults } from './kept-defaults.ts'
+import { NewSerials } from './new-serials.ts'
 import { OfflineReads } from './offline-reads.ts'
 import { OfflineSource } from './offline-source.ts'
 import { OrderedCalls } from './ordered-calls.ts'
@@ -79,6 +80,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   readonly ready: Promise<readonly Draft[]>
   private readonly options: DraftsOptions
   private readonly sender: Sender
+  private readonly newSerials: NewSerials
   private readonly calls = new Map<string, Call>()
   /** All of `calls`, and the undecided ones. */
   private readonly listed = new OrderedCalls()
@@ -121,13 +123,19 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       (...given) => collections!.draftedArgument(...given),
       (mutator, argument) => this.call(mutator, argument),
     )
-    this.sender = new Sender({ db, core, outbox, mutators, events: this, elsewhere, room })
+    const newSerials = new NewSerials(
+      outbox,
+      stored.reduce((last, { serial }) => Math.max(last, serial), 0),
+    )
+    this.newSerials = newSerials
+    this.sender = new Sender({ db, core, outbox, newSerials, mutators, events: this, elsewhere, room })
     const previewed = collections && {
       ...collections,
       in: (space: SpaceAccess) => collections.in({ ...space, isPreview: true }),
     }
     this.previewHost = {
       watermark: this.sender.watermark,
+      newSerials,
       mutators,
       elsewhere,
       undecided: asOf => this.undecided(asOf),
@@ -314,6 +322,21 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     return this.bases.withBase(call)
   }
 
+  async renumber(from: number, after: number): Promise<boolean> {
+    const { outbox, elsewhere } = this.options
+    const isSharedId = elsewhere?.isSharedId
+    if (isSharedId !== undefined) {
+      // D9: a host would derive other ids than those on the screen, which later drafts may name.
+      const drafts = (await outbox.drafts()).filter(({ serial }) => serial >= from)
+      for (const draft of drafts) this.add(draft)
+      if (drafts.some(draft => this.defaultsOf(draft).some(isSharedId))) return false
+    }
+    outbox.assertTurn?.()
+    for (const draft of await outbox.renumber(from, after)) this.add(draft)
+    this.changed()
+    return true
+  }
+
   onLeaving(drafts: readonly StoredDraft[]): Promise<unknown> {
     return this.bases.passOn(drafts.flatMap(({ id }) => this.calls.get(id) ?? []))
   }
@@ -442,8 +465,12 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
 
   private onStored(call: Call, stored: StoredDraft): void {
     // The sender may find a draft before `add` of the outbox has returned it.
-    if (call.stored !== undefined) return
+    if (stored.serial <= (call.stored?.serial ?? 0)) return
     call.stored = stored
+    this.newSerials.add(stored.serial)
+    // A write under the former serial of a renumbered draft may have come too late.
+    const { written } = call.defaults
+    if (written !== undefined) this.options.outbox.keepDefaults(stored, written).catch(() => {})
     if (this.calls.has(call.id)) this.index(call)
   }
 
@@ -512,6 +539,8 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       else if (version === undefined) this.onWithdrawn(call)
       else if (this.reported.push({ call, version, result: change.result }) === 1)
         void Promise.resolve().then(() => this.commitReported())
+    } else if (change.type === 'renumbered') {
+      if (this.calls.has(change.draft.id)) this.add(change.draft)
     } else {
       const { id, serial, reason, code } = change.draft
       const isKnown = change.type === 'added' && serial <= this.sentUpTo
@@ -563,6 +592,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       this.onStored(known, stored)
       return known.defaults.read(stored.defaults)
     }
+    this.newSerials.add(stored.serial)
     const call = this.callOf(stored)
     this.index(call)
     this.bases.expect(call)

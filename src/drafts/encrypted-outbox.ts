@@ -46,6 +46,10 @@ export class EncryptedOutbox implements Outbox {
     return (await this.outbox.drafts(after)).map(draft => this.decrypted(draft))
   }
 
+  async renumber(from: number, after: number): Promise<readonly StoredDraft[]> {
+    return (await this.outbox.renumber(from, after)).map(draft => this.decrypted(draft))
+  }
+
   async keepDefaults(draft: StoredDraft, { revision, bytes }: StoredDefaults): Promise<StoredDefaults | undefined> {
     const own = { revision, bytes: sealed(this.cipher, bytes, aboutDefaults(draft.id)) }
     const other = await this.outbox.keepDefaults(draft, own)

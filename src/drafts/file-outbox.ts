@@ -98,6 +98,11 @@ class FileOutbox implements Outbox {
     return [...drafts.values()].filter(({ serial }) => !this.failed.includes(serial))
   }
 
+  async renumber(from: number, after: number): Promise<readonly StoredDraft[]> {
+    await this.write(({ next }) => ({ type: 'shift', serial: from, by: Math.max(next, after + 1) - from }))
+    return (await this.drafts()).filter(({ serial }) => serial >= from)
+  }
+
   async keepDefaults({ serial }: StoredDraft, defaults: StoredDefaults): Promise<StoredDefaults | undefined> {
     const written = await this.write(() => ({ type: 'defaults', serial, defaults }))
     return written.type === 'defaults' && written.defaults !== defaults ? written.defaults : undefined
@@ -170,6 +175,7 @@ class FileOutbox implements Outbox {
           const made = record(loaded)
           records.push(made)
           if (made.type === 'draft') loaded.next = made.draft.serial + 1
+          if (made.type === 'shift') loaded.next += made.by
           append(loaded.file, made)
         }
         await sync(loaded.file)
@@ -186,7 +192,12 @@ class FileOutbox implements Outbox {
         for (const [i, { done }] of batch.entries()) done(records[i]!)
         await this.attempt(compactIfWasteful)
       } else {
-        for (const record of records) if (record.type === 'draft') this.failed.push(record.draft.serial)
+        for (const record of records) {
+          if (record.type === 'draft') this.failed.push(record.draft.serial)
+          // The file may have the shift, too.
+          if (record.type === 'shift')
+            this.failed.push(...this.failed.filter(serial => serial >= record.serial).map(serial => serial + record.by))
+        }
         for (const { fail } of batch) fail(written.error)
       }
     }
@@ -268,6 +279,11 @@ function apply(loaded: Loaded, record: OutboxRecord): void {
     const draft = drafts.get(serial)
     const reason = record.type === 'refusal' ? record.reason : draft?.reason
     if (draft !== undefined) drafts.set(serial, { ...draft, reason, ...(code && { code }) })
+  } else if (record.type === 'shift') {
+    for (const draft of [...drafts.values()].filter(({ serial }) => serial >= record.serial)) {
+      forget(loaded, draft.serial)
+      apply(loaded, { type: 'draft', draft: { ...draft, serial: draft.serial + record.by } })
+    }
   } else if (record.type === 'attempt') loaded.attempted = record.serial
   else forget(loaded, record.serial)
 }

@@ -34,6 +34,8 @@ export class KeptDefaults {
   /** Grows when those of another tab replace the ones that runs here have used. */
   era = 0
   base = noBase
+  /** What this tab has last given to the outbox. */
+  written: StoredDefaults | undefined
   private values = none
   /** What the outbox has. */
   private stored = { revision: 0, values: none, base: noBase }
@@ -41,6 +43,10 @@ export class KeptDefaults {
 
   get isSaved(): boolean {
     return this.values === this.stored.values && this.base === this.stored.base
+  }
+
+  some(matches: (value: unknown) => boolean): boolean {
+    return this.values.list.some(({ fields }) => fields.some(([, value]) => matches(value)))
   }
 
   /**
@@ -81,7 +87,8 @@ export class KeptDefaults {
       const { values, base } = this
       const revision = this.stored.revision + 1
       const bytes = base === noBase ? values.bytes : encodeValue([...values.list, { ...noWrite, base }])
-      const other = await keep({ revision, bytes })
+      this.written = { revision, bytes }
+      const other = await keep(this.written)
       if (other === undefined) this.stored = { revision, values, base }
       else this.adopt(other)
     }

@@ -15,6 +15,7 @@
  *   type 4, removal: serial varint
  *   type 5, attempt: serial varint (0: none)
  *   type 6, defaults: serial varint, revision varint, bytes to the end
+ *   type 7, shift: serial varint, and a varint that is added to all serials from that one on
  *
  * The code of a refusal is a record of type 3 before it, with the serial 0 and the text "SERIAL
  * CODE". Release 0.2 skips that, since no draft has this serial, but refuses an unknown type.
@@ -36,11 +37,12 @@ export type OutboxRecord =
   | { readonly type: 'removal'; readonly serial: number }
   | { readonly type: 'attempt'; readonly serial: number }
   | { readonly type: 'defaults'; readonly serial: number; readonly defaults: StoredDefaults }
+  | { readonly type: 'shift'; readonly serial: number; readonly by: number }
 
 const version = 1
 const headBytes = 17
 const idBytes = 16
-const types = ['outbox', 'draft', 'refusal', 'removal', 'attempt', 'defaults'] as const
+const types = ['outbox', 'draft', 'refusal', 'removal', 'attempt', 'defaults', 'shift'] as const
 
 /** @param offset Where the record will be in the log. */
 export function encodeRecord(record: OutboxRecord, offset: number): Uint8Array {
@@ -63,6 +65,7 @@ export function encodeRecord(record: OutboxRecord, offset: number): Uint8Array {
   } else {
     writer.varint(record.serial)
     if (record.type === 'refusal') writer.text(record.reason)
+    if (record.type === 'shift') writer.varint(record.by)
     if (record.type === 'defaults') writer.varint(record.defaults.revision).raw(record.defaults.bytes)
   }
   const bytes = writer.finish()
@@ -123,6 +126,7 @@ function decodeRecord(log: Uint8Array, from: number, to: number): OutboxRecord |
     record = { type, draft: { serial, id, mutator, reason: isRefused ? reason : undefined, args: reader.rest() } }
   } else if (type === 'refusal') record = refusalOrCode(reader.varint(), reader.text())
   else if (type === 'removal' || type === 'attempt') record = { type, serial: reader.varint() }
+  else if (type === 'shift') record = { type, serial: reader.varint(), by: reader.varint() }
   else if (type === 'defaults')
     record = { type, serial: reader.varint(), defaults: { revision: reader.varint(), bytes: reader.rest() } }
   else return undefined

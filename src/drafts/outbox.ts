@@ -20,6 +20,9 @@
  *       call rejects with CLOSED.
  * OUT8  `keepDefaults` stores a revision only over the one before it, and resolves once that
  *       survives a crash. Otherwise it returns what is stored, if there is such a draft.
+ * OUT9  `renumber` gives all drafts from a serial on new serials as in OUT1, and keeps their order.
+ *       It is atomic, and resolves with those drafts once it survives a crash. Other users hear of
+ *       the last draft first, so that their order is right after each change.
  */
 
 /** In place of the name of a mutator: only those with the key can read it. */
@@ -52,6 +55,8 @@ export type NewDraft = Pick<StoredDraft, 'id' | 'mutator' | 'args'>
 export type OutboxChange =
   | { readonly type: 'added'; readonly draft: StoredDraft }
   | { readonly type: 'refused'; readonly draft: StoredDraft }
+  /** A tab of 0.3 takes it for `added`, and ignores it for a draft that it knows. */
+  | { readonly type: 'renumbered'; readonly draft: StoredDraft }
   /** `version` is that of its commit. Undefined: it was dismissed. */
   | {
       readonly type: 'removed'
@@ -70,6 +75,7 @@ export interface Outbox {
   add(draft: NewDraft, after?: number): Promise<StoredDraft>
   /** @param after Drafts up to this serial may be left out. */
   drafts(after?: number): Promise<readonly StoredDraft[]>
+  renumber(from: number, after: number): Promise<readonly StoredDraft[]>
   keepDefaults(draft: StoredDraft, defaults: StoredDefaults): Promise<StoredDefaults | undefined>
   refuse(draft: StoredDraft, reason: string, code?: string): Promise<void>
   /** @param version Undefined: it is dismissed. @param result For other users of the outbox. */

@@ -3,7 +3,7 @@
  * batch is in flight, because the next one has to read its writes.
  *
  * D16  A draft counts as executed before only if this outbox has sent it, and the database records
- *      its commit. Any other draft that the watermark has reached is refused.
+ *      its commit. Any other draft that the watermark has reached is refused, or renumbered (D21).
  * D20  A draft is refused only as the first of its transaction, on the newest state, and its batch
  *      ends there. So the watermark passes a refusal only after the outbox has stored it.
  */
@@ -82,7 +82,7 @@ export class PeerChannel implements DraftChannel {
     const { serial } = deliveries[0]!.draft
     const last = this.watermark.reached ?? (await this.watermark.read())
     // Before the note: with it, such a draft would pass for an executed one after a crash.
-    if (last >= serial && !deliveries[0]!.isRepeated) return [untraceable()]
+    if (last >= serial && !deliveries[0]!.isRepeated) return [untraceable(deliveries[0]!.isNew ? last : undefined)]
     // The database records a batch as a range of serials, which must include no withdrawn draft.
     const run = deliveries.filter(
       ({ draft, isRepeated }, i) => draft.serial === serial + i && (last < serial || isRepeated),

@@ -14,6 +14,7 @@ import { isHarmonyError } from '../base/errors.ts'
 import { hasBase } from './built-in.ts'
 import { type DraftChannel, type Outcome, type SendWindow, windowOfOne } from './channel.ts'
 import type { ExecutedWatermark } from './executed-watermark.ts'
+import type { NewSerials } from './new-serials.ts'
 import type { Outbox, StoredDraft } from './outbox.ts'
 import { codeOf } from './refusal.ts'
 
@@ -26,6 +27,8 @@ export interface PipelineEvents {
   onSending(drafts: readonly StoredDraft[], isSending: boolean): void
   /** The argument for a run here, or for a host with a newer schema version. */
   argumentOf(draft: StoredDraft, receiver: 'here' | 'newer'): Promise<unknown>
+  /** As `Outbox.renumber`. Returns false if the drafts have to keep their serials. */
+  renumber(from: number, after: number): Promise<boolean>
   /** Stores what later drafts need of these. Never rejects. */
   onLeaving(drafts: readonly StoredDraft[]): Promise<unknown>
   /** The outbox has stored these. */
@@ -35,6 +38,7 @@ export interface PipelineEvents {
 export interface PipelineHost {
   readonly outbox: Outbox
   readonly watermark: ExecutedWatermark
+  readonly newSerials: NewSerials
   readonly events: PipelineEvents
   maySend(draft: StoredDraft): boolean
   /** The last attempt has failed. One draft finds out whether that is over. */
@@ -45,6 +49,8 @@ export interface PipelineHost {
 type Answer =
   | { readonly type: 'pending' | 'skipped' }
   | { readonly type: 'decided'; readonly outcome: Outcome }
+  /** The outcome holds only if the draft cannot be renumbered. */
+  | { readonly type: 'passed'; readonly outcome: Outcome; readonly watermark: number }
   | { readonly type: 'failed'; readonly error: unknown }
 
 interface Flight {
@@ -96,6 +102,7 @@ export class Pipeline {
         if (answer === undefined) return this.reached
         if (answer.type === 'failed') throw answer.error
         if (answer.type === 'pending') await changed
+        else if (answer.type === 'passed') await this.renumber(answer.watermark, answer.outcome)
         else await (answer.type === 'decided' ? this.store(channel) : this.drain())
       }
     } finally {
@@ -159,6 +166,7 @@ export class Pipeline {
       deliveries: drafts.map(draft => ({
         draft,
         isRepeated: draft.serial <= this.reached,
+        isNew: this.host.newSerials.areUnsent(draft.serial, this.reached),
         withBase: hasBase(draft.mutator) ? () => events.argumentOf(draft, 'newer') : undefined,
       })),
       predecessor: before?.draft.serial ?? 0,
@@ -171,7 +179,7 @@ export class Pipeline {
       const flight: Flight = { draft, batch: (before?.batch ?? 0) + 1, answer: { type: 'pending' } }
       this.flights.push(flight)
       answers[i]!.then(
-        outcome => this.onAnswer(flight, outcome === undefined ? { type: 'skipped' } : { type: 'decided', outcome }),
+        outcome => this.onAnswer(flight, answerOf(outcome)),
         error => this.onAnswer(flight, { type: 'failed', error }),
       )
     }
@@ -191,6 +199,17 @@ export class Pipeline {
     if (mayHaveRun && flight.draft.serial <= this.note.serial)
       this.reached = Math.max(this.reached, flight.draft.serial)
     this.resume()
+  }
+
+  /** Starts again with serials above the watermark (D21), or else refuses the first draft. */
+  private async renumber(watermark: number, refusal: Outcome): Promise<void> {
+    const first = this.flights[0]!
+    assert(first.draft.serial > this.reached, 'a draft that may have run keeps its serial')
+    if (await this.host.events.renumber(first.draft.serial, watermark)) {
+      await this.drain()
+      this.queue.length = 0
+      this.isWoken = true
+    } else first.answer = { type: 'decided', outcome: refusal }
   }
 
   /** Stores the outcomes of the first flights, which frees their part of the window. */
@@ -231,4 +250,10 @@ export class Pipeline {
     const drafts = this.flights.splice(0).map(({ draft }) => draft)
     if (drafts.length > 0) this.host.events.onSending(drafts, false)
   }
+}
+
+function answerOf(outcome: Outcome | undefined): Answer {
+  if (outcome === undefined) return { type: 'skipped' }
+  const watermark = 'reason' in outcome ? outcome.watermark : undefined
+  return watermark === undefined ? { type: 'decided', outcome } : { type: 'passed', outcome, watermark }
 }

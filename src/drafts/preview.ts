@@ -23,6 +23,7 @@ import type { DraftsElsewhere } from './channel.ts'
 import type { Call } from './draft.ts'
 import { DraftedState, type TransactionCore } from './drafted-state.ts'
 import type { ExecutedWatermark } from './executed-watermark.ts'
+import type { NewSerials } from './new-serials.ts'
 import { cachedName } from './read-cache.ts'
 import { codeOf, refusalOf } from './refusal.ts'
 import type { AnyMutator } from './sender.ts'
@@ -30,6 +31,7 @@ import { Trace } from './trace.ts'
 
 export interface PreviewHost {
   readonly watermark: ExecutedWatermark
+  readonly newSerials: NewSerials
   readonly mutators: ReadonlyMap<string, AnyMutator>
   readonly elsewhere: DraftsElsewhere | undefined
   /** `Outbox.id` */
@@ -106,8 +108,9 @@ export class Preview {
     if (calls.length === 0) return preview
     const isSameBase = keepsFormer || former?.base === preview.base
     // The state may have drafts already whose sender does not know that yet.
-    const executed = (isSameBase ? former.executed : undefined) ?? (await host.watermark.lastIn(core, snapshot))
+    let executed = (isSameBase ? former.executed : undefined) ?? (await host.watermark.lastIn(core, snapshot))
     preview.executed = executed
+    if (host.newSerials.areUnsent(executed)) executed = await host.newSerials.executedUpTo(executed)
     const waiting = calls.filter(({ stored }) => stored === undefined || stored.serial > executed)
     const steps = former?.steps ?? []
     const same = isSameBase ? preview.takeSame(waiting, steps) : 0

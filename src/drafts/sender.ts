@@ -24,6 +24,7 @@ import type { Cancel } from '../platform.ts'
 import type { DraftChannel, DraftsElsewhere } from './channel.ts'
 import { ExecutedWatermark } from './executed-watermark.ts'
 import type { KeptDefaults } from './kept-defaults.ts'
+import type { NewSerials } from './new-serials.ts'
 import { hiddenName, type Outbox, type StoredDraft } from './outbox.ts'
 import { PeerChannel } from './peer-channel.ts'
 import { Pipeline, type PipelineEvents } from './pipeline.ts'
@@ -62,6 +63,7 @@ export interface SenderOptions {
   readonly db: Pick<Database, 'transaction'>
   readonly core: Pick<Backend, 'clock' | 'subscribe' | 'getMany' | 'statusSnapshot'>
   readonly outbox: Outbox
+  readonly newSerials: NewSerials
   readonly mutators: ReadonlyMap<string, AnyMutator>
   readonly events: SenderEvents
   /** Undefined: here. */

@@ -5,6 +5,7 @@
 import { isHarmonyError, open } from '../../platform/browser/page/entry.ts'
 import { openSharedOutbox } from '../../platform/browser/page/shared-outbox.ts'
 import type { Mutator } from '../../src/api/types.ts'
+import type { StoredDraft } from '../../src/drafts/outbox.ts'
 import { secret } from '../room-secret.ts'
 
 const cluster = { room: 'hall', secret }
@@ -71,6 +72,20 @@ export async function serialsAfter(bounds: readonly number[]): Promise<readonly 
   for (const [i, after] of bounds.entries())
     given.push((await users[i % 2]!.add({ id: `${i}`, mutator: 'book', args: new Uint8Array(1) }, after)).serial)
   return [given, (await users[0]!.drafts()).map(({ serial }) => serial)]
+}
+
+/** Ids with serials: what `renumber` returns, what another user hears, and what is stored. */
+export async function renumbered(): Promise<readonly string[][]> {
+  const [own, other] = [await openSharedOutbox('renumbered'), await openSharedOutbox('renumbered')]
+  const add = (id: string) => other.add({ id, mutator: 'book', args: new Uint8Array(1) })
+  const heard: StoredDraft[] = []
+  const hearing = new Promise<void>(resolve => {
+    other.onChange = change => change.type === 'renumbered' && heard.push(change.draft) === 2 && resolve()
+  })
+  for (const id of 'abc') await add(id)
+  const returned = await own.renumber(2, 50)
+  await Promise.all([add('d'), hearing])
+  return [returned, heard, await own.drafts()].map(drafts => drafts.map(({ id, serial }) => id + serial))
 }
 
 /** What one user of an outbox learns while another has the lock, and afterwards. */

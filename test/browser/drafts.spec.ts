@@ -84,3 +84,11 @@ test('all tabs show the id that a draft has drawn, and hear of a draft made just
 test('the holder of the outbox lock answers pings', async ({ context }) => {
   expect(await call(await tab(context), 'pingHolder')).toEqual([true, false])
 })
+
+test('OUT9 an outbox renumbers its last drafts, and tells its other users', async ({ context }) => {
+  expect(await call(await tab(context), 'renumbered')).toEqual([
+    ['b51', 'c52'],
+    ['c52', 'b51'],
+    ['a1', 'b51', 'c52', 'd53'],
+  ])
+})

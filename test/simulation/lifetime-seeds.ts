@@ -32,6 +32,7 @@ const rareWithLogins = [
 
 const rareWithAll = [
   1264, // A rollback replaces the replica between the first read of a page and its watch.
+  1757, // A restored device makes drafts below a watermark that a fast clock has left.
 ]
 
 const ofLogins: readonly EventKind[] = ['narrow-line', 'token-slow', 'token-hangs', 'token-throws', 'token-null']

@@ -13,6 +13,15 @@ it.each(lifetimePlans)('an app keeps its promises over the lifetime of seed $pla
   expect(judged.screens).toBeGreaterThan(0)
 })
 
+it('the oracle accepts a refusal of drafts below the watermark if their page has reloaded', async () => {
+  const plan = drawLifetimePlan(1757)
+  const restore = plan.schedule.find(({ kind }) => kind === 'device-restored')!
+  const reload = { ...restore, kind: 'reload', atMs: restore.atMs + restore.forMs + 400, forMs: 0 } as const
+  const { violations, story } = await runLifetime({ ...plan, schedule: [...plan.schedule, reload] })
+  expect(story.join()).toContain('refused with COMMIT_UNKNOWN')
+  expect(violations).toEqual([])
+})
+
 it('a saved plan repeats its run', async () => {
   const plan = drawLifetimePlan(5, { durationMs: 5000 })
   const saved = JSON.parse(JSON.stringify(plan))

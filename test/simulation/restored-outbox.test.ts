@@ -1,4 +1,4 @@
-/** D15, D16: drafts on a device whose storage was restored from an older copy. */
+/** D15, D16, D21: drafts on a device whose storage was restored from an older copy. */
 import { describe, expect, test } from 'vitest'
 import { coreOf, type SimulatedPeer, simulate } from '../../platform/simulation/cluster.ts'
 import type { Database, NoNames, Transaction } from '../../src/api/types.ts'
@@ -54,7 +54,7 @@ async function household(kind: 'peer' | 'member' | 'guest') {
     phone.crash('kept')
   }
 
-  async function reload() {
+  async function reload(waitMs = 5000) {
     kill()
     const db = (await connect()) as unknown as App
     const { core } = db as unknown as { readonly core: GuestCore }
@@ -62,7 +62,7 @@ async function household(kind: 'peer' | 'member' | 'guest') {
     const outbox = await cluster.run(openFileOutbox(process.directory, random))
     const elsewhere = kind === 'peer' ? undefined : draftsOf(core)
     await cluster.run(openDrafts(db, { core, outbox, mutators: { add }, random, elsewhere }))
-    await cluster.advance(5000)
+    if (waitMs > 0) await cluster.advance(waitMs)
     return { db, outbox }
   }
 
@@ -99,6 +99,21 @@ describe.each(['peer', 'member', 'guest'] as const)('a restored %s', kind => {
     const { db: restored } = await reload()
     await type(restored, 'xyz')
     expect([await text(), listed(restored)]).toEqual(['abcxyz', []])
+  })
+
+  test('D21 commits the drafts that it makes at once, after a clock that was ahead', async () => {
+    const { cluster, phone, reload, backUp, restore, type, text } = await household(kind)
+    await type((await reload()).db, 'a')
+    backUp()
+    phone.time.jumpWall(yearMs)
+    await type((await reload()).db, 'b')
+    restore()
+    phone.time.jumpWall(-yearMs)
+    const { db } = await reload(0)
+    await type(db, 'x!yz')
+    expect([await text(), ...listed(db)]).toEqual(['abxyz', ['!', 'REFUSED']])
+    await cluster.run(db.drafts.current![0]!.dismiss())
+    expect([listed((await reload()).db), await text()]).toEqual([[], 'abxyz'])
   })
 
   test('D16 does not take a draft for committed that was being sent, and then refused', async () => {
@@ -151,11 +166,11 @@ test('D16 a peer notes no attempt for a serial that the room has got, so a crash
   phone.time.jumpWall(-yearMs)
   const { db: restored, outbox } = await reload()
   restored.mutate.add('x')
-  const refusing = new Promise(resolve => {
-    outbox.refuse = () => new Promise(() => resolve(undefined))
+  const renumbering = new Promise(resolve => {
+    outbox.renumber = () => new Promise(() => resolve(undefined))
   })
   await online()
-  await cluster.run(refusing)
+  await cluster.run(renumbering)
   expect([...listed((await reload()).db), await text()]).toEqual([['x', 'COMMIT_UNKNOWN'], 'ab'])
 })
 
@@ -198,5 +213,44 @@ describe.each(['peer', 'member'] as const)('D16 a restored %s whose clock has mo
     await type(back, '.')
     expect(await text()).toBe(`${expected}.`)
     expect(listed((await reload()).db)).toEqual([...refused].map(one => [one, 'COMMIT_UNKNOWN']))
+  })
+})
+
+describe.each(['peer', 'member'] as const)('D21 a restored %s with offline drafts below the watermark', kind => {
+  /** The backup has the draft "b". */
+  async function typeOffline(forgotten: string) {
+    const home = await household(kind)
+    const { db: lost } = await home.reload()
+    await home.type(lost, 'a')
+    await home.cluster.run(lost.mutate.add('b').kept)
+    home.backUp()
+    await home.type(lost, forgotten)
+    home.offline()
+    home.restore()
+    home.phone.time.jumpWall(-yearMs)
+    const page = await home.reload()
+    await home.cluster.run(Promise.all([...'xyz'].map(one => page.db.mutate.add(one).kept)))
+    return { ...home, ...page }
+  }
+
+  test.each(['c', 'cd', 'cdefg'])('shows and commits them in order, after it has forgotten "%s"', async forgotten => {
+    const { cluster, db, online, type, text } = await typeOffline(forgotten)
+    const screens = new Set<unknown>()
+    db.live(['text'], state => state.get(['text'])).subscribe(now => void (now === undefined || screens.add(now)))
+    await cluster.advance(1000)
+    await online()
+    await type(db, '.')
+    expect([await text(), ...listed(db)]).toEqual([`ab${forgotten}xyz.`, ['b', 'COMMIT_UNKNOWN']])
+    expect([...screens].filter(screen => !/^[a-g]+xyz\.?$/.test(`${screen}`))).toEqual([])
+  })
+
+  test.each(['noteAttempt', 'remove'] as const)('commits them once if it crashes at %s', async step => {
+    const { cluster, outbox, online, reload, text } = await typeOffline('cd')
+    const reached = new Promise(resolve => {
+      outbox[step] = () => new Promise(() => resolve(undefined))
+    })
+    await online()
+    await cluster.run(reached)
+    expect([...listed((await reload()).db), await text()]).toEqual([['b', 'COMMIT_UNKNOWN'], 'abcdxyz'])
   })
 })

@@ -130,8 +130,7 @@ class SharedOutbox implements Outbox {
     const drafts = calls.map(([draft]) => ({ ...draft, reason: undefined }))
     const after = calls.reduce((most, [, one = 0]) => Math.max(most, one), 0)
     const serials = await atOnce(db.transaction('drafts', 'readwrite', strict), async store => {
-      // A key moves the key generator past it. No draft has a fraction, so none is overwritten.
-      const skip = after > this.lastSerial ? [store.put({} as never, after + 0.5), store.delete(after + 0.5)] : []
+      const skip = after > this.lastSerial ? skipPast(store, after) : []
       return (await Promise.all([Promise.all(drafts.map(draft => store.add(draft))), ...skip]))[0]
     })
     this.lastSerial = serials.at(-1)!
@@ -143,6 +142,21 @@ class SharedOutbox implements Outbox {
   drafts(after = 0): Promise<readonly StoredDraft[]> {
     const range = IDBKeyRange.lowerBound(after, true)
     return this.use(db => atOnce(db.transaction('drafts'), store => draftsIn(store, range)))
+  }
+
+  renumber(from: number, after: number): Promise<readonly StoredDraft[]> {
+    const range = IDBKeyRange.lowerBound(from)
+    return this.use(async db => {
+      this.assertTurn()
+      const transaction = endingWithPage(db.transaction('drafts', 'readwrite', strict))
+      const { store } = transaction
+      const adding = Promise.all([store.getAll(range), store.delete(range), ...skipPast(store, after)]).then(
+        ([found]) => Promise.all(found.map(async draft => ({ ...draft, serial: await store.add(draft) }))),
+      )
+      const [drafts] = await Promise.all([adding, transaction.done])
+      this.tell([...drafts].reverse().map(draft => ({ type: 'renumbered', draft })))
+      return drafts
+    })
   }
 
   readonly keepDefaults = this.grouped(async (db, calls: [StoredDraft, StoredDefaults][]) => {
@@ -368,6 +382,12 @@ async function atOnce<Store, T>(
   transaction.commit()
   return (await Promise.all([answer, transaction.done]))[0]
 }
+
+/** A key moves the key generator past it. No draft has a fraction, so none is overwritten. */
+const skipPast = (store: IDBPObjectStore<Schema, ['drafts'], 'drafts', 'readwrite'>, serial: number) => [
+  store.put({} as never, serial + 0.5),
+  store.delete(serial + 0.5),
+]
 
 /** Consecutive serials need only one request. */
 function rangesOf(serials: readonly number[]): IDBKeyRange[] {

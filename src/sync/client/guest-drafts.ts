@@ -9,7 +9,7 @@ import { hexEncode } from '../../base/hex.ts'
 import type { DraftsElsewhere } from '../../drafts/channel.ts'
 import { FormerDrafts } from '../../drafts/former-drafts.ts'
 import type { Outbox } from '../../drafts/outbox.ts'
-import { draftIds } from '../protocol/draft-ids.ts'
+import { draftIds, isDerivable } from '../protocol/draft-ids.ts'
 import type { GuestCore } from './guest-core.ts'
 import { HostChannel, type Note } from './host-channel.ts'
 import { otherUser } from './link-errors.ts'
@@ -42,6 +42,7 @@ export function draftsOf(core: GuestCore, note: Note = noteHere()): DraftsElsewh
       const taken = new Set(defaults.earlier.flatMap(({ fields }) => fields.map(([, value]) => value)))
       defaults.newId = draftIds(owner, hexEncode(outbox), serial, taken)
     },
+    isSharedId: isDerivable,
     open: outbox => new HostChannel(core, note, owner, hexEncode(outbox)),
   }
 }

@@ -144,6 +144,10 @@ export class HostChannel implements DraftChannel {
     const needsNote = !isRepeated && pass.noted !== this.noteFor(pass.watermark)
     pass.isOver ||= needsNote || connection !== core.connection || (predecessor !== 0 && !isPipelined)
     if (pass.isOver) return { pass, outcome: undefined }
+    if (delivery.isNew && pass.watermark.serial >= serial) {
+      pass.isOver = true
+      return { pass, outcome: untraceable(pass.watermark.serial) }
+    }
     const startVersion = this.startVersionOf(pass, delivery, batch.attempted)
     if (typeof startVersion !== 'number') {
       this.awaited = [...this.awaited, serial]

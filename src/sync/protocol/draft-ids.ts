@@ -12,6 +12,8 @@ import { encodeText } from '../../base/text.ts'
 
 const uuid = /^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/
 
+export const isDerivable = (id: unknown): boolean => typeof id === 'string' && uuid.test(id)
+
 /**
  * Returns `TransactionDefaults.newId` for one run of a draft.
  * @param outbox Its id, in hexadecimal digits.
@@ -25,7 +27,7 @@ export function draftIds(
 ): (collection: string, drawn: unknown) => unknown {
   const counts = new Map<string, number>()
   return (collection, drawn) => {
-    if (typeof drawn !== 'string' || !uuid.test(drawn)) return drawn
+    if (!isDerivable(drawn)) return drawn
     for (;;) {
       const count = counts.get(collection) ?? 0
       counts.set(collection, count + 1)

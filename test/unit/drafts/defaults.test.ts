@@ -63,6 +63,17 @@ describe('the defaults that a draft has shown', () => {
     expect(await db.collections.tasks.find()).toEqual(expected)
   })
 
+  it('stay if another tab has renumbered the draft before they were stored', async () => {
+    const start = await device()
+    const { db, outbox } = await start()
+    await db.mutate.add('tea').kept
+    const [renumbered] = await outbox.renumber(1, 0)
+    const shown = await shownBy(db.collections.tasks.live(), ({ length }) => length === 1)
+    outbox.onChange({ type: 'renumbered', draft: renumbered! })
+    await db.close()
+    expect(await (await start()).db.collections.tasks.live().ready).toEqual(shown)
+  })
+
   it('stay if the draft runs again with other input', async () => {
     const { db, connect } = await (await device())()
     const list = db.collections.tasks.live()

@@ -31,6 +31,11 @@ async function profile(core = new MemoryCore()) {
         tell({ type: 'added', draft })
         return draft
       },
+      async renumber(from, after) {
+        const drafts = await stored.renumber(from, after)
+        for (const draft of drafts.toReversed()) tell({ type: 'renumbered', draft })
+        return drafts
+      },
       drafts: () => stored.drafts(),
       keepDefaults: (draft, defaults) => stored.keepDefaults(draft, defaults),
       async refuse(draft, reason, code) {

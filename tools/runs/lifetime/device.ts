@@ -12,6 +12,7 @@ import { type Context, said } from './context.ts'
 import { Line, type Listener } from './line.ts'
 import { Login } from './login.ts'
 import { type OnConflict, type Opening, openMember, openPeer, openStore } from './open.ts'
+import type { Edit } from './oracle/history.ts'
 import { Page } from './page.ts'
 import { Profile } from './profile.ts'
 import { addedBy, type Change, type Release } from './releases.ts'
@@ -50,6 +51,10 @@ export class Device {
   private readonly running = new Map<Page, Running>()
   private readonly counts = { pages: 0, stores: 0, queues: 0, absences: 0, backups: 0 }
   private aheadMs = 0
+  /** The latest time that the clock has shown at an edit, and at one before the last restore. */
+  private readonly editedMs = { ever: 0, beforeRestore: 0 }
+  /** The drafts that were made while the clock was behind the latter, and their successors. */
+  private readonly backdated: Edit[] = []
 
   constructor(context: Context, name: string, place: Place) {
     const { cluster } = context
@@ -132,6 +137,7 @@ export class Device {
     if (onConflict === 'merge') context.history.merging.add(name)
     this.running.set(page, { tab, process, end })
     this.setClock(this.aheadMs)
+    this.excuseBackdated(page)
     context.tell(`  ${page.viewer.name} opens with release ${release.length}`)
     return page
   }
@@ -187,6 +193,24 @@ export class Device {
       this.context.setClock(process, aheadMs)
   }
 
+  onDraft(edit: Edit): void {
+    const { context, editedMs, backdated } = this
+    const wallMs = context.wallMs + this.aheadMs
+    editedMs.ever = Math.max(editedMs.ever, wallMs)
+    if (wallMs <= editedMs.beforeRestore || backdated.at(-1)?.queue === edit.queue) backdated.push(edit)
+  }
+
+  /**
+   * A page cannot tell the backdated drafts that it finds from those of the backup, unless the
+   * restored outbox has committed a new draft before.
+   */
+  private excuseBackdated({ viewer }: Page): void {
+    const edits = this.context.history.edits.filter(({ queue }) => queue === viewer.queue)
+    if (edits.some(({ outcome }) => outcome?.type === 'committed')) return
+    for (const edit of edits)
+      if (edit.outcome === undefined && this.backdated.includes(edit)) edit.excuses.add('COMMIT_UNKNOWN')
+  }
+
   /** While no page runs. */
   moveTo(place: Place): void {
     // The copy of one member replaces that of another.
@@ -213,6 +237,7 @@ export class Device {
     })
     return () => {
       this.wipe()
+      this.editedMs.beforeRestore = this.editedMs.ever
       this.profile.texts = texts
       for (const [disk, copy] of copies) disk.copyFrom(copy)
     }

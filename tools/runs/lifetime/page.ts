@@ -18,6 +18,7 @@ export interface Surroundings {
   readonly isMergingSlowly: boolean
   /** As `Screen.undisturbedMs`. */
   readonly undisturbedMs: number
+  onDraft(edit: Edit): void
 }
 
 type State =
@@ -86,6 +87,7 @@ export class Page {
     const isDraft = 'kept' in made
     if ('kept' in made) {
       context.drafts.set(made.id, { edit, args: made.args })
+      this.device.onDraft(edit)
       this.follow(made)
     }
     ;('kept' in made ? made.kept : made).then(

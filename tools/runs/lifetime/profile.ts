@@ -39,11 +39,12 @@ export class Profile {
     await turn()
     const shared = this.outboxes.get(name) ?? this.openFile(name)
     const file = await shared.file.finally(turn)
-    const call = <T>(run: () => Promise<T>, changeOf?: (result: T) => OutboxChange): Promise<T> =>
+    const call = <T>(run: () => Promise<T>, changeOf?: (result: T) => OutboxChange | OutboxChange[]): Promise<T> =>
       run()
         .then(result => {
           for (const [other, page] of shared.users)
-            if (changeOf !== undefined && other !== own) page.soon(() => other.onChange(changeOf(result)))
+            if (changeOf !== undefined && other !== own)
+              for (const change of [changeOf(result)].flat()) page.soon(() => other.onChange(change))
           return result
         })
         .finally(turn)
@@ -54,6 +55,11 @@ export class Profile {
         call(
           () => file.add(...given),
           draft => ({ type: 'added', draft }),
+        ),
+      renumber: (...given) =>
+        call(
+          () => file.renumber(...given),
+          drafts => drafts.toReversed().map(draft => ({ type: 'renumbered', draft })),
         ),
       refuse: (draft, reason, code) =>
         call(

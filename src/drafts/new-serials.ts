@@ -1,0 +1,37 @@
+/**
+ * The serials that the outbox has given out since this database was opened. Their drafts cannot
+ * come from a backup, so the outbox's note tells whether they were sent.
+ *
+ * D21  If the watermark has passed a new draft before any was sent, a lost outbox has left it
+ *      there. The new drafts stay on the screen, and get serials above the watermark.
+ */
+import type { Outbox } from './outbox.ts'
+
+export class NewSerials {
+  private readonly outbox: Pick<Outbox, 'attempted'>
+  private readonly lastFound: number
+  private first = Number.POSITIVE_INFINITY
+  /** As it was last read. It is not read again once it covers a new draft. */
+  private attempted = 0
+
+  /** @param lastFound The greatest serial in the outbox at the opening. */
+  constructor(outbox: Pick<Outbox, 'attempted'>, lastFound: number) {
+    this.outbox = outbox
+    this.lastFound = lastFound
+  }
+
+  add(serial: number): void {
+    if (serial > this.lastFound) this.first = Math.min(this.first, serial)
+  }
+
+  /** Whether there are new drafts up to `serial`, and none of them was sent. */
+  areUnsent(serial: number, attempted = this.attempted): boolean {
+    return attempted < this.first && this.first <= serial
+  }
+
+  /** The last draft that a state with this watermark may include. Never rejects. */
+  async executedUpTo(watermark: number): Promise<number> {
+    this.attempted = await this.outbox.attempted().catch(() => watermark)
+    return this.areUnsent(watermark) ? this.first - 1 : watermark
+  }
+}
