@@ -103,29 +103,38 @@ interface SavedPage extends Pick<CorePage, 'entries'> {
 async function* pagesOf({ states, read, signal, ranges = savedRanges }: Saving): AsyncGenerator<SavedPage> {
   let touchedMs = states[0]?.core.clock.now() ?? 0
   for (const [place, { core, snapshot }] of states.entries()) {
-    for (const range of ranges) {
-      let after: Uint8Array | undefined
-      for (let done = false; !done; ) {
-        if (signal?.aborted === true) throw aborted(signal, false)
-        const page = await core.scan({
-          ...read,
-          ...range,
-          snapshot: snapshot.name,
-          reverse: false,
-          keysOnly: false,
-          limit: pageEntries,
-          continuation: after && { snapshot: snapshot.name, after },
-        })
-        done = page.done
-        if (page.entries.count === 0) continue
-        after = lastKey(page.entries)
-        yield { place, entries: page.entries }
-        if (core.clock.now() - touchedMs < touchMs) continue
-        touchedMs = core.clock.now()
-        // An unused snapshot expires.
-        for (const state of states.slice(place + 1))
-          await state.core.getMany([], { ...read, snapshot: state.snapshot.name })
-      }
+    const assertWanted = (): void => {
+      if (signal?.aborted === true) throw aborted(signal, false)
+    }
+    assertWanted()
+    for await (const entries of pagesIn(core, snapshot.name, ranges, read)) {
+      yield { place, entries }
+      assertWanted()
+      if (core.clock.now() - touchedMs < touchMs) continue
+      touchedMs = core.clock.now()
+      // An unused snapshot expires.
+      for (const state of states.slice(place + 1))
+        await state.core.getMany([], { ...read, snapshot: state.snapshot.name })
+    }
+  }
+}
+
+/** The rows of a snapshot in these ranges. No page is empty. */
+export async function* pagesIn(
+  core: Data,
+  snapshot: string,
+  ranges: readonly ByteRange[],
+  read: CoreReadOptions,
+): AsyncGenerator<CorePage['entries']> {
+  const how = { ...read, snapshot, reverse: false, keysOnly: false, limit: pageEntries }
+  for (const range of ranges) {
+    let after: Uint8Array | undefined
+    for (let done = false; !done; ) {
+      const page = await core.scan({ ...how, ...range, continuation: after && { snapshot, after } })
+      done = page.done
+      if (page.entries.count === 0) continue
+      after = lastKey(page.entries)
+      yield page.entries
     }
   }
 }

@@ -6,13 +6,12 @@
  */
 import { compareBytes, equalBytes } from '../../base/bytes.ts'
 import { hexEncode } from '../../base/hex.ts'
-import { EntryReader, lastKey } from '../../core/entries.ts'
+import { EntryReader } from '../../core/entries.ts'
 import { readDefaults } from '../../core/options.ts'
 import type { CoreOp, Data } from '../../core/ports.ts'
+import { pagesIn } from '../../database/backup/export.ts'
 import { roomRanges } from './changes.ts'
 import type { Sink } from './replay.ts'
-
-const pageRows = 1000
 
 const valueAt = (row: EntryReader): Uint8Array => row.bytes.subarray(row.valueFrom, row.valueTo)
 
@@ -74,16 +73,7 @@ export class Comparison implements Sink {
   }
 
   private async *rows(): AsyncGenerator<EntryReader, void> {
-    const { core, snapshot } = this
-    const how = { ...readDefaults, snapshot, reverse: false, keysOnly: false, limit: pageRows }
-    for (const range of roomRanges) {
-      let after: Uint8Array | undefined
-      for (let done = false; !done; ) {
-        const page = await core.scan({ ...how, ...range, continuation: after && { snapshot, after } })
-        done = page.done
-        if (page.entries.count > 0) after = lastKey(page.entries)
-        for (const row = new EntryReader(page.entries); row.next(); ) yield row
-      }
-    }
+    for await (const entries of pagesIn(this.core, this.snapshot, roomRanges, readDefaults))
+      for (const row = new EntryReader(entries); row.next(); ) yield row
   }
 }
