@@ -189,6 +189,7 @@ export class HostCore implements RoomsHost {
       await backups?.restoreAll()
       await this.usedVersions.afterRestore()
     }
+    await backups?.load()
     const wasAimed = await list.aimAt(backups?.target, wasWhole || isRestoring ? registry.rows() : undefined)
     if (!this.isOpen) return
     this.hasStarted = true

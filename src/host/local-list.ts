@@ -8,6 +8,9 @@
  *   ['backup']     where the rooms are saved, and with which key: see `aimAt`
  *   ['claim']      this host's last claim to the backup: see `backup/ownership.ts`
  *   ['sent', id]   the last version of the room that this host has uploaded
+ *   ['behind']     since when the backup lacks commits
+ *   ['damaged', folder]  see `backup/damage.ts`
+ *   ['backup', 'uploaded', id]  see `backup/high-water-marks.ts`
  *   ['whole']      the list knows of all rooms. A new one does not: see `fill`.
  *   ['version', id]  in a cell: see `cell/versions.ts`
  *
@@ -45,14 +48,16 @@ const batchRows = 1_000
 export class LocalList {
   /** False for a list that is new, or has replaced a damaged one. */
   isWhole = false
+  /** By the wall clock, as last noted. It lets the lag of the backup outlast a restart. */
+  behindSinceMs: number | undefined
   readonly core: LocalCore
   readonly db: Database
   private readonly clock: Clock
   private readonly entries = new Map<string, Entry>()
   /** Ids of rooms whose backup may lack commits. On the disk they stay marked. */
   private readonly unsent = new Set<string>()
-  /** Those of `unsent` that a start has found marked, or that `fill` has marked. */
-  private readonly unchecked = new Set<string>()
+  /** Those of `unsent` that a start has found marked, or that `fill` has marked, and since when. */
+  private readonly unchecked = new Map<string, number>()
   /** Those with a time, the latest first. */
   private due: Entry[] = []
   private wake: ((room: Listed) => Promise<void>) | undefined
@@ -87,13 +92,14 @@ export class LocalList {
   private async load(): Promise<void> {
     const dirtyFlags: Op[] = []
     this.isWhole = (await this.db.get(['whole'])) === true
+    this.behindSinceMs = await this.db.get<number>(['behind'])
     for await (const { key, value } of this.db.scan<string>({ prefix: ['start'] }))
       dirtyFlags.push({ type: 'put', key: ['room', key[1]!], value: [value, 0] }, { type: 'delete', key })
     while (dirtyFlags.length > 0) await this.db.batch(dirtyFlags.splice(0, batchRows))
     for await (const { key, value } of this.db.scan<[string, number]>({ prefix: ['room'] })) {
       const id = key[1] as string
       this.entries.set(id, { id, name: value[0], atMs: value[1], failures: 0 })
-      if (value[1] === 0) this.doubt(id)
+      if (value[1] === 0) this.doubt(id, this.behindSinceMs)
     }
     this.due = [...this.entries.values()].sort((a, b) => b.atMs! - a.atMs!)
   }
@@ -139,8 +145,14 @@ export class LocalList {
     return this.unchecked.has(id)
   }
 
-  get uncheckedIds(): Iterable<string> {
+  get uncheckedSinceMs(): ReadonlyMap<string, number> {
     return this.unchecked
+  }
+
+  async noteBehind(sinceMs: number | undefined): Promise<void> {
+    if (sinceMs === this.behindSinceMs) return
+    await (sinceMs === undefined ? this.db.delete(['behind']) : this.db.put(['behind'], sinceMs))
+    this.behindSinceMs = sinceMs
   }
 
   /** For a room that stops. `rest` must follow. The backup wakes such a room, and not this list. */
@@ -220,9 +232,9 @@ export class LocalList {
     return this.db.close()
   }
 
-  private doubt(id: string): void {
+  private doubt(id: string, sinceMs = this.clock.wall()): void {
     this.unsent.add(id)
-    this.unchecked.add(id)
+    if (!this.unchecked.has(id)) this.unchecked.set(id, sinceMs)
   }
 
   private set({ id, name }: Listed, atMs: number | undefined, failures = 0): void {

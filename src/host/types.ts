@@ -106,7 +106,9 @@ export interface RestoreOptions {
 export interface BackupStats {
   /** How long the oldest commit has waited that this host has to upload. 0 if there is none. */
   readonly lagSeconds: number
-  /** Rooms with such a commit. The registry counts as one. */
+  /**
+   * Rooms with such a commit, or with a backup that was found damaged. The registry counts as one.
+   */
   readonly unsentRooms: number
   /**
    * Another host has taken the backup over, or this host's directory is older than the backup. It

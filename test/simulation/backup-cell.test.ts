@@ -40,6 +40,7 @@ describe('the backup of a cell', () => {
   it('SAVE2: only the leader asks the bucket, and no host does when the room sleeps or wakes', async () => {
     const { cell, cluster, machines, bucket, rooms } = await world(1, ['hall'])
     await cell.untilAsleep()
+    await cluster.advance(35_000)
     const before = bucket.chainRequests.length
     await cell.use(machines[1], 'hall', db => rooms[0]!.steps.take(db))
     await cell.untilAsleep()
@@ -47,7 +48,9 @@ describe('the backup of a cell', () => {
       await cell.use(machine, 'hall', db => db.get(['a']))
       await cluster.advance(40_000)
     }
-    expect(bucket.chainRequests.slice(before).map(({ verb }) => verb)).toEqual(['list', 'put'])
+    // The high-water marks follow the last upload.
+    const requests = bucket.chainRequests.slice(before).map(({ verb, name }) => `${verb} ${name.split('/')[0]}`)
+    expect(requests).toEqual(['list rooms', 'put rooms', 'list register', 'put register'])
   })
 
   it('SLEEP4: a room that sleeps unsent is saved although its leader never returns', async () => {
@@ -78,6 +81,8 @@ describe('the backup of a cell', () => {
       // Whichever host has led them, and although the others have no backup yet.
       expect(machine.roomIds.filter(id => bucket.namesOf(id).length === 0)).toEqual([])
     }
+    // The high-water marks follow the last upload.
+    await cluster.advance(35_000)
     const requests = bucket.chainRequests.length
     await cluster.advance(40_000)
     expect(bucket.chainRequests).toHaveLength(requests)

@@ -138,6 +138,8 @@ describe('a fence', () => {
   it('costs an idle host two lists a minute, and leaves two claims', async () => {
     const w = await world()
     await w.write(4, 40_000)
+    // The high-water marks follow the last upload.
+    await w.cluster.advance(30_000)
     const before = w.bucket.requests.length
     await w.cluster.advance(dayMs / 24)
     const requests = w.bucket.requests.slice(before).map(({ verb, name }) => `${verb} ${name}`)

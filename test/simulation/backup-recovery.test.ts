@@ -61,6 +61,8 @@ describe('a bucket that was emptied', () => {
     await notice(w, () => w.bucket.objects.clear())
     await w.cluster.advance(10_000)
     expect(w.reported()).toEqual([expect.stringContaining('saves all rooms again')])
+    // The high-water marks follow the last upload.
+    await w.cluster.advance(30_000)
     const requests = w.bucket.chainRequests.length
     await w.cluster.advance(120_000)
     expect(w.bucket.chainRequests).toHaveLength(requests)

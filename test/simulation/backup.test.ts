@@ -90,6 +90,8 @@ describe('uploads', () => {
   it('SAVE2: an idle room causes no request, awake, asleep, woken or after a restart', async () => {
     const w = await world()
     await w.write(3)
+    // The high-water marks follow the last upload.
+    await w.cluster.advance(35_000)
     const before = w.bucket.chainRequests.length
     await w.cluster.advance(10_000)
     await w.use(async db => {

@@ -36,7 +36,7 @@ export function metricsOfHost(stats: HostStats, limits: HostLimits): string {
   }
   if (backup !== undefined) {
     text.add('backup_lag_seconds', backup.lagSeconds, gauge('Age of the oldest commit that this host has to upload.'))
-    text.add('backup_unsent_rooms', backup.unsentRooms, gauge('Rooms with a commit that is not in the bucket yet.'))
+    text.add('backup_unsent_rooms', backup.unsentRooms, gauge('Rooms whose backup lacks a commit, or is damaged.'))
     text.add('backup_fenced', backup.fenced, gauge('1 if this host is superseded or behind, and so saves nothing.'))
     text.add('backup_objects_total', backup.objects, counter('Uploaded objects.'))
     text.add('backup_bytes_total', backup.bytes, counter('Uploaded bytes.'))

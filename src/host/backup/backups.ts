@@ -26,12 +26,15 @@ import type { OnReplaced } from '../registry.ts'
 import type { BackupStats, VerifiedBackup, VerifyBackupOptions } from '../types.ts'
 import type { BackupHost, BackupSettings } from './backup-host.ts'
 import { addressOf } from './bucket.ts'
+import { DamagedChains, isDamage } from './damage.ts'
 import { EncryptedObjectStore } from './encrypted-object-store.ts'
 import { fillFrom } from './fill.ts'
+import { HighWaterMarks } from './high-water-marks.ts'
 import { registryFolder, roomFolder } from './names.ts'
 import { Ownership } from './ownership.ts'
 import { erase, prune } from './prune.ts'
 import { type Deleted, deletedKey, deletedOf, deletedPrefix } from './registry-rows.ts'
+import { replay } from './replay.ts'
 import { afterExpiry, Retention } from './retention.ts'
 import { survey } from './survey.ts'
 import { UploadLimiter } from './upload-limiter.ts'
@@ -41,7 +44,7 @@ import { forEachOf, Places, within } from './waits.ts'
 import { admit, restoreAll } from './whole-restore.ts'
 
 /** How long the last upload may take. Callers wait while a room goes to sleep, so that is short. */
-const tailMs = { sleep: 1000, delete: 5000, close: 5000, registry: 2000, restore: 30_000 } as const
+const tailMs = { sleep: 1000, delete: 5000, close: 5000, marks: 500, registry: 2000, restore: 30_000 } as const
 const retryPolicy = { minMs: 1000, maxMs: 8000 }
 /**
  * Differs from 0.3, which took a room with a former key for saved. So each room is checked once.
@@ -51,6 +54,8 @@ const retriesAtOnce = 8
 /** A follower leaves a room to its leader for this long. That host may never return. */
 const standByMs = 30_000
 const reportEveryMs = 60_000
+/** A lag of this length is stored, for a start after a kill. */
+const noteEveryMs = 2000
 const hourMs = 60 * 60 * 1000
 const dayMs = 24 * hourMs
 
@@ -64,6 +69,12 @@ interface Waiting {
   /** By `Clock.now`: from when it is this host's work. */
   readonly dueMs: number
 }
+
+/** The registry has no id. The time is by the wall clock. */
+type Unsent = readonly [id: string | undefined, sinceMs: number]
+
+const oldestOf = (unsent: readonly Unsent[]): number =>
+  unsent.reduce((oldest, [, sinceMs]) => Math.min(oldest, sinceMs), Number.POSITIVE_INFINITY)
 
 /** A checkpoint may come before the uploader of a store has started, and must not drop its log. */
 export const keepingLogs = (platform: HostPlatform): HostPlatform => ({
@@ -88,11 +99,14 @@ export class Backups {
   /** Present while all rooms are being marked. */
   private marking: Promise<void> | undefined
   private readonly verifications = new Set<Verification>()
+  private readonly damaged: DamagedChains
+  private readonly highWaterMarks: HighWaterMarks
   private readonly retention: Retention
   private readonly deleting = new Places(2)
   /** Present from when the next try of the waiting rooms is planned until it has ended. */
   private cancelRetry: Cancel | undefined
   private cancelExpiry: Cancel | undefined
+  private cancelNote: Cancel | undefined
   private reportedMs = Number.NEGATIVE_INFINITY
 
   constructor(host: BackupHost, settings: BackupSettings) {
@@ -100,7 +114,10 @@ export class Backups {
     this.settings = settings
     this.clock = host.platform.clock
     this.ownership = new Ownership(host, settings.bucket, {
-      onEpoch: () => this.markAll(),
+      onEpoch: async () => {
+        await this.markAll()
+        for (const damage of this.damaged.all) this.damaged.remove(damage)
+      },
       onLost: () => this.saveAllAgain('objects that this host has put there'),
       onFenced: error => {
         this.reportedMs = this.clock.now()
@@ -110,6 +127,8 @@ export class Backups {
     })
     this.objectStore = new EncryptedObjectStore(this.ownership.guarded, host.keys.derive('backup'))
     this.limiter = new UploadLimiter(this.clock)
+    this.damaged = new DamagedChains(host)
+    this.highWaterMarks = new HighWaterMarks(host)
     this.retention = new Retention(this.clock, settings.keepMs)
   }
 
@@ -131,11 +150,19 @@ export class Backups {
     return restoreAll(this.host, this.objectStore, this.settings.restore!, error => this.waits(error))
   }
 
+  /** Reads what the last run has left in the local list. */
+  async load(): Promise<void> {
+    await this.damaged.load()
+    await this.highWaterMarks.load()
+  }
+
   /** Begins to save the registry. @param wasAimed This host has run with the target before. */
   start(wasAimed: boolean): void {
     this.ofRegistry = this.uploaderOf(registryFolder, this.host.registry.core, undefined, false)
     if (wasAimed) this.ofRegistry.expectChain()
+    this.ofRegistry.unsentSinceMs = this.host.list.behindSinceMs
     this.ownership.start()
+    this.noteLater()
     this.expireLater()
   }
 
@@ -147,9 +174,9 @@ export class Backups {
   /** The service of each room. It must stop after all that write. */
   readonly service = (room: AwakeRoom): RoomService => {
     const { id } = room
-    const waited = this.waiting.get(id)
+    const sinceMs = this.waiting.get(id)?.sinceMs ?? this.host.list.uncheckedSinceMs.get(id)
     const uploader = this.uploaderOf(roomFolder(id), room.local, room, !this.host.list.isUnsent(id))
-    if (waited !== undefined && !uploader.isSaved) uploader.unsentSinceMs = waited.sinceMs
+    if (sinceMs !== undefined && !uploader.isSaved) uploader.unsentSinceMs = sinceMs
     this.waiting.delete(id)
     this.uploaders.set(id, uploader)
     if (this.doubted.delete(id)) uploader.doubt()
@@ -167,6 +194,7 @@ export class Backups {
     this.uploaders.delete(id)
     if (uploader === undefined) return
     const { list } = this.host
+    this.highWaterMarks.persist(id)
     const { leads, sentThrough } = uploader
     if (sentThrough !== undefined && this.host.cell.hosts.length === 1)
       list.db.put(sentKey(id), sentThrough).catch(() => {})
@@ -179,20 +207,13 @@ export class Backups {
   }
 
   stats(): BackupStats {
-    const { inDoubtSinceMs, isFenced: fenced } = this.ownership
-    const times = [...this.uploaders.values()].flatMap(({ waitsSinceMs }) => waitsSinceMs ?? [])
-    const ofRegistry = [inDoubtSinceMs, this.ofRegistry?.waitsSinceMs].filter(ms => ms !== undefined)
-    if (ofRegistry.length > 0) times.push(Math.min(...ofRegistry))
-    for (const { sinceMs } of this.due()) times.push(sinceMs)
-    const nowMs = this.clock.wall()
-    // These wait for their first wake, so the age of their commits is unknown.
-    for (const id of this.host.list.uncheckedIds)
-      if (!this.uploaders.has(id) && !this.waiting.has(id)) times.push(nowMs)
-    const lagSeconds = Math.round(nowMs - times.reduce((a, b) => Math.min(a, b), nowMs)) / 1000
+    const unsent = this.unsent()
+    for (const { room, sinceMs } of this.damaged.all) unsent.push([room?.id, sinceMs])
     return {
-      lagSeconds,
-      unsentRooms: times.length,
-      fenced,
+      // Only a whole backup has no lag, also after the clock has gone back.
+      lagSeconds: unsent.length === 0 ? 0 : Math.max(1, Math.round(this.clock.wall() - oldestOf(unsent))) / 1000,
+      unsentRooms: new Set(unsent.map(([id]) => id)).size,
+      fenced: this.ownership.isFenced,
       ...this.objectStore.counts,
       failures: this.limiter.failures,
     }
@@ -228,7 +249,7 @@ export class Backups {
     let momentMs = 0
     let unsent: string | undefined
     const fill = async (room: AwakeRoom): Promise<void> => {
-      const replayed = await fillFrom(objectStore, source, atMs, room.local)
+      const replayed = await fillFrom(objectStore, source, atMs, room.local, await this.highWaterMarks.of(source.id))
       if (replayed.gap !== undefined) throw replayed.gap
       momentMs = replayed.momentMs
       if (replaces) unsent = await this.sendLast(await host.registry.get(as))
@@ -257,6 +278,7 @@ export class Backups {
     const uploads = {
       isSaved: (id?: string) => (id === undefined ? this.ofRegistry : this.uploaders.get(id))?.isSaved === true,
       isFenced: () => this.ownership.isFenced,
+      damaged: this.damaged,
     }
     const verification = new Verification(this.host, this.settings, uploads, options)
     this.verifications.add(verification)
@@ -267,11 +289,39 @@ export class Backups {
   async close(): Promise<void> {
     this.cancelRetry?.()
     this.cancelExpiry?.()
+    this.cancelNote?.()
+    // Hosts that close together may have no quorum. The next start publishes the marks then.
+    await within(this.clock, tailMs.marks, this.highWaterMarks.publish(), 'not saved').catch(() => {})
     if (this.ofRegistry === undefined) return
     const flushing = this.ofRegistry.flush().then(() => this.ownership.flush())
     await within(this.clock, tailMs.registry, flushing, 'not saved').catch(() => {})
     this.ofRegistry.stop()
     this.ownership.stop()
+    await this.noteLag(0)
+  }
+
+  /** What this host has to upload. A store may appear twice. */
+  private unsent(): Unsent[] {
+    const unsent = this.due().map(({ id, sinceMs }): Unsent => [id, sinceMs])
+    for (const [id, { waitsSinceMs }] of this.uploaders) if (waitsSinceMs !== undefined) unsent.push([id, waitsSinceMs])
+    for (const sinceMs of [this.ownership.inDoubtSinceMs, this.ofRegistry?.waitsSinceMs])
+      if (sinceMs !== undefined) unsent.push([undefined, sinceMs])
+    for (const [id, sinceMs] of this.host.list.uncheckedSinceMs)
+      if (!this.uploaders.has(id) && !this.waiting.has(id)) unsent.push([id, sinceMs])
+    return unsent
+  }
+
+  private noteLater(): void {
+    if (!this.host.isOpen) return
+    this.cancelNote = this.clock.after(noteEveryMs, () => {
+      void Promise.allSettled([this.noteLag(noteEveryMs), this.damaged.forgetDeleted()]).then(() => this.noteLater())
+    })
+  }
+
+  /** A failure only lets the lag of the next run begin at its start. */
+  private noteLag(lagMsMin: number): Promise<void> {
+    const sinceMs = oldestOf(this.unsent())
+    return this.host.list.noteBehind(this.clock.wall() - sinceMs >= lagMsMin ? sinceMs : undefined).catch(() => {})
   }
 
   private uploaderOf(folder: string, core: LocalCore, room: AwakeRoom | undefined, wasSaved: boolean): Uploader {
@@ -284,7 +334,12 @@ export class Backups {
       intervalMs: room && this.settings.intervalMs,
       isAlone: host.cell.hosts.length === 1,
       hold: () => room?.hold()?.release,
-      onBase: formerMs => this.prune(folder, formerMs, room?.name),
+      damage: () => this.damaged.of(room),
+      onStored: end => room && this.highWaterMarks.set(room.id, end),
+      onBase: (formerMs, repaired) => {
+        this.damaged.remove(repaired)
+        this.prune(folder, formerMs, room?.name)
+      },
       onLost: () => this.saveAllAgain(`the backup of ${what}`),
       onError: error => this.report('the backup is behind, and writes go on', error, room?.name),
     })
@@ -331,9 +386,20 @@ export class Backups {
   /** For a room that has nothing to send. */
   private async checkChain({ id, name }: Listed): Promise<void> {
     await this.ownership.check()
-    const found = await survey(this.objectStore.bucket, roomFolder(id))
-    if (found?.base === undefined && !this.host.list.isUnsent(id))
-      await this.saveAllAgain(`the backup of the room "${name}"`)
+    const { objectStore } = this
+    const [folder, what] = [roomFolder(id), `the room "${name}"`]
+    const found = await survey(objectStore.bucket, folder)
+    if (found?.base === undefined)
+      return this.host.list.isUnsent(id) ? undefined : this.saveAllAgain(`the backup of ${what}`)
+    // The restore may have failed at an object that only earlier moments need.
+    const highWater = await this.highWaterMarks.of(id)
+    const latest = { atMs: Number.POSITIVE_INFINITY, nowMs: this.clock.wall(), highWater }
+    const sink = { async clear() {}, async write() {} }
+    const failure: unknown = await replay({ objectStore, folder, what, ...latest, sink }).then(
+      ({ gap }) => gap,
+      error => error,
+    )
+    if (isDamage(failure)) await this.damaged.add({ id, name }, failure)
   }
 
   /** Before a room is deleted. Returns its name if it sleeps with unsent commits. */
@@ -470,6 +536,7 @@ export class Backups {
       const exists = (await registry.get(room.name))?.id === room.id
       if (!exists) await this.deleting.run(() => erase(bucket, roomFolder(room.id)))
       if (!exists) await this.host.list.db.delete(sentKey(room.id))
+      if (!exists) await this.highWaterMarks.forget(room.id)
       await registry.db.delete(deletedKey(room))
     }
   }

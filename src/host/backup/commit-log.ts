@@ -6,10 +6,19 @@ import { HarmonyError } from '../../base/errors.ts'
 import { type Index, index, type Timestamp } from '../../base/ids.ts'
 import type { LocalCore } from '../../local/local-core.ts'
 import type { Part } from '../../shard/history.ts'
+import { bytesOf, isSavedOp, type SavedCommit } from './changes.ts'
+import type { Reserve } from './upload-limiter.ts'
 import { within } from './waits.ts'
 
 /** A replica that stops never answers. */
 const readMsMax = 10_000
+
+interface Gathered {
+  readonly commits: readonly SavedCommit[]
+  readonly through: Index
+  /** More commits wait. */
+  readonly isFull: boolean
+}
 
 export class CommitLog {
   private readonly core: LocalCore
@@ -68,6 +77,36 @@ export class CommitLog {
   /** Some of the commits after an entry. */
   read(after: Index): Promise<Part> {
     return this.answer(done => this.replica.history.read(after, done))
+  }
+
+  /**
+   * What a backup that ends at the version `after` needs of the entries after `place`. It takes
+   * whole entries, until they exceed the size. Undefined: the log has dropped some.
+   */
+  async gather(
+    place: Index,
+    after: Timestamp | undefined,
+    bytesMax = 0,
+    reserve?: Reserve,
+  ): Promise<Gathered | undefined> {
+    const { applied } = this
+    const commits: SavedCommit[] = []
+    let through = place
+    for (let bytes = 0; through < applied; ) {
+      if (bytes > bytesMax) return { commits, through, isFull: true }
+      await reserve?.(bytes)
+      const part = await this.read(through)
+      if (part === 'gone' || part.through <= through) return undefined
+      for (const { at, wallMs, ops: all } of part.commits) {
+        const ops = all.filter(isSavedOp)
+        // The first commit shows that the room exists, even if it stays empty.
+        if (at <= (after ?? 0) || (ops.length === 0 && (after !== 0 || commits.length > 0))) continue
+        commits.push({ at, wallMs, ops })
+        for (const op of ops) bytes += bytesOf(op)
+      }
+      through = part.through
+    }
+    return { commits, through, isFull: false }
   }
 
   private answer<T>(ask: (done: (result: T) => void) => void): Promise<T> {

@@ -1,17 +1,19 @@
 /**
- * The epochs of a backup, and the claims by which the bucket knows of them. A claim is an empty
+ * The epochs of a backup, and the claims by which the bucket knows of them. A claim is an
  * object with a name that is never used again. So the bucket needs no conditional writes.
  *
  *   owner/<epoch>-<epoch id>-<host id>-<sequence>-<nonce>
  *
  * `epoch` and `sequence` are decimal. The other parts are random, with 16 hexadecimal digits.
+ * The content is the name of the last changes of the registry that the host has uploaded, or empty.
  */
 import { hexEncode } from '../../base/hex.ts'
 import { randomBytes } from '../../base/random.ts'
+import { decodeText } from '../../base/text.ts'
 import type { Random } from '../../platform.ts'
 import type { BackupHost } from './backup-host.ts'
 import type { Bucket } from './bucket.ts'
-import { newestFirst, registryFolder, roomFolder } from './names.ts'
+import { endOf, type HighWaterMark, isBefore, newestFirst, parseName, registryFolder, roomFolder } from './names.ts'
 import { epochKey } from './registry-rows.ts'
 import { forEachOf } from './waits.ts'
 
@@ -58,6 +60,17 @@ export async function claimsIn(bucket: Bucket): Promise<Claim[]> {
     next = page.next
   } while (next !== undefined)
   return claims.sort((a, b) => a.sequence - b.sequence)
+}
+
+/** SAVE12 */
+export async function highWaterOfRegistry(bucket: Bucket): Promise<HighWaterMark> {
+  let highest: HighWaterMark = [0, 0]
+  await forEachOf(await claimsIn(bucket), listsAtOnce, async claim => {
+    const content = await bucket.get(nameOfClaim(claim))
+    const saved = content && parseName(registryFolder, decodeText(content) ?? '')
+    if (saved !== undefined && isBefore(highest, endOf(saved))) highest = endOf(saved)
+  })
+  return highest
 }
 
 /** An epoch that supersedes all that the bucket has. It begins when the registry has it. */

@@ -11,7 +11,7 @@ import { requireLevelIn } from '../../database/require-level.ts'
 import { inNewHistory } from '../../sync/server/guest-rows.ts'
 import { bytesOf, roomRanges } from './changes.ts'
 import type { EncryptedObjectStore } from './encrypted-object-store.ts'
-import { roomFolder } from './names.ts'
+import { type HighWaterMark, roomFolder } from './names.ts'
 import { type Replayed, replay, type Sink } from './replay.ts'
 
 /** Present in a room that was filled from a backup. */
@@ -27,6 +27,7 @@ export async function fillFrom(
   source: { readonly id: string; readonly name: string },
   atMs: number,
   core: Data,
+  highWater?: HighWaterMark,
 ): Promise<Replayed> {
   const sink = new Fill(core)
   const replayed = await replay({
@@ -35,6 +36,7 @@ export async function fillFrom(
     what: `the room "${source.name}"`,
     atMs,
     nowMs: core.clock.wall(),
+    highWater,
     sink,
   })
   await sink.finish()

@@ -50,6 +50,18 @@ export type Stored<S extends Saved = Saved> = S & { readonly bytes: number }
 
 export const registryFolder = 'register/'
 export const roomFolder = (id: string): string => `rooms/${id}/`
+export const folderOf = (room: { readonly id: string } | undefined): string =>
+  room === undefined ? registryFolder : roomFolder(room.id)
+
+/** Where a chain has ended once (SAVE12). */
+export type HighWaterMark = readonly [generation: number, last: number]
+
+export const endOf = ({ generation, last }: Pick<Named, 'generation' | 'last'>): HighWaterMark => [
+  generation.number,
+  last,
+]
+
+export const isBefore = (a: HighWaterMark, b: HighWaterMark): boolean => (a[0] - b[0] || a[1] - b[1]) < 0
 
 const generationMax = 0xffff
 const versionMax = Number.MAX_SAFE_INTEGER

@@ -11,13 +11,14 @@
  *       the bucket lacks a claim of the directory.
  */
 import { HarmonyError } from '../../base/errors.ts'
+import { encodeText } from '../../base/text.ts'
 import type { Cancel, Clock } from '../../platform.ts'
 import { hostClosed } from '../hibernation.ts'
 import type { BackupHost } from './backup-host.ts'
 import { addressOf, type Bucket } from './bucket.ts'
 import { CommitLog } from './commit-log.ts'
 import { type Claim, claimsIn, type Epoch, nameOfClaim, newId, nextEpoch } from './epochs.ts'
-import { newestFirst, registryFolder } from './names.ts'
+import { newestFirst, parseName, registryFolder } from './names.ts'
 import { epochKey } from './registry-rows.ts'
 import { Places } from './waits.ts'
 
@@ -34,7 +35,9 @@ interface Claimed {
   /** Written here before it is sent. */
   readonly claim: Claim
   /** The claims that a bucket has acknowledged since all rooms were last marked. */
-  readonly stored: { readonly address: string; readonly first: number; readonly last: number } | undefined
+  readonly stored:
+    | { readonly address: string; readonly first: number; readonly last: number; readonly content: string }
+    | undefined
 }
 
 /** `sinceMs` is by the wall clock, and `listedMs` by `Clock.now`. */
@@ -71,6 +74,8 @@ export class Ownership {
   private state: State
   private queued: Round | undefined
   private uploadsSinceClaim = 0
+  /** SAVE12: the name of the last ones that this process has uploaded. */
+  private registryChanges: string | undefined
   private poll: { readonly atMs: number; readonly cancel: Cancel } | 'stopped' | undefined
 
   constructor(host: BackupHost, bucket: Bucket, events: OwnershipEvents) {
@@ -88,6 +93,7 @@ export class Ownership {
         await this.leased()
         await bucket.put(name, bytes)
         this.uploadsSinceClaim++
+        if (parseName(registryFolder, name)?.kind === 'changes') this.registryChanges = name
       },
     }
   }
@@ -102,6 +108,8 @@ export class Ownership {
   }
 
   start(): void {
+    const sinceMs = this.host.list.behindSinceMs
+    if (sinceMs !== undefined) this.state = { is: 'unconfirmed', sinceMs }
     this.check().catch(this.events.onError)
   }
 
@@ -224,11 +232,13 @@ export class Ownership {
     const sequence = (former?.sequence ?? 0) + 1
     const hostId = former?.hostId ?? newId(platform.random)
     const claim = { epoch: epoch.number, epochId: epoch.id, hostId, sequence, nonce: newId(platform.random) }
+    if (stored === undefined) this.registryChanges = undefined
+    const content = this.registryChanges ?? stored?.content ?? ''
     const uploads = this.uploadsSinceClaim
     await list.db.put(claimedKey, { claim, stored } satisfies Claimed)
     this.assertRuns()
-    await this.bucket.put(nameOfClaim(claim), new Uint8Array())
-    const acknowledged = { address: addressOf(this.bucket), first: stored?.first ?? sequence, last: sequence }
+    await this.bucket.put(nameOfClaim(claim), encodeText(content))
+    const acknowledged = { address: addressOf(this.bucket), first: stored?.first ?? sequence, last: sequence, content }
     await list.db.put(claimedKey, { claim, stored: acknowledged } satisfies Claimed)
     this.uploadsSinceClaim -= uploads
   }

@@ -6,6 +6,7 @@
  *   ['backup', 'restoring']          the moment of a whole restore that has not ended
  *   ['backup', 'restored']           that of the one that this cell came from
  *   ['backup', 'deleted', name, id]  a `Deleted`: it leads from a name to the objects of its room
+ *   ['backup', 'uploaded', id]       the `HighWaterMark` of a room
  */
 import { unwrap } from '../../base/errors.ts'
 import { decodeKey } from '../../core/encoding/key.ts'
@@ -14,7 +15,7 @@ import type { CoreOp } from '../../core/ports.ts'
 import type { RoomRow } from '../ports.ts'
 import { usedVersionsKey } from '../used-versions.ts'
 import type { EncryptedObjectStore } from './encrypted-object-store.ts'
-import { registryFolder } from './names.ts'
+import { type HighWaterMark, registryFolder } from './names.ts'
 import { type Replayed, replay } from './replay.ts'
 
 export const placeKey = ['backup', 'place']
@@ -22,6 +23,8 @@ export const epochKey = ['backup', 'epoch']
 export const restoringKey = ['backup', 'restoring']
 export const restoredKey = ['backup', 'restored']
 export const deletedPrefix = ['backup', 'deleted']
+export const highWaterPrefix = ['backup', 'uploaded']
+export const highWaterKey = (id: string): string[] => [...highWaterPrefix, id]
 
 export interface Deleted extends Pick<RoomRow, 'name' | 'id' | 'continues' | 'limits' | 'labels' | 'createdMs'> {
   readonly deletedMs: number
@@ -40,6 +43,8 @@ export const deletedOf = (
 export interface SavedRegistry extends Replayed {
   readonly rooms: readonly RoomRow[]
   readonly deleted: readonly Deleted[]
+  /** By room id. */
+  readonly highWaterMarks: ReadonlyMap<string, HighWaterMark>
   /** The row of `used-versions.ts`, if there is one. */
   readonly usedVersions: unknown
 }
@@ -49,16 +54,18 @@ export async function savedRegistry(
   objectStore: EncryptedObjectStore,
   atMs: number,
   nowMs = atMs,
+  highWater?: HighWaterMark,
 ): Promise<SavedRegistry> {
   const rooms = new Map<unknown, unknown>()
   const deleted = new Map<unknown, unknown>()
+  const marks = new Map<unknown, unknown>()
   let usedVersions: unknown
   const apply = (op: CoreOp): void => {
     const key = decodeKey(op.key)
-    const [first, second, , id] = key.ok ? key.value : []
+    const [first, second, third, id] = key.ok ? key.value : []
     if (first === usedVersionsKey[0]) usedVersions = op.type === 'put' ? unwrap(decodeValue(op.value)) : undefined
-    const [rows, name] = first === 'room' ? [rooms, second] : [deleted, id]
-    if (first !== 'room' && !(first === 'backup' && second === 'deleted')) return
+    const [rows, name] = first === 'room' ? [rooms, second] : second === 'deleted' ? [deleted, id] : [marks, third]
+    if (first !== 'room' && !(first === 'backup' && (second === 'deleted' || second === 'uploaded'))) return
     if (op.type === 'put') rows.set(name, unwrap(decodeValue(op.value)))
     else rows.delete(name)
   }
@@ -67,13 +74,23 @@ export async function savedRegistry(
       usedVersions = undefined
       rooms.clear()
       deleted.clear()
+      marks.clear()
     },
     write: async (ops: readonly CoreOp[]) => ops.forEach(apply),
   }
-  const replayed = await replay({ objectStore, folder: registryFolder, what: 'the register', atMs, nowMs, sink })
+  const replayed = await replay({
+    objectStore,
+    folder: registryFolder,
+    what: 'the register',
+    atMs,
+    nowMs,
+    highWater,
+    sink,
+  })
   return {
     ...replayed,
     usedVersions,
+    highWaterMarks: marks as Map<string, HighWaterMark>,
     rooms: [...rooms.values()] as RoomRow[],
     deleted: [...deleted.values()] as Deleted[],
   }

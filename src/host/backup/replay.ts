@@ -14,7 +14,17 @@ import { rowsOfBase } from './base.ts'
 import { decodeCommits, type SavedCommit } from './changes.ts'
 import { correctedTimes, shownTime, skewMsMax, type TimeOf } from './commit-times.ts'
 import { type EncryptedObjectStore, MissingKey } from './encrypted-object-store.ts'
-import { type Base, type Changes, isSameGeneration, nameOf, newestFirst, type Stored } from './names.ts'
+import {
+  type Base,
+  type Changes,
+  endOf,
+  type HighWaterMark,
+  isBefore,
+  isSameGeneration,
+  nameOf,
+  newestFirst,
+  type Stored,
+} from './names.ts'
 
 export interface Sink {
   /** Forgets all rows, because the replay begins again with an older base. */
@@ -33,6 +43,8 @@ export interface Replaying {
   readonly nowMs: number
   /** The replay ends at this version of the newest generation, to be compared with a snapshot. */
   readonly through?: number
+  /** SAVE12. It must have been read before the replay lists the bucket. */
+  readonly highWater?: HighWaterMark | undefined
   readonly sink: Sink
 }
 
@@ -118,7 +130,7 @@ function causeOfGap({ unreadable }: Seen): string | undefined {
 
 /** The newest one first. Keeps only the names that a replay can need. */
 async function* startsOf(
-  { objectStore, folder, atMs, through = Number.POSITIVE_INFINITY }: Replaying,
+  { objectStore, folder, atMs, highWater, through = Number.POSITIVE_INFINITY }: Replaying,
   timeOf: TimeOf,
   seen: Seen,
 ): AsyncGenerator<Start> {
@@ -128,10 +140,11 @@ async function* startsOf(
   for await (const saved of newestFirst(objectStore.bucket, folder)) {
     if (saved.kind === 'part') continue
     if (first === undefined || !isSameGeneration(first.generation, saved.generation)) {
+      const lacksEnd = first === undefined && highWater !== undefined && isBefore(endOf(saved), highWater)
       first = saved
       changes = []
       // If a later history had begun by then, this one does not lead to the moment.
-      newest = seen.isOld ? Number.POSITIVE_INFINITY : saved.last
+      newest = seen.isOld || lacksEnd ? Number.POSITIVE_INFINITY : saved.last
     }
     const isLater = timeOf(saved) > atMs
     seen.isOld ||= !isLater

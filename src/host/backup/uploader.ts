@@ -25,11 +25,12 @@ import type { Cancel, Random } from '../../platform.ts'
 import { parseVersion } from '../../shard/versioned.ts'
 import { intervalMsDefault } from './backup-host.ts'
 import { uploadBase } from './base.ts'
-import { bytesOf, encodeCommits, isSavedOp, type SavedCommit } from './changes.ts'
+import { encodeCommits } from './changes.ts'
 import { CommitLog } from './commit-log.ts'
+import type { Damage } from './damage.ts'
 import type { EncryptedObjectStore } from './encrypted-object-store.ts'
 import { filledRow } from './fill.ts'
-import { type Generation, isSameGeneration, type Saved } from './names.ts'
+import { endOf, type Generation, type HighWaterMark, isSameGeneration, type Saved } from './names.ts'
 import { type Ownership, superseded } from './ownership.ts'
 import { isBaseDue, type Survey, survey, type Weight } from './survey.ts'
 import type { Reserve, UploadLimiter } from './upload-limiter.ts'
@@ -62,8 +63,12 @@ export interface UploaderHost {
   readonly isAlone: boolean
   /** Keeps the room awake until the result is called. */
   hold(): (() => void) | undefined
+  /** SAVE11 */
+  damage?(): Damage | undefined
+  /** SAVE12: the bucket has a whole chain that ends here. */
+  onStored?(end: HighWaterMark): void
   /** A base is complete. @param formerMs The time of the one before, if that is known. */
-  onBase(formerMs: number | undefined): void
+  onBase(formerMs: number | undefined, repaired: Damage | undefined): void
   /** The bucket lacks what it had. The uploader goes on when this resolves. */
   onLost(): Promise<void>
   onError(error: unknown): void
@@ -76,6 +81,8 @@ interface Chain extends Weight {
   last: Timestamp
   /** The latest time in the last changes. */
   timeMs: number
+  /** OWNER3: objects are added only after a claim that follows the survey. */
+  phase: 'surveyed' | 'claimed'
 }
 
 /**
@@ -86,13 +93,6 @@ type Knowledge = 'trusted' | 'unknown' | 'begun' | Chain
 
 /** The bucket has had objects that lead to its end. */
 const isStored = ({ base, last }: Chain): boolean => base !== undefined && last > 0
-
-interface Gathered {
-  readonly commits: readonly SavedCommit[]
-  readonly through: Index
-  /** More commits wait. */
-  readonly isFull: boolean
-}
 
 export class Uploader {
   /** By the wall clock: since when a commit waits for this host to upload it. */
@@ -110,8 +110,6 @@ export class Uploader {
   private notBeforeMs = Number.NEGATIVE_INFINITY
   private askedMs = Number.NEGATIVE_INFINITY
   private failures = 0
-  /** OWNER3: the host has made a claim since it marked the room. */
-  private isClaimed = false
   private stopped: { readonly led: boolean } | undefined
 
   constructor(host: UploaderHost) {
@@ -142,7 +140,7 @@ export class Uploader {
 
   /** The last version that the bucket has. Undefined: this uploader has sent nothing. */
   get sentThrough(): Timestamp | undefined {
-    return this.isClaimed && typeof this.known === 'object' ? this.known.last : undefined
+    return typeof this.known === 'object' && this.known.phase === 'claimed' ? this.known.last : undefined
   }
 
   /** After `stop`: whether it led then. */
@@ -253,7 +251,7 @@ export class Uploader {
   /** Passes over entries that change no saved row. Returns whether nothing else is left to do. */
   private async skipsAll(): Promise<boolean> {
     if (this.mustAsk || this.needsBase) return false
-    const found = await this.gather(typeof this.known === 'object' ? this.known.last : undefined, 0, async () => {})
+    const found = await this.log.gather(this.place, typeof this.known === 'object' ? this.known.last : undefined)
     if (found === undefined || found.commits.length > 0) return false
     this.place = found.through
     return true
@@ -366,7 +364,8 @@ export class Uploader {
     return this.place > place ? chain : this.beginAnew(generation)
   }
 
-  private continueAt(place: Index, chain: Chain): Chain {
+  private continueAt(place: Index, found: Omit<Chain, 'phase'>): Chain {
+    const chain: Chain = { ...found, phase: 'surveyed' }
     this.place = place
     this.known = chain
     this.log.release(place)
@@ -382,21 +381,23 @@ export class Uploader {
   private async send(chain: Chain, reserve: Reserve): Promise<void> {
     const { core, objectStore } = this.host
     const begunMs = core.clock.wall()
+    const damage = this.host.damage?.()
+    if (damage !== undefined && this.base === undefined) chain.base = undefined
     let snapshot = this.needsBase ? await core.snapshot({ ...locally, isWhole: true }) : undefined
     try {
-      const found = await this.gather(chain.last, changesBytesMax, reserve)
+      const found = await this.log.gather(this.place, chain.last, changesBytesMax, reserve)
       if (found === undefined) return await this.send(await this.afterGap(chain), reserve)
       const { commits, through, isFull } = found
       const { generation, last: after } = chain
       const newest = commits.at(-1)
-      if (!this.isClaimed && (newest !== undefined || snapshot !== undefined)) {
+      if (newest !== undefined) this.unsentSinceMs = Math.min(this.unsentSinceMs ?? begunMs, commits[0]!.wallMs)
+      if (chain.phase === 'surveyed' && (newest !== undefined || snapshot !== undefined)) {
         await this.host.ownership.renew()
-        this.isClaimed = true
+        chain.phase = 'claimed'
         if (this.known !== chain) return
       }
       if (newest !== undefined) {
         this.assertRuns()
-        this.unsentSinceMs = Math.min(this.unsentSinceMs ?? begunMs, commits[0]!.wallMs)
         const content = encodeCommits(commits)
         if (!isFull) this.pace('changes')
         const { at: last, wallMs: timeMs } = newest
@@ -410,47 +411,20 @@ export class Uploader {
         this.log.release(through)
       }
       this.place = through
+      if (isStored(chain) && !isFull) this.host.onStored?.(endOf(chain))
       if (this.isRestorable(chain)) this.unsentSinceMs = this.isSaved ? undefined : isFull ? chain.timeMs : begunMs
       const version = snapshot && parseVersion(snapshot.version)
       if (snapshot === undefined || version === undefined || (isFull && chain.last < version)) return
       // Entries that change nothing have versions, too. The name has that of the last commit, so
       // that a restore sees no gap between the changes and this base.
-      this.startBase(chain, snapshot, commits.findLast(({ at }) => at <= version)?.at ?? after)
+      this.startBase(chain, snapshot, commits.findLast(({ at }) => at <= version)?.at ?? after, damage)
       snapshot = undefined
     } finally {
       if (snapshot !== undefined) core.release(snapshot.name)
     }
   }
 
-  /**
-   * Whole entries after `place`, until they exceed the size. Undefined: the log has dropped some.
-   */
-  private async gather(
-    after: Timestamp | undefined,
-    bytesMax: number,
-    reserve: Reserve,
-  ): Promise<Gathered | undefined> {
-    const { applied } = this.log
-    const commits: SavedCommit[] = []
-    let through = this.place
-    for (let bytes = 0; through < applied; ) {
-      if (bytes > bytesMax) return { commits, through, isFull: true }
-      await reserve(bytes)
-      const part = await this.log.read(through)
-      if (part === 'gone' || part.through <= through) return undefined
-      for (const { at, wallMs, ops: all } of part.commits) {
-        const ops = all.filter(isSavedOp)
-        // The first commit shows that the room exists, even if it stays empty.
-        if (at <= (after ?? 0) || (ops.length === 0 && (after !== 0 || commits.length > 0))) continue
-        commits.push({ at, wallMs, ops })
-        for (const op of ops) bytes += bytesOf(op)
-      }
-      through = part.through
-    }
-    return { commits, through, isFull: false }
-  }
-
-  private startBase(chain: Chain, snapshot: CoreSnapshot, last: Timestamp): void {
+  private startBase(chain: Chain, snapshot: CoreSnapshot, last: Timestamp, damage: Damage | undefined): void {
     const { host } = this
     const { objectStore, limiter, core } = host
     const id = new Uint8Array(4)
@@ -472,7 +446,9 @@ export class Uploader {
         chain.base = { bytes: size, timeMs, key: named.key }
         chain.bytes -= bytes
         chain.objects -= objects
-        if (this.stopped === undefined) host.onBase(former?.timeMs)
+        if (this.stopped !== undefined) return
+        if (this.known === chain) host.onStored?.(endOf(chain))
+        host.onBase(former?.timeMs, damage)
       } catch (error) {
         this.failed(error)
         throw error

@@ -17,10 +17,10 @@ import { roomNameOf } from '../room-options.ts'
 import { noRoom } from '../rooms.ts'
 import type { VerifiedBackup, VerifyBackupOptions } from '../types.ts'
 import { type BackupHost, type BackupSettings, intervalMsDefault } from './backup-host.ts'
-import { isSavedOp } from './changes.ts'
 import { CommitLog } from './commit-log.ts'
 import { shownTime } from './commit-times.ts'
 import { Comparison } from './comparison.ts'
+import { type DamagedChains, isDamage } from './damage.ts'
 import { EncryptedObjectStore } from './encrypted-object-store.ts'
 import { registryFolder, roomFolder } from './names.ts'
 import { replay } from './replay.ts'
@@ -36,11 +36,12 @@ interface Uploads {
   /** Whether this awake room, or else the registry, is known to have nothing to upload. */
   isSaved(id: string | undefined): boolean
   isFenced(): boolean
+  readonly damaged: DamagedChains
 }
 
 interface Store {
   /** Undefined: the registry. */
-  readonly id: string | undefined
+  readonly row: RoomRow | undefined
   readonly what: string
   readonly folder: string
   readonly core: LocalCore
@@ -74,7 +75,7 @@ export class Verification {
     const names = await this.roomNames()
     progress.total = names.length
     this.advance(0)
-    const registry = { id: undefined, what: 'the register', folder: registryFolder, core: host.registry.core }
+    const registry = { row: undefined, what: 'the register', folder: registryFolder, core: host.registry.core }
     await this.verify(registry).catch(error => {
       // Without the bucket or a quorum, every room would fail alike.
       if (isTransient(error)) throw error
@@ -129,7 +130,7 @@ export class Verification {
     // In a cell, only a use keeps the room awake on the other hosts.
     const use = room.hold()
     try {
-      await this.verify({ id, what: `the room "${name}"`, folder: roomFolder(id), core: room.local })
+      await this.verify({ row, what: `the room "${name}"`, folder: roomFolder(id), core: room.local })
     } finally {
       use?.release()
       release()
@@ -137,7 +138,20 @@ export class Verification {
     }
   }
 
+  /** SAVE11 */
   private async verify(store: Store): Promise<void> {
+    const { damaged } = this.uploads
+    const known = damaged.of(store.row)
+    try {
+      await this.compare(store)
+      damaged.remove(known)
+    } catch (error) {
+      if (isDamage(error) && !store.core.isStopped) await damaged.add(store.row, error)
+      throw error
+    }
+  }
+
+  private async compare(store: Store): Promise<void> {
     const { objectStore } = this
     const { core, folder, what } = store
     // A replay needs a base that is no newer than the snapshot.
@@ -178,7 +192,7 @@ export class Verification {
   private async untilUploaded(store: Store, through: Timestamp, snapshot: string | undefined): Promise<void> {
     const { core } = store
     const endMs = core.clock.now() + this.waitMsMax
-    while (!this.uploads.isSaved(store.id) && !this.uploads.isFenced() && core.clock.now() < endMs) {
+    while (!this.uploads.isSaved(store.row?.id) && !this.uploads.isFenced() && core.clock.now() < endMs) {
       if (await this.isUploaded(store, through)) return
       await pause(core.clock, pollMs)
       this.advance(0)
@@ -195,14 +209,9 @@ export class Verification {
     const { last } = found.newest
     if (last >= through) return true
     // Commits that change no saved row are never uploaded.
-    let place = await log.find(last)
-    for (const { applied } = log; place !== undefined && place < applied; ) {
-      const part = await log.read(place)
-      if (part === 'gone' || part.through <= place) return false
-      if (part.commits.some(({ at, ops }) => at > last && at <= through && ops.some(isSavedOp))) return false
-      place = part.through
-    }
-    return place !== undefined
+    const place = await log.find(last)
+    const unsent = place === undefined ? undefined : await log.gather(place, last)
+    return unsent?.commits.every(({ at }) => at > through) === true
   }
 
   private mismatch({ what }: Store, how: string): HarmonyError {

@@ -8,6 +8,7 @@
  * is whole. Until the last one is there, no call passes, no timer runs and nothing is uploaded. So
  * a restore that fails or is killed can go on, or begin again with another moment.
  */
+import type { Op } from '../../api/types.ts'
 import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
 import { pause } from '../../core/pause.ts'
 import { isTransient } from '../../sync/protocol/errors.ts'
@@ -18,14 +19,15 @@ import type { BackupHost } from './backup-host.ts'
 import { CommitLog } from './commit-log.ts'
 import { shownTime } from './commit-times.ts'
 import { type EncryptedObjectStore, MissingKey } from './encrypted-object-store.ts'
-import { nextEpoch } from './epochs.ts'
+import { highWaterOfRegistry, nextEpoch } from './epochs.ts'
 import { fillFrom } from './fill.ts'
-import { newestFirst, registryFolder } from './names.ts'
+import { type HighWaterMark, newestFirst, registryFolder } from './names.ts'
 import type { WholeRestore } from './options.ts'
 import {
   deletedKey,
   deletedOf,
   epochKey,
+  highWaterKey,
   placeKey,
   restoredKey,
   restoringKey,
@@ -132,7 +134,8 @@ export async function restoreAll(
 async function work(host: BackupHost, objectStore: EncryptedObjectStore, requested: WholeRestore): Promise<void> {
   const { registry, changes } = host
   const { db } = registry
-  const saved = await savedRegistry(objectStore, requested.atMs, host.platform.clock.wall())
+  const highWater = await highWaterOfRegistry(objectStore.bucket)
+  const saved = await savedRegistry(objectStore, requested.atMs, host.platform.clock.wall(), highWater)
   if (saved.gap !== undefined && !requested.isPartial) throw withAdvice([saved.gap])
   if (saved.gap !== undefined) host.report(saved.gap)
   const begun = await db.get(restoringKey)
@@ -141,18 +144,23 @@ async function work(host: BackupHost, objectStore: EncryptedObjectStore, request
     await forEachOf(registry.rows(), roomsAtOnce, async ({ name }) => void (await changes.delete(name)))
     await db.put(restoringKey, requested.atMs)
   }
+  const newest =
+    requested.atMs === latest ? saved : await savedRegistry(objectStore, latest).catch(unlessDamaged(saved))
   const problems: HarmonyError[] = []
   const rooms = saved.rooms.filter(({ state }) => state === 'ready')
   await forEachOf(rooms, roomsAtOnce, async row => {
-    const problem = await restoreRoom(host, objectStore, requested, row)
+    const problem = await restoreRoom(host, objectStore, requested, row, newest.highWaterMarks.get(row.id))
     if (problem === undefined) return
-    const isYoung = problem.code === 'ABSENT' && Math.abs(saved.momentMs - row.createdMs) < youngMs
+    const isYoung =
+      problem.code === 'ABSENT' &&
+      !saved.highWaterMarks.has(row.id) &&
+      Math.abs(saved.momentMs - row.createdMs) < youngMs
     if (!requested.isPartial && !isYoung) problems.push(problem)
     else host.report(new HarmonyError(problem.code, `this room is left out: ${problem.message}`), row.name)
   })
   if (problems.length > 0) throw withAdvice(problems)
   await (saved.usedVersions === undefined ? db.delete(usedVersionsKey) : db.put(usedVersionsKey, saved.usedVersions))
-  await rememberOthers(host, objectStore, requested, saved)
+  await rememberOthers(host, saved, newest)
   await db.batch([
     { type: 'put', key: placeKey, value: objectStore.bucket.place },
     { type: 'put', key: epochKey, value: await nextEpoch(host, objectStore.bucket) },
@@ -162,7 +170,13 @@ async function work(host: BackupHost, objectStore: EncryptedObjectStore, request
 }
 
 /** Returns why the backup does not have the room. */
-async function restoreRoom(host: BackupHost, objectStore: EncryptedObjectStore, requested: WholeRestore, row: RoomRow) {
+async function restoreRoom(
+  host: BackupHost,
+  objectStore: EncryptedObjectStore,
+  requested: WholeRestore,
+  row: RoomRow,
+  highWater: HighWaterMark | undefined,
+) {
   const { registry, changes } = host
   const { name, limits, labels, creator, timersPaused, continues } = row
   if ((await changes.readyRow(name)) !== undefined || (await registry.db.get(restoringKey)) !== requested.atMs) return
@@ -174,7 +188,7 @@ async function restoreRoom(host: BackupHost, objectStore: EncryptedObjectStore, 
       ...(timersPaused !== undefined && { timersPaused }),
       ...(continues !== undefined && { continues }),
       async fill(room) {
-        const { gap } = await fillFrom(objectStore, row, requested.atMs, room.local).catch(error => {
+        const { gap } = await fillFrom(objectStore, row, requested.atMs, room.local, highWater).catch(error => {
           if (isHarmonyError(error, 'ABSENT') || isHarmonyError(error, 'CORRUPT')) problem = error
           if (requested.isPartial && error instanceof MissingKey) problem = error
           throw error
@@ -195,21 +209,16 @@ async function restoreRoom(host: BackupHost, objectStore: EncryptedObjectStore, 
 }
 
 /** Rooms that are in the bucket and not in this cell count as deleted, so they can be restored. */
-async function rememberOthers(
-  host: BackupHost,
-  objectStore: EncryptedObjectStore,
-  requested: WholeRestore,
-  saved: SavedRegistry,
-) {
+async function rememberOthers(host: BackupHost, saved: SavedRegistry, newest: SavedRegistry) {
   const { registry, platform } = host
-  const newest =
-    requested.atMs === latest ? saved : await savedRegistry(objectStore, latest).catch(unlessDamaged(saved))
   const nowMs = Math.floor(platform.clock.wall())
   const rooms = [...saved.rooms, ...newest.rooms].filter(({ state }) => state !== 'creating')
   const all = [...rooms.map(row => deletedOf(row, nowMs)), ...saved.deleted, ...newest.deleted]
   const others = new Map(all.map(row => [row.id, row]))
   for await (const { id } of registry.rows()) others.delete(id)
-  const ops = [...others.values()].map(value => ({ type: 'put', key: deletedKey(value), value }) as const)
+  const ops: Op[] = [...others.values()].map(value => ({ type: 'put', key: deletedKey(value), value }) as const)
+  for (const [id, value] of newest.highWaterMarks)
+    if (others.has(id)) ops.push({ type: 'put', key: highWaterKey(id), value })
   while (ops.length > 0) await registry.db.batch(ops.splice(0, batchRows))
 }
 
