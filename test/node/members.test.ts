@@ -1,7 +1,10 @@
 /** Members with a login, with replicas on disk, over real sockets. */
+import { once } from 'node:events'
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { type AddressInfo, connect, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { pipeline } from 'node:stream'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { z } from 'zod'
 import { deleteDatabase, listDatabases, open, startSignalingServer, testRules } from '../../platform/node/entry.ts'
@@ -350,6 +353,25 @@ describe('USER3 a user who is removed', () => {
     const again = await enter('ada again')
     await eventually(() => expect(accesses()).toEqual([false, false]))
     await assertRemoved(again)
+  })
+
+  it('gets the last commit also on a line that delivers in bursts', async () => {
+    await start()
+    const address = new URL(host.address)
+    const port = Number(address.port)
+    const line = createServer(member => {
+      pipeline(member, connect(port, '127.0.0.1'), member, () => clearInterval(bursts))
+      const bursts = setInterval(() => {
+        member.uncork()
+        member.cork()
+      }, 100)
+    }).listen(0, '127.0.0.1')
+    await once(line, 'listening')
+    address.port = `${(line.address() as AddressInfo).port}`
+    const db = await enter('ada', {}, { guest: address.href }).finally(() => line.close())
+    await Promise.all([host.db.put('before', 1), role('ada', false)])
+    await eventually(() => expect(accesses()).toEqual([false]))
+    expect(await db.get('before', local)).toBe(1)
   })
 
   it('gets a state, and no commit of the time between, if it is invited again', async () => {

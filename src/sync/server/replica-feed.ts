@@ -37,6 +37,9 @@ const gap: Answer = { type: 'changes', version: 0, batches: packBatches([{ versi
 
 type Rights = Pick<RightsWatch, 'current' | 'during' | 'in' | 'reach' | 'lookBack'>
 
+/** What a request proves about the answers before it. A prefetch proves only `sent`. */
+type Delivery = 'sent' | 'stored'
+
 /** The commits up to `through`. */
 interface Found {
   readonly commits: readonly CoreBatch[]
@@ -93,9 +96,9 @@ export class ReplicaFeed {
     const answer = this.tail.then(since => {
       this.queued--
       if (starts !== this.starts || this.isOver) throw superseded()
-      if (request.type !== 'moreChanges') return this.answerNow(request)
+      if (request.type !== 'moreChanges') return this.answerNow(request, 'stored')
       if (since === undefined) throw superseded()
-      return this.answerNow({ ...request, type: 'changes', since, isUrgent: false })
+      return this.answerNow({ ...request, type: 'changes', since, isUrgent: false }, 'sent')
     })
     this.tail = answer.then(
       one => (one.type === 'changes' && one !== gap && one.batches.length < prefetchBytesMax ? one.version : undefined),
@@ -104,10 +107,13 @@ export class ReplicaFeed {
     return answer
   }
 
-  private async answerNow(request: ReplicaRequest & { readonly type: 'rows' | 'changes' }): Promise<Answer> {
+  private async answerNow(
+    request: ReplicaRequest & { readonly type: 'rows' | 'changes' },
+    earlier: Delivery,
+  ): Promise<Answer> {
     this.state = request.type === 'changes' && !request.isUrgent && this.state === 'idle' ? 'waiting' : 'urgent'
     try {
-      return await (request.type === 'rows' ? this.page(request.after) : this.changes(request.since))
+      return await (request.type === 'rows' ? this.page(request.after) : this.changes(request.since, earlier))
     } catch (error) {
       this.unwatch()
       throw error
@@ -175,7 +181,7 @@ export class ReplicaFeed {
     return undefined
   }
 
-  private async changes(since: number): Promise<Answer> {
+  private async changes(since: number, earlier: Delivery): Promise<Answer> {
     const { rights } = this
     const found = await this.commitsAfter(since)
     if (found === undefined) return gap
@@ -185,6 +191,8 @@ export class ReplicaFeed {
     const closed = commits.findIndex(({ version }) => rights.during(version, version)?.access !== 'member')
     // The user has been no member for a while, or it is not known.
     if (closed === 0 && rights.current.access === 'member') return gap
+    // A member drops the answers of a connection that has ended. So it has to ask once more.
+    if (closed === 0 && earlier === 'sent') throw superseded()
     if (closed === 0) throw this.noMember()
     const sent = closed < 0 ? commits : commits.slice(0, closed)
     const batches = sent.map(({ version, ops }) => ({
