@@ -159,7 +159,10 @@ export interface Rooms {
   list(options?: ListRoomsOptions): RoomList
   /** Takes effect at once, also in a room that is awake. @throws ABSENT, VALIDATION */
   update(name: string, changes: RoomChanges): Promise<RoomInfo>
-  /** Ends the room's connections and removes its files. Resolves with whether it existed. */
+  /**
+   * Ends the room's connections and removes its files. Resolves with whether it existed.
+   * @throws TIMEOUT, UNAUTHORIZED or LOCKED if its newest commits do not reach the backup.
+   */
   delete(name: string): Promise<boolean>
   /**
    * Makes a new room from the backup of this one, also if it was deleted. Its timers are paused.

@@ -44,8 +44,15 @@ describe('a bucket that was emptied', () => {
       await w.write(1, 5000)
       await w.write(1)
     },
-    async 'a restore that fails'(w, empty) {
+    async 'a restore, before it reads'(w, empty) {
       empty()
+      await w.expectRestores(Math.floor(w.wall()))
+    },
+    async 'a restore that fails'(w, empty) {
+      // With the claims in place, only the replay can notice the loss.
+      const claims = w.bucket.namesOf('owner/')
+      empty()
+      for (const name of claims) w.bucket.objects.set(name, new Uint8Array())
       await expect(w.restore(Math.floor(w.wall()), 'copy')).rejects.toMatchObject({ code: 'ABSENT' })
     },
   }

@@ -5,13 +5,17 @@
  *
  * SAVE8  A host that misses one chain in the bucket trusts no other. It reports that, and marks all
  *       rooms, before that chain is saved again and hides the loss.
+ * SAVE14  A room is deleted or replaced only after the bucket has its commits. On a full disk, and
+ *       for a room that cannot be read, the host reports the loss instead.
  */
 
 import { backoffMs } from '../../base/backoff.ts'
 import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
 import type { Timestamp } from '../../base/ids.ts'
+import { readDefaults } from '../../core/options.ts'
 import type { LocalCore } from '../../local/local-core.ts'
 import type { Cancel, Clock } from '../../platform.ts'
+import { LimitError } from '../../sync/protocol/errors.ts'
 import type { Listed } from '../local-list.ts'
 import {
   type AwakeRoom,
@@ -27,24 +31,28 @@ import type { BackupStats, VerifiedBackup, VerifyBackupOptions } from '../types.
 import type { BackupHost, BackupSettings } from './backup-host.ts'
 import { addressOf } from './bucket.ts'
 import { DamagedChains, isDamage } from './damage.ts'
-import { EncryptedObjectStore } from './encrypted-object-store.ts'
-import { fillFrom } from './fill.ts'
+import { EncryptedObjectStore, MissingKey } from './encrypted-object-store.ts'
+import { highWaterOfRegistry } from './epochs.ts'
+import { filledRow, fillFrom } from './fill.ts'
 import { HighWaterMarks } from './high-water-marks.ts'
 import { registryFolder, roomFolder } from './names.ts'
 import { Ownership } from './ownership.ts'
 import { erase, prune } from './prune.ts'
-import { type Deleted, deletedKey, deletedOf, deletedPrefix } from './registry-rows.ts'
+import { type Deleted, deletedKey, deletedOf, deletedPrefix, rememberOthers, savedRegistry } from './registry-rows.ts'
 import { replay } from './replay.ts'
 import { afterExpiry, Retention } from './retention.ts'
+import { roomAt } from './room-lookup.ts'
 import { survey } from './survey.ts'
 import { UploadLimiter } from './upload-limiter.ts'
 import { Uploader } from './uploader.ts'
 import { Verification } from './verify.ts'
-import { forEachOf, Places, within } from './waits.ts'
+import { forEachOf, Places, whileProgressing, within } from './waits.ts'
 import { admit, restoreAll } from './whole-restore.ts'
 
 /** How long the last upload may take. Callers wait while a room goes to sleep, so that is short. */
 const tailMs = { sleep: 1000, delete: 5000, close: 5000, marks: 500, registry: 2000, restore: 30_000 } as const
+/** A deletion is refused after so long without a completed upload. */
+const stalledMs = 20_000
 const retryPolicy = { minMs: 1000, maxMs: 8000 }
 /**
  * Differs from 0.3, which took a room with a former key for saved. So each room is checked once.
@@ -167,7 +175,21 @@ export class Backups {
   }
 
   /** OWNER1: the operator's overrule. */
-  takeOver(): Promise<void> {
+  async takeOver(): Promise<void> {
+    const reportIncomplete = (cause: HarmonyError): void => {
+      const message = `some rooms of the former owner may not be found by their names: ${cause.message}`
+      this.host.report(new HarmonyError(cause.code, message, { cause }))
+    }
+    const { objectStore, clock } = this
+    const highWater = await highWaterOfRegistry(objectStore.bucket)
+    const saved = await savedRegistry(objectStore, Number.POSITIVE_INFINITY, clock.wall(), highWater).catch(error => {
+      // A backup that cannot be read must not keep this host from saving.
+      if (error instanceof MissingKey || isHarmonyError(error, 'CORRUPT')) reportIncomplete(error)
+      else if (!isHarmonyError(error, 'ABSENT')) throw error
+    })
+    if (saved?.gap !== undefined) reportIncomplete(saved.gap)
+    // First, because the next generation of the registry hides this one.
+    if (saved !== undefined) await rememberOthers(this.host, [saved])
     return this.ownership.takeOver()
   }
 
@@ -236,15 +258,13 @@ export class Backups {
     as: string,
     replaces: boolean,
   ): Promise<{ row: RoomRow; momentMs: number }> {
-    const { host, objectStore } = this
-    const { source, isLive } = await this.roomAt(name, atMs)
+    const { host, objectStore, ownership } = this
     const present = await host.registry.get(as)
     if (!replaces && present?.state === 'ready') {
       const remedy = 'restore under another name, with as (--as), or in its place, with replace (--replace)'
       throw new HarmonyError('EXISTS', `there is a room "${as}" already; ${remedy}`)
     }
-    // The newest objects may be those of another host.
-    if (atMs === Number.POSITIVE_INFINITY) await this.ownership.check()
+    const { source, isLive } = await roomAt({ host, objectStore, ownership, name, atMs })
     const isSaved = isLive && (await this.flushUpTo(source, atMs))
     let momentMs = 0
     let unsent: string | undefined
@@ -402,11 +422,40 @@ export class Backups {
     if (isDamage(failure)) await this.damaged.add({ id, name }, failure)
   }
 
-  /** Before a room is deleted. Returns its name if it sleeps with unsent commits. */
+  /** SAVE14. Returns the name of the room if it may go although commits are unsent. */
   private async sendLast(row: RoomRow | undefined): Promise<string | undefined> {
     if (row?.state !== 'ready') return undefined
-    await this.flush(row, tailMs.delete).catch(() => {})
-    return this.due().find(({ id }) => id === row.id)?.name
+    const { host, clock, objectStore } = this
+    let core: LocalCore | undefined
+    try {
+      await this.withUploader(row, async (uploader, { local }) => {
+        core = local
+        // A follower may not have applied the last commits yet. Without a quorum, it never will.
+        const catchUp = async () => local.getMany([filledRow], readDefaults)
+        if (host.cell.hosts.length > 1) await within(clock, tailMs.delete, catchUp(), 'no quorum').catch(() => {})
+        const limitMs = host.space.isFull ? tailMs.delete : stalledMs
+        await whileProgressing(clock, limitMs, uploader.flush(), () => objectStore.counts.objects, 'no upload ended')
+      })
+      return undefined
+    } catch (cause) {
+      if (!host.isOpen) throw cause
+      if (host.space.isFull || (await this.isUnreadable(core, cause)))
+        // A leader reports the loss when its room closes.
+        return this.uploaders.get(row.id)?.leads ? undefined : row.name
+      const message = `the room "${row.name}" is kept, because ${objectStore.bucket.place} may lack its newest commits. Try again when the backup works: ${messageOf(cause)}`
+      throw new HarmonyError(isHarmonyError(cause) ? cause.code : 'TIMEOUT', message, { cause })
+    }
+  }
+
+  /** Whether the room itself has failed an upload. @param core Undefined: it did not wake. */
+  private async isUnreadable(core: LocalCore | undefined, cause: unknown): Promise<boolean> {
+    if (isHarmonyError(cause, 'CORRUPT') || (core === undefined && isHarmonyError(cause, 'ABSENT'))) return true
+    if (cause instanceof LimitError || (core?.isStopped === false && !isHarmonyError(cause, 'CLOSED'))) return false
+    // Such a failure may never end, so it protects the room only while the bucket fails, too.
+    return within(this.clock, tailMs.delete, this.ownership.check(), 'no answer').then(
+      () => true,
+      () => false,
+    )
   }
 
   /** Returns whether the room has sent all its commits. */
@@ -421,8 +470,15 @@ export class Backups {
     }
   }
 
-  /** Wakes the room only if it has something to send. */
-  private async flush(room: Pick<RoomRow, 'id' | 'name'>, limitMs: number | undefined): Promise<void> {
+  private flush(room: Listed, limitMs: number | undefined): Promise<void> {
+    const failure = `the newest commits of "${room.name}" did not reach ${this.objectStore.bucket.place}`
+    return this.withUploader(room, uploader =>
+      limitMs === undefined ? uploader.flush() : within(this.clock, limitMs, uploader.flush(), failure),
+    )
+  }
+
+  /** Does nothing for a room that sleeps with nothing to send. */
+  private async withUploader(room: Listed, run: (uploader: Uploader, room: AwakeRoom) => Promise<void>): Promise<void> {
     const { host } = this
     if (!this.waiting.has(room.id) && !host.list.isUnsent(room.id) && host.hibernation.stateOf(room.id) === 'asleep')
       return
@@ -430,9 +486,8 @@ export class Backups {
     // Only the end of a use lets a room go to sleep again.
     attended.room.hold()?.release()
     try {
-      const flushing = this.uploaders.get(room.id)?.flush() ?? Promise.resolve()
-      const failure = `the newest commits of "${room.name}" did not reach ${this.objectStore.bucket.place}`
-      await (limitMs === undefined ? flushing : within(this.clock, limitMs, flushing, failure))
+      const uploader = this.uploaders.get(room.id)
+      if (uploader !== undefined) await run(uploader, attended.room)
     } finally {
       attended.release()
     }
@@ -471,28 +526,6 @@ export class Backups {
     }
     this.cancelRetry = undefined
     this.retryLater(failures)
-  }
-
-  /** The room that had this name at the moment, or else the nearest one. @throws ABSENT */
-  private async roomAt(name: string, atMs: number): Promise<{ source: RoomRow | Deleted; isLive: boolean }> {
-    const { registry } = this.host
-    const row = await registry.get(name)
-    const live = row?.state === 'ready' ? row : undefined
-    const deleted = await registry.db.scan<Deleted>({ prefix: [...deletedPrefix, name] }).toArray()
-    const all = [...deleted.map(({ value }) => value).filter(({ id }) => id !== live?.id), ...(live ? [live] : [])]
-    all.sort((a, b) => a.createdMs - b.createdMs)
-    let found = all.findLast(({ createdMs }) => createdMs <= atMs) ?? all[0]
-    // A fast clock has dated these rooms. Each may have begun with the end of its predecessor.
-    for (const next of all.filter(({ createdMs }) => createdMs > Math.max(atMs, this.clock.wall()))) {
-      if (found === undefined || found === live) break
-      const former = await survey(this.objectStore.bucket, roomFolder(found.id))
-      const endMs = former?.newest.timeMs ?? 0
-      if (Math.min(endMs, this.clock.wall()) < atMs) found = next
-    }
-    // After a whole restore, a room that was created later may count as deleted.
-    const source = atMs === Number.POSITIVE_INFINITY ? (live ?? found) : found
-    if (source !== undefined) return { source, isLive: source === live }
-    throw new HarmonyError('ABSENT', `there is no room "${name}", and no deleted one of this name has a backup`)
   }
 
   /** A busy room has many bases a day and a long list, so only the first base of a day prunes. */

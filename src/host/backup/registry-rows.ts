@@ -8,12 +8,14 @@
  *   ['backup', 'deleted', name, id]  a `Deleted`: it leads from a name to the objects of its room
  *   ['backup', 'uploaded', id]       the `HighWaterMark` of a room
  */
+import type { Op } from '../../api/types.ts'
 import { unwrap } from '../../base/errors.ts'
 import { decodeKey } from '../../core/encoding/key.ts'
 import { decodeValue } from '../../core/encoding/value-decode.ts'
 import type { CoreOp } from '../../core/ports.ts'
 import type { RoomRow } from '../ports.ts'
 import { usedVersionsKey } from '../used-versions.ts'
+import type { BackupHost } from './backup-host.ts'
 import type { EncryptedObjectStore } from './encrypted-object-store.ts'
 import { type HighWaterMark, registryFolder } from './names.ts'
 import { type Replayed, replay } from './replay.ts'
@@ -93,5 +95,37 @@ export async function savedRegistry(
     highWaterMarks: marks as Map<string, HighWaterMark>,
     rooms: [...rooms.values()] as RoomRow[],
     deleted: [...deleted.values()] as Deleted[],
+  }
+}
+
+const batchRows = 1000
+
+/**
+ * Rooms that are in the bucket and not in this cell count as deleted, so they can be restored.
+ * @param saved The newest last.
+ */
+export async function rememberOthers(
+  { registry, platform }: BackupHost,
+  saved: readonly SavedRegistry[],
+): Promise<void> {
+  const nowMs = Math.floor(platform.clock.wall())
+  const others = new Map<string, Deleted>()
+  for (const { rooms, deleted } of saved) {
+    for (const row of deleted) others.set(row.id, row)
+    for (const row of rooms)
+      if (row.state === 'ready' || (row.state === 'deleting' && !others.has(row.id)))
+        others.set(row.id, deletedOf(row, nowMs))
+  }
+  for await (const { id } of registry.rows()) others.delete(id)
+  const ops: Op[] = []
+  for (const [id, value] of saved.at(-1)!.highWaterMarks)
+    if (others.has(id)) ops.push({ type: 'put', key: highWaterKey(id), value })
+  // The retention counts from the later deletion.
+  for await (const { value } of registry.db.scan<Deleted>({ prefix: deletedPrefix }))
+    if (value.deletedMs >= (others.get(value.id)?.deletedMs ?? 0)) others.delete(value.id)
+  for (const value of others.values()) ops.push({ type: 'put', key: deletedKey(value), value })
+  while (ops.length > 0) {
+    const batch = ops.splice(0, batchRows)
+    await registry.surely(() => registry.db.batch(batch))
   }
 }

@@ -12,6 +12,20 @@ export function within<T>(clock: Timers, ms: number, work: Promise<T>, failure: 
   })
 }
 
+/** As `within`, but the time begins anew if `progress` has changed during it. */
+export function whileProgressing<T>(
+  clock: Timers,
+  ms: number,
+  work: Promise<T>,
+  progress: () => number,
+  failure: string,
+): Promise<T> {
+  const before = progress()
+  return within(clock, ms, work, failure).catch(error =>
+    progress() === before ? Promise.reject(error) : whileProgressing(clock, ms, work, progress, failure),
+  )
+}
+
 /** Lets a number of callers work at a time, in the order of their calls. */
 export class Places {
   private free: number

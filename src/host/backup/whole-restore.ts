@@ -8,7 +8,6 @@
  * is whole. Until the last one is there, no call passes, no timer runs and nothing is uploaded. So
  * a restore that fails or is killed can go on, or begin again with another moment.
  */
-import type { Op } from '../../api/types.ts'
 import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
 import { pause } from '../../core/pause.ts'
 import { isTransient } from '../../sync/protocol/errors.ts'
@@ -23,17 +22,7 @@ import { highWaterOfRegistry, nextEpoch } from './epochs.ts'
 import { fillFrom } from './fill.ts'
 import { type HighWaterMark, newestFirst, registryFolder } from './names.ts'
 import type { WholeRestore } from './options.ts'
-import {
-  deletedKey,
-  deletedOf,
-  epochKey,
-  highWaterKey,
-  placeKey,
-  restoredKey,
-  restoringKey,
-  type SavedRegistry,
-  savedRegistry,
-} from './registry-rows.ts'
+import { epochKey, placeKey, rememberOthers, restoredKey, restoringKey, savedRegistry } from './registry-rows.ts'
 import { assertKeyOfEnd } from './survey.ts'
 import { forEachOf } from './waits.ts'
 
@@ -43,7 +32,6 @@ const pollMs = 250
 /** A room this young may have reached the registry's backup, and no backup of its own. */
 const youngMs = 60_000
 const problemsShown = 10
-const batchRows = 1000
 
 const howToRestore = 'with --restore (the option restore of createHost)'
 
@@ -160,7 +148,7 @@ async function work(host: BackupHost, objectStore: EncryptedObjectStore, request
   })
   if (problems.length > 0) throw withAdvice(problems)
   await (saved.usedVersions === undefined ? db.delete(usedVersionsKey) : db.put(usedVersionsKey, saved.usedVersions))
-  await rememberOthers(host, saved, newest)
+  await rememberOthers(host, [saved, newest])
   await db.batch([
     { type: 'put', key: placeKey, value: objectStore.bucket.place },
     { type: 'put', key: epochKey, value: await nextEpoch(host, objectStore.bucket) },
@@ -206,20 +194,6 @@ async function restoreRoom(
     if (!isHarmonyError(cause, 'ABSENT')) throw cause
     throw new HarmonyError('TIMEOUT', `another host has given up the restore of the room "${name}"`, { cause })
   }
-}
-
-/** Rooms that are in the bucket and not in this cell count as deleted, so they can be restored. */
-async function rememberOthers(host: BackupHost, saved: SavedRegistry, newest: SavedRegistry) {
-  const { registry, platform } = host
-  const nowMs = Math.floor(platform.clock.wall())
-  const rooms = [...saved.rooms, ...newest.rooms].filter(({ state }) => state !== 'creating')
-  const all = [...rooms.map(row => deletedOf(row, nowMs)), ...saved.deleted, ...newest.deleted]
-  const others = new Map(all.map(row => [row.id, row]))
-  for await (const { id } of registry.rows()) others.delete(id)
-  const ops: Op[] = [...others.values()].map(value => ({ type: 'put', key: deletedKey(value), value }) as const)
-  for (const [id, value] of newest.highWaterMarks)
-    if (others.has(id)) ops.push({ type: 'put', key: highWaterKey(id), value })
-  while (ops.length > 0) await registry.db.batch(ops.splice(0, batchRows))
 }
 
 const unlessDamaged =
