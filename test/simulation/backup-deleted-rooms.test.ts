@@ -175,6 +175,16 @@ describe('SAVE14: a room with unsent commits', () => {
     expect(w.machine.roomIds).toHaveLength(2)
   })
 
+  it('is deleted after a new base, if its backup is known to be damaged', async () => {
+    const w = await world()
+    await put(w, 'damaged')
+    w.bucket.objects.get(w.bucket.namesOf(w.id)[0]!)!.reverse()
+    await w.cluster.run(w.host.verifyBackup())
+    await w.cluster.advance(10_000)
+    await remove(w)
+    expect(await restored(w)).toBe('damaged')
+  })
+
   it('is deleted after a slow upload, also by two callers', async () => {
     const w = await world()
     await beforeEachPut(w, () => pause(w.machine.process.platform.clock, 8000))

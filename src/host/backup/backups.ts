@@ -433,6 +433,8 @@ export class Backups {
         // A follower may not have applied the last commits yet. Without a quorum, it never will.
         const catchUp = async () => local.getMany([filledRow], readDefaults)
         if (host.cell.hosts.length > 1) await within(clock, tailMs.delete, catchUp(), 'no quorum').catch(() => {})
+        // SAVE11: this is the last chance for a new base.
+        if (this.damaged.of(row) !== undefined) uploader.doubt()
         const limitMs = host.space.isFull ? tailMs.delete : stalledMs
         await whileProgressing(clock, limitMs, uploader.flush(), () => objectStore.counts.objects, 'no upload ended')
       })
@@ -480,8 +482,8 @@ export class Backups {
   /** Does nothing for a room that sleeps with nothing to send. */
   private async withUploader(room: Listed, run: (uploader: Uploader, room: AwakeRoom) => Promise<void>): Promise<void> {
     const { host } = this
-    if (!this.waiting.has(room.id) && !host.list.isUnsent(room.id) && host.hibernation.stateOf(room.id) === 'asleep')
-      return
+    const isUnsent = this.waiting.has(room.id) || host.list.isUnsent(room.id) || this.damaged.of(room) !== undefined
+    if (!isUnsent && host.hibernation.stateOf(room.id) === 'asleep') return
     const attended = await host.attend(room)
     // Only the end of a use lets a room go to sleep again.
     attended.room.hold()?.release()
