@@ -201,8 +201,8 @@ export class DraftedCore implements Data {
     for (;;) {
       if (this.coming === undefined && this.isDue()) await this.takePreview()
       if (this.coming === undefined && found.length > 0 && !awaitsPreview()) return packBatches(found)
-      // The preview became stale while it was made, and no commit will end the wait.
-      if (this.coming === undefined && this.isStale && this.isOfflineGuest() && this.isDue()) continue
+      // The preview became stale while it was made, when `renew` had no wait to end.
+      if (this.coming === undefined && this.isDue()) continue
       const next = feed.inner.next()
       // Commits up to the coming preview are there already.
       if (this.coming !== undefined || (this.isProgressRequested && !awaitsPreview())) feed.inner.flush()
