@@ -26,7 +26,7 @@ export class TabWatch {
   private readonly host: TabWatchHost
   /** The last version that was received, for each space of the request. */
   private versions: string[] = []
-  /** The cluster that these versions belong to. Undefined: they are of no use. */
+  /** The cluster of these versions, or of the first `since`. Undefined: they are of no use. */
   private cluster: string | undefined
   /** The watch at a holder. */
   private current: { readonly connection: Connection; readonly name: string } | undefined
@@ -39,11 +39,15 @@ export class TabWatch {
     this.space = space
     this.request = request
     this.host = host
+    this.cluster = host.cluster()
   }
 
   /** @param mayHaveMissed Commits between the caller's request and this start are unknown. */
   started(connection: Connection, watching: Result<'watch'>, request: CoreWatch, mayHaveMissed: boolean): void {
     const { watch: name, version, versions = [version] } = watching
+    const hasSince = (request.spaces ?? [request]).some(({ since }) => since !== undefined)
+    // The holder may have looked for `since` in another history. `next` opens a new watch.
+    if (hasSince && this.cluster !== this.host.cluster()) return void connection.send(this.space, 'unwatch', [name])
     this.current = { connection, name }
     // If the holder cannot start at `since`, it names another version and owes a `resync`. Should
     // it end before that, the next holder must owe it, too.
@@ -70,7 +74,7 @@ export class TabWatch {
 
   async next(connection: Connection): Promise<Uint8Array> {
     try {
-      if (!this.isClosed && this.current?.connection !== connection) await this.resume(connection)
+      while (!this.isClosed && this.current?.connection !== connection) await this.resume(connection)
     } catch (error) {
       // The holder is behind this watch and has no leader, so it has nothing to report for now.
       if (this.isProgressRequested && isHarmonyError(error, 'NO_QUORUM')) return packBatches([])

@@ -96,6 +96,26 @@ describe('when the holder ends', () => {
     expect(batches).toMatchObject([2, 3, 3].map(value => ({ value: { resync: false, events: [{ value }] } })))
   })
 
+  test.each(['resumes', 'starts'])('RPC11 a watch that %s while the data are replaced gets a resync', async how => {
+    const { cluster, browser, tabs, dbs, others, run } = await browserWith(2, 1)
+    const [holder, db] = dbs
+    const first = db.watch({ prefix: 'k' })
+    await run(db.put(['k', 0], 'discarded'))
+    const since = (await run(first.next())).value!.version
+    for (let n = 1; n < 9; n++) await run(others[0]!.put(['k', n], n))
+    browser.cut(tabs[1])
+    await cluster.advance(500)
+    const deliver = delay(tabs[1].port!)
+    const watch = how === 'resumes' ? first : db.watch({ prefix: 'k' }, { since })
+    const next = watch.next()
+    await run(holder.cluster.join({ ...room, onConflict: 'discard-local' }))
+    await run(holder.get(['k', 1]))
+    deliver()
+    expect((await run(next)).value).toMatchObject({ resync: true })
+    await run(holder.put(['k', 9], 9))
+    expect((await run(watch.next())).value).toMatchObject({ resync: false, events: [{ value: 9 }] })
+  })
+
   test('RPC11 a watch gets a resync if the data are those of another cluster by then', async () => {
     const { browser, tabs, dbs, others, run } = await browserWith(2, 1)
     const [holder, db] = dbs
