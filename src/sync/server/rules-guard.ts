@@ -40,18 +40,21 @@ export interface RulesGuardOptions {
 }
 
 export class RulesGuard {
-  /** The error of damaged data that have kept the rules from being compared. */
-  damage: unknown
   private readonly options: RulesGuardOptions
   private stop: Cancel | undefined
   private reportedInForce: boolean | undefined
   private reportedTimeline: string | undefined
   /** Why the last attempt has failed. */
-  private problem = ''
+  private failure: unknown
   private onReported: () => void = () => {}
 
   constructor(options: RulesGuardOptions) {
     this.options = options
+  }
+
+  /** The error of damaged data that have kept the rules from being compared. */
+  get damage(): unknown {
+    return isPermanentDamage(this.failure) ? this.failure : undefined
   }
 
   /** Runs until `close`. Resolves when the rules were compared for the first time, or cannot be. */
@@ -86,10 +89,8 @@ export class RulesGuard {
       onError: error => {
         // Otherwise the operator would not hear why guests are not admitted.
         const isPermanent = !isTransient(error) || (isHarmonyError(error, 'CONFLICT') && error.retryable)
-        const problem = String(error)
-        if (isPermanent && problem !== this.problem) report(error)
-        this.problem = problem
-        this.damage = isPermanentDamage(error) ? error : undefined
+        if (isPermanent && String(error) !== String(this.failure)) report(error)
+        this.failure = error
         if (this.damage !== undefined) this.onReported()
       },
     })
