@@ -27,6 +27,7 @@ import { loneCell } from './lone-cell.ts'
 import { hasMarker, lostRoom } from './marker.ts'
 import type { AwakeRoom, Cell, Hold, HostPlatform, MakeService, RoomPlace, RoomRow, StopReason } from './ports.ts'
 import { howToRebuild, Registry, type RowEntry } from './registry.ts'
+import { SummaryWriter } from './registry-summary.ts'
 import { type Creation, RoomChanges } from './room-changes.ts'
 import { RoomConnections } from './room-connections.ts'
 import { hostLimitsDefault, roomLimitsDefault, roomNameOf } from './room-options.ts'
@@ -171,11 +172,14 @@ export class HostCore implements RoomsHost {
     await this.changes.sweep()
     // A cell wakes the rooms of a new list itself.
     if (!this.list.isWhole && this.cell.hosts.length === 1) await this.list.fill(registry.rows())
+    const summary = new SummaryWriter(this.platform.disk, registry)
     void registry.watch({
+      onChanges: changes => summary.onChanges(changes),
       onRow: (name, entry) => this.onRow(name, entry),
       onGone: () => this.changes.sweepLater(0),
       onGap: () => {
         // After a failure the watch fails, too, and reports another gap.
+        summary.refresh().catch(() => {})
         for (const name of this.places.keys()) this.refresh(name).catch(() => {})
         this.changes.sweepLater()
       },

@@ -24,6 +24,10 @@ export interface HostDisk {
   readRow(id: string): Uint8Array | undefined
   /** Replaces that file, and does not sync it. @throws QUOTA, STORAGE_LOST */
   writeRow(id: string, bytes: Uint8Array): void
+  /** The file of `registry-summary.ts`, if there is one. @throws STORAGE_LOST */
+  readSummary(): Uint8Array | undefined
+  /** As `writeRow`. */
+  writeSummary(bytes: Uint8Array): void
   /** Creates the directory if it is missing. */
   open(name: string): Promise<Directory>
   /** Removes a closed directory with all its files, if it is there. */

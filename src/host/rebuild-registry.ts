@@ -5,16 +5,21 @@
  * HOST9  A rebuild deletes no room, and guesses no name: users could enter the wrong room. A room
  *       whose name is unknown or taken gets a placeholder, which a later rebuild can replace.
  */
+import type { Op } from '../api/types.ts'
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { generateSecret } from '../base/secret.ts'
 import { membershipOf } from '../cluster/peer-types.ts'
 import { invalid, shown } from '../core/options.ts'
+import { restoredKey, restoringKey } from './backup/registry-rows.ts'
 import { fingerprintOf, type HostKeys } from './host-keys.ts'
 import { LocalList } from './local-list.ts'
 import type { HostPlatform, RoomRow } from './ports.ts'
+import { formerKey, rebuiltKey } from './registration.ts'
 import { Registry } from './registry.ts'
+import { mergedSummary, type Summary, storedSummary, summaryOf } from './registry-summary.ts'
 import { roomNameOf } from './room-options.ts'
 import { copiedRow, copyRow } from './row-copies.ts'
+import { usedVersionsKey } from './used-versions.ts'
 
 export interface RebuildOptions {
   readonly platform: HostPlatform
@@ -35,7 +40,10 @@ export interface RebuiltRoom {
 const placeholderOf = (id: string): string => `unnamed.${id}`
 const isUnnamed = ({ id, name }: RoomRow): boolean => name === placeholderOf(id)
 
-/** It is safe to repeat. @throws LOCKED, UNAUTHORIZED, VALIDATION, and errors of the storage. */
+/**
+ * It is safe to repeat. @throws EXISTS, LOCKED, UNAUTHORIZED, VALIDATION, and errors of the
+ * storage.
+ */
 export async function rebuildRegistry(options: RebuildOptions): Promise<RebuiltRoom[]> {
   const list = await LocalList.open(options.platform, options.report)
   try {
@@ -82,9 +90,24 @@ async function rebuild(options: RebuildOptions, registry: Registry, list: LocalL
   const { disk } = platform
   const registered = new Map((await registry.busyRows()).map(row => [row.id, row]))
   for await (const row of registry.rows()) registered.set(row.id, row)
-  const copies = new Map(disk.roomIds().flatMap(id => (registered.has(id) ? [] : [[id, copiedRow(disk, id)] as const])))
+  const ids = disk.roomIds()
+  const [own, stored] = [await summaryOf(registry), storedSummary(disk)]
+  const summary = mergedSummary(stored ?? {}, own)
+  if (summary.restore === 'unfinished')
+    throw new HarmonyError('EXISTS', 'the restore of these rooms has not ended; repeat it in an empty directory')
+  const isOutdated = stored === undefined ? ids.some(id => !registered.has(id)) : isBehind(own, stored)
+  // The directories overrule an outdated registry, but a deletion is final.
+  const kept = isOutdated
+    ? [...registered.values()].flatMap((row): RoomRow[] =>
+        row.state === 'deleting' ? [{ ...row, isAside: true }] : [],
+      )
+    : [...registered.values()]
+  const keptIds = new Set(kept.map(({ id }) => id))
+  const copies = new Map(
+    ids.filter(id => !keptIds.has(id)).map(id => [id, copiedRow(disk, id) ?? asReady(registered.get(id))]),
+  )
   const opens = ({ sealed }: RoomRow): boolean => keys.fingerprints.includes(fingerprintOf(sealed))
-  const known = [...registered.values(), ...copies.values()].filter(row => row !== undefined)
+  const known = [...(isOutdated ? [] : kept), ...copies.values()].filter(row => row !== undefined)
   if (known.length > 0 && !known.some(opens))
     throw new HarmonyError('UNAUTHORIZED', 'wrong host key: these rooms were sealed with another one')
 
@@ -101,18 +124,48 @@ async function rebuild(options: RebuildOptions, registry: Registry, list: LocalL
     const unknown = { limits: {}, labels: {}, createdMs: Math.floor(platform.clock.wall()), timersPaused: true }
     return [{ id, name, state: 'ready', founder: 'self', sealed: newSecretFor(id), ...unknown }]
   })
-  const rows = withNames([...registered.values(), ...withoutRivals(found, [...registered.values()])], names)
+  const usable = kept.map(row => (isOutdated && !opens(row) ? { ...row, sealed: newSecretFor(row.id) } : row))
+  const rows = withNames([...usable, ...withoutRivals(found, kept)], names)
   const changed = rows.filter(row => row !== registered.get(row.id))
   // The copies come first, so a rebuild that is interrupted finds the same names again.
   for (const row of changed) copyRow(disk, row)
   await list.fill(list.isWhole ? changed : rows)
-  await registry.replaceRows(
-    rows,
-    changed.flatMap(({ id }) => registered.get(id) ?? []),
-  )
+  await registry.replaceRows(rows, [
+    ...changed.flatMap(noteOf),
+    ...opsOf({ ...summary, positions: isOutdated ? summary.positions : undefined }),
+  ])
+  const served = new Set(rows.map(({ name }) => name))
+  for (const { id, name } of registered.values()) {
+    if (served.has(name) || disk.has(id)) continue
+    options.report(
+      new HarmonyError('ABSENT', `the room "${name}" of the older register is left out: ${disk.pathOf(id)} is gone`),
+    )
+  }
   return rows
     .filter(({ state }) => state === 'ready')
     .map(row => ({ id: row.id, name: row.name, isUnnamed: isUnnamed(row), hasNewSecret: newSecrets.has(row.id) }))
+}
+
+const isBehind = (own: Summary, stored: Summary): boolean =>
+  [...(stored.positions ?? [])].some(([epoch, last]) => last > (own.positions?.get(epoch) ?? -1))
+
+/** The creation may have ended since, and a start would delete the room. */
+function asReady(row: RoomRow | undefined): RoomRow | undefined {
+  if (row === undefined) return undefined
+  const { isAside: _, touchedMs: __, ...rest } = row
+  return { ...rest, state: 'ready' }
+}
+
+const noteOf = ({ name, state, createdMs }: RoomRow): Op[] =>
+  state === 'ready' ? [{ type: 'put', key: rebuiltKey(name), value: createdMs }] : []
+
+function opsOf({ restore, usedVersions, positions }: Summary): Op[] {
+  const ops: Op[] = [{ type: 'delete', key: restoringKey }]
+  if (restore !== undefined) ops.push({ type: 'put', key: restoredKey, value: restore })
+  if (usedVersions !== undefined) ops.push({ type: 'put', key: usedVersionsKey, value: usedVersions })
+  // Last, because the registry no longer counts as outdated with them.
+  if (positions !== undefined) ops.push({ type: 'put', key: formerKey, value: positions })
+  return ops
 }
 
 /** A name may have been used again while the directory of its former room was still there. */

@@ -8,13 +8,14 @@
  *   ['sealed']            the number of rooms for each fingerprint of a host key
  *   ['made', who.id]      the number of rooms that this user has created
  *   ['rules']             see `used-versions.ts`
+ *   ['former'], ['rebuilt', name]   see `registration.ts`
  *   ['gone', host, id]    that host has yet to remove the directory of a deleted room
  *
  * HOST1  A room comes into being by one conditional write to the registry. A connection to an
  *       unknown name creates nothing, on disk or in memory.
  */
 
-import type { Database, Entry, Op, ReadOptions, Transaction } from '../api/types.ts'
+import type { Database, Entry, Op, ReadOptions, Transaction, WatchEvent } from '../api/types.ts'
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { pause } from '../core/pause.ts'
 import { createDatabase } from '../database/database.ts'
@@ -35,6 +36,7 @@ export type RowEntry = Pick<Entry<RoomRow>, 'value' | 'version'>
 export type OnReplaced = (tx: Transaction, old: RoomRow) => void
 
 export interface RegistryEvents {
+  onChanges(changes: readonly WatchEvent[]): void
   /** Undefined: the row is gone. */
   onRow(name: string, entry: RowEntry | undefined): void
   /** A host has a directory to remove. */
@@ -162,19 +164,27 @@ export class Registry {
   /**
    * For a rebuild. Until it has ended, the registry counts as new, so no host starts with a part.
    * @param rows All rooms.
-   * @param renamed The former rows of those whose names change.
+   * @param others Further changes. They follow the rows.
    */
-  async replaceRows(rows: readonly RoomRow[], renamed: readonly RoomRow[]): Promise<void> {
+  async replaceRows(rows: readonly RoomRow[], others: readonly Op[]): Promise<void> {
     const sealed: Record<string, number> = {}
     const made = new Map<string, number>()
-    const ops: Op[] = [sealedKey, ...renamed.map(keyOf)].map(key => ({ type: 'delete', key }))
+    const puts: (Op & { readonly key: string[] })[] = []
     for (const row of rows) {
       const print = fingerprintOf(row.sealed)
       sealed[print] = (sealed[print] ?? 0) + 1
       if (row.creator !== undefined) made.set(row.creator, (made.get(row.creator) ?? 0) + 1)
-      ops.push({ type: 'put', key: keyOf(row), value: row })
+      puts.push({ type: 'put', key: keyOf(row), value: row })
+      if (row.state !== 'ready' && !row.isAside) puts.push({ type: 'put', key: ['busy', row.name], value: true })
     }
-    for (const [creator, value] of made) ops.push({ type: 'put', key: ['made', creator], value })
+    for (const [creator, value] of made) puts.push({ type: 'put', key: ['made', creator], value })
+    const kept = new Set(puts.map(({ key }) => key.join()))
+    const ops: Op[] = [{ type: 'delete', key: sealedKey }]
+    for (const kind of ['room', 'aside', 'busy', 'made']) {
+      for await (const { key } of this.db.scan({ prefix: [kind] }))
+        if (!kept.has(key.join())) ops.push({ type: 'delete', key })
+    }
+    for (const op of [...puts, ...others]) ops.push(op)
     ops.push({ type: 'put', key: sealedKey, value: sealed })
     while (ops.length > 0) await this.db.batch(ops.splice(0, pageRows))
   }
@@ -338,6 +348,7 @@ export class Registry {
         await this.afterGap(events)
         for await (const { resync, events: changes } of this.db.watch({}, { since })) {
           if (resync) await this.afterGap(events)
+          events.onChanges(changes)
           for (const { key, value, version } of changes) {
             if (key[0] === 'sealed') this.count = sum(value as Sealed)
             if (key[0] === 'gone' && value !== undefined) events.onGone()

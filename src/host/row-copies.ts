@@ -19,14 +19,23 @@ const copiedKey = ['copied']
 
 const checksumOf = (bytes: Uint8Array): Uint8Array => sha256(bytes).subarray(0, checksumBytes)
 
-/** Undefined if the copy is missing, damaged, or of another room. @throws STORAGE_LOST */
-export function copiedRow(disk: HostDisk, id: string): RoomRow | undefined {
-  const bytes = disk.readRow(id)
+export function encodeCopy(value: object): Uint8Array {
+  const content = encodeValue(value)
+  return concatBytes(checksumOf(content), content)
+}
+
+/** Undefined if the file is missing or damaged. */
+export function decodeCopy<T>(bytes: Uint8Array | undefined): T | undefined {
   if (bytes === undefined) return undefined
   const content = bytes.subarray(checksumBytes)
   if (!equalBytes(checksumOf(content), bytes.subarray(0, checksumBytes))) return undefined
   const decoded = decodeValue(content)
-  const row = (decoded.ok ? decoded.value : undefined) as RoomRow | undefined
+  return decoded.ok ? (decoded.value as T) : undefined
+}
+
+/** Undefined if the copy is missing, damaged, or of another room. @throws STORAGE_LOST */
+export function copiedRow(disk: HostDisk, id: string): RoomRow | undefined {
+  const row = decodeCopy<RoomRow>(disk.readRow(id))
   return row?.id === id ? row : undefined
 }
 
@@ -35,8 +44,7 @@ export function copiedRow(disk: HostDisk, id: string): RoomRow | undefined {
  */
 export function copyRow(disk: HostDisk, row: RoomRow): boolean {
   if (row.state === 'creating') return true
-  const content = encodeValue(row)
-  const bytes = concatBytes(checksumOf(content), content)
+  const bytes = encodeCopy(row)
   try {
     const present = disk.readRow(row.id)
     if (present === undefined ? disk.has(row.id) : !equalBytes(present, bytes)) disk.writeRow(row.id, bytes)

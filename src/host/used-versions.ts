@@ -10,7 +10,7 @@ import type { Rules } from '../sync/rules/rules.ts'
 import type { Registry } from './registry.ts'
 
 /** Version 1 needs no record, because none is lower. */
-interface Versions {
+export interface Versions {
   /** Of the rules under which a user has entered a room. */
   readonly entered: number
   /** Of the rules that have last changed this row. */
@@ -31,6 +31,16 @@ type Occasion = 'write' | 'entry'
 export const usedVersionsKey = ['rules']
 const none: Versions = { entered: 1, recordedBy: 1, schemas: new Map() }
 const howToConvert = 'in the rules and in the pages, with a migrate that converts newer documents back'
+
+export function mergedVersions(a: Versions | undefined, b: Versions | undefined): Versions | undefined {
+  if (a === undefined || b === undefined) return a ?? b
+  const newer = [...b.schemas].filter(([name, version]) => version > (a.schemas.get(name) ?? 1))
+  return {
+    entered: Math.max(a.entered, b.entered),
+    recordedBy: Math.max(a.recordedBy, b.recordedBy),
+    schemas: new Map([...a.schemas, ...newer]),
+  }
+}
 
 /** For a room whose versions the registry lacks, because release 0.3 has migrated it. */
 export const outdatedSchema = (name: string): HarmonyError =>
@@ -110,11 +120,7 @@ export class UsedVersions {
     const raised = (used = none): Versions | undefined => {
       const newer = this.schemas.filter(([name, version]) => version > (used.schemas.get(name) ?? 1))
       if (newer.length === 0 && entered <= used.entered) return undefined
-      return {
-        entered: Math.max(entered, used.entered),
-        recordedBy: Math.max(rules.version, used.recordedBy),
-        schemas: new Map([...used.schemas, ...newer]),
-      }
+      return mergedVersions(used, { entered, recordedBy: rules.version, schemas: new Map(newer) })
     }
     if (raised() === undefined) return
     await registry.db.transaction(async tx => {

@@ -209,7 +209,7 @@ test('without a running host, a command says so at once, and opens nothing', asy
   await start()
   const left = readFileSync(`${dir}/.host.json`, 'utf8')
   await host?.close()
-  expect(readdirSync(dir).sort()).toEqual(['.reserve', 'local', 'register'])
+  expect(readdirSync(dir).sort()).toEqual(['.reserve', 'local', 'register', 'rooms.summary'])
   const stopped = refusal(4, 'start it with `harmonydb host`')
   expect(await harmonydb('rooms', 'list')).toEqual(stopped)
   // A host that was killed leaves its file, and another program may get its port.

@@ -3,8 +3,9 @@ import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } 
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { open } from '../../platform/node/entry.ts'
 import { createHost, type RoomInfo } from '../../platform/node/hosting/entry.ts'
+import { nextRules } from '../released/board.ts'
 import { boardDifferences, sentDifferences } from '../released/board-content.ts'
-import { hostKey, Site, secondHostKey, storedPorts } from '../released/board-site.ts'
+import { hostKey, Site, secondHostKey, storedPorts, untilSaved } from '../released/board-site.ts'
 import { putFiles, readFixture } from '../released/fixture.ts'
 import type { StoredBoard } from '../released/make-board.ts'
 import { runHere, type TemporaryFolder, temporaryFolder } from './cli-kit.ts'
@@ -106,4 +107,141 @@ test.each([false, true])('the rooms of 0.3 return to their devices; upgraded bef
   const ada = await site.user(current, 'ada', listener)
   expect(await boardDifferences(ada)).toEqual([])
   expect(await sentDifferences(ada, 'ada')).toEqual([])
+})
+
+/** The result puts the copy back. */
+function saved(path: string): () => void {
+  const [own, copy] = [folder.in(`host/${path}`), folder.in(`saved/${path}`)]
+  cpSync(own, copy, { recursive: true })
+  return () => {
+    rmSync(own, { recursive: true, force: true })
+    cpSync(copy, own, { recursive: true })
+  }
+}
+
+async function rebuildAfterLoss(): Promise<void> {
+  for (const store of ['register', 'local']) lose(store)
+  expect(await rebuild()).toMatchObject({ status: 0 })
+}
+
+test.each([
+  ['visit rollback rebuild rebuild', 'ada'],
+  ['visit rebuild rollback', 'ada'],
+  ['visit restore rebuild', 'ada'],
+  ['save rollback visit rollback oldRegister', 'ada'],
+  ['save rollback visit oldDirectory rollback rollback rebuild', 'ROOM_CONFLICT'],
+  ['save rollback visit oldRooms rebuild', 'ROOM_CONFLICT'],
+  ['visit loseRoom rebuild create', 'ROOM_CONFLICT'],
+])('a member follows a room that was replaced, and not one that was lost: %s', async (story, expected) => {
+  const listener = await site.listen()
+  let { backup } = await site.bucket()
+  let host = await site.host(current, 'host', { backup }, listener)
+  const create = () => host.rooms.create('home', { who: { id: 'ada' } })
+  const { id } = await create()
+  await host.rooms.create('other')
+  const restart = async (meanwhile: () => unknown, restore = false): Promise<void> => {
+    await untilSaved(host)
+    await host.close()
+    await meanwhile()
+    if (!restore) ({ backup } = await site.bucket())
+    host = await site.host(current, 'host', { backup, restore }, listener)
+    await untilSaved(host)
+  }
+  const visit = async (): Promise<unknown> => {
+    const db = await site.user(current, 'ada', listener)
+    // A write returns when the replica has it.
+    const owner = await db.put('visited', true).then(
+      () => db.get('owner', { consistency: 'local' }),
+      error => error.code,
+    )
+    await db.close()
+    return owner
+  }
+  let putBack: (() => void)[] = []
+  const steps: Record<string, () => unknown> = {
+    visit,
+    create,
+    rollback: () => host.rooms.restore('home', { replace: true }),
+    restore: () => restart(() => lose(''), true),
+    rebuild: () => restart(rebuildAfterLoss),
+    save: () => restart(() => (putBack = ['', 'rooms', 'register'].map(saved))),
+    oldDirectory: () => restart(putBack[0]!),
+    oldRooms: () => host.close().then(putBack[1]),
+    oldRegister: () => restart(() => Promise.resolve(putBack[2]!()).then(() => rebuild())),
+    loseRoom: () => host.close().then(() => lose(pathOf(id))),
+  }
+  for (const step of story.split(' ')) await steps[step]!()
+  expect(await visit()).toBe(expected)
+})
+
+test.each([false, true])('the directories overrule an older register; a host ran on it: %s', async hasRun => {
+  let host = await start()
+  for (const name of ['changed', 'deleted', 'replaced']) await host.rooms.create(name)
+  await host.close()
+  const putBack = saved('register')
+  const key = hasRun ? hostKey : secondHostKey
+  host = await start({ key: [key, hostKey] })
+  await host.rooms.update('changed', { labels: { plan: 'paid' } })
+  for (const name of ['deleted', 'replaced']) await host.rooms.delete(name)
+  for (const name of ['new', 'replaced']) await host.rooms.create(name, { who: { id: 'bob' } })
+  const before = registered(await host.rooms.list())
+  await host.close()
+  putBack()
+  if (hasRun) await (await start()).close()
+  expect((await rebuild({ key })).err).toContain('"deleted"')
+  host = await start({ key })
+  expect([registered(await host.rooms.list()), host.stats().rooms]).toEqual([before, 3])
+  expect(await host.use('replaced', db => db.get('owner'))).toBe('bob')
+})
+
+test('a room stays although the older register has it in creation', async () => {
+  let putBack = (): void => {}
+  const setUp = (): void => {
+    putBack = saved('register')
+  }
+  const host = await start({ rules: { version: 1, setUp } })
+  const { id } = await host.rooms.create('hall')
+  await host.close()
+  putBack()
+  await rebuild()
+  expect(await (await start()).rooms.list()).toMatchObject([{ id }])
+})
+
+test('HOST3: a register that is up to date keeps a room whose directory is missing', async () => {
+  const host = await start()
+  const { id } = await host.rooms.create('hall')
+  await host.rooms.create('shop')
+  await host.close()
+  lose(pathOf(id))
+  expect((await rebuild()).out).toContain('hall')
+})
+
+test.each(['lost', 'older'])('HOST8: old rules are refused after the rebuild of a register that is %s', async how => {
+  await (await start()).close()
+  const putBack = saved('register')
+  const listener = await site.listen()
+  const host = await site.host(current, 'host', { rules: nextRules }, listener)
+  await host.rooms.create('home')
+  await (await site.user(current, 'ada', listener, { collections: nextRules.collections })).close()
+  await host.close()
+  const refusal = await start().catch(error => error.message)
+  expect(refusal).toContain('version 2 of the rules')
+  if (how === 'lost') lose('register')
+  else putBack()
+  await rebuild()
+  await expect(start()).rejects.toThrow(refusal)
+})
+
+test('SAVE7: a rebuild does not pass off a part of a restore as the whole', async () => {
+  const { backup, objects } = await site.bucket()
+  const host = await start({ backup })
+  await host.rooms.create('hall')
+  const { id } = await host.rooms.create('shop')
+  await untilSaved(host)
+  await host.close()
+  lose('')
+  for (const [name, bytes] of objects) if (name.includes(id)) bytes.fill(7, bytes.length - 8)
+  await expect(start({ backup, restore: true })).rejects.toMatchObject({ code: 'CORRUPT' })
+  lose('register')
+  expect((await rebuild()).err).toContain('has not ended')
 })

@@ -3,6 +3,7 @@
  *
  *   register/              which rooms there are
  *   local/                 which of them this host has to wake. Its lock is that of the host.
+ *   rooms.summary          what else a rebuild needs of the registry
  *   rooms/3f/3f09…c2/      a room, by its id. 256 folders keep each listing short.
  *   rooms/3f/3f09…c2/.row  a copy of its row in the registry
  */
@@ -17,6 +18,7 @@ import { takeLock } from '../storage/lock.ts'
 import { namesIn } from '../storage/stored-database.ts'
 
 const rowFile = '.row'
+const summaryFile = 'rooms.summary'
 const damagedSuffix = '.damaged'
 
 /** @param dir An absolute path. */
@@ -40,6 +42,8 @@ export function hostDiskIn(dir: string): HostDisk {
         .sort(),
     readRow: id => readIfPresent(join(pathOf(id), rowFile)),
     writeRow: (id, bytes) => replaceFile(join(pathOf(id), rowFile), bytes),
+    readSummary: () => readIfPresent(join(dir, summaryFile)),
+    writeSummary: bytes => replaceFile(join(dir, summaryFile), bytes),
     open: name =>
       new Promise((resolve, reject) =>
         openDirectory(pathOf(name), result => (result.ok ? resolve(result.value) : reject(result.error))),

@@ -25,6 +25,7 @@ export class HostMachine {
   private readonly directories = new Map<string, SimulatedProcess>()
   private isFull = false
   private readonly rowFiles = new Map<SimulatedProcess | undefined, Uint8Array>()
+  private summary: Uint8Array | undefined
   private made = 0
   private life = 0
 
@@ -67,7 +68,9 @@ export class HostMachine {
       copy.disk.copyFrom(disk)
       return [name, copy] as const
     })
+    const { summary } = this
     return () => {
+      this.summary = summary
       this.directories.clear()
       for (const [name, copy] of copies) this.directories.set(name, copy)
     }
@@ -123,6 +126,10 @@ export class HostMachine {
       roomIds: () => this.roomIds,
       readRow: id => this.rowFiles.get(directories.get(id)),
       writeRow: (id, bytes) => void this.rowFiles.set(directories.get(id), bytes),
+      readSummary: () => this.summary,
+      writeSummary: bytes => {
+        this.summary = bytes
+      },
       pathOf: name => `${this.name}/${name}`,
       open: async name => {
         await later(0.1)
