@@ -210,3 +210,18 @@ describe('SAVE14: a room with unsent commits', () => {
     expect(w.reported()).toContainEqual(expect.stringContaining('deleted before its newest commits'))
   })
 })
+
+it.each(['asleep', 'awake'])(
+  'SAVE14: a deletion notices an older copy of the bucket, with the room %s',
+  async state => {
+    const w = await world()
+    if (state === 'awake') await w.cluster.run(w.host.enter('hall'))
+    await put(w, 'older')
+    const older = w.bucket.copy()
+    await put(w, 'newer')
+    w.bucket.objects.clear()
+    for (const [name, bytes] of older.objects) w.bucket.objects.set(name, bytes)
+    await remove(w)
+    expect(await restored(w)).toBe('newer')
+  },
+)

@@ -35,7 +35,7 @@ import { EncryptedObjectStore, MissingKey } from './encrypted-object-store.ts'
 import { highWaterOfRegistry } from './epochs.ts'
 import { filledRow, fillFrom } from './fill.ts'
 import { HighWaterMarks } from './high-water-marks.ts'
-import { registryFolder, roomFolder } from './names.ts'
+import { endOf, isBefore, registryFolder, roomFolder } from './names.ts'
 import { Ownership } from './ownership.ts'
 import { erase, prune } from './prune.ts'
 import { type Deleted, deletedKey, deletedOf, deletedPrefix, rememberOthers, savedRegistry } from './registry-rows.ts'
@@ -43,6 +43,7 @@ import { replay } from './replay.ts'
 import { afterExpiry, Retention } from './retention.ts'
 import { roomAt } from './room-lookup.ts'
 import { survey } from './survey.ts'
+import { registryMoment, takeoverBefore, takeoverGap } from './takeover-gap.ts'
 import { UploadLimiter } from './upload-limiter.ts'
 import { Uploader } from './uploader.ts'
 import { Verification } from './verify.ts'
@@ -264,8 +265,18 @@ export class Backups {
       const remedy = 'restore under another name, with as (--as), or in its place, with replace (--replace)'
       throw new HarmonyError('EXISTS', `there is a room "${as}" already; ${remedy}`)
     }
-    const { source, isLive } = await roomAt({ host, objectStore, ownership, name, atMs })
+    const { bucket } = objectStore
+    const takeover = await takeoverBefore(bucket, atMs)
+    const namedMs = await registryMoment(bucket, takeover, atMs)
+    const { source, isLive } = await roomAt({ host, objectStore, ownership, name, atMs: namedMs })
     const isSaved = isLive && (await this.flushUpTo(source, atMs))
+    if (takeover !== undefined) {
+      // SAVE15. The local registry has the latest names, and the new owner saves no deleted room.
+      const folders = Number.isFinite(atMs) ? [registryFolder] : []
+      if (!('deletedMs' in source) || source.deletedMs > takeover.takenOverMs) folders.push(roomFolder(source.id))
+      const gap = await takeoverGap(bucket, folders, takeover, atMs)
+      if (gap !== undefined) throw gap
+    }
     let momentMs = 0
     let unsent: string | undefined
     const fill = async (room: AwakeRoom): Promise<void> => {
@@ -422,10 +433,24 @@ export class Backups {
     if (isDamage(failure)) await this.damaged.add({ id, name }, failure)
   }
 
+  /** SAVE8. Marks all rooms if the bucket has lost uploads of this one. */
+  private async checkEnd({ id, name }: Listed): Promise<void> {
+    await this.ownership.check()
+    // The claims do not cover the uploads since the last one.
+    const highWater = await this.highWaterMarks.of(id)
+    if (highWater === undefined || this.host.list.isUnchecked(id)) return
+    const found = await survey(this.objectStore.bucket, roomFolder(id))
+    if (found === undefined || isBefore(endOf(found.newest), highWater))
+      await this.saveAllAgain(`the backup of the room "${name}"`)
+  }
+
   /** SAVE14. Returns the name of the room if it may go although commits are unsent. */
   private async sendLast(row: RoomRow | undefined): Promise<string | undefined> {
     if (row?.state !== 'ready') return undefined
     const { host, clock, objectStore } = this
+    // While the bucket is out of reach, a room that has sent everything may still go.
+    await within(clock, tailMs.delete, this.checkEnd(row), 'no answer').catch(() => {})
+    await this.marking?.catch(() => {})
     let core: LocalCore | undefined
     try {
       await this.withUploader(row, async (uploader, { local }) => {

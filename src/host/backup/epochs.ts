@@ -2,9 +2,9 @@
  * The epochs of a backup, and the claims by which the bucket knows of them. A claim is an
  * object with a name that is never used again. So the bucket needs no conditional writes.
  *
- *   owner/<epoch>-<epoch id>-<host id>-<sequence>-<nonce>
+ *   owner/<epoch>-<epoch id>-<host id>-<sequence>-<nonce>[-<time of the takeover>]
  *
- * `epoch` and `sequence` are decimal. The other parts are random, with 16 hexadecimal digits.
+ * `epoch`, `sequence` and the time are decimal. The other parts are 16 random hexadecimal digits.
  * The content is the name of the last changes of the registry that the host has uploaded, or empty.
  */
 import { hexEncode } from '../../base/hex.ts'
@@ -24,6 +24,8 @@ export interface Epoch {
   readonly id: string
   /** The ids of the epochs that it has ended. */
   readonly supersedes: readonly string[]
+  /** SAVE15: present if a takeover has begun it. */
+  readonly takenOverMs?: number
   /** Present once a host of the cell has found that it must not write to this bucket. */
   readonly fenced?: { readonly address: string; readonly reason: string }
 }
@@ -36,16 +38,17 @@ export interface Claim {
   readonly sequence: number
   /** Tells two copies of a directory apart. */
   readonly nonce: string
+  readonly takenOverMs?: number
 }
 
 const claimsFolder = 'owner/'
-const form = /^owner\/(\d{1,5})-([0-9a-f]{16})-([0-9a-f]{16})-(\d{1,15})-([0-9a-f]{16})$/
+const form = /^owner\/(\d{1,5})-([0-9a-f]{16})-([0-9a-f]{16})-(\d{1,15})-([0-9a-f]{16})(?:-(\d{1,15}))?$/
 const listsAtOnce = 16
 
 export const newId = (random: Random): string => hexEncode(randomBytes(random, 8))
 
-export const nameOfClaim = ({ epoch, epochId, hostId, sequence, nonce }: Claim): string =>
-  `${claimsFolder}${epoch}-${epochId}-${hostId}-${sequence}-${nonce}`
+export const nameOfClaim = ({ epoch, epochId, hostId, sequence, nonce, takenOverMs }: Claim): string =>
+  `${claimsFolder}${epoch}-${epochId}-${hostId}-${sequence}-${nonce}${takenOverMs === undefined ? '' : `-${takenOverMs}`}`
 
 /** The lowest sequence number first. Other names are left out. */
 export async function claimsIn(bucket: Bucket): Promise<Claim[]> {
@@ -54,8 +57,10 @@ export async function claimsIn(bucket: Bucket): Promise<Claim[]> {
   do {
     const page = await bucket.list(claimsFolder, next, 1000)
     for (const { name } of page.objects) {
-      const [found, epoch, epochId = '', hostId = '', sequence, nonce = ''] = form.exec(name) ?? []
-      if (found !== undefined) claims.push({ epoch: Number(epoch), epochId, hostId, sequence: Number(sequence), nonce })
+      const [found, epoch, epochId = '', hostId = '', sequence, nonce = '', time] = form.exec(name) ?? []
+      const takeover = time !== undefined && { takenOverMs: Number(time) }
+      if (found !== undefined)
+        claims.push({ epoch: Number(epoch), epochId, hostId, sequence: Number(sequence), nonce, ...takeover })
     }
     next = page.next
   } while (next !== undefined)
@@ -74,13 +79,19 @@ export async function highWaterOfRegistry(bucket: Bucket): Promise<HighWaterMark
 }
 
 /** An epoch that supersedes all that the bucket has. It begins when the registry has it. */
-export async function nextEpoch({ registry, platform }: BackupHost, bucket: Bucket): Promise<Epoch> {
+export async function nextEpoch(
+  { registry, platform }: BackupHost,
+  bucket: Bucket,
+  cause: 'restore' | 'takeover',
+): Promise<Epoch> {
   const former = await registry.db.get<Epoch>(epochKey)
   let highest = former?.number ?? 0
+  let savedMs = 0
   // A room may be ahead of all claims, because release 0.3 counts its generations without them.
   const consider = async (folder: string): Promise<void> => {
     const { value: newest } = await newestFirst(bucket, folder).next()
     highest = Math.max(highest, newest?.generation.number ?? 0)
+    savedMs = Math.max(savedMs, newest?.timeMs ?? 0)
   }
   await consider(registryFolder)
   await forEachOf(registry.rows(), listsAtOnce, ({ id }) => consider(roomFolder(id)))
@@ -89,5 +100,7 @@ export async function nextEpoch({ registry, platform }: BackupHost, bucket: Buck
     highest = Math.max(highest, epoch)
     ended.add(epochId)
   }
-  return { number: highest + 1, id: newId(platform.random), supersedes: [...ended] }
+  // A slow clock must not hide moments that the former owner has saved.
+  const takeover = cause === 'takeover' && { takenOverMs: Math.max(savedMs, Math.floor(platform.clock.wall())) }
+  return { number: highest + 1, id: newId(platform.random), supersedes: [...ended], ...takeover }
 }

@@ -147,7 +147,7 @@ export class Ownership {
   /** Resolves when the bucket has the claim, and all rooms are marked. */
   async takeOver(): Promise<void> {
     const { registry } = this.host
-    const epoch = await nextEpoch(this.host, this.bucket)
+    const epoch = await nextEpoch(this.host, this.bucket, 'takeover')
     await registry.surely(() => registry.db.put(epochKey, epoch))
     await this.turns.run(() => this.compare(false, epoch))
   }
@@ -231,7 +231,15 @@ export class Ownership {
     const { list, platform } = this.host
     const sequence = (former?.sequence ?? 0) + 1
     const hostId = former?.hostId ?? newId(platform.random)
-    const claim = { epoch: epoch.number, epochId: epoch.id, hostId, sequence, nonce: newId(platform.random) }
+    const takeover = epoch.takenOverMs !== undefined && { takenOverMs: epoch.takenOverMs }
+    const claim = {
+      epoch: epoch.number,
+      epochId: epoch.id,
+      hostId,
+      sequence,
+      nonce: newId(platform.random),
+      ...takeover,
+    }
     if (stored === undefined) this.registryChanges = undefined
     const content = this.registryChanges ?? stored?.content ?? ''
     const uploads = this.uploadsSinceClaim

@@ -20,10 +20,11 @@ import { shownTime } from './commit-times.ts'
 import { type EncryptedObjectStore, MissingKey } from './encrypted-object-store.ts'
 import { highWaterOfRegistry, nextEpoch } from './epochs.ts'
 import { fillFrom } from './fill.ts'
-import { type HighWaterMark, newestFirst, registryFolder } from './names.ts'
+import { type HighWaterMark, newestFirst, registryFolder, roomFolder } from './names.ts'
 import type { WholeRestore } from './options.ts'
 import { epochKey, placeKey, rememberOthers, restoredKey, restoringKey, savedRegistry } from './registry-rows.ts'
 import { assertKeyOfEnd } from './survey.ts'
+import { registryMoment, takeoverBefore, takeoverGap } from './takeover-gap.ts'
 import { forEachOf } from './waits.ts'
 
 const latest = Number.POSITIVE_INFINITY
@@ -122,6 +123,9 @@ export async function restoreAll(
 async function work(host: BackupHost, objectStore: EncryptedObjectStore, requested: WholeRestore): Promise<void> {
   const { registry, changes } = host
   const { db } = registry
+  const gap = await gapAfterTakeover(objectStore, requested.atMs, host.platform.clock.wall())
+  if (gap !== undefined && !requested.isPartial) throw withAdvice([gap])
+  if (gap !== undefined) host.report(gap)
   const highWater = await highWaterOfRegistry(objectStore.bucket)
   const saved = await savedRegistry(objectStore, requested.atMs, host.platform.clock.wall(), highWater)
   if (saved.gap !== undefined && !requested.isPartial) throw withAdvice([saved.gap])
@@ -151,10 +155,20 @@ async function work(host: BackupHost, objectStore: EncryptedObjectStore, request
   await rememberOthers(host, [saved, newest])
   await db.batch([
     { type: 'put', key: placeKey, value: objectStore.bucket.place },
-    { type: 'put', key: epochKey, value: await nextEpoch(host, objectStore.bucket) },
+    { type: 'put', key: epochKey, value: await nextEpoch(host, objectStore.bucket, 'restore') },
     { type: 'put', key: restoredKey, value: requested.atMs },
     { type: 'delete', key: restoringKey },
   ])
+}
+
+/** SAVE15 */
+async function gapAfterTakeover(objectStore: EncryptedObjectStore, atMs: number, nowMs: number) {
+  const { bucket } = objectStore
+  const takeover = await takeoverBefore(bucket, atMs)
+  if (takeover === undefined) return undefined
+  const { rooms } = await savedRegistry(objectStore, await registryMoment(bucket, takeover, atMs), nowMs)
+  const folders = rooms.filter(({ state }) => state === 'ready').map(({ id }) => roomFolder(id))
+  return takeoverGap(bucket, [registryFolder, ...folders], takeover, atMs)
 }
 
 /** Returns why the backup does not have the room. */
