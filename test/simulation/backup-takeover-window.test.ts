@@ -61,3 +61,22 @@ it.each([0, 2])('SAVE15: the latest moment is refused if the new owner died afte
   expect(await whole(await advised(whole(latest), 'last'))).toEqual(['former'])
   expect(await whole(latest, true)).toContain('former')
 })
+
+it('SAVE15: a whole restore of an earlier moment is a takeover, too', async () => {
+  const w = await world()
+  const { cluster, bucket } = w
+  await w.use(db => db.put('state', 'good'))
+  await cluster.advance(5000)
+  const restore = { atMs: Math.ceil(w.wall()), isPartial: false }
+  await cluster.advance(5000)
+  await w.use(db => db.put('state', 'undone'))
+  await w.close()
+  const [second, third] = [new HostMachine(cluster, 'second'), new HostMachine(cluster, 'third')]
+  const settings = bucket.settingsFor(second.process, { restore })
+  const put: typeof settings.bucket.put = (name, bytes) =>
+    name.endsWith('.base') ? Promise.reject(new Error('down')) : settings.bucket.put(name, bytes)
+  await cluster.run(second.start({ backup: { ...settings, bucket: { ...settings.bucket, put } } }))
+  await cluster.advance(5000)
+  second.crash()
+  await advised(cluster.run(third.start({ backup: bucket.settingsFor(third.process, toLatest) })), 'last')
+})

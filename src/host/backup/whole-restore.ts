@@ -153,9 +153,11 @@ async function work(host: BackupHost, objectStore: EncryptedObjectStore, request
   if (problems.length > 0) throw withAdvice(problems)
   await (saved.usedVersions === undefined ? db.delete(usedVersionsKey) : db.put(usedVersionsKey, saved.usedVersions))
   await rememberOthers(host, [saved, newest])
+  // After an earlier moment, the newest objects hold a history that this cell has given up.
+  const cause = requested.atMs === latest ? 'restore' : 'takeover'
   await db.batch([
     { type: 'put', key: placeKey, value: objectStore.bucket.place },
-    { type: 'put', key: epochKey, value: await nextEpoch(host, objectStore.bucket, 'restore') },
+    { type: 'put', key: epochKey, value: await nextEpoch(host, objectStore.bucket, cause) },
     { type: 'put', key: restoredKey, value: requested.atMs },
     { type: 'delete', key: restoringKey },
   ])
