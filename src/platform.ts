@@ -376,7 +376,23 @@ export interface RendezvousServer {
   readonly isDeviceOffline?: boolean
 }
 
+/**
+ * The witness of a signalling server, on one connection.
+ *
+ * OFFER1  `onWitness` is called once for each connection, after `onState('open')`. The offer ends
+ *       with `down`. Only a session with `onWitness` gets one, whether or not it takes pipes.
+ * OFFER2  PIPE1 to PIPE5 hold, with the witness at the other end. A connection has one such pipe
+ *       at a time: the server ends the former one.
+ */
+export interface WitnessOffer {
+  /** Random bytes that the server has drawn for this connection. */
+  readonly challenge: Uint8Array
+  open(): Pipe
+}
+
 export interface RendezvousEvents {
+  /** @param offer Undefined: this server has no witness. What wraps a Rendezvous passes it on. */
+  onWitness?: ((url: string, offer: WitnessOffer | undefined) => void) | undefined
   onMessage(from: string, message: unknown): void
   /**
    * Another peer has opened a pipe. A session takes pipes, and has a `relay`, only if this is given
