@@ -215,6 +215,14 @@ export type Health = 'solo' | 'ok' | 'electing' | 'no-quorum' | 'left'
 
 export interface ClusterStatus {
   health: Health
+  /**
+   * The voters that this peer cannot reach, while `health` is `no-quorum`. Otherwise undefined, as
+   * it is for the users of a host. Empty if the cause is another, such as a full disk.
+   *
+   * `lastSeenMs` is a time like `Date.now()`, since which this peer has not seen the voter. For a
+   * voter that it has not seen since the database was opened, it is the time of that opening.
+   */
+  waitingFor?: readonly { readonly id: string; readonly lastSeenMs: number }[]
   /** What the rules of a host make of this user. Undefined for a peer. */
   access?: Access
   /** This peer's id. */

@@ -154,6 +154,11 @@ export type DatabaseEvent =
   | { type: 'otherData'; slot: number; message: string }
   | { type: 'role'; role: ClusterStatus['role']; term: number }
   | { type: 'health'; health: Health }
+  /**
+   * The room has lacked these voters, and with them its quorum, for 30 seconds. Ask the user to
+   * turn those devices on, or offer `Cluster.recover`. It comes once for each outage.
+   */
+  | { type: 'quorumMissing'; waitingFor: NonNullable<ClusterStatus['waitingFor']>; message: string }
   /** The rule `access` says something else of this user now. With `false`, drafts are refused. */
   | { type: 'access'; access: Access }
   | { type: 'member'; id: string; change: 'joined' | 'left' | 'promoted' | 'demoted' | 'connected' | 'disconnected' }

@@ -97,7 +97,14 @@ export interface PeerJoin {
   readonly background?: boolean | undefined
 }
 
+/** See `ClusterStatus.waitingFor`. */
+export interface MissingVoter {
+  readonly id: PeerId
+  readonly lastSeenMs: number
+}
+
 export type PeerEvent =
+  | { readonly type: 'quorumMissing'; readonly waitingFor: readonly MissingVoter[]; readonly message: string }
   /** `up` is undefined if a connection attempt failed: other links to that peer are unaffected. */
   | { readonly type: 'link'; readonly peer: string; readonly up: boolean | undefined; readonly message: string }
   | { readonly type: 'rendezvous'; readonly state: 'open' | 'down'; readonly message: string }
@@ -126,6 +133,7 @@ export interface PeerProgress {
 export interface PeerSummary extends PeerProgress {
   readonly room: string | undefined
   readonly health: PeerHealth
+  readonly waitingFor?: readonly MissingVoter[] | undefined
   readonly hasData: boolean
   /** Why the storage accepts no writes. */
   readonly paused: HarmonyError | undefined

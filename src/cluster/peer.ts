@@ -45,7 +45,8 @@ import {
   type PeerTiming,
 } from './peer-types.ts'
 import { peerView, peerVitals } from './peer-view.ts'
-import { fatalError, forkError, forkFailure, noQuorumError } from './refusals.ts'
+import { QuorumWait } from './quorum-wait.ts'
+import { fatalError, forkError, forkFailure, missingVoters, noQuorumError } from './refusals.ts'
 import { changesSpaces, Directory } from './spaces/space-list.ts'
 import { Spaces } from './spaces/spaces.ts'
 import { Ticker } from './ticker.ts'
@@ -74,6 +75,7 @@ export class Peer {
   private readonly clusterNote: ClusterNote
   private readonly checkpoints: Checkpoints
   private readonly vitals: Vitals
+  private readonly quorumWait: QuorumWait
   /** Set once the peer has stopped or closed. Every request gets this error from then on. */
   private end: Failure | undefined
   /** The log that was found on disk is applied, or given up. */
@@ -133,6 +135,14 @@ export class Peer {
       dismissed: () => host.onDismissed(),
     })
     this.vitals = peerVitals(host, this.group, { isRestored: () => this.isRestored, isForked: () => this.isForked })
+    this.quorumWait = new QuorumWait({
+      clock: { now: () => host.clientClock.now(), wall: () => clock.wall() },
+      links: this.links,
+      missing: () => this.missingVoters(),
+      changed: () => this.changed(),
+      report: waitingFor =>
+        options.onEvent({ type: 'quorumMissing', waitingFor, message: this.noQuorum(this.group, false).message }),
+    })
     this.ticker = new Ticker({
       ...{ clock, clientClock: host.clientClock, ...this.timing },
       tick: () => {
@@ -190,6 +200,12 @@ export class Peer {
     return health === 'electing' && this.voteCheck.verdict !== undefined ? 'no-quorum' : health
   }
 
+  private missingVoters(): readonly PeerId[] | undefined {
+    if (this.health() !== 'no-quorum') return undefined
+    if (this.paused !== undefined || this.holdsRequests) return []
+    return missingVoters(this.id, this.links, this.replica?.status().configuration ?? noMembers)
+  }
+
   progress(): PeerProgress {
     const { id, cluster, replica } = this
     assert(replica !== undefined || this.lastStatus !== undefined, 'a peer without a history')
@@ -204,7 +220,9 @@ export class Peer {
     const room = runs && (this.links.open || !this.isForked) ? roomOf(this.host.state()) : undefined
     const paused = runs ? this.paused : undefined
     const { hasData } = this.group
-    return { id, cluster, raft, fingerprint, receivedBytes, room, health: this.health(), hasData, paused }
+    const health = this.health()
+    const waitingFor = health === 'no-quorum' ? this.quorumWait.waitingFor : undefined
+    return { id, cluster, raft, fingerprint, receivedBytes, room, health, hasData, paused, waitingFor }
   }
 
   status(): PeerStatus {
@@ -239,7 +257,7 @@ export class Peer {
   }
 
   /** Why requests that need a quorum are refused in space 0. */
-  private refusal(): HarmonyError | undefined {
+  refusal(): HarmonyError | undefined {
     return this.inactive() ?? (this.health() === 'no-quorum' ? this.noQuorum(this.group, false) : undefined)
   }
 
@@ -545,6 +563,7 @@ export class Peer {
     if (this.end !== undefined) return
     if (this.links.open) this.group.compare()
     this.voteCheck.tick()
+    this.quorumWait.tick()
     this.clients.tick()
     this.spaces.tick()
     if (isWritable) this.clusterNote.tick()

@@ -15,12 +15,20 @@ interface Seen {
   readonly maybeCommitted: boolean
 }
 
+type Linked = Pick<Seen['links'], 'adverts' | 'qualityOf'>
+
+export const isReachable = (links: Linked, id: PeerId): boolean =>
+  links.adverts.has(id) && links.qualityOf?.(id)?.isOverdue !== true
+
+export const missingVoters = (self: PeerId, links: Linked, configuration: Configuration): readonly PeerId[] =>
+  votersOf(configuration).filter(id => id !== self && !isReachable(links, id))
+
 /** Says which voters are missing, and what brings them back. */
 export function noQuorumError({ id: self, links, configuration, maybeCommitted }: Seen, lost?: LostVote): HarmonyError {
   if (lost !== undefined) return lostVoteError('NO_QUORUM', lost, maybeCommitted)
   const { troubles } = links
   const voters = votersOf(configuration)
-  const missing = voters.filter(id => id !== self && (!links.adverts.has(id) || links.qualityOf?.(id)?.isOverdue))
+  const missing = missingVoters(self, links, configuration)
   // A majority can be reached, but not the leader.
   const isMinority = missing.length > 0 && missing.length < voters.length / 2
   const servers = missing.filter(id => links.about(id)?.server === true)

@@ -29,6 +29,7 @@ export function clusterStatus(status: PeerSummary): ClusterStatus {
     appliedIndex: raft.applied,
     lastIndex: raft.lastIndex,
     lag: Math.max(0, raft.commit - raft.applied),
+    ...(status.waitingFor && { waitingFor: status.waitingFor }),
   }
 }
 

@@ -37,6 +37,7 @@ export class EventFeed {
       case 'error':
         return this.emit({ type: 'error', error: event.error })
       case 'peerOutdated':
+      case 'quorumMissing':
         return this.emit(event)
       case 'snapshot':
         return this.emit({ type: 'snapshot', index: event.index })

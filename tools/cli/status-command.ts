@@ -33,6 +33,9 @@ export async function status(options: CommonOptions, output: Output): Promise<vo
       `level      ${cluster.level}`,
       `health     ${cluster.health}, leader ${cluster.leader ?? 'none'}, term ${cluster.term}`,
       ...(reason === undefined ? [] : [`reason     ${reason}`]),
+      ...(cluster.waitingFor ?? []).map(
+        ({ id, lastSeenMs }) => `waits for  ${id}, not seen since ${new Date(lastSeenMs).toISOString()}`,
+      ),
       `log        last ${cluster.lastIndex}, committed ${cluster.commitIndex}, applied ${cluster.appliedIndex}, ${log.syncs} syncs`,
       `storage    ${storage.keys} keys, ${storage.bytes} bytes, log ${storage.logBytes} bytes, ${storage.durability}`,
       `pages      ${storage.usedBytes} of ${storage.fileBytes} bytes in use, ${storage.checkpoints} checkpoints`,
