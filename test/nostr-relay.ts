@@ -47,16 +47,25 @@ export class Relay {
   /** It gives all earlier events to a new subscription, as relays do that keep them for a while. */
   keeps = false
   confirms = true
+  /** It answers a subscription that it has already with a notice only. */
+  ignoresRepeats = false
+  isTimely = (_createdAt: number): boolean => true
   private readonly subscriptions = new Map<RelayClient, Map<string, Filter>>()
 
   get subscribers(): number {
     return this.subscriptions.size
   }
 
+  get filters(): number {
+    return [...this.subscriptions.values()].reduce((sum, { size }) => sum + size, 0)
+  }
+
   receive(client: RelayClient, text: string): void {
     const [type, subject, filter] = JSON.parse(text) as [string, never, Filter]
     const answer = (...message: unknown[]): void => client.send(JSON.stringify(message))
+    if (type === 'CLOSE') return void this.subscriptions.get(client)?.delete(subject)
     if (type === 'REQ') {
+      if (this.ignoresRepeats && this.subscriptions.get(client)?.has(subject)) return answer('NOTICE', 'duplicate')
       this.subscriptions.set(client, (this.subscriptions.get(client) ?? new Map()).set(subject, filter))
       if (this.keeps) for (const event of this.accepted) if (matches(event, filter)) answer('EVENT', subject, event)
       if (this.confirms) answer('EOSE', subject)
@@ -65,6 +74,7 @@ export class Relay {
     const event: NostrEvent = subject
     const problem = type === 'EVENT' ? problemWith(event) : `a message of type ${type}`
     if (problem !== undefined) this.invalid.push(problem)
+    if (!this.isTimely(event.created_at)) return answer('OK', event.id, false, 'invalid: no')
     const refusal = problem === undefined ? this.refusal : `invalid: ${problem}`
     answer('OK', event.id, refusal === undefined, refusal ?? '')
     if (refusal !== undefined) return

@@ -59,7 +59,7 @@ export class RoomEvents {
     return { kinds: [kind], '#t': [this.topic], limit: 0 }
   }
 
-  seal({ from, signals }: Opened, wallMs: number): object {
+  seal({ from, signals }: Opened, wallMs: number): { readonly id: string; readonly [field: string]: unknown } {
     const { pubkey, random } = this
     const nonce = randomBytes(random, nonceBytes)
     const sealed = xchacha20poly1305(this.key, nonce).encrypt(encodeText(JSON.stringify([from, signals])))

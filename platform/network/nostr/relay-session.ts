@@ -9,7 +9,11 @@
  * NOSTR2  A relay that refuses an event counts as down, so that the mesh turns to the others.
  * NOSTR3  Signals that follow each other closely share an event, because relays limit their rate.
  * NOSTR4  A silent peer must still hear newcomers. So it renews its subscription now and then, and
- *       connects again if the relay does not confirm that.
+ *       connects again if the relay does not confirm that. Each subscription has a new name,
+ *       because some relays confirm no repetition.
+ * NOSTR5  Relays refuse events whose time is far from theirs, and do not tell their time. So an
+ *       event that may have been refused for that is sent again with other times, before NOSTR2
+ *       applies. The session keeps the offset that works.
  */
 
 import { backoffMs } from '../../../src/base/backoff.ts'
@@ -39,7 +43,11 @@ const testEveryMs = 50_000
 const answerMsMax = 5_000
 const retryPolicy = { minMs: 500, maxMs: 60_000 }
 const stableMs = 30_000
-const subscription = 'room'
+/** NOSTR5. Relays commonly accept a span of at least 15 minutes, most of it in the future. */
+const offsetsMinutes = [0, 5, -5, 2, -2, 15, -15, 30, -30, 45, -45, 60, -60, 75]
+/** The machine-readable prefixes (NIP-01, NIP-42) of refusals that another time cannot help. */
+const notAboutTime = /^(blocked|rate-limited|pow|restricted|mute|auth-required):/
+const unansweredMax = 32
 
 type State =
   | { readonly name: 'waiting' | 'closed' }
@@ -62,6 +70,11 @@ export class RelaySession implements RendezvousSession {
   /** Each state has one time limit. */
   private cancelTimer: Cancel
   private failures = 0
+  private subscriptions = 0
+  /** Counts the offsets that were tried, and the last one that the relay has accepted. */
+  private readonly offset = { tried: 0, accepted: 0 }
+  /** The signals of the latest events, by the event's id. */
+  private readonly unanswered = new Map<unknown, readonly Addressed[]>()
   private reported: string | undefined
   /** Defined for a moment after each event (NOSTR3). */
   private batch: { readonly signals: Addressed[]; bytes: number; readonly cancel: Cancel } | undefined
@@ -122,14 +135,14 @@ export class RelaySession implements RendezvousSession {
       )
   }
 
-  /** A subscription replaces one with the same name. */
   private subscribe(): void {
-    this.write(['REQ', subscription, this.room.filter])
+    this.write(['REQ', nameOf(++this.subscriptions), this.room.filter])
   }
 
   private confirmed(isTestable: boolean): void {
     const { state } = this
     if (!('socket' in state)) return
+    if (state.name === 'testing') this.write(['CLOSE', nameOf(this.subscriptions - 1)])
     const sinceMs = 'sinceMs' in state ? state.sinceMs : this.host.clock.now()
     this.go({ name: 'open', socket: state.socket, sinceMs, isTestable }, testEveryMs, this.probe)
     this.report('open', 'connected')
@@ -137,9 +150,9 @@ export class RelaySession implements RendezvousSession {
 
   private receive(data: unknown): void {
     const [type, subject, third, fourth] = listIn(data)
-    if (type === 'OK' && third === false && !printable(fourth).startsWith('duplicate:'))
-      return this.fail(`the relay has refused a message: ${printable(fourth)}`)
-    if (subject !== subscription) return
+    if (type === 'OK') return this.answered(subject, third === false ? printable(fourth) : undefined)
+    // During a test, events also arrive for the subscription before.
+    if (type !== 'EVENT' && subject !== nameOf(this.subscriptions)) return
     if (type === 'EOSE') return this.confirmed(true)
     if (type === 'CLOSED') return this.fail(`the relay has ended the subscription: ${printable(third)}`)
     const opened = type === 'EVENT' ? this.room.open(third) : undefined
@@ -148,9 +161,33 @@ export class RelaySession implements RendezvousSession {
       if (this.isOpen && (to === '*' || to === this.self)) this.events.onMessage(opened.from, signal)
   }
 
+  private answered(id: unknown, refusal: string | undefined): void {
+    const { offset, unanswered } = this
+    if (refusal === undefined || refusal.startsWith('duplicate:')) {
+      if (unanswered.delete(id)) offset.accepted = offset.tried
+      return
+    }
+    const reason = `the relay has refused a message: ${refusal}`
+    if (notAboutTime.test(refusal)) return this.fail(reason)
+    // Its signals were sent again with those of an earlier event.
+    if (!unanswered.has(id)) return
+    if (++offset.tried - offset.accepted === offsetsMinutes.length) {
+      offset.tried = offset.accepted
+      return this.fail(`${reason}; check this device's clock`)
+    }
+    const signals = [...unanswered.values(), this.batch?.signals.splice(0) ?? []].flat()
+    unanswered.clear()
+    if (this.batch !== undefined) this.batch.bytes = 0
+    for (const [to, signal] of signals) this.send(to, signal)
+  }
+
   private publish(signals: readonly Addressed[]): void {
     const { clock } = this.host
-    this.write(['EVENT', this.room.seal({ from: this.self, signals }, clock.wall())])
+    const offsetMs = offsetsMinutes[this.offset.tried % offsetsMinutes.length]! * 60_000
+    const event = this.room.seal({ from: this.self, signals }, clock.wall() + offsetMs)
+    this.unanswered.set(event.id, signals)
+    if (this.unanswered.size > unansweredMax) this.unanswered.delete(this.unanswered.keys().next().value)
+    this.write(['EVENT', event])
     this.batch = { signals: [], bytes: 0, cancel: clock.after(batchMs, () => this.flush()) }
   }
 
@@ -185,6 +222,7 @@ export class RelaySession implements RendezvousSession {
     this.cancelTimer()
     this.batch?.cancel()
     this.batch = undefined
+    this.unanswered.clear()
     if (!('socket' in this.state)) return
     const { socket } = this.state
     socket.onopen = null
@@ -206,6 +244,8 @@ export class RelaySession implements RendezvousSession {
     this.events.onState(state, `${reason} (${url})`, { url })
   }
 }
+
+const nameOf = (subscription: number): string => `room${subscription}`
 
 /** Empty for anything but a JSON array. */
 function listIn(data: unknown): readonly unknown[] {

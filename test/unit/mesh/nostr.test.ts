@@ -203,6 +203,25 @@ describe('a session at a relay', () => {
     expect(b.states[1]).toBe('down: the relay does not answer (nostr+ws://relay0)')
   })
 
+  it('NOSTR4: keeps one socket and one subscription at a relay that ignores a repeated one', () => {
+    const room = new RelayedRoom(11)
+    room.relays[0].ignoresRepeats = true
+    pair(room)
+    room.world.run(170_000)
+    expect([room.sockets, room.relays[0].filters]).toEqual([2, 2])
+  })
+
+  it.each([90, 1200, 3600, -1000, -3600, 1e6])('NOSTR5: meets a relay whose clock is %i s ahead', aheadS => {
+    const room = new RelayedRoom(12)
+    const [a, b] = pair(room)
+    const nowS = room.world.process('a').platform.clock.wall() / 1000 + aheadS
+    room.relays[0].isTimely = at => at > nowS - 60 && at < nowS + 900
+    for (const signal of [1, 2, 3]) a.session.send('*', signal)
+    room.world.run(5000)
+    if (aheadS === 1e6) expect(a.states[1]).toContain("this device's clock")
+    else expect([b.heard, a.states.length]).toEqual([[1, 2, 3], 1])
+  })
+
   it('names a refusal, and asks such a relay ever more rarely', () => {
     const room = new RelayedRoom(10)
     room.relays[0].refusal = 'rate-limited: slow down'
