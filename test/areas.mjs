@@ -11,7 +11,7 @@ export const areas = {
   cells: 'cell mux',
   cli: 'cli\\b command-line control serve\\b',
   cluster: `cluster life/ lives membership adopt join comebacks successors survivors divergence discarded old-copies
-    forks lone-peer lost-disks damaged-member quiescence reach unreachable suspended servers`,
+    forks missing-quorum lone-peer lost-disks damaged-member quiescence reach unreachable suspended servers`,
   collections: 'collections document queries totals words migration',
   demo: 'demo',
   drafts: 'lifetime draft offline simulation/rules apps/notes engines/shared-tabs node/members',

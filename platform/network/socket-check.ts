@@ -14,7 +14,7 @@ export const stepMsMax = 5_000
 /** The offer follows the upgrade at once. */
 const offerMsMax = 1_500
 
-export const offlineAdvice = 'Connect it to a network: the peer then continues by itself'
+export const offlineAdvice = 'Connect it to a network: the peer then connects again'
 
 export type SocketTrial =
   | { readonly isOpen: false; readonly failure: string }

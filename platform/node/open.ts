@@ -34,6 +34,7 @@ import {
   type Database,
   type DatabaseOf,
   type Diagnosis,
+  deletionWarning,
   diagnoseAsVisitor,
   type EncryptionKey,
   type GuestOptions,
@@ -162,6 +163,9 @@ function assembleIn(
   const onCreated = (db: Database): void => {
     use.opened(() => {
       const message = `the database ${inspect(name)} was deleted by deleteDatabase`
+      // A listener hears of it from the peer.
+      const warning = assembly.onEvent === undefined ? deletionWarning(db) : undefined
+      if (warning !== undefined) console.warn(`HarmonyDB: ${warning.message}`)
       assembly.onEvent?.({ type: 'deleted', message })
       return closeDeleted(db, message)
     })

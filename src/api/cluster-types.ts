@@ -345,7 +345,7 @@ export interface Cluster {
   /**
    * Use this only after a majority of the voters is lost for good. Starts a new cluster from this
    * peer's data; data that only the lost peers had is gone, and unacknowledged writes may appear.
-   * Other survivors then join it with new, empty directories. If the old majority returns, it
+   * Other survivors then join it with `onConflict: 'merge'`. If the old majority returns, it
    * remains a separate cluster.
    */
   recover(options: { confirmDataLoss: true }): Promise<Recovered>

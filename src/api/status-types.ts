@@ -159,6 +159,11 @@ export type DatabaseEvent =
    * turn those devices on, or offer `Cluster.recover`. It comes once for each outage.
    */
   | { type: 'quorumMissing'; waitingFor: NonNullable<ClusterStatus['waitingFor']>; message: string }
+  /**
+   * This peer has left, or was deleted, as the only voter, and no member could take its vote.
+   * The others take no writes until it joins again, or one of them calls `Cluster.recover`.
+   */
+  | { type: 'quorumLost'; message: string }
   /** The rule `access` says something else of this user now. With `false`, drafts are refused. */
   | { type: 'access'; access: Access }
   | { type: 'member'; id: string; change: 'joined' | 'left' | 'promoted' | 'demoted' | 'connected' | 'disconnected' }

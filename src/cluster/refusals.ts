@@ -15,6 +15,9 @@ interface Seen {
   readonly maybeCommitted: boolean
 }
 
+export const wayOut =
+  "If most voters are gone for good, call cluster.recover on one device, and let the others join with onConflict: 'merge'"
+
 type Linked = Pick<Seen['links'], 'adverts' | 'qualityOf'>
 
 export const isReachable = (links: Linked, id: PeerId): boolean =>
@@ -42,14 +45,14 @@ export function noQuorumError({ id: self, links, configuration, maybeCommitted }
   const isOffline = links.open && troubles?.isOffline === true && (missing.length > 0 || voters.length === 0)
   const how = (): string => {
     if (!links.open) return 'Join the room to reach the others'
-    if (isOffline) return 'This peer continues by itself once the network is back'
-    if (voters.length === 0) return 'It continues by itself once a member of the room is reachable'
-    if (servers.some(id => troubles?.farewells.has(id)))
-      return 'Start the server again: this peer then continues by itself'
+    if (isOffline) return 'This peer looks for the others once the network is back'
+    if (voters.length === 0) return 'To admit it, most voters of the room must be online'
+    if (servers.some(id => troubles?.farewells.has(id))) return `Start the server again. ${wayOut}`
     // Silence does not tell at which end the fault is.
     if (servers.length > 0)
-      return "Check this device's network, and that the server runs: the server does not answer. This peer continues by itself once it does"
-    return `This peer continues by itself once ${isMinority ? 'it reaches a leader' : 'a majority is reachable'}`
+      return `Check this device's network, and that the server runs: the server does not answer. ${wayOut}`
+    if (isMinority || missing.length === 0) return 'Try again when this peer has reached a leader'
+    return `Writes need a majority of the voters online. ${wayOut}`
   }
   const message = `${isOffline ? `${offlineReason}: ` : ''}${why}. ${how()}. Reads with consistency 'local' still answer`
   return new HarmonyError('NO_QUORUM', message, { maybeCommitted })

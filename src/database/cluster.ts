@@ -226,7 +226,7 @@ export class ClusterFacade implements Cluster {
    * new cluster has a new id and this peer's data. Data that only other peers had is lost, and
    * unacknowledged writes at the end of this peer's log become committed. Pending calls fail;
    * watches and snapshots end. The peer stays in its room, separate from the old cluster. Other
-   * survivors join with new, empty directories.
+   * survivors join with `onConflict: 'merge'`.
    * @throws VALIDATION (not confirmed; there is a leader; this peer is alone, or has no data),
    *   CLOSED, QUOTA, CORRUPT, STORAGE_LOST.
    */

@@ -24,6 +24,7 @@ import { callNames, optionsOf } from '../core/option-names.ts'
 import { invalid, signalOf, timeoutOf } from '../core/options.ts'
 import { asPeer, isPeer } from '../core/peers-only.ts'
 import type { Backend } from '../core/ports.ts'
+import { quorumLoss } from '../core/quorum-loss.ts'
 import { unlessAborted } from './abort.ts'
 import { untilDelayedWritesEnd } from './blob-writes.ts'
 import { ClusterFacade } from './cluster.ts'
@@ -80,6 +81,12 @@ export function addRunner(db: object, runner: DatabaseRunner): void {
 /** `CoreDatabase.closeDeleted`, for a database that runs its peer. */
 export const closeDeleted = (db: object, message: string): Promise<void> =>
   (db as CoreDatabase).closeDeleted(deletionError(message), { leave: true })
+
+/** What a deletion at this moment would do to the room. */
+export function deletionWarning(db: object): ReturnType<typeof quorumLoss> {
+  const open = db as CoreDatabase
+  return open.ended() === undefined ? quorumLoss(open.cluster.members()) : undefined
+}
 
 export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
   readonly timers: Timers

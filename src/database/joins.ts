@@ -70,7 +70,7 @@ export class Joins {
         reject(error)
       }
       const onAbort = (): void => stop(aborted(signal!, false))
-      const late = `the room was not joined within ${timeoutMs} ms; check that its signaling server and a peer can be reached. Between networks, that takes UDP, and STUN or TURN in rtc.iceServers, unless the server relays. cluster.diagnose() tells which step fails`
+      const late = `the room was not joined within ${timeoutMs} ms; a device that has its data must be online. Also check that its signaling server and a peer can be reached. Between networks, that takes UDP, and STUN or TURN in rtc.iceServers, unless the server relays. cluster.diagnose() tells which step fails`
       const cancel =
         timeoutMs === undefined
           ? undefined

@@ -11,7 +11,7 @@ import type { Life } from '../cluster/life/driver.ts'
 import { fullDiskIn } from '../cluster/life/machine.ts'
 import { closed } from '../cluster/life/messages.ts'
 import type { Peer } from '../cluster/peer.ts'
-import { membershipOf, type PeerJoin, type PeerStatus } from '../cluster/peer-types.ts'
+import { membershipOf, type PeerJoin, type PeerStatus, votersOf } from '../cluster/peer-types.ts'
 import { fatalError, withOutages } from '../cluster/refusals.ts'
 import type { DataClients } from '../cluster/spaces/space-clients.ts'
 import { decodeKey } from '../core/encoding/key.ts'
@@ -35,6 +35,7 @@ import type {
   SpaceState,
   StatusSnapshot,
 } from '../core/ports.ts'
+import { quorumLost } from '../core/quorum-loss.ts'
 import type { Epoch } from '../shard/state-machine/epochs.ts'
 import type { SharedPool } from '../storage/buffer-pool/pool-memory.ts'
 import type { Compacted } from '../storage/engine.ts'
@@ -393,8 +394,14 @@ export class LocalCore extends LocalSpace implements Core {
     })
   }
 
-  leave(): Promise<void> {
-    return this.replicaGuard.inOrder(() => this.room.leave())
+  async leave(): Promise<void> {
+    const before = membershipOf(this.peer.id, this.peer.progress().raft)
+    await this.replicaGuard.inOrder(() => this.room.leave())
+    const { id, raft } = this.peer.progress()
+    const voters = votersOf(raft.configuration)
+    // A hand-over may have stopped halfway. After a complete one, this peer has voted for its heir.
+    const isNeeded = voters.includes(id) && (voters.length === 1 || raft.vote === id)
+    if (before.isSoleVoter && before.hasOtherMembers && isNeeded) this.eventFeed.emit(quorumLost())
   }
 
   async merge(): Promise<CoreMerge | undefined> {

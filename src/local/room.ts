@@ -18,7 +18,7 @@ import type { Life } from '../cluster/life/driver.ts'
 import { decodeHome, type KnownHome, roomHash } from '../cluster/life/home.ts'
 import type { Decision } from '../cluster/life/machine.ts'
 import { notAdmitted } from '../cluster/life/messages.ts'
-import { admissionMsMax, linkingMsMax } from '../cluster/life/timing.ts'
+import { admissionMsMax, linkingMsMax, waitMs } from '../cluster/life/timing.ts'
 import { membershipOf } from '../cluster/peer-types.ts'
 import { lostVoteError } from '../cluster/refusals.ts'
 import { coreJoin } from '../core/join-options.ts'
@@ -31,6 +31,7 @@ import { LinkFile, type Remembered } from './link-file.ts'
 
 /** 80 random bits. The name is no secret, and only has to differ from all others. */
 const roomDigits = 20
+const lookEveryMs = 50
 
 export interface RoomHost {
   readonly life: Life
@@ -45,6 +46,7 @@ export interface RoomHost {
 /** The join that has made the life machine aim for its room. */
 interface Stay {
   readonly join: CoreJoin
+  readonly sinceMs: number
   /** Settles with the join, once its link is durable. */
   readonly joined: Promise<void>
 }
@@ -163,12 +165,30 @@ export class Room {
     if (isAwaited && standing === 'asked') await this.untilMember()
     if (join.link !== undefined && this.stay === stay) await this.file.save(rememberedOf(join, join.link))
     const { onConflict } = join
+    if (isAwaited && onConflict !== 'fail' && standing === 'member') await this.discoverRival(stay)
     if (onConflict === 'fail' || standing !== 'member' || this.stay !== stay) return
     if (isAwaited && this.hasConflict) return this.giveWay(onConflict)
     // What is written long after the call must not be discarded.
     const validMs = onConflict === 'merge' ? Number.POSITIVE_INFINITY : linkingMsMax.answered
     this.decided = { join, onConflict, untilMs: this.host.platform.clock.now() + validMs }
     this.applyDecision()
+  }
+
+  /** INVITE5. Right after an opening or a recovery, the other cluster is not linked yet. */
+  private async discoverRival(stay: Stay): Promise<void> {
+    const { life, platform } = this.host
+    const { clock } = platform
+    const startMs = clock.now()
+    while (this.stay === stay && !this.hasConflict) {
+      const { peer } = life
+      const { links } = peer
+      const linking = links.linking()
+      const isCutOff = !links.reachable() && links.troubles.outages.length > 0
+      const isSettled = peer.health() === 'ok' && clock.now() - stay.sinceMs >= waitMs.discovery
+      const limitMs = linking !== 'none' ? linkingMsMax[linking] : isCutOff || isSettled ? 0 : waitMs.discovery
+      if (clock.now() - startMs >= limitMs) return
+      await new Promise<void>(resolve => void clock.after(lookEveryMs, resolve))
+    }
   }
 
   private get hasConflict(): boolean {
@@ -280,7 +300,7 @@ export class Room {
   }
 
   private enter(join: CoreJoin, around = (joined: Promise<void>) => joined): Stay {
-    this.last = { join, joined: around(this.host.join(join)) }
+    this.last = { join, sinceMs: this.host.platform.clock.now(), joined: around(this.host.join(join)) }
     return this.last
   }
 

@@ -21,17 +21,7 @@
  */
 
 import { HarmonyError } from '../base/errors.ts'
-import {
-  type ClusterId,
-  clusterId,
-  type Index,
-  index,
-  type Lsn,
-  type PeerId,
-  type Term,
-  term,
-  timestamp,
-} from '../base/ids.ts'
+import { type ClusterId, type Index, index, type Lsn, type PeerId, type Term, term, timestamp } from '../base/ids.ts'
 import { randomBytes } from '../base/random.ts'
 import { repeat } from '../base/repeat.ts'
 import { makeIdentity } from '../mesh/identity.ts'
@@ -46,6 +36,7 @@ import { encodeBody, type SessionId, stampBody } from '../shard/state-machine/co
 import { logStartRow } from '../storage/parts.ts'
 import type { Wal } from '../storage/wal/wal.ts'
 import type { OpenedGroup } from './groups.ts'
+import { successorId } from './lineage.ts'
 import { removalOf, spacesOf, unknownVersions } from './lost-spaces.ts'
 import { randomId, type Store, sole, writeSuperblock } from './store.ts'
 
@@ -100,7 +91,7 @@ export function recoverStore(store: Store, random: Random, done: Completion<Reco
       if (failure !== undefined) return done({ ok: false, error: failure })
       const seed = randomBytes(random, 32)
       const identity = makeIdentity(seed)
-      const to = { cluster: clusterId(randomId(random)), peer: identity.id }
+      const to = { cluster: successorId(plan.from.cluster, randomId(random)), peer: identity.id }
       writeSuperblock({ ...store, identity }, undefined, unwritten => {
         if (unwritten !== undefined) return done({ ok: false, error: unwritten })
         const noteOf = (one: Recovered): Uint8Array =>
@@ -170,7 +161,8 @@ function separate(survivor: Survivor, random: Random, done: (error: HarmonyError
 
 /**
  * Continues each group with versions that the lost members cannot have issued: clients may remember
- * those, and a version never means two states.
+ * those, and a version never means two states. The skipped versions get an epoch of their own, so
+ * that a merge can tell which commits of the old cluster are here (FORK6).
  */
 function skipVersions(
   groups: readonly Recovered[],
@@ -183,10 +175,13 @@ function skipVersions(
     const group = left.shift()
     if (group === undefined) return done(undefined)
     const { machine, restored } = group
-    const at = timestamp(machine.timestamp + unknownVersions)
-    const data = stampBody({ at, wallMs: 0 }, encodeBody({ type: 'openSession', session }))
-    const entry: Entry = { index: index(machine.applied + 1), term: lastTermOf(restored), kind: 'command', data }
-    applyAll(machine, [entry], error => (error === undefined ? again() : done(error)))
+    const entries = [1, unknownVersions].map((skipped, n): Entry => {
+      const at = timestamp(machine.timestamp + skipped)
+      const data = stampBody({ at, wallMs: 0 }, encodeBody({ type: 'openSession', session }))
+      return { index: index(machine.applied + 1 + n), term: lastTermOf(restored), kind: 'command', data }
+    })
+    machine.endEpoch()
+    applyAll(machine, entries, error => (error === undefined ? again() : done(error)))
   })
 }
 

@@ -1,7 +1,7 @@
 /** Links and merges with real directories, sockets and processes. */
 import { existsSync, readdirSync, writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
-import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest'
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { deleteDatabase, type MergeConflict, open, startSignalingServer } from '../../platform/node/entry.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import { buildOf } from '../released/builds.ts'
@@ -46,6 +46,19 @@ test('a store with a link and conflicts rejoins by itself, opens in 0.2, and is 
   expect(readdirSync(folder.in('phone')).join()).toMatch(/link\..*merge-2\./)
   await deleteDatabase(device('phone'))
   expect(existsSync(folder.in('phone'))).toBe(false)
+})
+
+test.each(['listener', 'console'])('deleting the only voter warns its %s', async where => {
+  const told: string[] = []
+  using warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
+  const onEvent = where === 'listener' ? ({ type }: { type: string }) => void told.push(type) : undefined
+  const laptop = await open({ ...device('laptop'), onEvent })
+  const phone = await open(device('phone'))
+  await phone.cluster.join(await laptop.cluster.share({ via }))
+  await phone.close()
+  await expect.poll(() => laptop.cluster.members().some(({ state }) => state === 'connected')).toBe(false)
+  await deleteDatabase(device('laptop'))
+  expect([told.includes('quorumLost'), warn.mock.calls.length]).toEqual(where === 'listener' ? [true, 0] : [false, 1])
 })
 
 test('a merge heals a second room that 0.2 has made', async () => {

@@ -31,6 +31,11 @@ export function tellEvent(event: DatabaseEvent, tell: Tell): void {
         `${side === 'self' ? 'this peer' : `peer ${peer}`} is outdated: ${message}`,
       ])
     }
+    case 'quorumMissing':
+    case 'quorumLost': {
+      const { type, ...fields } = event
+      return tell(type, fields, [`no quorum: ${event.message}`])
+    }
     case 'member':
       return tell('member', { id: event.id, change: event.change }, [`member ${event.id} ${event.change}`])
     case 'error':

@@ -50,7 +50,17 @@ export function roomPanel({ source, isGuest }: PanelContext): Panel {
 function factsOf({ status, storage }: Answer<'room'>, isGuest: boolean): Record<string, string | undefined> {
   const { room = isGuest ? undefined : 'none', guest, access, level } = status
   const stored = `${countOf(storage.keys, 'key')}, ${formatBytes(storage.bytes)}`
-  if (!isGuest) return { Room: room, Level: level?.toString(), Applied: formatCount(status.appliedIndex), Data: stored }
+  const missing = status.waitingFor?.map(
+    ({ id, lastSeenMs }) => `${shortId(id)} since ${new Date(lastSeenMs).toLocaleString()}`,
+  )
+  if (!isGuest)
+    return {
+      Room: room,
+      'Waiting for': missing?.join('; ') || undefined,
+      Level: level?.toString(),
+      Applied: formatCount(status.appliedIndex),
+      Data: stored,
+    }
   return {
     Room: room,
     Access: access === false ? 'none' : (access ?? 'guest'),

@@ -29,7 +29,7 @@ import type { GivenJoin } from '../../../src/core/join-options.ts'
 import type { Backend, Core } from '../../../src/core/ports.ts'
 import { type Assembly, assemble } from '../../../src/database/assemble.ts'
 import { outsideCore } from '../../../src/database/callbacks.ts'
-import type { CoreDatabase } from '../../../src/database/core-database.ts'
+import { type CoreDatabase, deletionWarning } from '../../../src/database/core-database.ts'
 import { roomOfDrafts } from '../../../src/database/joins.ts'
 import type { LayersAbove } from '../../../src/database/layers-above.ts'
 import type { StartLive } from '../../../src/database/live-query-registry.ts'
@@ -320,6 +320,12 @@ function timersStep(call: OpenCall, core: Core, handleRank: (() => number) | und
 function endDeleted({ options, opening, opened, tell }: OpenCall): void {
   if (opened?.db.ended() !== undefined) return
   const error = deletedError(options.name)
+  const warning = opened && deletionWarning(opened.db)
+  if (warning !== undefined) {
+    console.warn(`HarmonyDB: ${warning.message}`)
+    // Only the tab that runs the peer is still open when the peer has left, and reports this.
+    if (!opened?.runsPeer()) tell?.(warning)
+  }
   tell?.({ type: 'deleted', message: error.message })
   if (opened === undefined) return opening.fail(error)
   opened.db.closeDeleted(error, { leave: opened.runsPeer() }).catch(() => {})

@@ -56,8 +56,9 @@
  * ROOM14 If a merge loses the room before the peer is admitted, the peer becomes a cluster of its
  *       own again. It gets its data back there (STAGE6), and looks on.
  * ROOM15 A member gives way to another cluster only if the application asks for it (`resolve`), and
- *       no linked member works with it. It first declares itself a newcomer, to which no peer gives
- *       way. So two clusters never give up their data for each other.
+ *       no linked member works with it, or the other cluster was recovered from its own. It first
+ *       declares itself a newcomer, to which no peer gives way. So two clusters never give up their
+ *       data for each other.
  * REACH1 A peer founds no room while it hears a member there, even one that it cannot link to. It
  *       also lets a newcomer with a lower id go first, so that two which cannot link do not both
  *       found the room. This holds neither for `bootstrap: true` nor for a peer with this room's
@@ -84,6 +85,7 @@ import {
   ledCluster,
   otherCluster,
   outranks,
+  successorsOf,
   type View,
 } from './view.ts'
 
@@ -824,7 +826,7 @@ function lockFounding(machine: Machine, { desired }: Visit): Looking['lock'] {
 }
 
 function reportNobody(machine: Machine, phase: Looking, origin: Origin, members: readonly HeardPeer[]): void {
-  const { room } = phase.visit.desired.options
+  const { room, isByLink } = phase.visit.desired.options
   const { reachableSinceMs } = phase
   const isAwaited = isWaiting(machine, 'join')
   // Members are restarted one by one, so one that has moved waits without a limit (ROOM8).
@@ -834,7 +836,8 @@ function reportNobody(machine: Machine, phase: Looking, origin: Origin, members:
   // An application that works offline, or alone with its data, expects no error.
   const hasLooked = !isOffline && machine.now - reachableSinceMs > timing.waitMs.limit
   if (!isAwaited && origin !== 'moved' && (!hasLooked || machine.view.hasData)) return
-  const error = isOffline && origin === 'alone' ? messages.noSignalling(room) : messages.nobody(origin, room, isAwaited)
+  const error =
+    isOffline && origin === 'alone' ? messages.noSignalling(room) : messages.nobody(origin, room, isAwaited, isByLink)
   reportObstacle(machine, phase, 'nobody', error, isFinal)
 }
 
@@ -970,7 +973,8 @@ function advanceInRoom(machine: Machine, earlier: CatchingUp | Member): void {
     // The other cluster was still empty, or out of sight, when this peer entered.
     if (isFinal && visit.origin === 'alone' && onConflict !== 'fail')
       return go(machine, looking(machine, visit, undefined))
-    return reportObstacle(machine, phase, other.cluster, messages.twoDatabases(room, other.cluster, stays), isFinal)
+    const error = messages.recovered(view.cluster, other.cluster) ?? messages.twoDatabases(room, other.cluster, stays)
+    return reportObstacle(machine, phase, other.cluster, error, isFinal)
   }
   // LIFE5
   if (phase.type === 'member') answer(machine, 'join', undefined)
@@ -1016,7 +1020,8 @@ function resolve(machine: Machine, phase: Exclude<InRoom, Yielding>, onConflict:
   const { view, now } = machine
   if (phase.type === 'looking' || phase.type === 'asking' || !view.hasData || !view.hasRival)
     return answer(machine, 'resolve', undefined)
-  if (areMembers(kinOf(view)) && view.membership.hasLeader) return answer(machine, 'resolve', messages.kinNeedsPeer())
+  if (areMembers(kinOf(view)) && view.membership.hasLeader && successorsOf(view).size === 0)
+    return answer(machine, 'resolve', messages.kinNeedsPeer())
   const desired = withOptions(phase.visit.desired, { onConflict, bootstrap: false, voting: undefined })
   const visit: Visit = { ...phase.visit, desired, origin: 'member', isSeeking: false }
   const otherwise = phase.type === 'member' ? phase : catchingUp(machine, phase.visit)
@@ -1031,7 +1036,9 @@ function advanceYielding(machine: Machine, phase: Yielding): void {
   const isComing = ({ standing, cluster, hasData }: Advert): boolean =>
     standing === 'newcomer' &&
     (cluster === view.cluster ? !hasData : cluster > view.cluster && phase.visit.reported.includes(cluster))
-  if ([...view.linked.values()].some(isComing)) return keepData(machine, phase, messages.rivalGivesWay())
+  // Other members may be following the same recovery.
+  if (successorsOf(view).size === 0 && [...view.linked.values()].some(isComing))
+    return keepData(machine, phase, messages.rivalGivesWay())
   if (now - phase.sinceMs > timing.leaderMsMax) return keepData(machine, phase, messages.noRivalLeader())
   machine.effects.push({ type: 'probeLeaders' })
 }

@@ -4,6 +4,7 @@
 import { HarmonyError } from '../../base/errors.ts'
 import type { ClusterId } from '../../base/ids.ts'
 import type { HeardPeer } from '../../mesh/types.ts'
+import { isSuccessor } from '../../store/lineage.ts'
 import { forkError } from '../refusals.ts'
 import type { Origin } from './choose.ts'
 
@@ -33,7 +34,7 @@ export const nothingToRecover = (): HarmonyError =>
 export const notAdmitted = (): HarmonyError =>
   new HarmonyError(
     'NO_QUORUM',
-    'the room exists, but no leader admitted this peer: the room has lost its majority, or this peer has no way to the leader',
+    'the room exists, but no leader admitted this peer: the room has lost its majority, or this peer has no way to the leader. Bring its other devices online. If they are gone for good, call cluster.recover on a member, and join again',
   )
 
 export const forked = (): HarmonyError => forkError('ROOM_CONFLICT')
@@ -60,10 +61,23 @@ export const ownerMustDecide = (): HarmonyError =>
 export function twoDatabases(room: string, other: ClusterId, stays: boolean): HarmonyError {
   const remedy = stays
     ? "choose whose data the room keeps, then let each peer of the other cluster leave, and join again with onConflict: 'merge' or 'discard-local'"
-    : "join with onConflict: 'merge' to bring this peer's data along, or with onConflict: 'discard-local' to discard them, or use another room. If this peer was recovered, keep its data, and give the other survivors new storage"
+    : "join with onConflict: 'merge' to bring this peer's data along, or with onConflict: 'discard-local' to discard them, or use another room. If this peer was recovered, keep its data, and let the other survivors join it with onConflict: 'merge'"
   return new HarmonyError(
     'ROOM_CONFLICT',
     `the room "${room}" holds another database with data (cluster ${other}), and this peer has data, too. They are never merged silently: ${remedy}`,
+  )
+}
+
+/** Undefined unless one of the two clusters was recovered from the other. */
+export function recovered(own: ClusterId, other: ClusterId): HarmonyError | undefined {
+  const isBehind = isSuccessor(other, own)
+  if (!isBehind && !isSuccessor(own, other)) return undefined
+  const what = isBehind
+    ? 'which another device has recovered from this one. To follow it, let this device'
+    : 'from which this one was recovered. Let each of its devices'
+  return new HarmonyError(
+    'ROOM_CONFLICT',
+    `the room holds another database with data (cluster ${other}), ${what} join again with onConflict: 'merge', which keeps its writes and drafts, or with 'discard-local'`,
   )
 }
 
@@ -86,7 +100,14 @@ export function conflict(origin: Origin, room: string, other: ClusterId): Harmon
 }
 
 /** For the verdict `nobody`. */
-export function nobody(origin: Origin, room: string, isAwaited: boolean): HarmonyError {
+export function nobody(origin: Origin, room: string, isAwaited: boolean, isByLink = false): HarmonyError {
+  if (isByLink && origin === 'alone') {
+    const next = isAwaited ? ', and join again' : '. This peer goes on looking'
+    return new HarmonyError(
+      'TIMEOUT',
+      `no member has answered this invitation. A device that has the data must be online: open the app there${next}`,
+    )
+  }
   const message = {
     alone: isAwaited
       ? `the room "${room}" could not be joined: no member was found; check its name, or let one peer create it (bootstrap is false here)`

@@ -2,9 +2,11 @@
  * What the life machine knows of its peer and of the room, as plain data, and what it concludes
  * from the adverts of the linked peers.
  */
+
 import type { HarmonyError } from '../../base/errors.ts'
 import type { ClusterId, PeerId } from '../../base/ids.ts'
 import type { Advert, HeardPeer } from '../../mesh/types.ts'
+import { isSuccessor } from '../../store/lineage.ts'
 import type { Membership, PeerHealth } from '../peer-types.ts'
 import type { Home } from './home.ts'
 
@@ -80,6 +82,10 @@ export function otherCluster(view: Pick<View, 'cluster' | 'linked'>): Other | un
   const rank = ({ hasData, hasServer }: Other): number => (hasData ? 2 : 0) + (hasServer ? 1 : 0)
   return [...clusters.values()].sort((x, y) => rank(y) - rank(x) || (x.cluster < y.cluster ? -1 : 1))[0]
 }
+
+/** The linked members of clusters that a recovery has made of this peer's. */
+export const successorsOf = ({ cluster, linked }: View): View['linked'] =>
+  new Map([...linked].filter(([, said]) => said.standing === 'member' && isSuccessor(said.cluster, cluster)))
 
 /** As `otherCluster`, among those with data and a leader. */
 export function ledCluster({ cluster, linked, isLed }: View): Other | undefined {

@@ -79,7 +79,8 @@ export class Merges {
       })
       if ((await this.staging.merge()) === undefined) break
       if (timeoutClock(core.clock).now() - this.progressMs > patienceMs) {
-        const message = 'the room takes no writes, so the merge is not complete. Nothing is lost: it goes on by itself'
+        const message =
+          'the room takes no writes, so the merge is not complete. Nothing is lost: it goes on when the room has a quorum'
         throw new HarmonyError('NO_QUORUM', message)
       }
       await new Promise<void>(resolve => void core.clock.after(retryPolicy.minMs, resolve))

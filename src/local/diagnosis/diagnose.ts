@@ -9,7 +9,7 @@ import { anyLevel, buildLevel, firstReleaseLevel } from '../../base/levels.ts'
 import { randomBytes } from '../../base/random.ts'
 import { Links } from '../../cluster/links.ts'
 import type { Peer } from '../../cluster/peer.ts'
-import { explainLostVote } from '../../cluster/refusals.ts'
+import { explainLostVote, wayOut } from '../../cluster/refusals.ts'
 import type { CoreJoin } from '../../core/ports.ts'
 import { makeIdentity } from '../../mesh/identity.ts'
 import type { Platform, Rendezvous } from '../../platform.ts'
@@ -26,6 +26,7 @@ export interface DiagnosisHost {
   readonly checkServer?: CheckServer | undefined
 }
 
+type Diagnosed = Pick<Peer, 'links' | 'voteCheck' | 'summary' | 'refusal'>
 type Ways = Pick<CoreJoin, 'signaling' | 'rtc'>
 
 /** How long attempts to connect may go on before they count as failed, on a fast connection. */
@@ -38,26 +39,39 @@ const lookEveryMs = 100
  */
 export async function diagnose(
   host: DiagnosisHost,
-  { links, voteCheck }: Pick<Peer, 'links' | 'voteCheck'>,
+  peer: Diagnosed,
   join: Ways | undefined,
   isWorking: () => boolean,
 ): Promise<Diagnosis> {
+  const { links } = peer
   if (join === undefined) {
     const advice = 'Call cluster.join or cluster.share first; diagnose also works after they have failed'
-    return diagnosisOf([checksOf().warning('members', 'this peer has not tried to join a room', advice)])
+    return diagnosisOf([
+      checksOf().warning('members', 'this peer has not tried to join a room', advice),
+      ...checkQuorum(peer),
+    ])
   }
   const [servers, candidates] = await Promise.all([
     checkServers(host, join),
     checkCandidates(host.platform, join.rtc),
     whileConnecting(host.platform, links, () => false),
   ])
-  return diagnosisOf([...servers, ...checkRoom(links, servers, isWorking()), ...checkVote(voteCheck), ...candidates])
+  return diagnosisOf([...servers, ...checkRoom(links, servers, isWorking()), ...checkQuorum(peer), ...candidates])
 }
 
-function checkVote({ verdict }: Peer['voteCheck']): DiagnosisCheck[] {
-  if (verdict === undefined) return []
-  const { cause, remedy } = explainLostVote(verdict)
-  return [checksOf(verdict.voter).failed('members', cause, remedy)]
+function checkQuorum(peer: Diagnosed): DiagnosisCheck[] {
+  const { verdict } = peer.voteCheck
+  if (verdict !== undefined) {
+    const { cause, remedy } = explainLostVote(verdict)
+    return [checksOf(verdict.voter).failed('members', cause, remedy)]
+  }
+  const { waitingFor } = peer.summary()
+  const refusal = peer.refusal()
+  if (waitingFor === undefined || refusal === undefined) return []
+  if (waitingFor.length === 0) return [checksOf().failed('members', 'this peer cannot write', refusal.message)]
+  return waitingFor.map(({ id }) =>
+    checksOf(id).failed('members', 'there is no quorum, and this voter is missing', `Bring it online. ${wayOut}`),
+  )
 }
 
 /**

@@ -1,5 +1,5 @@
 /**
- * Where the rows of a forked peer were written.
+ * Where the rows of a peer were written, whose history a fork or a recovery has split.
  *
  * FORK6  A merge leaves out the rows whose commits are in the history of the room. The room may
  *       have changed or deleted them since. The file has them all the same, because the peer may
@@ -10,6 +10,7 @@ import type { Peer } from '../../cluster/peer.ts'
 import type { Item, Provenance } from '../../core/merge-batch.ts'
 import type { Replica } from '../../shard/replica.ts'
 import { epochAt } from '../../shard/state-machine/epochs.ts'
+import { isSuccessor } from '../../store/lineage.ts'
 
 function replicaOf({ replica, spaces }: Peer, space: Uint8Array): Replica | undefined {
   if (space.length === 0) return replica
@@ -17,11 +18,14 @@ function replicaOf({ replica, spaces }: Peer, space: Uint8Array): Replica | unde
   return row && spaces.get(row.group)?.replica
 }
 
-/** With the cluster, because a recovery skips versions within an epoch. Empty if it is unknown. */
+/** Empty if it is unknown. */
 function epochIdAt(replica: Replica | undefined, at: number): string {
-  const epoch = replica && epochAt(replica.epochs, at)
-  return replica === undefined || epoch === undefined ? '' : replica.cluster + epoch.id
+  return epochAt(replica?.epochs ?? [], at)?.id ?? ''
 }
+
+/** Another cluster in the room has the beginning of this peer's history. */
+export const sharesHistory = ({ isForked, links, cluster: own }: Peer): boolean =>
+  isForked || [...links.adverts.values()].some(({ cluster }) => isSuccessor(cluster, own) || isSuccessor(own, cluster))
 
 export function provenanceIn(peer: Peer, space: Uint8Array): (at: number) => Provenance {
   const replica = replicaOf(peer, space)

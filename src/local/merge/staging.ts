@@ -17,7 +17,7 @@
  */
 
 import type { ClusterStatus } from '../../api/types.ts'
-import { HarmonyError } from '../../base/errors.ts'
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
 import type { Life } from '../../cluster/life/driver.ts'
 import { roomPhaseIn } from '../../cluster/life/machine.ts'
@@ -34,7 +34,7 @@ import { randomId } from '../../store/store.ts'
 import { TaskQueue } from '../record-file.ts'
 import type { WriteGate } from '../write-gate.ts'
 import { FormerState } from './former-state.ts'
-import { provenanceIn, unknownTo } from './provenance.ts'
+import { provenanceIn, sharesHistory, unknownTo } from './provenance.ts'
 import { StagingFile } from './staging-file.ts'
 
 export interface StagingHost {
@@ -191,7 +191,13 @@ export class Staging {
     void this.queue.run(async () => {
       if (this.isDiscarding) return this.keepOnly(undefined).then(end, end)
       const origin = life.peer.cluster
-      const file = await drained.then(() => this.copy(origin)).catch(error => void end(error))
+      const copy = (): Promise<StagingFile> => this.copy(origin)
+      // The other voters may follow a recovery meanwhile. The second copy then needs no leader.
+      const again = (error: unknown) => (isHarmonyError(error, 'NO_QUORUM') ? copy() : Promise.reject(error))
+      const file = await drained
+        .then(copy)
+        .catch(again)
+        .catch(error => void end(error))
       if (file === undefined) return
       end(undefined)
       // It must not come to count when the data are dropped for another reason.
@@ -213,7 +219,9 @@ export class Staging {
     const states = await takeStates({ name: new Uint8Array(), core, snapshot }, core, read)
     try {
       const { peer } = life
-      const own = peer.isForked ? states.map(one => ({ ...one, provenance: provenanceIn(peer, one.name) })) : states
+      const own = sharesHistory(peer)
+        ? states.map(one => ({ ...one, provenance: provenanceIn(peer, one.name) }))
+        : states
       // The store has only a part of the data if an earlier merge is unfinished.
       const pages = this.fileToShow?.allPages() ?? formerPages(states, read)
       return await this.write(origin, withRestOf(before, own, read), pages)

@@ -193,7 +193,7 @@ export class ApplyMachine {
     assert(!this.applying && entry?.index === appliedIndex + 1, `entry ${entry?.index} after ${appliedIndex}`)
     this.applying = true
     const { index } = entry
-    if (entry.kind === 'noop') this.epochTable = { ...this.epochTable, isDue: true }
+    if (entry.kind === 'noop') this.endEpoch()
     if (entry.kind !== 'command') return this.skip(index, undefined, done)
     const decoded = decodeCommand(entry.data)
     if (!decoded.ok) throw decoded.error
@@ -238,6 +238,11 @@ export class ApplyMachine {
     this.dissolved = false
     this.hash = 0
     this.epochTable = noEpochs
+  }
+
+  /** The next command begins an epoch. */
+  endEpoch(): void {
+    this.epochTable = { ...this.epochTable, isDue: true }
   }
 
   /** True between two entries. */

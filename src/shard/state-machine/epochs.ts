@@ -4,7 +4,7 @@
  *
  * EPOCH1  An epoch begins with the first command of each term. Its id has the checksum of that
  *       entry, which has a random session and the leader's time. So an epoch needs no entry and no
- *       version of its own, and leaders of all releases begin one.
+ *       version of its own, and leaders of all releases begin one. So does a recovery.
  * EPOCH2  A replica knows the newest epochs without a gap, or none. Releases up to 0.3 leave them
  *       out of their checkpoints and snapshots.
  *

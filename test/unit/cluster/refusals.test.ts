@@ -8,8 +8,8 @@ import { Troubles } from '../../../src/cluster/troubles.ts'
 const voters = ['a', 'b', 'c', 'd', 'e'] as PeerId[]
 
 test.each([
-  [1, '1 of 5 voters cannot be reached (e). This peer continues by itself once it reaches a leader'],
-  [3, '3 of 5 voters cannot be reached (c, d, e). This peer continues by itself once a majority is reachable'],
+  [1, '1 of 5 voters cannot be reached (e). Try again when this peer has reached a leader'],
+  [3, '3 of 5 voters cannot be reached (c, d, e). Writes need a majority of the voters online'],
 ])('the refusal without a quorum says what is missing: %i of 5 voters', (missing, message) => {
   const adverts = new Map(voters.slice(1, voters.length - missing).map(id => [id, {}]))
   const links = { open: true, adverts, about: () => undefined } as unknown as Links

@@ -1,0 +1,14 @@
+/**
+ * The id of a recovered cluster ends with the first digits of the id that it replaces. Every peer
+ * announces its cluster's id, so a member can tell a recovery from an unrelated database.
+ */
+import { type ClusterId, clusterId } from '../base/ids.ts'
+
+const digits = 8
+
+export const successorId = (former: ClusterId, randomId: string): ClusterId =>
+  clusterId(randomId.slice(0, -digits) + former.slice(0, digits))
+
+/** False for a recovery by releases up to 0.3. */
+export const isSuccessor = (cluster: ClusterId, former: ClusterId): boolean =>
+  cluster !== former && cluster.endsWith(former.slice(0, digits))
