@@ -167,3 +167,19 @@ test('a tab of 0.2 keeps its database from being deleted @limits', async ({ newT
   await page.start()
   expect(await page.get('note')).toBe('old')
 })
+
+test('each tab is warned when the only voter is deleted', async ({ newTab, sources }) => {
+  const officeTab = await newTab(sources)
+  const office = await sharedPage(officeTab)
+  const [holder, client] = [await sharedPage(await newTab(sources)), await sharedPage(await newTab(sources))]
+  const cluster = { room: 'hall', secret, bootstrap: true }
+  await holder.start({ cluster })
+  await client.start()
+  await office.start({ name: 'notes 2', cluster: { ...cluster, bootstrap: false } })
+  await expect.poll(() => client.members()).toHaveLength(2)
+  await officeTab.close()
+  await expect.poll(() => client.connectedMembers(), { timeout: 30_000 }).toBe(0)
+  expect(await client.tryDelete()).toBe('done')
+  for (const page of [holder, client])
+    await expect.poll(() => page.eventsOf('quorumLost')).toEqual([expect.stringContaining('only voter')])
+})

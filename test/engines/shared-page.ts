@@ -92,6 +92,7 @@ export const get = (key: string) => db.get(key)
 export const canPeek = (key: string): boolean => db.peek(key) !== undefined
 export const status = () => db.cluster.status()
 export const members = () => db.cluster.members().map(({ id }) => id)
+export const connectedMembers = () => db.cluster.members().filter(({ state }) => state === 'connected').length
 export const tryJoin = (room: string, secret: string, timeoutMs?: number) =>
   outcomeOf(() => db.cluster.join({ room, secret, timeoutMs }))
 export const share = (via: string) => db.cluster.share({ via })
