@@ -46,6 +46,8 @@ export const formatLevels = {
   catalogFormat2: 2,
   /** With a Blob or a File, also as a document. 0.2 cannot decode it. */
   valueWithBlob: 2,
+  /** 0.3 would wait for a voter that it cannot reach. */
+  configurationWithWitness: 3,
 }
 
 /** The highest level that this build can read. */

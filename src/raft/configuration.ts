@@ -6,9 +6,12 @@
  * overlaps any majority of the new ones, so one entry is enough. Every other change goes through a
  * *joint* configuration (thesis, 4.3), which the leader leaves by itself.
  *
- *   configuration = u8 format (1; 2: every peer may vote; 3: a level above 1)
- *                   | [u16 level | bool every peer may vote, in format 3]
+ *   configuration = u8 format (1; 2: every peer may vote; 3: a level above 1; 4: a witness)
+ *                   | [u16 level | bool every peer may vote, from format 3 on]
  *                   | ids voters | ids outgoing | ids learners | ids learnersNext
+ *                   | [witness, in format 4]
+ *   witness       = id128 | text address | varint generation | bool isLeaving
+ *                   | varint count | that many id128 predecessors
  *   ids           = varint count | that many id128, strictly ascending
  *
  * The decoder is total and accepts only well-formed configurations: see `isWellFormed`. It also
@@ -17,15 +20,17 @@
  */
 import { ByteReader, ByteWriter } from '../base/byte-codec.ts'
 import { HarmonyError } from '../base/errors.ts'
-import { type Index, type PeerId, peerId } from '../base/ids.ts'
-import { buildLevel, levelTooHigh } from '../base/levels.ts'
-import type { Configuration, ConfigurationChange, Decoded } from './types.ts'
+import { clusterId, type Index, type PeerId, peerId } from '../base/ids.ts'
+import { buildLevel, formatLevels, levelTooHigh } from '../base/levels.ts'
+import type { Configuration, ConfigurationChange, Decoded, WitnessConfiguration } from './types.ts'
 
 const format = 1
 /** The same fields; `everyone` is true. */
 const formatEveryone = 2
 /** Later formats must start with the same two fields, so that this build can name their level. */
 const formatLevel = 3
+const formatWitness = 4
+export const predecessorsMax = 16
 /** Far more than elections and heartbeats can serve. It bounds what the decoder accepts. */
 const peersMax = 1024
 
@@ -36,6 +41,14 @@ export const levelOf = (configuration: Configuration): number => configuration.l
 /** Its vote counts, in one half or in both. */
 export const isVoter = (configuration: Configuration, id: PeerId): boolean =>
   configuration.voters.includes(id) || configuration.outgoing.includes(id)
+
+/** A witness votes, in one half or in both. */
+export const hasWitnessVote = (configuration: Configuration): boolean =>
+  configuration.witness !== undefined && isVoter(configuration, configuration.witness.id)
+
+/** A witness is the only voter. */
+export const isWitnessed = (configuration: Configuration): boolean =>
+  hasWitnessVote(configuration) && !isJoint(configuration)
 
 /** Every peer that receives entries, each once. */
 export function membersOf(configuration: Configuration): readonly PeerId[] {
@@ -62,8 +75,10 @@ export function nextConfiguration(old: Configuration, change: ConfigurationChang
   const everyone = change.everyone ?? old.everyone === true
   const level = change.level ?? levelOf(old)
   if (level < levelOf(old)) return undefined
-  const rule = ruleOf(everyone, level)
-  const isSameRule = everyone === (old.everyone === true) && level === levelOf(old)
+  const witness = change.witness === undefined ? old.witness : (change.witness ?? undefined)
+  if (witness !== undefined && level < formatLevels.configurationWithWitness) return undefined
+  const rule = ruleOf(everyone, level, witness)
+  const isSameRule = everyone === (old.everyone === true) && level === levelOf(old) && witness === old.witness
   if (isSameRule && equalIds(voters, old.voters) && equalIds(learners, old.learners)) return undefined
   const added = voters.filter(id => !old.voters.includes(id)).length
   const removed = old.voters.filter(id => !voters.includes(id)).length
@@ -85,9 +100,10 @@ export function leaveJoint(joint: Configuration): Configuration {
   return { ...joint, outgoing: [], learners, learnersNext: [] }
 }
 
-const ruleOf = (everyone: boolean, level: number): Pick<Configuration, 'everyone' | 'level'> => ({
+const ruleOf = (everyone: boolean, level: number, witness: WitnessConfiguration | undefined) => ({
   ...(everyone && { everyone }),
   ...(level > 1 && { level }),
+  ...(witness && { witness }),
 })
 
 /**
@@ -110,7 +126,12 @@ const equalIds = (a: readonly PeerId[], b: readonly PeerId[]): boolean =>
 export function encodeConfiguration(configuration: Configuration): Uint8Array {
   const writer = new ByteWriter(64)
   const everyone = configuration.everyone === true
-  if (levelOf(configuration) > 1) writer.u8(formatLevel).u16(levelOf(configuration)).bool(everyone)
+  const { witness } = configuration
+  if (levelOf(configuration) > 1)
+    writer
+      .u8(witness ? formatWitness : formatLevel)
+      .u16(levelOf(configuration))
+      .bool(everyone)
   else writer.u8(everyone ? formatEveryone : format)
   for (const ids of [
     configuration.voters,
@@ -121,6 +142,11 @@ export function encodeConfiguration(configuration: Configuration): Uint8Array {
     writer.varint(ids.length)
     for (const id of ids) writer.id128(id)
   }
+  if (witness !== undefined) {
+    const { id, address, generation, isLeaving, predecessors } = witness
+    writer.id128(id).text(address).varint(generation).bool(isLeaving).varint(predecessors.length)
+    for (const cluster of predecessors) writer.id128(cluster)
+  }
   return writer.finish()
 }
 
@@ -130,20 +156,30 @@ export function decodeConfiguration(bytes: Uint8Array): Decoded<Configuration> {
   const version = reader.u8()
   const level = version >= formatLevel ? reader.u16() : 1
   if (!reader.failed && level > buildLevel) return { ok: false, error: levelTooHigh(level) }
-  if (bytes.length > 0 && (version < format || version > formatLevel)) {
-    const message = `a configuration has format ${version}, but this version of HarmonyDB knows only those up to ${formatLevel}: update this peer`
+  if (bytes.length > 0 && (version < format || version > formatWitness)) {
+    const message = `a configuration has format ${version}, but this version of HarmonyDB knows only those up to ${formatWitness}: update this peer`
     return { ok: false, error: new HarmonyError('VERSION_MISMATCH', message) }
   }
-  const everyone = version === formatLevel ? reader.bool() : version === formatEveryone
+  const everyone = version >= formatLevel ? reader.bool() : version === formatEveryone
   if (version === formatLevel && level < 2) reader.fail()
+  if (version === formatWitness && level < formatLevels.configurationWithWitness) reader.fail()
   const voters = readIds(reader)
   const outgoing = readIds(reader)
   const learners = readIds(reader)
   const learnersNext = readIds(reader)
-  const configuration = { voters, outgoing, learners, learnersNext, ...ruleOf(everyone, level) }
+  const witness = version === formatWitness ? readWitness(reader) : undefined
+  const configuration = { voters, outgoing, learners, learnersNext, ...ruleOf(everyone, level, witness) }
   if (reader.done() && isWellFormed(configuration)) return { ok: true, value: configuration }
   return { ok: false, error: new HarmonyError('CORRUPT', `a configuration of ${bytes.length} bytes is malformed`) }
 }
+
+const readWitness = (reader: ByteReader): WitnessConfiguration => ({
+  id: peerId(reader.id128()),
+  address: reader.text(),
+  generation: reader.varint(),
+  isLeaving: reader.bool(),
+  predecessors: readIds(reader).map(clusterId),
+})
 
 function readIds(reader: ByteReader): PeerId[] {
   const count = reader.count(16)
@@ -176,6 +212,10 @@ export class ConfigurationHistory {
     return this.known[this.known.length - 1]!.configuration
   }
 
+  get lastCommitted(): Configuration {
+    return this.known[0]!.configuration
+  }
+
   /** Index of the entry that holds the current configuration; 0 if it is the initial one. */
   get currentIndex(): Index {
     return this.known[this.known.length - 1]!.index
@@ -187,6 +227,11 @@ export class ConfigurationHistory {
    */
   mayVote(id: PeerId): boolean {
     return this.known.some(({ configuration }) => isVoter(configuration, id))
+  }
+
+  /** As `mayVote`, for a witness. */
+  get mayWitnessVote(): boolean {
+    return this.known.some(({ configuration }) => hasWitnessVote(configuration))
   }
 
   /** @param commit Not below any index that was passed to `committed`. */

@@ -19,7 +19,8 @@
  * HASTE3  A voter without a leader that refuses a pre-vote for its shorter log campaigns itself.
  */
 import { type PeerId, type Term, term } from '../base/ids.ts'
-import { isVoter, votersOf } from './configuration.ts'
+import { hasWitnessVote, isVoter, votersOf } from './configuration.ts'
+import { termAfter } from './drawn-terms.ts'
 import { becomeLeader } from './leader.ts'
 import { callLeader, patienceTicks } from './quiescence.ts'
 import { tallyJoint } from './quorum.ts'
@@ -31,13 +32,15 @@ type VoteRequest = Extract<Message, { type: 'preVote' | 'vote' }>
 type VoteReply = Extract<Message, { type: 'preVoteReply' | 'voteReply' }>
 
 /**
- * Only voters campaign. A peer that its newest configuration removes may do so until that
- * configuration is committed, because it may be the only one whose log is long enough to finish the
- * change. It does not count itself then (thesis, 4.2.2). No campaign goes past the last term that a
- * number can represent.
+ * Only voters campaign, or any peer where a witness votes. A peer that its newest configuration
+ * removes may do so until that configuration is committed, because it may be the only one whose log
+ * is long enough to finish the change. It does not count itself then (thesis, 4.2.2). No campaign
+ * goes past the last term that a number can represent.
  */
 const mayCampaign = (state: State): boolean =>
-  state.role !== 'leader' && state.configurations.mayVote(state.id) && state.term < Number.MAX_SAFE_INTEGER
+  state.role !== 'leader' &&
+  (state.configurations.mayVote(state.id) || hasWitnessVote(state.configurations.current)) &&
+  state.term < Number.MAX_SAFE_INTEGER
 
 /** This peer is a majority by itself. */
 export const isSoleVoter = (state: State): boolean => {
@@ -85,7 +88,7 @@ export function campaign(state: State, how: 'preVote' | 'vote' | 'transfer'): vo
     recordVote(state, state.id, true)
   } else {
     state.role = 'candidate'
-    state.term = term(state.term + 1)
+    state.term = termAfter(state.term, hasWitnessVote(state.configurations.current) ? state.random() : undefined)
     state.vote = state.id
     state.leaderlessTerms++
     state.ballotDurable = false

@@ -98,7 +98,12 @@ export function onAppend(state: State, message: Append): void {
   acknowledge(state, lastNew)
 }
 
-function isWellFormed({ prevIndex, prevTerm, entries, term }: Append): boolean {
+export function isWellFormed({
+  prevIndex,
+  prevTerm,
+  entries,
+  term,
+}: Pick<Append, 'prevIndex' | 'prevTerm' | 'entries' | 'term'>): boolean {
   if (prevIndex + entries.length > Number.MAX_SAFE_INTEGER || prevTerm > term) return false
   if ((prevIndex === 0) !== (prevTerm === 0)) return false
   let last: number = prevTerm
@@ -114,7 +119,7 @@ function isWellFormed({ prevIndex, prevTerm, entries, term }: Append): boolean {
  * Takes the entries from the first one that is new or differs. Truncating at every append instead
  * would let a late message remove newer entries. False if an entry is invalid.
  */
-function takeEntries(state: State, entries: readonly Entry[], from: number): boolean {
+export function takeEntries(state: State, entries: readonly Entry[], from: number): boolean {
   const { log, configurations } = state
   let news = from
   while (news < entries.length && log.matches(entries[news]!.index, entries[news]!.term)) news++
@@ -138,7 +143,7 @@ function takeEntries(state: State, entries: readonly Entry[], from: number): boo
  * Truncates the entries of a leader that lost its leadership, and rolls back the configurations
  * among them.
  */
-function cut(state: State, from: Index): void {
+export function cut(state: State, from: Index): void {
   state.log.truncate(from)
   state.appends.truncated(from)
   state.configurations.truncate(from)

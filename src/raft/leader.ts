@@ -19,7 +19,16 @@
  */
 import { assert } from '../base/assert.ts'
 import { index, type PeerId } from '../base/ids.ts'
-import { encodeConfiguration, isJoint, isVoter, leaveJoint, nextConfiguration } from './configuration.ts'
+import {
+  encodeConfiguration,
+  hasWitnessVote,
+  isJoint,
+  isVoter,
+  isWitnessed,
+  leaveJoint,
+  nextConfiguration,
+} from './configuration.ts'
+import { isDrawn } from './drawn-terms.ts'
 import { entryBytes } from './log.ts'
 import { type Progress, ProgressTracker } from './progress.ts'
 import { tickQuiescence, wake } from './quiescence.ts'
@@ -67,7 +76,8 @@ export function tickLeader(state: State): void {
     if (state.role !== 'leader') return
   }
   if (++state.heartbeatElapsed < state.limits.heartbeatTicks) return
-  if (state.leases && knowsCommit(state) && state.rounds.hasRoom) beginRound(state)
+  if (state.leases && !state.configurations.mayWitnessVote && knowsCommit(state) && state.rounds.hasRoom)
+    beginRound(state)
   else sendHeartbeats(state)
 }
 
@@ -95,10 +105,14 @@ function append(state: State, kind: EntryKind, data: Uint8Array): Entry {
 
 const accepted = ({ index: at, term }: Entry): ProposeResult => ({ ok: true, index: at, term })
 
+/** The leader that has moved the vote to a witness was not elected by it. So it campaigns again. */
+const mayLead = ({ configurations: { current }, id, term }: State): boolean =>
+  isVoter(current, id) || (hasWitnessVote(current) && isDrawn(term))
+
 export function propose(state: State, data: Uint8Array, asker: PeerId | undefined): ProposeResult {
   if (state.role !== 'leader') return { ok: false, reason: 'not-leader' }
   // A leader that is leaving the configuration leads only until that change is committed.
-  if (state.transferee !== undefined || !isVoter(state.configurations.current, state.id)) {
+  if (state.transferee !== undefined || !mayLead(state)) {
     return { ok: false, reason: 'transferring' }
   }
   const { uncommittedBytes, log, limits } = state
@@ -151,7 +165,9 @@ export function ownAppendDurable(state: State): void {
 }
 
 function advanceCommit(state: State): void {
-  const reached = state.peers.matchReached()
+  // WIT3: an acknowledged entry is on two disks.
+  const own = hasWitnessVote(state.configurations.current) ? state.log.durable : Number.POSITIVE_INFINITY
+  const reached = Math.min(own, state.peers.matchReached())
   if (reached <= state.commit || reached < state.termStart) return
   assert(reached <= state.log.last, 'a majority has more than the leader')
   for (let at = Math.max(state.commit + 1, state.termStart); at <= reached; at++) {
@@ -173,8 +189,8 @@ function afterCommit(state: State): void {
     if (state.transferee !== undefined) return
     appendConfiguration(state, leaveJoint(current))
     advanceCommit(state)
-  } else if (!current.voters.includes(state.id)) {
-    const heir = mostAdvanced(state)
+  } else if (!mayLead(state)) {
+    const heir = isWitnessed(current) ? undefined : mostAdvanced(state)
     if (heir !== undefined) sendTimeoutNow(state, heir)
     becomeFollower(state, state.term, undefined)
   }
@@ -317,7 +333,8 @@ function beginRound(state: State): void {
 export const leaseRound = (state: State): number => {
   const { role, transferSent, configurations, id } = state
   const concludes = role === 'leader' && !transferSent && knowsCommit(state) && isVoter(configurations.current, id)
-  return concludes ? state.peers.readRoundReached() : 0
+  // The promise of a witness ends with the connection.
+  return concludes && !configurations.mayWitnessVote ? state.peers.readRoundReached() : 0
 }
 
 /** See `RaftCore.confirmReads`. */
@@ -355,7 +372,7 @@ export function transfer(state: State, to: PeerId | undefined): boolean {
   wake(state)
   const peer = to === undefined ? mostAdvanced(state) : state.peers.get(to)
   if (peer === undefined || peer === state.peers.self) return false
-  if (!state.configurations.current.voters.includes(peer.id)) return false
+  if (!mayInherit(state, peer)) return false
   if (state.transferee === peer.id) return true
   state.transferee = peer.id
   state.transferElapsed = 0
@@ -368,12 +385,15 @@ export function transfer(state: State, to: PeerId | undefined): boolean {
   return true
 }
 
+const mayInherit = ({ configurations: { current } }: State, { id }: Progress): boolean =>
+  id !== current.witness?.id && (isWitnessed(current) || current.voters.includes(id))
+
 /** The voter with the longest known log among those heard recently. */
 function mostAdvanced(state: State): Progress | undefined {
   let best: Progress | undefined
   for (const peer of state.peers.followers) {
     const active = state.peers.isActive(peer, state.now)
-    if (!active || !state.configurations.current.voters.includes(peer.id)) continue
+    if (!active || !mayInherit(state, peer)) continue
     if (best === undefined || peer.match > best.match) best = peer
   }
   return best

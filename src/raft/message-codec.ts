@@ -49,7 +49,7 @@ const messageTypes = [
   'wake',
   'restWithout',
 ] as const satisfies readonly Message['type'][]
-const entryKinds = ['noop', 'command', 'configuration'] as const satisfies readonly EntryKind[]
+export const entryKinds = ['noop', 'command', 'configuration'] as const satisfies readonly EntryKind[]
 
 const entryBytesMin = 3
 

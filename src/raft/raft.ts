@@ -16,6 +16,7 @@
 import { assert } from '../base/assert.ts'
 import type { PeerId } from '../base/ids.ts'
 import { type Index, index, term as termOf } from '../base/ids.ts'
+import type { ConfigurationHistory } from './configuration.ts'
 import {
   campaign,
   hasten,
@@ -57,6 +58,7 @@ import type {
   FetchRequest,
   HardState,
   LogBase,
+  LogPoint,
   Message,
   ProposeResult,
   RaftCore,
@@ -65,6 +67,7 @@ import type {
   RaftStatus,
   Ready,
 } from './types.ts'
+import { dropRefused, onPulled, type Pulled } from './witnessed.ts'
 
 /** A fetch for a follower reads enough for this many messages. */
 const fetchMessages = 4
@@ -307,6 +310,34 @@ export class Raft implements RaftCore {
 
   campaign(): void {
     campaign(this.state, 'preVote')
+  }
+
+  /** Returns false if the entries were not taken. */
+  pulled(pulled: Pulled): boolean {
+    return onPulled(this.state, pulled)
+  }
+
+  /** The witness no longer follows the leader that this peer knows, or is. */
+  dropLeader(): void {
+    becomeFollower(this.state, this.state.term, undefined)
+  }
+
+  dropRefused(stored: LogPoint): void {
+    dropRefused(this.state, stored)
+  }
+
+  /** @param at From the base of the log to its end. */
+  pointAt(at: Index): LogPoint {
+    return { index: at, term: this.state.log.termOf(at) }
+  }
+
+  get configurations(): Pick<ConfigurationHistory, 'current' | 'lastCommitted'> {
+    return this.state.configurations
+  }
+
+  /** Valid on the leader. */
+  get uncommittedBytes(): number {
+    return this.state.uncommittedBytes
   }
 
   hasReady(): boolean {

@@ -22,7 +22,7 @@
  *       disk.
  */
 import type { HarmonyError } from '../base/errors.ts'
-import type { Index, PeerId, Term } from '../base/ids.ts'
+import type { ClusterId, Index, PeerId, Term } from '../base/ids.ts'
 
 /**
  * Result of the total decoders in this folder. Same shape as `Result` of the ports, which this
@@ -71,7 +71,24 @@ export interface Configuration {
   readonly everyone?: boolean
   /** The room's level (`base/levels.ts`), which Raft only keeps. Absent at level 1. */
   readonly level?: number
+  readonly witness?: WitnessConfiguration
 }
+
+/** The member that only stores the log, or is to become it (`witnessed.ts`). Raft uses its id. */
+export interface WitnessConfiguration {
+  /** Random, for each log. */
+  readonly id: PeerId
+  /** Of its signalling server. Empty until the leader has found one. */
+  readonly address: string
+  /** The index at which it was asked for. A later log of the room has a higher one. */
+  readonly generation: number
+  /** The clusters that this one was recovered from. Its log replaces theirs. */
+  readonly predecessors: readonly ClusterId[]
+  /** Its log is erased once it is no member. */
+  readonly isLeaving: boolean
+}
+
+export type LogPoint = Pick<Entry, 'index' | 'term'>
 
 /** The final state that is wanted. The core chooses the way there, simple or joint. */
 export interface ConfigurationChange {
@@ -81,6 +98,8 @@ export interface ConfigurationChange {
   readonly everyone?: boolean
   /** Default: as it is. It cannot fall. */
   readonly level?: number
+  /** Default: as it is. Null: none. */
+  readonly witness?: WitnessConfiguration | null
 }
 
 interface Common {
@@ -309,7 +328,7 @@ export interface LinkMeasures {
 export interface RaftOptions {
   readonly id: PeerId
   readonly limits: RaftLimits
-  /** Uniform in 0…2^32-1. Used for election timeouts only. */
+  /** Uniform in 0…2^32-1. For election timeouts and drawn terms. */
   readonly random: () => number
   /**
    * Every heartbeat of a leader begins a read round, from which the caller can derive a lease

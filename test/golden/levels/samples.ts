@@ -93,6 +93,18 @@ const timer: TimerRow = { name: 'release', args: { seat: 1 }, atMs: 1_700_000_00
 
 export const samples: { readonly [Format in keyof typeof formatLevels]: readonly Uint8Array[] } = {
   configuration: [simple, joint].map(encodeConfiguration),
+  configurationWithWitness: [
+    encodeConfiguration({
+      ...{ voters: [peerId('a'.repeat(32))], outgoing: [], learners: [], learnersNext: [], level: 3 },
+      witness: {
+        id: peerId('a'.repeat(32)),
+        address: 'wss://a/signal',
+        generation: 7,
+        predecessors: [clusterId('c'.repeat(32))],
+        isLeaving: false,
+      },
+    }),
+  ],
   configurationWithEveryone: [encodeConfiguration({ ...simple, everyone: true })],
   sessionCommand: [entry({ type: 'openSession', session: id('5') })],
   dissolveCommand: [entry({ type: 'dissolve', into: clusterId(id('1')) })],
