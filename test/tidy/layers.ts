@@ -7,7 +7,7 @@ import { posix } from 'node:path'
 import { isRelative, type Tree, type Violation } from './tree.ts'
 
 type Area =
-  | `src/${'base' | 'platform.ts' | 'raft' | 'commit' | 'storage' | 'mesh' | 'locks' | 'presence' | 'shard' | 'store' | 'cluster' | 'api' | 'core' | 'local' | 'database' | 'collections' | 'live' | 'rpc' | 'drafts' | 'timers' | 'sync' | 'host' | 'index.ts'}`
+  | `src/${'base' | 'platform.ts' | 'raft' | 'commit' | 'storage' | 'mesh' | 'locks' | 'presence' | 'shard' | 'store' | 'witness' | 'cluster' | 'api' | 'core' | 'local' | 'database' | 'collections' | 'live' | 'rpc' | 'drafts' | 'timers' | 'sync' | 'host' | 'index.ts'}`
   | 'platform/network'
   | 'tools/checkers'
   | 'platform/memory'
@@ -35,7 +35,7 @@ type Area =
 
 const ports = ['src/base', 'src/platform.ts'] as const
 const core = [...ports, 'src/raft', 'src/storage', 'src/locks'] as const
-const peer = [...core, 'src/commit', 'src/mesh', 'src/presence', 'src/shard', 'src/store'] as const
+const peer = [...core, 'src/commit', 'src/mesh', 'src/presence', 'src/shard', 'src/store', 'src/witness'] as const
 
 const database = ['src/api', 'src/core', 'src/local', 'src/database'] as const
 
@@ -63,6 +63,8 @@ const allowed: Readonly<Record<Area, readonly Area[]>> = {
   'src/presence': ports,
   'src/shard': core,
   'src/store': [...core, 'src/mesh', 'src/shard'],
+  // Its server gets a database, and knows only the public types of that.
+  'src/witness': [...ports, 'src/raft', 'src/mesh', 'src/api'],
   'src/cluster': peer,
   'src/api': ['src/base', 'src/locks'],
   'src/core': [...peer, 'src/cluster', 'src/api'],
@@ -174,7 +176,7 @@ const allowed: Readonly<Record<Area, readonly Area[]>> = {
  */
 const entries = [
   /^platform\/(node|browser\/page|browser\/worker|simulation)\/entry\.ts$/,
-  /^platform\/simulation\/cluster\.ts$/,
+  /^platform\/simulation\/(cluster|witness)\.ts$/,
   /^platform\/node\/(open|databases|pool-threads|pool-thread|guests\/[\w-]+)\.ts$/,
   /^platform\/node\/control\//,
   /^platform\/browser\/page\/open\.ts$/,
@@ -187,7 +189,8 @@ const entries = [
  * What `open` loads for databases with collections, mutators or a key, and for guests and their
  * hosts. It is not in `src/index.ts`, so that others do not load it.
  */
-const opensLayers = /^platform\/(node\/(open|guests\/[\w-]+)|simulation\/cluster|browser\/worker\/open-core)\.ts$/
+const opensLayers =
+  /^platform\/(node\/(open|guests\/[\w-]+)|simulation\/(cluster|witness)|browser\/worker\/open-core)\.ts$/
 const layerEntries = [
   'src/database/encryption.ts',
   'src/database/backup/encrypted-spool.ts',
@@ -205,6 +208,8 @@ const layerEntries = [
   'src/sync/client/guest-drafts.ts',
   'src/sync/replica/replica.ts',
   'src/sync/server/guest-host.ts',
+  'src/witness/server/service.ts',
+  'src/witness/server/limits.ts',
 ]
 
 /**

@@ -1,0 +1,134 @@
+/** One connection of a witness: its admission, and its requests that wait for their room. */
+import { type PeerId, peerId } from '../../base/ids.ts'
+import type { Pipe } from '../../platform.ts'
+import { provenName } from '../access.ts'
+import { Channel } from '../channel.ts'
+import { type Answer, answerCodec, protocolVersion, type Request, requestCodec } from '../wire.ts'
+
+/** What the signalling server knows of a connection. */
+export interface Visitor {
+  readonly challenge: Uint8Array
+  readonly address: string | undefined
+  isAllowed(): Promise<boolean>
+}
+
+export interface DeviceRoom {
+  /** The device has requests. */
+  serve(device: Device): void
+  leave(device: Device): void
+}
+
+export interface DeviceHost {
+  enter(name: string, device: Device): DeviceRoom
+  onHeld(bytes: number): void
+  onRefused(): void
+  onClosed(device: Device): void
+}
+
+/** The memory of the objects of a request, or of an entry in it. */
+const objectBytes = 256
+const strangerBytesMax = 4096
+
+export class Device {
+  id: PeerId = peerId('')
+  readonly address: string | undefined
+  /** Counts messages and their fragments. */
+  arrivals = 0
+  heldBytes = 0
+  /** The snapshot whose manifest it was sent last. */
+  knownSnapshot: string | undefined
+  private state: 'new' | 'checking' | 'over' | DeviceRoom = 'new'
+  private readonly waiting: { readonly request: Request; readonly bytes: number }[] = []
+  private readonly channel: Channel<Request, Answer>
+  private readonly visitor: Visitor
+  private readonly host: DeviceHost
+
+  constructor(pipe: Pipe, visitor: Visitor, host: DeviceHost) {
+    this.visitor = visitor
+    this.address = visitor.address
+    this.host = host
+    this.channel = new Channel(pipe, requestCodec, answerCodec, {
+      onMessage: (request, bytes) => this.receive(request, bytes),
+      onFragment: () => {
+        this.arrivals++
+        this.send({ type: 'alive' })
+      },
+      onHeld: bytes => this.hold(bytes),
+      onClose: () => {
+        this.end()
+        host.onHeld(-this.heldBytes)
+        host.onClosed(this)
+      },
+    })
+  }
+
+  listen(): void {
+    this.channel.listen()
+  }
+
+  send(answer: Answer): void {
+    if (this.state !== 'over') this.channel.send(answer)
+  }
+
+  /** The pipe stays open, because closing it could drop the answer. */
+  refuse(code: Answer<'refused'>['code'], message: string): void {
+    this.send({ type: 'refused', code, message })
+    this.host.onRefused()
+    this.end()
+  }
+
+  close(reason: string): void {
+    this.channel.close(reason)
+  }
+
+  /** The oldest request. With a type, only if it has that one. */
+  take<T extends Request['type']>(type?: T): Request<T> | undefined {
+    const [next] = this.waiting
+    if (next === undefined || (type !== undefined && next.request.type !== type)) return undefined
+    this.waiting.shift()
+    this.hold(-next.bytes)
+    return next.request as Request<T>
+  }
+
+  private receive(request: Request, size: number): void {
+    const { state } = this
+    if (state === 'over') return
+    if ((state === 'new') !== (request.type === 'hello')) return this.close('a device says hello first, and once')
+    if (request.type === 'hello') return void this.admit(request)
+    this.arrivals++
+    const entries = request.type === 'raft' && request.message.type === 'append' ? request.message.entries.length : 0
+    const bytes = size + objectBytes * (1 + entries)
+    this.waiting.push({ request, bytes })
+    this.hold(bytes)
+    if (typeof this.state === 'object') this.state.serve(this)
+  }
+
+  private async admit(hello: Request<'hello'>): Promise<void> {
+    this.state = 'checking'
+    if (hello.version !== protocolVersion)
+      return this.refuse('VERSION_MISMATCH', 'the witness runs another version of HarmonyDB: update its server')
+    const name = provenName(hello, this.visitor.challenge)
+    if (name === undefined) return this.refuse('UNAUTHORIZED', 'the signature is not that of the room')
+    const isAllowed = await this.visitor.isAllowed().catch(() => false)
+    if (this.state !== 'checking') return
+    if (!isAllowed) return this.refuse('FORBIDDEN', 'the server does not allow this device (option witness.allow)')
+    this.id = hello.device
+    this.state = this.host.enter(name, this)
+    this.state.serve(this)
+  }
+
+  private hold(bytes: number): void {
+    if (!this.channel.isOpen) return
+    this.heldBytes += bytes
+    this.host.onHeld(bytes)
+    const isStranger = this.state === 'new' || this.state === 'checking'
+    if (isStranger && this.heldBytes > strangerBytesMax) this.close('a device waits for its admission')
+  }
+
+  private end(): void {
+    const { state } = this
+    this.state = 'over'
+    for (const { bytes } of this.waiting.splice(0)) this.hold(-bytes)
+    if (typeof state === 'object') state.leave(this)
+  }
+}

@@ -1,0 +1,49 @@
+/**
+ * WIT8  Everything on the witness is bounded. A full room refuses writes, and can still shrink.
+ *
+ * A room's snapshot and entries count against its limit, and against that of all rooms. Beyond
+ * those, it has a reserve for deletes and elections, and space for a snapshot that makes it
+ * smaller.
+ */
+import { HarmonyError } from '../../base/errors.ts'
+
+export interface WitnessLimits {
+  /** Bytes of one room. Default 256 MiB. */
+  readonly roomBytesMax: number
+  /** Bytes of all rooms. Default 16 GiB. */
+  readonly totalBytesMax: number
+  /** New rooms from one address, or one /64 network in IPv6. Default 100. */
+  readonly newRoomsPerHourMax: number
+  /** A room that no device has opened for so long is erased. Default: never. */
+  readonly expireAfterDays: number
+}
+
+export const witnessLimitDefaults: WitnessLimits = {
+  roomBytesMax: 256 * 2 ** 20,
+  totalBytesMax: 16 * 2 ** 30,
+  newRoomsPerHourMax: 100,
+  expireAfterDays: Number.POSITIVE_INFINITY,
+}
+
+/** Each election of a room adds one, until the next snapshot. */
+export const termsMax = 8192
+export const dayMs = 86_400_000
+
+/** @throws HarmonyError VALIDATION */
+export function witnessLimitsOf(given: Partial<WitnessLimits> = {}): WitnessLimits {
+  const limits = { ...witnessLimitDefaults }
+  for (const [name, value] of Object.entries(given)) {
+    if (!Object.hasOwn(limits, name))
+      throw new HarmonyError('VALIDATION', `a witness has no limit ${name}, only ${Object.keys(limits).join(', ')}`)
+    if (value === undefined) continue
+    const mayBeZero = name === 'newRoomsPerHourMax'
+    if (typeof value !== 'number' || !(value > 0 || (mayBeZero && value === 0)))
+      throw new HarmonyError('VALIDATION', `${name} must be a positive number, not ${String(value)}`)
+    limits[name as keyof WitnessLimits] = value
+  }
+  return limits
+}
+
+/** For deletes. Small entries, such as those of elections, have as much again. */
+export const reserveOf = (usedBytes: number): number => Math.floor(Math.max(64 * 1024, usedBytes / 4))
+export const smallEntryBytes = 2048

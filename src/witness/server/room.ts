@@ -1,0 +1,359 @@
+/**
+ * One room of a witness while it has devices or work. It does one thing at a time, and changes its
+ * head in memory only when that is durable. So no answer tells what a crash could take back (WIT1).
+ */
+import type { Database, Op } from '../../api/types.ts'
+import type { Clock } from '../../platform.ts'
+import type { Entry, Message } from '../../raft/types.ts'
+import { chunkBytes, type Request, type Tombstone } from '../wire.ts'
+import type { Device, DeviceRoom } from './device.ts'
+import { Leadership } from './leadership.ts'
+import { dayMs, reserveOf, smallEntryBytes, termsMax } from './limits.ts'
+import { behindSnapshot, hasEntry, stepLog, termAt, truncated } from './log.ts'
+import { type Head, manifestNumber, RoomStore, type StoredLog, sizeOf, type Upload, usedBytesOf } from './store.ts'
+import { objectionTo } from './uploads.ts'
+
+export interface RoomHost {
+  readonly db: Database
+  readonly clock: Clock
+  readonly expireAfterMs: number
+  /** How large the room with this head may be now. */
+  allowedBytes(head: Head | undefined): number
+  /** Why this address may create no room now. */
+  newRoomRefusal(address: string | undefined): string | undefined
+  onFull(head: Head | undefined): void
+  onSaved(before: Head | undefined, after: Head | undefined): void
+  /** It has neither devices nor work. */
+  onIdle(room: Room): void
+  onError(error: unknown): void
+}
+
+const hourMs = 3_600_000
+const abandonedAfterMs = 7 * dayMs
+
+/** Whether `Room.tidy` has anything to do. */
+export const needsTidying = (head: Head, nowMs: number, expireAfterMs: number): boolean =>
+  head.hasGarbage === true ||
+  (head.log !== undefined && nowMs - head.usedMs > expireAfterMs) ||
+  (head.upload !== undefined && nowMs - head.upload.atMs > abandonedAfterMs)
+
+export class Room implements DeviceRoom {
+  readonly name: string
+  readonly devices = new Set<Device>()
+  private readonly host: RoomHost
+  private readonly store: RoomStore
+  private readonly leadership: Leadership
+  /** Undefined before the first task, and after a failed one. */
+  private stored: { readonly head: Head | undefined; readonly manifest: Uint8Array | undefined } | undefined
+  /** The leader says that it refuses writes. */
+  private isFull = false
+  /** Devices whose next request is among the tasks. */
+  private readonly queued = new Set<Device>()
+  private tasks = 0
+  private tail: Promise<unknown> = Promise.resolve()
+
+  constructor(name: string, host: RoomHost) {
+    this.name = name
+    this.host = host
+    this.store = new RoomStore(host.db, name)
+    this.leadership = new Leadership(host.clock, () => this.tellAll())
+  }
+
+  enter(device: Device): void {
+    this.devices.add(device)
+    void this.run(async () => {
+      this.tell(device)
+      await this.touch()
+    })
+  }
+
+  leave(device: Device): void {
+    this.devices.delete(device)
+    void this.run(async () => {
+      if (this.leadership.holder === device) this.leadership.giveTo(undefined)
+      await this.touch()
+    })
+  }
+
+  /** The devices take turns. */
+  serve(device: Device): void {
+    if (this.queued.has(device)) return
+    this.queued.add(device)
+    void this.run(async () => {
+      this.queued.delete(device)
+      const request = device.take()
+      if (request === undefined) return
+      await this.handle(device, request)
+      this.serve(device)
+    })
+  }
+
+  /** False if the room has no data. */
+  delete(): Promise<boolean> {
+    return this.run(() => this.erase('deleted'))
+  }
+
+  tidy(): Promise<void> {
+    return this.run(async () => {
+      if (this.devices.size > 0) await this.touch()
+      const { usedMs, upload, hasGarbage } = this.head
+      const nowMs = this.host.clock.wall()
+      if (nowMs - usedMs > this.host.expireAfterMs && (await this.erase('expired'))) return
+      if (upload !== undefined && nowMs - upload.atMs > abandonedAfterMs)
+        await this.save({ upload: undefined, hasGarbage: true })
+      else if (hasGarbage) this.collectGarbage()
+    })
+  }
+
+  async settled(): Promise<void> {
+    while (this.tasks > 0) await this.tail
+  }
+
+  private get head(): Head {
+    return this.stored?.head ?? { usedMs: 0 }
+  }
+
+  private run<T>(task: () => Promise<T>): Promise<T> {
+    this.tasks++
+    const result = this.tail.then(() => (this.stored === undefined ? this.load().then(task) : task()))
+    const end = (): void => {
+      if (--this.tasks === 0 && this.devices.size === 0) this.host.onIdle(this)
+    }
+    this.tail = result.then(end, error => {
+      // A failed write may have taken effect, so the head is read again.
+      this.stored = undefined
+      this.host.onError(error)
+      for (const device of this.devices) device.close('the storage of the witness has failed')
+      end()
+    })
+    return result
+  }
+
+  private async load(): Promise<void> {
+    const head = await this.store.load()
+    this.stored = { head, manifest: head?.log && (await this.store.chunk(head.log.snapshot, manifestNumber)) }
+  }
+
+  private async save(change: Partial<Head>, rows: readonly Op[] = []): Promise<void> {
+    const before = this.stored!
+    const next = { ...this.head, ...change }
+    const head = (next.log ?? next.tombstone ?? next.upload ?? next.hasGarbage) ? next : undefined
+    // First, so that other rooms cannot take the same space meanwhile.
+    this.host.onSaved(before.head, head)
+    try {
+      await this.store.save(before.head, head, rows)
+    } catch (error) {
+      this.host.onSaved(head, before.head)
+      throw error
+    }
+    const isSame = next.log?.snapshot === before.head?.log?.snapshot
+    const manifest = isSame ? before.manifest : next.log && (await this.store.chunk(next.log.snapshot, manifestNumber))
+    this.stored = { head, manifest }
+    if (change.hasGarbage) this.collectGarbage()
+  }
+
+  /** In steps, so that commits go on between them. */
+  private collectGarbage(): void {
+    void this.run(async () => {
+      if (await this.store.collectGarbage(this.head)) this.collectGarbage()
+      else await this.save({ hasGarbage: false })
+    })
+  }
+
+  private async touch(): Promise<void> {
+    const usedMs = this.host.clock.wall()
+    const isDue = Math.abs(usedMs - this.head.usedMs) > Math.min(hourMs, this.host.expireAfterMs / 100)
+    if (isDue && this.head.log !== undefined) await this.save({ usedMs })
+  }
+
+  private async erase(why: Tombstone['why']): Promise<boolean> {
+    const { log } = this.head
+    if (log === undefined) return false
+    const tombstone = { why, lastIndex: log.lastIndex }
+    await this.save({ log: undefined, upload: undefined, download: undefined, tombstone, hasGarbage: true })
+    this.leadership.giveTo(undefined)
+    this.tellAll()
+    return true
+  }
+
+  private tellAll(): void {
+    if (this.stored !== undefined) for (const device of this.devices) this.tell(device)
+  }
+
+  private tell(device: Device): void {
+    const { log, tombstone } = this.head
+    device.send({
+      type: 'state',
+      log: log && {
+        ...log,
+        last: { index: log.lastIndex, term: termAt(log, log.lastIndex) },
+        entryBytes: log.endOffset - log.baseOffset,
+        terms: log.termRuns.length,
+      },
+      manifest: log?.snapshot === device.knownSnapshot ? undefined : this.stored?.manifest,
+      tombstone,
+      leader: this.leadership.holder?.id,
+      allowedBytes: this.host.allowedBytes(this.stored?.head),
+      reserveBytes: Math.max(0, reserveOf(usedBytesOf(log)) - (log?.overdraft ?? 0)),
+      isFull: this.isFull,
+    })
+    device.knownSnapshot = log?.snapshot
+  }
+
+  private async handle(device: Device, request: Request): Promise<unknown> {
+    const { leadership } = this
+    switch (request.type) {
+      case 'raft':
+        return this.step(device, request)
+      case 'pull':
+        return this.pull(device, request)
+      case 'upload':
+        return this.beginUpload(device, request)
+      case 'chunk':
+        return this.takeChunk(device, request)
+      case 'download':
+        return this.giveChunk(device, request)
+      case 'remove':
+        return request.log === this.head.log?.id && this.erase('removed')
+      case 'pong':
+        return leadership.holder === device && leadership.giveTo(request.isLeading ? device : undefined)
+      case 'full':
+        this.isFull = request.isFull
+        if (this.isFull) this.host.onFull(this.stored?.head)
+        return this.tellAll()
+      case 'hello':
+        return undefined
+    }
+  }
+
+  /** All Raft messages that wait share one write. */
+  private async step(device: Device, first: Request<'raft'>): Promise<void> {
+    const before = this.head.log
+    const messages: Message[] = []
+    let votes = before?.votes === true
+    for (let next: typeof first | undefined = first; next !== undefined; next = device.take('raft')) {
+      const { message } = next
+      if (message.from !== device.id || message.to !== before?.id) continue
+      if (message.type === 'preVote' && !message.transfer && !this.leadership.isOpenTo(device)) continue
+      messages.push(message)
+      votes ||= next.votes
+    }
+    if (before === undefined) return this.tell(device)
+    const { log, entries, replies } = stepLog(before, messages)
+    if (log !== before || votes !== before.votes) {
+      if (!(await this.append({ ...before, ...log, votes }, entries))) {
+        this.host.onFull(this.stored?.head)
+        return device.refuse('QUOTA', 'the witness has no space for more entries of this room')
+      }
+    }
+    const leads = messages.some(({ type, term }) => type !== 'preVote' && type !== 'vote' && term === log.term)
+    if (leads || replies.some(reply => 'granted' in reply && reply.granted)) this.leadership.giveTo(device)
+    if (votes === before.votes) this.tell(device)
+    else this.tellAll()
+    for (const message of replies) device.send({ type: 'raft', message })
+  }
+
+  /** False if there is no space (WIT8). */
+  private async append(log: StoredLog, entries: readonly Entry[]): Promise<boolean> {
+    const before = this.head.log!
+    const bytes = entries.reduce((sum, entry) => sum + sizeOf(entry), 0)
+    const used = usedBytesOf(before)
+    const excess = used + bytes - this.host.allowedBytes(this.head)
+    const overdraft = excess <= 0 ? 0 : before.overdraft + Math.min(bytes, excess)
+    const reserves = entries.every(entry => sizeOf(entry) <= smallEntryBytes) ? 2 : 1
+    if (bytes > 0 && (overdraft > reserves * reserveOf(used) || log.termRuns.length > termsMax)) return false
+    let { endOffset } = before
+    const [first] = entries
+    if (first !== undefined && first.index <= before.lastIndex) {
+      // The new rows may need several writes, and a crash must not mix them with the old ones.
+      endOffset = await this.store.offsetAfter(before, first.index - 1)
+      const { lastIndex, termRuns } = truncated(before, first.index)
+      await this.save({ log: { ...log, lastIndex, termRuns, endOffset } })
+      while (await this.store.collectGarbage(this.head));
+    }
+    const rows = this.store.entryRows(entries, endOffset)
+    await this.save({ log: { ...log, overdraft, endOffset: endOffset + bytes }, usedMs: this.host.clock.wall() }, rows)
+    return true
+  }
+
+  private async pull(device: Device, { serial, commit, after, wantsEntries }: Request<'pull'>): Promise<void> {
+    const { log, download } = this.head
+    const prev = log && [after, commit].find(point => hasEntry(log, point))
+    const found = prev && wantsEntries ? await this.store.entriesAfter(prev.index, log.lastIndex) : []
+    if (wantsEntries) this.leadership.isOpenTo(device)
+    this.tell(device)
+    const entries = found.map((data, at) => ({ term: termAt(log!, prev!.index + 1 + at), data }))
+    device.send({ type: 'pulled', serial, prev, entries })
+    if (download?.device === device.id && prev !== undefined && prev.index + found.length === log?.lastIndex)
+      await this.save({ download: undefined })
+  }
+
+  private async giveChunk(device: Device, { snapshot, number }: Request<'download'>): Promise<void> {
+    const { log, download } = this.head
+    if (log?.snapshot !== snapshot)
+      return device.send({ type: 'declined', snapshot, why: 'outdated', message: 'there is a newer snapshot' })
+    device.send({ type: 'chunk', snapshot, number, data: await this.store.chunk(snapshot, number) })
+    const atMs = this.host.clock.wall()
+    if (number > 0 && (download?.device !== device.id || atMs - download.atMs > hourMs))
+      await this.save({ download: { device: device.id, atMs } })
+  }
+
+  private async beginUpload(device: Device, { type: _, manifest, ...given }: Request<'upload'>): Promise<void> {
+    const { log, upload: former } = this.head
+    const { snapshot } = given
+    const isResumed = former?.snapshot === snapshot && former.replaces === given.replaces
+    const upload = {
+      ...(isResumed ? former : { ...given, chunks: 0 }),
+      device: device.id,
+      atMs: this.host.clock.wall(),
+    }
+    if (this.declines(device, upload)) return
+    const message = (log ?? former) ? undefined : this.host.newRoomRefusal(device.address)
+    if (message !== undefined) return device.send({ type: 'declined', snapshot, why: 'limit', message })
+    const rows = isResumed ? [] : [this.store.chunkRow(snapshot, manifestNumber, manifest)]
+    await this.save({ upload, ...(former && !isResumed && { hasGarbage: true }) }, rows)
+    device.send({ type: 'stored', snapshot, chunks: upload.chunks })
+  }
+
+  private declines(device: Device, upload: Upload): boolean {
+    const objection = objectionTo(upload, this.head, {
+      allowedBytes: this.host.allowedBytes(this.stored?.head),
+      isConnected: id => [...this.devices].some(other => other.id === id),
+    })
+    if (objection?.why === 'quota') this.host.onFull(this.stored?.head)
+    if (objection !== undefined) device.send({ type: 'declined', snapshot: upload.snapshot, ...objection })
+    return objection !== undefined
+  }
+
+  private async takeChunk(device: Device, { snapshot, number, data }: Request<'chunk'>): Promise<void> {
+    const { log: former, upload: before } = this.head
+    if (before?.snapshot !== snapshot || number > before.chunks)
+      return device.send({ type: 'declined', snapshot, why: 'later', message: 'the upload was interrupted' })
+    if (number < before.chunks) return
+    if (data.length !== Math.min(chunkBytes, before.bytes - number * chunkBytes))
+      return device.close('a chunk has a wrong size')
+    const upload = { ...before, chunks: number + 1, atMs: this.host.clock.wall() }
+    if (this.declines(device, upload)) return
+    const rows = [this.store.chunkRow(snapshot, number, data)]
+    if (data.length === chunkBytes) await this.save({ upload }, rows)
+    else {
+      const log = await this.logBehind(upload)
+      const ended = { upload: undefined, download: undefined, tombstone: undefined }
+      await this.save({ log, ...ended, usedMs: upload.atMs, ...(former && { hasGarbage: true }) }, rows)
+      if (log.id !== former?.id) this.leadership.giveTo(undefined)
+      this.tellAll()
+    }
+    device.send({ type: 'stored', snapshot, chunks: upload.chunks })
+  }
+
+  private async logBehind({ log: id, base, snapshot, bytes }: Upload): Promise<StoredLog> {
+    const former = this.head.log
+    const log = behindSnapshot(former, id, base)
+    const endOffset = former?.endOffset ?? 0
+    const baseOffset = log.lastIndex > base.index ? await this.store.offsetAfter(former!, base.index) : endOffset
+    // Entries that stay keep their part of the reserve.
+    const overdraft = Math.min(former?.overdraft ?? 0, endOffset - baseOffset)
+    const votes = former?.id === id && former.votes
+    return { ...log, votes, snapshot, snapshotBytes: bytes, baseOffset, endOffset, overdraft }
+  }
+}

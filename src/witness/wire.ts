@@ -1,0 +1,134 @@
+/**
+ * The messages between a device and a witness. Decoding is total.
+ *
+ *   message = u8 its place in `requests` or `answers`, from 1 | its fields, in the order given
+ *   there
+ *
+ * A device begins with `hello`. The witness sends `state` first, whenever the room changes for all
+ * devices, and before each `pulled` and each batch of `raft`.
+ */
+import { ByteReader, ByteWriter } from '../base/byte-codec.ts'
+import type { Index, PeerId, Term } from '../base/ids.ts'
+import { decodeMessage, writeMessage } from '../raft/message-codec.ts'
+import type { Message } from '../raft/types.ts'
+import { bool, bytes, type Field, id, list, oneOf, optional, struct, text, type ValueOf, varint } from './fields.ts'
+
+export const protocolVersion = 1
+/** An encrypted chunk of a snapshot. The last one is shorter. */
+export const chunkBytes = 64 * 1024
+/** So many chunks of a transfer may be on their way. */
+export const chunksAhead = 8
+/** A device gets entries in parts of about this size. */
+export const pullBytes = 256 * 1024
+/** What an entry takes on the witness beside its data. */
+export const entryOverheadBytes = 64
+
+export const point = struct({ index: varint<Index>(), term: varint<Term>() })
+const manifest = bytes(32 * 1024)
+const chunk = struct({ snapshot: id(), number: varint(), data: bytes(chunkBytes) })
+
+/** It reaches to the end. */
+const message: Field<Message> = {
+  write: writeMessage,
+  read(reader) {
+    const decoded = decodeMessage(reader.rest())
+    return (decoded.ok ? decoded.value : reader.fail()) as Message
+  },
+}
+
+const requests = {
+  /** The signature is over the challenge of the connection. */
+  hello: struct({ version: varint(), publicKey: bytes(32), signature: bytes(64), device: id<PeerId>() }),
+  /** Asks for the entries behind `after`, or else behind `commit`. */
+  pull: struct({ serial: varint(), commit: point, after: point, wantsEntries: bool }),
+  /** `votes`: a committed configuration makes the witness the only voter. */
+  raft: struct({ votes: bool, message }),
+  pong: struct({ isLeading: bool }),
+  /** Begins or resumes. At the end, `log` takes the place of `replaces`: a compare-and-swap. */
+  upload: struct({
+    snapshot: id(),
+    log: id<PeerId>(),
+    replaces: optional(id<PeerId>()),
+    base: point,
+    bytes: varint(),
+    manifest,
+  }),
+  chunk,
+  download: struct({ snapshot: id(), number: varint() }),
+  remove: struct({ log: id<PeerId>() }),
+  /** The leader refuses writes, or takes them again. */
+  full: struct({ isFull: bool }),
+}
+
+const log = struct({
+  id: id<PeerId>(),
+  votes: bool,
+  term: varint<Term>(),
+  base: point,
+  last: point,
+  snapshot: id(),
+  snapshotBytes: varint(),
+  entryBytes: varint(),
+  terms: varint(),
+})
+const tombstone = struct({ why: oneOf('removed', 'expired', 'deleted'), lastIndex: varint() })
+
+const answers = {
+  /** The manifest comes once for each snapshot. */
+  state: struct({
+    log: optional(log),
+    manifest: optional(manifest),
+    tombstone: optional(tombstone),
+    leader: optional(id<PeerId>()),
+    allowedBytes: varint(),
+    reserveBytes: varint(),
+    isFull: bool,
+  }),
+  /** Without `prev`, the log has neither of the two entries. */
+  pulled: struct({
+    serial: varint(),
+    prev: optional(point),
+    entries: list(struct({ term: varint<Term>(), data: bytes() }), 4096),
+  }),
+  raft: struct({ message }),
+  ping: struct({}),
+  /** A large message of the device is arriving. */
+  alive: struct({}),
+  /** So many chunks are durable. */
+  stored: struct({ snapshot: id(), chunks: varint() }),
+  declined: struct({ snapshot: id(), why: oneOf('later', 'outdated', 'quota', 'limit'), message: text }),
+  chunk,
+  /** The witness takes nothing more on this pipe. */
+  refused: struct({ code: oneOf('FORBIDDEN', 'UNAUTHORIZED', 'VERSION_MISMATCH', 'QUOTA'), message: text }),
+}
+
+type MessageOf<Table> = { [T in keyof Table]: { readonly type: T } & ValueOf<Table[T]> }[keyof Table]
+export type Request<T = string> = Extract<MessageOf<typeof requests>, { type: T }>
+export type Answer<T = string> = Extract<MessageOf<typeof answers>, { type: T }>
+export type LogSummary = ValueOf<typeof log>
+export type Tombstone = ValueOf<typeof tombstone>
+
+export interface Codec<M> {
+  encode(message: M): Uint8Array
+  decode(bytes: Uint8Array): M | undefined
+}
+
+function codecOf<M extends { readonly type: string }>(table: Record<string, Field<object>>): Codec<M> {
+  const types = Object.keys(table)
+  return {
+    encode(message) {
+      const writer = new ByteWriter().u8(types.indexOf(message.type) + 1)
+      table[message.type]!.write(writer, message)
+      return writer.finish()
+    },
+    decode(bytes) {
+      const reader = new ByteReader(bytes)
+      const type = types[reader.u8() - 1]
+      const fields = type && table[type]!.read(reader)
+      return fields && reader.done() ? ({ type, ...fields } as M) : undefined
+    },
+  }
+}
+
+export const requestCodec = codecOf<Request>(requests)
+export const answerCodec = codecOf<Answer>(answers)
