@@ -69,6 +69,10 @@ export class SimulatedProcess {
     return this.life.incarnation.frozen
   }
 
+  get incarnation(): Incarnation {
+    return this.current().incarnation
+  }
+
   get platform(): Platform {
     return this.current().platform
   }

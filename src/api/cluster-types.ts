@@ -95,6 +95,11 @@ export interface ShareOptions extends Pick<JoinOptions, 'rtc' | 'tcp' | 'role'> 
    * already.
    */
   via?: Exclude<JoinOptions['signaling'], Signaling>
+  /**
+   * The signalling server keeps the encrypted log, so that any one device can commit. This call
+   * needs no network for that: see `ClusterStatus.witness`. Default: the room stays as it is.
+   */
+  witness?: boolean | undefined
 }
 
 /** An entry or a document of this peer that a merge has not added to the room. */
@@ -237,6 +242,11 @@ export interface ClusterStatus {
    * or open the store. It never falls. Undefined for a guest.
    */
   level?: number
+  /**
+   * Only in a room with a witness. `ok`: it has all data, so this device may go. `lost`: it lacks
+   * commits that this device has.
+   */
+  witness?: 'joining' | 'ok' | 'unreachable' | 'full' | 'refused' | 'lost'
   leader: string | undefined
   term: number
   commitIndex: number
@@ -332,6 +342,11 @@ export interface Cluster {
   remove(id: string): Promise<void>
   /** Changes which peers may vote in this room, while it runs. Every member can call it. */
   setVoters(voters: 'servers' | 'everyone'): Promise<void>
+  /**
+   * Moves the votes of the room to the witness of its signalling server, or back to its devices.
+   * Resolves when that is complete. The link stays the same.
+   */
+  setWitness(witness: boolean): Promise<void>
   transferLeadership(to?: string): Promise<void>
   /** Returns a token with which a guest signs in (`GuestOptions.token`). */
   invite(guest?: GuestInvitation): Promise<string>

@@ -10,6 +10,8 @@
  */
 import { type GroupId, index, type PeerId, type Term } from '../base/ids.ts'
 import type { Clock } from '../platform.ts'
+import { isWitnessed } from '../raft/configuration.ts'
+import { isDrawn } from '../raft/drawn-terms.ts'
 import type { Message } from '../raft/types.ts'
 import { contradicts, hasAllCommands, type LeaderPosition } from '../shard/position.ts'
 import type { Replica } from '../shard/replica.ts'
@@ -189,7 +191,8 @@ export class Ancestry {
     check.stage = 'refuted'
     const { voters } = configuration
     const isThere = (voter: PeerId): boolean => voter === id || links.adverts.get(voter)?.cluster === replica.cluster
-    if (voters.length > leader.voters && othersCanLead(from, configuration, isThere))
+    const isBeforeWitness = isWitnessed(configuration) && !isDrawn(leader.leadsIn)
+    if (isBeforeWitness || (voters.length > leader.voters && othersCanLead(from, configuration, isThere)))
       return void links.send(from, { type: 'refuted', group })
     // Two leaders of one term must not drop their data for each other.
     const follows = term < check.term || !voters.includes(id)

@@ -42,6 +42,8 @@ import {
   votersOf,
 } from './peer-types.ts'
 import type { GroupMessage } from './wire.ts'
+import type { WitnessClient } from './witness/client.ts'
+import { silenceMsMax } from './witness/connection.ts'
 
 /** What a group needs from its peer, and what it reports to it. */
 export interface GroupHost {
@@ -50,6 +52,8 @@ export interface GroupHost {
   readonly clientClock: Clock
   readonly self: PeerId
   readonly links: Links
+  /** Only space 0 has one. */
+  readonly witness?: Pick<WitnessClient, 'send' | 'arrivalsFrom' | 'refusalOf'>
   readonly store: Pick<Store, 'directory' | 'wal' | 'generation'>
   readonly limits: RaftLimits
   readonly commitBudget?: CommitBudget | undefined
@@ -175,6 +179,7 @@ export class Group {
       clock: clientClock,
       links,
       replica: () => this.replica,
+      refusalOf: command => host.witness?.refusalOf(command),
       returned: (session, serial, reason) => this.clients.writes.of(session).returned(session, serial, reason),
     })
     this.comparison = new Comparison(error => host.diverged(error))
@@ -183,6 +188,11 @@ export class Group {
   /** The store holds a user key of this group, or once did. */
   get hasData(): boolean {
     return this.hadData
+  }
+
+  /** It never dissolves into another cluster: its witness would keep the old one alive. */
+  get isKept(): boolean {
+    return this.hadData || this.replica?.witness !== undefined
   }
 
   /** The group executes nothing more: it was dropped, or this peer has given it up. */
@@ -359,7 +369,15 @@ export class Group {
     const { links } = this.host
     // In space 0, earlier builds wait for every member. Release 0.1 knows no other way.
     const waitsForAll = this.id === 0 && [...links.adverts.keys()].some(id => !links.isWatched(id))
-    return { has: id => waitsForAll || links.adverts.has(id), isWatched: id => links.isWatched(id) }
+    return {
+      has: id => waitsForAll || links.adverts.has(id) || this.isWitness(id),
+      isWatched: id => links.isWatched(id) || this.isWitness(id),
+    }
+  }
+
+  /** It is also within reach. */
+  private isWitness(id: PeerId): boolean {
+    return this.host.witness?.arrivalsFrom(id) !== undefined
   }
 
   /** The leader sends a summary of its state now and then. */
@@ -389,8 +407,8 @@ export class Group {
       send: message => this.send(message),
       sendAsk: (to, ask) => links.send(to, { type: 'snapshotAsk', group, ask }),
       sendPiece: (to, piece) => links.send(to, { type: 'snapshotPiece', group, piece }),
-      bulkBytesFrom: peer => links.bulkBytesFrom(peer),
-      marginMs: peer => marginMs(links, peer),
+      bulkBytesFrom: peer => host.witness?.arrivalsFrom(peer) ?? links.bulkBytesFrom(peer),
+      marginMs: peer => (this.isWitness(peer) ? 2 * silenceMsMax : marginMs(links, peer)),
       tickMs: host.timing.tickMs,
       onReplaced: () => this.clients.started(),
       onInstalled: () => this.onInstalled(replica),
@@ -427,7 +445,8 @@ export class Group {
     this.ancestry?.sending(message)
     // Raft tolerates lost messages: a peer without a link catches up later.
     this.host.trace?.(message, this.id)
-    this.host.links.send(message.to, { type: 'raft', group: this.id, message })
+    if (this.isWitness(message.to)) this.host.witness?.send(message)
+    else this.host.links.send(message.to, { type: 'raft', group: this.id, message })
   }
 
   private onApplied(replica: Replica, applied: Applied, at: Index): void {

@@ -16,6 +16,8 @@ import type { EngineStatus } from '../storage/engine.ts'
 import { noMembers } from '../store/group-replay.ts'
 import type { AutopilotPolicy } from './voters/autopilot.ts'
 import type { RequestedRole, Voting } from './wire.ts'
+import type { WitnessStatus } from './witness/finding.ts'
+import type { StartTransfer } from './witness/transfer.ts'
 
 export { votersOf }
 
@@ -52,6 +54,8 @@ export interface PeerOptions {
   readonly leaseDriftMax?: number | undefined
   /** See `OpenOptions.levelMax`. */
   readonly levelMax?: number | undefined
+  /** Without it, the peer uses no witness. */
+  readonly startTransfer?: StartTransfer
   readonly policy?: Partial<AutopilotPolicy>
   /** Sees every consensus message that this peer sends. For invariant checks and traces. */
   readonly trace?: (message: Message, group: GroupId) => void
@@ -133,6 +137,7 @@ export interface PeerProgress {
 export interface PeerSummary extends PeerProgress {
   readonly room: string | undefined
   readonly health: PeerHealth
+  readonly witness?: WitnessStatus | undefined
   readonly waitingFor?: readonly MissingVoter[] | undefined
   readonly hasData: boolean
   /** Why the storage accepts no writes. */

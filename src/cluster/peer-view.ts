@@ -3,11 +3,12 @@ import type { Store } from '../store/store.ts'
 import type { Group } from './group.ts'
 import type { Vitals } from './life/health.ts'
 import { decodeHome } from './life/home.ts'
-import type { View } from './life/view.ts'
+import type { View, WitnessView } from './life/view.ts'
 import type { Links } from './links.ts'
 import type { PeerHost } from './peer-host.ts'
 import { membershipOf } from './peer-types.ts'
 import type { MembershipController } from './voters/membership-controller.ts'
+import type { WitnessClient } from './witness/client.ts'
 
 interface Seen
   extends Pick<
@@ -18,6 +19,7 @@ interface Seen
   /** The Raft group of space 0. */
   readonly group: Group
   readonly links: Links
+  readonly witness: WitnessClient
   readonly controller: MembershipController
   isHeldNearby(): boolean
 }
@@ -36,14 +38,27 @@ export function peerVitals(host: PeerHost, group: Group, own: Pick<Vitals, 'isRe
   }
 }
 
+/** A witness stands for its cluster, also while no device is there. */
+function advertsWith({ adverts }: Links, log: WitnessView['log']): View['linked'] {
+  if (log === undefined) return adverts
+  return new Map(adverts).set(log.id, {
+    kind: 'node',
+    cluster: log.cluster,
+    standing: 'member',
+    hasData: true,
+    server: log.votes,
+  })
+}
+
 /** The getters are for what few phases need. */
 export function peerView(seen: Seen): View {
-  const { store, group, links, controller } = seen
+  const { store, group, links, controller, witness } = seen
   const { id } = store.identity
   const { replica } = group
   const status = replica?.status()
   const membership = membershipOf(id, status)
   const isEmpty = !membership.inConfiguration && !membership.hasOtherMembers && status?.term === 0
+  const { log } = witness.view ?? {}
   return {
     id,
     cluster: seen.cluster,
@@ -53,19 +68,20 @@ export function peerView(seen: Seen): View {
     health: seen.health,
     isRestored: seen.isRestored,
     isForked: seen.isForked,
-    hasData: group.hasData,
+    hasData: group.isKept,
     hasStagedData: seen.hasStagedData,
     // Files that have replaced damaged ones wait for data which this peer once had.
     isBlank: isEmpty && !store.isReplacement,
     isDissolved: replica?.isDissolved === true,
     dissolvedInto: seen.dissolvedInto,
-    received: replica?.received ?? 0,
-    linked: links.adverts,
+    received: (replica?.received ?? 0) + witness.received,
+    linked: advertsWith(links, log),
+    witness: replica?.witness === undefined && log === undefined ? undefined : witness.view,
     isReachable: links.reachable(),
     hasFoundingLock: seen.hasFoundingLock,
-    isLed: cluster => links.leaders.isLed(cluster),
+    isLed: cluster => (log?.cluster === cluster && log.votes) || links.leaders.isLed(cluster),
     get hasRival() {
-      return links.hasRival
+      return links.hasRival || (log !== undefined && log.cluster !== seen.cluster)
     },
     get hasAllVoters() {
       return controller.isSettled(status)
@@ -74,7 +90,7 @@ export function peerView(seen: Seen): View {
       return links.heard()
     },
     get linking() {
-      return links.linking()
+      return witness.isProbing ? 'answered' : links.linking()
     },
     get isHeldNearby() {
       return seen.isHeldNearby()

@@ -5,11 +5,12 @@
  */
 import { assert } from '../base/assert.ts'
 import { HarmonyError } from '../base/errors.ts'
-import { type ClusterId, clusterId, type PeerId } from '../base/ids.ts'
+import { type ClusterId, clusterId, type PeerId, peerId } from '../base/ids.ts'
 import { markPermanent } from '../base/permanent-damage.ts'
 import { hashDomain } from '../mesh/room-key.ts'
 import type { Advert } from '../mesh/types.ts'
 import type { Done, Platform } from '../platform.ts'
+import { hasWitnessVote, isWitnessed } from '../raft/configuration.ts'
 import type { RaftStatus } from '../raft/types.ts'
 import { Checkpoints } from '../shard/checkpoints.ts'
 import { newGroup } from '../shard/group-log.ts'
@@ -53,6 +54,7 @@ import { Ticker } from './ticker.ts'
 import { Administration } from './voters/administration.ts'
 import { type DepartureKind, defaultDeparture, transferLeadership } from './voters/departures.ts'
 import type { Order, PeerMessage } from './wire.ts'
+import { WitnessClient } from './witness/client.ts'
 
 export class Peer {
   readonly id: PeerId
@@ -61,6 +63,7 @@ export class Peer {
   readonly spaces: Spaces
   readonly links: Links
   readonly voteCheck: VoteCheck
+  readonly witness: WitnessClient
   /** The cluster whose history the peer has; a join may change it, and so does a fork. */
   cluster: ClusterId
   private readonly options: PeerOptions
@@ -119,6 +122,7 @@ export class Peer {
       mayWrite: () => this.paused === undefined,
       damaged: error => this.damaged(error),
     })
+    this.witness = this.makeWitness()
     this.group = this.makeGroup()
     this.clients = this.group.clients
     this.directory = new Directory({
@@ -133,12 +137,19 @@ export class Peer {
       replica: () => this.replica,
       build: () => buildIn(host.state(), options.levelMax),
       dismissed: () => host.onDismissed(),
+      witnessFacts: () => ({
+        finding: this.witness.finding.type,
+        address: this.witness.server?.url,
+        hasSpaces: this.directory.spaces.byName.size > 0,
+        newId: () => peerId(randomId(platform.random)),
+      }),
     })
     this.vitals = peerVitals(host, this.group, { isRestored: () => this.isRestored, isForked: () => this.isForked })
     this.quorumWait = new QuorumWait({
       clock: { now: () => host.clientClock.now(), wall: () => clock.wall() },
       links: this.links,
       missing: () => this.missingVoters(),
+      heardMs: id => (id === this.replica?.witness?.id ? this.witness.server?.heardMs : undefined),
       changed: () => this.changed(),
       report: waitingFor =>
         options.onEvent({ type: 'quorumMissing', waitingFor, message: this.noQuorum(this.group, false).message }),
@@ -197,13 +208,20 @@ export class Peer {
   health(): PeerHealth {
     const health = healthOf(this.host.state(), this.vitals)
     // FORK7. No election will come, and `recover` must work as soon as it is advised.
-    return health === 'electing' && this.voteCheck.verdict !== undefined ? 'no-quorum' : health
+    if (health === 'electing' && this.voteCheck.verdict !== undefined) return 'no-quorum'
+    if ((health !== 'electing' && health !== 'no-quorum') || this.paused !== undefined) return health
+    const outlook = this.witness.standing?.outlook
+    return outlook === 'never' ? 'no-quorum' : outlook === 'soon' ? 'electing' : health
   }
 
   private missingVoters(): readonly PeerId[] | undefined {
     if (this.health() !== 'no-quorum') return undefined
     if (this.paused !== undefined || this.holdsRequests) return []
-    return missingVoters(this.id, this.links, this.replica?.status().configuration ?? noMembers)
+    const { configuration = noMembers } = this.replica?.status() ?? {}
+    // This peer has slept through the move, and any of the devices may vote now.
+    const isRemoved = isWitnessed(configuration) && this.witness.finding.type === 'removed'
+    const known = isRemoved ? { ...configuration, voters: configuration.learners } : configuration
+    return missingVoters(this.id, this.links, known).filter(id => this.witness.arrivalsFrom(id) === undefined)
   }
 
   progress(): PeerProgress {
@@ -222,7 +240,8 @@ export class Peer {
     const { hasData } = this.group
     const health = this.health()
     const waitingFor = health === 'no-quorum' ? this.quorumWait.waitingFor : undefined
-    return { id, cluster, raft, fingerprint, receivedBytes, room, health, hasData, paused, waitingFor }
+    const witness = health === 'left' ? undefined : this.witness.standing?.status
+    return { id, cluster, raft, fingerprint, receivedBytes, room, health, hasData, paused, waitingFor, witness }
   }
 
   status(): PeerStatus {
@@ -239,7 +258,15 @@ export class Peer {
     const { cluster, store, group, links, isRestored, isForked, dissolvedInto, end: failure } = this
     const { controller } = this.administration
     const hasFoundingLock = this.platform.foundingLock !== undefined
-    const parts = { store, group, links, controller, isHeldNearby, hasStagedData: this.host.hasStagedData() }
+    const parts = {
+      store,
+      group,
+      links,
+      witness: this.witness,
+      controller,
+      isHeldNearby,
+      hasStagedData: this.host.hasStagedData(),
+    }
     const facts = { cluster, failure, isRestored, isForked, dissolvedInto, hasFoundingLock }
     return peerView({ health: this.health(), ...facts, ...parts })
   }
@@ -258,11 +285,19 @@ export class Peer {
 
   /** Why requests that need a quorum are refused in space 0. */
   refusal(): HarmonyError | undefined {
-    return this.inactive() ?? (this.health() === 'no-quorum' ? this.noQuorum(this.group, false) : undefined)
+    const inactive = this.inactive()
+    if (inactive !== undefined || this.health() !== 'no-quorum') return inactive
+    if (this.replica?.witness !== undefined) this.witness.server?.hurry()
+    return this.noQuorum(this.group, false)
   }
 
   private noQuorum({ replica }: Group, maybeCommitted: boolean): HarmonyError {
     const configuration = (this.holdsRequests ? undefined : replica?.status().configuration) ?? noMembers
+    const standing = hasWitnessVote(configuration) ? this.witness.standing : undefined
+    if (standing !== undefined && (standing.outlook !== undefined || isWitnessed(configuration)))
+      return new HarmonyError('NO_QUORUM', `${standing.explanation}. Reads with consistency 'local' still answer`, {
+        maybeCommitted,
+      })
     return noQuorumError({ id: this.id, links: this.links, configuration, maybeCommitted }, this.voteCheck.verdict)
   }
 
@@ -293,6 +328,7 @@ export class Peer {
   /** For demonstrations and tests. */
   partition(cut: boolean): void {
     this.links.partition(cut)
+    this.witness.partition(cut)
     for (const { replica } of this.groups) replica?.wake()
     this.changed()
   }
@@ -302,15 +338,28 @@ export class Peer {
   openLinks(join: PeerJoin, standing: Advert['standing']): void {
     const { kind, domain, clock } = this.platform
     this.group.leaderSeenMs = clock.now()
-    this.links.start(join, {
-      ...{ kind, cluster: this.cluster, standing, hasData: this.group.hasData, server: join.server === true },
-      domain: domain === undefined ? undefined : hashDomain(join.room, domain),
-      ...buildIn(this.host.state(), this.options.levelMax),
-    })
+    this.links.start(
+      { ...join, rendezvous: this.witness.open(join) },
+      {
+        ...{ kind, cluster: this.cluster, standing, hasData: this.group.isKept, server: join.server === true },
+        domain: domain === undefined ? undefined : hashDomain(join.room, domain),
+        ...buildIn(this.host.state(), this.options.levelMax),
+      },
+    )
+  }
+
+  closeLinks(): void {
+    this.witness.close()
+    this.links.close()
+  }
+
+  /** Another cluster with data is in the room, or has its witness. */
+  get hasRival(): boolean {
+    return this.links.hasRival || this.witness.finding.type === 'other'
   }
 
   advertise(standing: Advert['standing']): void {
-    this.links.advertise({ cluster: this.cluster, standing, hasData: this.group.hasData })
+    this.links.advertise({ cluster: this.cluster, standing, hasData: this.group.isKept })
   }
 
   proposeDissolution(into: ClusterId): void {
@@ -384,6 +433,7 @@ export class Peer {
     this.clients.close(closed)
     this.administration.stop(closed(false))
     this.replica?.close()
+    this.witness.close()
     this.spaces.close(closed)
     this.checkpoints.close(() => closeStore(this.store, done))
   }
@@ -394,6 +444,7 @@ export class Peer {
     this.end = { error: why, isSpare }
     this.ticker.stop()
     this.replica?.stop()
+    this.witness.close()
     this.links.end()
     const stopped = (sent: boolean): HarmonyError =>
       new HarmonyError(why.code, why.message, { maybeCommitted: sent, cause: why })
@@ -416,12 +467,12 @@ export class Peer {
   }
 
   /** FORK5 */
-  private forked(isRedundant: boolean): void {
+  forked(isRedundant: boolean): void {
     if (this.end !== undefined || this.isForked) return
     // The verdict of one group says nothing about the writes in other spaces.
     if (isRedundant && this.store.groups.opened.length === 0) return this.fail(forkFailure(true), true)
     if (isUnattended(this.host.state())) return this.fail(forkFailure(false), false)
-    this.links.close()
+    this.closeLinks()
     this.cluster = clusterId(this.id)
     for (const { clients } of this.groups) clients.failAll(sent => forkError('NO_QUORUM', sent))
     this.store.superblock.markForked(error => (error === undefined ? this.reportFork() : this.fail(error)))
@@ -446,17 +497,38 @@ export class Peer {
    * be the last one that has the data, and no leader could admit a new member.
    */
   private damaged(error: HarmonyError): void {
-    if (this.clusterNote.isSpare(id => this.links.adverts.has(id))) return this.fail(error)
+    if (this.clusterNote.isSpare(id => this.links.adverts.has(id) || this.witness.arrivalsFrom(id) !== undefined))
+      return this.fail(error)
     markPermanent(error)
     this.options.onDamaged?.(error)
   }
 
   // Groups and links
 
+  private makeWitness(): WitnessClient {
+    const { platform, id: self, store, options } = this
+    const soon = (run: () => void): void => platform.clock.soon(() => this.end === undefined && this.guarded(run))
+    return new WitnessClient({
+      ...{ platform, self, directory: store.directory, startTransfer: options.startTransfer },
+      cluster: () => this.cluster,
+      replica: () => this.replica,
+      isLinked: peer => this.links.adverts.has(peer),
+      guarded: run => this.guarded(run),
+      forked: () => soon(() => this.forked(false)),
+      onLink: witness => soon(() => this.group.linksChanged(witness)),
+      onChange: () => {
+        this.ticker.rouse()
+        this.changed()
+      },
+      report: error => soon(() => options.onEvent({ type: 'error', error })),
+    })
+  }
+
   private makeGroup(): Group {
     const { options, host } = this
     return new Group(group0, this.store.engine, {
       ...this.groupHost(),
+      witness: this.witness,
       refusal: () => this.refusal(),
       onProgress: status => {
         if (this.paused === undefined && !this.isForked) this.clusterNote.note(this.cluster, status)
@@ -559,6 +631,7 @@ export class Peer {
     const isWritable = this.paused === undefined && !this.isForked
     if (wasHealth !== 'left' && isWritable) this.replica?.tick()
     if (this.replica?.leader !== undefined && !this.holdsRequests) this.group.leaderSeenMs = this.platform.clock.now()
+    this.witness.advance()
     this.administration.tick()
     if (this.end !== undefined) return
     if (this.links.open) this.group.compare()
@@ -576,7 +649,7 @@ export class Peer {
 
   private setPace(): void {
     const { group, links, administration } = this
-    const mayRest = group.isQuiet && isAtRest(this.host.state()) && administration.levels.isIdle
+    const mayRest = group.isQuiet && this.witness.isIdle && isAtRest(this.host.state()) && administration.levels.isIdle
     const isQuiet = mayRest && this.groups.every(({ isQuiet }) => isQuiet)
     if (isQuiet) return links.setPace(this.groups.some(of => of.clients.watchers.size > 0) ? 'watching' : 'resting')
     links.setPace('busy')
@@ -602,6 +675,7 @@ export class Peer {
     this.changeAnnounced = true
     this.platform.clock.soon(() => {
       this.changeAnnounced = false
+      if (this.end === undefined && this.witness.isPossible) this.guarded(() => this.witness.advance())
       if (this.links.pace !== 'busy' || this.ticker.isAsleep) this.setPace()
       this.options.onChange()
     })

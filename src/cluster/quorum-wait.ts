@@ -18,6 +18,8 @@ export interface QuorumWaitHost {
   readonly links: Pick<Links, 'adverts' | 'qualityOf'>
   /** The voters out of reach. Undefined unless the health is `no-quorum`. */
   missing(): readonly PeerId[] | undefined
+  /** For a witness, which has no link. */
+  heardMs(id: PeerId): number | undefined
   changed(): void
   /** Called once for each long outage. */
   report(waitingFor: readonly MissingVoter[]): void
@@ -40,7 +42,9 @@ export class QuorumWait {
     const missing = this.host.missing()
     if (missing === undefined) return undefined
     this.noteReach()
-    return [...missing].sort().map(id => ({ id, lastSeenMs: Math.floor(this.lostMs.get(id) ?? this.startMs) }))
+    return [...missing]
+      .sort()
+      .map(id => ({ id, lastSeenMs: Math.floor(this.lostMs.get(id) ?? this.host.heardMs(id) ?? this.startMs) }))
   }
 
   tick(): void {

@@ -116,3 +116,6 @@ export function withOutages(error: HarmonyError | undefined, { outages }: Troubl
   const reasons = outages.map(({ reason }) => reason).join('; ')
   return new HarmonyError('TIMEOUT', `${error.message}. Signalling is down: ${reasons}`, { cause: error })
 }
+
+export const noSpacesBesideWitness = (): HarmonyError =>
+  new HarmonyError('VALIDATION', 'a room with a witness cannot have spaces')

@@ -36,6 +36,8 @@
  *    22 committed      varint commit index of group 0. To its sole voter (FORK7).
  *    23 forgotten      no fields. The answer of a voter whose log ends before that index.
  *
+ * The orders 4 (a witness) and 5 (none), and the reasons `quota` and `no-spaces`, need level 3.
+ *
  * Only links with the feature `ancestry` carry types 19 to 23.
  *
  * Type 18 has no cluster: a frame of `presence/wire.ts` follows it. Only links with the feature
@@ -87,7 +89,7 @@ import type { SessionId } from '../shard/state-machine/command.ts'
 export const requestedRoles = ['auto', 'voter', 'learner'] as const
 export type RequestedRole = (typeof requestedRoles)[number]
 
-const orders = ['promote', 'remove', 'everyone', 'servers'] as const
+const orders = ['promote', 'remove', 'everyone', 'servers', 'witness', 'noWitness'] as const
 /** The peers that may vote in a room. */
 export type Voting = 'everyone' | 'servers'
 /** `everyone`, `servers`: the peers that may vote in this room. */
@@ -100,7 +102,7 @@ export interface LevelObstacle {
   readonly why: (typeof obstacles)[number]
 }
 
-export const returnReasons = ['not-leader', 'full', 'transferring', 'pending', 'invalid'] as const
+export const returnReasons = ['not-leader', 'full', 'transferring', 'pending', 'invalid', 'quota', 'no-spaces'] as const
 export type ReturnReason = (typeof returnReasons)[number]
 
 /** For one group of the receiver. */

@@ -40,7 +40,8 @@ export function coreJoin(given: GivenJoin): CoreJoin {
 
 /** @param addressOf Completes a `via` that is a path. @throws VALIDATION */
 export function coreShare(given: ShareOptions | undefined, addressOf?: (path: string) => string): CoreShare {
-  const { via, rtc, tcp, role = 'auto' } = optionsOf(given, shareNames, 'the argument of share')
+  const { via, rtc, tcp, witness, role = 'auto' } = optionsOf(given, shareNames, 'the argument of share')
+  flag(witness, 'witness')
   flag(tcp, 'tcp')
   const { signaling, ownSignaling } = signalingOf(
     addressOf && typeof via === 'string' && via.startsWith('/') ? addressOf(via) : via,

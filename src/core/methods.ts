@@ -174,6 +174,7 @@ export const peerMethods: MethodTable<PeerMethod> = {
   dismissConflict: { ifHolderEnds: 'repeat' },
   adopt: { ifHolderEnds: 'fail' },
   transferLeadership: { ifHolderEnds: 'fail' },
+  setWitness: { ifHolderEnds: 'repeat' },
   order: { ifHolderEnds: 'repeat' },
   requireLevel: { ifHolderEnds: 'repeat', limitAt: 1 },
   recover: { ifHolderEnds: 'fail' },

@@ -499,6 +499,8 @@ export interface Admin {
    */
   adopt(remote: string, connection: unknown): Promise<void>
   transferLeadership(to: string | undefined): Promise<void>
+  /** @param waits False: it resolves once the room remembers the wish. */
+  setWitness(isWanted: boolean, waits: boolean): Promise<void>
   /** `id` is the id of a member. */
   order(order: CoreOrder, id: string): Promise<void>
   /**

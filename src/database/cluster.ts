@@ -48,7 +48,17 @@ export class ClusterFacade implements Cluster {
   /** @throws VALIDATION, TOO_LARGE (for a link), CLOSED, and the errors of the storage. */
   async share(options?: ShareOptions): Promise<string> {
     this.assertOpen()
-    return asPeer(this.core, 'share the database').share(coreShare(options, this.addressOf))
+    const core = asPeer(this.core, 'share the database')
+    const link = await core.share(coreShare(options, this.addressOf))
+    if (options?.witness === true) await core.setWitness(true, false)
+    return link
+  }
+
+  /** @throws VALIDATION, FORBIDDEN, QUOTA, VERSION_MISMATCH, TIMEOUT, NO_QUORUM, CLOSED. */
+  async setWitness(witness: boolean): Promise<void> {
+    this.assertOpen()
+    if (typeof witness !== 'boolean') throw invalid(`setWitness takes true or false, not ${shown(witness)}`)
+    await this.admin.setWitness(witness, true)
   }
 
   /**

@@ -171,6 +171,9 @@ export class RoomCore implements Core {
   order() {
     return Promise.reject(keptByHost('change its members'))
   }
+  setWitness() {
+    return Promise.reject(keptByHost('have a witness'))
+  }
   recover() {
     return Promise.reject(keptByHost('be recovered'))
   }

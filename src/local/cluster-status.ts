@@ -4,6 +4,7 @@ import type { ClusterStatus, DatabaseEvent, Member } from '../api/types.ts'
 import type { PeerId } from '../base/ids.ts'
 import { leaderOf, type PeerStatus, type PeerSummary } from '../cluster/peer-types.ts'
 import type { Platform } from '../platform.ts'
+import { electionOf } from '../raft/drawn-terms.ts'
 import type { Configuration } from '../raft/types.ts'
 
 function roleOf({ id, raft }: PeerSummary): ClusterStatus['role'] {
@@ -23,8 +24,9 @@ export function clusterStatus(status: PeerSummary): ClusterStatus {
     role: roleOf(status),
     voters: raft.configuration.everyone === true ? 'everyone' : 'servers',
     level: raft.level,
+    ...(status.witness && { witness: status.witness }),
     leader: leaderOf(raft),
-    term: raft.term,
+    term: electionOf(raft.term),
     commitIndex: raft.commit,
     appliedIndex: raft.applied,
     lastIndex: raft.lastIndex,
@@ -37,6 +39,7 @@ export function clusterStatus(status: PeerSummary): ClusterStatus {
 function memberRoles(configuration: Configuration): Map<PeerId, Member['role']> {
   const voters = new Set<PeerId>([...configuration.voters, ...configuration.outgoing])
   const ids = new Set<PeerId>([...voters, ...configuration.learners, ...configuration.learnersNext])
+  if (configuration.witness !== undefined) ids.delete(configuration.witness.id)
   const votes = (id: PeerId): boolean =>
     configuration.voters.includes(id) || (voters.has(id) && !configuration.learnersNext.includes(id))
   return new Map([...ids].sort().map(id => [id, votes(id) ? 'voter' : 'learner']))
@@ -82,7 +85,7 @@ export const standingOf = (status: PeerSummary): Standing => ({
 /** The events that lead from one standing to the next. */
 export function differences(before: Standing, after: Standing, term: number): DatabaseEvent[] {
   const events: DatabaseEvent[] = []
-  if (before.role !== after.role) events.push({ type: 'role', role: after.role, term })
+  if (before.role !== after.role) events.push({ type: 'role', role: after.role, term: electionOf(term) })
   if (before.health !== after.health) events.push({ type: 'health', health: after.health })
   if (before.configuration === after.configuration) return events
   const known = memberRoles(before.configuration)

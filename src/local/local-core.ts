@@ -55,6 +55,8 @@ import { underAllNames } from './room-names.ts'
 import { coreStatus } from './status.ts'
 import { EventFeed, StatusFeed } from './status-feed.ts'
 import { Turns } from './turns.ts'
+import { setWitness } from './witness/set-witness.ts'
+import { startTransfer } from './witness/transfer.ts'
 import { WriteGate } from './write-gate.ts'
 
 /** Objects for names of spaces, whether the spaces exist or not. */
@@ -141,6 +143,7 @@ export class LocalCore extends LocalSpace implements Core {
         keepsLog: options.keepsLog,
         commitBudget: options.commitBudget,
         leaseDriftMax,
+        startTransfer,
         levelMax,
         ...(limits === undefined ? {} : { limits }),
         ...(timing === undefined ? {} : { timing }),
@@ -444,6 +447,10 @@ export class LocalCore extends LocalSpace implements Core {
 
   order(order: CoreOrder, id: string): Promise<void> {
     return this.settle(done => this.peer.order(order, peerId(id), done))
+  }
+
+  setWitness(isWanted: boolean, waits: boolean): Promise<void> {
+    return setWitness(this.life, isWanted, waits)
   }
 
   requireLevel(level: number, timeoutMs: number): Promise<void> {

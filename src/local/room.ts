@@ -167,6 +167,11 @@ export class Room {
     const { onConflict } = join
     if (isAwaited && onConflict !== 'fail' && standing === 'member') await this.discoverRival(stay)
     if (onConflict === 'fail' || standing !== 'member' || this.stay !== stay) return
+    if (isAwaited && this.host.life.peer.witness.isDiverged) {
+      // WIT6: the application has chosen the history of the witness.
+      this.host.life.peer.forked(false)
+      return this.joinForked(join)
+    }
     if (isAwaited && this.hasConflict) return this.giveWay(onConflict)
     // What is written long after the call must not be discarded.
     const validMs = onConflict === 'merge' ? Number.POSITIVE_INFINITY : linkingMsMax.answered
@@ -192,7 +197,7 @@ export class Room {
   }
 
   private get hasConflict(): boolean {
-    return this.host.life.peer.links.hasRival
+    return this.host.life.peer.hasRival
   }
 
   private get hasOtherMembers(): boolean {

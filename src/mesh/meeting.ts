@@ -21,10 +21,10 @@ const keyLabel = encodeText('harmonydb meeting key v1')
 const label = encodeText('harmonydb meeting name v1')
 
 /** The same in all Unicode forms of the room's name. @param secret A generated one. */
-const derive = (room: string, secret: string, info: Uint8Array, bytes: number): Uint8Array =>
+export const deriveFromRoom = (room: string, secret: string, info: Uint8Array, bytes: number): Uint8Array =>
   hkdf(sha256, deriveRoomKey(room.normalize('NFC'), secret), undefined, info, bytes)
 
-export const meetingName = (room: string, secret: string): string => hexEncode(derive(room, secret, label, 16))
+export const meetingName = (room: string, secret: string): string => hexEncode(deriveFromRoom(room, secret, label, 16))
 
 /** Ways to meet the members of this room on a server. The first one goes first. */
 export function meetingsOn(
@@ -34,7 +34,10 @@ export function meetingsOn(
   if (!isGeneratedSecret(secret)) return [server]
   const name = meetingName(room, secret)
   return [
-    { key: derive(room, secret, keyLabel, 32), connect: (_room, self, events) => server.connect(name, self, events) },
+    {
+      key: deriveFromRoom(room, secret, keyLabel, 32),
+      connect: (_room, self, events) => server.connect(name, self, events),
+    },
     { isPublic: true, connect: (given, self, events) => server.connect(given, self, events) },
   ]
 }

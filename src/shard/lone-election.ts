@@ -9,6 +9,7 @@
  *       term that this peer forgets, and in which it then appends another entry at that index.
  */
 import { membersOf } from '../raft/configuration.ts'
+import { termAfter } from '../raft/drawn-terms.ts'
 import type { Raft } from '../raft/raft.ts'
 import type { RestoredLog } from '../raft/types.ts'
 import type { Wal } from '../storage/wal/wal.ts'
@@ -29,7 +30,7 @@ export class LoneElection {
     this.wasCommitted = hardState.commit === lastIndex
     const { id, configuration } = raft.status()
     const isAlone = configuration.voters.includes(id) && membersOf(configuration).length === 1
-    if (isAlone) this.result = { term: hardState.term + 1, index: lastIndex + 1 }
+    if (isAlone) this.result = { term: termAfter(hardState.term), index: lastIndex + 1 }
   }
 
   /** Nothing else has changed the term, the vote or the log since the start. */

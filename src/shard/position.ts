@@ -38,8 +38,10 @@ export interface LeaderPosition extends Position {
 export function contradicts(own: Position, leader: LeaderPosition): boolean {
   // A leader has every committed entry, and has itself committed those of its term.
   if (own.index > (own.term === leader.leadsIn ? leader.commit : leader.lastIndex)) return true
-  return !fits(own, leader) || !fits(leader, own)
+  return !shareHistory(own, leader)
 }
+
+export const shareHistory = (one: Position, other: Position): boolean => fits(one, other) && fits(other, one)
 
 /** Along one history, indexes, terms and timestamps rise together, and every epoch has one id. */
 function fits(one: Position, other: Position): boolean {

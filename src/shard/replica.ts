@@ -16,20 +16,24 @@
 import { type HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { type ClusterId, type GroupId, type Index, index, type PeerId, type Timestamp, timestamp } from '../base/ids.ts'
 import type { Completion } from '../platform.ts'
-import { membersOf } from '../raft/configuration.ts'
+import { isWitnessed, membersOf } from '../raft/configuration.ts'
 import { Raft } from '../raft/raft.ts'
 import type {
   ConfigurationChange,
   Entry,
   LinkMeasures,
+  LogBase,
+  LogPoint,
   Message,
   ProposeResult,
   RaftLimits,
   RaftLinks,
   RaftStatus,
   Ready,
+  WitnessConfiguration,
 } from '../raft/types.ts'
-import type { Compacted } from '../storage/engine.ts'
+import type { Pulled } from '../raft/witnessed.ts'
+import type { Compacted, EngineSnapshot } from '../storage/engine.ts'
 import { Forecast, type StoredNumbers } from './additions/forecast.ts'
 import { AppliedWaiters } from './applied-waiters.ts'
 import { CheckpointedGroup } from './checkpointed-group.ts'
@@ -43,6 +47,7 @@ import { LocalOracle } from './oracle.ts'
 import type { Position } from './position.ts'
 import type { ReplicaHost, StateFingerprint } from './replica-host.ts'
 import { SnapshotExchange } from './snapshot/exchange.ts'
+import type { ReceivedSnapshot } from './snapshot/sink.ts'
 import type { SnapshotAsk, SnapshotPiece } from './snapshot/wire.ts'
 import { ApplyMachine } from './state-machine/apply.ts'
 import { applyInOrder } from './state-machine/apply-in-order.ts'
@@ -54,6 +59,15 @@ import type { Settlements } from './state-machine/settlements.ts'
 /** How often a commit index is synced on its own if no entry follows it. */
 const commitMarkEveryTicks = 20
 const handOverMsMax = 1000
+
+/** The state after one entry. The taker releases it. */
+export interface TakenSnapshot {
+  readonly snapshot: EngineSnapshot
+  readonly base: LogBase
+  readonly note: Uint8Array
+  readonly position: Position
+  readonly dataBytes: number
+}
 
 export class Replica {
   readonly group: GroupId
@@ -374,6 +388,69 @@ export class Replica {
   campaign(): void {
     if (!this.stopped) this.raft.campaign()
     this.schedule()
+  }
+
+  get witness(): WitnessConfiguration | undefined {
+    return this.raft.configurations.current.witness
+  }
+
+  /** The newest committed configuration makes a witness the only voter. */
+  get isWitnessed(): boolean {
+    return isWitnessed(this.raft.configurations.lastCommitted)
+  }
+
+  get isStopped(): boolean {
+    return this.stopped
+  }
+
+  get uncommittedBytes(): number {
+    return this.raft.uncommittedBytes
+  }
+
+  /** About the size of the rows in a snapshot. */
+  get dataBytes(): number {
+    const { bytes, keys } = this.host.engine.status()
+    return bytes + 3 * keys
+  }
+
+  pointAt(at: Index): LogPoint {
+    return this.raft.pointAt(at)
+  }
+
+  /** This and the next two: see `Raft`. */
+  pulled(pulled: Pulled): boolean {
+    this.schedule()
+    return !this.stopped && !this.isReplaced && this.raft.pulled(pulled)
+  }
+
+  dropLeader(): void {
+    this.raft.dropLeader()
+    this.schedule()
+  }
+
+  dropRefused(stored: LogPoint): void {
+    this.raft.dropRefused(stored)
+  }
+
+  /** Never completes once the replica has stopped. */
+  takeSnapshot(done: Completion<TakenSnapshot>): void {
+    this.host.engine.snapshot(taken => {
+      if (!taken.ok) return done(taken)
+      const { applied, settled } = this.machine
+      const snapshot = taken.value
+      const position = this.stopped || !settled || snapshot.applied !== applied ? undefined : this.position()
+      if (position !== undefined) {
+        const described = { base: this.raft.baseAt(applied), note: this.machine.note(this.cluster), position }
+        return done({ ok: true, value: { snapshot, ...described, dataBytes: this.dataBytes } })
+      }
+      snapshot.release()
+      if (!this.stopped) this.whenApplied(index(applied + Number(!settled)), () => this.takeSnapshot(done))
+    })
+  }
+
+  /** For a snapshot that no leader has sent. */
+  install(snapshot: ReceivedSnapshot): void {
+    if (!this.stopped) this.exchanging.installer.install(snapshot)
   }
 
   /** A snapshot counts only when it is durable (SHOWN1). */

@@ -21,12 +21,22 @@
  */
 
 import { HarmonyError } from '../base/errors.ts'
-import { type ClusterId, type Index, index, type Lsn, type PeerId, type Term, term, timestamp } from '../base/ids.ts'
+import {
+  type ClusterId,
+  type Index,
+  index,
+  type Lsn,
+  type PeerId,
+  peerId,
+  type Term,
+  term,
+  timestamp,
+} from '../base/ids.ts'
 import { randomBytes } from '../base/random.ts'
 import { repeat } from '../base/repeat.ts'
 import { makeIdentity } from '../mesh/identity.ts'
 import type { Completion, Random } from '../platform.ts'
-import { membersOf } from '../raft/configuration.ts'
+import { membersOf, predecessorsMax } from '../raft/configuration.ts'
 import type { Entry } from '../raft/types.ts'
 import { assertMeet, GroupLog, type RestoredGroup } from '../shard/group-log.ts'
 import { readSpaces, type SpaceRow, type SpaceRows } from '../shard/space-rows.ts'
@@ -95,7 +105,7 @@ export function recoverStore(store: Store, random: Random, done: Completion<Reco
       writeSuperblock({ ...store, identity }, undefined, unwritten => {
         if (unwritten !== undefined) return done({ ok: false, error: unwritten })
         const noteOf = (one: Recovered): Uint8Array =>
-          encodeCheckpointNote(beginOf(one, wal.endLsn, identity.id), one.machine.note(to.cluster))
+          encodeCheckpointNote(beginOf(one, wal.endLsn, identity.id, random), one.machine.note(to.cluster))
         const from = wal.endLsn
         const rows = others.map(one => one.engine.noteRow(noteOf(one)))
         engine.checkpoint(
@@ -134,7 +144,7 @@ function surviving(store: Store, done: Completion<Survivor>): void {
   applyAllGroups(store, machines => {
     if (machines instanceof HarmonyError) return done({ ok: false, error: machines })
     const [own, ...others] = machines
-    if (own?.machine.hasData !== true) return done(noData())
+    if (own === undefined || !(own.machine.hasData || configurationOf(own.restored).witness)) return done(noData())
     own.engine.read(readSpaces, read => {
       if (!read.ok) return done(read)
       const { kept, lost } = spacesOf(read.value, others)
@@ -194,16 +204,29 @@ function removeLostSpaces(
   applyAll(machine, removalOf(lost, rows, machine, lastTermOf(restored), session), done)
 }
 
+const configurationOf = ({ log }: RestoredGroup) => (log.configurations.at(-1) ?? log.base).configuration
+
 const lastTermOf = ({ log: { termRuns, base } }: RestoredGroup): Term => termRuns.at(-1)?.term ?? base.term
 
 /** Where the log continues in the new cluster, whose only member is `id`. */
-function beginOf({ restored, machine }: Recovered, from: Lsn, id: PeerId): LogBegin {
+function beginOf({ restored, machine }: Recovered, from: Lsn, id: PeerId, random: Random): LogBegin {
   const lastTerm = lastTermOf(restored)
   // The data stay, so their level does.
-  const { level } = (restored.log.configurations.at(-1) ?? restored.log.base).configuration
+  const { level, witness: former } = configurationOf(restored)
+  // WIT6: the new cluster asks for a log of its own, which replaces that of the old one.
+  const witness = former?.isLeaving === false && {
+    ...former,
+    id: peerId(randomId(random)),
+    generation: machine.applied,
+    predecessors: [...former.predecessors, restored.cluster].slice(-predecessorsMax),
+  }
   return {
     from,
-    base: { index: machine.applied, term: lastTerm, configuration: { ...sole(id), ...(level && { level }) } },
+    base: {
+      index: machine.applied,
+      term: lastTerm,
+      configuration: { ...sole(id), ...(level && { level }), ...(witness && { witness }) },
+    },
     // No other peer is or was in this term.
     term: term(Math.max(restored.log.hardState.term, lastTerm) + 1),
     vote: undefined,

@@ -369,6 +369,10 @@ export class MemoryCore implements Core {
     return this.run(() => ({ bytesBefore: 0, bytesAfter: 0 }))
   }
 
+  setWitness(): Promise<void> {
+    return Promise.reject(new HarmonyError('VALIDATION', 'this peer is in no room'))
+  }
+
   order(): Promise<void> {
     return this.run(() => {
       throw new HarmonyError('VALIDATION', 'no such member')

@@ -9,8 +9,16 @@
 
 import { crc32c } from '../../../src/base/checksum.ts'
 import type { PeerId } from '../../../src/base/ids.ts'
+import { randomBytes } from '../../../src/base/random.ts'
 import { encodeText } from '../../../src/base/text.ts'
-import type { Pipe, PipeMedium, Rendezvous, RendezvousEvents, RendezvousSession } from '../../../src/platform.ts'
+import type {
+  Pipe,
+  PipeMedium,
+  Rendezvous,
+  RendezvousEvents,
+  RendezvousSession,
+  WitnessOffer,
+} from '../../../src/platform.ts'
 import type { NetworkConditions } from '../conditions.ts'
 import type { Incarnation } from '../incarnation.ts'
 import { SimulatedLink } from './link.ts'
@@ -33,12 +41,21 @@ interface Session {
   closed: boolean
 }
 
+/** One life of the server's witness. The server is down once it has ended. */
+interface Witness {
+  readonly process: Incarnation
+  accept(pipe: Pipe, challenge: Uint8Array, from: string): void
+}
+
+const url = 'wss://signal.example/signal'
+
 export class SignalingServer {
+  private witness: Witness | undefined
   private readonly conditions: NetworkConditions
   private readonly sessions = new Set<Session>()
   private readonly unreachable = new Set<string>()
   private readonly board: Switchboard
-  private readonly pipes = new Map<SimulatedLink, readonly [Session, Session]>()
+  private readonly pipes = new Map<SimulatedLink, readonly Session[]>()
   private downNow = false
   /** The name of the process that runs this server beside its own peer, as `serve` does. */
   host: string | undefined
@@ -51,6 +68,15 @@ export class SignalingServer {
   setDown(down: boolean): void {
     this.downNow = down
     for (const session of this.sessions) this.reconsider(session)
+  }
+
+  /** The server restarts with it. */
+  setWitness(witness: Witness): void {
+    this.witness = witness
+    for (const session of this.sessions) {
+      session.process.soon('rendezvous state', () => this.tell(session, 'down', 'the signaling server restarts'))
+      this.reconsider(session)
+    }
   }
 
   setReachable(process: string, reachable: boolean): void {
@@ -73,6 +99,7 @@ export class SignalingServer {
   }
 
   processDied(process: Incarnation): void {
+    if (process === this.witness?.process) for (const session of this.sessions) this.reconsider(session)
     for (const session of this.sessions) if (session.process === process) this.sessions.delete(session)
   }
 
@@ -81,7 +108,8 @@ export class SignalingServer {
   }
 
   private connect(process: Incarnation, room: string, self: PeerId, events: RendezvousEvents): RendezvousSession {
-    const takesPipes = this.conditions.options.relay === true && events.onPipe !== undefined
+    const takesPipes =
+      (this.conditions.options.relay === true || this.witness !== undefined) && events.onPipe !== undefined
     const session: Session = { room, self, process, events, state: 'new', stale: undefined, takesPipes, closed: false }
     this.sessions.add(session)
     process.after(2 * this.conditions.delayMs(process.name), 'rendezvous', () => this.reconsider(session))
@@ -119,7 +147,7 @@ export class SignalingServer {
   }
 
   private openPipe(from: Session, to: PeerId): Pipe | undefined {
-    const { conditions, board } = this
+    const { conditions } = this
     const medium = this.mediumOf(from, to)
     if (medium === undefined) return undefined
     const isThere = (other: Session): boolean =>
@@ -128,20 +156,38 @@ export class SignalingServer {
     if (other === undefined) {
       return refusedPipe(medium, from.process, 2 * conditions.delayMs(from.process.name), 'the other peer is not there')
     }
-    const link = new SimulatedLink(conditions, [from.process, other.process], () => {
-      board.links.delete(link)
-      this.pipes.delete(link)
-    })
-    board.links.add(link)
-    this.pipes.set(link, [from, other])
-    link.reconsider()
-    if (from.stale !== undefined || other.stale !== undefined) link.fallSilent()
+    const link = this.link([from.process, other.process], [from, other])
     other.process.after(conditions.delayMs(from.process.name, other.process.name), 'pipe', () => {
       const pipe = new SimulatedPipe(medium, link.ends[1])
       if (other.closed) pipe.close('left the server')
       else other.events.onPipe!(from.self, pipe)
     })
     return new SimulatedPipe(medium, link.ends[0])
+  }
+
+  private link(processes: readonly [Incarnation, Incarnation], sessions: readonly Session[]): SimulatedLink {
+    const { conditions, board } = this
+    const link = new SimulatedLink(conditions, processes, () => {
+      board.links.delete(link)
+      this.pipes.delete(link)
+    })
+    board.links.add(link)
+    this.pipes.set(link, sessions)
+    link.reconsider()
+    if (sessions.some(({ stale }) => stale !== undefined)) link.fallSilent()
+    return link
+  }
+
+  private offerOf(witness: Witness, session: Session): WitnessOffer {
+    const challenge = randomBytes(this.conditions.random, 16)
+    const open = (): Pipe => {
+      if (!witness.process.alive) return refusedPipe('websocket', session.process, 1, 'the server is down')
+      const { ends } = this.link([session.process, witness.process], [session])
+      const accept = () => witness.accept(new SimulatedPipe('websocket', ends[1]), challenge, session.process.name)
+      witness.process.soon('pipe', accept)
+      return new SimulatedPipe('websocket', ends[0])
+    }
+    return { challenge, open }
   }
 
   private tell(session: Session, state: 'open' | 'down', reason: string): void {
@@ -155,11 +201,13 @@ export class SignalingServer {
         end.closeLater(ends[i] === session ? 0 : this.conditions.delayMs(), 'a connection to the server was lost')
       }
     }
-    session.events.onState(state, reason)
+    const { witness } = this
+    session.events.onState(state, reason, witness && { url })
+    if (state === 'open') session.events.onWitness?.(url, witness && this.offerOf(witness, session))
   }
 
   private reaches(session: Session): boolean {
-    return !this.downNow && !this.unreachable.has(session.process.name)
+    return !this.downNow && this.witness?.process.alive !== false && !this.unreachable.has(session.process.name)
   }
 
   private reconsider(session: Session): void {

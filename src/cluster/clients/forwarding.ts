@@ -85,9 +85,11 @@ function propose(replica: Replica, { command, forwarded }: Passing, numbers: Sto
 export interface ForwardingHost {
   readonly self: PeerId
   readonly group: GroupId
-  readonly clock: Pick<Clock, 'now'>
+  readonly clock: Pick<Clock, 'now' | 'soon'>
   readonly links: Pick<Links, 'send' | 'qualityOf' | 'bulkBytesFrom' | 'unsentBulkBytes' | 'adverts'>
   replica(): Replica | undefined
+  /** Asked on the leader, before it appends. */
+  refusalOf?(command: Command): Refusal
   /** A command of this peer had to wait, and was then not accepted. */
   returned(session: SessionId, serial: number, reason: ReturnReason): void
 }
@@ -106,7 +108,10 @@ export class Forwarding {
   post(session: SessionId, serial: number, command: Command): PostResult {
     const replica = this.host.replica()
     if (replica?.leader === undefined) return 'later'
-    return this.pass(replica, { session, serial, command }) === undefined ? 'sent' : 'later'
+    const refusal = this.pass(replica, { session, serial, command })
+    if (refusal !== 'quota' && refusal !== 'no-spaces') return refusal === undefined ? 'sent' : 'later'
+    this.host.clock.soon(() => this.giveBack({ session, serial }, refusal))
+    return 'sent'
   }
 
   private pass(replica: Replica, passing: Passing): Refusal {
@@ -144,6 +149,8 @@ export class Forwarding {
     const { leader } = replica
     const { session, serial, command } = passing
     if (leader === self) {
+      const refusal = this.host.refusalOf?.(command)
+      if (refusal !== undefined) return refusal
       const result = propose(replica, passing, numbers)
       return result.ok ? undefined : result.reason
     }

@@ -34,7 +34,9 @@ import { isAcrossSpaces } from '../../shard/state-machine/phase.ts'
 import type { Outcome } from '../../shard/state-machine/sessions.ts'
 import { hasFound } from '../../shard/versioned.ts'
 import { randomId } from '../../store/store.ts'
+import { noSpacesBesideWitness } from '../refusals.ts'
 import type { ReturnReason } from '../wire.ts'
+import { witnessIsFull } from '../witness/standing.ts'
 
 const inflightMax = 1024
 const inflightBytesMax = 4 * 1024 * 1024
@@ -92,6 +94,8 @@ interface Pending extends Write, WriteRequest {
   everSent: boolean
   /** It may have been executed in an entry that this replica does not apply while it waits. */
   mayBeMissed: boolean
+  /** Copies that were sent, and that no leader has returned. */
+  copies: number
 }
 
 /** From a snapshot, only the outcome is known. */
@@ -198,6 +202,7 @@ export class Writes {
       sent: undefined,
       everSent: name?.isRepeated === true,
       mayBeMissed: name?.isRepeated === true,
+      copies: 0,
     }
     this.queue.push(write)
     this.queuedBytes += bytes
@@ -257,9 +262,8 @@ export class Writes {
     for (const write of sent?.writes ?? []) {
       if (write.sent !== sent || this.pending.get(write.serial) === undefined) continue
       this.unsend(write)
-      if (reason !== 'invalid') continue
-      const message = 'the leader does not support this write: update all peers to the same version'
-      this.fail(write, new HarmonyError('VERSION_MISMATCH', message))
+      const error = finalRefusal(reason, --write.copies > 0 || write.mayBeMissed)
+      if (error !== undefined) this.fail(write, error)
     }
   }
 
@@ -327,7 +331,7 @@ export class Writes {
   }
 
   private sendAsNew(write: Pending): void {
-    this.queue.push({ ...write, serial: this.nextSerial++, sent: undefined, everSent: false })
+    this.queue.push({ ...write, serial: this.nextSerial++, sent: undefined, everSent: false, copies: 0 })
     this.queuedBytes += write.bytes
   }
 
@@ -459,6 +463,7 @@ export class Writes {
       for (const write of sent.writes) {
         write.sent = sent
         write.everSent = true
+        write.copies++
       }
     }
     return true
@@ -530,6 +535,14 @@ function commandEnd(writes: readonly Pending[], from: number): number {
     if (bytes > commandBytesMax || needsOwnEntry(write)) break
   }
   return to
+}
+
+/** Undefined: the write is sent again. */
+function finalRefusal(reason: ReturnReason, maybeCommitted: boolean): HarmonyError | undefined {
+  if (reason === 'quota') return new HarmonyError('QUOTA', witnessIsFull, { maybeCommitted })
+  if (reason === 'no-spaces') return noSpacesBesideWitness()
+  const message = 'the leader does not support this write: update all peers to the same version'
+  return reason === 'invalid' ? new HarmonyError('VERSION_MISMATCH', message) : undefined
 }
 
 const unknownError = (why: string): HarmonyError =>

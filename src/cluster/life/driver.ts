@@ -208,7 +208,7 @@ export class Life {
       case 'openLinks':
         return peer.openLinks(effect.options, standingIn(this.state.phase)!)
       case 'closeLinks':
-        return peer.links.close()
+        return peer.closeLinks()
       case 'lockFounding':
         return this.lockFounding(effect.room)
       case 'unlockFounding':

@@ -949,7 +949,12 @@ function catchingUp({ view, now }: Machine, visit: Visit): CatchingUp {
 function advanceInRoom(machine: Machine, earlier: CatchingUp | Member): void {
   const { view, now } = machine
   const { visit } = earlier
-  const other = otherCluster(view)
+  // WIT6. The witness decides which cluster has the room, and the devices of any other one follow.
+  const { log } = view.witness ?? {}
+  if (log?.isSuccessor === true && log.votes)
+    return view.hasStagedData ? yieldTo(machine, earlier, log.cluster) : giveUpData(machine, log.cluster)
+  const met = otherCluster(view)
+  const other = view.witness === undefined || (met?.cluster === log?.cluster && !log?.isSuccessor) ? met : undefined
   // ROOM3
   const into = view.dissolvedInto ?? (view.isDissolved || isDeserted(view) ? other?.cluster : undefined)
   if (into !== undefined) return switchCluster(machine, visit, into)

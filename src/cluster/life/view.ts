@@ -17,7 +17,22 @@ export interface Failure {
   readonly isSpare: boolean
 }
 
+/** The witness of the room has answered. */
+export interface WitnessView {
+  /** Undefined: it has no log that counts. */
+  readonly log:
+    | {
+        readonly id: PeerId
+        readonly cluster: ClusterId
+        readonly votes: boolean
+        /** A recovery has made it from a state with all commits of this peer. */
+        readonly isSuccessor: boolean
+      }
+    | undefined
+}
+
 export interface View {
+  readonly witness?: WitnessView | undefined
   readonly id: PeerId
   readonly cluster: ClusterId
   readonly membership: Membership

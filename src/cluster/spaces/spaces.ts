@@ -28,7 +28,7 @@ import type { WriteRequest, WriteResult } from '../clients/writes.ts'
 import { Group, type SharedHost } from '../group.ts'
 import type { Links } from '../links.ts'
 import { committedIfSole, isSole, type SpaceStatus } from '../peer-types.ts'
-import { spaceEnded } from '../refusals.ts'
+import { noSpacesBesideWitness, spaceEnded } from '../refusals.ts'
 import type { DepartureKind } from '../voters/departures.ts'
 import { Reconciler } from '../voters/reconciler.ts'
 import { Settlement } from './settlement.ts'
@@ -434,6 +434,9 @@ export class Spaces implements SpaceClientsHost {
     if (this.directory.spaces.byName.size > 0) return undefined
     const { home, links, self } = this.host
     const configuration = home.replica?.status().configuration
+    if (configuration?.witness?.isLeaving === false) return noSpacesBesideWitness()
+    // Release 0.1 is in no room above level 1.
+    if (configuration?.level !== undefined) return undefined
     const others = configuration === undefined ? [] : membersOf(configuration).filter(id => id !== self)
     // Peers of the first protocol version do not say whether they are servers.
     const old = others.filter(id => links.about(id)?.server === undefined)

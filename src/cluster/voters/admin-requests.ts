@@ -6,8 +6,8 @@
 import { HarmonyError } from '../../base/errors.ts'
 import type { PeerId } from '../../base/ids.ts'
 import type { Done } from '../../platform.ts'
-import { membersOf } from '../../raft/configuration.ts'
-import type { Configuration } from '../../raft/types.ts'
+import { hasWitnessVote, membersOf } from '../../raft/configuration.ts'
+import type { RaftStatus } from '../../raft/types.ts'
 import { stretchedMs } from '../margin.ts'
 import type { Order } from '../wire.ts'
 import { leaderAt, type VotersHost } from './host.ts'
@@ -44,11 +44,17 @@ export class AdminRequests {
   begin(order: Order, id: PeerId, done: Done): void {
     const about: About = peer => this.host.links.about(peer)
     const configuration = this.host.replica()?.status().configuration
-    if (configuration === undefined || !membersOf(configuration).includes(id)) {
+    if (
+      configuration === undefined ||
+      id === configuration.witness?.id ||
+      !(isMove(order) || membersOf(configuration).includes(id))
+    ) {
       return done(
         new HarmonyError('VALIDATION', `"${id}" is not a member of this cluster; cluster.members() lists them`),
       )
     }
+    if (order === 'promote' && hasWitnessVote(configuration))
+      return done(new HarmonyError('VALIDATION', 'only the witness votes in this room: see cluster.setWitness'))
     if (order === 'promote' && isForServers(configuration, about) && about(id)?.server === false) {
       const message = `"${id}" is not a server, and only servers vote in this room: start it with role 'server', or let everyone vote (voters: 'everyone')`
       return done(new HarmonyError('VALIDATION', message))
@@ -69,7 +75,7 @@ export class AdminRequests {
     const isOldLeader =
       leader !== undefined && leader !== this.host.self && this.host.links.about(leader)?.server === undefined
     this.pending = this.pending.filter(one => {
-      if (status !== undefined && isSo(status.configuration, one)) ended.push(() => one.done(undefined))
+      if (status !== undefined && isSo(status, one)) ended.push(() => one.done(undefined))
       else if (isOldLeader && isRule(one.order)) ended.push(() => one.done(this.oldLeader(leader)))
       else if (now >= one.byMs) ended.push(() => one.done(late(one)))
       else {
@@ -115,14 +121,19 @@ export class AdminRequests {
 
 const isRule = (order: Order): boolean => order === 'everyone' || order === 'servers'
 
-function isSo(configuration: Configuration, { order, id }: Pending): boolean {
+const isMove = (order: Order): boolean => order === 'witness' || order === 'noWitness'
+
+function isSo({ configuration, changePending }: RaftStatus, { order, id }: Pending): boolean {
+  // Before level 3, the leader may not know the order.
+  if (order === 'noWitness' && configuration.witness === undefined) return true
+  if (isMove(order)) return !changePending && (configuration.witness?.isLeaving === false) === (order === 'witness')
   if (configuration.outgoing.length > 0) return false
   if (isRule(order)) return (configuration.everyone === true) === (order === 'everyone')
   return order === 'promote' ? configuration.voters.includes(id) : !membersOf(configuration).includes(id)
 }
 
 function late({ order, id }: Pending): HarmonyError {
-  if (isRule(order)) {
+  if (isRule(order) || isMove(order)) {
     return new HarmonyError(
       'TIMEOUT',
       'the rule for voters was not changed in time: a majority of the voters must agree',

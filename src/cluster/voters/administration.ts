@@ -13,9 +13,9 @@ import { type DepartureKind, Departures } from './departures.ts'
 import { leaderAt } from './host.ts'
 import { LevelGate } from './level-gate.ts'
 import { LevelRequests, type LevelRequestsHost, notRaised } from './level-requests.ts'
-import { MembershipController } from './membership-controller.ts'
+import { type ControllerHost, MembershipController } from './membership-controller.ts'
 
-export interface AdministrationHost extends LevelRequestsHost {
+export interface AdministrationHost extends LevelRequestsHost, Pick<ControllerHost, 'witnessFacts'> {
   /** That of space 0. */
   readonly engine: Pick<GroupEngine, 'read'>
   readonly policy: Partial<AutopilotPolicy> | undefined

@@ -7,6 +7,7 @@ import { HarmonyError } from '../../base/errors.ts'
 import type { ClusterId, PeerId } from '../../base/ids.ts'
 import type { Advert } from '../../mesh/types.ts'
 import type { Clock, Done } from '../../platform.ts'
+import { isWitnessed } from '../../raft/configuration.ts'
 import type { Replica } from '../../shard/replica.ts'
 import { noMembers } from '../../store/group-replay.ts'
 import { stretchedMs } from '../margin.ts'
@@ -70,6 +71,8 @@ export class Departures {
     const others = heirs.filter(id => id !== self && links.adverts.has(id))
     const member = voters.includes(self) || learners.includes(self)
     if (status === undefined || others.length === 0 || now >= current.byMs) return this.finish()
+    // The witness tells the others at once when the leader's connection ends.
+    if (isWitnessed(status.configuration) && current.kind !== 'remove') return this.finish()
     if (!this.isNeeded(current.kind)) {
       const isOut = current.kind === 'demote' && !voters.includes(self) && !status.changePending
       if (!member || (status.role !== 'leader' && (current.kind === 'hand-over' || isOut))) return this.finish()

@@ -4,6 +4,8 @@
  * once which members are active.
  */
 import type { PeerId } from '../../base/ids.ts'
+import { anyLevel } from '../../base/levels.ts'
+import { isWitnessed } from '../../raft/configuration.ts'
 import type { Configuration, ConfigurationChange, RaftStatus } from '../../raft/types.ts'
 import type { Replica } from '../../shard/replica.ts'
 import { marginMs } from '../margin.ts'
@@ -16,6 +18,7 @@ import type { VotersHost } from './host.ts'
 import { type BuildOf, planRaise, type RaiseStep, supportedLevel } from './raise.ts'
 import { Reach } from './reach.ts'
 import { type About, isForServers, oddSize, spread, withinDomains } from './voting.ts'
+import { keepingWitness, planDevices, planWitness, type WitnessFacts } from './witness-moves.ts'
 
 const requestValidMs = 1500
 const askersMax = 1024
@@ -23,6 +26,7 @@ const askersMax = 1024
 export interface ControllerHost extends VotersHost {
   /** See `LevelGate`. */
   hasOutgrownLink(): boolean
+  witnessFacts(): Omit<WitnessFacts, 'isWanted'>
   /** Tells the peer that has asked for this level why it cannot be had. */
   notRaised(asker: PeerId, level: number, voters: readonly LevelObstacle[]): void
 }
@@ -41,6 +45,8 @@ export class MembershipController {
   private readonly notified = new Set<PeerId>()
   /** The rule for voters that an administrator asked for last. */
   private rule: { readonly everyone: boolean; readonly by: PeerId; readonly atMs: number } | undefined
+  /** The last call of `setWitness` that no configuration has answered. */
+  private move: { readonly isWanted: boolean; readonly atMs: number } | undefined
   /** The level that each peer has asked for last. */
   private readonly raises = new Map<PeerId, { readonly level: number; readonly atMs: number }>()
   private readonly reach: Reach
@@ -92,6 +98,10 @@ export class MembershipController {
       this.rule = { everyone: order === 'everyone', by: id, atMs: this.host.clock.now() }
       return
     }
+    if (order === 'witness' || order === 'noWitness') {
+      this.move = { isWanted: order === 'witness', atMs: this.host.clock.now() }
+      return
+    }
     if (order === 'promote') return this.asked(id, 'voter')
     this.departing(id, 'remove')
     this.notified.delete(id)
@@ -114,6 +124,7 @@ export class MembershipController {
   isSettled(status: RaftStatus | undefined): boolean {
     if (status === undefined || status.changePending || status.configuration.outgoing.length > 0) return false
     const { configuration } = status
+    if (isWitnessed(configuration)) return true
     const { voters, learners } = configuration
     const about: About = id => this.host.links.about(id)
     const isServer = (id: PeerId): boolean => about(id)?.server === true
@@ -141,13 +152,21 @@ export class MembershipController {
       replica.transferLeadership()
       return
     }
-    if (this.isPassedOn(replica, status)) return
+    if (this.isPassedOn(replica, status) || this.movesWitness(replica, status)) return
     const view = this.view(status, ownDeparture)
     const change = haveFollowed ? this.plan(view, status.level) : undefined
     if (change === undefined) return
     const isAlive = (id: PeerId): boolean =>
       view.members.some(member => member.id === id && member.silentMs <= this.policy.aliveWithinMs)
-    approach(replica, status, change, isAlive)
+    approach(replica, status, keepingWitness(status.configuration, change), isAlive)
+  }
+
+  private movesWitness(replica: Replica, status: RaftStatus): boolean {
+    const { witness } = status.configuration
+    if (!this.fresh(this.move?.atMs) || this.move?.isWanted === (witness?.isLeaving === false)) this.move = undefined
+    if (witness === undefined && this.move === undefined) return false
+    const change = planWitness(status, { ...this.host.witnessFacts(), isWanted: this.move?.isWanted })
+    return change !== undefined && replica.proposeConfiguration(change).ok
   }
 
   /** Outside a room the members stay as they are, unless a call needs a higher level. */
@@ -157,7 +176,7 @@ export class MembershipController {
     const level = this.wantedLevel(status.level)
     if (status.role !== 'leader' || level === undefined) return
     const step = this.raise(this.view(status, 'no'), level)
-    if (step.type === 'change') replica.proposeConfiguration(step.change)
+    if (step.type === 'change') replica.proposeConfiguration(keepingWitness(status.configuration, step.change))
   }
 
   private plan(view: ClusterView, committed: number): ConfigurationChange | undefined {
@@ -172,6 +191,7 @@ export class MembershipController {
       return build === undefined || supportedLevel(build) >= needed || voters.includes(id) || learners.includes(id)
     }
     const members = view.members.filter(isWelcome)
+    if (isWitnessed(view.configuration)) return planDevices({ ...view, members }, this.policy)
     // Release 0.1 could not read the new rule.
     const isRuleHeld = level === 1 && step?.type !== 'done' && !everyone
     return planMembership({ ...view, members, everyone: view.everyone && !isRuleHeld }, this.policy)
@@ -203,6 +223,8 @@ export class MembershipController {
   }
 
   private readonly buildOf: BuildOf = id => {
+    // A witness reads no entry, so it supports every level.
+    if (id === this.host.replica()?.witness?.id) return { level: anyLevel }
     const said = this.host.links.about(id)
     return id === this.host.self ? { ...said, ...this.host.build() } : said
   }
@@ -231,8 +253,10 @@ export class MembershipController {
 
   private view(status: RaftStatus, ownDeparture: 'no' | 'demote' | 'remove'): ClusterView {
     const { self, links } = this.host
-    const { configuration } = status
-    const ids = new Set([...configuration.voters, ...configuration.learners])
+    const isDevice = (id: PeerId): boolean => id !== status.configuration.witness?.id
+    const configuration = { ...status.configuration, learners: status.configuration.learners.filter(isDevice) }
+    const ids = new Set([...configuration.voters.filter(isDevice), ...configuration.learners])
+    if (isWitnessed(configuration)) ids.add(self)
     for (const [id, { atMs }] of this.requestedRoles) if (this.fresh(atMs)) ids.add(id)
     const linked = links.adverts
     const progress = new Map(status.progress.map(one => [one.id, one]))

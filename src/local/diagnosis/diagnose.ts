@@ -26,7 +26,7 @@ export interface DiagnosisHost {
   readonly checkServer?: CheckServer | undefined
 }
 
-type Diagnosed = Pick<Peer, 'links' | 'voteCheck' | 'summary' | 'refusal'>
+type Diagnosed = Pick<Peer, 'links' | 'voteCheck' | 'summary' | 'refusal' | 'witness'>
 type Ways = Pick<CoreJoin, 'signaling' | 'rtc'>
 
 /** How long attempts to connect may go on before they count as failed, on a fast connection. */
@@ -65,7 +65,11 @@ function checkQuorum(peer: Diagnosed): DiagnosisCheck[] {
     const { cause, remedy } = explainLostVote(verdict)
     return [checksOf(verdict.voter).failed('members', cause, remedy)]
   }
-  const { waitingFor } = peer.summary()
+  const { waitingFor, witness } = peer.summary()
+  if (witness !== undefined && witness !== 'ok' && witness !== 'joining')
+    return [
+      checksOf().failed('members', `the status of the witness is "${witness}"`, peer.witness.standing!.explanation),
+    ]
   const refusal = peer.refusal()
   if (waitingFor === undefined || refusal === undefined) return []
   if (waitingFor.length === 0) return [checksOf().failed('members', 'this peer cannot write', refusal.message)]

@@ -24,8 +24,10 @@ function epochIdAt(replica: Replica | undefined, at: number): string {
 }
 
 /** Another cluster in the room has the beginning of this peer's history. */
-export const sharesHistory = ({ isForked, links, cluster: own }: Peer): boolean =>
-  isForked || [...links.adverts.values()].some(({ cluster }) => isSuccessor(cluster, own) || isSuccessor(own, cluster))
+export const sharesHistory = ({ isForked, links, witness, cluster: own }: Peer): boolean =>
+  isForked ||
+  witness.finding.type === 'other' ||
+  [...links.adverts.values()].some(({ cluster }) => isSuccessor(cluster, own) || isSuccessor(own, cluster))
 
 export function provenanceIn(peer: Peer, space: Uint8Array): (at: number) => Provenance {
   const replica = replicaOf(peer, space)

@@ -1,0 +1,252 @@
+/**
+ * The exchange between one replica and one log of its cluster, on one pipe.
+ *
+ *   unchecked --the log has what the replica knows as committed--> current ⇄ behind
+ *   any --it lacks that, or sends what is not authentic--> failed
+ *
+ * `behind`: the replica needs the snapshot. No Raft message passes before the check, because the
+ * witness may run on other files than on the last pipe (WIT6).
+ */
+import { HarmonyError } from '../../base/errors.ts'
+import type { PeerId } from '../../base/ids.ts'
+import type { Clock } from '../../platform.ts'
+import { decodeConfiguration, hasWitnessVote, isWitnessed } from '../../raft/configuration.ts'
+import { electionOf } from '../../raft/drawn-terms.ts'
+import type { LogPoint, Message } from '../../raft/types.ts'
+import { shareHistory } from '../../shard/position.ts'
+import type { Replica } from '../../shard/replica.ts'
+import type { Answer, LogSummary, Request } from '../../witness/wire.ts'
+import type { Report, WitnessConnection } from './connection.ts'
+import { manifestIn } from './finding.ts'
+import type { WitnessKeys } from './keys.ts'
+import { notAuthentic } from './manifest.ts'
+
+/** While a device has no leader, and nothing to catch up with. */
+const pullEveryMs = 1000
+/** The witness needs none. They only show the leader that its pipe works. */
+const heartbeatEveryMs = 1000
+/** How long a device tries to link to the leader, at least. Then it takes over. */
+const patienceMs = 8000
+/**
+ * No authentic entry vouches for a term. Without a bound, one bad answer could use up all terms.
+ */
+const electionsAheadMax = 2 ** 16
+const replies: readonly Message['type'][] = ['preVoteReply', 'voteReply', 'appendReply', 'heartbeatReply']
+
+export interface SessionHost {
+  readonly clock: Clock
+  readonly self: PeerId
+  readonly connection: WitnessConnection
+  readonly report: Report
+  readonly replica: Replica
+  readonly keys: WitnessKeys
+  /** From 0 to below 1. */
+  random(): number
+  nextSerial(): number
+  isLinked(peer: PeerId): boolean
+  /** This replica is a copy from before the room got its witness, and has gone on by itself. */
+  forked(): void
+  onChecked(): void
+}
+
+export class WitnessSession {
+  readonly host: SessionHost
+  readonly id: PeerId
+  stage: 'unchecked' | 'current' | 'behind' | HarmonyError = 'unchecked'
+  /** Grows while the replica catches up. */
+  pulledEntries = 0
+  /** `isBinding`: the witness was the only voter then, so it must have that commit. */
+  private asked: (Request<'pull'> & { readonly isBinding: boolean }) | undefined
+  /** When the replica last had all of the log, and whom the witness named as leader then. */
+  private level: { readonly atMs: number; readonly leader: PeerId | undefined } | undefined
+  /** Since when the witness names a leader that this replica does not hear. */
+  private apart: { readonly sinceMs: number; readonly takeOverMs: number } | undefined
+  private heartbeat = { atMs: Number.NEGATIVE_INFINITY, context: 0 }
+
+  constructor(host: SessionHost) {
+    this.host = host
+    this.id = this.log.id
+  }
+
+  get log(): LogSummary {
+    return this.host.report.state.log!
+  }
+
+  get isChecked(): boolean {
+    return this.stage === 'current' || this.stage === 'behind'
+  }
+
+  /** A leader would send its own snapshot, so that one gets a moment to appear. */
+  get needsSnapshot(): boolean {
+    const { replica, clock } = this.host
+    if (this.stage !== 'behind' || replica.leader !== undefined) return false
+    return this.apart === undefined || clock.now() - this.apart.sinceMs > patienceMs / 2
+  }
+
+  /** Call it after every change, and on every tick. */
+  advance(): void {
+    const { replica, report, clock, self, connection } = this.host
+    const { configuration, term, commit } = replica.status()
+    const named = report.state.leader
+    const isSoleVoter = isWitnessed(configuration)
+    if (this.stage instanceof HarmonyError) return
+    const isDeposed = named !== replica.leader && this.log.term >= term && configuration.witness?.id === this.id
+    if (isSoleVoter && isDeposed && replica.leader !== undefined) replica.dropLeader()
+    const nowMs = clock.now()
+    const isLed = replica.leader !== undefined
+    if (isLed || named === undefined || named === self) this.apart = undefined
+    else this.apart ??= { sinceMs: nowMs, takeOverMs: nowMs + patienceMs * (1 + this.host.random()) }
+    if (this.stage === 'behind' && commit >= this.log.base.index) {
+      this.stage = 'current'
+      this.level = undefined
+    }
+    if (isLed) this.level = undefined
+    if (this.asked !== undefined) return connection.awaitAnswer()
+    const { level } = this
+    const isDue = level === undefined || nowMs - level.atMs >= pullEveryMs || (named === undefined && level.leader)
+    if (this.stage !== 'unchecked' && (isLed || !isDue)) return
+    if (replica.position() === undefined) return
+    // The first report has the end of the log, so a device that is up to date saves a round trip.
+    if (this.stage === 'unchecked' && commit <= this.log.last.index && replica.has(this.log.last)) {
+      this.enter('current')
+      this.take(this.log.last, [])
+    } else this.pull()
+  }
+
+  /** Raft tolerates the loss of what is not sent. */
+  send(message: Message): void {
+    const { replica, connection } = this.host
+    const { configuration } = replica.status()
+    if (!this.isChecked || message.to !== this.id || (this.log.votes && !hasWitnessVote(configuration))) return
+    const sent = this.forWitness(message)
+    if (sent !== undefined) connection.send({ type: 'raft', votes: replica.isWitnessed, message: sent })
+  }
+
+  onRaft(message: Message): void {
+    const isReply = replies.includes(message.type) && message.from === this.id
+    if (isReply && this.isChecked && this.isPlausible(message.term)) this.host.replica.step(message)
+  }
+
+  onPulled({ serial, prev, entries }: Answer<'pulled'>): void {
+    const { asked } = this
+    const { replica, report } = this.host
+    if (serial !== asked?.serial) return
+    if (prev === undefined && asked.commit.index < this.log.base.index) {
+      const { position } = manifestIn(report)!
+      return replica.whenApplied(asked.commit.index, () => {
+        const own = replica.position()
+        this.asked = undefined
+        this.level = { atMs: this.host.clock.now(), leader: undefined }
+        if (own === undefined || manifestIn(report)?.log !== this.id) return
+        if (shareHistory(own, position)) this.enter('behind')
+        else this.lacks(asked.isBinding)
+      })
+    }
+    this.asked = undefined
+    if (prev === undefined) return this.lacks(asked.isBinding)
+    this.enter('current')
+    if (asked.wantsEntries) this.take(prev, entries)
+  }
+
+  private enter(stage: 'current' | 'behind'): void {
+    const before = this.stage
+    if (before instanceof HarmonyError) return
+    this.stage = stage
+    if (before === 'unchecked') this.host.onChecked()
+  }
+
+  private pull(after?: LogPoint): void {
+    const { replica, connection } = this.host
+    const { configuration, commit, lastIndex } = replica.status()
+    this.asked = {
+      type: 'pull',
+      serial: this.host.nextSerial(),
+      commit: replica.pointAt(commit),
+      after: after !== undefined && after.index >= commit ? after : replica.pointAt(lastIndex),
+      wantsEntries: replica.leader === undefined,
+      isBinding: isWitnessed(configuration),
+    }
+    connection.send(this.asked)
+  }
+
+  private lacks(isBinding: boolean): void {
+    const { configuration, lastTerm } = this.host.replica.status()
+    const { log } = this
+    this.level = { atMs: this.host.clock.now(), leader: undefined }
+    if (isBinding) {
+      this.stage = new HarmonyError(
+        'ROOM_CONFLICT',
+        'the witness lacks commits that this device has, so it runs on an old copy of its files',
+      )
+      return
+    }
+    const { witness } = configuration
+    const missesMove = witness?.id === log.id ? !witness.isLeaving : log.last.term > lastTerm
+    if (log.votes && missesMove && !hasWitnessVote(configuration)) this.host.forked()
+    // While devices vote, the witness may be behind like any follower.
+    else this.enter('current')
+  }
+
+  /** WIT2 */
+  private take(prev: LogPoint, stored: Answer<'pulled'>['entries']): void {
+    const { replica, keys, report, clock, self } = this.host
+    const { last, term } = this.log
+    const found = keys.decryptEntries({ cluster: replica.cluster, log: this.id }, prev, stored)
+    if (found === undefined) {
+      this.stage = notAuthentic('an entry')
+      return
+    }
+    for (const { kind, data } of found.entries) {
+      const decoded = kind === 'configuration' ? decodeConfiguration(data) : undefined
+      if (decoded?.ok !== false) continue
+      this.stage = decoded.error
+      return
+    }
+    const end = found.entries.at(-1) ?? prev
+    const isTaken = replica.pulled({ ...found, prev, last, term: this.isPlausible(term, end) ? term : end.term })
+    if (isTaken) this.pulledEntries += stored.length
+    if (isTaken && stored.length > 0 && end.index < last.index) return this.pull(end)
+    const { leader } = report.state
+    const { role, configuration } = replica.status()
+    const isFirst = this.level === undefined
+    this.level = { atMs: clock.now(), leader }
+    // The witness names a candidate from its pre-vote on, and its vote may still be on the way.
+    const isFree = leader === undefined || this.takesOver || (leader === self && (isFirst || role === 'follower'))
+    if (isFree && replica.leader === undefined && hasWitnessVote(configuration)) replica.campaign()
+  }
+
+  private get takesOver(): boolean {
+    const { clock, report, isLinked } = this.host
+    return this.apart !== undefined && clock.now() >= this.apart.takeOverMs && !isLinked(report.state.leader!)
+  }
+
+  private isPlausible(term: number, authentic?: LogPoint): boolean {
+    const known = Math.max(this.host.replica.status().lastTerm, authentic?.term ?? 0)
+    return electionOf(term) <= electionOf(known) + electionsAheadMax
+  }
+
+  private forWitness(message: Message): Message | undefined {
+    const { replica, keys, clock } = this.host
+    switch (message.type) {
+      case 'append': {
+        const { prevIndex, prevTerm, entries, commit } = message
+        const prev = { index: prevIndex, term: prevTerm }
+        return {
+          ...message,
+          entries: keys.encryptEntries({ cluster: replica.cluster, log: this.id }, prev, entries, commit),
+        }
+      }
+      case 'heartbeat':
+        if (message.context <= this.heartbeat.context && clock.now() - this.heartbeat.atMs < heartbeatEveryMs) return
+        this.heartbeat = { atMs: clock.now(), context: message.context }
+        return message
+      case 'preVote':
+        return { ...message, transfer: this.takesOver }
+      case 'vote':
+      case 'snapshot':
+        return message
+      default:
+        return undefined
+    }
+  }
+}

@@ -1,0 +1,72 @@
+/** What a device tells its application about the witness: a pure function. */
+import { HarmonyError } from '../../base/errors.ts'
+import { hasWitnessVote, isWitnessed } from '../../raft/configuration.ts'
+import type { Replica } from '../../shard/replica.ts'
+import type { Finding, WitnessStatus } from './finding.ts'
+import type { WitnessSession } from './session.ts'
+
+export interface Standing {
+  /** Undefined: the devices have the votes again. */
+  readonly status: WitnessStatus | undefined
+  /** Whether the witness will let this device commit. Undefined: devices decide that. */
+  readonly outlook?: 'soon' | 'unknown' | 'never' | undefined
+  /** The cause and the way out, for errors and diagnosis. */
+  readonly explanation: string
+  /** Present if a person has to act. */
+  readonly error?: HarmonyError | undefined
+}
+
+interface Facts {
+  readonly replica: Pick<Replica, 'status' | 'isWitnessed'>
+  readonly isForked: boolean
+  readonly finding: Finding
+  readonly stage: WitnessSession['stage'] | undefined
+  /** The witness knows that it is the only voter. */
+  readonly votes: boolean
+  readonly isFull: boolean | undefined
+  readonly declined: HarmonyError | undefined
+  readonly isDownloading: boolean
+}
+
+const refill =
+  'This device keeps its data. Call cluster.recover on the device with the newest data to refill the witness'
+const follow = "join with onConflict: 'merge' or 'discard-local' to go on from the data of the witness"
+export const witnessIsFull =
+  'the witness has no space for more data of this room: delete some, or have its limits raised'
+
+export function standingOf({ replica, finding, stage, votes, declined, ...facts }: Facts): Standing {
+  const { configuration } = replica.status()
+  const { witness } = configuration
+  const isVoter = hasWitnessVote(configuration)
+  const problem = (status: WitnessStatus, code: HarmonyError['code'], explanation: string): Standing => ({
+    status,
+    explanation,
+    outlook: isVoter ? 'never' : undefined,
+    error: new HarmonyError(code, explanation),
+  })
+  const lost = isVoter ? 'lost' : 'refused'
+  const { type, cause: explanation, code = 'ROOM_CONFLICT' } = finding
+  if (type === 'removed' || (witness?.isLeaving && !isVoter)) return { status: undefined, explanation }
+  if (facts.isForked)
+    return { status: 'lost', explanation: `this device has another history than its room. ${refill}, or ${follow}` }
+  if (stage instanceof HarmonyError) {
+    if (stage.code === 'VERSION_MISMATCH') return problem('refused', stage.code, stage.message)
+    return problem('lost', stage.code, `${stage.message}. ${refill}${stage.code === 'CORRUPT' ? '' : `, or ${follow}`}`)
+  }
+  if (type === 'refused') return problem('refused', code, explanation)
+  // The life machine follows that recovery, or reports the conflict.
+  if (type === 'other') return { ...problem(lost, code, `${explanation}: ${follow}`), error: undefined }
+  if (type === 'damaged' || (type === 'vacant' && isVoter)) return problem(lost, code, `${explanation}. ${refill}`)
+  if (type === 'unreachable') return { status: type, explanation, outlook: isVoter ? 'unknown' : undefined }
+  const isSoleVoter = isWitnessed(configuration)
+  const outlook = isSoleVoter || facts.isDownloading || (votes && !isVoter) ? 'soon' : undefined
+  if (!isVoter && declined?.code === 'FORBIDDEN') return problem('refused', 'QUOTA', declined.message)
+  if (!isVoter && declined?.code === 'QUOTA') return problem('full', 'QUOTA', declined.message)
+  if (type === 'full' || facts.isFull) return { status: 'full', explanation: witnessIsFull, outlook }
+  const isDone = isSoleVoter && replica.isWitnessed && votes && stage === 'current'
+  return {
+    status: isDone ? 'ok' : 'joining',
+    explanation,
+    outlook: type === 'pending' && isVoter ? 'unknown' : outlook,
+  }
+}

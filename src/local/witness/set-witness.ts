@@ -1,0 +1,77 @@
+/** `Cluster.setWitness` for a peer in this realm: the refusals, and the wait for the move. */
+import { HarmonyError } from '../../base/errors.ts'
+import { formatLevels } from '../../base/levels.ts'
+import type { Life } from '../../cluster/life/driver.ts'
+import { invalid } from '../../core/options.ts'
+import { pause } from '../../core/pause.ts'
+import type { Done } from '../../platform.ts'
+import { hasWitnessVote } from '../../raft/configuration.ts'
+
+const lookEveryMs = 20
+/** Without a sign of life from the witness. */
+const patienceMs = 10_000
+
+const settled = (run: (done: Done) => void): Promise<void> =>
+  new Promise((resolve, reject) => run(error => (error === undefined ? resolve() : reject(error))))
+
+/** @param waits False: it is enough that the room remembers the wish. */
+export async function setWitness(life: Life, isWanted: boolean, waits: boolean): Promise<void> {
+  await until(life, () => life.current.desired.type !== 'room' || life.current.phase.type !== 'outside')
+  if (life.current.desired.type !== 'room') throw invalid('this peer is in no room: share or join one first')
+  const isAsked = life.peer.replica?.witness?.isLeaving === false
+  if (isAsked && isWanted && !waits) return
+  // This device may have slept through a move.
+  const refusal = life.peer.refusal()
+  if (refusal !== undefined) throw refusal
+  await settled(done => life.peer.clients.reads.barrier(patienceMs, done))
+  const { peer } = life
+  if (isWanted && peer.replica?.witness?.isLeaving !== false) {
+    if (!peer.witness.isPossible)
+      throw invalid('a witness could test guesses of a pass phrase: the room needs a secret from generateSecret()')
+    if (peer.spaces.directory.spaces.byName.size > 0) throw hasSpaces()
+    if (waits) await until(life, () => peer.witness.finding.type !== 'pending')
+    const { type, code, cause } = peer.witness.finding
+    if (waits && type === 'refused') throw new HarmonyError(code!, cause)
+    await settled(done => peer.requireLevel(formatLevels.configurationWithWitness, patienceMs, done))
+  }
+  await settled(done => peer.order(isWanted ? 'witness' : 'noWitness', peer.id, done))
+  if (!waits || (await until(life, () => hasMoved(life, isWanted)))) return
+  const cause = life.peer.witness.standing?.explanation
+  throw new HarmonyError('TIMEOUT', `${cause}. The room goes on trying: see cluster.status().witness`)
+}
+
+const hasSpaces = (): HarmonyError => invalid('a room with spaces cannot have a witness: drop them first')
+
+function hasMoved({ peer }: Life, isWanted: boolean): boolean {
+  const { raft, health } = peer.summary()
+  const { witness } = raft.configuration
+  const { standing, finding } = peer.witness
+  // An unreachable witness is erased later.
+  if (!isWanted)
+    return !hasWitnessVote(raft.configuration) && !raft.changePending && (!witness || finding.type === 'unreachable')
+  if (standing?.error !== undefined) throw standing.error
+  if (witness?.isLeaving !== false)
+    throw peer.spaces.directory.spaces.byName.size > 0
+      ? hasSpaces()
+      : new HarmonyError('ABORTED', 'another call has removed the witness')
+  return (
+    health === 'ok' &&
+    (standing?.status === 'ok' || (standing?.status === 'full' && hasWitnessVote(raft.configuration)))
+  )
+}
+
+/** False if the time is over. The upload of another device counts as progress. */
+async function until(life: Life, isDone: () => boolean): Promise<boolean> {
+  const clock = life.clientClock
+  for (let sinceMs = clock.now(); !isDone(); await pause(clock, lookEveryMs)) {
+    if (life.current.desired.type === 'closed') throw new HarmonyError('CLOSED', 'the database is closed')
+    if (
+      life.peer.witness.server?.report !== undefined &&
+      life.peer.witness.standing?.status === 'joining' &&
+      life.peer.health() === 'ok'
+    )
+      sinceMs = clock.now()
+    if (clock.now() - sinceMs > patienceMs) return false
+  }
+  return true
+}
