@@ -39,10 +39,15 @@ const format = 1
  * Errors: LOCKED, CORRUPT (damaged, or not a HarmonyDB directory), VERSION_MISMATCH, QUOTA,
  * STORAGE_LOST.
  */
-export function openDirectory(path: string, done: Completion<Directory>, files: Files = systemFiles): void {
+export function openDirectory(
+  path: string,
+  done: Completion<Directory>,
+  files: Files = systemFiles,
+  segmentBytesMax?: number,
+): void {
   let opened: Directory
   try {
-    opened = open(resolve(path), files)
+    opened = open(resolve(path), files, segmentBytesMax)
   } catch (cause) {
     const error = isHarmonyError(cause) ? cause : unusable(resolve(path), cause)
     return done({ ok: false, error })
@@ -50,7 +55,7 @@ export function openDirectory(path: string, done: Completion<Directory>, files: 
   done({ ok: true, value: opened })
 }
 
-function open(path: string, files: Files): Directory {
+function open(path: string, files: Files, segmentBytesMax: number | undefined): Directory {
   const lock = createLocked(path, files)
   try {
     // The previous holder of the lock may have created or deleted the database just now.
@@ -63,7 +68,7 @@ function open(path: string, files: Files): Directory {
     // Not before the mark: other files in the directory could then make it look foreign.
     if (names.includes(deletedName)) files.remove(join(path, deletedName))
     for (const name of files.list(path)) if (isUnfinished(name)) files.remove(join(path, name))
-    return new NodeDirectory(path, files, lock)
+    return new NodeDirectory(path, files, lock, segmentBytesMax)
   } catch (error) {
     lock.release()
     throw error
@@ -220,20 +225,22 @@ class NodeDirectory implements Directory {
   private readonly path: string
   private readonly files: Files
   private readonly lock: Lock
+  private readonly segmentBytesMax: number | undefined
   private readonly openFiles = new Map<string, LogFile | PageFile>()
   private closed = false
 
-  constructor(path: string, files: Files, lock: Lock) {
+  constructor(path: string, files: Files, lock: Lock, segmentBytesMax: number | undefined) {
     this.path = path
     this.files = files
     this.lock = lock
+    this.segmentBytesMax = segmentBytesMax
   }
 
   openLog(name: string, done: Completion<LogFile>): void {
     this.complete(done, `opening the log ${name}`, () => {
       const kept = this.fileNames(name)
       if (kept.pages) throw wrongKind(name, 'pages')
-      const place = { files: this.files, directory: this.path, name }
+      const place = { files: this.files, directory: this.path, name, segmentBytesMax: this.segmentBytesMax }
       return this.opened(
         name,
         openLogFile(place, kept.segments, () => this.openFiles.delete(name)),

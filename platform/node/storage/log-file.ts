@@ -286,7 +286,8 @@ class NodeLogFile implements LogFile {
   private nextFields(): Pick<Segment, 'number' | 'base' | 'dataBytes'> {
     const last = this.segments.at(-1)!
     const base = segmentEnd(last)
-    let fileBytes = Math.max(firstFileBytes, 2 * (headBytes + last.dataBytes))
+    const { segmentBytesMax = fileBytesMax } = this.place
+    let fileBytes = Math.max(firstFileBytes, Math.min(segmentBytesMax, 2 * (headBytes + last.dataBytes)))
     // Each new segment costs two syncs, so one long append skips sizes.
     while (fileBytes - headBytes < this.to - base) fileBytes *= 2
     return { number: last.number + 1, base, dataBytes: Math.min(fileBytesMax, fileBytes) - headBytes }

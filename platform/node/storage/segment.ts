@@ -43,6 +43,8 @@ export interface LogPlace {
   readonly files: Files
   readonly directory: string
   readonly name: string
+  /** Segments stop doubling at this size, unless one append needs more. */
+  readonly segmentBytesMax?: number | undefined
 }
 
 export interface Segment {
