@@ -4,6 +4,7 @@
 import { type Plugin, resolveConfig } from 'vite'
 import { optionsOf } from '../../src/core/option-names.ts'
 import { flag } from '../../src/core/options.ts'
+import { HarmonyError } from '../../src/index.ts'
 import { serviceWorkerPlugin } from './service-worker.ts'
 import { dataFolder, type Served, serveOn } from './serving.ts'
 
@@ -15,6 +16,8 @@ export interface HarmonyPluginOptions {
   readonly rules?: { readonly version: number } | undefined
   /** A signalling server answers at `/signal`, for `cluster.share({ via: '/signal' })`. */
   readonly signaling?: boolean | undefined
+  /** That server is also a witness, with its data in `.harmonydb`. It implies `signaling`. */
+  readonly witness?: boolean | undefined
   /**
    * The build gets a service worker that stores all its files, so the page loads without a network.
    */
@@ -29,25 +32,28 @@ const workerKBMax = 1000
  * @throws HarmonyError VALIDATION
  */
 export function harmonydb(options: HarmonyPluginOptions): Plugin[] {
-  const names = { rules: 1, signaling: 1, serviceWorker: 1 } as const
-  const { rules, signaling, serviceWorker } = optionsOf(options, names, 'the argument of harmonydb')
+  const names = { rules: 1, signaling: 1, witness: 1, serviceWorker: 1 } as const
+  const { rules, witness, signaling = witness, serviceWorker } = optionsOf(options, names, 'the argument of harmonydb')
+  flag(witness, 'witness')
   flag(signaling, 'signaling')
+  if (witness && !signaling)
+    throw new HarmonyError('VALIDATION', 'a witness is part of the signalling server: leave out signaling: false')
   flag(serviceWorker, 'serviceWorker')
   return [
     {
       name: 'harmonydb:build',
       config: ({ build }) => ({ build: { chunkSizeWarningLimit: build?.chunkSizeWarningLimit ?? workerKBMax } }),
     },
-    ...(rules !== undefined || signaling ? [serverPlugin({ rules, signaling } as Served)] : []),
+    ...(rules !== undefined || signaling ? [serverPlugin({ rules, signaling, witness } as Served)] : []),
     ...(serviceWorker ? [serviceWorkerPlugin()] : []),
   ]
 }
 
 function serverPlugin(served: Served): Plugin {
-  let stopped: Promise<void> | undefined
+  let stopped: Promise<unknown> | undefined
   const serve = (server: Parameters<typeof serveOn>[0]) =>
     serveOn(server, served, stopping => {
-      stopped = stopping
+      stopped = Promise.all([stopped, stopping])
     })
   return {
     name: 'harmonydb',
@@ -60,8 +66,8 @@ function serverPlugin(served: Served): Plugin {
     },
     configureServer: serve,
     configurePreviewServer: serve,
-    closeServer: () => stopped,
-    closePreviewServer: () => stopped,
+    closeServer: async () => void (await stopped),
+    closePreviewServer: async () => void (await stopped),
   }
 }
 

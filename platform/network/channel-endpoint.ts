@@ -67,7 +67,7 @@ export function createChannelEndpoint(options: {
   readonly binding: Uint8Array
   readonly channels: Readonly<Record<Lane, HostChannel>>
   readonly clock: Clock
-  readonly released: () => void
+  readonly released: (reason: string) => void
 }): ChannelEndpoint {
   const { binding, channels, clock, released } = options
   const states: Record<Lane, LaneState> = {
@@ -130,7 +130,7 @@ export function createChannelEndpoint(options: {
       state.queuedBytes = 0
       state.channel.close()
     }
-    released()
+    released(reason)
     // Without a listener, messages that arrived before the close are delivered first (END4).
     if (events !== undefined) reportClosed(events)
   }

@@ -7,10 +7,12 @@
  *
  *   1       offer   u8 flags | u32 window | 16 bytes ticket | 16 bytes id of the server's own peer
  *                   From the server, first of all, and again when its own peer arrives.
- *                   flags: 1 it relays between other peers, 2 it has a peer in this room
+ *                   flags: 1 it relays between other peers, 2 it has a peer in this room,
+ *                   4 it has a witness
  *   2, 3    ping, pong   The client tests the connection; a page cannot send WebSocket's own ping.
  *   4       open    16 bytes id of the other end
  *   5       close   the reason, in UTF-8; empty from a client
+ *   6       witness Opens a pipe that ends in the server's witness. The ticket is its challenge.
  *   8, 9    ack     for the oldest mark on the lane consensus (8) or bulk (9)
  *   12..15  data    a message. Bit 0 of the type is the lane; bit 1 is a mark, which asks for an
  *   ack
@@ -34,6 +36,7 @@ export const windowBytesMax = 1_048_576
 export interface Offer {
   /** The server passes frames on between two clients. */
   readonly relays: boolean
+  readonly hasWitness: boolean
   readonly windowBytes: number
   /** A client that shows it in its next connection replaces this one. */
   readonly ticket: string
@@ -44,6 +47,7 @@ export type PipeFrame =
   | ({ readonly type: 'offer' } & Offer)
   | { readonly type: 'ping' | 'pong' }
   | { readonly type: 'open'; readonly pipe: number; readonly peer: string }
+  | { readonly type: 'witness'; readonly pipe: number }
   | { readonly type: 'close'; readonly pipe: number; readonly reason: string }
   | { readonly type: 'ack'; readonly pipe: number; readonly lane: Lane }
   | DataFrame
@@ -56,7 +60,7 @@ export interface DataFrame {
   readonly bytes: Uint8Array
 }
 
-const types = { offer: 1, ping: 2, pong: 3, open: 4, close: 5, ack: 8, data: 12 } as const
+const types = { offer: 1, ping: 2, pong: 3, open: 4, close: 5, witness: 6, ack: 8, data: 12 } as const
 const headerBytes = 5
 const idBytes = 16
 const offerBytes = 5 + 2 * idBytes
@@ -66,7 +70,7 @@ export function encodePipeFrame(frame: PipeFrame): Uint8Array<ArrayBuffer> {
   switch (frame.type) {
     case 'offer': {
       const body = new Uint8Array(offerBytes)
-      body[0] = (frame.relays ? 1 : 0) | (frame.ownPeer === undefined ? 0 : 2)
+      body[0] = (frame.relays ? 1 : 0) | (frame.ownPeer === undefined ? 0 : 2) | (frame.hasWitness ? 4 : 0)
       viewOf(body).setUint32(1, frame.windowBytes)
       body.set(hexDecode(frame.ticket + (frame.ownPeer ?? ''))!, 5)
       return framed(types.offer, 0, body)
@@ -76,6 +80,8 @@ export function encodePipeFrame(frame: PipeFrame): Uint8Array<ArrayBuffer> {
       return framed(types[frame.type], 0)
     case 'open':
       return framed(types.open, frame.pipe, hexDecode(frame.peer))
+    case 'witness':
+      return framed(types.witness, frame.pipe)
     case 'close':
       return framed(types.close, frame.pipe, encodeText(frame.reason))
     case 'ack':
@@ -116,6 +122,8 @@ export function decodePipeFrame(frame: Uint8Array): PipeFrame | undefined {
       return { type: 'pong' }
     case types.open:
       return body.length < idBytes ? undefined : { type: 'open', pipe, peer: hexEncode(body, 0, idBytes) }
+    case types.witness:
+      return { type: 'witness', pipe }
     case types.close:
       return { type: 'close', pipe, reason: (body.length <= reasonBytesMax && decodeText(body)) || '' }
     default:
@@ -129,6 +137,7 @@ function decodeOffer(body: Uint8Array): PipeFrame | undefined {
   return {
     type: 'offer',
     relays: (body[0]! & 1) !== 0,
+    hasWitness: (body[0]! & 4) !== 0,
     windowBytes: viewOf(body).getUint32(1),
     ticket: hexEncode(body, 5, 5 + idBytes),
     ownPeer: (body[0]! & 2) === 0 ? undefined : hexEncode(body, 5 + idBytes, offerBytes),

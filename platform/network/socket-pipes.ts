@@ -1,14 +1,11 @@
 /**
- * The client's ends of the pipes on one connection to a signalling server (PIPE1 to PIPE5). Each
- * lane sends while its window has room, and `channel-endpoint.ts` queues the rest. Acks travel from
- * end to end, so the server holds no more of a lane than its window.
+ * The client's ends of the pipes on one connection to a signalling server (PIPE1 to PIPE5). Acks
+ * travel from end to end, so the server holds no more of a lane than its window.
  */
-import { assert } from '../../src/base/assert.ts'
 import { type PeerId, peerId } from '../../src/base/ids.ts'
-import { type Clock, type Lane, type Pipe, type PipeMedium, pipeMessageBytesMax } from '../../src/platform.ts'
-import { type ChannelEndpoint, createChannelEndpoint, type HostChannel } from './channel-endpoint.ts'
-import { PipeWindow } from './pipe-window.ts'
+import type { Clock, Pipe, PipeMedium } from '../../src/platform.ts'
 import type { Offer, PipeFrame } from './pipe-wire.ts'
+import { SocketPipe } from './socket-pipe.ts'
 
 /** Further pipes that others open are closed at once. */
 const pipesMax = 1_024
@@ -18,19 +15,15 @@ export interface SocketPipesOptions {
   readonly clock: Clock
   /** Never throws. */
   send(frame: PipeFrame): void
-  onPipe(from: PeerId, pipe: Pipe): void
-}
-
-interface PipeEnd {
-  readonly endpoint: ChannelEndpoint
-  readonly windows: Readonly<Record<Lane, PipeWindow>>
+  readonly onPipe: ((from: PeerId, pipe: Pipe) => void) | undefined
 }
 
 export class SocketPipes {
   private readonly options: SocketPipesOptions
-  private readonly ends = new Map<number, PipeEnd>()
+  private readonly ends = new Map<number, SocketPipe>()
   private offer: Offer
-  private nextNumber = 1
+  private lastNumber = -1
+  private endReason: string | undefined
 
   constructor(options: SocketPipesOptions, offer: Offer) {
     this.options = options
@@ -40,7 +33,7 @@ export class SocketPipes {
   /** At least what the pipes have in the socket's buffer. */
   get bytesInFlight(): number {
     let bytes = 0
-    for (const { windows } of this.ends.values()) bytes += windows.consensus.bytesInFlight + windows.bulk.bytesInFlight
+    for (const end of this.ends.values()) bytes += end.bytesInFlight
     return bytes
   }
 
@@ -53,10 +46,18 @@ export class SocketPipes {
   open(to: PeerId): Pipe | undefined {
     const medium = this.mediumTo(to)
     if (medium === undefined) return undefined
-    const pipe = this.nextNumber
-    this.nextNumber += 2
+    const pipe = this.nextNumber()
     this.options.send({ type: 'open', pipe, peer: to })
     return this.add(pipe, medium)
+  }
+
+  openToWitness(): Pipe {
+    const pipe = this.nextNumber()
+    this.options.send({ type: 'witness', pipe })
+    const port = this.add(pipe, 'websocket')
+    // The holder of an offer may hear late that its connection has ended.
+    if (this.endReason !== undefined) this.end(this.endReason)
+    return port
   }
 
   receive(frame: PipeFrame): void {
@@ -65,30 +66,28 @@ export class SocketPipes {
     const { pipe } = frame
     if (frame.type === 'open') return this.accept(pipe, peerId(frame.peer))
     const end = this.ends.get(pipe)
-    if (end === undefined) return
-    switch (frame.type) {
-      case 'data':
-        if (frame.isMarked) this.options.send({ type: 'ack', pipe, lane: frame.lane })
-        return end.endpoint.received(frame.lane, frame.bytes)
-      case 'ack':
-        end.windows[frame.lane].onAck(this.options.clock.now())
-        return end.endpoint.low(frame.lane)
-      case 'close':
-        this.ends.delete(pipe)
-        return end.endpoint.closed(frame.reason || 'the other peer closed the connection')
-    }
+    if ('lane' in frame) end?.receive(frame)
+    if (frame.type !== 'close') return
+    this.ends.delete(pipe)
+    end?.port.close(frame.reason || 'the other peer closed the connection')
   }
 
   /** The connection to the server has ended. */
   end(reason: string): void {
     const ends = [...this.ends.values()]
     this.ends.clear()
-    for (const { endpoint } of ends) endpoint.closed(reason)
+    this.endReason = reason
+    for (const { port } of ends) port.close(reason)
+  }
+
+  private nextNumber(): number {
+    this.lastNumber += 2
+    return this.lastNumber
   }
 
   private accept(pipe: number, from: PeerId): void {
     const { send, onPipe, self } = this.options
-    if (pipe % 2 === 1 || this.ends.has(pipe)) return
+    if (onPipe === undefined || pipe % 2 === 1 || this.ends.has(pipe)) return
     const medium = this.mediumTo(from)
     if (medium === undefined || from === self || this.ends.size >= pipesMax) send({ type: 'close', pipe, reason: '' })
     else onPipe(from, this.add(pipe, medium))
@@ -96,41 +95,11 @@ export class SocketPipes {
 
   private add(pipe: number, medium: PipeMedium): Pipe {
     const { clock, send } = this.options
-    const { windowBytes } = this.offer
-    const windows = { consensus: new PipeWindow(windowBytes), bulk: new PipeWindow(windowBytes) }
-    const channel = (lane: Lane): HostChannel => ({
-      send(bytes) {
-        if (windows[lane].isFull) return 'full'
-        send({ type: 'data', pipe, lane, isMarked: windows[lane].onSend(bytes.length, clock.now()), bytes })
-        return 'taken'
-      },
-      bufferedBytes: () => 0,
-      close() {},
-    })
-    const endpoint = createChannelEndpoint({
-      binding: new Uint8Array(0),
-      channels: { consensus: channel('consensus'), bulk: channel('bulk') },
-      clock,
-      released: () => {
-        if (this.ends.delete(pipe)) send({ type: 'close', pipe, reason: '' })
-      },
-    })
-    this.ends.set(pipe, { endpoint, windows })
-    return {
-      medium,
-      messageBytesMax: pipeMessageBytesMax,
-      listen: events =>
-        endpoint.listen({
-          onMessage: (lane, bytes) => events.onMessage(lane, bytes),
-          onDrain: lane => events.onDrain(lane),
-          onClose: reason => clock.soon(() => events.onClose(reason)),
-        }),
-      send(lane, bytes) {
-        assert(bytes.length <= pipeMessageBytesMax, 'a message has at most messageBytesMax bytes')
-        endpoint.send(lane, bytes)
-      },
-      bufferedBytes: endpoint.bufferedBytes,
-      close: endpoint.close,
+    const released = (): void => {
+      if (this.ends.delete(pipe)) send({ type: 'close', pipe, reason: '' })
     }
+    const end = new SocketPipe({ pipe, medium, windowBytes: this.offer.windowBytes, clock, send, released })
+    this.ends.set(pipe, end)
+    return end.port
   }
 }

@@ -22,9 +22,10 @@
 import { backoffMs } from '../../src/base/backoff.ts'
 import { upgradeStatusIn } from '../../src/base/error-text.ts'
 import { HarmonyError } from '../../src/base/errors.ts'
+import { hexDecode } from '../../src/base/hex.ts'
 import type { PeerId } from '../../src/base/ids.ts'
 import { randomBytes } from '../../src/base/random.ts'
-import type { Cancel, Clock, Random, Rendezvous, RendezvousEvents } from '../../src/platform.ts'
+import type { Cancel, Clock, Random, Rendezvous, RendezvousEvents, WitnessOffer } from '../../src/platform.ts'
 import { offlineReason } from '../../src/platform.ts'
 import { isLoopback } from './loopback.ts'
 import { decodePipeFrame, encodePipeFrame, type Offer, type PipeFrame } from './pipe-wire.ts'
@@ -90,6 +91,7 @@ export function createSocketRendezvous(options: SocketRendezvousOptions): Rendez
       const session = new SocketSession(options, `${base}?${query}`, self, {
         onMessage: (from, message) => events.onMessage(from, message),
         onPipe: events.onPipe && ((from, pipe) => events.onPipe?.(from, pipe)),
+        onWitness: (_url, offer) => events.onWitness?.(base, offer),
         onState: (state, reason, server) => events.onState(state, `${reason} (${base})`, { ...server, url: base }),
       })
       return {
@@ -128,6 +130,7 @@ interface Connection {
   /** Both come with the server's offer. A server of 0.2 makes none, and answers no ping. */
   ticket?: string
   pipes?: SocketPipes
+  hasSpoken?: true
 }
 
 type State =
@@ -262,6 +265,7 @@ class SocketSession {
     if (connection?.socket !== socket) return
     if (typeof data === 'string') {
       this.onHeard(connection, connection.ticket === undefined)
+      this.reportWitness(connection, undefined)
       const frame = decodeServerFrame(data)
       if (frame !== undefined && frame !== 'heartbeat' && frame.from !== this.self)
         this.events.onMessage(frame.from, frame.message)
@@ -277,9 +281,18 @@ class SocketSession {
     const { onPipe } = this.events
     connection.ticket = offer.ticket
     this.ticket = offer.ticket
-    if (onPipe === undefined) return
     const send = (frame: PipeFrame): void => write(connection.socket, encodePipeFrame(frame))
     connection.pipes ??= new SocketPipes({ self: this.self, clock: this.options.clock, send, onPipe }, offer)
+    const { pipes } = connection
+    const witness = { challenge: hexDecode(offer.ticket)!, open: () => pipes.openToWitness() }
+    this.reportWitness(connection, offer.hasWitness ? witness : undefined)
+  }
+
+  /** The first frame decides, because a server that makes an offer begins with it (OFFER1). */
+  private reportWitness(connection: Connection, offer: WitnessOffer | undefined): void {
+    if (connection.hasSpoken) return
+    connection.hasSpoken = true
+    this.events.onWitness?.(this.url, offer)
   }
 
   /**

@@ -4,7 +4,8 @@
  */
 import { optionsOf, secretFrom, type HarmonyError as ThrownError } from '../../src/index.ts'
 import { nodeRandom } from './host.ts'
-import type { SignalingServer, SignalingServerOptions } from './signaling/server.ts'
+import type { SignalingAddress, SignalingOptions, SignalingServer } from './signaling/server.ts'
+import type { WitnessOptions } from './witness/options.ts'
 
 export type * from '../../src/api/types.ts'
 export {
@@ -36,7 +37,12 @@ export { type RulesResult, type RulesTest, testRules } from './guests/test-rules
 export { open, open as openDatabase } from './open.ts'
 export type { SignalingLimits } from './signaling/limits.ts'
 export type { SignalingStats } from './signaling/rooms.ts'
-export type { SignalingServer, SignalingServerOptions } from './signaling/server.ts'
+export type { SignalingServer } from './signaling/server.ts'
+
+export interface SignalingServerOptions extends SignalingOptions, SignalingAddress {
+  /** Stores the encrypted logs of rooms that ask for it, so that any one device can commit. */
+  readonly witness?: WitnessOptions | undefined
+}
 
 const signalingNames: { readonly [Name in keyof Required<SignalingServerOptions>]: 1 } = {
   port: 1,
@@ -58,15 +64,20 @@ const signalingNames: { readonly [Name in keyof Required<SignalingServerOptions>
   relayTotalQueueBytesMax: 1,
   trustProxy: 1,
   onLimit: 1,
+  witness: 1,
 }
 
 /**
  * Starts a stand-alone signalling server. `GET /` returns its statistics, for health checks.
- * @throws HarmonyError LOCKED if the port is in use, VALIDATION if the address cannot be used.
+ * @throws HarmonyError LOCKED if the port or the witness's directory is in use, VALIDATION if the
+ *   address cannot be used, and as `open` for the witness's database.
  */
 export async function startSignalingServer(options: SignalingServerOptions): Promise<SignalingServer> {
   const server = await import('./signaling/server.ts')
-  return server.startSignalingServer(optionsOf(options, signalingNames, 'the argument'))
+  const { witness: given, onLimit } = optionsOf(options, signalingNames, 'the argument')
+  const witness =
+    given === undefined ? undefined : await (await import('./witness/open.ts')).openWitness(given, { onLimit })
+  return server.startSignalingServer({ ...options, witness })
 }
 
 /** A new secret for a room: 130 random bits as text. Share it only with those who may join. */

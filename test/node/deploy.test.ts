@@ -35,10 +35,12 @@ describe('the command in', () => {
     expect(await optionsOf(args)).toMatchObject({ dir: '/data/rooms', host: '0.0.0.0', port: 8787, path: '/' })
   })
 
-  test('the systemd unit', async () => {
-    const [, command = ''] =
-      /^ExecStart=\S+ node \S+ (.*)$/m.exec(textOf('harmonydb.service').replaceAll('\\\n', '')) ?? []
-    expect(await optionsOf(command.split(/ +/))).toMatchObject({ dir: '/var/lib/harmonydb/rooms', metricsPort: 9464 })
+  test.each([
+    ['harmonydb.service', { dir: '/var/lib/harmonydb/rooms', metricsPort: 9464 }],
+    ['harmonydb-witness.service', { witnessDir: '/var/lib/harmonydb-witness', witnessTotalBytesMax: 10 * 2 ** 30 }],
+  ])('the systemd unit %s', async (unit, options) => {
+    const [, command = ''] = /^ExecStart=\S+ node \S+ (.*)$/m.exec(textOf(unit).replaceAll('\\\n', '')) ?? []
+    expect(await optionsOf(command.split(/ +/))).toMatchObject(options)
   })
 
   test('the Compose file', async () => {
@@ -111,10 +113,10 @@ describe.runIf(isDeep)('the programs that read them', () => {
     for (const part of ['"dial":"c:8787"', '"/rooms/eu.*"', '"app.example"']) expect(stdout).toContain(part)
   })
 
-  test('systemd-analyze verify', async ({ skip }) => {
-    const { stderr } = await run(find('systemd-analyze') ?? skip(), ['verify', pathOf('harmonydb.service')])
+  test.for(['harmonydb.service', 'harmonydb-witness.service'])('systemd-analyze verify %s', async (unit, { skip }) => {
+    const { stderr } = await run(find('systemd-analyze') ?? skip(), ['verify', pathOf(unit)])
     // An unknown setting is only a warning.
-    expect(stderr).not.toContain('harmonydb.service')
+    expect(stderr).not.toContain(unit)
   })
 
   test('docker-compose config', async ({ skip }) => {

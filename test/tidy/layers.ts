@@ -178,7 +178,7 @@ const entries = [
   /^platform\/(node|browser\/page|browser\/worker|simulation)\/entry\.ts$/,
   /^platform\/simulation\/(cluster|witness)\.ts$/,
   /^platform\/node\/(open|databases|pool-threads|pool-thread|guests\/[\w-]+)\.ts$/,
-  /^platform\/node\/control\//,
+  /^platform\/node\/(control|witness)\//,
   /^platform\/browser\/page\/open\.ts$/,
   /^platform\/browser\/worker\/open-core\.ts$/,
   /^tools\/(cli|runs\/workloads)\//,
@@ -218,6 +218,9 @@ const layerEntries = [
  */
 const pageMayImport = /^src\/(api|core|database|collections|live|rpc|drafts|timers|sync)\//
 const pageEntries = /^platform\/browser\/(page\/[\w-]+|tabs\/(client-link|holder|notices))\.ts$/
+
+/** A signalling server runs the service of a witness. */
+const runsWitness = /^platform\/node\/(witness|signaling)\//
 
 interface Exception {
   readonly from: string
@@ -293,6 +296,7 @@ export function importDirection(tree: Tree, granted: readonly Exception[] = exce
       if (allowed[from].includes(to)) continue
       if ((to === 'src/index.ts' || target === 'src/api/types.ts') && entries.some(entry => entry.test(path))) continue
       if (layerEntries.includes(target) && opensLayers.test(path)) continue
+      if (runsWitness.test(path) && target.startsWith('src/witness/server/')) continue
       if (from === 'demo' && demoMayImport.test(target)) continue
       if (pageEntries.test(path) && pageMayImport.test(target)) continue
       if (granted.some(exception => exception.from === path && exception.to.test(target))) continue

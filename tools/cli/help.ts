@@ -77,7 +77,11 @@ const examples: Readonly<Record<string, readonly string[]>> = {
   signal: [
     '$ harmonydb signal --host 0.0.0.0 --port 8787',
     '$ harmonydb signal --trust-proxy loopback --relay-bytes-per-second-max 500000',
+    '$ harmonydb signal --witness-dir ./witness --witness-total-bytes-max 20GiB',
   ],
+  witness: ['$ harmonydb witness list --dir ./witness'],
+  'witness list': ['$ harmonydb witness list --dir ./witness --json'],
+  'witness delete': ['$ harmonydb witness delete 5f0c9a7e41d2b3688c1e07a9d4f2b615 --dir ./witness'],
   doctor: [
     '$ harmonydb doctor wss://app.example/signal',
     '$ harmonydb doctor wss://app.example/signal --room shop-42 --secret-file ./secret',

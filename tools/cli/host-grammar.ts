@@ -1,9 +1,10 @@
 /** The options of `host`, `host-key` and `rooms`. The commands themselves are loaded on demand. */
-import { type Command, InvalidArgumentError, Option } from 'commander'
+import { type Command, InvalidArgumentError } from 'commander'
 import { listening, metricsOptionsOf, trustProxy, withMetrics } from './daemon-grammar.ts'
 import { usage } from './exit-status.ts'
 import { examplesOf } from './help.ts'
 import { hostDirDefault } from './host-target.ts'
+import { addLimits, amount } from './limit-flags.ts'
 import { claims, duration, positive } from './option-values.ts'
 import type { Output } from './output.ts'
 
@@ -169,36 +170,6 @@ export function addRooms(program: Command, output: Output): void {
 }
 
 const limitsHeading = (more = ''): string => `Limits (a number, a size such as 50MB or 1GiB, none${more}):`
-
-/** Adds a flag for each limit. @returns Picks the limits that were given from all options. */
-function addLimits<Name extends string, Value>(
-  command: Command,
-  meanings: Readonly<Record<Name, string>>,
-  prefix: string,
-  parse: (text: string) => Value,
-): (given: Readonly<Record<string, unknown>>) => Partial<Record<Name, Value>> {
-  const attributes = Object.entries<string>(meanings).map(([name, meaning]) => {
-    const flag = name.replace(/[A-Z]/g, letter => `-${letter.toLowerCase()}`)
-    const option = new Option(`--${prefix}${flag} <n>`, meaning).argParser(parse)
-    command.addOption(option)
-    return [name, option.attributeName()] as const
-  })
-  return given =>
-    Object.fromEntries(
-      attributes.flatMap(([name, attribute]) => (given[attribute] === undefined ? [] : [[name, given[attribute]]])),
-    ) as Partial<Record<Name, Value>>
-}
-
-const units = new Map(Object.entries({ '': 1, kb: 1e3, mb: 1e6, gb: 1e9, kib: 2 ** 10, mib: 2 ** 20, gib: 2 ** 30 }))
-
-function amount(text: string): number {
-  if (text === 'none') return Number.POSITIVE_INFINITY
-  const [, digits, unit = ''] = /^(\d+(?:\.\d+)?(?:e\d+)?)([a-z]*)$/.exec(text.toLowerCase()) ?? []
-  const value = Number(digits) * (units.get(unit) ?? Number.NaN)
-  const whole = unit === '' ? value : Math.round(value)
-  if (Number.isSafeInteger(whole)) return whole
-  throw new InvalidArgumentError('must be a whole number, a size such as 50MB or 1GiB, or none.')
-}
 
 function labels(text: string, before: Readonly<Record<string, string>> = {}): Readonly<Record<string, string>> {
   const [, name, value = ''] = /^([^=]+)=(.*)$/s.exec(text) ?? []

@@ -4,6 +4,7 @@
  */
 
 import type { GuestStats } from '../../platform/node/guests/server.ts'
+import { addSignalingCounts } from '../../platform/node/metrics/signaling.ts'
 import { counter, gauge, type Meaning, MetricsText } from '../../platform/node/metrics/text.ts'
 import { addTimerCounts } from '../../platform/node/metrics/timers.ts'
 import type { SignalingStats } from '../../platform/node/signaling/rooms.ts'
@@ -109,15 +110,7 @@ export function metricsOf(db: Database, guests?: GuestStats, signaling?: Signali
   const connected = members.filter(({ state }) => state === 'self' || state === 'connected')
   add('cluster_members', members.length, gauge('Members of the room.'))
   add('cluster_members_connected', connected.length, gauge('Members that this peer reaches, itself included.'))
-  if (signaling?.relay !== undefined) {
-    const { connections, refused, relay } = signaling
-    add('signaling_connections', connections, gauge('Connections to the signalling server.'))
-    add('signaling_refused', refused, counter('Connections that the signalling server refused or ended.'))
-    add('relay_links', relay.pipes, gauge('Links through the signalling server.'))
-    add('relay_refused_links', relay.pipesRefused, counter('Links that a limit of the relay refused or ended.'))
-    add('relay_bytes', relay.bytesRelayed, counter('Bytes that were relayed between other peers.'))
-    add('relay_queued_bytes', relay.bytesQueued, gauge('Bytes that wait for their receivers.'))
-  }
+  if (signaling !== undefined) addSignalingCounts(text, signaling)
   if (guests !== undefined) {
     add('guests_admitting', guests.isAdmitting, gauge('1 if the rules of this host are in force.'))
     add('guests_connections', guests.connections, gauge('Connections of guests.'))

@@ -41,6 +41,7 @@ import { members, status } from './status-command.ts'
 import { readText } from './text-input.ts'
 import { timerChanges, timers } from './timers-command.ts'
 import { type VerifyOptions, verify } from './verify-command.ts'
+import { addWitness } from './witness-grammar.ts'
 
 /**
  * @param writers Where Commander prints help and usage errors.
@@ -69,6 +70,7 @@ export function createProgram(
   addRooms(program, output)
   addGuests(program, output)
   addSignal(program, output, untilStopped)
+  addWitness(program, output)
   addDoctor(program, output)
 
   ofDocuments(inSpace(program.command('get')))

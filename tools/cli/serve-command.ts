@@ -34,6 +34,7 @@ import { socketOriginOf } from '../../platform/node/proxies.ts'
 import { assertPortIsFree, type UdpOptions } from '../../platform/node/rtc/public-address.ts'
 import { flagOf, type SignalingLimits } from '../../platform/node/signaling/limits.ts'
 import { attachSignaling, type Signaling } from '../../platform/node/signaling/server.ts'
+import type { WitnessOptions } from '../../platform/node/witness/options.ts'
 import {
   assemble,
   type ClusterStatus,
@@ -55,6 +56,7 @@ import type { Output } from './output.ts'
 import { loadRules } from './rules-file.ts'
 import { endOf } from './serve-end.ts'
 import { dirOf, isOfHost, keyFor, type StoreLocation } from './target.ts'
+import { type RunningWitness, runWitness } from './witness-daemon.ts'
 
 export interface ServeOptions extends DaemonOptions, StoreLocation, SignalingLimits, UdpOptions {
   readonly room: string | undefined
@@ -66,6 +68,7 @@ export interface ServeOptions extends DaemonOptions, StoreLocation, SignalingLim
   readonly signaling: readonly string[]
   readonly tcp: boolean
   readonly relay: boolean
+  readonly witness: WitnessOptions | undefined
   readonly rtc: IceConfiguration | undefined
   readonly role: 'auto' | 'server' | 'voter' | 'learner'
   readonly voters: 'servers' | 'everyone' | undefined
@@ -129,12 +132,18 @@ export async function serve(given: ServeOptions, output: Output, stopped: Promis
   let withdraw = async (): Promise<void> => {}
   let guests: GuestServer | undefined
   let timers: Awaited<ReturnType<typeof runTimers>> | undefined
+  let running: RunningWitness | undefined
   try {
+    running = await runWitness(options.witness, tell)
     const isSocket = (path: string) => path === signalPath || path === controlPath || (!!rules && isGuestPath(path))
     const { server, address, local } = await daemon.listen('/health', request => isSocket(pathOf(request)))
     const { room = '', secret = '', trustProxy } = options
     const onLimit = (message: string): void => tell('limit', { message }, [`signalling: ${message}`])
-    const signaling = attachSignaling(server, { ...options, path: signalPath, onLimit }, flagOf)
+    const signaling = attachSignaling(
+      server,
+      { ...options, path: signalPath, onLimit, witness: running.witness },
+      flagOf,
+    )
     daemon.atEnd(signaling.close)
     const token = newToken()
     daemon.atEnd(attachControl(server, token, () => ({ core, declared: collections?.declared })).close)
@@ -152,7 +161,7 @@ export async function serve(given: ServeOptions, output: Output, stopped: Promis
     daemon.atEnd(metrics.close)
     const onMainPort = guests === undefined || metrics.isOnMainPort ? metrics : undefined
     const route = router(options.web !== undefined, health, onMainPort, guests?.key)
-    const secrets = [options.secretFile, options.keyFile]
+    const secrets = [options.secretFile, options.keyFile, options.witness?.dir]
     daemon.answer(
       (request, response) =>
         signaling.answer(request, response) || guests?.request(request, response) || route(request, response),
@@ -190,7 +199,7 @@ export async function serve(given: ServeOptions, output: Output, stopped: Promis
       if (link !== undefined) await db.cluster.join(link, { role, tcp })
     }
     const joining = join === undefined ? new Promise<never>(() => {}) : stayJoined(db, join, stopped, tell, onJoined)
-    await Promise.race([ended, joining, failed])
+    await Promise.race([ended, joining, failed, running.failed])
     unsubscribe()
   } finally {
     // Guests go first: they come back after a lost connection, but would take the errors of a
@@ -198,7 +207,7 @@ export async function serve(given: ServeOptions, output: Output, stopped: Promis
     guests?.close()
     await withdraw()
     // Closing a failed storage fails too, and the original error is reported already.
-    await daemon.end(db.close())
+    await daemon.end(db.close().finally(running?.witness?.close))
   }
 }
 

@@ -7,6 +7,7 @@ import { listening, metricsOptionsOf, trustProxy, withMetrics } from './daemon-g
 import { usage } from './exit-status.ts'
 import { integer, place, positive, repeated, roomOfLink, secretOf } from './option-values.ts'
 import type { Output } from './output.ts'
+import { withWitness } from './witness-grammar.ts'
 
 export function addSignal(program: Command, output: Output, untilStopped: () => Promise<string>): void {
   const command = program
@@ -17,19 +18,11 @@ export function addSignal(program: Command, output: Output, untilStopped: () => 
   listening(command)
     .option(...trustProxy)
     .option('--json', 'print events as JSON lines', false)
-  withLimits(command).action(async ({ json, ...options }) => {
+  const witnessIn = withWitness(withMetrics(command))
+  withLimits(command).action(async given => {
+    const options = { ...given, metrics: metricsOptionsOf(given), witness: witnessIn(given) }
     const stopped = untilStopped()
-    const { startSignalingServer } = await import('../../platform/node/signaling/server.ts')
-    const onLimit = (message: string): void =>
-      void output.line(json ? JSON.stringify({ event: 'limit', message }) : message).catch(() => {})
-    const server = await startSignalingServer({ ...options, onLimit }, flagOf)
-    await output.line(
-      json
-        ? JSON.stringify({ event: 'listening', signal: `${server.url}/signal` })
-        : `HarmonyDB signalling ${server.url}/signal`,
-    )
-    await stopped
-    await server.close()
+    await (await import('./signal-command.ts')).signal(options, output, stopped)
   })
 }
 
@@ -83,8 +76,9 @@ export function addServe(program: Command, output: Output, untilStopped: () => P
       integer(0, 2 ** 31 - 1),
     )
     .option('--json', 'print events as JSON lines', false)
+  const witnessIn = withWitness(command)
   withLimits(command).action(async given => {
-    const options = { ...given, ...linkedRoomOf(given) }
+    const options = { ...given, ...linkedRoomOf(given), witness: witnessIn(given) }
     const { room } = options
     const secret = given.linkFile === undefined ? secretOf(options) : options.secret
     const idle = room === undefined ? givenOf(command, ofRoom) : []

@@ -1,6 +1,7 @@
 /**
- * `.serve.json` in a peer's directory, and `.host.json` in a host's: the address and token of the
- * control channel of the running process. Only its owner can read it.
+ * `.serve.json` in the directory of a peer, `.host.json` in that of a host, and `.witness.json` in
+ * that of a witness: the address and token of the control channel of the running process. Only its
+ * owner can read it.
  *
  * Format: {"pid": number, "url": "ws://…/control", "token": 64 hex digits}. It is written under
  * another name and renamed. A process that was killed leaves it behind, so nothing, or another
@@ -14,6 +15,7 @@ import type { ControlAddress } from './client.ts'
 
 export const serveFile = '.serve.json'
 export const hostFile = '.host.json'
+export const witnessFile = '.witness.json'
 const fileBytesMax = 4096
 
 export interface ServeFile extends ControlAddress {

@@ -1,30 +1,23 @@
 /**
- * The control channel of a host, for `harmonydb rooms` and for commands with `--room`. It has a
- * port of its own on 127.0.0.1. So it also works in an app's server, and no proxy leads to it. Its
- * address and token are in the host's directory (`control/address-file.ts`).
+ * The control channel of a host, for `harmonydb rooms` and for commands with `--room`.
  *
  *   POST /control/NAME    one of `Operations` (`control/operations.ts`)
  *   /control?room=NAME    WebSocket: the peer of a room, which stays awake (`control/server.ts`)
  */
-import { rm, writeFile } from 'node:fs/promises'
 import http from 'node:http'
-import { join } from 'node:path'
 import type { Duplex } from 'node:stream'
 import type { GuestInvitation } from '../../../src/api/types.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import type { HostCore } from '../../../src/host/host.ts'
 import type { RoomService } from '../../../src/host/ports.ts'
 import type { HostStats, VerifyProgress } from '../../../src/host/types.ts'
-import { announceControl, hostFile, newToken } from '../control/address-file.ts'
+import { hostFile, newToken } from '../control/address-file.ts'
+import { openChannel } from '../control/channel.ts'
 import { answerOperation, type Caller } from '../control/operations.ts'
 import { attachControl, type ControlledPeer, controlPath } from '../control/server.ts'
 import { collectionsOf } from '../guests/server.ts'
-import { listen, pathOf } from '../listener.ts'
+import { pathOf } from '../listener.ts'
 import { refuseUpgrade } from '../signaling/server.ts'
-import { storageError } from '../storage/files.ts'
-
-/** Keeps the block of the address file while no host runs, so that one starts on a full disk. */
-const reserveFile = '.reserve'
 
 const operationsOf = (host: HostCore, stats: () => HostStats) => ({
   ...host.rooms,
@@ -67,24 +60,8 @@ export async function openControl(host: HostCore, dir: string, stats: () => Host
       )
   })
   const peers = attachControl(server, token, (request, socket) => peerOfRoom(host, request, socket))
-  const listener = await listen(server, '127.0.0.1', 0, 'control')
-  const close = (): void => {
-    peers.close()
-    listener.close()
-  }
-  const reserve = join(dir, reserveFile)
-  try {
-    for (const path of [reserve, join(dir, hostFile)]) await rm(path, { force: true })
-    const withdraw = await announceControl(dir, hostFile, { url: `ws://${listener.local}${controlPath}`, token })
-    return async () => {
-      await withdraw()
-      await writeFile(reserve, 'Space for the next start.\n').catch(() => {})
-      close()
-    }
-  } catch (error) {
-    close()
-    throw storageError(error, `writing ${hostFile} in ${dir}`)
-  }
+  const close = await openChannel(server, token, dir, hostFile)
+  return () => close().then(peers.close)
 }
 
 async function peerOfRoom(host: HostCore, { url = '' }: http.IncomingMessage, socket: Duplex): Promise<ControlledPeer> {

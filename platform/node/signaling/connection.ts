@@ -4,6 +4,7 @@
  */
 import type { Lane } from '../../../src/platform.ts'
 import type { QueryOptions } from '../../network/signal-wire.ts'
+import type { WitnessPipes } from './witness-pipes.ts'
 
 /** The part of the WebSocket of `ws` that the server uses. */
 export interface ServerSocket {
@@ -49,6 +50,8 @@ export interface Client extends Account {
   readonly ticket: string | undefined
   /** By their numbers on this socket. Undefined for a client that takes no pipes. */
   readonly pipes: Map<number, PipeEnd> | undefined
+  /** Undefined without a witness, or without a ticket. */
+  witness: WitnessPipes | undefined
   pipesOpened: number
   nextPipe: number
   /** Set while the socket is not read, because the client is far above its rate. */

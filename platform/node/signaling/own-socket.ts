@@ -10,9 +10,10 @@ import type { SocketLike } from '../../network/socket-rendezvous.ts'
 import { soon } from '../timers.ts'
 import type { Client, ServerSocket } from './connection.ts'
 import type { Rooms } from './rooms.ts'
+import type { AcceptPipe } from './witness-pipes.ts'
 
 /** @param url As the client of `socket-rendezvous.ts` makes it. */
-export function openOwnSocket(rooms: Rooms, url: string): SocketLike {
+export function openOwnSocket(rooms: Rooms, url: string, toWitness: AcceptPipe | undefined): SocketLike {
   const query = url.slice(url.indexOf('?') + 1)
   let client: Client | undefined
 
@@ -52,11 +53,8 @@ export function openOwnSocket(rooms: Rooms, url: string): SocketLike {
   }
   soon(() => {
     peerSide.onopen?.(undefined as never)
-    client = rooms.accept(serverSide, {
-      ...decodeJoin(query)!,
-      address: undefined,
-      queryOptions: decodeQueryOptions(query),
-    })
+    const arrival = { ...decodeJoin(query)!, address: undefined, queryOptions: decodeQueryOptions(query) }
+    client = rooms.accept(serverSide, arrival, toWitness)
   })
   return peerSide
 }

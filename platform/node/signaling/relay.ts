@@ -49,7 +49,8 @@ export class Relay {
     const { ticket, room } = client
     if (ticket === undefined) return
     const windowBytes = Math.floor(Math.min(windowBytesMax, this.limits.values.relayQueueBytesMax / 4))
-    this.send(client, { type: 'offer', relays: this.isOn, windowBytes, ticket, ownPeer: room.own?.id })
+    const hasWitness = client.witness !== undefined
+    this.send(client, { type: 'offer', relays: this.isOn, hasWitness, windowBytes, ticket, ownPeer: room.own?.id })
   }
 
   /** @param frame Undefined if it is of an unknown kind. */
@@ -177,7 +178,8 @@ export class Relay {
     return Math.max(client.paidUntilMs, client.room.paidUntilMs)
   }
 
-  private send(client: Client, frame: PipeFrame): void {
+  /** @param sent Called when the system has taken the frame. */
+  send(client: Client, frame: PipeFrame, sent?: () => void): void {
     if (!isOpen(client)) return
     const { socket, room } = client
     const { relayQueueBytesMax, backlogBytesMax } = this.limits.values
@@ -192,6 +194,9 @@ export class Relay {
     const cost = bytes.length + frameOverheadBytes
     count(cost)
     client.sweepsSinceSent = 0
-    socket.send(bytes, () => count(-cost))
+    socket.send(bytes, () => {
+      count(-cost)
+      sent?.()
+    })
   }
 }

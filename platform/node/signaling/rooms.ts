@@ -10,11 +10,13 @@
  * that shows the ticket of the old connection replaces it.
  */
 import { randomBytes } from 'node:crypto'
+import type { WitnessStats } from '../../../src/witness/server/service.ts'
 import { decodePipeFrame } from '../../network/pipe-wire.ts'
 import { closeCodes, decodeClientFrame, encodeServerFrame, heartbeatFrame } from '../../network/signal-wire.ts'
 import { type Arrival, type Client, isOpen, isOwn, type Room, type ServerSocket } from './connection.ts'
 import type { LimitName, Limits } from './limits.ts'
 import { Relay } from './relay.ts'
+import { type AcceptPipe, WitnessPipes } from './witness-pipes.ts'
 
 export interface SignalingStats {
   readonly connections: number
@@ -31,6 +33,8 @@ export interface SignalingStats {
     readonly bytesRelayed: number
     readonly bytesQueued: number
   }
+  /** Absent without a witness. */
+  readonly witness?: WitnessStats
 }
 
 export const sweepsPerHeartbeat = 4
@@ -73,20 +77,22 @@ export class Rooms {
     return undefined
   }
 
-  accept(socket: ServerSocket, arrival: Arrival): Client {
+  accept(socket: ServerSocket, arrival: Arrival, toWitness: AcceptPipe | undefined): Client {
     const former = this.replacedBy(arrival)
     if (former !== undefined) {
       this.leave(former)
       former.socket.terminate()
     }
     const client = this.add(socket, arrival)
-    const { room, id } = client
+    const { room, id, ticket } = client
     const { connectionsPerRoomMax } = this.limits.values
     if (room.members.size >= connectionsPerRoomMax && !isOwn(client)) {
       this.limits.notice('connectionsPerRoomMax', `connections are refused: a room has ${connectionsPerRoomMax}`)
       this.cut(client, closeCodes.roomFull, 'the room is full', 'connectionsPerRoomMax')
       return client
     }
+    if (toWitness !== undefined && ticket !== undefined)
+      client.witness = new WitnessPipes(toWitness, ticket, (frame, sent) => this.relay.send(client, frame, sent))
     room.members.add(client)
     this.rooms.set(room.name, room)
     if (isOwn(client)) room.own = client
@@ -106,8 +112,9 @@ export class Rooms {
     }
     if (client.ticket === undefined) return this.cut(client, closeCodes.malformed, 'malformed frame')
     const frame = decodePipeFrame(data)
-    const isRequest = frame?.type === 'open' || frame?.type === 'ping'
-    if (!isRequest || this.mayAsk(client)) this.relay.receive(client, frame, data.length)
+    const isRequest = frame?.type === 'open' || frame?.type === 'witness' || frame?.type === 'ping'
+    if (isRequest && !this.mayAsk(client)) return
+    if (frame === undefined || !client.witness?.receive(frame)) this.relay.receive(client, frame, data.length)
   }
 
   onHeard(client: Client): void {
@@ -157,6 +164,7 @@ export class Rooms {
       },
       ticket: queryOptions && randomBytes(16).toString('hex'),
       pipes: queryOptions?.pipes ? new Map() : undefined,
+      witness: undefined,
       pipesOpened: 0,
       nextPipe: 0,
       pause: undefined,
@@ -179,6 +187,7 @@ export class Rooms {
     if (room.own === client) room.own = undefined
     if (room.members.size === 0) this.rooms.delete(room.name)
     this.relay.forget(client)
+    client.witness?.end('the device has left the signalling server')
   }
 
   private signal(client: Client, data: string): void {

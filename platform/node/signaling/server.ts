@@ -24,11 +24,13 @@ import {
   type ServerInfo,
 } from '../../network/signal-wire.ts'
 import type { SocketLike } from '../../network/socket-rendezvous.ts'
+import { pathOf } from '../listener.ts'
 import { addressesBehind } from '../proxies.ts'
 import type { Arrival } from './connection.ts'
 import { type LimitName, Limits, type Naming, type SignalingLimits } from './limits.ts'
 import { openOwnSocket } from './own-socket.ts'
 import { Rooms, type SignalingStats, sweepsPerHeartbeat } from './rooms.ts'
+import type { ServerWitness } from './witness-pipes.ts'
 
 export interface SignalingOptions extends SignalingLimits {
   /** The path to serve. Default '/signal'. */
@@ -46,6 +48,10 @@ export interface SignalingOptions extends SignalingLimits {
   readonly onLimit?: ((message: string) => void) | undefined
 }
 
+export interface AttachOptions extends SignalingOptions {
+  readonly witness?: ServerWitness | undefined
+}
+
 interface Refusal {
   readonly status: string
   readonly reason?: string
@@ -57,7 +63,7 @@ export interface Signaling {
   openOwnSocket(url: string): SocketLike
   /** Answers a GET of the server's path that is no upgrade. Returns false for other requests. */
   answer(request: http.IncomingMessage, response: http.ServerResponse): boolean
-  /** Closes every connection and accepts no new ones. The HTTP server keeps running. */
+  /** Closes every connection and accepts no new ones. The HTTP server and the witness go on. */
   close(): void
 }
 
@@ -67,9 +73,11 @@ export interface Signaling {
  * sockets open.
  * @throws HarmonyError VALIDATION
  */
-export function attachSignaling(server: http.Server, options: SignalingOptions = {}, naming?: Naming): Signaling {
-  const { path = '/signal', relay = true } = options
+export function attachSignaling(server: http.Server, options: AttachOptions = {}, naming?: Naming): Signaling {
+  const { path = '/signal', relay = true, witness } = options
   if (typeof relay !== 'boolean') throw new HarmonyError('VALIDATION', 'relay must be true or false')
+  if (witness !== undefined && !relay)
+    throw new HarmonyError('VALIDATION', 'a witness always relays: leave out relay: false')
   const limits = new Limits(options, message => options.onLimit?.(message), naming)
   const { connectionsMax, connectionsPerAddressMax } = limits.values
   const addressOf = addressesBehind(options.trustProxy)
@@ -112,7 +120,7 @@ export function attachSignaling(server: http.Server, options: SignalingOptions =
     acceptor.handleUpgrade(request, socket, head, webSocket => {
       // An error event without a listener would end the process. The close event follows it.
       webSocket.on('error', () => {})
-      const client = rooms.accept(webSocket, admission)
+      const client = rooms.accept(webSocket, admission, witness?.connect(addressOf(request), request))
       webSocket.on('close', () => rooms.onClosed(client))
       webSocket.on('pong', () => rooms.onHeard(client))
       webSocket.on('message', (data, isBinary) => rooms.receive(client, isBinary ? (data as Buffer) : data.toString()))
@@ -125,8 +133,8 @@ export function attachSignaling(server: http.Server, options: SignalingOptions =
   server.on('upgrade', onUpgrade)
 
   return {
-    stats: () => rooms.stats(),
-    openOwnSocket: url => openOwnSocket(rooms, url),
+    stats: () => ({ ...rooms.stats(), ...(witness && { witness: witness.stats() }) }),
+    openOwnSocket: url => openOwnSocket(rooms, url, witness?.connect('this process', undefined)),
     answer(request, response) {
       const [asked, query = ''] = (request.url ?? '').split('?', 2)
       if (asked !== path || request.method !== 'GET') return false
@@ -172,11 +180,15 @@ export function refuseUpgrade(socket: Duplex, status: string): void {
   socket.end(`HTTP/1.1 ${status}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`, () => socket.destroy())
 }
 
-export interface SignalingServerOptions extends SignalingOptions {
+export interface SignalingAddress {
   /** 0 takes any free port. */
   readonly port: number
   /** Default '127.0.0.1'; '::' or '0.0.0.0' for all interfaces. */
   readonly host?: string
+}
+
+export interface ListeningOptions extends AttachOptions, SignalingAddress {
+  readonly answerMetrics?: http.RequestListener | undefined
 }
 
 export interface SignalingServer {
@@ -188,13 +200,24 @@ export interface SignalingServer {
 }
 
 /**
- * Starts a stand-alone signalling server. `GET /` returns its statistics, for health checks.
+ * Starts a stand-alone signalling server. `GET /` returns its statistics, for health checks. It
+ * closes its witness, also if it fails to start.
  * @throws HarmonyError LOCKED if the port is in use, VALIDATION if the address cannot be used.
  */
-export async function startSignalingServer(options: SignalingServerOptions, naming?: Naming): Promise<SignalingServer> {
-  const { port, host = '127.0.0.1', path = '/signal' } = options
+export async function startSignalingServer(options: ListeningOptions, naming?: Naming): Promise<SignalingServer> {
+  try {
+    return await start(options, naming)
+  } catch (error) {
+    await options.witness?.close().catch(() => {})
+    throw error
+  }
+}
+
+async function start(options: ListeningOptions, naming: Naming | undefined): Promise<SignalingServer> {
+  const { port, host = '127.0.0.1', path = '/signal', witness, answerMetrics } = options
   const server = http.createServer((request, response) => {
     if (request.url !== '/' && signaling.answer(request, response)) return
+    if (answerMetrics !== undefined && pathOf(request) === '/metrics') return answerMetrics(request, response)
     const known = request.method === 'GET' && request.url === '/'
     response.writeHead(known ? 200 : 404, { 'content-type': 'application/json', 'cache-control': 'no-store' })
     response.end(known ? `${JSON.stringify({ service: 'harmonydb-signal', ...signaling.stats() })}\n` : '{}\n')
@@ -220,12 +243,13 @@ export async function startSignalingServer(options: SignalingServerOptions, nami
     port: address.port,
     url: `ws://${shownHost}:${address.port}`,
     stats: signaling.stats,
-    close() {
+    async close() {
       signaling.close()
-      return new Promise(resolve => {
+      await new Promise<void>(resolve => {
         server.close(() => resolve())
         server.closeAllConnections()
       })
+      await witness?.close()
     },
   }
 }

@@ -111,8 +111,9 @@ export class WitnessService {
     return { ...this.counts, connections: this.devices.size }
   }
 
-  async *rooms(): AsyncGenerator<WitnessRoom> {
-    for await (const [name, head] of headsIn(this.options.db)) {
+  /** In the order of their names. */
+  async *rooms(after = ''): AsyncGenerator<WitnessRoom> {
+    for await (const [name, head] of headsIn(this.options.db, after)) {
       const state = head.log === undefined ? (head.tombstone?.why ?? 'uploading') : 'stored'
       const connections = this.awake.get(name)?.devices.size ?? 0
       yield { name, state, bytes: chargeOf(head) - headBytes, usedMs: head.upload?.atMs ?? head.usedMs, connections }

@@ -70,8 +70,8 @@ export async function claimDatabase(db: Database): Promise<void> {
 }
 
 /** In pages, so that a slow caller retains no snapshot. */
-export async function* headsIn(db: Database): AsyncGenerator<readonly [string, Head]> {
-  for (let start: Key = ['head', '']; ; ) {
+export async function* headsIn(db: Database, after = ''): AsyncGenerator<readonly [string, Head]> {
+  for (let start: Key = ['head', after, 0]; ; ) {
     const page = await db.scan<Head>({ prefix: ['head'], start }, { limit: rowsAtOnce }).toArray()
     for (const { key, value } of page) {
       start = [...key, 0]

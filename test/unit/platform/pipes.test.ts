@@ -14,12 +14,20 @@ import { type Pipe, pipeLowWaterBytes } from '../../../src/platform.ts'
 import { virtualClock } from './virtual-clock.ts'
 
 const [idA, idB] = [peerId('a'.repeat(32)), peerId('b'.repeat(32))]
-const offer = { relays: true, windowBytes: windowBytesMax, ticket: '1'.repeat(32), ownPeer: undefined }
+const offer = {
+  relays: true,
+  hasWitness: false,
+  windowBytes: windowBytesMax,
+  ticket: '1'.repeat(32),
+  ownPeer: undefined,
+}
 
 describe('frames', () => {
   it('keep their bytes', () => {
     const golden: [PipeFrame, string][] = [
       [{ type: 'offer', ...offer, ownPeer: idA }, `01000000000300100000${offer.ticket}${idA}`],
+      [{ type: 'offer', ...offer, hasWitness: true }, `01000000000500100000${offer.ticket}${'0'.repeat(32)}`],
+      [{ type: 'witness', pipe: 3 }, '0600000003'],
       [{ type: 'offer', ...offer, relays: false }, `01000000000000100000${offer.ticket}${'0'.repeat(32)}`],
       [{ type: 'ping' }, '0200000000'],
       [{ type: 'pong' }, '0300000000'],

@@ -29,7 +29,8 @@ class FakeSocket implements SocketLike {
 
   open(offers = true): void {
     this.onopen?.(undefined as never)
-    if (offers) this.receive({ type: 'offer', relays: true, windowBytes: 1e6, ticket, ownPeer: undefined })
+    if (offers)
+      this.receive({ type: 'offer', relays: true, hasWitness: false, windowBytes: 1e6, ticket, ownPeer: undefined })
   }
 
   receive(frame: PipeFrame | string): void {
@@ -45,6 +46,7 @@ function client({ offers = true, url = 'ws://server.test' } = {}) {
   const clock = virtualClock()
   const sockets: FakeSocket[] = []
   const told: string[] = []
+  const witnesses: unknown[] = []
   const network = { offline: false, watchers: new Set<() => void>() }
   const session = createSocketRendezvous({
     url,
@@ -61,6 +63,7 @@ function client({ offers = true, url = 'ws://server.test' } = {}) {
   }).connect('r', peerId('a'.repeat(32)), {
     onMessage() {},
     onPipe() {},
+    onWitness: (_url, offer) => witnesses.push(offer),
     onState: (state, reason, server) =>
       told.push(`${server?.isDeviceOffline ? 'offline' : state}: ${reason.replace(/ \(.*/, '')}`),
   })
@@ -73,8 +76,17 @@ function client({ offers = true, url = 'ws://server.test' } = {}) {
   const change = (): void => {
     for (const onChange of network.watchers) onChange()
   }
-  return { clock, sockets, told, session, network, change, pipe, probe: session.probe! }
+  return { clock, sockets, told, witnesses, session, network, change, pipe, probe: session.probe! }
 }
+
+it.each([true, false])('OFFER1: a connection reports once that it has no witness (server offers: %s)', offers => {
+  const { sockets, witnesses } = client({ offers })
+  for (let i = 0; i < 2; i++) {
+    sockets[0]!.receive('{}')
+    if (offers) sockets[0]!.open()
+  }
+  expect(witnesses).toEqual([undefined])
+})
 
 it('a probe is one ping, however often it is asked for, and its answer ends it', () => {
   const { clock, sockets, told, probe } = client()

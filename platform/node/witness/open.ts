@@ -1,0 +1,60 @@
+/**
+ * The witness of a signalling server: its store, its control channel, and `allow`. Only a server
+ * with a witness loads this file, and with it the database.
+ */
+import type { IncomingMessage } from 'node:http'
+import type { DatabaseEvent } from '../../../src/index.ts'
+import { limitNotices } from '../limit-notices.ts'
+import type { ServerWitness } from '../signaling/witness-pipes.ts'
+import { openWitnessControl } from './control.ts'
+import { type WitnessOptions, witnessOptionsOf } from './options.ts'
+import { openWitnessStore } from './store.ts'
+
+export interface WitnessOperator {
+  readonly onLimit?: ((message: string) => void) | undefined
+  /** Returns the flag that sets a limit, where the server was started by a command. */
+  readonly naming?: (limit: string) => string
+  /** Takes the events of the database in place of `onError`. */
+  readonly onEvent?: (event: DatabaseEvent) => void
+}
+
+/** @throws HarmonyError LOCKED, CORRUPT, VERSION_MISMATCH, QUOTA, STORAGE_LOST, VALIDATION */
+export async function openWitness(given: WitnessOptions, operator: WitnessOperator = {}): Promise<ServerWitness> {
+  const { dir, limits, allow, onError } = witnessOptionsOf(given)
+  const { naming, onEvent = event => 'error' in event && onError(event.error) } = operator
+  const notice = limitNotices(message => operator.onLimit?.(message))
+  const onLimit = (limit: string, message: string): void =>
+    notice(limit, `${message} (limit ${limit})${naming === undefined ? '' : `; raise ${naming(limit)}`}`)
+  const { service, close } = await openWitnessStore(dir, { limits, onLimit, onError }, onEvent)
+  const closeControl = await openWitnessControl(service, dir).catch(async error => {
+    await close().catch(() => {})
+    throw error
+  })
+
+  async function ask(request: IncomingMessage): Promise<boolean> {
+    try {
+      return (await allow?.(request)) === true
+    } catch (error) {
+      onError(error)
+      return false
+    }
+  }
+
+  let closing: Promise<void> | undefined
+  return {
+    connect(address, request) {
+      // The request is kept only until it is judged.
+      let verdict = allow === undefined || request === undefined ? Promise.resolve(true) : request
+      const isAllowed = (): Promise<boolean> => {
+        if (!(verdict instanceof Promise)) verdict = ask(verdict)
+        return verdict
+      }
+      return (pipe, challenge) => service.accept(pipe, { challenge, address, isAllowed })
+    },
+    stats: () => service.stats(),
+    close() {
+      closing ??= closeControl().then(close)
+      return closing
+    },
+  }
+}

@@ -1,0 +1,221 @@
+/** Devices and a witness over real sockets and files: options, restarts, limits and commands. */
+
+import { randomBytes } from 'node:crypto'
+import { cpSync, existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { type Database, open, type SignalingServerOptions, startSignalingServer } from '../../platform/node/entry.ts'
+import type { WitnessOptions } from '../../platform/node/witness/options.ts'
+import { bundle, eventOf, linesOf, runHere, temporaryFolder, Watched } from './cli-kit.ts'
+import { idA, until } from './network-kit.ts'
+import { closeAll, member, open as opened, toClose } from './signaling-kit.ts'
+
+let dir: string
+beforeEach(() => {
+  const folder = temporaryFolder()
+  toClose.push(folder.remove)
+  dir = folder.in('witness')
+})
+afterEach(closeAll)
+
+async function start(witness: Partial<WitnessOptions> = {}, options: Partial<SignalingServerOptions> = {}) {
+  const server = await startSignalingServer({ port: 0, witness: { dir, ...witness }, ...options })
+  toClose.push(server.close)
+  return server
+}
+
+async function spawn(command: string, ...args: string[]) {
+  const child = new Watched((await bundle()).cli, [command, '--json', '--port=0', '--witness-dir', dir, ...args])
+  toClose.push(() => child.stop('SIGKILL'))
+  const { signal, metrics } = await child.line(line => eventOf(line, 'listening'), 'listening')
+  return { child, url: String(signal), metrics: String(metrics) }
+}
+
+async function device(): Promise<Database> {
+  const db = await open({ name: 'device', storage: 'memory' })
+  toClose.push(() => db.close())
+  return db
+}
+
+const reaches = (db: Database, state: string) => until(() => db.cluster.status().witness === state, state, 20_000)
+
+async function room(via: string, state = 'ok') {
+  const db = await device()
+  await db.put('note', 'before the link')
+  const link = await db.cluster.share({ via, witness: true })
+  await reaches(db, state)
+  return { db, link }
+}
+
+async function joined(link: string): Promise<Database> {
+  const db = await device()
+  await db.cluster.join(link)
+  return db
+}
+
+const files = () => readdirSync(dir).map(name => join(dir, name))
+const witness = (...args: string[]) => runHere(['witness', ...args, '--dir', dir])
+const listed = async () => linesOf((await witness('list', '--json')).out).map(line => JSON.parse(line))
+
+describe('startSignalingServer', () => {
+  it('carries a write over its restart to a device that never meets the writer', async () => {
+    const first = await start()
+    const { db, link } = await room(first.url)
+    await db.put('list', 'oat milk and lemons')
+    await db.close()
+    await first.close()
+    for (const file of files()) expect(readFileSync(file).includes('oat milk'), file).toBe(false)
+    const { port } = await start({}, { port: first.port })
+    expect(await (await fetch(`http://127.0.0.1:${port}/`)).json()).toMatchObject({ witness: { rooms: 1, errors: 0 } })
+    const phone = await joined(link)
+    await phone.put('done', true)
+    expect(await phone.getMany(['note', 'list', 'done'])).toEqual(['before the link', 'oat milk and lemons', true])
+  })
+
+  it('locks its directory, and releases it when it fails to start', async () => {
+    const { port } = await start({}, { witness: undefined })
+    await expect(start({}, { port })).rejects.toMatchObject({ code: 'LOCKED' })
+    await expect(start({}, { relay: false })).rejects.toThrow('always relays')
+    await start()
+    await expect(start()).rejects.toMatchObject({ code: 'LOCKED' })
+    expect(await witness('list')).toMatchObject({ status: 0, out: '' })
+  })
+
+  it.each([
+    { dir: '' },
+    { dir: undefined },
+    { alow() {} },
+    { allow: true },
+    { limits: 5 },
+    { limits: { roomBytes: 1 } },
+    { limits: { roomBytesMax: '1' } },
+    { limits: { expireAfterDays: 0 } },
+  ])('refuses %o, and creates nothing', async given => {
+    await expect(start(given as never)).rejects.toMatchObject({ code: 'VALIDATION' })
+    expect(existsSync(dir)).toBe(false)
+  })
+
+  it('refuses the directory of another database', async () => {
+    await runHere(['put', 'a', '1', '--dir', dir])
+    await expect(start()).rejects.toMatchObject({ code: 'VALIDATION' })
+    expect((await witness('list')).status).toBe(2)
+    expect(linesOf((await runHere(['scan', '--dir', dir])).out)).toHaveLength(1)
+  })
+
+  it('WIT8: asks `allow` once, and only for a connection that uses the witness', async () => {
+    const allow = vi.fn<NonNullable<WitnessOptions['allow']>>(async ({ headers }) => headers.upgrade === 'websocket')
+    const { url } = await start({ allow })
+    await opened(member(url, 'plain', idA))
+    expect(allow).not.toHaveBeenCalled()
+    await (await room(url)).db.put('a', 1)
+    expect(allow).toHaveBeenCalledTimes(1)
+  })
+
+  it.each([
+    ['returns false', () => false, 0],
+    ['returns no boolean', () => 'no', 0],
+    ['throws', () => JSON.parse('{'), 1],
+    ['rejects', () => Promise.reject(new Error('no session')), 1],
+  ])('WIT8: stores nothing if `allow` %s', async (_, allow, errors) => {
+    const onError = vi.fn()
+    const { url, stats } = await start({ allow, onError })
+    await room(url, 'refused')
+    expect(stats().witness).toMatchObject({ rooms: 0, bytes: 0 })
+    expect(onError).toHaveBeenCalledTimes(errors)
+  })
+
+  it('WIT8: a full room refuses with QUOTA, tells the operator, and shrinks', async () => {
+    const onLimit = vi.fn()
+    const { db } = await room((await start({ limits: { roomBytesMax: 300_000 } }, { onLimit })).url)
+    const fill = async () => {
+      for (let i = 0; i < 30; i++) await db.put(['photo', i], randomBytes(20_000))
+    }
+    await expect(fill()).rejects.toMatchObject({ code: 'QUOTA' })
+    await until(() => onLimit.mock.calls.length > 0, 'the notice')
+    expect(onLimit.mock.calls).toEqual([[expect.stringContaining('roomBytesMax')]])
+    for (let i = 0; i < 15; i++) await db.delete(['photo', i])
+    await reaches(db, 'ok')
+    await db.put('photo', randomBytes(20_000))
+  })
+
+  it('keeps its files small while a room overwrites its data', async () => {
+    const { db } = await room((await start()).url)
+    for (let i = 0; i < 1_000; i++) await db.put(['photo', i % 10], randomBytes(10_000))
+    const bytes = () => files().reduce((sum, file) => sum + (statSync(file, { throwIfNoEntry: false })?.size ?? 0), 0)
+    await expect.poll(bytes, { timeout: 20_000 }).toBeLessThan(3 * 100_000 + 2 * 2 ** 20)
+  })
+})
+
+describe('the command line', () => {
+  it('WIT3: a killed server has every write that it has acknowledged', async () => {
+    const { child, url } = await spawn('signal')
+    const { db, link } = await room(url)
+    const acknowledged: number[] = []
+    const writers = [0, 1, 2, 3].map(async first => {
+      for (let i = first; ; i += 4) {
+        await db.put(['n', i], randomBytes(4_000))
+        if (acknowledged.push(i) === 300) child.process.kill('SIGKILL')
+      }
+    })
+    await Promise.allSettled([...writers, child.ended().then(() => db.close())])
+    expect(acknowledged.length).toBeGreaterThanOrEqual(300)
+    expect(await listed()).toMatchObject([{ state: 'stored', connections: 0 }])
+    expect((await runHere(['verify', dir])).status).toBe(0)
+    await spawn('signal', '--port', new URL(url).port)
+    expect(await (await joined(link)).getMany(acknowledged.map(i => ['n', i]))).not.toContain(undefined)
+  })
+
+  it.each(['signal', 'serve'])('%s has limits and metrics, and stops in order', async command => {
+    const own = command === 'serve' ? ['--dir', `${dir}-peer`] : []
+    const { child, url, metrics } = await spawn(
+      command,
+      ...own,
+      '--metrics-port=0',
+      '--witness-new-rooms-per-hour-max=1',
+    )
+    await room(url)
+    await room(url, 'refused')
+    const { message } = await child.line(line => eventOf(line, 'limit'), 'the notice')
+    expect(message).toContain('--witness-new-rooms-per-hour-max')
+    expect(await (await fetch(metrics)).text()).toContain('\nharmonydb_witness_rooms 1\n')
+    expect(await child.stop()).toBe(0)
+    expect(existsSync(join(dir, '.witness.json'))).toBe(false)
+  })
+
+  it.each(['running', 'stopped'])('lists and deletes the rooms of a %s server', async state => {
+    const server = await start()
+    const { db } = await room(server.url)
+    const [{ name }] = await listed()
+    const other = await room(server.url)
+    if (state === 'stopped') await server.close()
+    expect(await witness('delete', name)).toMatchObject({ status: 0, out: `deleted ${name}\n` })
+    expect((await witness('delete', name)).status).toBe(3)
+    expect((await witness('list')).out).toContain(`${name}\tdeleted\t0\t`)
+    if (state === 'stopped') await start({}, { port: server.port })
+    await reaches(db, 'lost')
+    await other.db.put('a', 1)
+  })
+
+  it('reaches a running server only with its token, and not through a copy of its directory', async () => {
+    const { url, stats } = await start()
+    await room(url)
+    const [{ name }] = await listed()
+    const control = JSON.parse(readFileSync(join(dir, '.witness.json'), 'utf8')).url
+    const post = async (at: string) => (await fetch(`${at.replace('ws', 'http')}/delete`, { method: 'POST' })).status
+    expect([await post(control), await post(`${url}/control`)]).toEqual([401, 404])
+    cpSync(dir, `${dir}-copy`, { recursive: true, filter: file => !/(lock|\.new)$/.test(file) })
+    expect((await runHere(['witness', 'delete', name, '--dir', `${dir}-copy`])).status).toBe(0)
+    expect(stats().witness?.rooms).toBe(1)
+  })
+
+  it('refuses wrong usage, and creates nothing', async () => {
+    for (const args of [
+      ['witness', 'list', '--dir', dir],
+      ['signal', '--port=0', '--witness-room-bytes-max=1MB'],
+      ['signal', '--port=0', '--witness-dir', dir, '--no-relay'],
+      ['signal', '--port=0', '--witness-dir', dir, '--witness-expire-after-days=0'],
+    ])
+      expect((await runHere(args)).status, args.join(' ')).toBe(2)
+    expect(existsSync(dir)).toBe(false)
+  })
+})
