@@ -8,6 +8,7 @@ import {
   eventKinds,
   isLifetimePlan,
   type LifetimePlan,
+  setups,
 } from '../runs/lifetime/plan.ts'
 import { type LifetimeRun, runLifetime } from '../runs/lifetime/run.ts'
 import { runShrunk } from '../runs/shrink.ts'
@@ -18,6 +19,7 @@ import { addCounts, type Counts, runSeeds } from './simulation-seeds.ts'
 
 interface LifetimeOptions extends SimulateOptions {
   readonly isolation: string
+  readonly setup: string | undefined
   readonly events: string | undefined
 }
 
@@ -33,7 +35,10 @@ export async function simulateLifetimes(
     throw usage(`--${unused ?? 'isolation'} cannot be combined with --workload lifetime`)
   if (schedule !== undefined && options.events !== undefined)
     throw usage('--schedule contains the events; omit --events')
-  const shape = { events: kindsOf(options.events), durationMs: duration && duration * 1000 }
+  if (schedule !== undefined && options.setup !== undefined) throw usage('--schedule contains the set-up; omit --setup')
+  const setup = setups.find(known => known === options.setup)
+  if (setup !== options.setup) throw usage(`there is no set-up "${options.setup}", only: ${setups.join(', ')}`)
+  const shape = { setup, events: kindsOf(options.events), durationMs: duration && duration * 1000 }
   const planOf = (one: number): LifetimePlan => drawLifetimePlan(one, shape)
   if (!isOneRun(options, 'runs with --shrink')) return many(options, planOf, output, script)
   await one(schedule === undefined ? planOf(seed) : readPlan(schedule), options, evenUnread(output))
@@ -80,8 +85,9 @@ async function many(
   output: Output,
   script: string | undefined,
 ): Promise<void> {
-  const { events, from, json } = options
+  const { events, setup, from, json } = options
   const jobArguments = ['--workload', 'lifetime', ...(events ? ['--events', events] : []), ...shapeArguments(options)]
+  if (setup !== undefined) jobArguments.push('--setup', setup)
   const judged: Counts = {}
   const { seeds, virtualMs, faults, again, tookS } = await runSeeds<LifetimeRun>(
     options,

@@ -387,14 +387,16 @@ function addSimulate(program: Command, output: Output, script: string | undefine
         .choices([...isolations, 'all'])
         .default('all'),
     )
+    .option('--setup <name>', 'for lifetime: alone, link, host, cell or witness (default: any but witness)')
     .option('--events <kinds>', 'for lifetime: the kinds of events to draw from, with commas, or all')
     .option('--jobs <number>', 'number of processes (default: one per core)', positive)
     .option('--json', 'print one JSON line per seed', false)
-    .action(async ({ workload, isolation, events, ...options }) => {
+    .action(async ({ workload, isolation, events, setup, ...options }) => {
       if (workload === 'lifetime') {
         const { simulateLifetimes } = await import('./lifetime-command.ts')
-        return simulateLifetimes({ ...options, isolation, events }, output, script)
+        return simulateLifetimes({ ...options, isolation, events, setup }, output, script)
       }
+      if (setup !== undefined) throw usage('--setup needs --workload lifetime')
       if (events !== undefined) throw usage('--events needs --workload lifetime')
       if (workload !== undefined) {
         const { simulateWorkloads } = await import('./workload-command.ts')

@@ -36,6 +36,15 @@ export class Context {
     return this.cluster.nowMs
   }
 
+  get hasPeers(): boolean {
+    return this.plan.setup === 'link' || this.plan.setup === 'witness'
+  }
+
+  /** The losses that may have given the room a second history. */
+  get forks(): Loss[] {
+    return this.history.losses.filter(({ device }) => device === undefined)
+  }
+
   /** The true date. */
   get wallMs(): number {
     return this.originMs + this.nowMs + this.skippedMs

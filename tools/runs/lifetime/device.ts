@@ -251,7 +251,7 @@ export class Device {
   private nextViewer() {
     const { name, place, release, counts, context } = this
     // A peer keeps its store and its outbox when it joins. A member has others beside them.
-    const absence = this.isApart && context.plan.setup !== 'link' ? counts.absences : ''
+    const absence = this.isApart && !context.hasPeers ? counts.absences : ''
     const owner = `${name}/${place.type === 'host' ? place.user : absence}`
     const unknown = Object.entries(addedBy).filter(([change]) => !release.includes(change as Change))
     return {

@@ -49,7 +49,7 @@ export class Line {
   /** Ends all connections. The messages that are under way are lost. */
   cut(): void {
     for (const end of [...this.sockets.keys()]) end()
-    for (const other of deviceNames) this.context.cluster.world.network.reset(this.device, other)
+    for (const other of [...deviceNames, 'witness']) this.context.cluster.world.network.reset(this.device, other)
   }
 
   /** The system closes the sockets of a page that has ended. */

@@ -26,6 +26,7 @@ import { collectionsOf, type Release } from './releases.ts'
 // To load a file takes real time, and a run would not repeat.
 await loadOwnMerge()
 
+export const via = 'ws://localhost/signal'
 export const roomName = 'home'
 export type OnConflict = 'merge' | 'discard-local' | undefined
 

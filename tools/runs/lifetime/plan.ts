@@ -6,10 +6,10 @@
 import { seededRandom } from '../../../src/base/random.ts'
 import { type Change, changes } from './releases.ts'
 
-export const setups = ['alone', 'link', 'host', 'cell'] as const
+export const setups = ['alone', 'link', 'host', 'cell', 'witness'] as const
 export type Setup = (typeof setups)[number]
 
-const shared = ['link', 'host', 'cell'] as const
+const shared = ['link', 'host', 'cell', 'witness'] as const
 const hosted = ['host', 'cell'] as const
 
 /** The set-ups in which each kind of event can happen. `events.ts` says what it does. */
@@ -34,7 +34,7 @@ const kinds = {
   'storage-error': setups,
   'wrong-clock': setups,
   'new-device': shared,
-  recover: ['link'],
+  recover: ['link', 'witness'],
 
   offline: shared,
   'slow-line': shared,
@@ -68,6 +68,15 @@ const kinds = {
   'bucket-empty-pages': hosted,
   'bucket-moved': hosted,
   'restore-rehearsed': hosted,
+
+  'witness-move': ['witness'],
+  'witness-kill': ['witness'],
+  'witness-put-back': ['witness'],
+  'witness-wiped': ['witness'],
+  'witness-room-full': ['witness'],
+  'witness-full': ['witness'],
+  'large-writes': ['witness'],
+  'never-together': ['witness'],
 } as const satisfies Record<string, readonly Setup[]>
 
 export type EventKind = keyof typeof kinds
@@ -94,23 +103,27 @@ export interface LifetimePlan {
 }
 
 export interface LifetimeShape {
+  /** Default: the seed draws one without a witness. */
+  readonly setup?: Setup | undefined
   /** Default: all. */
   readonly events?: readonly EventKind[] | undefined
   readonly durationMs?: number | undefined
 }
 
 /** Of all seeds. A run of a cell takes longest. */
-const shares = { alone: 2, link: 5, host: 8, cell: 1 }
+const shares = { alone: 2, link: 5, host: 8, cell: 1, witness: 0 }
 
 /** They happen to every app, and most faults need one of them. */
 const everyday: readonly EventKind[] = ['release', 'offline', 'reload']
 
-export function drawLifetimePlan(seed: number, { events, durationMs = 25_000 }: LifetimeShape = {}): LifetimePlan {
+export function drawLifetimePlan(seed: number, shape: LifetimeShape = {}): LifetimePlan {
   const random = seededRandom(`lifetime ${seed}`)
-  const setup = random.pick(setups.flatMap(one => Array<Setup>(shares[one]).fill(one)))
+  const drawn = random.pick(setups.flatMap(one => Array<Setup>(shares[one]).fill(one)))
+  const { setup = drawn, events, durationMs = setup === 'witness' ? 15_000 : 25_000 } = shape
   const possible = (events ?? eventKinds).filter(kind => kinds[kind].some(one => one === setup))
   const common = possible.filter(kind => everyday.includes(kind) && random.chance(0.6))
   const chosen = [...common, ...random.shuffle(possible).slice(0, random.between(2, 6))]
+  if (setup === 'witness') chosen.push(...random.shuffle(possible.filter(kind => kinds[kind].length === 1)).slice(0, 2))
   const schedule: LifeEvent[] = []
   let target = 0
   for (let atMs = 0; atMs < durationMs; atMs += random.between(1, random.pick([50, 500, 1500, 5000]))) {

@@ -15,11 +15,15 @@ import { connectionEvents } from './events/connection.ts'
 import { deviceEvents } from './events/device.ts'
 import { hostEvents } from './events/host.ts'
 import { type Events, occupy } from './events/scene.ts'
+import { witnessEvents } from './events/witness.ts'
+import { callLedger, insistOnCommit } from './ledger.ts'
+import { via } from './open.ts'
 import { disagreements, isAtRisk, judge } from './oracle/judge.ts'
 import type { Page } from './page.ts'
 import { deviceNames, type LifeEvent, type LifetimePlan, type Setup } from './plan.ts'
 import { columnsOf, type Fields, type Release, valuesOf } from './releases.ts'
 import { Server } from './server.ts'
+import { Witness } from './witness.ts'
 
 export interface LifetimeRun {
   readonly seed: number
@@ -29,14 +33,14 @@ export interface LifetimeRun {
   /** The events of the plan, by kind. */
   readonly faults: Readonly<Record<string, number>>
   /** What the oracle has judged. */
-  readonly judged: Readonly<Record<'edits' | 'refusals' | 'screens' | 'restores', number>>
+  readonly judged: Readonly<Record<'edits' | 'refusals' | 'screens' | 'restores' | 'calls', number>>
   /** Without the days that the calendar has skipped. */
   readonly virtualMs: number
   readonly days: number
   readonly hash: string
 }
 
-const events: Required<Events> = { ...appEvents, ...deviceEvents, ...connectionEvents, ...hostEvents }
+const events: Required<Events> = { ...appEvents, ...deviceEvents, ...connectionEvents, ...hostEvents, ...witnessEvents }
 
 const lookEveryMs = 1500
 /** How long users bear a page that has failed, or that reports a conflict. */
@@ -56,6 +60,7 @@ export const runLifetime = (plan: LifetimePlan): Promise<LifetimeRun> => new Lif
 class Life {
   private readonly context: Context
   private readonly server: Server | undefined
+  private readonly witness: Witness | undefined
   private readonly devices: Device[] = []
   private readonly faults: Record<string, number> = {}
   private link: string | undefined
@@ -68,21 +73,24 @@ class Life {
     const machines = plan.setup === 'host' ? [new HostMachine(cluster, 'host')] : cell?.machines
     this.context = new Context(plan, cluster)
     this.server = machines && new Server(this.context, machines)
+    this.witness = plan.setup === 'witness' ? new Witness(this.context) : undefined
   }
 
   async run(): Promise<LifetimeRun> {
     const { context, faults } = this
     const { plan, cluster, history } = context
     await this.drive().catch(context.crash)
+    for (const error of this.witness?.machine.errors ?? []) context.crash(error)
     const { edits, screens, restores } = history
     const refusals = edits.filter(({ outcome }) => outcome?.type === 'refused').length
+    const calls = history.ledger.filter(({ answer }) => answer !== undefined).length
     const run = {
       seed: plan.seed,
       setup: plan.setup,
       violations: [...context.crashes, ...judge(history)],
       story: [...context.story],
       faults,
-      judged: { edits: edits.length, refusals, screens: screens.length, restores: restores.length },
+      judged: { edits: edits.length, refusals, screens: screens.length, restores: restores.length, calls },
       virtualMs: cluster.nowMs,
       days: Math.round(context.skippedMs / 86_400_000),
       hash: cluster.hash,
@@ -127,8 +135,11 @@ class Life {
   }
 
   private async setUp(): Promise<void> {
-    const { context, devices } = this
-    const { setup, seed } = context.plan
+    const { context, devices, witness } = this
+    const { setup, seed, schedule } = context.plan
+    const movesLater = seed % 7 < 3 && schedule.some(({ kind }) => kind === 'witness-move')
+    const isWitnessed = witness !== undefined && !movesLater
+    await witness?.machine.start()
     await this.server?.setUp()
     for (const name of deviceNames.slice(0, setup === 'alone' ? 1 : seed % 5 === 0 ? 3 : 2)) {
       const device = new Device(context, name, this.placeOf(name))
@@ -138,17 +149,27 @@ class Life {
       if (devices.length > 1) continue
       for (const id of sharedNotes) page.type(edit => wholeNote('insert', [], edit, id))
       await this.settle()
-      if (setup === 'link') this.link = await page.db!.cluster.share({ via: 'ws://localhost/signal' })
+      if (context.hasPeers) this.link = await page.db!.cluster.share({ via, witness: isWitnessed })
       device.place = this.placeOf(name)
     }
+    if (isWitnessed) witness.votesSinceMs = context.nowMs
   }
 
   private async play({ atMs, kind, target, forMs, seed }: LifeEvent): Promise<void> {
-    const { context, devices, server, placeOf, faults } = this
+    const { context, devices, server, witness, placeOf, faults } = this
     await context.sleep(atMs)
     faults[kind] = (faults[kind] ?? 0) + 1
     const device = devices[target % devices.length]!
-    await events[kind]({ context, devices, server, placeOf, device, forMs, random: seededRandom(seed) })
+    if (witness !== undefined) this.useLedger(seed).catch(context.crash)
+    await events[kind]({ context, devices, server, witness, placeOf, device, forMs, random: seededRandom(seed) })
+  }
+
+  /** The read follows the commit at once, when another device is most likely to lack it. */
+  private async useLedger(seed: number): Promise<void> {
+    const { context, devices } = this
+    const random = seededRandom(`ledger ${seed}`)
+    if (random.chance(0.6)) await callLedger(context, random.pick(devices), 'append')
+    await callLedger(context, random.pick(devices), 'read')
   }
 
   /** Users look at their pages, reload those that have failed, and decide conflicts. */
@@ -162,6 +183,7 @@ class Life {
         if (device.state !== 'free') continue
         const isGivenUp = ({ state, viewer }: Page) =>
           state.type === 'failed' && context.nowMs - viewer.openedMs > patienceMs
+        device.hasConflict ||= device.db?.cluster.status().witness === 'lost'
         if (device.hasConflict) this.decideConflict(device).catch(context.crash)
         else if (device.pages.some(isGivenUp)) await occupy({ context, device }, 'tries again', () => device.kill())
       }
@@ -173,12 +195,13 @@ class Life {
     const onConflict = context.plan.seed % 3 === 0 ? 'discard-local' : 'merge'
     return occupy({ context, device }, `will end a conflict with ${onConflict}`, async () => {
       await context.sleep(patienceMs)
-      const forks = context.history.losses.filter(loss => loss.device === undefined)
+      const { forks } = context
       if (forks.length === 0) context.crash(`${device.name} reports a conflict, but the room has one history`)
       // Either side may yield, and both can commit until then.
       if (this.server === undefined) for (const loss of forks) loss.untilMs = Number.POSITIVE_INFINITY
       context.notify(device.name)
       device.hasConflict = false
+      if (this.witness !== undefined && device.db !== undefined) return this.witness.endConflict(device, onConflict)
       if (device === this.survivor || (await this.meetsLostVote(device))) return
       device.onConflict = onConflict
       const { db, place } = device
@@ -218,6 +241,11 @@ class Life {
         await occupy({ context, device }, 'gets the newest release', () => device.kill())
     }
     if (!(await this.settle())) return
+    if (this.witness !== undefined) {
+      // The room has one history again, so nothing excuses the loss of these commits.
+      for (const loss of context.forks) loss.untilMs = Math.min(loss.untilMs, context.nowMs - 1)
+      for (const device of devices) await insistOnCommit(context, device)
+    }
     for (const device of devices) await this.recordConflicts(device)
     // The drafts of a user wait until that user has signed in again.
     for (const device of devices.filter(({ name }) => history.edits.some(e => e.queue.startsWith(`${name}/dee`)))) {
@@ -289,8 +317,9 @@ class Life {
   private unfinished({ db, waiting: [draft], state }: Page): string | undefined {
     if (state.type === 'open' && state.view.missing !== undefined) return 'shows nothing'
     if (db === undefined) return state.type === 'failed' ? `fails with ${said(state.error)}` : 'does not open'
-    const { health, merge } = db.cluster.status()
+    const { health, merge, witness } = db.cluster.status()
     if (health !== (this.placeOf('').type === 'alone' ? 'solo' : 'ok')) return `has the health ${health}`
+    if (witness !== undefined && witness !== 'ok') return `has a witness that is ${witness}`
     if (merge !== undefined) return `has a merge that is ${merge}`
     return draft && `does not send edit ${this.context.drafts.get(draft.id)?.edit.number}`
   }

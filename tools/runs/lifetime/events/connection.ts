@@ -27,7 +27,7 @@ export const connectionEvents = {
   // These two do not end: every queue has to drain on such a line, too.
   'slow-line'({ context, device, random }) {
     // The round trip between two peers is the sum of their lines.
-    const roundTripMs = random.pick([20, 100, 300, 600, 2000]) / (context.plan.setup === 'link' ? 2 : 1)
+    const roundTripMs = random.pick([20, 100, 300, 600, 2000]) / (context.hasPeers ? 2 : 1)
     context.tell(`the line of ${device.name} has a round trip of ${roundTripMs} ms`)
     device.line.reshape({ roundTripMs })
   },

@@ -12,8 +12,12 @@ const stop = (scene: Scene, text: string, how: () => unknown) =>
     await scene.context.sleep(scene.forMs)
   })
 
-/** A room of peers bears the loss of one store. More would need a majority that it may not have. */
-const mayLoseStore = ({ context, device }: Scene): boolean =>
+/**
+ * A room of peers bears the loss of one store. More would need a majority that it may not have.
+ * While a witness votes, it bears any number.
+ */
+const mayLoseStore = ({ context, device, witness }: Scene, fromMs = context.nowMs): boolean =>
+  (witness === undefined || witness.votesSinceMs <= fromMs) &&
   device.state === 'free' &&
   !device.isApart &&
   device.onConflict === undefined &&
@@ -89,13 +93,13 @@ export const deviceEvents = {
     context.tell(`${device.name} is backed up`)
     const [fromMs, putBack] = [context.nowMs, device.backUp()]
     await context.sleep(forMs)
-    if (!mayLoseStore(scene)) return
+    if (!mayLoseStore(scene, fromMs)) return
     await occupy(scene, `is restored from its backup of ${seconds(fromMs)}`, () => {
       device.kill()
       putBack()
       context.lose(fromMs, device.name)
       // A peer may have been the only one with a commit.
-      if (device.place.type !== 'host') context.lose(fromMs)
+      if (device.place.type !== 'host' && scene.witness === undefined) context.lose(fromMs)
     })
   },
   'full-quota': scene =>

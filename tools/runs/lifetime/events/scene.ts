@@ -7,12 +7,14 @@ import type { Context } from '../context.ts'
 import type { Device, Place } from '../device.ts'
 import type { EventKind } from '../plan.ts'
 import type { Server } from '../server.ts'
+import type { Witness } from '../witness.ts'
 
 export interface Scene {
   readonly context: Context
   readonly devices: Device[]
   /** Undefined without a host. */
   readonly server: Server | undefined
+  readonly witness: Witness | undefined
   /** The room, for a device of this user. */
   readonly placeOf: (user: string) => Place
   /** The target of the event. */

@@ -75,7 +75,20 @@ export interface Loss {
   readonly device?: string
 }
 
+/**
+ * A transaction that appends its position in `History.ledger` to a list, or a read of that list.
+ */
+export interface LedgerCall {
+  readonly type: 'append' | 'read'
+  readonly device: string
+  readonly madeMs: number
+  answer?: { readonly list: readonly number[]; readonly atMs: number }
+  /** Its error says that it had no effect. */
+  isRefused?: boolean
+}
+
 export class History {
+  readonly ledger: LedgerCall[] = []
   readonly edits: Edit[] = []
   readonly screens: Screen[] = []
   readonly losses: Loss[] = []

@@ -6,10 +6,10 @@
  * it has the value of an edit that precedes none of the edits that its reader is *owed*.
  */
 import type { Edit, History, Loss, Screen, Values, Viewer } from './history.ts'
+import { faultOfLedger, syncMs } from './ledger.ts'
 
 /** The time that a page may take to open, to show a draft, or to report what it shows. */
 const patienceMs = 4000
-const syncMs = 1500
 const never = Number.POSITIVE_INFINITY
 
 /** Each violation begins with the name of its promise. */
@@ -53,6 +53,8 @@ class Judge {
       broken.add(store)
       yield `${this.promiseOf(screen)}: at ${(screen.atMs / 1000).toFixed(3)} s, ${name} ${fault}`
     }
+    const disorder = faultOfLedger(this.history)
+    if (disorder !== undefined) yield `Strict serializability: ${disorder}`
     for (const what of stuck) yield `Progress: ${what}`
     for (const edit of edits) yield* this.faultsOfRefusal(edit)
     if (end !== undefined) yield* [...this.faultsOfEnd(end.room), ...disagreements(end)]

@@ -1,0 +1,62 @@
+/** The witness of a lifetime run, and what its operator and the room's users know of it. */
+import { SimulatedWitness } from '../../../platform/simulation/witness.ts'
+import type { WitnessLimits } from '../../../src/witness/server/limits.ts'
+import { type Context, said } from './context.ts'
+import type { Device } from './device.ts'
+import type { Loss } from './oracle/history.ts'
+
+export class Witness {
+  readonly machine: SimulatedWitness
+  /** For its starts from now on. */
+  limits: Partial<WitnessLimits> | undefined
+  /** Since then it is certain to be the only voter. Infinite: devices may vote. */
+  votesSinceMs = Number.POSITIVE_INFINITY
+  /** The last loss after which a device has recovered. */
+  private recovered: Loss | undefined
+  private readonly context: Context
+  private readonly running = new Set<string>()
+  private restarts = Promise.resolve()
+
+  constructor(context: Context) {
+    this.context = context
+    this.machine = new SimulatedWitness(context.cluster.world)
+  }
+
+  /** Does nothing while other work of that name runs. */
+  async unlessRunning(name: string, work: () => Promise<unknown>): Promise<void> {
+    if (this.running.has(name)) return
+    this.running.add(name)
+    await work()
+    this.running.delete(name)
+  }
+
+  restart(text: string, cache: 'lost' | 'kept', meanwhile?: () => unknown): Promise<void> {
+    this.restarts = this.restarts.then(async () => {
+      this.context.tell(`the witness ${text}`)
+      this.machine.crash(cache)
+      await meanwhile?.()
+      await this.machine.start(this.limits)
+    })
+    return this.restarts
+  }
+
+  /** As the manual says: one device recovers, and those that do not follow by themselves join. */
+  async endConflict({ db, place, name }: Device, onConflict: 'merge' | 'discard-local'): Promise<void> {
+    const { context } = this
+    if (db === undefined || place.type !== 'link') return
+    const attempt = (text: string, call: Promise<unknown>) => {
+      context.tell(`${name} ${text}`)
+      return context.within(20_000, call).catch(error => context.tell(`  it fails with ${said(error)}`))
+    }
+    const isLost = () => db.cluster.status().witness === 'lost'
+    const loss = context.forks.at(-1)
+    // Some users first try to go on from the data of the witness.
+    if (!isLost() || this.recovered === loss || context.plan.seed % 4 === 0) {
+      if (onConflict === 'merge') context.history.merging.add(name)
+      await attempt('joins', db.cluster.join({ link: place.link, onConflict }))
+    }
+    if (!isLost() || this.recovered === loss) return
+    this.recovered = loss
+    await attempt('recovers', db.cluster.recover({ confirmDataLoss: true }))
+  }
+}
