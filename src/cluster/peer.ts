@@ -513,6 +513,7 @@ export class Peer {
       cluster: () => this.cluster,
       replica: () => this.replica,
       isLinked: peer => this.links.adverts.has(peer),
+      isWorking: () => this.host.state().phase.type === 'member' && this.group.leader !== undefined,
       guarded: run => this.guarded(run),
       forked: () => soon(() => this.forked(false)),
       onLink: witness => soon(() => this.group.linksChanged(witness)),

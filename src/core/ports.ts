@@ -251,6 +251,8 @@ export interface CoreJoin {
   readonly onConflict: 'fail' | 'discard-local' | 'merge'
   /** The room, the secret and the addresses are those of this link, which the store remembers. */
   readonly link?: string | undefined
+  /** The caller leaves the room after this time. */
+  readonly timeoutMs?: number | undefined
   /** See `PeerJoin.background`. */
   readonly background?: boolean | undefined
 }

@@ -34,7 +34,12 @@ export class Joins {
     // Only now, because it may have fired meanwhile.
     const signal = signalOf(options)
     const admin = asPeer(this.core, 'join a room')
-    await this.bounded(admin, this.joinInAnyForm(admin, request), signal, timeoutMs)
+    await this.bounded(
+      admin,
+      this.joinInAnyForm(admin, timeoutMs === undefined ? request : { ...request, timeoutMs }),
+      signal,
+      timeoutMs,
+    )
   }
 
   /**

@@ -392,7 +392,7 @@ export class LocalCore extends LocalSpace implements Core {
           background,
           levelMax,
         },
-        error => done(withOutages(error, this.peer.links.troubles)),
+        error => done(withOutages(this.peer.witness.explain(error), this.peer.links.troubles)),
       )
     })
   }

@@ -165,7 +165,7 @@ export class Room {
     if (isAwaited && standing === 'asked') await this.untilMember()
     if (join.link !== undefined && this.stay === stay) await this.file.save(rememberedOf(join, join.link))
     const { onConflict } = join
-    if (isAwaited && onConflict !== 'fail' && standing === 'member') await this.discoverRival(stay)
+    if (isAwaited && onConflict !== 'fail' && standing === 'member') await this.discoverRival(stay, join.timeoutMs)
     if (onConflict === 'fail' || standing !== 'member' || this.stay !== stay) return
     if (isAwaited && this.host.life.peer.witness.isDiverged) {
       // WIT6: the application has chosen the history of the witness.
@@ -180,7 +180,7 @@ export class Room {
   }
 
   /** INVITE5. Right after an opening or a recovery, the other cluster is not linked yet. */
-  private async discoverRival(stay: Stay): Promise<void> {
+  private async discoverRival(stay: Stay, timeoutMs = Number.POSITIVE_INFINITY): Promise<void> {
     const { life, platform } = this.host
     const { clock } = platform
     const startMs = clock.now()
@@ -191,7 +191,8 @@ export class Room {
       const isCutOff = !links.reachable() && links.troubles.outages.length > 0
       const isSettled = peer.health() === 'ok' && clock.now() - stay.sinceMs >= waitMs.discovery
       const limitMs = linking !== 'none' ? linkingMsMax[linking] : isCutOff || isSettled ? 0 : waitMs.discovery
-      if (clock.now() - startMs >= limitMs) return
+      // A member must not lose its room over this wait.
+      if (clock.now() - startMs >= Math.min(limitMs, timeoutMs / 2 - lookEveryMs)) return
       await new Promise<void>(resolve => void clock.after(lookEveryMs, resolve))
     }
   }

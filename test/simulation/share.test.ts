@@ -156,3 +156,12 @@ test('with a key, no file and no backup shows the link or the secret', async () 
     expect(backup).not.toContain(text)
   }
 })
+
+test('INVITE4 a member that joins again with a short limit stays in its room', async () => {
+  const { cluster, phone, link } = await shared('short limit')
+  await cluster.run(phone.db.cluster.join(link))
+  phone.crash()
+  await phone.open()
+  await cluster.run(phone.db.cluster.join(link, { onConflict: 'merge', timeoutMs: 500 }))
+  expect(phone.db.cluster.status().room).toBe(decodeLink(link).room)
+})

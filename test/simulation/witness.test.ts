@@ -148,3 +148,16 @@ test('spaces and pass phrases are refused', async () => {
   await other.join({ secret: 'correct horse battery staple' })
   await expect(w.run(other.db.cluster.setWitness(true))).rejects.toThrow('pass phrase')
 })
+
+test('a device that is not allowed hears why, and a room without a witness stops asking', async () => {
+  const w = await witnessWorld('not allowed')
+  const asked: string[] = []
+  w.witness.isAllowed = device => asked.push(device) < 0
+  w.laptop.crash()
+  const other = await w.open('other')
+  await w.run(other.db.cluster.share({ via }))
+  await expect(w.join('phone')).rejects.toThrow('witness.allow')
+  expect(asked.filter(device => device === 'other')).toHaveLength(1)
+  w.witness.isAllowed = () => true
+  await w.run(other.db.cluster.setWitness(true))
+})

@@ -43,10 +43,15 @@ export async function openWitness(given: WitnessOptions, operator: WitnessOperat
   let closing: Promise<void> | undefined
   return {
     connect(address, request) {
-      // The request is kept only until it is judged.
+      // The request is kept until it is allowed. A refusal may come from a service that was down.
       let verdict = allow === undefined || request === undefined ? Promise.resolve(true) : request
       const isAllowed = (): Promise<boolean> => {
-        if (!(verdict instanceof Promise)) verdict = ask(verdict)
+        const asked = verdict
+        if (asked instanceof Promise) return asked
+        verdict = ask(asked).then(isSo => {
+          if (!isSo) verdict = asked
+          return isSo
+        })
         return verdict
       }
       return (pipe, challenge) => service.accept(pipe, { challenge, address, isAllowed })

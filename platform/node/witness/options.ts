@@ -12,7 +12,8 @@ export interface WitnessOptions {
   readonly limits?: { readonly [Name in keyof WitnessLimits]?: number | undefined } | undefined
   /**
    * Decides by the upgrade request whether a connection may use the witness. It is called at most
-   * once for a connection, at its first use. Only `true` admits. Default: all are admitted.
+   * when a connection uses the witness, until it admits. Only `true` admits. Default: all are
+   * admitted.
    */
   readonly allow?: ((request: IncomingMessage) => boolean | Promise<boolean>) | undefined
   /** Hears failures of the storage, and what `allow` throws. Default: `console.error`. */

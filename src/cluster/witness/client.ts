@@ -34,6 +34,8 @@ export interface WitnessClientHost {
   cluster(): ClusterId
   replica(): Replica | undefined
   isLinked(peer: PeerId): boolean
+  /** The peer is a member of its room, and has a leader. */
+  isWorking(): boolean
   guarded(run: () => void): void
   forked(): void
   /** Raft messages can pass to this witness from now on, or to none. */
@@ -84,6 +86,7 @@ export class WitnessClient {
       const connection = new WitnessConnection({
         ...{ clock: platform.clock, self, keys },
         isCut: () => this.isCut,
+        isNeeded: () => replica()?.witness !== undefined || !this.host.isWorking(),
         isLeading: () => (replica()?.status().role ?? 'follower') !== 'follower',
         onChange: () => guarded(() => this.changed()),
         onAnswer: (from, answer) => guarded(() => this.receive(from, answer)),
@@ -165,6 +168,14 @@ export class WitnessClient {
   /** No transfer runs, or waits for its next attempt. */
   get isIdle(): boolean {
     return this.transfer === undefined && this.retryMs === undefined
+  }
+
+  /** Adds to the error of a join that has found no room what the witness says. */
+  explain(error: HarmonyError | undefined): HarmonyError | undefined {
+    if (error?.code !== 'TIMEOUT') return error
+    const { code, cause } = this.finding
+    const isCause = (code !== undefined && code !== 'VALIDATION') || this.server?.report?.state.tombstone !== undefined
+    return isCause ? new HarmonyError('TIMEOUT', `${error.message}. The witness cannot help: ${cause}`) : error
   }
 
   /** A server has a witness, whose first answer is due. */

@@ -40,6 +40,8 @@ export interface ConnectionHost {
   /** For `Peer.partition`. */
   isCut(): boolean
   isLeading(): boolean
+  /** False in a room that works without a witness. */
+  isNeeded(): boolean
   onChange(): void
   onAnswer(from: WitnessConnection, answer: Answer): void
 }
@@ -133,7 +135,7 @@ export class WitnessConnection {
     this.send(helloOf(host.keys().access, offer.challenge, host.self))
   }
 
-  /** Call it when `isCut` has changed. */
+  /** Call it when `isCut` has changed, or a refusal may be out of date. */
   reconsider(): void {
     if (this.offer !== undefined) this.open()
   }
@@ -147,7 +149,12 @@ export class WitnessConnection {
     const { clock } = this.host
     if (this.state.type === 'open' && clock.now() - this.openedMs > retryPolicy.maxMs) this.backoff.reset()
     this.enter({ type: 'down', problem: new HarmonyError(code, reason) })
-    if (this.offer !== undefined) this.cancelTimer = clock.after(this.backoff.nextMs(), () => this.open())
+    if (this.offer !== undefined) this.retryLater()
+  }
+
+  private retryLater(): void {
+    const { clock, isNeeded } = this.host
+    this.cancelTimer = clock.after(this.backoff.nextMs(), () => (isNeeded() ? this.open() : this.retryLater()))
   }
 
   private enter(state: ConnectionState): void {

@@ -29,7 +29,8 @@ export async function setWitness(life: Life, isWanted: boolean, waits: boolean):
     if (!peer.witness.isPossible)
       throw invalid('a witness could test guesses of a pass phrase: the room needs a secret from generateSecret()')
     if (peer.spaces.directory.spaces.byName.size > 0) throw hasSpaces()
-    if (waits) await until(life, () => peer.witness.finding.type !== 'pending')
+    if (peer.witness.server?.state.type === 'down') peer.witness.server.reconsider()
+    if (waits) await until(life, () => peer.witness.finding.type !== 'pending' && !peer.witness.isProbing)
     const { type, code, cause } = peer.witness.finding
     if (waits && type === 'refused') throw new HarmonyError(code!, cause)
     await settled(done => peer.requireLevel(formatLevels.configurationWithWitness, patienceMs, done))

@@ -138,7 +138,7 @@ describe('encoding of configurations', () => {
 
   test('distinguishes another format version from damage', () => {
     const bytes = encodeConfiguration({ voters: [idOf(1)], outgoing: [], learners: [], learnersNext: [] })
-    bytes[0] = 4
+    bytes[0] = 5
     expect(decodeConfiguration(bytes)).toMatchObject({ ok: false, error: { code: 'VERSION_MISMATCH' } })
   })
 })
