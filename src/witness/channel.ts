@@ -10,6 +10,8 @@ import type { Codec } from './wire.ts'
 const fragmentBytes = 16_383
 /** Above the largest entry. */
 const messageBytesMax = 33 * 1024 * 1024
+/** The memory of a waiting message beside its bytes. Most answers are far shorter. */
+const objectBytes = 256
 
 export interface ChannelEvents<In> {
   onMessage(message: In, bytes: number): void
@@ -50,7 +52,7 @@ export class Channel<In, Out extends { readonly type: string }> {
     const lane = message.type === 'chunk' ? 'bulk' : 'consensus'
     const bytes = this.outgoing.encode(message)
     this.unsent[lane].push(bytes)
-    this.events.onHeld?.(bytes.length)
+    this.events.onHeld?.(bytes.length + objectBytes)
     this.flush(lane)
   }
 
@@ -70,7 +72,7 @@ export class Channel<In, Out extends { readonly type: string }> {
       if (hasMore) unsent[0] = bytes.subarray(fragmentBytes)
       else unsent.shift()
       this.pipe.send(lane, concatBytes(Uint8Array.of(Number(hasMore)), bytes.subarray(0, fragmentBytes)))
-      this.events.onHeld?.(-Math.min(bytes.length, fragmentBytes))
+      this.events.onHeld?.(-(hasMore ? fragmentBytes : bytes.length + objectBytes))
     }
   }
 
