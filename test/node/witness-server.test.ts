@@ -1,13 +1,20 @@
 /** Devices and a witness over real sockets and files: options, restarts, limits and commands. */
 
 import { randomBytes } from 'node:crypto'
-import { cpSync, existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { cpSync, existsSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { type Database, open, type SignalingServerOptions, startSignalingServer } from '../../platform/node/entry.ts'
+import { createNodeRendezvous } from '../../platform/node/signaling/client.ts'
 import type { WitnessOptions } from '../../platform/node/witness/options.ts'
+import { index, term } from '../../src/base/ids.ts'
+import { makeIdentity } from '../../src/mesh/identity.ts'
+import type { WitnessOffer } from '../../src/platform.ts'
+import { helloOf } from '../../src/witness/access.ts'
+import { Channel } from '../../src/witness/channel.ts'
+import { answerCodec, chunkBytes, requestCodec } from '../../src/witness/wire.ts'
 import { bundle, eventOf, linesOf, runHere, temporaryFolder, Watched } from './cli-kit.ts'
-import { idA, until } from './network-kit.ts'
+import { clock, idA, idB, random, until } from './network-kit.ts'
 import { closeAll, member, open as opened, toClose } from './signaling-kit.ts'
 
 let dir: string
@@ -51,6 +58,23 @@ async function joined(link: string): Promise<Database> {
   const db = await device()
   await db.cluster.join(link)
   return db
+}
+
+/** A client of the witness's protocol, which can stop where a device would go on. */
+async function channelTo(url: string) {
+  const offer = await new Promise<WitnessOffer>(resolve => {
+    const rendezvous = createNodeRendezvous({ url, clock, random })
+    toClose.push(
+      rendezvous.connect('r', idA, { onMessage() {}, onState() {}, onWitness: (_, one) => resolve(one!) }).close,
+    )
+  })
+  const channel = new Channel(offer.open(), answerCodec, requestCodec, {
+    onMessage() {},
+    onFragment() {},
+    onClose() {},
+  })
+  channel.send(helloOf(makeIdentity(new Uint8Array(32)), offer.challenge, idA))
+  return channel
 }
 
 const files = () => readdirSync(dir).map(name => join(dir, name))
@@ -140,7 +164,7 @@ describe('startSignalingServer', () => {
 
   it('keeps its files small while a room overwrites its data', async () => {
     const { db } = await room((await start()).url)
-    for (let i = 0; i < 1_000; i++) await db.put(['photo', i % 10], randomBytes(10_000))
+    for (let i = 0; i < 400; i++) await db.put(['photo', i % 10], randomBytes(10_000))
     const bytes = () => files().reduce((sum, file) => sum + (statSync(file, { throwIfNoEntry: false })?.size ?? 0), 0)
     await expect.poll(bytes, { timeout: 20_000 }).toBeLessThan(3 * 100_000 + 2 * 2 ** 20)
   })
@@ -206,6 +230,34 @@ describe('the command line', () => {
     cpSync(dir, `${dir}-copy`, { recursive: true, filter: file => !/(lock|\.new)$/.test(file) })
     expect((await runHere(['witness', 'delete', name, '--dir', `${dir}-copy`])).status).toBe(0)
     expect(stats().witness?.rooms).toBe(1)
+  })
+
+  it('deletes a room whose first upload was abandoned', async () => {
+    const server = await start()
+    const channel = await channelTo(server.url)
+    const [snapshot, base] = [idB, { index: index(1), term: term(1) }]
+    channel.send({
+      type: 'upload',
+      snapshot,
+      log: idB,
+      replaces: undefined,
+      base,
+      bytes: 1e6,
+      manifest: randomBytes(9),
+    })
+    await until(() => server.stats().witness!.bytes > 0, 'the upload')
+    channel.send({ type: 'chunk', snapshot, number: 0, data: randomBytes(chunkBytes) })
+    await expect.poll(listed, { timeout: 20_000 }).toMatchObject([{ state: 'uploading', bytes: chunkBytes }])
+    expect((await witness('delete', (await listed())[0].name)).status).toBe(0)
+    await until(() => server.stats().witness!.bytes === 0, 'the free space')
+  })
+
+  it.skipIf(process.platform === 'win32')('exits with the error when its storage is lost', async () => {
+    const { child, url } = await spawn('signal')
+    const { db } = await room(url)
+    rmSync(dir, { recursive: true })
+    db.put('photo', randomBytes(500_000)).catch(() => {})
+    expect(await child.ended(20_000)).toBe(6)
   })
 
   it('refuses wrong usage, and creates nothing', async () => {

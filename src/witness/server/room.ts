@@ -90,7 +90,13 @@ export class Room implements DeviceRoom {
 
   /** False if the room has no data. */
   delete(): Promise<boolean> {
-    return this.run(() => this.erase('deleted'))
+    return this.run(async () => {
+      const { log, upload } = this.head
+      if (log !== undefined || upload === undefined) return this.erase('deleted')
+      // No device relies on a first upload, so it needs no tombstone.
+      await this.save({ upload: undefined, hasGarbage: true })
+      return true
+    })
   }
 
   tidy(): Promise<void> {
