@@ -3,7 +3,7 @@
 const quietMs = 60_000
 
 /** Returns a function that passes on the notice of each limit at most once a minute. */
-export function limitNotices(tell: (message: string) => void): (limit: string, message: string) => void {
+export function limitNotices<T = string>(tell: (message: T) => void): (limit: string, message: T) => void {
   const reportedMs = new Map<string, number>()
   return (limit, message) => {
     const nowMs = performance.now()

@@ -3,7 +3,7 @@
  * with a witness loads this file, and with it the database.
  */
 import type { IncomingMessage } from 'node:http'
-import type { DatabaseEvent } from '../../../src/index.ts'
+import { type DatabaseEvent, isHarmonyError } from '../../../src/index.ts'
 import { limitNotices } from '../limit-notices.ts'
 import type { ServerWitness } from '../signaling/witness-pipes.ts'
 import { openWitnessControl } from './control.ts'
@@ -25,7 +25,10 @@ export async function openWitness(given: WitnessOptions, operator: WitnessOperat
   const notice = limitNotices(message => operator.onLimit?.(message))
   const onLimit = (limit: string, message: string): void =>
     notice(limit, `${message} (limit ${limit})${naming === undefined ? '' : `; raise ${naming(limit)}`}`)
-  const { service, close } = await openWitnessStore(dir, { limits, onLimit, onError }, onEvent)
+  // On a full disk, each attempt of each device fails.
+  const report = limitNotices(onError)
+  const onFailure = (error: unknown): void => report(isHarmonyError(error) ? error.code : '', error)
+  const { service, close } = await openWitnessStore(dir, { limits, onLimit, onError: onFailure }, onEvent)
   const closeControl = await openWitnessControl(service, dir).catch(async error => {
     await close().catch(() => {})
     throw error
