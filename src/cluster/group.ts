@@ -115,7 +115,7 @@ export class Group {
   replica: Replica | undefined
   private readonly host: GroupHost
   private readonly engine: GroupEngine
-  private readonly forwarding: Forwarding
+  readonly forwarding: Forwarding
   private readonly comparison: Comparison
   /** That of the present replica. */
   private ancestry: Ancestry | undefined

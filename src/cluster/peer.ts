@@ -632,7 +632,7 @@ export class Peer {
     const isWritable = this.paused === undefined && !this.isForked
     if (wasHealth !== 'left' && isWritable) this.replica?.tick()
     if (this.replica?.leader !== undefined && !this.holdsRequests) this.group.leaderSeenMs = this.platform.clock.now()
-    this.witness.advance()
+    this.advanceWitness()
     this.administration.tick()
     if (this.end !== undefined) return
     if (this.links.open) this.group.compare()
@@ -646,6 +646,11 @@ export class Peer {
     if (health === 'no-quorum' && isWritable) this.clients.failAll(sent => this.noQuorum(this.group, sent))
     if (health !== wasHealth) this.changed()
     this.setPace()
+  }
+
+  private advanceWitness(): void {
+    this.witness.advance()
+    this.group.forwarding.resume()
   }
 
   private setPace(): void {
@@ -676,7 +681,7 @@ export class Peer {
     this.changeAnnounced = true
     this.platform.clock.soon(() => {
       this.changeAnnounced = false
-      if (this.end === undefined && this.witness.isPossible) this.guarded(() => this.witness.advance())
+      if (this.end === undefined && this.witness.isPossible) this.guarded(() => this.advanceWitness())
       if (this.links.pace !== 'busy' || this.ticker.isAsleep) this.setPace()
       this.options.onChange()
     })

@@ -105,14 +105,14 @@ export function writeMessage(writer: ByteWriter, message: Message): ByteWriter {
   return writer
 }
 
-/** Errors: CORRUPT. */
-export function decodeMessage(bytes: Uint8Array): Decoded<Message> {
+/** Errors: CORRUPT, also for more than `itemsMax` entries or members. */
+export function decodeMessage(bytes: Uint8Array, itemsMax = bytes.length): Decoded<Message> {
   const reader = new ByteReader(bytes)
   const type = messageTypes[reader.u8() - 1]
   const from = peerId(reader.id128())
   const to = peerId(reader.id128())
   const common = { from, to, term: term(reader.varint()) }
-  const message = type === undefined ? undefined : readFields(type, common, reader)
+  const message = type === undefined ? undefined : readFields(type, common, reader, itemsMax)
   if (message !== undefined && reader.done()) return { ok: true, value: message }
   return { ok: false, error: new HarmonyError('CORRUPT', `a consensus message of ${bytes.length} bytes is malformed`) }
 }
@@ -123,7 +123,12 @@ interface Common {
   readonly term: Term
 }
 
-function readFields(type: Message['type'], { from, to, term: of }: Common, reader: ByteReader): Message | undefined {
+function readFields(
+  type: Message['type'],
+  { from, to, term: of }: Common,
+  reader: ByteReader,
+  itemsMax: number,
+): Message | undefined {
   switch (type) {
     case 'preVote':
     case 'vote': {
@@ -138,7 +143,7 @@ function readFields(type: Message['type'], { from, to, term: of }: Common, reade
       const prevIndex = index(reader.varint())
       const prevTerm = term(reader.varint())
       const commit = index(reader.varint())
-      const entries = readEntries(prevIndex, reader)
+      const entries = readEntries(prevIndex, reader, itemsMax)
       return { type, from, to, term: of, prevIndex, prevTerm, entries, commit }
     }
     case 'appendReply': {
@@ -167,7 +172,9 @@ function readFields(type: Message['type'], { from, to, term: of }: Common, reade
       return { type, from, to, term: of, commit: index(reader.varint()) }
     case 'restWithout': {
       const commit = index(reader.varint())
-      const absent = Array.from({ length: reader.count(16) }, () => peerId(reader.id128()))
+      const length = reader.count(16)
+      if (length > itemsMax) return undefined
+      const absent = Array.from({ length }, () => peerId(reader.id128()))
       return { type, from, to, term: of, commit, absent }
     }
     case 'snapshot':
@@ -176,10 +183,10 @@ function readFields(type: Message['type'], { from, to, term: of }: Common, reade
 }
 
 /** Reads to the end of the message. Any error fails `outer`. */
-function readEntries(prevIndex: Index, outer: ByteReader): readonly Entry[] {
+function readEntries(prevIndex: Index, outer: ByteReader, countMax: number): readonly Entry[] {
   const count = outer.count(entryBytesMin)
   if (count === 0 || outer.failed) return []
-  if (prevIndex + count > Number.MAX_SAFE_INTEGER) {
+  if (count > countMax || prevIndex + count > Number.MAX_SAFE_INTEGER) {
     outer.fail()
     return []
   }

@@ -10,8 +10,8 @@ import type { Codec } from './wire.ts'
 const fragmentBytes = 16_383
 /** Above the largest entry. */
 const messageBytesMax = 33 * 1024 * 1024
-/** The memory of a waiting message beside its bytes. Most answers are far shorter. */
-const objectBytes = 256
+/** The memory of the objects of a message, or of an entry in it. */
+export const objectBytes = 256
 
 export interface ChannelEvents<In> {
   onMessage(message: In, bytes: number): void
@@ -30,7 +30,7 @@ export class Channel<In, Out extends { readonly type: string }> {
   private readonly outgoing: Codec<Out>
   private readonly events: ChannelEvents<In>
   private readonly arrived: Record<Lane, Uint8Array[]> = { consensus: [], bulk: [] }
-  private readonly unsent: Record<Lane, Uint8Array[]> = { consensus: [], bulk: [] }
+  private readonly unsent: Record<Lane, { readonly whole: Uint8Array; at: number }[]> = { consensus: [], bulk: [] }
 
   constructor(pipe: Pipe, incoming: Codec<In>, outgoing: Codec<Out>, events: ChannelEvents<In>) {
     this.pipe = pipe
@@ -51,7 +51,7 @@ export class Channel<In, Out extends { readonly type: string }> {
     if (!this.isOpen) return
     const lane = message.type === 'chunk' ? 'bulk' : 'consensus'
     const bytes = this.outgoing.encode(message)
-    this.unsent[lane].push(bytes)
+    this.unsent[lane].push({ whole: bytes, at: 0 })
     this.events.onHeld?.(bytes.length + objectBytes)
     this.flush(lane)
   }
@@ -67,12 +67,13 @@ export class Channel<In, Out extends { readonly type: string }> {
   private flush(lane: Lane): void {
     const unsent = this.unsent[lane]
     while (unsent.length > 0 && this.pipe.bufferedBytes(lane) <= 2 * pipeLowWaterBytes) {
-      const bytes = unsent[0]!
+      const { whole, at } = unsent[0]!
+      const bytes = whole.subarray(at)
       const hasMore = bytes.length > fragmentBytes
-      if (hasMore) unsent[0] = bytes.subarray(fragmentBytes)
+      if (hasMore) unsent[0]!.at += fragmentBytes
       else unsent.shift()
       this.pipe.send(lane, concatBytes(Uint8Array.of(Number(hasMore)), bytes.subarray(0, fragmentBytes)))
-      this.events.onHeld?.(-(hasMore ? fragmentBytes : bytes.length + objectBytes))
+      if (!hasMore) this.events.onHeld?.(-whole.length - objectBytes)
     }
   }
 

@@ -22,6 +22,13 @@ export const chunksAhead = 8
 export const pullBytes = 256 * 1024
 /** What an entry takes on the witness beside its data. */
 export const entryOverheadBytes = 64
+/** As many empty entries as fill a leader's message. Each takes far more memory than bytes. */
+export const appendEntriesMax = 16_384
+
+/**
+ * What a full room has for deletes. Small entries, such as those of elections, have as much again.
+ */
+export const reserveOf = (roomBytes: number): number => Math.floor(Math.max(64 * 1024, roomBytes / 4))
 
 export const point = struct({ index: varint<Index>(), term: varint<Term>() })
 const manifest = bytes(32 * 1024)
@@ -31,7 +38,7 @@ const chunk = struct({ snapshot: id(), number: varint(), data: bytes(chunkBytes)
 const message: Field<Message> = {
   write: writeMessage,
   read(reader) {
-    const decoded = decodeMessage(reader.rest())
+    const decoded = decodeMessage(reader.rest(), appendEntriesMax)
     return (decoded.ok ? decoded.value : reader.fail()) as Message
   },
 }

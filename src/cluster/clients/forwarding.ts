@@ -6,6 +6,9 @@
  * over a new link. A timer remains for a leader that has dropped it, such as one that had not
  * started the group yet. That timer waits for everything that could hold up the answer.
  *
+ * A command that waits for space on a witness stays on the leader, with later ones behind it. If it
+ * were returned, a smaller write of the same client could overtake it.
+ *
  * ADD8  While the numbers of a command are read from the disk, later commands wait behind it. So
  *       writes keep their order.
  * ADD9  A leader of release 0.2 is sent no additions. The client's own peer replaces them, so
@@ -41,6 +44,8 @@ import type { PostResult } from './writes.ts'
 const resendMs = 2000
 /** Slower than the slowest connection on which a write meets its default deadline. */
 const slowBytesPerMs = 32
+/** Then the commands are returned, so those whose callers have given up do not pile up. */
+const spaceWaitMsMax = 30_000
 
 /** More than any key of a user or an index has, and no more than an engine takes. */
 const keyBytesMax = 0xf000
@@ -62,6 +67,8 @@ interface Passing {
   readonly command: Command
   /** Undefined for a command of this peer. */
   readonly forwarded?: { readonly from: PeerId; readonly body: Uint8Array } | undefined
+  /** See `kept`. */
+  readonly isKept?: boolean
 }
 
 /** `undefined`: the command is on its way. */
@@ -88,7 +95,7 @@ export interface ForwardingHost {
   readonly clock: Pick<Clock, 'now' | 'soon'>
   readonly links: Pick<Links, 'send' | 'qualityOf' | 'bulkBytesFrom' | 'unsentBulkBytes' | 'adverts'>
   replica(): Replica | undefined
-  /** Asked on the leader, before it appends. */
+  /** Asked on the leader, before it appends. `pending`: it is asked again at `resume`. */
   refusalOf?(command: Command): Refusal
   /** A command of this peer had to wait, and was then not accepted. */
   returned(session: SessionId, serial: number, reason: ReturnReason): void
@@ -98,8 +105,8 @@ export class Forwarding {
   private readonly host: ForwardingHost
   /** The counters of large messages at the last look, and when they last showed progress. */
   private transfer = { arrived: 0, unsent: 0, atMs: Number.NEGATIVE_INFINITY }
-  /** Present while numbers are being read (ADD8). */
-  private waiting: { readonly replica: Replica; readonly behind: Passing[] } | undefined
+  /** Present while numbers are being read (ADD8), or with `untilMs` while space is awaited. */
+  private waiting: { readonly replica: Replica; readonly behind: Passing[]; readonly untilMs?: number } | undefined
 
   constructor(host: ForwardingHost) {
     this.host = host
@@ -114,8 +121,42 @@ export class Forwarding {
     return 'sent'
   }
 
+  /** Call it when `refusalOf` may have another answer. */
+  resume(): void {
+    const { waiting, host } = this
+    if (waiting?.untilMs === undefined) return
+    const { replica, behind, untilMs } = waiting
+    const isCurrent = replica === host.replica()
+    const isOver = !isCurrent || replica.leader !== host.self || host.clock.now() > untilMs
+    if (!isOver && host.refusalOf?.(behind[0]!.command) === 'pending') return
+    this.waiting = undefined
+    if (isCurrent) for (const next of behind) this.giveBack(next, isOver ? 'pending' : this.pass(replica, next))
+  }
+
+  /** Each write is refused by itself, so that a delete does not fail with the put beside it. */
+  private refuse(replica: Replica, passing: Passing, refusal: ReturnReason): Refusal {
+    const { clock } = this.host
+    const { command } = passing
+    if (refusal === 'pending') {
+      this.waiting = { replica, behind: [kept(passing)], untilMs: clock.now() + spaceWaitMsMax }
+      return undefined
+    }
+    if (refusal !== 'quota' || command.type !== 'writes' || command.writes.length < 2) return refusal
+    const half = command.writes.length >> 1
+    for (const writes of [command.writes.slice(0, half), command.writes.slice(half)]) {
+      const part = kept({ ...passing, serial: writes[0]!.serial, command: { ...command, writes }, isKept: false })
+      const reason = this.pass(replica, part)
+      if (reason !== undefined) clock.soon(() => this.giveBack(part, reason))
+    }
+    return undefined
+  }
+
   private pass(replica: Replica, passing: Passing): Refusal {
-    if (this.waiting?.replica === replica) return void this.waiting.behind.push(kept(passing))
+    if (this.waiting?.replica === replica) {
+      const { behind, untilMs } = this.waiting
+      if (untilMs === undefined || !behind.some(other => repeats(passing, other))) behind.push(kept(passing))
+      return undefined
+    }
     const { command } = passing
     if (!isAdding(command) || !this.addsHere(replica)) return this.deliver(replica, passing, undefined)
     let atOnce: StoredNumbers | undefined
@@ -150,7 +191,7 @@ export class Forwarding {
     const { session, serial, command } = passing
     if (leader === self) {
       const refusal = this.host.refusalOf?.(command)
-      if (refusal !== undefined) return refusal
+      if (refusal !== undefined) return this.refuse(replica, passing, refusal)
       const result = propose(replica, passing, numbers)
       return result.ok ? undefined : result.reason
     }
@@ -207,11 +248,21 @@ export class Forwarding {
   }
 }
 
+/** A follower sends a command again while it waits. Both copies would take space. */
+const repeats = (next: Passing, { session, serial, forwarded }: Passing): boolean =>
+  next.serial === serial && next.session === session && next.forwarded?.body.length === (forwarded?.body.length ?? -1)
+
 /** With bytes of its own: those of a caller or a link may be used again while it waits. */
 function kept(passing: Passing): Passing {
+  if (passing.isKept) return passing
   const body = encodeBody(passing.command)
   const { forwarded } = passing
-  return { ...passing, command: unwrap(decodeBody(body)), forwarded: forwarded && { from: forwarded.from, body } }
+  return {
+    ...passing,
+    isKept: true,
+    command: unwrap(decodeBody(body)),
+    forwarded: forwarded && { from: forwarded.from, body },
+  }
 }
 
 /** Only the leader knows the versions that writes will get, so each adds to the stored number. */

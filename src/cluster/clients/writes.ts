@@ -261,6 +261,8 @@ export class Writes {
     const sent = this.pending.get(serial)?.sent
     for (const write of sent?.writes ?? []) {
       if (write.sent !== sent || this.pending.get(write.serial) === undefined) continue
+      // The leader may have split the command, and taken its other writes.
+      if (reason === 'quota' ? write.serial !== serial : write.serial < serial) continue
       this.unsend(write)
       const error = finalRefusal(reason, --write.copies > 0 || write.mayBeMissed)
       if (error !== undefined) this.fail(write, error)

@@ -208,13 +208,20 @@ export class WitnessClient {
     const { usage } = this
     if (!votes || usage === undefined) return undefined
     const cost = costOf(command)
-    const verdict = admission(usage, cost, replica.uncommittedBytes + (lastIndex - commit) * entryCostBytes)
-    if (verdict === 'take') return void (cost.isDelete || this.setShortage(undefined))
-    // The write may be the repetition of one that is about to be applied.
-    if (verdict === 'wait' || replica.applied < lastIndex) return 'pending'
+    const unconfirmedBytes = replica.uncommittedBytes + (lastIndex - commit) * entryCostBytes
+    const verdict = admission(usage, cost, unconfirmedBytes, replica.applied === lastIndex)
+    if (verdict === 'take') return void (cost.kind === 'put' && this.setShortage(undefined))
+    if (verdict === 'wait') return 'pending'
     const isRefused = verdict === 'refuse' || this.declined?.code === 'QUOTA'
     this.setShortage(isRefused ? cost.bytes : 'snapshot')
     return isRefused ? 'quota' : 'pending'
+  }
+
+  /** A caller asks again, so the last upload no longer gives the answer. */
+  retry(): void {
+    this.declined = undefined
+    this.retryMs = undefined
+    this.advance()
   }
 
   // The next step
@@ -356,6 +363,8 @@ export class WitnessClient {
     this.retryMs = undefined
     if (due === undefined || due === 'none') this.declined = undefined
     if (due === undefined || due === 'none' || !connection || !report || !replica) return
+    // The room is still too large, and each attempt would copy all of it.
+    if (this.declined?.code === 'QUOTA' && !report.state.log && replica.dataBytes > report.state.allowedBytes) return
     const end = (error: HarmonyError | undefined): void => {
       const isInterrupted = error?.code === 'ABORTED' && !(error instanceof WitnessError)
       this.transfer = undefined

@@ -1,10 +1,13 @@
 /**
  * What a leader does about the space on its witness (WIT8): pure functions. It refuses a write
  * before it appends it, because an entry that the witness refuses would stop the whole room.
+ *
+ * The limit is on the data. Entries that a snapshot will drop may take half of the reserve, so a
+ * room at its limit needs no snapshot for each write. The other half is for plain deletes alone.
  */
 import { roughOps } from '../../shard/additions/addition.ts'
 import type { WritesCommand } from '../../shard/state-machine/command.ts'
-import { type Answer, entryOverheadBytes, type LogSummary } from '../../witness/wire.ts'
+import { type Answer, entryOverheadBytes, type LogSummary, reserveOf } from '../../witness/wire.ts'
 
 export interface Usage extends Pick<Answer<'state'>, 'allowedBytes' | 'reserveBytes'> {
   readonly log: LogSummary
@@ -24,38 +27,56 @@ const usedBy = ({ log }: Usage): number => log.snapshotBytes + log.entryBytes
 /** What a new snapshot would free. */
 const gainOf = ({ log, growth }: Usage): number => log.entryBytes - growth
 
-export const freeBytes = (usage: Usage): number => usage.allowedBytes - usedBy(usage) + Math.min(0, gainOf(usage))
-
-/** Near the limit a smaller gain counts, but none for which each write would cost a snapshot. */
-const isWorthwhile = (usage: Usage): boolean => gainOf(usage) > Math.max(4096, usedBy(usage) / 32)
+/** What the data may still grow by. */
+export const freeBytes = (usage: Usage): number => usage.allowedBytes - usedBy(usage) + gainOf(usage)
 
 export function isSnapshotDue(usage: Usage): boolean {
   const { log, allowedBytes, reserveBytes } = usage
-  if (log.terms >= termsDue || gainOf(usage) > Math.max(logBytesMin, usedBy(usage) / 3)) return true
+  const used = usedBy(usage)
+  if (log.terms >= termsDue || gainOf(usage) > Math.max(logBytesMin, used / 3)) return true
   if (log.entryBytes > Math.max(logBytesMin, log.snapshotBytes)) return true
-  return (freeBytes(usage) < allowedBytes / 16 && isWorthwhile(usage)) || (reserveBytes === 0 && log.entryBytes > 0)
+  // Other rooms may need the space.
+  const isScarce = used > allowedBytes - allowedBytes / 4
+  return (isScarce && gainOf(usage) > reserveOf(used) / 4) || (reserveBytes === 0 && log.entryBytes > 0)
 }
 
-export function costOf({ writes }: WritesCommand): { readonly bytes: number; readonly isDelete: boolean } {
+export interface Cost {
+  readonly bytes: number
+  /** `mixed`: it deletes, and writes a little. */
+  readonly kind: 'delete' | 'mixed' | 'put'
+}
+
+export function costOf({ writes }: WritesCommand): Cost {
   let bytes = entryCostBytes
-  let isDelete = true
+  let kind: Cost['kind'] = 'delete'
   for (const write of writes) {
     const ops = roughOps(write)
-    const putBytes = ops.reduce((sum, op) => sum + (op.type === 'put' ? op.value.length : 0), 0)
-    isDelete &&= ops.length === 0 || (putBytes <= bytesBesideDeletes && ops.some(({ type }) => type === 'delete'))
-    bytes += putBytes + 16 + (write.idempotencyKey?.length ?? 0)
-    for (const { key } of [...ops, ...write.checks]) bytes += key.length + 8
+    const sizes = { put: 0, delete: 0 }
+    for (const op of ops) sizes[op.type] += op.key.length + (op.type === 'put' ? op.value.length + 12 : 4)
+    if (sizes.put > (sizes.delete && bytesBesideDeletes + 4 * sizes.delete)) kind = 'put'
+    else if (kind === 'delete' && write.ops.some(({ type }) => type === 'put')) kind = 'mixed'
+    bytes += sizes.put + sizes.delete + 16 + (write.idempotencyKey?.length ?? 0)
+    // The leader adds a check for each addition.
+    for (const { key } of [...write.checks, ...(write.additions ?? [])]) bytes += key.length + 8
     for (const { from, to } of write.ranges) bytes += (from?.length ?? 0) + (to?.length ?? 0) + 16
   }
-  return { bytes, isDelete }
+  return { bytes, kind }
 }
 
-/** `snapshot`: it will fit after one. `wait`: the entries on their way decide. */
-export function admission(usage: Usage, cost: ReturnType<typeof costOf>, unconfirmedBytes: number) {
-  const free = freeBytes(usage)
-  const space = cost.isDelete ? Math.max(0, free) + usage.reserveBytes : free
-  if (cost.bytes + unconfirmedBytes <= space) return 'take'
-  if (unconfirmedBytes > 0) return 'wait'
-  const isShrunk = usage.growth < 0 && cost.bytes <= space - usage.growth
-  return isShrunk || (isWorthwhile(usage) && cost.bytes <= space + gainOf(usage)) ? 'snapshot' : 'refuse'
+/**
+ * `snapshot`: it may fit after one. `wait`: the entries on their way decide.
+ * @param isSettled All entries are applied, so `usage.growth` is exact.
+ */
+export function admission(usage: Usage, { bytes, kind }: Cost, unconfirmedBytes: number, isSettled: boolean) {
+  const { allowedBytes, reserveBytes, log } = usage
+  const unused = Math.max(0, allowedBytes - usedBy(usage))
+  const free = isSettled ? freeBytes(usage) : Math.min(unused, freeBytes(usage))
+  const reserve = reserveOf(Math.max(allowedBytes, usedBy(usage)))
+  const kept = kind === 'delete' ? 0 : reserve / 2
+  const space = unused + reserveBytes - kept
+  if (bytes + unconfirmedBytes <= (kind === 'put' ? Math.min(free, space) : space)) return 'take'
+  // The write may also be the repetition of one that is about to be applied.
+  if (!isSettled) return 'wait'
+  const mayFit = kind !== 'put' && log.entryBytes > kept / 2 && bytes <= Math.max(0, free) + reserve - kept
+  return log.entryBytes > 0 && (bytes <= free || mayFit) ? 'snapshot' : 'refuse'
 }

@@ -131,6 +131,11 @@ export class WitnessSession {
     const { asked } = this
     const { replica, report } = this.host
     if (serial !== asked?.serial) return
+    // Nothing else vouches for the term of `prev`.
+    if (prev && ![asked.after, asked.commit].some(({ index, term }) => index === prev.index && term === prev.term)) {
+      this.stage = notAuthentic('a position')
+      return
+    }
     if (prev === undefined && asked.commit.index < this.log.base.index) {
       const { position } = manifestIn(report)!
       return replica.whenApplied(asked.commit.index, () => {

@@ -35,6 +35,7 @@ export async function setWitness(life: Life, isWanted: boolean, waits: boolean):
     if (waits && type === 'refused') throw new HarmonyError(code!, cause)
     await settled(done => peer.requireLevel(formatLevels.configurationWithWitness, patienceMs, done))
   }
+  peer.witness.retry()
   await settled(done => peer.order(isWanted ? 'witness' : 'noWitness', peer.id, done))
   if (!waits || (await until(life, () => hasMoved(life, isWanted)))) return
   const cause = life.peer.witness.standing?.explanation

@@ -130,7 +130,10 @@ class SpooledTransfer implements Transfer {
     })
     for (let number = 0; ; ) {
       const { chunks: stored } = await this.next('stored')
-      if (stored >= spool.chunks) return
+      if (stored >= spool.chunks) {
+        if (report.state.log?.snapshot === snapshot) return
+        throw new WitnessError('ABORTED', 'the witness has not kept the snapshot')
+      }
       for (number = Math.max(number, stored); number < Math.min(spool.chunks, stored + chunksAhead); number++) {
         const data = await spool.chunk(number)
         this.assertWanted()

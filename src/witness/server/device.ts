@@ -2,7 +2,7 @@
 import { type PeerId, peerId } from '../../base/ids.ts'
 import type { Pipe } from '../../platform.ts'
 import { provenName } from '../access.ts'
-import { Channel } from '../channel.ts'
+import { Channel, objectBytes } from '../channel.ts'
 import { type Answer, answerCodec, protocolVersion, type Request, requestCodec } from '../wire.ts'
 
 /** What the signalling server knows of a connection. */
@@ -25,8 +25,9 @@ export interface DeviceHost {
   onClosed(device: Device): void
 }
 
-/** The memory of the objects of a request, or of an entry in it. */
-const objectBytes = 256
+/** Far more than a leader has on their way. */
+const waitingMax = 8192
+const turnBytesMax = 4 * 1024 * 1024
 const strangerBytesMax = 4096
 
 export class Device {
@@ -81,13 +82,26 @@ export class Device {
     this.channel.close(reason)
   }
 
-  /** The oldest request. With a type, only if it has that one. */
-  take<T extends Request['type']>(type?: T): Request<T> | undefined {
-    const [next] = this.waiting
-    if (next === undefined || (type !== undefined && next.request.type !== type)) return undefined
-    this.waiting.shift()
-    this.hold(-next.bytes)
-    return next.request as Request<T>
+  /**
+   * The oldest request. Raft messages that wait behind each other share one turn, and one write.
+   */
+  nextTurn(): { readonly first: Request | undefined; readonly count: number; readonly bytes: number } {
+    const turn = { first: this.waiting[0]?.request, count: 0, bytes: 0 }
+    for (const { request, bytes } of this.waiting) {
+      const joins = turn.first?.type === 'raft' && request.type === 'raft' && turn.bytes + bytes <= turnBytesMax
+      if (turn.count > 0 && !joins) break
+      turn.count++
+      turn.bytes += bytes
+    }
+    return turn
+  }
+
+  /** None if the connection has ended. */
+  take(count: number): readonly Request[] {
+    return this.waiting.splice(0, count).map(({ request, bytes }) => {
+      this.hold(-bytes)
+      return request
+    })
   }
 
   private receive(request: Request, size: number): void {
@@ -95,6 +109,7 @@ export class Device {
     if (state === 'over') return
     if ((state === 'new') !== (request.type === 'hello')) return this.close('a device says hello first, and once')
     if (request.type === 'hello') return void this.admit(request)
+    if (this.waiting.length === waitingMax) return this.close('too many requests wait')
     this.arrivals++
     const entries = request.type === 'raft' && request.message.type === 'append' ? request.message.entries.length : 0
     const bytes = size + objectBytes * (1 + entries)
@@ -128,7 +143,7 @@ export class Device {
   private end(): void {
     const { state } = this
     this.state = 'over'
-    for (const { bytes } of this.waiting.splice(0)) this.hold(-bytes)
+    this.take(this.waiting.length)
     if (typeof state === 'object') state.leave(this)
   }
 }

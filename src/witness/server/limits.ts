@@ -44,6 +44,13 @@ export function witnessLimitsOf(given: Partial<WitnessLimits> = {}): WitnessLimi
   return limits
 }
 
-/** For deletes. Small entries, such as those of elections, have as much again. */
-export const reserveOf = (usedBytes: number): number => Math.floor(Math.max(64 * 1024, usedBytes / 4))
+/** Manifests and the least reserve count against no limit, so the number of rooms has one. */
+export const roomsMaxOf = ({ totalBytesMax }: WitnessLimits): number => Math.max(16, totalBytesMax / 2 ** 17)
+
+/**
+ * Rooms that race for the last space fill their reserves with data. While all rooms exceed their
+ * limit by less than this, a snapshot restores the reserve. Otherwise they could not even delete.
+ */
+export const graceOf = ({ totalBytesMax }: WitnessLimits): number => 2 ** 20 + totalBytesMax / 4
+
 export const smallEntryBytes = 2048

@@ -5,24 +5,40 @@
 import type { Database, Op } from '../../api/types.ts'
 import type { Clock } from '../../platform.ts'
 import type { Entry, Message } from '../../raft/types.ts'
-import { chunkBytes, type Request, type Tombstone } from '../wire.ts'
+import { chunkBytes, type Request, reserveOf, type Tombstone } from '../wire.ts'
 import type { Device, DeviceRoom } from './device.ts'
 import { Leadership } from './leadership.ts'
-import { dayMs, reserveOf, smallEntryBytes, termsMax } from './limits.ts'
+import { dayMs, smallEntryBytes, termsMax } from './limits.ts'
 import { behindSnapshot, hasEntry, stepLog, termAt, truncated } from './log.ts'
-import { type Head, manifestNumber, RoomStore, type StoredLog, sizeOf, type Upload, usedBytesOf } from './store.ts'
+import {
+  grantedBytesOf,
+  type Head,
+  manifestNumber,
+  RoomStore,
+  type StoredLog,
+  sizeOf,
+  type Upload,
+  usedBytesOf,
+} from './store.ts'
 import { objectionTo } from './uploads.ts'
+import type { Workspace } from './workspace.ts'
 
 export interface RoomHost {
+  readonly workspace: Workspace
   readonly db: Database
   readonly clock: Clock
   readonly expireAfterMs: number
   /** How large the room with this head may be now. */
   allowedBytes(head: Head | undefined): number
+  /** The same with the grace of all rooms: see `graceOf`. */
+  toleratedBytes(head: Head | undefined): number
   /** Why this address may create no room now. */
   newRoomRefusal(address: string | undefined): string | undefined
   onFull(head: Head | undefined): void
   onSaved(before: Head | undefined, after: Head | undefined): void
+  /** A failed write may have taken effect. `counted` is corrected when the room is read again. */
+  onFailed(name: string, counted: Head | undefined): void
+  onLoaded(name: string, head: Head | undefined): void
   /** It has neither devices nor work. */
   onIdle(room: Room): void
   onError(error: unknown): void
@@ -47,6 +63,8 @@ export class Room implements DeviceRoom {
   private stored: { readonly head: Head | undefined; readonly manifest: Uint8Array | undefined } | undefined
   /** The leader says that it refuses writes. */
   private isFull = false
+  /** The least that a device may take for the limit of the room. */
+  private toldBytes = Number.POSITIVE_INFINITY
   /** Devices whose next request is among the tasks. */
   private readonly queued = new Set<Device>()
   private tasks = 0
@@ -81,11 +99,20 @@ export class Room implements DeviceRoom {
     this.queued.add(device)
     void this.run(async () => {
       this.queued.delete(device)
-      const request = device.take()
-      if (request === undefined) return
-      await this.handle(device, request)
+      const { count, bytes } = this.turnOf(device)
+      if (count === 0) return
+      // Until then the requests count as the device's memory, and end with it.
+      await this.host.workspace.run(bytes, () => this.handle(device, device.take(count)))
       this.serve(device)
     })
+  }
+
+  /** Another room has shrunk. A leader refuses writes by the limit that it was told last. */
+  offerSpace(): void {
+    const slack = this.isFull ? 0 : (this.toldBytes - usedBytesOf(this.head.log)) / 8
+    if (this.host.allowedBytes(this.stored?.head) <= this.toldBytes + Math.max(0, slack)) return
+    this.toldBytes = Number.POSITIVE_INFINITY
+    void this.run(async () => this.tellAll())
   }
 
   /** False if the room has no data. */
@@ -119,6 +146,16 @@ export class Room implements DeviceRoom {
     return this.stored?.head ?? { usedMs: 0 }
   }
 
+  /** With the most that its answer can take. */
+  private turnOf(device: Device): { readonly count: number; readonly bytes: number } {
+    const { first, count, bytes } = device.nextTurn()
+    const { log } = this.head
+    if (first?.type !== 'pull' || log === undefined)
+      return { count, bytes: first?.type === 'download' ? chunkBytes : bytes }
+    const hasAll = first.after.index === log.lastIndex && hasEntry(log, first.after)
+    return { count, bytes: first.wantsEntries && !hasAll ? log.endOffset - log.baseOffset : bytes }
+  }
+
   private run<T>(task: () => Promise<T>): Promise<T> {
     this.tasks++
     const result = this.tail.then(() => (this.stored === undefined ? this.load().then(task) : task()))
@@ -137,6 +174,7 @@ export class Room implements DeviceRoom {
 
   private async load(): Promise<void> {
     const head = await this.store.load()
+    this.host.onLoaded(this.name, head)
     this.stored = { head, manifest: head?.log && (await this.store.chunk(head.log.snapshot, manifestNumber)) }
   }
 
@@ -149,7 +187,7 @@ export class Room implements DeviceRoom {
     try {
       await this.store.save(before.head, head, rows)
     } catch (error) {
-      this.host.onSaved(head, before.head)
+      this.host.onFailed(this.name, head)
       throw error
     }
     const isSame = next.log?.snapshot === before.head?.log?.snapshot
@@ -188,6 +226,9 @@ export class Room implements DeviceRoom {
 
   private tell(device: Device): void {
     const { log, tombstone } = this.head
+    const allowedBytes = this.host.allowedBytes(this.stored?.head)
+    const granted = grantedBytesOf(log, allowedBytes)
+    this.toldBytes = Math.min(this.toldBytes, allowedBytes)
     device.send({
       type: 'state',
       log: log && {
@@ -199,18 +240,19 @@ export class Room implements DeviceRoom {
       manifest: log?.snapshot === device.knownSnapshot ? undefined : this.stored?.manifest,
       tombstone,
       leader: this.leadership.holder?.id,
-      allowedBytes: this.host.allowedBytes(this.stored?.head),
-      reserveBytes: Math.max(0, reserveOf(usedBytesOf(log)) - (log?.overdraft ?? 0)),
+      allowedBytes,
+      reserveBytes: Math.max(0, reserveOf(granted) - Math.max(0, usedBytesOf(log) - granted)),
       isFull: this.isFull,
     })
     device.knownSnapshot = log?.snapshot
   }
 
-  private async handle(device: Device, request: Request): Promise<unknown> {
+  private async handle(device: Device, requests: readonly Request[]): Promise<unknown> {
+    const [request] = requests
     const { leadership } = this
-    switch (request.type) {
+    switch (request?.type) {
       case 'raft':
-        return this.step(device, request)
+        return this.step(device, requests as readonly Request<'raft'>[])
       case 'pull':
         return this.pull(device, request)
       case 'upload':
@@ -228,16 +270,16 @@ export class Room implements DeviceRoom {
         if (this.isFull) this.host.onFull(this.stored?.head)
         return this.tellAll()
       case 'hello':
+      case undefined:
         return undefined
     }
   }
 
-  /** All Raft messages that wait share one write. */
-  private async step(device: Device, first: Request<'raft'>): Promise<void> {
+  private async step(device: Device, requests: readonly Request<'raft'>[]): Promise<void> {
     const before = this.head.log
     const messages: Message[] = []
     let votes = before?.votes === true
-    for (let next: typeof first | undefined = first; next !== undefined; next = device.take('raft')) {
+    for (const next of requests) {
       const { message } = next
       if (message.from !== device.id || message.to !== before?.id) continue
       if (message.type === 'preVote' && !message.transfer && !this.leadership.isOpenTo(device)) continue
@@ -263,18 +305,17 @@ export class Room implements DeviceRoom {
   private async append(log: StoredLog, entries: readonly Entry[]): Promise<boolean> {
     const before = this.head.log!
     const bytes = entries.reduce((sum, entry) => sum + sizeOf(entry), 0)
-    const used = usedBytesOf(before)
-    const excess = used + bytes - this.host.allowedBytes(this.head)
-    const overdraft = excess <= 0 ? 0 : before.overdraft + Math.min(bytes, excess)
-    const reserves = entries.every(entry => sizeOf(entry) <= smallEntryBytes) ? 2 : 1
-    if (bytes > 0 && (overdraft > reserves * reserveOf(used) || log.termRuns.length > termsMax)) return false
-    let { endOffset } = before
     const [first] = entries
-    if (first !== undefined && first.index <= before.lastIndex) {
+    const replaces = first !== undefined && first.index <= before.lastIndex
+    const endOffset = replaces ? await this.store.offsetAfter(before, first.index - 1) : before.endOffset
+    const granted = grantedBytesOf(before, this.host.allowedBytes(this.head))
+    const overdraft = Math.max(0, usedBytesOf({ ...before, endOffset }) + bytes - granted)
+    const reserves = entries.every(entry => sizeOf(entry) <= smallEntryBytes) ? 2 : 1
+    if (bytes > 0 && (overdraft > reserves * reserveOf(granted) || log.termRuns.length > termsMax)) return false
+    if (replaces) {
       // The new rows may need several writes, and a crash must not mix them with the old ones.
-      endOffset = await this.store.offsetAfter(before, first.index - 1)
       const { lastIndex, termRuns } = truncated(before, first.index)
-      await this.save({ log: { ...log, lastIndex, termRuns, endOffset } })
+      await this.save({ log: { ...log, lastIndex, termRuns, endOffset, overdraft: Math.max(0, overdraft - bytes) } })
       while (await this.store.collectGarbage(this.head));
     }
     const rows = this.store.entryRows(entries, endOffset)
@@ -313,20 +354,28 @@ export class Room implements DeviceRoom {
       device: device.id,
       atMs: this.host.clock.wall(),
     }
-    if (this.declines(device, upload)) return
+    if (await this.declines(device, upload)) return
     const message = (log ?? former) ? undefined : this.host.newRoomRefusal(device.address)
     if (message !== undefined) return device.send({ type: 'declined', snapshot, why: 'limit', message })
+    // Each upload leaves garbage, so that of the last one goes first.
+    while (this.head.hasGarbage && (await this.store.collectGarbage(this.head)));
     const rows = isResumed ? [] : [this.store.chunkRow(snapshot, manifestNumber, manifest)]
     await this.save({ upload, ...(former && !isResumed && { hasGarbage: true }) }, rows)
     device.send({ type: 'stored', snapshot, chunks: upload.chunks })
   }
 
-  private declines(device: Device, upload: Upload): boolean {
+  private async declines(device: Device, upload: Upload): Promise<boolean> {
     const objection = objectionTo(upload, this.head, {
       allowedBytes: this.host.allowedBytes(this.stored?.head),
+      toleratedBytes: this.host.toleratedBytes(this.stored?.head),
       isConnected: id => [...this.devices].some(other => other.id === id),
     })
-    if (objection?.why === 'quota') this.host.onFull(this.stored?.head)
+    if (objection?.why === 'quota') {
+      this.host.onFull(this.stored?.head)
+      // Its chunks would keep other rooms out.
+      if (this.head.upload?.snapshot === upload.snapshot) await this.save({ upload: undefined, hasGarbage: true })
+      this.tell(device)
+    }
     if (objection !== undefined) device.send({ type: 'declined', snapshot: upload.snapshot, ...objection })
     return objection !== undefined
   }
@@ -339,7 +388,7 @@ export class Room implements DeviceRoom {
     if (data.length !== Math.min(chunkBytes, before.bytes - number * chunkBytes))
       return device.close('a chunk has a wrong size')
     const upload = { ...before, chunks: number + 1, atMs: this.host.clock.wall() }
-    if (this.declines(device, upload)) return
+    if (await this.declines(device, upload)) return
     const rows = [this.store.chunkRow(snapshot, number, data)]
     if (data.length === chunkBytes) await this.save({ upload }, rows)
     else {
@@ -357,8 +406,8 @@ export class Room implements DeviceRoom {
     const log = behindSnapshot(former, id, base)
     const endOffset = former?.endOffset ?? 0
     const baseOffset = log.lastIndex > base.index ? await this.store.offsetAfter(former!, base.index) : endOffset
-    // Entries that stay keep their part of the reserve.
-    const overdraft = Math.min(former?.overdraft ?? 0, endOffset - baseOffset)
+    const granted = grantedBytesOf(former, this.host.toleratedBytes(this.head))
+    const overdraft = Math.max(0, bytes + endOffset - baseOffset - granted)
     const votes = former?.id === id && former.votes
     return { ...log, votes, snapshot, snapshotBytes: bytes, baseOffset, endOffset, overdraft }
   }

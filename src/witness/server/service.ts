@@ -4,9 +4,10 @@ import { Budget } from '../../base/budget.ts'
 import type { Cancel, Clock, Pipe } from '../../platform.ts'
 import { chunkBytes, type Tombstone } from '../wire.ts'
 import { Device, type DeviceHost, type Visitor } from './device.ts'
-import { dayMs, type WitnessLimits, witnessLimitsOf } from './limits.ts'
+import { dayMs, graceOf, roomsMaxOf, type WitnessLimits, witnessLimitsOf } from './limits.ts'
 import { needsTidying, Room, type RoomHost } from './room.ts'
 import { claimDatabase, type Head, headsIn, usedBytesOf } from './store.ts'
+import { Workspace } from './workspace.ts'
 
 export interface WitnessServiceOptions {
   /** With strict durability. The caller closes it after the service. */
@@ -47,6 +48,8 @@ const tidyEveryMs = 3_600_000
 const chargeOf = (head: Head | undefined): number =>
   head === undefined ? 0 : headBytes + Math.max(usedBytesOf(head.log), (head.upload?.chunks ?? 0) * chunkBytes)
 
+const hasRows = (head: Head | undefined): boolean => (head?.log ?? head?.upload) !== undefined
+
 export class WitnessService {
   private readonly options: WitnessServiceOptions
   private readonly limits: WitnessLimits
@@ -55,6 +58,10 @@ export class WitnessService {
   private readonly newRooms = new Map<string | undefined, Budget>()
   private readonly counts = { rooms: 0, bytes: 0, refused: 0, errors: 0 }
   private readonly host: RoomHost & DeviceHost
+  /** The heads that are counted for rooms whose last write has failed. */
+  private readonly uncertain = new Map<string, Head | undefined>()
+  /** Also those that are being uploaded. */
+  private roomsWithRows = 0
   private heldBytes = 0
   /** Undefined once the service is closed. */
   private cancelTidying: Cancel | undefined = () => {}
@@ -68,6 +75,8 @@ export class WitnessService {
       clock: options.clock,
       expireAfterMs: this.limits.expireAfterDays * dayMs,
       allowedBytes: head => this.allowedBytes(head),
+      toleratedBytes: head => this.allowedBytes(head, graceOf(this.limits)),
+      workspace: new Workspace(),
       newRoomRefusal: address => this.newRoomRefusal(address),
       onFull: head => {
         const isOwn = this.allowedBytes(head) + 1 > this.limits.roomBytesMax
@@ -75,6 +84,11 @@ export class WitnessService {
         options.onLimit(isOwn ? 'roomBytesMax' : 'totalBytesMax', `${isOwn ? 'a room' : 'the witness'} is full`)
       },
       onSaved: (before, after) => this.count(before, after),
+      onFailed: (name, counted) => this.uncertain.set(name, counted),
+      onLoaded: (name, head) => {
+        const counted = this.uncertain.get(name)
+        if (this.uncertain.delete(name)) this.count(counted, head)
+      },
       onIdle: ({ name }) => this.awake.delete(name),
       onError: error => {
         this.counts.errors++
@@ -141,12 +155,16 @@ export class WitnessService {
 
   private count(before: Head | undefined, after: Head | undefined): void {
     this.counts.rooms += Number(after?.log !== undefined) - Number(before?.log !== undefined)
+    const wasScarce = this.allowedBytes(undefined) + 1 <= this.limits.roomBytesMax
     this.counts.bytes += chargeOf(after) - chargeOf(before)
+    this.roomsWithRows += Number(hasRows(after)) - Number(hasRows(before))
+    if (wasScarce && chargeOf(after) < chargeOf(before)) for (const room of this.awake.values()) room.offerSpace()
   }
 
-  private allowedBytes(head: Head | undefined): number {
+  private allowedBytes(head: Head | undefined, graceBytes = 0): number {
+    if (!hasRows(head) && this.roomsWithRows >= roomsMaxOf(this.limits)) return 0
     const { roomBytesMax, totalBytesMax } = this.limits
-    const left = totalBytesMax - this.counts.bytes + chargeOf(head) - headBytes
+    const left = totalBytesMax + graceBytes - this.counts.bytes + chargeOf(head) - headBytes
     return Math.floor(Math.max(0, Math.min(roomBytesMax, left, Number.MAX_SAFE_INTEGER)))
   }
 
@@ -179,6 +197,7 @@ export class WitnessService {
   private tidy(): void {
     const { db, clock, expireAfterMs, onError } = this.host
     const pass = async (): Promise<void> => {
+      for (const name of [...this.uncertain.keys()]) await this.room(name).tidy()
       for await (const [name, head] of headsIn(db)) {
         if (this.cancelTidying === undefined) return
         if (this.awake.has(name) || needsTidying(head, clock.wall(), expireAfterMs)) await this.room(name).tidy()

@@ -24,7 +24,7 @@ export interface StoredLog extends Log {
   /** The sizes of all entries, added up to the base and to the end. */
   readonly baseOffset: number
   readonly endOffset: number
-  /** What entries have taken from the reserve. */
+  /** What the room has taken from the reserve. */
   readonly overdraft: number
 }
 
@@ -57,6 +57,10 @@ export const manifestNumber = -1
 export const sizeOf = ({ data }: Pick<Entry, 'data'>): number => data.length + entryOverheadBytes
 export const usedBytesOf = (log: StoredLog | undefined): number =>
   log === undefined ? 0 : log.snapshotBytes + log.endOffset - log.baseOffset
+
+/** How large a room may be without its reserve. It keeps what it had when its limit fell. */
+export const grantedBytesOf = (log: StoredLog | undefined, allowedBytes: number): number =>
+  Math.max(allowedBytes, usedBytesOf(log) - (log?.overdraft ?? 0))
 
 /** @throws HarmonyError VERSION_MISMATCH, VALIDATION */
 export async function claimDatabase(db: Database): Promise<void> {

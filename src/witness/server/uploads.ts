@@ -3,10 +3,10 @@
  *
  * WIT4  The witness drops entries only behind a complete, durable snapshot.
  */
-import { type Answer, chunkBytes } from '../wire.ts'
-import { dayMs, reserveOf } from './limits.ts'
+import { type Answer, chunkBytes, reserveOf } from '../wire.ts'
+import { dayMs } from './limits.ts'
 import { hasEntry } from './log.ts'
-import { type Head, type Transfer, type Upload, usedBytesOf } from './store.ts'
+import { grantedBytesOf, type Head, type Transfer, type Upload, usedBytesOf } from './store.ts'
 
 export type Objection = Pick<Answer<'declined'>, 'why' | 'message'>
 
@@ -15,6 +15,8 @@ const retainedBytesMin = 1024 * 1024
 
 export interface UploadFacts {
   readonly allowedBytes: number
+  /** See `graceOf`. */
+  readonly toleratedBytes: number
   isConnected(device: Transfer['device']): boolean
 }
 
@@ -27,9 +29,9 @@ export function objectionTo(next: Upload, head: Head, facts: UploadFacts): Objec
   if (isBehind || isForeign || next.snapshot === log?.snapshot)
     return { why: 'outdated', message: 'the snapshot does not continue the log' }
   const { allowedBytes } = facts
-  const bytesMax =
-    log === undefined ? allowedBytes : Math.max(allowedBytes + reserveOf(allowedBytes), log.snapshotBytes)
-  if (next.bytes > bytesMax)
+  const granted = grantedBytesOf(log, facts.toleratedBytes)
+  const bytesMax = log === undefined ? allowedBytes : Math.max(granted + reserveOf(granted), log.snapshotBytes)
+  if (Math.max(1, next.bytes) > bytesMax)
     return { why: 'quota', message: `the room has ${next.bytes} bytes, and the witness has space for ${allowedBytes}` }
   return waitsForOther(next, head, facts) ? { why: 'later', message: 'another device transfers a snapshot' } : undefined
 }
