@@ -34,6 +34,12 @@ const healths = {
   left: ['Left', 'warn'],
 } as const
 
+/** A room with a full witness has a leader, but takes no writes. */
+function healthOf({ health, witness = 'ok' }: Answer<'overview'>['status']): readonly [string, string] {
+  if (witness === 'ok' || witness === 'joining') return healths[health]
+  return [`Witness ${witness}`, health === 'no-quorum' ? 'bad' : 'warn']
+}
+
 export interface FrameOptions {
   readonly names: readonly PanelName[]
   readonly first?: string | undefined
@@ -94,7 +100,7 @@ export function createFrame(source: Source, { names, first, pageRows, extras = [
 
   function showOverview({ status, spaces: all }: Answer<'overview'>): void {
     isGuest = status.guest !== undefined || status.access !== undefined
-    const [text, tone] = healths[status.health]
+    const [text, tone] = healthOf(status)
     const role = status.access === 'member' ? 'Member' : status.access === false ? 'No access' : 'Guest'
     showHealth(isGuest ? `${role}, ${tone === 'good' ? 'online' : 'offline'}` : text, tone)
     const before = spaces.value

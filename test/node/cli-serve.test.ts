@@ -76,6 +76,23 @@ interface Status {
 
 const votersOf = ({ members }: Status): number => members.filter(member => member.role === 'voter').length
 
+test('status shows the witness, and that the room waits for it', { timeout: testMsMax }, async () => {
+  const server = await startSignalingServer({ port: 0, witness: { dir: folder.in('witness') } })
+  const status = () =>
+    expect.poll(async () => (await harmonydb(['status', '--dir', folder.in('db')])).out, { timeout: 40_000 })
+  try {
+    const laptop = await open({ name: 'laptop', storage: 'memory' })
+    writeFileSync(folder.in('link'), await laptop.cluster.share({ via: server.url }))
+    await laptop.cluster.setWitness(true)
+    await laptop.close()
+    await joined(await serve('db', '--link-file', folder.in('link')))
+    await status().toMatch(/only the witness votes\nwitness +ok: .*leader, learner, no vote, self/s)
+  } finally {
+    await server.close()
+  }
+  await status().toMatch(/witness +unreachable: .*waits for +the witness, not seen/s)
+})
+
 describe('serve alone', () => {
   test('Ctrl-C under npm, which sends the signal twice, ends it in order', async () => {
     const peer = await serve('db')

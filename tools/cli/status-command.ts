@@ -1,6 +1,6 @@
 /** `harmonydb status` and `members`: the state of a peer, and the members of its cluster. */
 import { resolve } from 'node:path'
-import { type Database, keyToText, type Member } from '../../src/index.ts'
+import { type ClusterStatus, type Database, keyToText, type Member } from '../../src/index.ts'
 import { type CommonOptions, withTarget } from './data-commands.ts'
 import { describe, usage } from './exit-status.ts'
 import { askHost } from './host-target.ts'
@@ -9,6 +9,15 @@ import { isOfHost } from './target.ts'
 
 const startMsMax = 2_000
 const reasonMsMax = 1_000
+
+const witnessMeanings = {
+  joining: 'it is getting the data, or this peer is connecting to it',
+  ok: 'it has all data',
+  unreachable: 'this peer has no connection to it',
+  full: 'delete data, or raise its limits',
+  refused: 'the server has none, or does not admit this peer or room',
+  lost: 'it lacks commits that this peer has',
+}
 
 export async function status(options: CommonOptions, output: Output): Promise<void> {
   if (options.room === undefined && options.dir !== undefined && isOfHost(options.dir))
@@ -25,16 +34,18 @@ export async function status(options: CommonOptions, output: Output): Promise<vo
     }
     const { storage, cache, log, prepared, spaces } = numbers
     const room = options.room ?? cluster.room
+    const nameOf = (id: string) => (cluster.witness && !members.some(one => one.id === id) ? 'the witness' : id)
     const lines = [
       `directory  ${dir} (${through === 'peer' ? 'through the running peer' : 'no running peer'})`,
       `peer       ${cluster.self}, ${cluster.role}`,
       `cluster    ${cluster.clusterId}, ${room === undefined ? 'no room' : `room ${room}`}`,
-      `voters     ${cluster.voters === 'everyone' ? 'every member may vote' : 'while the room has servers, only they vote'}`,
+      `voters     ${shownVoters(cluster, members)}`,
+      ...(cluster.witness === undefined ? [] : [`witness    ${cluster.witness}: ${witnessMeanings[cluster.witness]}`]),
       `level      ${cluster.level}`,
       `health     ${cluster.health}, leader ${cluster.leader ?? 'none'}, term ${cluster.term}`,
       ...(reason === undefined ? [] : [`reason     ${reason}`]),
       ...(cluster.waitingFor ?? []).map(
-        ({ id, lastSeenMs }) => `waits for  ${id}, not seen since ${new Date(lastSeenMs).toISOString()}`,
+        ({ id, lastSeenMs }) => `waits for  ${nameOf(id)}, not seen since ${new Date(lastSeenMs).toISOString()}`,
       ),
       `log        last ${cluster.lastIndex}, committed ${cluster.commitIndex}, applied ${cluster.appliedIndex}, ${log.syncs} syncs`,
       `storage    ${storage.keys} keys, ${storage.bytes} bytes, log ${storage.logBytes} bytes, ${storage.durability}`,
@@ -110,10 +121,15 @@ async function hasStarted(db: Database): Promise<void> {
   unsubscribe()
 }
 
+function shownVoters({ witness, voters }: ClusterStatus, all: readonly Member[]): string {
+  if (witness !== undefined && all.every(({ role }) => role === 'learner')) return 'only the witness votes'
+  return voters === 'everyone' ? 'every member may vote' : 'while the room has servers, only they vote'
+}
+
 function shownMember({ id, role, state, kind, server, essential, leader, link, rttMs }: Member): string {
   const latency = rttMs === undefined ? '' : `, ${rttMs.toFixed(1)} ms`
   const medium = link === undefined ? '' : ` over ${link}`
-  const place = role === 'learner' ? 'learner, no vote' : `${leader ? 'leader, ' : ''}voter`
+  const place = `${leader ? 'leader, ' : ''}${role === 'learner' ? 'learner, no vote' : 'voter'}`
   const loss = essential ? '; without it the room cannot write' : ''
   return `${id}, ${server ? 'server' : kind}, ${place}, ${state}${medium}${latency}${loss}`
 }

@@ -1,7 +1,7 @@
 /** The members as a list (`mesh-drawing.ts` draws them). Rows are updated in place. */
 import type { ClusterStatus, Member } from '../../../src/api/types.ts'
 import { el, moveFocus, setData, setText, svg } from '../dom.ts'
-import { formatCount, formatMs, shortId } from '../format.ts'
+import { countOf, formatCount, formatMs, shortId } from '../format.ts'
 import { drawMesh, nameOf } from './mesh-drawing.ts'
 
 export interface Members {
@@ -107,6 +107,8 @@ const rttText = (member: Member): string => (member.rttMs === undefined ? '' : f
 
 function summary(members: readonly Member[], status: ClusterStatus): string {
   if (members.length === 0) return 'no members yet'
+  if (status.witness !== undefined && members.every(member => member.role === 'learner'))
+    return `${countOf(members.length, 'member')}. The witness votes, so any one device can commit`
   if (members.length === 1) return '1 member. With three, any one can crash'
   const voters = members.filter(member => member.role === 'voter').length
   const learners = members.length - voters

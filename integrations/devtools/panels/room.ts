@@ -47,15 +47,17 @@ export function roomPanel({ source, isGuest }: PanelContext): Panel {
   return { element: el('div', { class: 'room' }, bar, alert.element, checks, members.element), polls: [reading] }
 }
 
-function factsOf({ status, storage }: Answer<'room'>, isGuest: boolean): Record<string, string | undefined> {
+function factsOf({ status, storage, members }: Answer<'room'>, isGuest: boolean): Record<string, string | undefined> {
   const { room = isGuest ? undefined : 'none', guest, access, level } = status
   const stored = `${countOf(storage.keys, 'key')}, ${formatBytes(storage.bytes)}`
+  const nameOf = (id: string) => (status.witness && !members.some(one => one.id === id) ? 'the witness' : shortId(id))
   const missing = status.waitingFor?.map(
-    ({ id, lastSeenMs }) => `${shortId(id)} since ${new Date(lastSeenMs).toLocaleString()}`,
+    ({ id, lastSeenMs }) => `${nameOf(id)} since ${new Date(lastSeenMs).toLocaleString()}`,
   )
   if (!isGuest)
     return {
       Room: room,
+      Witness: status.witness,
       'Waiting for': missing?.join('; ') || undefined,
       Level: level?.toString(),
       Applied: formatCount(status.appliedIndex),
