@@ -1,8 +1,6 @@
-/**
- * A page of `devtools.spec.ts`: a guest's app with the devtools, whose panel is in a shadow root.
- */
+/** An app with the devtools, whose panel is in a shadow root. */
 import { mountDevtools } from '../../integrations/devtools/entry.ts'
-import { openDatabase } from '../../platform/browser/page/entry.ts'
+import { type Database, openDatabase } from '../../platform/browser/page/entry.ts'
 import { collections, mine } from '../conformance/ways/app.ts'
 
 const all = <E extends HTMLElement>(selector: string): E[] => [
@@ -15,6 +13,17 @@ export async function start(name: string, guest: string): Promise<void> {
   mountDevtools(db, { open: true })
   press('Documents')
 }
+
+let shared: Database
+
+export async function startWithWitness(via: string): Promise<void> {
+  shared = await openDatabase('shared')
+  await shared.cluster.share({ via, witness: true })
+  mountDevtools(shared, { open: true })
+  press('Room')
+}
+
+export const unplug = () => shared.cluster.partition(true)
 
 /** Of the elements that are visible. */
 export const texts = (selector: string): string[] =>

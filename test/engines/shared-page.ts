@@ -95,7 +95,9 @@ export const members = () => db.cluster.members().map(({ id }) => id)
 export const connectedMembers = () => db.cluster.members().filter(({ state }) => state === 'connected').length
 export const tryJoin = (room: string, secret: string, timeoutMs?: number) =>
   outcomeOf(() => db.cluster.join({ room, secret, timeoutMs }))
-export const share = (via: string) => db.cluster.share({ via })
+export const share = (via: string, witness?: boolean) => db.cluster.share({ via, witness })
+export const join = (link: string) => db.cluster.join(link)
+export const setWitness = (isWanted: boolean) => db.cluster.setWitness(isWanted)
 /** Returns the keys of the conflicts. */
 export const merge = async (link: string) =>
   (await db.cluster.join(link, { onConflict: 'merge' })).conflicts.map(({ key }) => `${key}`)
