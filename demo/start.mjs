@@ -1,8 +1,8 @@
 /**
  * `npm start`: from a fresh clone to a running demo. Installs and builds what is missing or
- * outdated, then runs one `harmonydb serve`: a Node peer in the demo's room, with signalling and
- * the built page on the same address. Ends with Ctrl-C. Plain JavaScript, because it runs before
- * anything is installed.
+ * outdated, then runs one `harmonydb serve`: a Node peer in the demo's room, with signalling, a
+ * witness and the built page on the same address. Ends with Ctrl-C. Plain JavaScript, because it
+ * runs before anything is installed.
  */
 import { spawn, spawnSync } from 'node:child_process'
 import { mkdirSync, readdirSync, rmSync, statSync } from 'node:fs'
@@ -29,10 +29,10 @@ const help = `npm start -- [options]
 
   --port PORT   the demo's port (default: ${portFirst}, or the next free one)
   --lan         let phones and other devices of the local network in
-  --fresh       delete what the Node peer stored in earlier runs
+  --fresh       delete what the Node peer and the witness stored in earlier runs
   --help        show this help
 
-Installs and builds what is needed, then serves the demo, signalling and one Node peer on ${ownMachine} until Ctrl-C.`
+Installs and builds what is needed, then serves the demo, signalling, a witness and one Node peer on ${ownMachine} until Ctrl-C.`
 
 const { port: asked, fresh, lan } = parseArguments(process.argv.slice(2))
 const outside = lan ? addressOutside() : undefined
@@ -127,7 +127,8 @@ function run(chosen) {
   const serve = ['dist/node/cli.js', 'serve', '--json', '--name', 'node-peer', '--dir', peerDirectory]
   const where = ['--host', host, '--port', String(chosen), '--web', 'dist/demo', '--room', room]
   const rules = ['--rules', 'demo/office/rules.mjs']
-  const peer = spawn(process.execPath, [...serve, ...where, ...rules], {
+  const witness = ['--witness-dir', join(data, 'witness')]
+  const peer = spawn(process.execPath, [...serve, ...where, ...rules, ...witness], {
     cwd: root,
     stdio: ['ignore', 'pipe', 'inherit'],
     env: { ...process.env, HARMONYDB_SECRET: secret },

@@ -23,7 +23,7 @@ const contentSecurityPolicy: Plugin = {
 }
 
 /** The demos, in the order of the navigation. */
-const pages = { 'index.html': 'Box office', 'bank.html': 'Bank', 'cluster.html': 'Cluster' }
+const pages = { 'index.html': 'Box office', 'witness.html': 'Witness', 'bank.html': 'Bank', 'cluster.html': 'Cluster' }
 
 const styles = ['./page/style.css', './page/parts.css']
 const head = `
@@ -63,6 +63,8 @@ export default defineConfig({
     emptyOutDir: true,
     target: 'es2022',
     sourcemap: true,
+    // In kB. The core is one chunk.
+    chunkSizeWarningLimit: 1000,
     // Hides the build's timing warnings from visitors who start the demo.
     rolldownOptions: {
       input: Object.keys(pages).map(here),

@@ -14,6 +14,7 @@ import { type BrowserContext, expect, type Locator, type Page } from '@playwrigh
 import { pause } from '../../demo/page/pace.ts'
 import { readSettings } from '../../demo/page/settings.ts'
 import { attachSignaling } from '../../platform/node/signaling/server.ts'
+import { openWitness } from '../../platform/node/witness/open.ts'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const site = join(root, 'dist/demo')
@@ -34,12 +35,13 @@ export interface DemoSite {
 }
 
 /** Serves the page and, by default, signalling on a free port. */
-export async function startSite(signaling = true): Promise<DemoSite> {
+export async function startSite(signaling = true, witnessDir?: string): Promise<DemoSite> {
   if (!existsSync(join(site, 'index.html'))) throw new Error('build the demo first: npx vite build demo')
   const server = http.createServer((request, response) => {
     void serveFile(request.url ?? '/', response)
   })
-  const introductions = signaling ? attachSignaling(server) : undefined
+  const witness = witnessDir === undefined ? undefined : await openWitness({ dir: witnessDir })
+  const introductions = signaling ? attachSignaling(server, { witness }) : undefined
   await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))
   const { port } = server.address() as AddressInfo
   return {
@@ -47,6 +49,7 @@ export async function startSite(signaling = true): Promise<DemoSite> {
     signalUrl: `ws://127.0.0.1:${port}/signal`,
     async stop() {
       await introductions?.close()
+      await witness?.close()
       server.closeAllConnections()
       await new Promise(resolve => server.close(resolve))
     },

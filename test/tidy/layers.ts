@@ -230,6 +230,11 @@ interface Exception {
 
 const exceptions: readonly Exception[] = [
   {
+    from: 'demo/witness/stored-log.ts',
+    to: /^(src\/(base|cluster\/witness|core|raft|witness)|platform\/browser\/worker)\//,
+    why: 'the demo shows the encrypted entries of a witness, which no public call returns',
+  },
+  {
     from: 'tools/cli/stored-collections.ts',
     to: /^src\/(api|collections|core|database)\//,
     why: 'commands take the collections from the catalog; the file is loaded only for documents',

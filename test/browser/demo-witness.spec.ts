@@ -1,0 +1,64 @@
+/** The demo's page with a witness. */
+import { expect, type Page, test } from '@playwright/test'
+import { startSite } from './demo-kit.ts'
+
+const seat = (page: Page, name: string) => page.getByRole('button', { name: `Seat ${name}` })
+
+async function sell(page: Page, number: number): Promise<void> {
+  await expect(page.getByTestId('till').last()).toHaveAttribute('data-state', 'ready')
+  await seat(page, `${number}, free`).last().click()
+  await expect(page.getByTestId('message').last()).toHaveText(`Seat ${number} is yours.`)
+}
+
+test('a new till finds the seats of closed ones, beside the bytes of the witness', async ({ page, browser }, info) => {
+  const site = await startSite(true, info.outputPath('witness'))
+  const phone = await browser.newPage({ viewport: { width: 360, height: 740 }, colorScheme: 'dark' })
+  try {
+    await page.goto(`${site.url}witness.html`)
+    await sell(page, 12)
+    await expect(page.getByTestId('stored')).toHaveText(/^[\d,]+ bytes/)
+    const newest = page.locator('dd').first()
+    await expect(newest).toHaveText(/^(\w\w ){40}/)
+    const before = (await newest.textContent())!
+    await page.getByTestId('open-till').click()
+    await sell(page, 13)
+    await expect(newest).not.toHaveText(before)
+
+    await page.getByTestId('close-all').click()
+    await expect(page.getByText('All tills are closed')).toBeVisible()
+    await expect.poll(() => page.workers().length).toBe(0)
+    await page.getByTestId('open-till').click()
+    await sell(page, 14)
+    await expect(seat(page, '13, Bob’s')).toBeVisible()
+    await seat(page, '12, Ada’s').click()
+    await expect(page.getByTestId('message')).toHaveText('Seat 12: taken by Ada.')
+    await page.screenshot({ path: info.outputPath('wide.png'), fullPage: true })
+
+    const address = page.url()
+    await page.close()
+    await phone.goto(address)
+    await sell(phone, 15)
+    await expect(seat(phone, '14, Cleo’s')).toBeVisible()
+    await expect(phone.locator('dd')).toHaveCount(5)
+    await phone.screenshot({ path: info.outputPath('narrow.png'), fullPage: true })
+    expect(await phone.evaluate(() => document.documentElement.scrollWidth)).toBe(360)
+  } finally {
+    await phone.close()
+    await site.stop()
+  }
+})
+
+for (const [signaling, text] of [
+  [true, 'This server has no witness'],
+  [false, 'The witness cannot be reached'],
+] as const)
+  test(`the page says what is missing: ${text}`, async ({ page }) => {
+    const site = await startSite(signaling)
+    try {
+      await page.goto(`${site.url}witness.html`)
+      await expect(page.getByTestId('stored')).toContainText(text)
+      await expect(page.getByTestId('close-all')).toBeDisabled()
+    } finally {
+      await site.stop()
+    }
+  })
