@@ -1,4 +1,6 @@
 /** A day with `examples/notes`. */
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
 import type { Tab } from '../engines/driver/tab.ts'
 import { until } from '../engines/driver/until.ts'
 import { expect, expectNothingUncaught, fill, isStored, labelled, reconnect, shows, test } from './fixtures.ts'
@@ -14,6 +16,21 @@ async function write(tab: Tab, title: string, body = '', tags = ''): Promise<voi
   await fill(tab, labelled('Tags'), tags)
   await tab.press('Done')
   await shows(tab, 'dialog')
+}
+
+async function linkOf(tab: Tab): Promise<string> {
+  await tab.press('Sync to my phone')
+  const address = await until('the link', () =>
+    tab.run(() => document.querySelector<HTMLInputElement>('[name=address]')?.value),
+  )
+  await tab.press('Done')
+  return new URL(address).hash
+}
+
+async function continueOn(tab: Tab): Promise<void> {
+  await tab.run(() => void Object.assign(window, { confirm: () => true }))
+  await tab.press('Continue on this device')
+  await shows(tab, '.trouble')
 }
 
 async function choosePhoto(selector: string): Promise<void> {
@@ -88,12 +105,7 @@ test('notes are written alone, synced to a phone, and deleted', async ({ app, ne
   await titles(before, 'Milk')
   await shows(before, '.waits')
   await before.close()
-  await second.press('Sync to my phone')
-  const address = await until('the link', () =>
-    second.run(() => document.querySelector<HTMLInputElement>('[name=address]')?.value),
-  )
-  await second.press('Done')
-  const mobile = await newTab(phone.url + new URL(address).hash)
+  const mobile = await newTab(phone.url + (await linkOf(second)))
 
   await test.step('sync, with notes on both devices', async () => {
     await mobile.press('Sync both')
@@ -113,13 +125,17 @@ test('notes are written alone, synced to a phone, and deleted', async ({ app, ne
     await mobile.reload()
     await write(mobile, 'Eggs')
     all.unshift('Eggs')
-    await status(mobile, 'Offline, changes wait here')
+    await status(mobile, 'Not synced, changes wait here')
+    await shows(mobile, '.trouble')
     await titles(mobile, ...all)
     await shows(mobile, '.waits strong', 'Eggs')
   })
 
   laptop.mend()
   await reconnect(phone, mobile)
+  // The laptop is still off.
+  await status(mobile, 'Synced')
+  await shows(mobile, '.waits')
   const [third, fourth] = [await newTab(laptop.url), await newTab(laptop.url)]
   await test.step('log out and delete', async () => {
     for (const tab of [third, fourth]) await titles(tab, ...all)
@@ -130,7 +146,6 @@ test('notes are written alone, synced to a phone, and deleted', async ({ app, ne
     await third.press('Start again')
     await shows(third, '.empty', 'No notes yet.')
     await status(third, 'On this device')
-    // The phone has the vote now.
     await mobile.press('Lisbon')
     await mobile.press('Delete')
     await titles(mobile, ...all.slice(0, -1))
@@ -142,6 +157,62 @@ test('notes are written alone, synced to a phone, and deleted', async ({ app, ne
     await shows(third, '.empty', 'No notes yet.')
   })
   expectNothingUncaught(first, second, third, fourth, before, mobile)
+})
+
+test('without a witness, the phone waits for the laptop, or continues @once', async ({ app, newDevice, newTab }) => {
+  await app.start('start', { WITNESS: 'off' })
+  const [laptop, phone] = [await newDevice(), await newDevice()]
+  const first = await newTab(laptop.url)
+  await write(first, 'Lisbon')
+  const mobile = await newTab(phone.url + (await linkOf(first)))
+  await mobile.press('Sync both')
+  await shows(mobile, 'dialog')
+  await status(mobile, 'Synced on 2 devices')
+  await first.close()
+  await write(mobile, 'Eggs')
+  await shows(mobile, '.trouble p', expect.stringContaining('Waiting for your other device'))
+  await shows(mobile, '.waits strong', 'Eggs')
+  await continueOn(mobile)
+  await shows(mobile, '.waits')
+  await mobile.press('Lisbon')
+  await fill(mobile, labelled('Title'), 'Lisboa')
+  await mobile.press('Done')
+
+  const back = await newTab(laptop.url)
+  await back.press('Lisbon')
+  await fill(back, labelled('Title'), 'Porto')
+  await back.press('Done')
+  await titles(back, 'Porto')
+  await shows(back, '.waits')
+  await back.press('Merge my notes')
+  for (const tab of [back, mobile]) {
+    await fill(tab, labelled('Order'), 'byTitle')
+    await titles(tab, 'Eggs', 'Lisboa', 'Porto')
+    await status(tab, 'Synced on 2 devices')
+    await shows(tab, '.trouble')
+  }
+  expectNothingUncaught(first, mobile, back)
+})
+
+test('one device refills a witness that has lost the notes @once', async ({ app, newDevice, newTab }) => {
+  await app.start()
+  const [laptop, phone] = [await newDevice(), await newDevice()]
+  const first = await newTab(laptop.url)
+  await write(first, 'Lisbon')
+  const link = await linkOf(first)
+  await status(first, 'Synced')
+  await isStored(first)
+  await app.stop()
+  rmSync(join(app.folder, '.harmonydb'), { recursive: true })
+  await app.start()
+  await reconnect(laptop, first)
+  await shows(first, '.trouble p', expect.stringContaining('The server has lost changes'))
+  await continueOn(first)
+  await status(first, 'Synced')
+  await first.close()
+  const mobile = await newTab(phone.url + link)
+  await mobile.press('Sync both')
+  await titles(mobile, 'Lisbon')
 })
 
 test('it compiles against the packed types @once', ({ app }) => {

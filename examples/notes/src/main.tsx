@@ -2,14 +2,22 @@
 import { deleteDatabase } from 'harmonydb'
 import { mountDevtools } from 'harmonydb/devtools'
 import { useDatabase } from 'harmonydb/react'
-import { StrictMode, useEffect } from 'react'
+import { StrictMode, useEffect, useState } from 'react'
 import { createRoot } from 'react-dom/client'
 import { Notes } from './notes.tsx'
 import { openNotes } from './schema.ts'
 import { Invitation, Refusals, Share, Status } from './sync.tsx'
+import { Trouble } from './trouble.tsx'
 
 function App() {
-  const notes = useDatabase([], openNotes)
+  const [isSplit, setSplit] = useState(false)
+  const notes = useDatabase([], onEvent =>
+    openNotes(event => {
+      if (event.type === 'error' && event.error.code === 'ROOM_CONFLICT') setSplit(true)
+      if (event.type === 'deleted' || (event.type === 'member' && event.change === 'joined')) setSplit(false)
+      onEvent(event)
+    }),
+  )
   const { db } = notes
   useEffect(() => db && mountDevtools(db), [db])
 
@@ -39,6 +47,7 @@ function App() {
         </button>
       </header>
       <Invitation db={db} />
+      <Trouble db={db} isSplit={isSplit} onSettled={() => setSplit(false)} />
       <Refusals db={db} />
       <Notes db={db} />
     </>

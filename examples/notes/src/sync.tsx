@@ -1,4 +1,4 @@
-/** All that the app knows of other devices. The notes themselves need no change for it. */
+/** Syncing with other devices. The notes themselves need no change for it. */
 import { useCluster, useLive } from 'harmonydb/react'
 import { useState } from 'react'
 import { renderSVG } from 'uqr'
@@ -6,22 +6,30 @@ import { Dialog } from './dialog.tsx'
 import type { Db } from './schema.ts'
 
 export function Status({ db }: { db: Db }) {
-  const { health, members } = useCluster(db)
+  const { health, members, witness } = useCluster(db)
   const waiting = useLive(db.drafts)?.filter(draft => draft.state !== 'refused').length
   const others = members.filter(member => member.state === 'connected').length
   if (health === 'solo') return <p role="status">On this device</p>
-  if (health !== 'ok') return <p role="status">Offline{waiting ? ', changes wait here' : ''}</p>
-  if (others === 0) return <p role="status">No other device is online</p>
+  if (health === 'electing') return <p role="status">Connecting…</p>
+  if (health !== 'ok') return <p role="status">Not synced{waiting ? ', changes wait here' : ''}</p>
+  if (witness === 'full') return <p role="status">The server is full. Delete some notes</p>
+  if (witness === 'joining' || waiting) return <p role="status">Syncing, keep the app open</p>
+  if (witness !== 'ok' && others === 0) return <p role="status">No other device is online</p>
   return (
     <p role="status" className="online">
-      Synced on {others + 1} devices
+      Synced{others > 0 && ` on ${others + 1} devices`}
     </p>
   )
 }
 
 export function Share({ db }: { db: Db }) {
   const [address, setAddress] = useState('')
-  const share = async () => setAddress(new URL(`#${await db.cluster.share({ via: '/signal' })}`, location.href).href)
+  // The witness keeps the notes, encrypted, so the devices need not be on together.
+  const share = () =>
+    db.cluster.share({ via: '/signal', witness: true }).then(
+      link => setAddress(new URL(`#${link}`, location.href).href),
+      error => alert(error.message),
+    )
   return (
     <>
       <button type="button" onClick={share}>
@@ -51,7 +59,7 @@ export function Invitation({ db }: { db: Db }) {
     setLink('')
   }
   const join = () => {
-    setNews('Looking for the other device…')
+    setNews('Looking for your notes…')
     db.cluster.join(link, { onConflict: 'merge' }).then(close, error => setNews(error.message))
   }
   if (link === '') return null

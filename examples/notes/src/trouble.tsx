@@ -1,0 +1,52 @@
+/** The ways out when syncing has stopped. Only the user knows whether a device is off, or gone. */
+import { useCluster } from 'harmonydb/react'
+import { useState } from 'react'
+import type { Db, Note } from './schema.ts'
+
+export function Trouble({ db, isSplit, onSettled }: { db: Db; isSplit: boolean; onSettled: () => void }) {
+  const { witness, waitingFor, members } = useCluster(db)
+  const [isBusy, setBusy] = useState(false)
+  const isLost = witness === 'lost'
+  // A witness is no member, so this holds only where the devices vote.
+  const lacksDevice = members.some(member => waitingFor?.some(({ id }) => id === member.id))
+  const run = (work: Promise<unknown>) => {
+    setBusy(true)
+    work.then(onSettled, error => alert(error.message)).finally(() => setBusy(false))
+  }
+  const recover = () => {
+    if (confirm('Changes that only your other devices have will be missing here. Continue?'))
+      run(db.cluster.recover({ confirmDataLoss: true }))
+  }
+  if (!isLost && !isSplit && !lacksDevice) return null
+  return (
+    <aside className="panel row trouble">
+      <p className="grow title">
+        {isLost
+          ? 'The server has lost changes. Continue on the device with the newest notes, then merge on the others.'
+          : isSplit
+            ? 'One of your devices has continued without the others.'
+            : 'Waiting for your other device. Open Notes there, or go on without it.'}
+      </p>
+      {(isLost || !isSplit) && (
+        <button type="button" disabled={isBusy} onClick={recover}>
+          Continue on this device
+        </button>
+      )}
+      {(isLost || isSplit) && (
+        <button type="button" disabled={isBusy} onClick={() => run(merge(db))}>
+          Merge my notes
+        </button>
+      )}
+    </aside>
+  )
+}
+
+/** A note that differs on the two sides is kept twice. */
+async function merge(db: Db) {
+  await db.cluster.join(await db.cluster.share(), { onConflict: 'merge' })
+  for await (const { collection, value, dismiss } of db.cluster.conflicts()) {
+    if (collection !== 'notes') continue
+    await db.collections.notes.insert({ ...(value as Note), id: crypto.randomUUID() })
+    await dismiss()
+  }
+}
