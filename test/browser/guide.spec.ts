@@ -1,6 +1,6 @@
 /** The app that docs/guide.md builds, exactly as it stands there, in three tabs. */
 import { expect, type Page, test } from '@playwright/test'
-import { startSignalingServer } from '../../platform/node/signaling/server.ts'
+import { startSignalingServer } from '../../platform/node/entry.ts'
 import { readExamples } from '../examples/markdown.ts'
 import { serveApp } from './program-site.ts'
 
@@ -18,14 +18,15 @@ async function clickTogether(tabs: readonly Page[], id: number): Promise<void> {
   await tabs[0]!.evaluate(() => new BroadcastChannel('click').postMessage(undefined))
 }
 
-test('the guide builds a booking app that sells each seat once', async ({ browser, context }) => {
+test('the guide builds a booking app that sells each seat once', async ({ browser, context }, info) => {
   test.slow()
   const [guide] = readExamples('ts guide')
   const { text } = guide!
   expect(text.split('\n').filter(line => line.trim() !== '').length).toBeLessThanOrEqual(linesMax)
-  const signaling = await startSignalingServer({ port: 0 })
+  const signaling = await startSignalingServer({ port: 0, witness: { dir: info.outputPath('witness') } })
   const { url, stop } = await serveApp(text.replace('ws://localhost:8787', signaling.url))
   const elsewhere = await browser.newContext()
+  const third = await browser.newContext()
   try {
     const tabs = await Promise.all([0, 1, 2].map(() => context.newPage()))
     await Promise.all(tabs.map(tab => tab.goto(url)))
@@ -62,8 +63,15 @@ test('the guide builds a booking app that sells each seat once', async ({ browse
     await later.goto(url)
     await seat(later, 11).click()
     await expect(seat(tabs[1]!, 11)).toHaveText(/^11: guest/)
+
+    // A new device finds the seats while all others are off.
+    await Promise.all([later, ...context.pages()].map(tab => tab.close()))
+    const alone = await third.newPage()
+    await alone.goto(invitation)
+    await expect(seat(alone, 11)).toHaveText(/^11: guest/)
   } finally {
     await elsewhere.close()
+    await third.close()
     await signaling.close()
     await Promise.all(context.pages().map(tab => tab.close()))
     stop()
