@@ -210,7 +210,8 @@ export class Peer {
     // FORK7. No election will come, and `recover` must work as soon as it is advised.
     if (health === 'electing' && this.voteCheck.verdict !== undefined) return 'no-quorum'
     if ((health !== 'electing' && health !== 'no-quorum') || this.paused !== undefined) return health
-    const outlook = this.witness.standing?.outlook
+    const { outlook, status } = this.witness.standing ?? {}
+    if (outlook !== undefined && status === 'unreachable' && !this.group.isElecting) return 'no-quorum'
     return outlook === 'never' ? 'no-quorum' : outlook === 'soon' ? 'electing' : health
   }
 
@@ -514,6 +515,7 @@ export class Peer {
       replica: () => this.replica,
       isLinked: peer => this.links.adverts.has(peer),
       isWorking: () => this.host.state().phase.type === 'member' && this.group.leader !== undefined,
+      isArriving: () => isArriving(this.host.state(), this.host.clientClock.now()),
       guarded: run => this.guarded(run),
       forked: () => soon(() => this.forked(false)),
       onLink: witness => soon(() => this.group.linksChanged(witness)),

@@ -15,6 +15,7 @@ import type {
   Recovered,
   ShareOptions,
 } from '../api/types.ts'
+import { isHarmonyError } from '../base/errors.ts'
 import { isId128 } from '../base/ids.ts'
 import { partsOf } from '../core/encoding/key.ts'
 import { coreShare, type GivenJoin } from '../core/join-options.ts'
@@ -49,8 +50,15 @@ export class ClusterFacade implements Cluster {
   async share(options?: ShareOptions): Promise<string> {
     this.assertOpen()
     const core = asPeer(this.core, 'share the database')
+    const isNew = core.statusSnapshot().cluster.room === undefined
     const link = await core.share(coreShare(options, this.addressOf))
-    if (options?.witness === true) await core.setWitness(true, false)
+    if (options?.witness !== true) return link
+    await core.setWitness(true, false).catch(async error => {
+      // The caller gets no link, so the room must not stay.
+      const isRefused = isHarmonyError(error, 'VALIDATION') || isHarmonyError(error, 'VERSION_MISMATCH')
+      if (isRefused && isNew && core.statusSnapshot().members.length === 1) await core.leave()
+      throw error
+    })
     return link
   }
 

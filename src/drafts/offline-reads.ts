@@ -11,8 +11,9 @@ import type { ReadFallback } from '../database/reader.ts'
 /** A quorum that has not answered in this time counts as lost, until it does. */
 const silentMs = 1_500
 
-const hasNoQuorum = ({ cluster: { health } }: StatusSnapshot): boolean =>
-  health === 'no-quorum' || health === 'electing'
+/** With a witness, each opening begins with a short election, and with older data than the room. */
+const hasNoQuorum = ({ cluster: { health, witness } }: StatusSnapshot): boolean =>
+  health === 'no-quorum' || (health === 'electing' && (witness === undefined || witness === 'unreachable'))
 
 const locally = <O extends CoreReadOptions>(read: O): O => ({ ...read, consistency: 'local' })
 

@@ -161,3 +161,28 @@ test('a device that is not allowed hears why, and a room without a witness stops
   w.witness.isAllowed = () => true
   await w.run(other.db.cluster.setWitness(true))
 })
+
+test('a file with spaces deletes nothing, and a refused share enters no room', async () => {
+  const w = await witnessWorld('import')
+  const { db } = await w.open('other')
+  await w.run(db.space('a').put('k', 1))
+  await expect(w.run(db.cluster.share({ via, witness: true }))).rejects.toThrow('with spaces')
+  expect.soft(db.cluster.status()).toMatchObject({ room: undefined, health: 'solo' })
+  await expect(w.run(w.laptop.db.import(db.export(), { replace: true }))).rejects.toThrow('cannot have spaces')
+  expect(await w.run(w.laptop.db.get('note'))).toBe('milk')
+})
+
+test('D12 the first read waits for a witness that answers, and not for one that is gone', async () => {
+  const w = await witnessWorld('first read', { offline: true })
+  w.laptop.crash('kept')
+  const phone = await w.join('phone')
+  await w.run(phone.db.put('note', 'tea'))
+  phone.crash('kept')
+  w.cluster.shape('laptop', { roundTripMs: 100 })
+  await w.laptop.open()
+  expect(await w.run(w.laptop.db.get('note'))).toBe('tea')
+  w.witness.crash()
+  await phone.open()
+  expect(await w.run(phone.db.get('note'))).toBe('tea')
+  await w.until(phone, { witness: 'unreachable', health: 'no-quorum' }, 2000)
+})

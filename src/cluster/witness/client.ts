@@ -36,6 +36,7 @@ export interface WitnessClientHost {
   isLinked(peer: PeerId): boolean
   /** The peer is a member of its room, and has a leader. */
   isWorking(): boolean
+  isArriving(): boolean
   guarded(run: () => void): void
   forked(): void
   /** Raft messages can pass to this witness from now on, or to none. */
@@ -122,7 +123,10 @@ export class WitnessClient {
 
   get finding(): Finding {
     if (this.stay === undefined)
-      return { type: 'unreachable', cause: 'this peer has not joined the room of its witness' }
+      return {
+        type: this.host.isArriving() ? 'pending' : 'unreachable',
+        cause: 'this peer has not joined the room of its witness',
+      }
     return findingOf(this.server?.state ?? { type: 'none' }, this.host.cluster(), this.host.replica()?.witness)
   }
 

@@ -21,6 +21,7 @@ export interface Destination {
   readonly declared: readonly DeclaredCollection[]
   /** False for a single space. */
   readonly hasSpaces: boolean
+  readonly hasWitness?: boolean
 }
 
 export interface ExportReport {
@@ -85,7 +86,8 @@ export async function checkFor(
 }
 
 /** @throws VALIDATION, TOO_LARGE */
-export function assertSpace({ hasSpaces }: Destination, name: Uint8Array): void {
+export function assertSpace({ hasSpaces, hasWitness }: Destination, name: Uint8Array): void {
+  if (name.length > 0 && hasWitness) throw invalid('the file has spaces, and a room with a witness cannot have spaces')
   if (name.length > 0 && !hasSpaces)
     throw invalid('the file has several spaces; import it with the method of the database')
   if (name.length <= spaceNameBytesMax) return

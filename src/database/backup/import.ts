@@ -66,6 +66,9 @@ export interface Importing {
 export async function importFrom(given: unknown, importing: Importing): Promise<void> {
   const { replace, signal, spool = memorySpool } = importing
   const check = async (stream: unknown) => {
+    // The room may have got a witness while this device was off.
+    if (importing.core.statusSnapshot().cluster.health === 'electing')
+      await unlessAborted(readRow(importing.core), signal, false)
     const checked = await unlessAborted(checkFor(destinationOf(importing), stream), signal, false)
     // Nothing is deleted for a file that the room cannot take.
     await importing.requireLevel(checked.level, writeTimeoutMs)
@@ -91,7 +94,11 @@ export async function importFrom(given: unknown, importing: Importing): Promise<
   }
 }
 
-const destinationOf = ({ declared, whole }: Importing): Destination => ({ declared, hasSpaces: whole !== undefined })
+const destinationOf = ({ declared, whole }: Importing): Destination => ({
+  declared,
+  hasSpaces: whole !== undefined,
+  hasWitness: whole?.statusSnapshot().cluster.witness !== undefined,
+})
 
 /** Without `replace`, the part of a file before its damage is imported. */
 function unlessDamage(error: unknown): void {
