@@ -13,7 +13,7 @@ import type { Clock } from '../platform.ts'
 import { isWitnessed } from '../raft/configuration.ts'
 import { isDrawn } from '../raft/drawn-terms.ts'
 import type { Message } from '../raft/types.ts'
-import { contradicts, hasAllCommands, type LeaderPosition } from '../shard/position.ts'
+import { contradicts, hasAllCommands, type LeaderPosition, shareHistory } from '../shard/position.ts'
 import type { Replica } from '../shard/replica.ts'
 import { epochIdOf } from '../shard/state-machine/epochs.ts'
 import type { Links } from './links.ts'
@@ -183,10 +183,13 @@ export class Ancestry {
   /** FORK4 */
   private decide(from: PeerId, check: Check, leader: LeaderPosition, tailDiffers: boolean): void {
     const { group, replica, links } = this.host
-    const { id, term, lastIndex, configuration } = replica.status()
+    const { id, term, lastIndex, lastTerm, configuration } = replica.status()
     const own = replica.position()
     // A deposed leader may lack what was committed after it.
-    if (own === undefined || term > check.term || !(tailDiffers || contradicts(own, leader)))
+    if (own === undefined || term > check.term) return this.pass(from, check)
+    // The leader's entries may overtake its position by way of the witness. No other has their term.
+    const hasItsEntries = isDrawn(lastTerm) && lastTerm === leader.leadsIn
+    if (hasItsEntries ? shareHistory(own, leader) : !(tailDiffers || contradicts(own, leader)))
       return this.pass(from, check)
     check.stage = 'refuted'
     const { voters } = configuration

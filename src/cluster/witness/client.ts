@@ -19,7 +19,7 @@ import type { WitnessView } from '../life/view.ts'
 import type { PeerJoin } from '../peer-types.ts'
 import type { ReturnReason } from '../wire.ts'
 import { WitnessConnection } from './connection.ts'
-import { chooseServer, type Finding, findingOf, manifestIn, succeeds } from './finding.ts'
+import { chooseServer, type Finding, findingOf, manifestIn, pending, succeeds } from './finding.ts'
 import { WitnessKeys } from './keys.ts'
 import { admission, costOf, entryCostBytes, freeBytes, isSnapshotDue, type Usage } from './quota.ts'
 import { WitnessSession } from './session.ts'
@@ -87,6 +87,7 @@ export class WitnessClient {
       const connection = new WitnessConnection({
         ...{ clock: platform.clock, self, keys },
         isCut: () => this.isCut,
+        voter: () => this.voter,
         isNeeded: () => replica()?.witness !== undefined || !this.host.isWorking(),
         isLeading: () => (replica()?.status().role ?? 'follower') !== 'follower',
         onChange: () => guarded(() => this.changed()),
@@ -127,7 +128,9 @@ export class WitnessClient {
         type: this.host.isArriving() ? 'pending' : 'unreachable',
         cause: 'this peer has not joined the room of its witness',
       }
-    return findingOf(this.server?.state ?? { type: 'none' }, this.host.cluster(), this.host.replica()?.witness)
+    const { server, host } = this
+    const found = findingOf(server?.state ?? { type: 'none' }, host.cluster(), host.replica()?.witness)
+    return found.type === 'vacant' && server!.precedesVoter ? pending : found
   }
 
   /** Undefined in a room without a witness. */
@@ -240,6 +243,8 @@ export class WitnessClient {
     )
       return
     const { type } = this.finding
+    // Only a new pipe can show that the log is lost.
+    if (type === 'pending' && server?.report !== undefined) return server.open()
     this.keepSession(type === 'own' ? server : undefined, replica)
     this.session?.advance()
     const status = replica?.status()
@@ -261,6 +266,11 @@ export class WitnessClient {
   private get unreadable(): HarmonyError | undefined {
     const manifest = this.server?.report?.manifest
     return manifest instanceof HarmonyError && this.host.replica()?.witness === undefined ? manifest : undefined
+  }
+
+  private get voter(): PeerId | undefined {
+    const configuration = this.host.replica()?.status().configuration
+    return configuration && hasWitnessVote(configuration) ? configuration.witness?.id : undefined
   }
 
   private changed(): void {

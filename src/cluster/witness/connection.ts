@@ -40,6 +40,8 @@ export interface ConnectionHost {
   /** For `Peer.partition`. */
   isCut(): boolean
   isLeading(): boolean
+  /** The log that votes, as far as this device knows. */
+  voter(): PeerId | undefined
   /** False in a room that works without a witness. */
   isNeeded(): boolean
   onChange(): void
@@ -59,6 +61,7 @@ export class WitnessConnection {
   private offer: WitnessOffer | undefined
   private channel: Channel<Answer, Request> | undefined
   private openedMs = 0
+  private voterAtOpening: PeerId | undefined
   /** The retry while it is down, and else the limit for an answer. */
   private cancelTimer: Cancel | undefined
 
@@ -68,6 +71,12 @@ export class WitnessConnection {
 
   get report(): Report | undefined {
     return this.state.type === 'open' ? this.state.report : undefined
+  }
+
+  /** The pipe is older than the news that a log votes, so its report may be older than that log. */
+  get precedesVoter(): boolean {
+    const voter = this.host.voter()
+    return voter !== undefined && voter !== this.voterAtOpening
   }
 
   /** The same rendezvous for the mesh, whose socket this connection then shares. */
@@ -130,6 +139,7 @@ export class WitnessConnection {
       onClose: reason => this.channel === channel && this.lose(reason),
     })
     this.channel = channel
+    this.voterAtOpening = host.voter()
     this.openedMs = host.clock.now()
     channel.listen()
     this.send(helloOf(host.keys().access, offer.challenge, host.self))

@@ -28,6 +28,8 @@ export interface Finding {
 export const manifestIn = (report: Report | undefined): Manifest | undefined =>
   report?.manifest instanceof HarmonyError ? undefined : report?.manifest
 
+export const pending: Finding = { type: 'pending', cause: 'the witness has not answered yet' }
+
 const tombstones = {
   removed: 'the witness runs on an old copy of its files, without this room',
   expired: 'the room has expired on the witness',
@@ -41,7 +43,7 @@ export function findingOf(state: ConnectionState, cluster: ClusterId, own: Witne
     return { type: 'refused', code: 'VALIDATION', cause }
   }
   const problem = 'problem' in state ? state.problem : undefined
-  if (problem === undefined) return { type: 'pending', cause: 'the witness has not answered yet' }
+  if (problem === undefined) return pending
   const { code, message } = problem
   if (code === 'NO_QUORUM') return { type: 'unreachable', cause: `the witness cannot be reached: ${message}` }
   return { type: code === 'QUOTA' ? 'full' : 'refused', code, cause: message }
