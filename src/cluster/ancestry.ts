@@ -187,7 +187,8 @@ export class Ancestry {
     const own = replica.position()
     // A deposed leader may lack what was committed after it.
     if (own === undefined || term > check.term) return this.pass(from, check)
-    // The leader's entries may overtake its position by way of the witness. No other has their term.
+    // The leader's entries may overtake its position by way of the witness. No other has their
+    // term.
     const hasItsEntries = isDrawn(lastTerm) && lastTerm === leader.leadsIn
     if (hasItsEntries ? shareHistory(own, leader) : !(tailDiffers || contradicts(own, leader)))
       return this.pass(from, check)

@@ -63,6 +63,13 @@ const breaches: readonly Breach[] = [
     file: 'src/host/backup/replay.ts',
     edits: [['      await sink.write(ops)\n      version = at', 'if (i < 4) await sink.write(ops); version = at']],
   },
+  {
+    promise: 'Strict serializability',
+    fault: 'a linearizable read asks no leader',
+    needs: ['witness'],
+    file: 'src/cluster/clients/reads.ts',
+    edits: [['this.gathering.push({ deadlineMs: this.host.clock.now() + timeoutMs, done })', 'done(undefined)']],
+  },
 ]
 
 afterAll(removeBundles)

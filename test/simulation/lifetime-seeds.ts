@@ -62,4 +62,8 @@ export const lifetimePlans: readonly { readonly plan: LifetimePlan; readonly fla
   ...pinned(rareWithLogins, ofOperators),
   ...pinned(rareWithAll, []),
   ...seedsOf(40, 2000).map(seed => ({ plan: drawLifetimePlan(seed), flags: `--seed ${seed}` })),
+  ...seedsOf(10, 1000).map(seed => ({
+    plan: drawLifetimePlan(seed, { setup: 'witness' }),
+    flags: `--seed ${seed} --setup witness`,
+  })),
 ]
