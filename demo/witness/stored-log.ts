@@ -32,7 +32,7 @@ export function watchStoredLog(link: string, show: (log: StoredLog) => void): vo
   const self = peerId(hexEncode(randomBytes(random, 16)))
   let newest: readonly StoredEntry[] = []
   const connection: WitnessConnection = new WitnessConnection({
-    ...{ clock, self, keys: () => keys, isCut: () => false, isLeading: () => false },
+    ...{ clock, self, keys: () => keys, isCut: () => false, isLeading: () => false, voter: () => undefined },
     onChange() {
       const { type } = connection.state
       if (type === 'none' || type === 'down') show({ type })
