@@ -177,7 +177,7 @@ test('D12 the first read waits for a witness that answers, and not for one that 
   w.laptop.crash('kept')
   const phone = await w.join('phone')
   await w.run(phone.db.put('note', 'tea'))
-  phone.crash('kept')
+  await phone.close()
   w.cluster.shape('laptop', { roundTripMs: 100 })
   await w.laptop.open()
   expect(await w.run(w.laptop.db.get('note'))).toBe('tea')
