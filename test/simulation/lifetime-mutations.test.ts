@@ -66,7 +66,7 @@ const breaches: readonly Breach[] = [
   {
     promise: 'Strict serializability',
     fault: 'a linearizable read asks no leader',
-    needs: ['witness'],
+    needs: ['never-together'],
     file: 'src/cluster/clients/reads.ts',
     edits: [['this.gathering.push({ deadlineMs: this.host.clock.now() + timeoutMs, done })', 'done(undefined)']],
   },
