@@ -53,7 +53,7 @@ export interface GroupHost {
   readonly self: PeerId
   readonly links: Links
   /** Only space 0 has one. */
-  readonly witness?: Pick<WitnessClient, 'send' | 'arrivalsFrom' | 'refusalOf'>
+  readonly witness?: Pick<WitnessClient, 'send' | 'admits' | 'arrivalsFrom' | 'refusalOf'>
   readonly store: Pick<Store, 'directory' | 'wal' | 'generation'>
   readonly limits: RaftLimits
   readonly commitBudget?: CommitBudget | undefined
@@ -334,6 +334,7 @@ export class Group {
       case 'raft':
         // The link authenticates the sender; the message must not claim another one.
         if (message.message.from !== from || message.message.to !== this.host.self) return
+        if (this.host.witness?.admits(message.message) === false) return
         this.host.traceReceived?.(message.message, this.id)
         return this.lost(replica.step(message.message))
       case 'snapshotAsk':

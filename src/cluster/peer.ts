@@ -517,7 +517,7 @@ export class Peer {
       isWorking: () => this.host.state().phase.type === 'member' && this.group.leader !== undefined,
       isArriving: () => isArriving(this.host.state(), this.host.clientClock.now()),
       guarded: run => this.guarded(run),
-      forked: () => soon(() => this.forked(false)),
+      forked: isRedundant => soon(() => this.forked(isRedundant())),
       onLink: witness => soon(() => this.group.linksChanged(witness)),
       onChange: () => {
         this.ticker.rouse()

@@ -6,6 +6,7 @@
  */
 import { type Index, index, type Term } from '../base/ids.ts'
 import { isWitnessed } from './configuration.ts'
+import { termAfter } from './drawn-terms.ts'
 import { cut, isWellFormed, takeEntries } from './follower.ts'
 import { becomeFollower, commitThrough, type State } from './state.ts'
 import type { Entry, LogPoint } from './types.ts'
@@ -29,10 +30,15 @@ export function onPulled(state: State, { term, last, prev, entries, commit }: Pu
   if (state.leader !== undefined) return false
   if (!isWellFormed({ prevIndex: prev.index, prevTerm: prev.term, entries, term })) return false
   const isAhead = last.term > log.lastTerm || (last.term === log.lastTerm && last.index > log.last)
+  const mayHaveLaterLeader = state.term >= term && state.term > last.term
   if (term > state.term || isAhead) becomeFollower(state, term, undefined)
   if (!isAhead || !log.matches(prev.index, prev.term)) return false
   const settled = entries[Math.min(entries.length, state.commit - prev.index) - 1]
   if (settled !== undefined && !log.matches(settled.index, settled.term)) return false
+  // That leader may still count on an entry that is replaced here. Its heartbeat would commit the
+  // new one, so this peer leaves its term.
+  if (mayHaveLaterLeader && entries.some(entry => entry.index <= log.last && !log.matches(entry.index, entry.term)))
+    becomeFollower(state, termAfter(state.term), undefined)
   if (!takeEntries(state, entries, 0)) return false
   commitThrough(state, commit)
   return true

@@ -18,6 +18,8 @@ export const protocolVersion = 1
 export const chunkBytes = 64 * 1024
 /** So many chunks of a transfer may be on their way. */
 export const chunksAhead = 8
+/** A transfer of less is cheaper to repeat than to wait for. */
+export const retainedBytesMin = 1024 * 1024
 /** A device gets entries in parts of about this size. */
 export const pullBytes = 256 * 1024
 /** What an entry takes on the witness beside its data. */
@@ -78,7 +80,7 @@ const log = struct({
   entryBytes: varint(),
   terms: varint(),
 })
-const tombstone = struct({ why: oneOf('removed', 'expired', 'deleted'), lastIndex: varint() })
+const tombstone = struct({ why: oneOf('removed', 'expired', 'deleted'), log: id<PeerId>(), lastIndex: varint() })
 
 const answers = {
   /** The manifest comes once for each snapshot. */

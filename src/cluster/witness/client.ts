@@ -38,7 +38,7 @@ export interface WitnessClientHost {
   isWorking(): boolean
   isArriving(): boolean
   guarded(run: () => void): void
-  forked(): void
+  forked(isRedundant: () => boolean): void
   /** Raft messages can pass to this witness from now on, or to none. */
   onLink(witness: PeerId | undefined): void
   onChange(): void
@@ -119,7 +119,7 @@ export class WitnessClient {
   }
 
   get server(): WitnessConnection | undefined {
-    return chooseServer(this.stay?.connections ?? [], this.host.replica()?.witness?.address ?? '')
+    return chooseServer(this.stay?.connections ?? [], this.host.replica())
   }
 
   get finding(): Finding {
@@ -129,7 +129,7 @@ export class WitnessClient {
         cause: 'this peer has not joined the room of its witness',
       }
     const { server, host } = this
-    const found = findingOf(server?.state ?? { type: 'none' }, host.cluster(), host.replica()?.witness)
+    const found = findingOf(server?.state ?? { type: 'none' }, host.cluster(), host.replica())
     return found.type === 'vacant' && server!.precedesVoter ? pending : found
   }
 
@@ -137,7 +137,7 @@ export class WitnessClient {
   get standing(): Standing | undefined {
     const { session, transfer, host } = this
     const replica = host.replica()
-    if (replica === undefined || (replica.witness === undefined && session === undefined)) return undefined
+    if (replica === undefined || (replica.witness === undefined && !session?.hasMissedMove)) return undefined
     return standingOf({
       replica,
       isForked: replica.cluster !== host.cluster(),
@@ -205,6 +205,14 @@ export class WitnessClient {
     this.session?.send(message)
   }
 
+  /** False: the replica must not get this message of another device. */
+  admits(message: Message): boolean {
+    const { session, transfer } = this
+    if (transfer?.kind === 'download' && session?.log.votes) return false
+    // The leader repeats its offer of a snapshot.
+    return session?.admits(message) ?? (message.type !== 'snapshot' || !this.isProbing)
+  }
+
   /** Why the leader must not append this command now. */
   refusalOf(command: Command): ReturnReason | undefined {
     const replica = this.host.replica()
@@ -251,9 +259,7 @@ export class WitnessClient {
     // The witness may have forgotten its vote, so no leadership outlasts its session.
     if (status?.role === 'leader' && hasWitnessVote(status.configuration) && !this.session?.isChecked)
       replica?.dropLeader()
-    const { witness } = status?.configuration ?? {}
-    if (witness?.isLeaving && !status?.changePending && this.session?.id === witness.id)
-      server?.send({ type: 'remove', log: witness.id })
+    if (this.session?.isRemoved) server?.send({ type: 'remove', log: this.session.id })
     const { usage, shortage } = this
     if (typeof shortage === 'number' && usage !== undefined && freeBytes(usage) >= shortage) this.setShortage(undefined)
     this.keepTransfer(server, replica, status && this.dueTransfer(type, status))

@@ -6,8 +6,11 @@
  */
 import { HarmonyError } from '../../base/errors.ts'
 import type { ClusterId } from '../../base/ids.ts'
-import type { WitnessConfiguration } from '../../raft/types.ts'
-import { hasAllCommands, type Position } from '../../shard/position.ts'
+import { hasWitnessVote } from '../../raft/configuration.ts'
+import { electionOf } from '../../raft/drawn-terms.ts'
+import { hasAllCommands, type Position, shareHistory } from '../../shard/position.ts'
+import type { Replica } from '../../shard/replica.ts'
+import type { Tombstone } from '../../witness/wire.ts'
 import type { ConnectionState, Report, WitnessConnection } from './connection.ts'
 import type { Manifest } from './manifest.ts'
 
@@ -25,6 +28,8 @@ export interface Finding {
   readonly code?: HarmonyError['code']
 }
 
+type Own = Pick<Replica, 'cluster' | 'witness' | 'status' | 'position'>
+
 export const manifestIn = (report: Report | undefined): Manifest | undefined =>
   report?.manifest instanceof HarmonyError ? undefined : report?.manifest
 
@@ -36,7 +41,7 @@ const tombstones = {
   deleted: 'the operator of the witness has deleted the room',
 }
 
-export function findingOf(state: ConnectionState, cluster: ClusterId, own: WitnessConfiguration | undefined): Finding {
+export function findingOf(state: ConnectionState, cluster: ClusterId, own: Own | undefined): Finding {
   if (state.type === 'open') return findingIn(state.report, cluster, own)
   if (state.type === 'none') {
     const cause = 'no signalling server of this room has a witness: start one with --witness-dir'
@@ -49,12 +54,16 @@ export function findingOf(state: ConnectionState, cluster: ClusterId, own: Witne
   return { type: code === 'QUOTA' ? 'full' : 'refused', code, cause: message }
 }
 
-function findingIn({ state, manifest }: Report, cluster: ClusterId, own: WitnessConfiguration | undefined): Finding {
-  const { generation = 0, predecessors = [] } = own ?? {}
+function findingIn(report: Report, cluster: ClusterId, own: Own | undefined): Finding {
+  const { state, manifest } = report
+  const { id, generation = 0, predecessors = [] } = own?.witness ?? {}
   const isRecovered = predecessors.length > 0
   if (manifest === undefined) {
     const { tombstone } = state
-    if (tombstone?.why === 'removed' && (tombstone.lastIndex >= generation || isRecovered))
+    // A new wish may be of another cluster than the tombstone, so its index says nothing.
+    const isOver = ({ log, lastIndex }: Tombstone): boolean =>
+      id === undefined || id === log || (lastIndex >= generation && hasWitnessVote(own!.status().configuration))
+    if (tombstone?.why === 'removed' && (isOver(tombstone) || isRecovered))
       return { type: 'removed', cause: 'the room has given the votes back to its devices, and none of them is there' }
     return { type: 'vacant', cause: tombstone ? tombstones[tombstone.why] : 'the witness has no data of this room' }
   }
@@ -64,7 +73,9 @@ function findingIn({ state, manifest }: Report, cluster: ClusterId, own: Witness
   }
   const isFormer =
     manifest.cluster === cluster
-      ? manifest.generation < generation && !(state.log!.votes && state.log!.last.index >= generation)
+      ? manifest.generation < generation &&
+        !(state.log!.votes && state.log!.last.index >= generation) &&
+        !hasMissedMove(report, own!)
       : predecessors.includes(manifest.cluster)
   if (isFormer) return { type: 'vacant', cause: 'the witness runs on an old copy of its files' }
   if (manifest.cluster === cluster) return { type: 'own', cause: 'the witness has not elected a leader yet' }
@@ -76,14 +87,34 @@ function findingIn({ state, manifest }: Report, cluster: ClusterId, own: Witness
 }
 
 /**
- * The server that the configuration names. Any other counts only if this device knows none by that
- * address, for example after the server has moved. Undefined: it has no servers, or must wait.
+ * The votes have moved to this log of the replica's cluster, and the replica does not know it. It
+ * has slept, or is a copy from before the move.
+ */
+export function hasMissedMove(report: Report, own: Own): boolean {
+  const { id, votes, last } = report.state.log!
+  const { configuration, lastTerm } = own.status()
+  if (!votes || hasWitnessVote(configuration)) return false
+  if (configuration.witness?.id === id && !configuration.witness.isLeaving) return true
+  // After a removal the replica would have the whole history of the log, and its drawn terms.
+  if (last.term > lastTerm || electionOf(lastTerm) === lastTerm) return true
+  const position = own.position()
+  return position !== undefined && !shareHistory(position, manifestIn(report)!.position)
+}
+
+/**
+ * The server that the configuration names. Any other counts only if a later log was created there,
+ * or if this device knows no server by that address. Undefined: it has no servers, or must wait.
  */
 export function chooseServer<C extends Pick<WitnessConnection, 'url' | 'state' | 'report'>>(
   all: readonly C[],
-  address: string,
+  own: Own | undefined,
 ): C | undefined {
-  const named = all.find(({ url }) => url === address)
+  const { address = '', generation = Number.POSITIVE_INFINITY } = own?.witness ?? {}
+  const hasLaterLog = ({ url, report }: C): boolean => {
+    const log = manifestIn(report)
+    return log !== undefined && log.cluster === own?.cluster && log.generation > generation && log.address === url
+  }
+  const named = all.find(hasLaterLog) ?? all.find(({ url }) => url === address)
   if (named !== undefined) return named
   const silent = all.find(({ url, state }) => url === undefined && state.type === 'unknown')
   if (address !== '' && silent !== undefined) return silent

@@ -8,16 +8,16 @@
  * witness may run on other files than on the last pipe (WIT6).
  */
 import { HarmonyError } from '../../base/errors.ts'
-import type { PeerId } from '../../base/ids.ts'
+import type { Index, PeerId } from '../../base/ids.ts'
 import type { Clock } from '../../platform.ts'
-import { decodeConfiguration, hasWitnessVote, isWitnessed } from '../../raft/configuration.ts'
+import { decodeConfiguration, hasWitnessVote, isJoint, isWitnessed } from '../../raft/configuration.ts'
 import { electionOf } from '../../raft/drawn-terms.ts'
 import type { LogPoint, Message } from '../../raft/types.ts'
-import { shareHistory } from '../../shard/position.ts'
+import { hasAllCommands, shareHistory } from '../../shard/position.ts'
 import type { Replica } from '../../shard/replica.ts'
-import type { Answer, LogSummary, Request } from '../../witness/wire.ts'
+import { type Answer, type LogSummary, type Request, retainedBytesMin } from '../../witness/wire.ts'
 import type { Report, WitnessConnection } from './connection.ts'
-import { manifestIn } from './finding.ts'
+import { hasMissedMove, manifestIn } from './finding.ts'
 import type { WitnessKeys } from './keys.ts'
 import { notAuthentic } from './manifest.ts'
 
@@ -45,7 +45,7 @@ export interface SessionHost {
   nextSerial(): number
   isLinked(peer: PeerId): boolean
   /** This replica is a copy from before the room got its witness, and has gone on by itself. */
-  forked(): void
+  forked(isRedundant: () => boolean): void
   onChecked(): void
 }
 
@@ -61,6 +61,8 @@ export class WitnessSession {
   private level: { readonly atMs: number; readonly leader: PeerId | undefined } | undefined
   /** Since when the witness names a leader that this replica does not hear. */
   private apart: { readonly sinceMs: number; readonly takeOverMs: number } | undefined
+  /** `witness`: the replica hears no leader until it has all of the log. */
+  private source: 'any' | 'witness' = 'any'
   private heartbeat = { atMs: Number.NEGATIVE_INFINITY, context: 0 }
 
   constructor(host: SessionHost) {
@@ -76,11 +78,25 @@ export class WitnessSession {
     return this.stage === 'current' || this.stage === 'behind'
   }
 
+  get hasMissedMove(): boolean {
+    return hasMissedMove(this.host.report, this.host.replica)
+  }
+
+  /** The removal of this log is committed. An old copy of the witness's files brings it back. */
+  get isRemoved(): boolean {
+    const { replica } = this.host
+    const { witness } = replica
+    const { changePending, commit } = replica.status()
+    if (changePending || this.hasMissedMove) return false
+    if (witness !== undefined) return witness.isLeaving && witness.id === this.id
+    return this.log.votes && commit > this.log.last.index && replica.has(this.log.last)
+  }
+
   /** A leader would send its own snapshot, so that one gets a moment to appear. */
   get needsSnapshot(): boolean {
     const { replica, clock } = this.host
     if (this.stage !== 'behind' || replica.leader !== undefined) return false
-    return this.apart === undefined || clock.now() - this.apart.sinceMs > patienceMs / 2
+    return this.source === 'witness' || this.apart === undefined || clock.now() - this.apart.sinceMs > patienceMs / 2
   }
 
   /** Call it after every change, and on every tick. */
@@ -92,6 +108,12 @@ export class WitnessSession {
     if (this.stage instanceof HarmonyError) return
     const isDeposed = named !== replica.leader && this.log.term >= term && configuration.witness?.id === this.id
     if (isSoleVoter && isDeposed && replica.leader !== undefined) replica.dropLeader()
+    if (replica.leader !== undefined && this.isBeforeMove(term)) {
+      // No move can have happened without the only voter.
+      if (configuration.voters.every(id => id === self) && !isJoint(configuration))
+        return this.fork(replica.status().lastIndex)
+      replica.dropLeader()
+    }
     const nowMs = clock.now()
     const isLed = replica.leader !== undefined
     if (isLed || named === undefined || named === self) this.apart = undefined
@@ -111,6 +133,20 @@ export class WitnessSession {
       this.enter('current')
       this.take(this.log.last, [])
     } else this.pull()
+  }
+
+  /** For a message of another device. */
+  admits({ type, term }: Message): boolean {
+    const { replica } = this.host
+    const { votes, snapshotBytes, base } = this.log
+    if (this.stage instanceof HarmonyError) return true
+    // The snapshot of a leader would begin anew after each restart of this device.
+    const isLarge = type === 'snapshot' && votes && snapshotBytes >= retainedBytesMin
+    if (isLarge && replica.status().commit < base.index && replica.position() !== undefined) {
+      this.source = 'witness'
+      replica.dropLeader()
+    }
+    return this.source === 'any' && !this.isBeforeMove(term)
   }
 
   /** Raft tolerates the loss of what is not sent. */
@@ -153,6 +189,23 @@ export class WitnessSession {
     if (asked.wantsEntries) this.take(prev, entries)
   }
 
+  /** Old copies of the former voters could elect a leader in such a term. */
+  private isBeforeMove(term: number): boolean {
+    return term < this.log.last.term && this.hasMissedMove
+  }
+
+  /** @param through Once this entry is applied, it is known whether the log has all commands. */
+  private fork(through: Index): void {
+    const { replica, report } = this.host
+    const { position } = manifestIn(report)!
+    replica.whenApplied(through, () =>
+      this.host.forked(() => {
+        const own = replica.position()
+        return own?.index === replica.status().lastIndex && (own.at === 0 || hasAllCommands(position, own))
+      }),
+    )
+  }
+
   private enter(stage: 'current' | 'behind'): void {
     const before = this.stage
     if (before instanceof HarmonyError) return
@@ -169,14 +222,13 @@ export class WitnessSession {
       commit: replica.pointAt(commit),
       after: after !== undefined && after.index >= commit ? after : replica.pointAt(lastIndex),
       wantsEntries: replica.leader === undefined,
-      isBinding: isWitnessed(configuration),
+      isBinding: isWitnessed(configuration) || replica.isWitnessed,
     }
     connection.send(this.asked)
   }
 
   private lacks(isBinding: boolean): void {
-    const { configuration, lastTerm } = this.host.replica.status()
-    const { log } = this
+    this.source = 'any'
     this.level = { atMs: this.host.clock.now(), leader: undefined }
     if (isBinding) {
       this.stage = new HarmonyError(
@@ -185,9 +237,7 @@ export class WitnessSession {
       )
       return
     }
-    const { witness } = configuration
-    const missesMove = witness?.id === log.id ? !witness.isLeaving : log.last.term > lastTerm
-    if (log.votes && missesMove && !hasWitnessVote(configuration)) this.host.forked()
+    if (this.hasMissedMove) this.fork(this.host.replica.status().commit)
     // While devices vote, the witness may be behind like any follower.
     else this.enter('current')
   }
@@ -211,6 +261,7 @@ export class WitnessSession {
     const isTaken = replica.pulled({ ...found, prev, last, term: this.isPlausible(term, end) ? term : end.term })
     if (isTaken) this.pulledEntries += stored.length
     if (isTaken && stored.length > 0 && end.index < last.index) return this.pull(end)
+    this.source = 'any'
     const { leader } = report.state
     const { role, configuration } = replica.status()
     const isFirst = this.level === undefined

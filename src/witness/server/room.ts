@@ -213,7 +213,7 @@ export class Room implements DeviceRoom {
   private async erase(why: Tombstone['why']): Promise<boolean> {
     const { log } = this.head
     if (log === undefined) return false
-    const tombstone = { why, lastIndex: log.lastIndex }
+    const tombstone = { why, log: log.id, lastIndex: log.lastIndex }
     await this.save({ log: undefined, upload: undefined, download: undefined, tombstone, hasGarbage: true })
     this.leadership.giveTo(undefined)
     this.tellAll()

@@ -3,15 +3,12 @@
  *
  * WIT4  The witness drops entries only behind a complete, durable snapshot.
  */
-import { type Answer, chunkBytes, reserveOf } from '../wire.ts'
+import { type Answer, chunkBytes, reserveOf, retainedBytesMin } from '../wire.ts'
 import { dayMs } from './limits.ts'
 import { hasEntry } from './log.ts'
 import { grantedBytesOf, type Head, type Transfer, type Upload, usedBytesOf } from './store.ts'
 
 export type Objection = Pick<Answer<'declined'>, 'why' | 'message'>
-
-/** A transfer of less is cheaper to repeat than to wait for. */
-const retainedBytesMin = 1024 * 1024
 
 export interface UploadFacts {
   readonly allowedBytes: number
