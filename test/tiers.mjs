@@ -14,7 +14,7 @@ export const split = {
       commit-kills crash-points damaged-* endurance full-disk groups host-kills host-timers hostile-relay
       imports levels lives lost-* merge moving-adopters old-* prepared-spaces quiescence reach reloads
       room-changes rules servers shared-tabs-writes slow-* snapshot-* spaces successors survivors
-      suspended tab-* tabs timers totals trace unreachable upgrades watches
+      suspended tab-* tabs timers totals trace unreachable upgrades watches witness-cases witness-moves
       discarded-data dropped-spaces faults members merge-waits pitfalls prepared rooms transactions`,
   },
   node: {

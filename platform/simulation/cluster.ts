@@ -163,7 +163,8 @@ export class SimulatedPeer<C extends CollectionDefinitions = NoNames, M = NoName
     if (this.prepared !== undefined) await this.prepared
     if (this.options.profile !== undefined) await new Promise<void>(resolve => process.claimDirectory(resolve))
     if (life !== this.lives) throw crashed(this.name)
-    const { platform, rendezvous } = process
+    const { platform, incarnation } = process
+    const rendezvous = this.cluster.world.network.servers.map(server => server.rendezvousOf(incarnation))
     const { encrypted = unchanged } = this
     const directory = encrypted(process.directory)
     const slots = process.slots && encryptedSlots(process.slots, encrypted)
@@ -179,7 +180,7 @@ export class SimulatedPeer<C extends CollectionDefinitions = NoNames, M = NoName
       ...(checkpointBytes === undefined ? {} : { checkpointBytes }),
       ...(messageBytesMax === undefined ? {} : { limits: { messageBytesMax } }),
       ...(slots === undefined ? {} : { slots }),
-      rendezvous: () => [rendezvous],
+      rendezvous: () => rendezvous,
     })
     if (life !== this.lives) throw crashed(this.name)
     cores.set(this, core)

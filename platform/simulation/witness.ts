@@ -4,6 +4,7 @@ import { createDatabase, openLocalCore } from '../../src/index.ts'
 import type { Pipe } from '../../src/platform.ts'
 import type { WitnessLimits } from '../../src/witness/server/limits.ts'
 import { WitnessService } from '../../src/witness/server/service.ts'
+import type { SignalingServer } from './network/rendezvous.ts'
 import type { SimulatedProcess } from './process.ts'
 import type { World } from './world.ts'
 
@@ -15,10 +16,10 @@ export class SimulatedWitness {
   isAllowed: (device: string) => boolean = () => true
   /** Lets a test see and change what passes. */
   intercept: (pipe: Pipe, device: string) => Pipe = pipe => pipe
-  private readonly world: World
+  private readonly server: SignalingServer
 
-  constructor(world: World, name = 'witness') {
-    this.world = world
+  constructor(world: World, name = 'witness', server = world.network.signaling) {
+    this.server = server
     this.process = world.process(name)
   }
 
@@ -35,7 +36,7 @@ export class SimulatedWitness {
     const service = await WitnessService.open({ db, clock: platform.clock, limits, onLimit() {}, onError })
     if (!incarnation.alive) return
     this.running = { service, db }
-    this.world.network.signaling.setWitness({
+    this.server.setWitness({
       process: incarnation,
       accept: (pipe, challenge, address) =>
         service.accept(this.intercept(pipe, address), {

@@ -19,6 +19,8 @@ import {
 
 export class SimulatedNetwork {
   readonly signaling: SignalingServer
+  /** `signaling` is the first. A peer connects to all. */
+  readonly servers: SignalingServer[]
   private readonly conditions: NetworkConditions
   private readonly board: Switchboard
 
@@ -32,6 +34,14 @@ export class SimulatedNetwork {
       nextAttempt: 1,
     }
     this.signaling = new SignalingServer(this.board)
+    this.servers = [this.signaling]
+  }
+
+  /** For the peers that open from now on. */
+  addSignaling(url: string): SignalingServer {
+    const server = new SignalingServer(this.board, url)
+    this.servers.push(server)
+    return server
   }
 
   get options(): NetworkOptions {
@@ -104,7 +114,10 @@ export class SimulatedNetwork {
     this.board.blocked.add(`${a}>${b}`).add(`${b}>${a}`)
     for (const link of this.board.links) {
       const [one, other] = link.ends
-      if (!this.signaling.carries(link) && isBlocked(this.board, one.process.name, other.process.name))
+      if (
+        !this.servers.some(server => server.carries(link)) &&
+        isBlocked(this.board, one.process.name, other.process.name)
+      )
         link.fallSilent()
     }
   }
@@ -120,7 +133,7 @@ export class SimulatedNetwork {
    */
   changeAddress(name: string): void {
     for (const link of this.board.links) if (link.ends.some(end => end.process.name === name)) link.fallSilent()
-    this.signaling.changeAddress(name)
+    for (const server of this.servers) server.changeAddress(name)
   }
 
   /** Breaks the open links between two processes. */
@@ -141,7 +154,7 @@ export class SimulatedNetwork {
   }
 
   processDied(process: Incarnation): void {
-    this.signaling.processDied(process)
+    for (const server of this.servers) server.processDied(process)
     for (const attempt of [...this.board.attempts.values()]) {
       if (attempt.process === process) this.board.attempts.delete(attempt.id)
     }

@@ -47,9 +47,8 @@ interface Witness {
   accept(pipe: Pipe, challenge: Uint8Array, from: string): void
 }
 
-const url = 'wss://signal.example/signal'
-
 export class SignalingServer {
+  private readonly url: string
   private witness: Witness | undefined
   private readonly conditions: NetworkConditions
   private readonly sessions = new Set<Session>()
@@ -60,7 +59,8 @@ export class SignalingServer {
   /** The name of the process that runs this server beside its own peer, as `serve` does. */
   host: string | undefined
 
-  constructor(board: Switchboard) {
+  constructor(board: Switchboard, url = 'wss://signal.example/signal') {
+    this.url = url
     this.board = board
     this.conditions = board.conditions
   }
@@ -201,7 +201,7 @@ export class SignalingServer {
         end.closeLater(ends[i] === session ? 0 : this.conditions.delayMs(), 'a connection to the server was lost')
       }
     }
-    const { witness } = this
+    const { witness, url } = this
     session.events.onState(state, reason, witness && { url })
     if (state === 'open') session.events.onWitness?.(url, witness && this.offerOf(witness, session))
   }

@@ -321,7 +321,7 @@ export class RaftScript implements Script {
   }
 }
 
-const entriesText = (entries: readonly Entry[]): string =>
+export const entriesText = (entries: readonly Entry[]): string =>
   entries.length === 0 ? 'nothing' : entries.map(entryText).join(' ')
 
 function entryText({ index, term, kind, data: bytes }: Entry): string {
@@ -342,7 +342,7 @@ function configurationText({ voters, outgoing, learners, learnersNext }: Configu
   return [halves, ...learners.map(id => `+${numberOf(id)}`), ...learnersNext.map(id => `+${numberOf(id)}*`)].join(' ')
 }
 
-function messageText(message: Message): string {
+export function messageText(message: Message): string {
   const head = `${numberOf(message.from)}>${numberOf(message.to)} ${message.type} term ${message.term}`
   switch (message.type) {
     case 'preVote':
