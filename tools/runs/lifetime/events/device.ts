@@ -68,6 +68,9 @@ export const deviceEvents = {
   eviction(scene) {
     const { context, device, devices } = scene
     if (!mayLoseStore(scene)) return
+    // One copy of the room has to remain.
+    const losesWitness = context.plan.schedule.some(({ kind }) => ['witness-wiped', 'witness-put-back'].includes(kind))
+    if (losesWitness && device === devices[0]) return
     // Without its vote, the room could never write again.
     const isSpare = devices.length === 2 && device.db?.cluster.status().role === 'learner'
     if (context.plan.setup === 'link' && !(isSpare && devices.some(one => one.db?.cluster.status().role === 'leader')))
