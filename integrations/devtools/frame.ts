@@ -37,7 +37,7 @@ const healths = {
 /** A room with a full witness has a leader, but takes no writes. */
 function healthOf({ health, witness = 'ok' }: Answer<'overview'>['status']): readonly [string, string] {
   if (witness === 'ok' || witness === 'joining') return healths[health]
-  return [`Witness ${witness}`, health === 'no-quorum' ? 'bad' : 'warn']
+  return health === 'no-quorum' ? [`No quorum, witness ${witness}`, 'bad'] : [`Witness ${witness}`, 'warn']
 }
 
 export interface FrameOptions {

@@ -98,6 +98,6 @@ test('the devtools show the witness @everywhere', async ({ newTab, sources, via 
   await shown('.facts').toContain('Witnessok')
   await shown('[data-testid=member-count]').toBe('1 member. The witness votes, so any one device can commit')
   await page.unplug()
-  await shown('header .pill').toBe('Witness unreachable')
+  await shown('header .pill').toBe('No quorum, witness unreachable')
   await shown('.facts').toContain('Waiting forthe witness since')
 })
