@@ -92,6 +92,12 @@ function Editor({ db, note, onClose }: { db: Db; note: Note; onClose: () => void
   const remove = () => {
     photos.delete(note.id)
     notes.delete(note.id)
+    if (db.cluster.status().witness !== 'full') return
+    // Those drafts wait behind the one that needs the space. A transaction passes them.
+    db.transaction(async ({ collections }) => {
+      await collections.photos.delete(note.id)
+      await collections.notes.delete(note.id)
+    }).catch(error => alert(error.message))
   }
   return (
     <Dialog onClose={onClose}>
