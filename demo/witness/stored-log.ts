@@ -33,6 +33,7 @@ export function watchStoredLog(link: string, show: (log: StoredLog) => void): vo
   let newest: readonly StoredEntry[] = []
   const connection: WitnessConnection = new WitnessConnection({
     ...{ clock, self, keys: () => keys, isCut: () => false, isLeading: () => false, voter: () => undefined },
+    isNeeded: () => true,
     onChange() {
       const { type } = connection.state
       if (type === 'none' || type === 'down') show({ type })
