@@ -25,7 +25,7 @@ export const pullBytes = 256 * 1024
 /** What an entry takes on the witness beside its data. */
 export const entryOverheadBytes = 64
 /** As many empty entries as fill a leader's message. Each takes far more memory than bytes. */
-export const appendEntriesMax = 16_384
+const appendEntriesMax = 16_384
 
 /**
  * What a full room has for deletes. Small entries, such as those of elections, have as much again.

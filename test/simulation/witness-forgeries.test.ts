@@ -176,6 +176,13 @@ test.each(Object.keys(lies))('WIT5 a device outlasts a witness that answers %s',
   outlast(lie, answer => [lies[lie]!(answer)]),
 )
 
+test.each(['no entries', 'no vote', 'that nobody leads'])('a witness that keeps answering %s is not ok', async lie => {
+  const w = await household(lie)
+  changeAnswers(w.witness, answer => [lies[lie]!(answer)])
+  await w.phone.open()
+  await w.until(w.phone, { witness: 'unreachable' }, 60_000)
+})
+
 const seeds = Array.from({ length: Number(process.env['SEEDS'] ?? 8) }, (_, seed) => `${seed}`)
 
 test.each(seeds)('WIT5 a device outlasts replayed, reordered and changed answers, seed %s', seed => {

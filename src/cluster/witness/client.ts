@@ -145,6 +145,7 @@ export class WitnessClient {
       stage: session?.stage,
       votes: session?.log.votes === true,
       isFull: replica.leader === host.self ? typeof this.shortage === 'number' : session?.host.report.state.isFull,
+      isStalled: session?.isStalled === true,
       declined: this.declined,
       isDownloading: transfer?.kind === 'download',
     })

@@ -31,6 +31,8 @@ const patienceMs = 8000
  * No authentic entry vouches for a term. Without a bound, one bad answer could use up all terms.
  */
 const electionsAheadMax = 2 ** 16
+/** An honest witness elects a device at its first attempt, or names another one. */
+const campaignsMax = 20
 const replies: readonly Message['type'][] = ['preVoteReply', 'voteReply', 'appendReply', 'heartbeatReply']
 
 export interface SessionHost {
@@ -63,6 +65,8 @@ export class WitnessSession {
   private apart: { readonly sinceMs: number; readonly takeOverMs: number } | undefined
   /** `witness`: the replica hears no leader until it has all of the log. */
   private source: 'any' | 'witness' = 'any'
+  /** Since the replica's commit index last grew. */
+  private campaigns = { commit: 0, count: 0 }
   private heartbeat = { atMs: Number.NEGATIVE_INFINITY, context: 0 }
 
   constructor(host: SessionHost) {
@@ -90,6 +94,11 @@ export class WitnessSession {
     if (changePending || this.hasMissedMove) return false
     if (witness !== undefined) return witness.isLeaving && witness.id === this.id
     return this.log.votes && commit > this.log.last.index && replica.has(this.log.last)
+  }
+
+  /** The witness answers, but lets this device commit nothing. */
+  get isStalled(): boolean {
+    return this.campaigns.count > campaignsMax && this.campaigns.commit === this.host.replica.status().commit
   }
 
   /** A leader would send its own snapshot, so that one gets a moment to appear. */
@@ -268,7 +277,10 @@ export class WitnessSession {
     this.level = { atMs: clock.now(), leader }
     // The witness names a candidate from its pre-vote on, and its vote may still be on the way.
     const isFree = leader === undefined || this.takesOver || (leader === self && (isFirst || role === 'follower'))
-    if (isFree && replica.leader === undefined && hasWitnessVote(configuration)) replica.campaign()
+    if (!isFree || replica.leader !== undefined || !hasWitnessVote(configuration)) return
+    const { commit } = replica.status()
+    this.campaigns = { commit, count: commit === this.campaigns.commit ? this.campaigns.count + 1 : 1 }
+    replica.campaign()
   }
 
   private get takesOver(): boolean {

@@ -25,6 +25,7 @@ interface Facts {
   readonly votes: boolean
   readonly isFull: boolean | undefined
   readonly declined: HarmonyError | undefined
+  readonly isStalled: boolean
   readonly isDownloading: boolean
 }
 
@@ -59,6 +60,12 @@ export function standingOf({ replica, finding, stage, votes, declined, ...facts 
   if (type === 'damaged' || (type === 'vacant' && isVoter)) return problem(lost, code, `${explanation}. ${refill}`)
   if (type === 'unreachable') return { status: type, explanation, outlook: isVoter ? 'unknown' : undefined }
   const isSoleVoter = isWitnessed(configuration)
+  if (isSoleVoter && facts.isStalled)
+    return {
+      status: 'unreachable',
+      explanation: `the witness answers, but elects no leader. ${refill}`,
+      outlook: 'unknown',
+    }
   const outlook = isSoleVoter || facts.isDownloading || (votes && !isVoter) ? 'soon' : undefined
   if (!isVoter && declined?.code === 'FORBIDDEN') return problem('refused', 'QUOTA', declined.message)
   if (!isVoter && declined?.code === 'QUOTA') return problem('full', 'QUOTA', declined.message)
