@@ -15,11 +15,12 @@ export const split = {
       imports levels lives lost-* merge moving-adopters old-* prepared-spaces quiescence reach reloads
       room-changes rules servers shared-tabs-writes slow-* snapshot-* spaces successors survivors
       suspended tab-* tabs timers totals trace unreachable upgrades watches witness-cases witness-moves
+      witness-forgeries witness-limits
       discarded-data dropped-spaces faults members merge-waits pitfalls prepared rooms transactions`,
   },
   node: {
     extended: `
-      bench cell cli-bench cli-host* cli-input cli-output cli-past cli-rooms cli-simulate cli-workloads
+      witness-heap bench cell cli-bench cli-host* cli-input cli-output cli-past cli-rooms cli-simulate cli-workloads
       damage deploy event-loop full-disk guest-attack guest-memory held-states host-backup* hosted-fairness hosted-heap
       log-* *memory open-cost pool-writers released-mixed released-peers released-upgrade routers/* rtc
       rtc-adoption rtc-own-stack runtimes serve-app-errors signaling-attack threads vite writers
