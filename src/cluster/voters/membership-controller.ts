@@ -20,7 +20,7 @@ import { Reach } from './reach.ts'
 import { type About, isForServers, oddSize, spread, withinDomains } from './voting.ts'
 import { keepingWitness, planDevices, planWitness, type WitnessFacts } from './witness-moves.ts'
 
-const requestValidMs = 1500
+export const requestValidMs = 1500
 const askersMax = 1024
 
 export interface ControllerHost extends VotersHost {

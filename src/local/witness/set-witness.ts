@@ -1,7 +1,8 @@
 /** `Cluster.setWitness` for a peer in this realm: the refusals, and the wait for the move. */
-import { HarmonyError } from '../../base/errors.ts'
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { formatLevels } from '../../base/levels.ts'
 import type { Life } from '../../cluster/life/driver.ts'
+import { requestValidMs } from '../../cluster/voters/membership-controller.ts'
 import { invalid } from '../../core/options.ts'
 import { pause } from '../../core/pause.ts'
 import type { Done } from '../../platform.ts'
@@ -33,13 +34,29 @@ export async function setWitness(life: Life, isWanted: boolean, waits: boolean):
     if (waits) await until(life, () => peer.witness.finding.type !== 'pending' && !peer.witness.isProbing)
     const { type, code, cause } = peer.witness.finding
     if (waits && type === 'refused') throw new HarmonyError(code!, cause)
-    await settled(done => peer.requireLevel(formatLevels.configurationWithWitness, patienceMs, done))
+    await raiseLevel(life)
   }
   peer.witness.retry()
   await settled(done => peer.order(isWanted ? 'witness' : 'noWitness', peer.id, done))
   if (!waits || (await until(life, () => hasMoved(life, isWanted)))) return
   const cause = life.peer.witness.standing?.explanation
   throw new HarmonyError('TIMEOUT', `${cause}. The room goes on trying: see cluster.status().witness`)
+}
+
+/**
+ * A device that reloads for its update may leave its vote to one of 0.3. That leader takes it for
+ * departing a moment longer, and refuses to give the vote back meanwhile.
+ */
+async function raiseLevel(life: Life): Promise<void> {
+  const raise = () => settled(done => life.peer.requireLevel(formatLevels.configurationWithWitness, patienceMs, done))
+  try {
+    await raise()
+  } catch (error) {
+    if (!isHarmonyError(error, 'VERSION_MISMATCH') || life.peer.replica?.leader === life.peer.id) throw error
+    const endMs = life.clientClock.now() + requestValidMs
+    await until(life, () => life.clientClock.now() > endMs)
+    await raise()
+  }
 }
 
 const hasSpaces = (): HarmonyError => invalid('a room with spaces cannot have a witness: drop them first')
