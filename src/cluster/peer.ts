@@ -653,6 +653,24 @@ export class Peer {
   private advanceWitness(): void {
     this.witness.advance()
     this.group.forwarding.resume()
+    this.hastenOwnJoin()
+  }
+
+  /**
+   * A newcomer that a witness has elected waits for no tick. Its admission, its session and the
+   * read that completes its join share one round trip.
+   */
+  private hastenOwnJoin(): void {
+    const { replica, id, host } = this
+    if (replica?.leader !== id || !replica.isWitnessed) return
+    const { configuration, applied, lastIndex } = replica.status()
+    const { type } = host.state().phase
+    if (applied < lastIndex || (type !== 'asking' && type !== 'catchingUp')) return
+    if (!configuration.learners.includes(id)) {
+      this.clients.writes.own.openSession()
+      this.administration.tick()
+    }
+    host.onView()
   }
 
   private setPace(): void {

@@ -308,8 +308,8 @@ export class Raft implements RaftCore {
     return this.state.role === 'leader' && transfer(this.state, to)
   }
 
-  campaign(): void {
-    campaign(this.state, 'preVote')
+  campaign(from: 'preVote' | 'vote' = 'preVote'): void {
+    campaign(this.state, from)
   }
 
   /** Returns false if the entries were not taken. */

@@ -397,7 +397,7 @@ export interface RaftCore {
    */
   transferLeadership(to?: PeerId): boolean
   /** Starts an election now (for the founder of a group, and tests). */
-  campaign(): void
+  campaign(from?: 'preVote' | 'vote'): void
   ready(): Ready
   hasReady(): boolean
   appended(token: AppendToken): void

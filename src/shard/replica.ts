@@ -385,8 +385,8 @@ export class Replica {
     return started
   }
 
-  campaign(): void {
-    if (!this.stopped) this.raft.campaign()
+  campaign(from?: 'preVote' | 'vote'): void {
+    if (!this.stopped) this.raft.campaign(from)
     this.schedule()
   }
 

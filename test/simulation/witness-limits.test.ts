@@ -161,6 +161,7 @@ describe('a full witness', () => {
 
   test('acknowledges nothing while its disk is full, and goes on by itself', async () => {
     const w = await witnessWorld('disk')
+    await w.run(w.laptop.db.put('note', 'tea'))
     w.witness.process.disk.full = true
     await expect(w.run(w.laptop.db.put('a', bytes(100_000)))).rejects.toMatchObject({ maybeCommitted: true })
     await w.until(w.laptop, { witness: 'unreachable' })

@@ -19,6 +19,7 @@ test("it is no fork if pulled entries overtake the leader's position", async () 
   const phone = await w.join('phone')
   const { network } = w.cluster.world
   await w.cluster.advance(5000)
+  network.configure({ healDeliversChance: 1 })
   network.cut('laptop', 'phone')
   network.cut('phone', 'witness')
   await w.restart()

@@ -443,8 +443,9 @@ export class Writes {
     }
   }
 
-  private openSession(): void {
-    if (this.sessionSentAtMs !== undefined) return
+  /** The first write does this, unless a caller has done it ahead. */
+  openSession(): void {
+    if (this.sessionOpen || this.sessionSentAtMs !== undefined) return
     const { session } = this
     if (this.host.post(session, 0, { type: 'openSession', session }) === 'sent') {
       this.sessionSentAtMs = this.host.clock.now()

@@ -59,6 +59,8 @@ export class WitnessSession {
   pulledEntries = 0
   /** `isBinding`: the witness was the only voter then, so it must have that commit. */
   private asked: (Request<'pull'> & { readonly isBinding: boolean }) | undefined
+  /** The entries behind the snapshot are pulled beside it, and wait for its installation. */
+  private tail: Request<'pull'> | Answer<'pulled'> | undefined
   /** When the replica last had all of the log, and whom the witness named as leader then. */
   private level: { readonly atMs: number; readonly leader: PeerId | undefined } | undefined
   /** Since when the witness names a leader that this replica does not hear. */
@@ -130,11 +132,15 @@ export class WitnessSession {
     if (this.stage === 'behind' && commit >= this.log.base.index) {
       this.stage = 'current'
       this.level = undefined
+      this.takeTail()
+      return this.advance()
     }
     if (isLed) this.level = undefined
     if (this.asked !== undefined) return connection.awaitAnswer()
     const { level } = this
-    const isDue = level === undefined || nowMs - level.atMs >= pullEveryMs || (named === undefined && level.leader)
+    // A device that has not used its own turn leaves the next one to the others.
+    const isVacated = named === undefined && (level?.leader ?? self) !== self
+    const isDue = level === undefined || nowMs - level.atMs >= pullEveryMs || isVacated
     if (this.stage !== 'unchecked' && (isLed || !isDue)) return
     if (replica.position() === undefined) return
     // The first report has the end of the log, so a device that is up to date saves a round trip.
@@ -172,9 +178,11 @@ export class WitnessSession {
     if (isReply && this.isChecked && this.isPlausible(message.term)) this.host.replica.step(message)
   }
 
-  onPulled({ serial, prev, entries }: Answer<'pulled'>): void {
+  onPulled(answer: Answer<'pulled'>): void {
+    const { serial, prev, entries } = answer
     const { asked } = this
     const { replica, report } = this.host
+    if (serial === this.tail?.serial) this.tail = answer
     if (serial !== asked?.serial) return
     // Nothing else vouches for the term of `prev`.
     if (prev && ![asked.after, asked.commit].some(({ index, term }) => index === prev.index && term === prev.term)) {
@@ -220,6 +228,28 @@ export class WitnessSession {
     if (before instanceof HarmonyError) return
     this.stage = stage
     if (before === 'unchecked') this.host.onChecked()
+    if (before === 'unchecked' && this.needsSnapshot) this.pullTail()
+  }
+
+  private pullTail(): void {
+    const { base } = this.log
+    this.tail = { type: 'pull', serial: this.host.nextSerial(), commit: base, after: base, wantsEntries: true }
+    this.host.connection.send(this.tail)
+  }
+
+  /** The answer may be old, so it may only extend the log. */
+  private takeTail(): void {
+    const { tail } = this
+    const { replica } = this.host
+    this.tail = undefined
+    if (tail?.type !== 'pulled' || this.asked !== undefined || replica.leader !== undefined) return
+    const { prev, entries } = tail
+    if (
+      prev?.index === replica.status().lastIndex &&
+      replica.has(prev) &&
+      (entries.length > 0 || replica.has(this.log.last))
+    )
+      this.take(prev, entries)
   }
 
   private pull(after?: LogPoint): void {
@@ -233,7 +263,15 @@ export class WitnessSession {
       wantsEntries: replica.leader === undefined,
       isBinding: isWitnessed(configuration) || replica.isWitnessed,
     }
-    connection.send(this.asked)
+    // The first report shows that a replica is behind the snapshot, but only a pull tests a leader.
+    if (
+      this.stage === 'unchecked' &&
+      this.apart === undefined &&
+      commit < this.log.base.index &&
+      !replica.has(this.log.base)
+    )
+      this.onPulled({ type: 'pulled', serial: this.asked.serial, prev: undefined, entries: [] })
+    else connection.send(this.asked)
   }
 
   private lacks(isBinding: boolean): void {
@@ -272,15 +310,16 @@ export class WitnessSession {
     if (isTaken && stored.length > 0 && end.index < last.index) return this.pull(end)
     this.source = 'any'
     const { leader } = report.state
-    const { role, configuration } = replica.status()
+    const { role, configuration, term: ownTerm } = replica.status()
     const isFirst = this.level === undefined
     this.level = { atMs: clock.now(), leader }
     // The witness names a candidate from its pre-vote on, and its vote may still be on the way.
-    const isFree = leader === undefined || this.takesOver || (leader === self && (isFirst || role === 'follower'))
+    const isFree = leader === undefined || this.takesOver || (leader === self && (isFirst || role !== 'candidate'))
     if (!isFree || replica.leader !== undefined || !hasWitnessVote(configuration)) return
     const { commit } = replica.status()
     this.campaigns = { commit, count: commit === this.campaigns.commit ? this.campaigns.count + 1 : 1 }
-    replica.campaign()
+    const hasPreVote = leader === self && isWitnessed(configuration) && ownTerm >= term && replica.has(last)
+    replica.campaign(hasPreVote ? 'vote' : 'preVote')
   }
 
   private get takesOver(): boolean {

@@ -2,7 +2,7 @@
  * The witness's promise to one device: while that one leads or campaigns, no other gets a pre-vote.
  * It only keeps devices from deposing each other. Safety does not depend on it.
  *
- *   vacant --a vote, or a leader's message--> held --another device asks--> tested
+ *   vacant --a complete pull, a vote, a leader's message--> held --another device asks--> tested
  *   tested --the holder says that it leads--> held
  *   tested --it says that it does not, or is silent--> vacant
  *

@@ -327,12 +327,13 @@ export class Room implements DeviceRoom {
     const { log, download } = this.head
     const prev = log && [after, commit].find(point => hasEntry(log, point))
     const found = prev && wantsEntries ? await this.store.entriesAfter(prev.index, log.lastIndex) : []
-    if (wantsEntries) this.leadership.isOpenTo(device)
+    const isComplete = prev !== undefined && prev.index + found.length === log?.lastIndex
+    // The device will have the whole log, so this answer is its pre-vote.
+    if (wantsEntries && this.leadership.isOpenTo(device) && isComplete && log.votes) this.leadership.giveTo(device)
     this.tell(device)
     const entries = found.map((data, at) => ({ term: termAt(log!, prev!.index + 1 + at), data }))
     device.send({ type: 'pulled', serial, prev, entries })
-    if (download?.device === device.id && prev !== undefined && prev.index + found.length === log?.lastIndex)
-      await this.save({ download: undefined })
+    if (download?.device === device.id && isComplete) await this.save({ download: undefined })
   }
 
   private async giveChunk(device: Device, { snapshot, number }: Request<'download'>): Promise<void> {
