@@ -43,6 +43,7 @@ export async function startProxy(port: number, roundTripMs = 0) {
     address: `127.0.0.1:${(server.address() as AddressInfo).port}`,
     /** How many it has accepted so far. */
     connections: () => connections,
+    nextConnection: () => once(server, 'connection'),
     /** Lets so many packets of the server pass. It drops the next one, and all connections. */
     cutAfter(answers: number): void {
       answersLeft = answers

@@ -318,7 +318,9 @@ sync
   Cases: ${syncCaseNames.join(', ')}
     backlog           the processor time of --records waiting drafts (link-draft), and of the same
                       writes in transactions of 100 (link-collections)
-    --seconds has no effect. Lines of --json have roundTrips or processorMs instead of rates.
+    The cases from commit on are those of the engines witness and host.
+    --seconds has no effect. Lines of --json have roundTrips, loneRoundTrips, processorMs or
+    mebibytes instead of rates.
 
 queries
   Cases: ${queryCaseNames.join(', ')}

@@ -37,6 +37,8 @@ try {
       'guests-child.ts',
       'host-child.ts',
       'sync/leader.ts',
+      'sync/lone-device.ts',
+      'sync/lone-server.ts',
     ].map(name => fileURLToPath(new URL(name, import.meta.url))),
     outdir: scratchDir,
     outExtension: { '.js': '.mjs' },

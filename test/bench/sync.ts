@@ -1,12 +1,14 @@
 /**
  * The suite `sync`: the round trips until another device shows an edit, beside Yjs, and the
- * processor time of sending waiting drafts, beside the same writes in transactions.
+ * processor time of sending waiting drafts, beside the same writes in transactions. The cases of a
+ * witness are in `sync/lone-cases.ts`.
  */
 import { messageOf } from '../../src/base/errors.ts'
 import { median } from './measure.ts'
 import { aligned } from './report.ts'
 import { type Report, rotated, type SuiteOptions } from './suite-options.ts'
 import type { Target } from './sync/devices.ts'
+import { loneCases, loneEngineNames, loneRoundTripMs, measureLone } from './sync/lone-cases.ts'
 import { type Driver, inChromium, inNode } from './sync/platforms.ts'
 import { type Served, serve } from './sync/servers.ts'
 
@@ -14,10 +16,24 @@ const roundTripMs = 100
 const latencyCases = { 'one-edit': 'oneEdit', typing: 'typing', burst: 'burst' } as const
 const systems = ['member-draft', 'member-collections', 'link-draft', 'link-collections', 'yjs']
 
-export const syncCaseNames: readonly string[] = [...Object.keys(latencyCases), 'backlog']
-export const syncEngineNames: readonly string[] = [...systems, ...systems.map(name => `${name}-chromium`)]
+export const syncCaseNames: readonly string[] = [
+  ...Object.keys(latencyCases),
+  'backlog',
+  ...loneCases.map(({ name }) => name),
+]
+export const syncEngineNames: readonly string[] = [
+  ...systems,
+  ...systems.map(name => `${name}-chromium`),
+  ...loneEngineNames,
+]
 
-const titles = { roundTrips: `round trips of ${roundTripMs} ms`, processorMs: 'ms of processor time' }
+const titles = {
+  roundTrips: `round trips of ${roundTripMs} ms`,
+  processorMs: 'ms of processor time',
+  loneRoundTrips: `round trips of ${loneRoundTripMs} ms`,
+  mebibytes: 'MiB',
+}
+const decimals = { roundTrips: 1, processorMs: 0, loneRoundTrips: 2, mebibytes: 1 }
 type Unit = keyof typeof titles
 
 interface Figure {
@@ -34,14 +50,16 @@ export async function reportSync(options: SuiteOptions, sizes: readonly number[]
     for (const engine of rotated(options.engines, round)) {
       options.progress(`round ${round}: ${engine}`)
       try {
-        await measureEngine(engine, sizes, options, figure => figures.push({ ...figure, engine }))
+        if (loneEngineNames.includes(engine))
+          for await (const figure of measureLone(engine, options)) figures.push({ ...figure, engine })
+        else await measureEngine(engine, sizes, options, figure => figures.push({ ...figure, engine }))
       } catch (error) {
         failures++
         options.progress(`${engine} failed: ${messageOf(error)}`)
       }
     }
   }
-  const tables = (['roundTrips', 'processorMs'] as const).map(unit =>
+  const tables = (Object.keys(titles) as Unit[]).map(unit =>
     tableOf(
       unit,
       figures.filter(one => one.unit === unit),
@@ -112,7 +130,7 @@ function tableOf(unit: Unit, figures: readonly Figure[]): Pick<Report, 'lines' |
         rounds: values.length,
         [unit]: Number(median(values).toFixed(2)),
       })
-      return median(values).toFixed(unit === 'roundTrips' ? 1 : 0)
+      return median(values).toFixed(decimals[unit])
     }),
   ])
   return { lines, text: aligned([[titles[unit], ...cases], ...rows]) }
