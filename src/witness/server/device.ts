@@ -36,6 +36,8 @@ export class Device {
   /** Counts messages and their fragments. */
   arrivals = 0
   heldBytes = 0
+  /** An upload was begun or resumed on this connection. */
+  hasUploaded = false
   /** The snapshot whose manifest it was sent last. */
   knownSnapshot: string | undefined
   private state: 'new' | 'checking' | 'over' | DeviceRoom = 'new'

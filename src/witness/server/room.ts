@@ -360,6 +360,7 @@ export class Room implements DeviceRoom {
     if (message !== undefined) return device.send({ type: 'declined', snapshot, why: 'limit', message })
     // Each upload leaves garbage, so that of the last one goes first.
     while (this.head.hasGarbage && (await this.store.collectGarbage(this.head)));
+    device.hasUploaded = true
     const rows = isResumed ? [] : [this.store.chunkRow(snapshot, manifestNumber, manifest)]
     await this.save({ upload, ...(former && !isResumed && { hasGarbage: true }) }, rows)
     device.send({ type: 'stored', snapshot, chunks: upload.chunks })
@@ -369,7 +370,8 @@ export class Room implements DeviceRoom {
     const objection = objectionTo(upload, this.head, {
       allowedBytes: this.host.allowedBytes(this.stored?.head),
       toleratedBytes: this.host.toleratedBytes(this.stored?.head),
-      isConnected: id => [...this.devices].some(other => other.id === id),
+      // A device that has restarted may no longer lead, and then never resumes.
+      isConnected: id => [...this.devices].findLast(other => other.id === id)?.hasUploaded === true,
     })
     if (objection?.why === 'quota') {
       this.host.onFull(this.stored?.head)
