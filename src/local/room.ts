@@ -173,6 +173,9 @@ export class Room {
       return this.joinForked(join)
     }
     if (isAwaited && this.hasConflict) return this.giveWay(onConflict)
+    const witness = this.host.life.peer.witness.standing
+    // There is nothing to follow before a device has recovered.
+    if (isAwaited && witness?.status === 'lost') throw new HarmonyError('NO_QUORUM', witness.explanation)
     // What is written long after the call must not be discarded.
     const validMs = onConflict === 'merge' ? Number.POSITIVE_INFINITY : linkingMsMax.answered
     this.decided = { join, onConflict, untilMs: this.host.platform.clock.now() + validMs }

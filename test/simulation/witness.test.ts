@@ -91,6 +91,8 @@ test.each(['wiped', 'put back'])('WIT6 a witness that was %s is lost until a dev
   await w.restart(how === 'wiped' ? () => w.witness.process.disk.wipe() : putBack)
   await w.cluster.advance(20_000)
   for (const device of [w.laptop, phone]) await w.until(device, { witness: 'lost', health: 'no-quorum' }, 0)
+  if (how === 'wiped')
+    await expect(w.run(phone.db.cluster.join(w.link, { onConflict: 'merge' }))).rejects.toThrow('cluster.recover')
   await w.run(w.laptop.db.cluster.recover(recovery))
   await w.ready(w.laptop)
   await w.ready(phone)

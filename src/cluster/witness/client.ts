@@ -264,8 +264,9 @@ export class WitnessClient {
     const { usage, shortage } = this
     if (typeof shortage === 'number' && usage !== undefined && freeBytes(usage) >= shortage) this.setShortage(undefined)
     this.keepTransfer(server, replica, status && this.dueTransfer(type, status))
-    const error = this.standing?.error ?? this.unreadable
-    if (error !== undefined && error.message !== this.reported) host.report(error)
+    const { code, explanation: message = '' } = this.standing ?? {}
+    const error = code === undefined ? this.unreadable : { code, message }
+    if (error !== undefined && error.message !== this.reported) host.report(new HarmonyError(error.code, error.message))
     if (error !== undefined || status?.leader !== undefined) this.reported = error?.message
   }
 

@@ -13,7 +13,7 @@ export interface Standing {
   /** The cause and the way out, for errors and diagnosis. */
   readonly explanation: string
   /** Present if a person has to act. */
-  readonly error?: HarmonyError | undefined
+  readonly code?: HarmonyError['code'] | undefined
 }
 
 interface Facts {
@@ -43,7 +43,7 @@ export function standingOf({ replica, finding, stage, votes, declined, ...facts 
     status,
     explanation,
     outlook: isVoter ? 'never' : undefined,
-    error: new HarmonyError(code, explanation),
+    code,
   })
   const lost = isVoter ? 'lost' : 'refused'
   const { type, cause: explanation, code = 'ROOM_CONFLICT' } = finding
@@ -56,7 +56,7 @@ export function standingOf({ replica, finding, stage, votes, declined, ...facts 
   }
   if (type === 'refused') return problem('refused', code, explanation)
   // The life machine follows that recovery, or reports the conflict.
-  if (type === 'other') return { ...problem(lost, code, `${explanation}: ${follow}`), error: undefined }
+  if (type === 'other') return { ...problem(lost, code, `${explanation}: ${follow}`), code: undefined }
   if (type === 'damaged' || (type === 'vacant' && isVoter)) return problem(lost, code, `${explanation}. ${refill}`)
   if (type === 'unreachable') return { status: type, explanation, outlook: isVoter ? 'unknown' : undefined }
   const isSoleVoter = isWitnessed(configuration)

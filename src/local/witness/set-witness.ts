@@ -68,7 +68,7 @@ function hasMoved({ peer }: Life, isWanted: boolean): boolean {
   // An unreachable witness is erased later.
   if (!isWanted)
     return !hasWitnessVote(raft.configuration) && !raft.changePending && (!witness || finding.type === 'unreachable')
-  if (standing?.error !== undefined) throw standing.error
+  if (standing?.code !== undefined) throw new HarmonyError(standing.code, standing.explanation)
   if (witness?.isLeaving !== false)
     throw peer.spaces.directory.spaces.byName.size > 0
       ? hasSpaces()

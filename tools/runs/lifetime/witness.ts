@@ -57,6 +57,11 @@ export class Witness {
     }
     if (!isLost() || this.recovered === loss) return
     this.recovered = loss
-    await attempt('recovers', db.cluster.recover({ confirmDataLoss: true }))
+    const recovering = db.cluster.recover({ confirmDataLoss: true })
+    // A user whose call was refused tries again.
+    recovering.catch(() => {
+      this.recovered = undefined
+    })
+    await attempt('recovers', recovering)
   }
 }
