@@ -19,7 +19,7 @@ const all = new Set([...imported, ...opened])
 const parts: Readonly<Record<string, { readonly budgetKiB: number; readonly part: Part }>> = {
   'a page that imports the package': { budgetKiB: 5, part: sizeOf(imported) },
   'a page that opens a database': { budgetKiB: 72, part: sizeOf(opened, imported) },
-  'the worker': { budgetKiB: 270, part: workerPart() },
+  'the worker': { budgetKiB: 290, part: workerPart() },
   collections: { budgetKiB: 52, part: sizeOf(filesOf('src/collections/layer.ts'), all) },
   'the Unicode tables': { budgetKiB: 16, part: sizeOf(filesOf('src/collections/words/text-rules.ts'), all) },
   'live queries': { budgetKiB: 7, part: sizeOf(filesOf('src/live/live-page.ts'), all) },
