@@ -53,7 +53,7 @@ export interface GroupHost {
   readonly self: PeerId
   readonly links: Links
   /** Only space 0 has one. */
-  readonly witness?: Pick<WitnessClient, 'send' | 'admits' | 'arrivalsFrom' | 'refusalOf'>
+  readonly witness?: Pick<WitnessClient, 'send' | 'admits' | 'arrivalsFrom' | 'refusalOf' | 'deliveredFragments'>
   readonly store: Pick<Store, 'directory' | 'wal' | 'generation'>
   readonly limits: RaftLimits
   readonly commitBudget?: CommitBudget | undefined
@@ -179,6 +179,7 @@ export class Group {
       clock: clientClock,
       links,
       replica: () => this.replica,
+      witnessProgress: () => host.witness?.deliveredFragments ?? 0,
       refusalOf: command => host.witness?.refusalOf(command),
       returned: (session, serial, reason) => this.clients.writes.of(session).returned(session, serial, reason),
     })

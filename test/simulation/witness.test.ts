@@ -188,3 +188,19 @@ test('D12 the first read waits for a witness that answers, and not for one that 
   expect(await w.run(phone.db.get('note'))).toBe('tea')
   await w.until(phone, { witness: 'unreachable', health: 'no-quorum' }, 2000)
 })
+
+test.each([
+  ['laptop', 'laptop'],
+  ['phone', 'laptop'],
+  ['phone', 'phone'],
+])('a photo of the %s is appended once while the %s has a narrow line', async (writer, narrow) => {
+  const w = await witnessWorld('narrow')
+  const { db } = writer === 'phone' ? await w.join('phone') : w.laptop
+  w.cluster.shape(narrow, { roundTripMs: 300, bytesPerMs: 30 })
+  await w.run(db.put('session', 1))
+  await w.cluster.advance(5000)
+  const { lastIndex, term } = db.cluster.status()
+  await w.cluster.run(db.put('photo', new Uint8Array(writer === 'laptop' ? 4_000_000 : 600_000)), 400_000)
+  await w.cluster.run(db.put('next', 1), 400_000)
+  expect(db.cluster.status()).toMatchObject({ lastIndex: lastIndex + 2, term })
+})

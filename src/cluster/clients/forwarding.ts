@@ -97,6 +97,8 @@ export interface ForwardingHost {
   replica(): Replica | undefined
   /** Asked on the leader, before it appends. `pending`: it is asked again at `resume`. */
   refusalOf?(command: Command): Refusal
+  /** Changes while a large entry is on its way to a witness. */
+  witnessProgress?(): number
   /** A command of this peer had to wait, and was then not accepted. */
   returned(session: SessionId, serial: number, reason: ReturnReason): void
 }
@@ -217,7 +219,7 @@ export class Forwarding {
     const leader = this.host.replica()?.leader
     const before = this.transfer
     if (leader === undefined) return before.atMs
-    const arrived = links.bulkBytesFrom(leader)
+    const arrived = links.bulkBytesFrom(leader) + (this.host.witnessProgress?.() ?? 0)
     let unsent = 0
     for (const peer of leader === self ? links.adverts.keys() : [leader]) unsent += links.unsentBulkBytes(peer)
     const atMs = arrived !== before.arrived || unsent < before.unsent ? clock.now() : before.atMs

@@ -46,6 +46,8 @@ export interface WitnessClientHost {
 }
 
 export class WitnessClient {
+  /** Grows while the witness receives a large message. */
+  deliveredFragments = 0
   private readonly host: WitnessClientHost
   /** Undefined outside a room, and in one that cannot have a witness. */
   private stay: { readonly connections: readonly WitnessConnection[]; keys(): WitnessKeys } | undefined
@@ -290,6 +292,7 @@ export class WitnessClient {
     const session = this.session?.host.connection === from ? this.session : undefined
     const { transfer } = this
     if (answer.type === 'refused' && answer.code === 'QUOTA') this.shortage = 'overflow'
+    else if (answer.type === 'alive') this.deliveredFragments++
     else if (answer.type === 'pulled') session?.onPulled(answer)
     else if (answer.type === 'raft' && session !== undefined) {
       const { message } = answer
