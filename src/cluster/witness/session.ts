@@ -3,6 +3,7 @@
  *
  *   unchecked --the log has what the replica knows as committed--> current ⇄ behind
  *   any --it lacks that, or sends what is not authentic--> failed
+ *   failed for a lack --the replica learns of a later commit--> unchecked
  *
  * `behind`: the replica needs the snapshot. No Raft message passes before the check, because the
  * witness may run on other files than on the last pipe (WIT6).
@@ -51,14 +52,26 @@ export interface SessionHost {
   onChecked(): void
 }
 
+/** `isBinding`: the witness was the only voter then, so it must have that commit. */
+type Pull = Request<'pull'> & { readonly isBinding: boolean }
+
+class LacksCommitsError extends HarmonyError {
+  /** The replica's commit index at the check. */
+  readonly commit: Index
+
+  constructor(commit: Index) {
+    super('ROOM_CONFLICT', 'the witness lacks commits that this device has, so it runs on an old copy of its files')
+    this.commit = commit
+  }
+}
+
 export class WitnessSession {
   readonly host: SessionHost
   readonly id: PeerId
   stage: 'unchecked' | 'current' | 'behind' | HarmonyError = 'unchecked'
   /** Grows while the replica catches up. */
   pulledEntries = 0
-  /** `isBinding`: the witness was the only voter then, so it must have that commit. */
-  private asked: (Request<'pull'> & { readonly isBinding: boolean }) | undefined
+  private asked: Pull | undefined
   /** The entries behind the snapshot are pulled beside it, and wait for its installation. */
   private tail: Request<'pull'> | Answer<'pulled'> | undefined
   /** When the replica last had all of the log, and whom the witness named as leader then. */
@@ -116,6 +129,8 @@ export class WitnessSession {
     const { configuration, term, commit } = replica.status()
     const named = report.state.leader
     const isSoleVoter = isWitnessed(configuration)
+    // A device that had the lost entries, but not as committed, may have appended them again.
+    if (this.stage instanceof LacksCommitsError && commit > this.stage.commit) this.stage = 'unchecked'
     if (this.stage instanceof HarmonyError) return
     const isDeposed = named !== replica.leader && this.log.term >= term && configuration.witness?.id === this.id
     if (isSoleVoter && isDeposed && replica.leader !== undefined) replica.dropLeader()
@@ -197,11 +212,11 @@ export class WitnessSession {
         this.level = { atMs: this.host.clock.now(), leader: undefined }
         if (own === undefined || manifestIn(report)?.log !== this.id) return
         if (shareHistory(own, position)) this.enter('behind')
-        else this.lacks(asked.isBinding)
+        else this.lacks(asked)
       })
     }
     this.asked = undefined
-    if (prev === undefined) return this.lacks(asked.isBinding)
+    if (prev === undefined) return this.lacks(asked)
     this.enter('current')
     if (asked.wantsEntries) this.take(prev, entries)
   }
@@ -274,14 +289,11 @@ export class WitnessSession {
     else connection.send(this.asked)
   }
 
-  private lacks(isBinding: boolean): void {
+  private lacks({ isBinding, commit }: Pull): void {
     this.source = 'any'
     this.level = { atMs: this.host.clock.now(), leader: undefined }
     if (isBinding) {
-      this.stage = new HarmonyError(
-        'ROOM_CONFLICT',
-        'the witness lacks commits that this device has, so it runs on an old copy of its files',
-      )
+      this.stage = new LacksCommitsError(commit.index)
       return
     }
     if (this.hasMissedMove) this.fork(this.host.replica.status().commit)
