@@ -151,6 +151,8 @@ export interface Visit {
   readonly isSeeking: boolean
   /** The keys of the obstacles that were reported, so that each is reported once. */
   readonly reported: readonly string[]
+  /** The disk has had no space for the copy that a merge needs. */
+  readonly unsaved?: { readonly failures: number; readonly retryAtMs: number }
 }
 
 /** Why the disk takes no writes, and how many attempts have found it full since. */
@@ -490,6 +492,7 @@ function finish(machine: Machine, job: Job, error: HarmonyError | undefined): vo
       // A peer that was admitted meanwhile shares the data, and may have written more.
       if (!isWanted || (visit.origin === 'alone' && view.membership.hasOtherMembers)) return go(machine, job.from)
       if (error !== undefined && job.from.type === 'yielding') return keepData(machine, job.from, error)
+      if (error?.code === 'QUOTA' && !isWaiting(machine, 'join')) return saveLater(machine, job.from, error)
       if (error !== undefined) return reportObstacle(machine, job.from, 'not saved', error, true)
       return dropData(machine, job.from, job.into)
     }
@@ -862,9 +865,18 @@ function becomeMember(machine: Machine, visit: Visit): void {
 
 /** The peer gives up its data for those of another cluster. For a merge, it saves them first. */
 function yieldTo(machine: Machine, from: InRoom, into: ClusterId): void {
+  if (from.type !== 'yielding' && machine.now < (from.visit.unsaved?.retryAtMs ?? never)) return
   const merges = from.visit.desired.options.onConflict === 'merge' && machine.view.hasData && machine.role === 'own'
   if (merges || machine.view.hasStagedData) go(machine, { type: 'saving', from, into })
   else dropData(machine, from, into)
+}
+
+/** A join in the background has no caller that could repeat it when there is space again. */
+function saveLater(machine: Machine, from: InRoom, why: HarmonyError): void {
+  const failures = from.visit.unsaved?.failures ?? 0
+  const unsaved = { failures: failures + 1, retryAtMs: machine.now + timing.saveAgainMs(failures) }
+  if (failures === 0) machine.effects.push({ type: 'report', as: 'error', error: why })
+  go(machine, { ...from, visit: { ...from.visit, unsaved } })
 }
 
 /** LIFE6 */

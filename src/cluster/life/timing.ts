@@ -54,3 +54,6 @@ export const seatingMsMax = 1500
 
 /** The pause before a full disk is tried again. It doubles with each failure. */
 export const retryMs = (failures: number): number => backoffMs({ minMs: 1000, maxMs: 30_000 }, failures)
+
+/** The same for the copy of a merge. Each attempt holds writes back, and may fill the disk. */
+export const saveAgainMs = (failures: number): number => backoffMs({ minMs: 2000, maxMs: 600_000 }, failures)
