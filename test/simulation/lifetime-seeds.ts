@@ -35,6 +35,11 @@ const rareWithAll = [
   1757, // A restored device makes drafts below a watermark that a fast clock has left.
 ]
 
+const rareWithWitness = [
+  43, // A new leader appends the entries again whose loss another device has reported.
+  2646, // The disk is full when a merge in the background finds its room.
+]
+
 const ofLogins: readonly EventKind[] = ['narrow-line', 'token-slow', 'token-hangs', 'token-throws', 'token-null']
 const ofOperators: readonly EventKind[] = [
   'version-rolled-back',
@@ -62,7 +67,7 @@ export const lifetimePlans: readonly { readonly plan: LifetimePlan; readonly fla
   ...pinned(rareWithLogins, ofOperators),
   ...pinned(rareWithAll, []),
   ...seedsOf(40, 2000).map(seed => ({ plan: drawLifetimePlan(seed), flags: `--seed ${seed}` })),
-  ...seedsOf(10, 1000).map(seed => ({
+  ...[...(process.env.SEED === undefined ? rareWithWitness : []), ...seedsOf(10, 1000)].map(seed => ({
     plan: drawLifetimePlan(seed, { setup: 'witness' }),
     flags: `--seed ${seed} --setup witness`,
   })),
