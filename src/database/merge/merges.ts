@@ -120,13 +120,15 @@ export class Merges {
   async whileRestoring(): Promise<void> {
     const statusSnapshot = this.core.statusSnapshot()
     if (statusSnapshot.cluster.merge !== 'adding' || statusSnapshot.members.length > 1) return
+    const stops: Cancel[] = []
     await new Promise<void>(resolve => {
-      const cancel = this.core.clock.after(openPatienceMs, resolve)
+      stops.push(this.core.clock.after(openPatienceMs, resolve))
+      // The peer may find its room meanwhile, and the rest then waits for the network.
+      stops.push(this.core.subscribe(({ cluster }) => cluster.merge === 'adding' || resolve()))
       // `goOn` reports what fails.
-      this.run()
-        .finally(cancel)
-        .then(resolve, () => resolve())
+      this.run().then(resolve, () => resolve())
     })
+    for (const stop of stops) stop()
   }
 
   async *conflicts(): AsyncGenerator<MergeConflict, undefined, undefined> {
