@@ -354,9 +354,9 @@ export class WitnessClient {
     const { witness } = configuration
     if (session?.needsSnapshot) return 'download'
     if (witness === undefined || !membersOf(configuration).includes(witness.id)) return undefined
-    // WIT6, WIT7: only a log that has never voted is created.
+    // WIT6, WIT7: only a log that has never voted is created, and not by a newcomer to the room.
     if (finding === 'vacant' && !hasWitnessVote(configuration))
-      return role === 'leader' && !changePending ? 'upload' : 'none'
+      return role === 'leader' && !changePending && this.host.isWorking() ? 'upload' : 'none'
     if (usage === undefined || session?.id !== witness.id) return undefined
     const { log } = usage
     // Without a reserve no leader can commit, so any device frees space.

@@ -2,6 +2,8 @@
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { formatLevels } from '../../base/levels.ts'
 import type { Life } from '../../cluster/life/driver.ts'
+import { decodeHome, isAtHome } from '../../cluster/life/home.ts'
+import { standingIn } from '../../cluster/life/machine.ts'
 import { requestValidMs } from '../../cluster/voters/membership-controller.ts'
 import { invalid } from '../../core/options.ts'
 import { pause } from '../../core/pause.ts'
@@ -21,6 +23,10 @@ export async function setWitness(life: Life, isWanted: boolean, waits: boolean):
   if (life.current.desired.type !== 'room') throw invalid('this peer is in no room: share or join one first')
   const isAsked = life.peer.replica?.witness?.isLeaving === false
   if (isAsked && isWanted && !waits) return
+  // A newcomer still leads a cluster of its own, which must not take the log of the room.
+  if (!(await until(life, () => !isNewcomer(life))))
+    throw new HarmonyError('NO_QUORUM', 'this peer has not found its room yet: call again once it has joined')
+  if (life.current.desired.type !== 'room') throw new HarmonyError('ABORTED', 'this peer has not entered its room')
   // This device may have slept through a move.
   const refusal = life.peer.refusal()
   if (refusal !== undefined) throw refusal
@@ -41,6 +47,11 @@ export async function setWitness(life: Life, isWanted: boolean, waits: boolean):
   if (!waits || (await until(life, () => hasMoved(life, isWanted)))) return
   const cause = life.peer.witness.standing?.explanation
   throw new HarmonyError('TIMEOUT', `${cause}. The room goes on trying: see cluster.status().witness`)
+}
+
+function isNewcomer({ current: { desired, phase }, store }: Life): boolean {
+  if (desired.type !== 'room' || standingIn(phase) === 'member') return false
+  return !isAtHome(decodeHome(store.superblock.home), desired.room)
 }
 
 /**
