@@ -154,7 +154,8 @@ export class LocalCore extends LocalSpace implements Core {
         },
         onChange: () => this.onChange(),
         onEvent: event => this.eventFeed.emitPeerEvent(event),
-        stageData: done => this.staging.stageData(error => done(error === undefined ? undefined : fatalError(error))),
+        stageData: (job, done) =>
+          this.staging.stageData(job, error => done(error === undefined ? undefined : fatalError(error))),
         // A tool that inspects a store leaves it as it is.
         hasStagedData: () => options.refuseDamaged !== true && this.staging?.hasItems === true,
         onDamaged: error => this.onDamaged?.(error),

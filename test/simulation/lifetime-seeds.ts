@@ -36,7 +36,10 @@ const rareWithAll = [
 ]
 
 const rareWithWitness = [
+  14, // A peer finds its room while `open` waits for its data to come back.
   43, // A new leader appends the entries again whose loss another device has reported.
+  407, // A newcomer asks for a witness while it still looks for its room.
+  451, // A device restarts while it follows a recovery.
   2646, // The disk is full when a merge in the background finds its room.
 ]
 

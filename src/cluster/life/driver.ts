@@ -44,9 +44,9 @@ export interface LifeOptions extends PeerOptions {
   /** Whether another store on this device has the data of the room, or may have. */
   readonly isHeldNearby?: (room: string) => boolean
   /**
-   * For `onConflict: 'merge'`: copies the data, and holds back writes until `done` has returned.
+   * Copies the data before they are dropped, and holds back writes until `done` has returned.
    */
-  readonly stageData?: (done: Done) => void
+  readonly stageData?: (job: 'saving' | 'following', done: Done) => void
   /** See `View`. */
   readonly hasStagedData?: () => boolean
   /** A new peer and a new store have replaced the old ones. */
@@ -292,7 +292,8 @@ export class Life {
           done(error)
         })
       case 'saving':
-        return this.options.stageData!(done)
+      case 'following':
+        return this.options.stageData!(job.type, done)
       case 'replacing': {
         if (job.what === 'history') return peer.replaceHistory(job.into, done)
         const { into, damage } = job

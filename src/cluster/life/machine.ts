@@ -240,6 +240,8 @@ export type Job =
   | { readonly type: 'recording'; readonly home: KnownHome; readonly next: Outside | Paused | InRoom }
   /** Copies the data for a merge, before the peer drops them for the cluster `into`. */
   | { readonly type: 'saving'; readonly from: InRoom; readonly into: ClusterId }
+  /** The same for a cluster that has all its commits, so that local reads go on (STAGE8). */
+  | { readonly type: 'following'; readonly from: InRoom; readonly into: ClusterId }
   | Replacing
   /** An undefined `kind` is the usual departure of a peer that closes. */
   | {
@@ -486,15 +488,22 @@ function finish(machine: Machine, job: Job, error: HarmonyError | undefined): vo
       if (job.kind === 'remove') machine.effects.push({ type: 'failRequests' })
       return go(machine, outside)
     case 'saving': {
-      const { desired, view } = machine
+      const { view } = machine
       const { visit } = job.from
-      const isWanted = view.failure === undefined && desired.type === 'room' && desired.id === visit.desired.id
+      const isWanted = isStillWanted(machine, job.from)
       // A peer that was admitted meanwhile shares the data, and may have written more.
       if (!isWanted || (visit.origin === 'alone' && view.membership.hasOtherMembers)) return go(machine, job.from)
       if (error !== undefined && job.from.type === 'yielding') return keepData(machine, job.from, error)
       if (error?.code === 'QUOTA' && !isWaiting(machine, 'join')) return saveLater(machine, job.from, error)
       if (error !== undefined) return reportObstacle(machine, job.from, 'not saved', error, true)
       return dropData(machine, job.from, job.into)
+    }
+    case 'following': {
+      const { view } = machine
+      if (!isStillWanted(machine, job.from) || successorOnWitness(view) !== job.into) return go(machine, job.from)
+      // The room has all but the items of an unfinished merge, so only these need the copy.
+      if (error !== undefined && view.hasStagedData) return saveLater(machine, job.from, error)
+      return giveUpData(machine, job.into)
     }
     case 'replacing':
       if (job.what === 'history') return go(machine, job.next)
@@ -525,6 +534,9 @@ function finish(machine: Machine, job: Job, error: HarmonyError | undefined): vo
       unreachable(job)
   }
 }
+
+const isStillWanted = ({ desired, view }: Machine, { visit }: InRoom): boolean =>
+  view.failure === undefined && desired.type === 'room' && desired.id === visit.desired.id
 
 // Outside a room
 
@@ -871,6 +883,14 @@ function yieldTo(machine: Machine, from: InRoom, into: ClusterId): void {
   else dropData(machine, from, into)
 }
 
+const successorOnWitness = ({ witness }: View): ClusterId | undefined =>
+  witness?.log?.isSuccessor === true && witness.log.votes ? witness.log.cluster : undefined
+
+function follow(machine: Machine, from: InRoom, into: ClusterId): void {
+  if (machine.role === 'adopted') giveUpData(machine, into)
+  else if (machine.now >= (from.visit.unsaved?.retryAtMs ?? never)) go(machine, { type: 'following', from, into })
+}
+
 /** A join in the background has no caller that could repeat it when there is space again. */
 function saveLater(machine: Machine, from: InRoom, why: HarmonyError): void {
   const failures = from.visit.unsaved?.failures ?? 0
@@ -962,9 +982,9 @@ function advanceInRoom(machine: Machine, earlier: CatchingUp | Member): void {
   const { view, now } = machine
   const { visit } = earlier
   // WIT6. The witness decides which cluster has the room, and the devices of any other one follow.
+  const successor = successorOnWitness(view)
+  if (successor !== undefined) return follow(machine, earlier, successor)
   const { log } = view.witness ?? {}
-  if (log?.isSuccessor === true && log.votes)
-    return view.hasStagedData ? yieldTo(machine, earlier, log.cluster) : giveUpData(machine, log.cluster)
   const met = otherCluster(view)
   const other = view.witness === undefined || (met?.cluster === log?.cluster && !log?.isSuccessor) ? met : undefined
   // ROOM3
@@ -1124,6 +1144,7 @@ const jobs: readonly Phase['type'][] = [
   'probing',
   'recording',
   'saving',
+  'following',
   'replacing',
   'departing',
   'closing',

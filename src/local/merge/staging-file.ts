@@ -9,6 +9,7 @@
  *   5 provenance  for each item of the next batch: varint timestamp | text epoch. 0.3 skips it
  *   6 page        rows of the former state (STAGE7), in the format of a batch. 0.3 skips it
  *   7 expiry      the former state is no longer shown. 0.3 skips it
+ *   8 redundant   the room has all of the former state, so nothing is added (STAGE8)
  *
  * Behind the seal, the file is a queue: items that were refused or deferred are appended as new
  * batches. So memory holds one batch, and the names of dismissed conflicts.
@@ -31,7 +32,7 @@ import { mergeFile } from '../../store/files.ts'
 import { RecordFile, removeFile, type StoredRecord } from '../record-file.ts'
 import type { FormerPage } from './former-state.ts'
 
-const types = { head: 1, batch: 2, seal: 3, dismissal: 4, provenance: 5, page: 6, expiry: 7 } as const
+const types = { head: 1, batch: 2, seal: 3, dismissal: 4, provenance: 5, page: 6, expiry: 7, redundant: 8 } as const
 /** Bounds what the platform buffers. */
 const syncEveryBytes = 4 * 1024 * 1024
 
@@ -42,6 +43,7 @@ export class StagingFile {
   /** Empty: all is added, and only conflicts are left. */
   origin = ''
   isSealed = false
+  isRedundant = false
   /** By the text of their space's name. */
   readonly pages = new Map<string, FormerPage[]>()
   private readonly directory: Directory
@@ -73,9 +75,11 @@ export class StagingFile {
     origin: string,
     batches: AsyncIterable<MergeBatch>,
     pages?: AsyncIterable<MergeBatch>,
+    isRedundant = false,
   ): Promise<void> {
     return this.using(async file => {
       file.append(new ByteWriter().u8(types.head).id128(id).text(origin).finish())
+      if (isRedundant) file.append(Uint8Array.of(types.redundant))
       let synced = 0
       const append = async (record: Uint8Array): Promise<void> => {
         file.append(record)
@@ -95,7 +99,7 @@ export class StagingFile {
       await file.sync()
       file.append(Uint8Array.of(types.seal))
       await file.sync()
-      Object.assign(this, { id, origin, isSealed: true })
+      Object.assign(this, { id, origin, isRedundant, isSealed: true })
     })
   }
 
@@ -225,6 +229,7 @@ export class StagingFile {
     const type = reader.u8()
     if (type === types.head) Object.assign(this, { id: reader.id128(), origin: reader.text() })
     else if (type === types.seal) this.isSealed = true
+    else if (type === types.redundant) this.isRedundant = true
     else if (type === types.dismissal) this.dismissed.add(reader.text())
     else if (type === types.page) this.notePage(record.at, batchIn(record, type))
     else if (type === types.expiry) this.pages.clear()

@@ -14,6 +14,8 @@
  *       after the data were dropped, that is a new one of its own, and the peer has its data again.
  * STAGE7  Until the merge ends, local snapshots show the state from before it. So do other local
  *       reads while no batch can be added. That ends early if the merge stalls despite a quorum.
+ * STAGE8  A peer that follows a recovery with all its commits stages no items, only that state.
+ *       It shows it until it is a member again, also after a restart.
  */
 
 import type { ClusterStatus } from '../../api/types.ts'
@@ -74,6 +76,10 @@ export class Staging {
 
   /** Whether items have yet to be added. */
   get hasItems(): boolean {
+    return this.isUnfinished && !this.current!.isRedundant
+  }
+
+  private get isUnfinished(): boolean {
     return this.files.length > 0 && Boolean(this.current?.origin)
   }
 
@@ -91,11 +97,11 @@ export class Staging {
   /** A newcomer adds items only to a cluster of its own: it may drop any other without a copy. */
   get state(): ClusterStatus['merge'] {
     if (this.host.gate.isShut) return 'waiting'
-    if (!this.hasItems) return this.isSetBack ? 'waiting' : undefined
+    if (!this.isUnfinished) return this.isSetBack ? 'waiting' : undefined
     const { peer, current } = this.host.life
     const { desired, phase } = current
     const { isSoleVoter, hasOtherMembers } = membershipOf(peer.id, peer.progress().raft)
-    if (isSoleVoter && !hasOtherMembers && !this.isDiscarding) return 'adding'
+    if (isSoleVoter && !hasOtherMembers && !this.isDiscarding && this.hasItems) return 'adding'
     return phase.type === 'member' || (phase.type === 'outside' && desired.type !== 'room') ? 'adding' : 'waiting'
   }
 
@@ -179,7 +185,7 @@ export class Staging {
    * copy of an earlier merge instead.
    * @param done Drops the data, unless it gets an error, or the join has ended meanwhile.
    */
-  stageData(done: (error: unknown) => void): void {
+  stageData(job: 'saving' | 'following', done: (error: unknown) => void): void {
     const { gate, life, onChange } = this.host
     const drained = gate.shut()
     onChange()
@@ -189,15 +195,13 @@ export class Staging {
       onChange()
     }
     void this.queue.run(async () => {
-      if (this.isDiscarding) return this.keepOnly(undefined).then(end, end)
+      if (job === 'saving' && this.isDiscarding) return this.keepOnly(undefined).then(end, end)
       const origin = life.peer.cluster
-      const copy = (): Promise<StagingFile> => this.copy(origin)
+      const isRedundant = job === 'following' && !this.hasItems
+      const copy = (): Promise<StagingFile> => this.copy(origin, isRedundant)
       // The other voters may follow a recovery meanwhile. The second copy then needs no leader.
       const again = (error: unknown) => (isHarmonyError(error, 'NO_QUORUM') ? copy() : Promise.reject(error))
-      const file = await drained
-        .then(copy)
-        .catch(again)
-        .catch(error => void end(error))
+      const file = await (isRedundant ? copy() : drained.then(copy)).catch(again).catch(error => void end(error))
       if (file === undefined) return
       end(undefined)
       // It must not come to count when the data are dropped for another reason.
@@ -206,13 +210,13 @@ export class Staging {
     })
   }
 
-  private async copy(origin: string): Promise<StagingFile> {
+  private async copy(origin: string, isRedundant: boolean): Promise<StagingFile> {
     const { core, life } = this.host
     const before = this.current
     await this.keepOnly(before)
     // A peer that has left the others has no leader, and takes no writes.
     const { health } = life.peer.summary()
-    const hasLeader = health === 'ok' || health === 'solo'
+    const hasLeader = !isRedundant && (health === 'ok' || health === 'solo')
     const read: CoreReadOptions = hasLeader ? readDefaults : { ...readDefaults, consistency: 'local', isOfStore: true }
     if (hasLeader) await assertAllDecided(core)
     const snapshot = await core.snapshot({ ...read, isWhole: true })
@@ -224,7 +228,8 @@ export class Staging {
         : states
       // The store has only a part of the data if an earlier merge is unfinished.
       const pages = this.fileToShow?.allPages() ?? formerPages(states, read)
-      return await this.write(origin, withRestOf(before, own, read), pages)
+      const batches = isRedundant ? all(async at => before?.conflicts(at), 0) : withRestOf(before, own, read)
+      return await this.write(origin, batches, pages, isRedundant)
     } finally {
       releaseStates(states)
     }
@@ -302,10 +307,11 @@ export class Staging {
     origin: string,
     batches: AsyncIterable<MergeBatch>,
     pages?: AsyncIterable<MergeBatch>,
+    isRedundant = false,
   ): Promise<StagingFile> {
     const file = new StagingFile(this.host.directory, ++this.lastNumber)
     try {
-      await file.write(randomId(this.host.random), origin, batches, pages)
+      await file.write(randomId(this.host.random), origin, batches, pages, isRedundant)
     } catch (error) {
       await file.remove().catch(() => {})
       throw error
