@@ -454,6 +454,10 @@ export class LocalCore extends LocalSpace implements Core {
     return setWitness(this.life, isWanted, waits)
   }
 
+  async witnessCapacity(): Promise<number | undefined> {
+    return this.peer.witness.capacity
+  }
+
   requireLevel(level: number, timeoutMs: number): Promise<void> {
     return this.settle(done => this.peer.requireLevel(level, timeoutMs, done))
   }

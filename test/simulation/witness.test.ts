@@ -204,3 +204,15 @@ test.each([
   await w.cluster.run(db.put('next', 1), 400_000)
   expect(db.cluster.status()).toMatchObject({ lastIndex: lastIndex + 2, term })
 })
+
+test('WIT8 a file that the witness has no space for deletes nothing, and a merge says that it waits', async () => {
+  const w = await witnessWorld('large file', { limits: { roomBytesMax: 200_000 } })
+  const { db } = await w.join('phone')
+  const other = (await w.open('other')).db
+  await w.run(other.put('first', new Uint8Array(150_000)))
+  for (let n = 0; n < 2; n++) await w.run(db.import(other.export(), { replace: true }))
+  await w.run(other.put('second', new Uint8Array(150_000)))
+  await expect(w.run(db.import(other.export(), { replace: true }))).rejects.toMatchObject({ code: 'QUOTA' })
+  expect(await w.run(db.get('first'))).toHaveLength(150_000)
+  await expect(w.run(other.cluster.join(w.link, { onConflict: 'merge' }))).rejects.toThrow('Nothing is lost')
+})

@@ -175,6 +175,12 @@ export class WitnessClient {
     return { log: { id: manifest.log, cluster: manifest.cluster, votes: report.state.log!.votes, isSuccessor } }
   }
 
+  /** The bytes of data that the room may have, by the last report. */
+  get capacity(): number | undefined {
+    const { usage } = this
+    return usage && freeBytes(usage) + this.session!.host.replica.dataBytes
+  }
+
   /** No transfer runs, or waits for its next attempt. */
   get isIdle(): boolean {
     return this.transfer === undefined && this.retryMs === undefined

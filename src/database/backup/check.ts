@@ -24,6 +24,9 @@ export interface Destination {
   readonly hasWitness?: boolean
 }
 
+/** The version of a row, and its lengths. */
+const rowOverheadBytes = 12
+
 export interface ExportReport {
   readonly entries: number
   readonly bytes: number
@@ -49,11 +52,17 @@ export async function checkFor(
   destination: Destination,
   stream: unknown,
   onProgress: (report: ExportReport) => void = () => {},
-): Promise<{ readonly report: ExportReport; readonly isBlank: boolean; readonly level: number }> {
+): Promise<{
+  readonly report: ExportReport
+  readonly isBlank: boolean
+  readonly level: number
+  readonly rowBytes: number
+}> {
   const { all, cancel } = chunksOf(stream)
   let bytes = 0
   let entries = 0
   let level = 1
+  let rowBytes = 0
   const seen = new SeenKeys()
   const spaces = new KeyMap<SavedRows>()
   const rowsOf = (space: Uint8Array): SavedRows => {
@@ -73,13 +82,16 @@ export async function checkFor(
     for await (const batch of source.batches()) {
       const { space, ops, absent, before, count } = batch
       const rows = rowsOf(space)
-      for (const op of ops) rows.check(op)
+      for (const op of ops) {
+        rows.check(op)
+        rowBytes += op.key.length + (op.type === 'put' ? op.value.length : 0) + rowOverheadBytes
+      }
       level = Math.max(level, levelOfBatch(batch))
       for (const key of absent) if (!seen.add(space, key)) throw sameValues(batch)
       entries = before + count
       onProgress({ entries, bytes, savedAtMs })
     }
-    return { report: { entries, bytes, savedAtMs }, isBlank: source.isBlank, level }
+    return { report: { entries, bytes, savedAtMs }, isBlank: source.isBlank, level, rowBytes }
   } finally {
     cancel()
   }

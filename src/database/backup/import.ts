@@ -71,6 +71,8 @@ export async function importFrom(given: unknown, importing: Importing): Promise<
       await unlessAborted(readRow(importing.core), signal, false)
     const checked = await unlessAborted(checkFor(destinationOf(importing), stream), signal, false)
     // Nothing is deleted for a file that the room cannot take.
+    const capacity = destinationOf(importing).hasWitness ? await importing.whole?.witnessCapacity?.() : undefined
+    if (capacity !== undefined && checked.rowBytes > capacity) throw tooLargeForWitness(checked.rowBytes, capacity)
     await importing.requireLevel(checked.level, writeTimeoutMs)
     return checked
   }
@@ -371,6 +373,12 @@ async function patiently(clock: SpaceCore['clock'], attempt: () => Promise<void>
     }
   }
 }
+
+const tooLargeForWitness = (bytes: number, capacity: number): HarmonyError =>
+  new HarmonyError(
+    'QUOTA',
+    `nothing was changed: the file has ${bytes} bytes of data, and the witness has space for ${capacity}`,
+  )
 
 const hasData = (): HarmonyError =>
   new HarmonyError('EXISTS', 'this database has data; import into an empty one, or pass { replace: true } to delete it')

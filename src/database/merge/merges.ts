@@ -71,7 +71,8 @@ export class Merges {
     this.progressMs = timeoutClock(core.clock).now()
     while ((await this.staging.merge()) !== undefined) {
       await this.run().catch(error => {
-        if (isHarmonyError(error) && isLevelRefusal(error))
+        const isFull = isHarmonyError(error, 'QUOTA') && core.statusSnapshot().cluster.witness !== undefined
+        if (isHarmonyError(error) && (isFull || isLevelRefusal(error)))
           throw new HarmonyError(error.code, `${error.message}. Nothing is lost: the merge then goes on by itself`, {
             cause: error,
           })
