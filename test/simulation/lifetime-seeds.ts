@@ -40,6 +40,7 @@ const rareWithWitness = [
   43, // A new leader appends the entries again whose loss another device has reported.
   407, // A newcomer asks for a witness while it still looks for its room.
   451, // A device restarts while it follows a recovery.
+  1232, // A live document has the same version in a dropped fork and in the room.
   2646, // The disk is full when a merge in the background finds its room.
 ]
 
