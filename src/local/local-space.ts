@@ -272,7 +272,11 @@ export abstract class LocalSpace implements SpaceCore {
   }: Omit<CoreWrite, 'timeoutMs' | 'idempotencyKey'>): boolean {
     const present = this.timeline()
     if (timeline !== undefined && timeline !== present) return true
-    return state !== undefined && historyOf(state) !== present.slice(0, 8) && hasFound({ checks, ranges })
+    if (state === undefined) return false
+    // A peer that drops a fork returns to the same cluster.
+    const { dropped } = this.life.runs
+    const isOfFork = dropped.size > 0 && dropped.has(state.split('.')[1] ?? '')
+    return (isOfFork || historyOf(state) !== present.slice(0, 8)) && hasFound({ checks, ranges })
   }
 
   write(request: CoreWrite): Promise<CoreWritten> {
@@ -477,6 +481,7 @@ export abstract class LocalSpace implements SpaceCore {
     const { cluster, clients } = this.life.peer
     // A client that outlives this process must not find another snapshot under a name that it has.
     const run = clients.writes.own.lifeNumber.toString(36)
+    this.life.runs.all.add(run)
     const state = `${cluster.slice(0, 8)}.${run}.${space}${snapshot.applied.toString(36)}`
     if (this.clients.calm !== undefined) return state
     // While a transaction across spaces is undecided, linearizable readers wait for it. Others wait

@@ -199,6 +199,21 @@ test('STAGE8 a device that follows a recovery shows its data offline, and brings
   expect(await shown()).toBeUndefined()
 })
 
+test('case 2: a transaction that has read a dropped fork does not commit', async () => {
+  const w = await witnessWorld('dropped fork')
+  const { db } = w.laptop
+  await w.run(db.put(['stock', 1], 0))
+  const putBack = w.backUp('witness')
+  await w.run(db.put(['stock', 1], 5))
+  const tx = await w.run(db.begin({ timeoutMs: 120_000 }))
+  tx.put('count', (await w.run(tx.scan({ prefix: ['stock'] }).toArray()))[0]!.value)
+  await w.restart(putBack)
+  await w.until(w.laptop, { witness: 'lost' })
+  await w.run(db.cluster.join(w.link, { onConflict: 'discard-local' }))
+  await expect(w.run(tx.commit())).rejects.toMatchObject({ code: 'CONFLICT' })
+  expect(await w.run(db.get('count'))).toBeUndefined()
+})
+
 test('case 7: a newcomer admits itself, and no device gets a vote', async () => {
   const w = await witnessWorld('admission')
   w.laptop.crash()

@@ -66,6 +66,8 @@ const tick: Event = { type: 'tick' }
 export class Life {
   /** The same through all peers, so that no time limit moves when one replaces another. */
   readonly clientClock: AwakeClock
+  /** The runs in the names of snapshots: all, and those from before a fork was dropped. */
+  readonly runs = { all: new Set<string>(), dropped: new Set<string>() }
   private readonly options: LifeOptions
   private state: State
   /** `hasFiles` is false from the closing of the files until the next peer runs. */
@@ -346,7 +348,10 @@ export class Life {
       if (this.state.phase !== job) return engine.close()
       // A paused peer cannot elect itself, which would commit the end of its log.
       const log = fullDiskIn(job) === undefined ? restored : committedIfSole(restored, identity.id)
-      if (job.type === 'replacing' && this.peer.isForked) this.options.onForkDropped?.()
+      if (job.type === 'replacing' && this.peer.isForked) {
+        this.runs.dropped = new Set(this.runs.all)
+        this.options.onForkDropped?.()
+      }
       this.running = this.startPeer({ ...opened.value, restored: log }, acknowledged)
       for (const message of repairs) this.options.onRepaired?.(message)
       this.options.onReplaced?.()
