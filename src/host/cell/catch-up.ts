@@ -19,7 +19,7 @@ export interface CatchUpHost {
 
 interface Behind {
   readonly name: string
-  readonly failures: number
+  failures: number
   state: 'queued' | 'running' | { readonly cancelPause: Cancel }
 }
 
@@ -72,11 +72,13 @@ export class CatchUp {
   /** Another host has come, whose absence may have caused the failures so far. */
   tryAgain(): void {
     if (this.state === 'stopped') return
-    for (const [id, { name, failures, state }] of this.rooms) {
-      if (typeof state !== 'object') continue
-      state.cancelPause()
-      if (failures >= failuresMax) this.givenUp--
-      this.rooms.set(id, { name, failures: 0, state: 'queued' })
+    for (const [id, room] of this.rooms) {
+      // Also for an attempt that is running: it may be just about to time out.
+      if (room.failures >= failuresMax) this.givenUp--
+      room.failures = 0
+      if (typeof room.state !== 'object') continue
+      room.state.cancelPause()
+      room.state = 'queued'
       this.asleep.add(id)
     }
     this.next()
