@@ -1,9 +1,17 @@
 /** The option `witness` of a signalling server, and its validation. */
-import type { IncomingMessage } from 'node:http'
 import { resolve } from 'node:path'
 import { inspect } from 'node:util'
 import { HarmonyError, optionsOf } from '../../../src/index.ts'
 import { type WitnessLimits, witnessLimitDefaults, witnessLimitsOf } from '../../../src/witness/server/limits.ts'
+
+/** Node's `IncomingMessage`, as far as a program without Node's types needs it. */
+interface UpgradeRequest {
+  readonly url?: string | undefined
+  readonly headers: Readonly<Record<string, string | string[] | undefined>> & {
+    readonly [name in 'origin' | 'cookie' | 'authorization']?: string | undefined
+  }
+  readonly socket: { readonly remoteAddress?: string | undefined }
+}
 
 export interface WitnessOptions {
   /** The directory of its database. It is created if it is missing. */
@@ -11,11 +19,11 @@ export interface WitnessOptions {
   /** `Infinity` lifts a limit. */
   readonly limits?: { readonly [Name in keyof WitnessLimits]?: number | undefined } | undefined
   /**
-   * Decides by the upgrade request whether a connection may use the witness. It is called at most
+   * Decides by the upgrade request whether a connection may use the witness. It is called
    * when a connection uses the witness, until it admits. Only `true` admits. Default: all are
    * admitted.
    */
-  readonly allow?: ((request: IncomingMessage) => boolean | Promise<boolean>) | undefined
+  allow?(request: UpgradeRequest): boolean | Promise<boolean>
   /** Hears failures of the storage, and what `allow` throws. Default: `console.error`. */
   readonly onError?: ((error: unknown) => void) | undefined
 }
