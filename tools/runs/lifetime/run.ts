@@ -216,11 +216,12 @@ class Life {
   private async meetsLostVote(device: Device): Promise<boolean> {
     const { db, place, name } = device
     if (db === undefined || place.type !== 'link') return false
-    const { self, health, room } = db.cluster.status()
+    const { self, health, room, waitingFor } = db.cluster.status()
     if (health !== 'no-quorum' || room === undefined) return false
     const { checks } = await db.cluster.diagnose()
     const voter = checks.find(({ step, result }) => step === 'members' && result === 'failed')?.subject
-    if (voter === undefined) return false
+    // An absent voter fails that check, too.
+    if (voter === undefined || waitingFor?.some(({ id }) => id === voter)) return false
     if (voter === self || this.survivor !== undefined) return true
     this.survivor = device
     const { context } = this
