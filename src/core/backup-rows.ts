@@ -10,7 +10,7 @@ import { HarmonyError } from '../base/errors.ts'
 import { collectionsTag as tag } from './encoding/range.ts'
 import { receiptRows, scheduledRows } from './timer-rows.ts'
 
-const keysAndCatalog: ByteRange = { from: Uint8Array.of(0x10), to: Uint8Array.of(tag, 0, 1) }
+export const keysAndCatalog: ByteRange = { from: Uint8Array.of(0x10), to: Uint8Array.of(tag, 0, 1) }
 const blocks: ByteRange = { from: Uint8Array.of(tag, 0, 4), to: Uint8Array.of(tag, 0, 5) }
 export const documents: ByteRange = { from: Uint8Array.of(tag, 0, 0x10), to: Uint8Array.of(tag + 1) }
 

@@ -175,7 +175,7 @@ export const peerMethods: MethodTable<PeerMethod> = {
   adopt: { ifHolderEnds: 'fail' },
   transferLeadership: { ifHolderEnds: 'fail' },
   setWitness: { ifHolderEnds: 'repeat' },
-  witnessCapacity: { ifHolderEnds: 'repeat' },
+  witnessFreeBytes: { ifHolderEnds: 'repeat' },
   order: { ifHolderEnds: 'repeat' },
   requireLevel: { ifHolderEnds: 'repeat', limitAt: 1 },
   recover: { ifHolderEnds: 'fail' },

@@ -503,8 +503,8 @@ export interface Admin {
   transferLeadership(to: string | undefined): Promise<void>
   /** @param waits False: it resolves once the room remembers the wish. */
   setWitness(isWanted: boolean, waits: boolean): Promise<void>
-  /** The bytes of data that the witness takes of this room. Undefined if that is not known. */
-  witnessCapacity?(): Promise<number | undefined>
+  /** What the witness lets the data grow by. Undefined if that is not known. */
+  witnessFreeBytes?(): Promise<number | undefined>
   /** `id` is the id of a member. */
   order(order: CoreOrder, id: string): Promise<void>
   /**

@@ -454,8 +454,8 @@ export class LocalCore extends LocalSpace implements Core {
     return setWitness(this.life, isWanted, waits)
   }
 
-  async witnessCapacity(): Promise<number | undefined> {
-    return this.peer.witness.capacity
+  async witnessFreeBytes(): Promise<number | undefined> {
+    return this.peer.witness.freeBytes
   }
 
   requireLevel(level: number, timeoutMs: number): Promise<void> {

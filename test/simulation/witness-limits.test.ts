@@ -308,3 +308,30 @@ test('the largest value and the largest batch reach a new device', { timeout: 12
   for (const key of range(3)) expect((await w.run(db.get<Uint8Array>(key)))!.at(-1)).toBe(key)
   expect([w.errors, w.witness.errors]).toEqual([[], []])
 })
+
+test('WIT8 an import near the limit ends, or changes nothing', async () => {
+  const w = await witnessWorld('own file', { limits: { roomBytesMax: 100_000 } })
+  const notes = collection({ schema: z.object({ id: z.number() }), key: 'id' })
+  const db = await w.cluster.peer('phone', { collections: { notes } }).open()
+  await w.run(db.cluster.join(w.link))
+  const insert = (n: number) =>
+    db.transaction(tx => Promise.all(range(200).map(id => tx.collections.notes.insert({ id: 200 * n + id }))))
+  for (let n = 0; ; n++) {
+    await w.run(insert(n))
+    const error = await w.run(db.import(db.export({ format: 'jsonl' }), { replace: true })).catch(error => error)
+    expect(await w.run(db.collections.notes.count())).toBe(200 * (n + 1))
+    if (error !== undefined) return expect(error).toMatchObject({ code: 'QUOTA' })
+  }
+})
+
+test('an import that has deleted the data and then stopped leaves no empty export', async () => {
+  const w = await witnessWorld('stopped import')
+  const { db } = w.laptop
+  const other = (await w.open('other')).db
+  await w.run(other.put('large', new Uint8Array(500_000)))
+  db.import(other.export(), { replace: true }).catch(() => {})
+  const local = { consistency: 'local' } as const
+  while ((await w.run(db.get('note', local))) !== undefined) await w.cluster.advance(1)
+  w.witness.crash()
+  await expect(w.run(db.export(local).getReader().read())).rejects.toMatchObject({ code: 'CONFLICT' })
+})

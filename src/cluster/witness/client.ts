@@ -175,10 +175,10 @@ export class WitnessClient {
     return { log: { id: manifest.log, cluster: manifest.cluster, votes: report.state.log!.votes, isSuccessor } }
   }
 
-  /** The bytes of data that the room may have, by the last report. */
-  get capacity(): number | undefined {
+  /** What the data may grow by, as of the last report. */
+  get freeBytes(): number | undefined {
     const { usage } = this
-    return usage && freeBytes(usage) + this.session!.host.replica.dataBytes
+    return usage && freeBytes(usage)
   }
 
   /** No transfer runs, or waits for its next attempt. */

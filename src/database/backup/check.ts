@@ -25,7 +25,7 @@ export interface Destination {
 }
 
 /** The version of a row, and its lengths. */
-const rowOverheadBytes = 12
+export const rowOverheadBytes = 12
 
 export interface ExportReport {
   readonly entries: number
@@ -56,13 +56,15 @@ export async function checkFor(
   readonly report: ExportReport
   readonly isBlank: boolean
   readonly level: number
-  readonly rowBytes: number
+  /** The most space that the import takes: the rows so far, and the checks of one batch. */
+  readonly peakBytes: number
 }> {
   const { all, cancel } = chunksOf(stream)
   let bytes = 0
   let entries = 0
   let level = 1
   let rowBytes = 0
+  let peakBytes = 0
   const seen = new SeenKeys()
   const spaces = new KeyMap<SavedRows>()
   const rowsOf = (space: Uint8Array): SavedRows => {
@@ -86,12 +88,14 @@ export async function checkFor(
         rows.check(op)
         rowBytes += op.key.length + (op.type === 'put' ? op.value.length : 0) + rowOverheadBytes
       }
+      const checkBytes = absent.reduce((sum, key) => sum + key.length + rowOverheadBytes, 0)
+      peakBytes = Math.max(peakBytes, rowBytes + checkBytes)
       level = Math.max(level, levelOfBatch(batch))
       for (const key of absent) if (!seen.add(space, key)) throw sameValues(batch)
       entries = before + count
       onProgress({ entries, bytes, savedAtMs })
     }
-    return { report: { entries, bytes, savedAtMs }, isBlank: source.isBlank, level, rowBytes }
+    return { report: { entries, bytes, savedAtMs }, isBlank: source.isBlank, level, peakBytes }
   } finally {
     cancel()
   }

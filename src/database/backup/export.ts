@@ -4,7 +4,7 @@ import type { AbortSignalLike, ExportOptions } from '../../api/types.ts'
 import type { ByteRange } from '../../base/bytes.ts'
 import { clusterId, timestamp } from '../../base/ids.ts'
 import { encodeText } from '../../base/text.ts'
-import { documents, importRow, savedRanges, underImport } from '../../core/backup-rows.ts'
+import { documents, importRow, keysAndCatalog, savedRanges, underImport } from '../../core/backup-rows.ts'
 import { EntryReader, lastKey } from '../../core/entries.ts'
 import { aborted } from '../../core/options.ts'
 import type { Backend, CorePage, CoreReadOptions, CoreSnapshot, Data } from '../../core/ports.ts'
@@ -59,13 +59,17 @@ export async function chunksOfExport(exporting: Exporting): Promise<Chunked> {
   }
 }
 
-/** An import writes the catalog last. Without it, a file would have documents that no app finds. */
+/**
+ * An import writes the catalog last. Without it, a file would have documents that no app finds.
+ * Before its first entry, the file would be empty, and might replace the last good one.
+ */
 async function assertNotImporting({ core, snapshot }: SavedState, read: CoreReadOptions): Promise<void> {
   const options = { ...read, snapshot: snapshot.name }
-  const first = { ...documents, reverse: false, keysOnly: true, limit: 1, continuation: undefined }
-  if ((await core.scan({ ...options, ...first })).entries.count === 0) return
   const row = new EntryReader(await core.getMany([importRow], options))
-  if (row.next() && row.present) throw underImport()
+  if (!row.next() || !row.present) return
+  const first = { ...options, reverse: false, keysOnly: true, limit: 1, continuation: undefined }
+  const has = async (range: ByteRange) => (await core.scan({ ...first, ...range })).entries.count > 0
+  if ((await has(documents)) || !(await has(keysAndCatalog))) throw underImport()
 }
 
 async function* piecesOf(saving: Saving): AsyncGenerator<Uint8Array> {

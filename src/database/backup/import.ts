@@ -36,6 +36,7 @@ import type { Batch, Source } from './source.ts'
 import { memorySpool, type OpenSpool, type Spool } from './spool.ts'
 import { chunksOf } from './streams.ts'
 import { blankFile } from './text.ts'
+import { assertWitnessSpace } from './witness-space.ts'
 
 const writeTimeoutMs = 10_000
 /** How long a batch is tried again while there is no quorum. */
@@ -64,15 +65,14 @@ export interface Importing {
 }
 
 export async function importFrom(given: unknown, importing: Importing): Promise<void> {
-  const { replace, signal, spool = memorySpool } = importing
+  const { whole, replace, signal, spool = memorySpool } = importing
   const check = async (stream: unknown) => {
     // The room may have got a witness while this device was off.
-    if (importing.core.statusSnapshot().cluster.health === 'electing')
+    if (whole?.statusSnapshot().cluster.health === 'electing')
       await unlessAborted(readRow(importing.core), signal, false)
     const checked = await unlessAborted(checkFor(destinationOf(importing), stream), signal, false)
     // Nothing is deleted for a file that the room cannot take.
-    const capacity = destinationOf(importing).hasWitness ? await importing.whole?.witnessCapacity?.() : undefined
-    if (capacity !== undefined && checked.rowBytes > capacity) throw tooLargeForWitness(checked.rowBytes, capacity)
+    if (whole !== undefined && destinationOf(importing).hasWitness) await assertWitnessSpace(whole, checked.peakBytes)
     await importing.requireLevel(checked.level, writeTimeoutMs)
     return checked
   }
@@ -373,12 +373,6 @@ async function patiently(clock: SpaceCore['clock'], attempt: () => Promise<void>
     }
   }
 }
-
-const tooLargeForWitness = (bytes: number, capacity: number): HarmonyError =>
-  new HarmonyError(
-    'QUOTA',
-    `nothing was changed: the file has ${bytes} bytes of data, and the witness has space for ${capacity}`,
-  )
 
 const hasData = (): HarmonyError =>
   new HarmonyError('EXISTS', 'this database has data; import into an empty one, or pass { replace: true } to delete it')

@@ -1,0 +1,33 @@
+/** Whether a witness has the space for a file that replaces the data of its room. */
+
+import { HarmonyError } from '../../base/errors.ts'
+import { replacedRanges } from '../../core/backup-rows.ts'
+import { EntryReader } from '../../core/entries.ts'
+import { readDefaults } from '../../core/options.ts'
+import type { Core } from '../../core/ports.ts'
+import { rowOverheadBytes } from './check.ts'
+import { pagesIn } from './export.ts'
+
+/** For the import's own row and session, and for the framing of snapshots. */
+const marginOf = (bytes: number): number => 2048 + Math.ceil(bytes / 64)
+
+/** @throws QUOTA */
+export async function assertWitnessSpace(core: Core, peakBytes: number): Promise<void> {
+  const needed = peakBytes + marginOf(peakBytes)
+  // This read waits until the device has heard from the witness.
+  const { name } = await core.snapshot(readDefaults)
+  try {
+    let space = await core.witnessFreeBytes?.()
+    if (space === undefined || needed <= space) return
+    // Sessions and the results of idempotent calls stay, so the room's whole size is not freed.
+    for await (const page of pagesIn(core, name, replacedRanges, readDefaults)) {
+      for (const row = new EntryReader(page); row.next(); )
+        space += row.key().length + row.valueTo - row.valueFrom + rowOverheadBytes
+      if (needed <= space) return
+    }
+    const message = `nothing was changed: the import needs ${needed} bytes, and the witness has space for ${space}`
+    throw new HarmonyError('QUOTA', message)
+  } finally {
+    core.release(name)
+  }
+}
