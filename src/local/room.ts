@@ -162,11 +162,13 @@ export class Room {
       return
     }
     if (isAwaited) await stay.joined
-    if (isAwaited && standing === 'asked') await this.untilMember()
+    const mustDecide = (): boolean => join.onConflict !== 'fail' && this.isStranded
+    if (isAwaited && standing === 'asked') await this.untilMember(mustDecide)
     if (join.link !== undefined && this.stay === stay) await this.file.save(rememberedOf(join, join.link))
     const { onConflict } = join
-    if (isAwaited && onConflict !== 'fail' && standing === 'member') await this.discoverRival(stay, join.timeoutMs)
-    if (onConflict === 'fail' || standing !== 'member' || this.stay !== stay) return
+    const isMember = standing === 'member' || (standing === 'asked' && mustDecide())
+    if (isAwaited && onConflict !== 'fail' && isMember) await this.discoverRival(stay, join.timeoutMs)
+    if (onConflict === 'fail' || !isMember || this.stay !== stay) return
     if (isAwaited && this.host.life.peer.witness.isDiverged) {
       // WIT6: the application has chosen the history of the witness.
       this.host.life.peer.forked(false)
@@ -204,6 +206,13 @@ export class Room {
     return this.host.life.peer.hasRival
   }
 
+  /** The peer was admitted (LIFE10), but its cluster cannot complete the join any more. */
+  private get isStranded(): boolean {
+    const { peer } = this.host.life
+    const isOver = this.hasConflict || peer.witness.standing?.status === 'lost'
+    return isOver && this.hasOtherMembers && peer.health() === 'no-quorum'
+  }
+
   private get hasOtherMembers(): boolean {
     const { peer } = this.host.life
     return membershipOf(peer.id, peer.summary().raft).hasOtherMembers
@@ -229,7 +238,7 @@ export class Room {
     joining.catch(this.report)
   }
 
-  private untilMember(): Promise<void> {
+  private untilMember(isInVain = () => false): Promise<void> {
     const { life, platform } = this.host
     return new Promise((resolve, reject) => {
       const end = (error?: HarmonyError): void => {
@@ -240,7 +249,7 @@ export class Room {
       }
       const look = (): void => {
         const { desired, phase } = life.current
-        if (phase.type === 'member') end()
+        if (phase.type === 'member' || isInVain()) end()
         else if (desired.type !== 'room')
           end(new HarmonyError('ABORTED', 'this peer left the room while it was joining'))
       }
