@@ -65,6 +65,12 @@ export interface RecoveryPlan {
   readonly lostSpaces: readonly Uint8Array[]
 }
 
+interface RecoveryOptions {
+  readonly random: Random
+  /** Another cluster whose log on the witness the new one may replace. */
+  readonly replaces?: ClusterId | undefined
+}
+
 export interface Recovery extends RecoveryPlan {
   readonly to: { readonly cluster: ClusterId; readonly peer: PeerId }
 }
@@ -92,7 +98,8 @@ export function planRecovery(store: Store, done: Completion<RecoveryPlan>): void
  * Works on a store that is open but not in use. Close it afterwards, and open it again. Errors:
  * VALIDATION (there is nothing to recover), CORRUPT, and those of the storage.
  */
-export function recoverStore(store: Store, random: Random, done: Completion<Recovery>): void {
+export function recoverStore(store: Store, options: RecoveryOptions, done: Completion<Recovery>): void {
+  const { random } = options
   const { engine, wal } = store
   surviving(store, found => {
     if (!found.ok) return done(found)
@@ -105,7 +112,7 @@ export function recoverStore(store: Store, random: Random, done: Completion<Reco
       writeSuperblock({ ...store, identity }, undefined, unwritten => {
         if (unwritten !== undefined) return done({ ok: false, error: unwritten })
         const noteOf = (one: Recovered): Uint8Array =>
-          encodeCheckpointNote(beginOf(one, wal.endLsn, identity.id, random), one.machine.note(to.cluster))
+          encodeCheckpointNote(beginOf(one, wal.endLsn, identity.id, options), one.machine.note(to.cluster))
         const from = wal.endLsn
         const rows = others.map(one => one.engine.noteRow(noteOf(one)))
         engine.checkpoint(
@@ -209,7 +216,12 @@ const configurationOf = ({ log }: RestoredGroup) => (log.configurations.at(-1) ?
 const lastTermOf = ({ log: { termRuns, base } }: RestoredGroup): Term => termRuns.at(-1)?.term ?? base.term
 
 /** Where the log continues in the new cluster, whose only member is `id`. */
-function beginOf({ restored, machine }: Recovered, from: Lsn, id: PeerId, random: Random): LogBegin {
+function beginOf(
+  { restored, machine }: Recovered,
+  from: Lsn,
+  id: PeerId,
+  { random, replaces }: RecoveryOptions,
+): LogBegin {
   const lastTerm = lastTermOf(restored)
   // The data stay, so their level does.
   const { level, witness: former } = configurationOf(restored)
@@ -218,7 +230,9 @@ function beginOf({ restored, machine }: Recovered, from: Lsn, id: PeerId, random
     ...former,
     id: peerId(randomId(random)),
     generation: machine.applied,
-    predecessors: [...former.predecessors, restored.cluster].slice(-predecessorsMax),
+    predecessors: [...new Set([...former.predecessors, restored.cluster, replaces ?? restored.cluster])].slice(
+      -predecessorsMax,
+    ),
   }
   return {
     from,

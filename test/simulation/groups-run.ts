@@ -426,7 +426,7 @@ export class GroupsRun {
     member.process.restart()
     let isRecovered = false
     this.open(member, store =>
-      recoverStore(store, member.process.platform.random, recovered => {
+      recoverStore(store, member.process.platform, recovered => {
         if (!recovered.ok) throw recovered.error
         closeFiles(store, () => {
           isRecovered = true

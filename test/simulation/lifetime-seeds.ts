@@ -41,6 +41,8 @@ const rareWithWitness = [
   407, // A newcomer asks for a witness while it still looks for its room.
   451, // A device restarts while it follows a recovery.
   1232, // A live document has the same version in a dropped fork and in the room.
+  1697, // A recovery meets the log of another one, which never got the vote.
+  2055, // A device that was admitted, but never completed its join, must follow a recovery.
   2646, // The disk is full when a merge in the background finds its room.
 ]
 

@@ -327,11 +327,11 @@ export class Life {
     this.options.platform.clock.soon(ifStillWanted(close))
   }
 
-  private recoverFiles(job: Job, done: Done): void {
+  private recoverFiles(job: Extract<Job, { type: 'recovering' }>, done: Done): void {
     const { platform, storeOptions } = this.options
     openStore(storeOptions, old => {
       if (!old.ok) return done(old.error)
-      recoverStore(old.value, platform.random, recovered => {
+      recoverStore(old.value, { random: platform.random, replaces: job.replaces }, recovered => {
         if (recovered.ok) this.recovery = recovered.value
         const end: Done = error => done(error ?? (recovered.ok ? undefined : recovered.error))
         closeFiles(old.value, () => openStore(storeOptions, this.restart(job, this.peer.acknowledged, end)))

@@ -56,9 +56,9 @@
  * ROOM14 If a merge loses the room before the peer is admitted, the peer becomes a cluster of its
  *       own again. It gets its data back there (STAGE6), and looks on.
  * ROOM15 A member gives way to another cluster only if the application asks for it (`resolve`), and
- *       no linked member works with it, or the other cluster was recovered from its own. It first
- *       declares itself a newcomer, to which no peer gives way. So two clusters never give up their
- *       data for each other.
+ *       no linked member works with it, or the other cluster was recovered from its own or has
+ *       the witness. It first declares itself a newcomer, to which no peer gives way. So two
+ *       clusters never give up their data for each other.
  * REACH1 A peer founds no room while it hears a member there, even one that it cannot link to. It
  *       also lets a newcomer with a lower id go first, so that two which cannot link do not both
  *       found the room. This holds neither for `bootstrap: true` nor for a peer with this room's
@@ -234,7 +234,7 @@ export type Job =
   /** Closes the files and starts a paused peer from what is on disk. */
   | { readonly type: 'opening'; readonly full: FullDisk }
   /** The same, but the peer becomes the only member of a new cluster (`store/recover.ts`). */
-  | { readonly type: 'recovering'; readonly caller: CallId }
+  | { readonly type: 'recovering'; readonly caller: CallId; readonly replaces?: ClusterId }
   /** Tests whether the disk has space again. */
   | { readonly type: 'probing'; readonly full: FullDisk }
   | { readonly type: 'recording'; readonly home: KnownHome; readonly next: Outside | Paused | InRoom }
@@ -616,7 +616,7 @@ function close(machine: Machine): void {
 }
 
 function recover(machine: Machine): void {
-  const { health, membership, isForked } = machine.view
+  const { health, membership, isForked, witness } = machine.view
   const caller = machine.callers.find(({ type }) => type === 'recover')
   assert(caller !== undefined, 'a recovery without a caller')
   if (
@@ -629,7 +629,9 @@ function recover(machine: Machine): void {
   refuseJoin(machine, why)
   answer(machine, 'resolve', why)
   machine.effects.push({ type: 'stop', why })
-  go(machine, { type: 'recovering', caller: caller.id })
+  // A log without the vote admits no device, so it must not hold the room against a recovery.
+  const stale = witness?.log?.votes === false ? { replaces: witness.log.cluster } : {}
+  go(machine, { type: 'recovering', caller: caller.id, ...stale })
 }
 
 /** FORK5. No leader counts on this peer, so it has no duties to hand over. */
@@ -1057,7 +1059,8 @@ function resolve(machine: Machine, phase: Exclude<InRoom, Yielding>, onConflict:
   const { view, now } = machine
   if (phase.type === 'looking' || phase.type === 'asking' || !view.hasData || !view.hasRival)
     return answer(machine, 'resolve', undefined)
-  if (areMembers(kinOf(view)) && view.membership.hasLeader && successorsOf(view).size === 0)
+  const hasLostRoom = successorsOf(view).size > 0 || (view.witness?.log?.cluster ?? view.cluster) !== view.cluster
+  if (areMembers(kinOf(view)) && view.membership.hasLeader && !hasLostRoom)
     return answer(machine, 'resolve', messages.kinNeedsPeer())
   const desired = withOptions(phase.visit.desired, { onConflict, bootstrap: false, voting: undefined })
   const visit: Visit = { ...phase.visit, desired, origin: 'member', isSeeking: false }
