@@ -164,6 +164,8 @@ export class WitnessClient {
     if (report === undefined) return undefined
     const manifest = manifestIn(report)
     const { type } = this.finding
+    // The witness no longer decides which cluster has the room.
+    if (type === 'removed') return undefined
     if (manifest === undefined || (type !== 'own' && type !== 'other')) return { log: undefined }
     const replica = this.host.replica()
     const own = type === 'other' ? replica?.position() : undefined

@@ -3,7 +3,7 @@
  *
  *   unchecked --the log has what the replica knows as committed--> current ⇄ behind
  *   any --it lacks that, or sends what is not authentic--> failed
- *   failed for a lack --the replica learns of a later commit--> unchecked
+ *   failed for a lack --a later check succeeds--> current, behind
  *
  * `behind`: the replica needs the snapshot. No Raft message passes before the check, because the
  * witness may run on other files than on the last pipe (WIT6).
@@ -56,12 +56,8 @@ export interface SessionHost {
 type Pull = Request<'pull'> & { readonly isBinding: boolean }
 
 class LacksCommitsError extends HarmonyError {
-  /** The replica's commit index at the check. */
-  readonly commit: Index
-
-  constructor(commit: Index) {
+  constructor() {
     super('ROOM_CONFLICT', 'the witness lacks commits that this device has, so it runs on an old copy of its files')
-    this.commit = commit
   }
 }
 
@@ -129,8 +125,7 @@ export class WitnessSession {
     const { configuration, term, commit } = replica.status()
     const named = report.state.leader
     const isSoleVoter = isWitnessed(configuration)
-    // A device that had the lost entries, but not as committed, may have appended them again.
-    if (this.stage instanceof LacksCommitsError && commit > this.stage.commit) this.stage = 'unchecked'
+    if (this.stage instanceof LacksCommitsError) return this.checkAgain()
     if (this.stage instanceof HarmonyError) return
     const isDeposed = named !== replica.leader && this.log.term >= term && configuration.witness?.id === this.id
     if (isSoleVoter && isDeposed && replica.leader !== undefined) replica.dropLeader()
@@ -166,9 +161,11 @@ export class WitnessSession {
   }
 
   /** For a message of another device. */
-  admits({ type, term }: Message): boolean {
-    const { replica } = this.host
+  admits({ type, term, from }: Message): boolean {
+    const { replica, report } = this.host
     const { votes, snapshotBytes, base } = this.log
+    // The leader of that log has another history, and its heartbeats would pass for health.
+    if (this.stage instanceof LacksCommitsError) return from !== report.state.leader
     if (this.stage instanceof HarmonyError) return true
     // The snapshot of a leader would begin anew after each restart of this device.
     const isLarge = type === 'snapshot' && votes && snapshotBytes >= retainedBytesMin
@@ -221,6 +218,14 @@ export class WitnessSession {
     if (asked.wantsEntries) this.take(prev, entries)
   }
 
+  /** A device that had the lost entries, but not as committed, may append them again. */
+  private checkAgain(): void {
+    const { replica, report, clock } = this.host
+    if (replica.leader !== undefined && replica.leader === report.state.leader) replica.dropLeader()
+    const isDue = this.asked === undefined && clock.now() - this.level!.atMs >= pullEveryMs
+    if (isDue && replica.position() !== undefined) this.pull()
+  }
+
   /** Old copies of the former voters could elect a leader in such a term. */
   private isBeforeMove(term: number): boolean {
     return term < this.log.last.term && this.hasMissedMove
@@ -239,7 +244,7 @@ export class WitnessSession {
   }
 
   private enter(stage: 'current' | 'behind'): void {
-    const before = this.stage
+    const before = this.stage instanceof LacksCommitsError ? 'unchecked' : this.stage
     if (before instanceof HarmonyError) return
     this.stage = stage
     if (before === 'unchecked') this.host.onChecked()
@@ -275,7 +280,7 @@ export class WitnessSession {
       serial: this.host.nextSerial(),
       commit: replica.pointAt(commit),
       after: after !== undefined && after.index >= commit ? after : replica.pointAt(lastIndex),
-      wantsEntries: replica.leader === undefined,
+      wantsEntries: replica.leader === undefined && !(this.stage instanceof LacksCommitsError),
       isBinding: isWitnessed(configuration) || replica.isWitnessed,
     }
     // The first report shows that a replica is behind the snapshot, but only a pull tests a leader.
@@ -289,11 +294,11 @@ export class WitnessSession {
     else connection.send(this.asked)
   }
 
-  private lacks({ isBinding, commit }: Pull): void {
+  private lacks({ isBinding }: Pull): void {
     this.source = 'any'
     this.level = { atMs: this.host.clock.now(), leader: undefined }
     if (isBinding) {
-      this.stage = new LacksCommitsError(commit.index)
+      this.stage = new LacksCommitsError()
       return
     }
     if (this.hasMissedMove) this.fork(this.host.replica.status().commit)
