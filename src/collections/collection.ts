@@ -162,7 +162,6 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
     let first: readonly Fields[] = []
     const peek = (): unknown => {
       const { core, catalogs, changes } = space
-      changes.readFrom(core)
       const found = peekDocuments({ core, catalogs, definition }, given, (read, at) => changes.remember(read, at))
       first = found ?? []
       return found && view(Object.freeze(found))

@@ -1,7 +1,7 @@
 /** Documents as commits have changed them: decoded once for all live results that show them. */
 import { keyText } from '../base/key-map.ts'
 import { historyOf } from '../core/conflicts.ts'
-import type { CoreOp, Data } from '../core/ports.ts'
+import type { CoreOp } from '../core/ports.ts'
 import { originalDocuments } from '../database/equal-results.ts'
 import type { Definition } from './definitions.ts'
 import { type Fields, prefixBytes } from './layout.ts'
@@ -47,7 +47,6 @@ export class ChangedDocuments {
   private readonly timeline: () => string
   private versions = new WeakMap<Fields, number>()
   private versionsIn = ''
-  private peer: string | undefined
   private op: CoreOp | undefined
   private change: Change | undefined
 
@@ -62,13 +61,6 @@ export class ChangedDocuments {
       this.change = this.changeOf(op, definition)
     }
     return this.change
-  }
-
-  /** Call it before a read. A peer that drops a fork returns to its timeline, with another id. */
-  readFrom(core: Pick<Data, 'statusSnapshot'>): void {
-    const { self } = core.statusSnapshot().cluster
-    if (self !== this.peer) this.versions = new WeakMap()
-    this.peer = self
   }
 
   /** The version of a document that was read. Changes have none: drafts may be among them. */

@@ -158,7 +158,6 @@ export class LiveDocuments implements LiveQuery {
   private async readFrom(snapshot: CoreSnapshot): Promise<void> {
     const { source, catalogs } = this.space
     const { key } = this.definition
-    this.changes.readFrom(this.core)
     // A document that the app has changed in place stays until it is written. But its stored
     // content, the key here, decides about its place.
     const modified = new Map<Fields, Fields>()

@@ -28,6 +28,9 @@ export function checkOf(key: Uint8Array, version: string | null, name: Name): Wr
  */
 export const historyOf = (state: string): string => (state.includes('.') ? state.slice(0, 8) : '')
 
+/** The part of `Data.timeline` that is equal on all peers. */
+export const clusterIn = (timeline = ''): string => timeline.split('/', 1)[0]!
+
 export const conflict = (message: string): HarmonyError => new HarmonyError('CONFLICT', message, { retryable: false })
 
 /** Makes a conflict retryable, because a new attempt reads the present versions. */

@@ -276,6 +276,8 @@ export interface StatusSnapshot {
   readonly cluster: ClusterStatus
   readonly members: readonly Member[]
   readonly status: CoreStatus
+  /** As `Data.timeline`. Default: the id of the cluster. */
+  readonly timeline?: string
 }
 
 /** What a transaction reads and writes in one space. */
@@ -398,8 +400,9 @@ export interface Data extends Source {
   /** The last pushed state. Synchronous in every implementation. */
   statusSnapshot(): StatusSnapshot
   /**
-   * Names the history of the data. It changes when the peer gives up its data to join a cluster:
-   * from then on, the same versions name other data. Cores without this method have one history.
+   * Names the history of the data. It changes when the peer gives up its data to join a cluster,
+   * also its own after a fork: from then on, the same versions name other data. Cores without this
+   * method have one history.
    */
   timeline?(): string
   /**

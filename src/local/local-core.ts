@@ -14,6 +14,7 @@ import type { Peer } from '../cluster/peer.ts'
 import { membershipOf, type PeerJoin, type PeerStatus, votersOf } from '../cluster/peer-types.ts'
 import { fatalError, withOutages } from '../cluster/refusals.ts'
 import type { DataClients } from '../cluster/spaces/space-clients.ts'
+import { clusterIn } from '../core/conflicts.ts'
 import { decodeKey } from '../core/encoding/key.ts'
 import { encodeValue } from '../core/encoding/value-encode.ts'
 import { releasePackerSource } from '../core/entries.ts'
@@ -192,6 +193,7 @@ export class LocalCore extends LocalSpace implements Core {
     this.statusFeed = new StatusFeed({
       platform,
       events: this.eventFeed,
+      timeline: () => this.timeline(),
       peerSummary: () => this.peer.summary(),
       peerStatus: () => this.peer.status(),
       merge: () => this.staging.state,
@@ -295,7 +297,7 @@ export class LocalCore extends LocalSpace implements Core {
 
   async dropSpace(name: Uint8Array, timeoutMs: number, timeline = this.timeline(), id?: number): Promise<void> {
     if (this.gate.isShut) return this.gate.later(timeoutMs, () => this.dropSpace(name, timeoutMs, timeline, id))
-    if (timeline !== this.timeline()) throw discarded()
+    if (clusterIn(timeline) !== this.peer.cluster) throw discarded()
     const dropping = this.settle(done => this.peer.spaces.clientsOf(name).drop(timeoutMs, done, id))
     return this.inTurn(this.gate.during(dropping))
   }

@@ -12,7 +12,7 @@ import type { Life } from '../cluster/life/driver.ts'
 import type { Peer } from '../cluster/peer.ts'
 import type { ReadLevel } from '../cluster/peer-types.ts'
 import type { DataClients } from '../cluster/spaces/space-clients.ts'
-import { conflict, historyOf } from '../core/conflicts.ts'
+import { clusterIn, conflict, historyOf } from '../core/conflicts.ts'
 import { EntryPacker, type PackedEntries } from '../core/entries.ts'
 import { formerAt } from '../core/merge-watermark.ts'
 import { readDefaults } from '../core/options.ts'
@@ -117,7 +117,8 @@ export abstract class LocalSpace implements SpaceCore {
   abstract statusSnapshot(): StatusSnapshot
 
   timeline(): string {
-    return this.life.peer.cluster
+    const { peer, droppedForks } = this.life
+    return droppedForks === 0 ? peer.cluster : `${peer.cluster}/${droppedForks}`
   }
 
   /** Evicts snapshots that have expired. */
@@ -270,8 +271,9 @@ export abstract class LocalSpace implements SpaceCore {
     ranges = noRanges,
     lineage: timeline,
   }: Omit<CoreWrite, 'timeoutMs' | 'idempotencyKey'>): boolean {
-    const present = this.timeline()
-    if (timeline !== undefined && timeline !== present) return true
+    const present = this.life.peer.cluster
+    // Other tabs may know only the cluster.
+    if (timeline !== undefined && clusterIn(timeline) !== present) return true
     if (state === undefined) return false
     // A peer that drops a fork returns to the same cluster.
     const { dropped } = this.life.runs

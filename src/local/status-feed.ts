@@ -56,6 +56,7 @@ export class EventFeed {
 export interface StatusSource {
   readonly platform: Platform
   readonly events: EventFeed
+  timeline(): string
   peerSummary(): PeerSummary
   peerStatus(): PeerStatus
   merge(): ClusterStatus['merge']
@@ -85,7 +86,12 @@ export class StatusFeed {
   statusSnapshot(): StatusSnapshot {
     if (this.due !== undefined) this.push()
     const { latest } = this
-    return lazily({ cluster: () => latest.cluster, members: () => latest.members, status: () => this.status() })
+    return lazily({
+      cluster: () => latest.cluster,
+      members: () => latest.members,
+      status: () => this.status(),
+      timeline: this.source.timeline,
+    })
   }
 
   /** @param isPatient See `Core.subscribe`. */
@@ -138,6 +144,7 @@ export class StatusFeed {
       },
       members: () => members(source.peerStatus(), source.platform.kind),
       status: () => this.status(),
+      timeline: source.timeline,
     })
   }
 
@@ -150,9 +157,14 @@ export class StatusFeed {
  * Makes each part when it is first read, because most commits have no listener that reads them all.
  * The parts are own properties, so that a status snapshot can be sent to another thread.
  */
-function lazily(make: { readonly [Part in keyof StatusSnapshot]: () => StatusSnapshot[Part] }): StatusSnapshot {
+function lazily(
+  make: { readonly [Part in keyof StatusSnapshot]-?: () => Required<StatusSnapshot>[Part] },
+): StatusSnapshot {
   const made: { -readonly [Part in keyof StatusSnapshot]?: StatusSnapshot[Part] } = {}
   return {
+    get timeline() {
+      return make.timeline()
+    },
     get cluster() {
       made.cluster ??= make.cluster()
       return made.cluster

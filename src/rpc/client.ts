@@ -150,7 +150,7 @@ export function coreOver(remote: Remote): Core {
     isPeer: true,
     clock,
     statusSnapshot: () => feed.statusSnapshot,
-    timeline: () => feed.statusSnapshot.cluster.clusterId,
+    timeline: () => feed.statusSnapshot.timeline ?? feed.statusSnapshot.cluster.clusterId,
     peek(key) {
       const peeker = remote.peeker()
       // Threads of the page read space 0 only.

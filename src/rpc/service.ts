@@ -250,7 +250,7 @@ class Pusher {
   private events: PushedEvent[] = []
   private isUnderWay = false
   private isScheduled = false
-  private sent: { readonly clusterId: string; readonly room: KnownRoom | undefined } | undefined
+  private sent: { readonly timeline: string; readonly room: KnownRoom | undefined } | undefined
 
   constructor(opened: OpenedCore, port: RpcPort) {
     this.opened = opened
@@ -298,10 +298,10 @@ class Pusher {
     const { latest, events, sent } = this
     if (latest === undefined && (this.isUnderWay || events.length === 0)) return
     const mirror = latest ?? this.opened.core.statusSnapshot()
-    const { clusterId } = mirror.cluster
+    const { timeline = mirror.cluster.clusterId } = mirror
     const room = this.opened.room?.known
-    if (this.isUnderWay && clusterId === sent?.clusterId && room === sent.room) return
-    this.sent = { clusterId, room }
+    if (this.isUnderWay && timeline === sent?.timeline && room === sent.room) return
+    this.sent = { timeline, room }
     this.latest = undefined
     this.events = []
     this.isUnderWay = true

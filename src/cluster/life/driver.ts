@@ -68,6 +68,7 @@ export class Life {
   readonly clientClock: AwakeClock
   /** The runs in the names of snapshots: all, and those from before a fork was dropped. */
   readonly runs = { all: new Set<string>(), dropped: new Set<string>() }
+  droppedForks = 0
   private readonly options: LifeOptions
   private state: State
   /** `hasFiles` is false from the closing of the files until the next peer runs. */
@@ -349,6 +350,7 @@ export class Life {
       // A paused peer cannot elect itself, which would commit the end of its log.
       const log = fullDiskIn(job) === undefined ? restored : committedIfSole(restored, identity.id)
       if (job.type === 'replacing' && this.peer.isForked) {
+        this.droppedForks++
         this.runs.dropped = new Set(this.runs.all)
         this.options.onForkDropped?.()
       }

@@ -19,6 +19,7 @@ import { isHarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
 import { isPermanentDamage } from '../../base/permanent-damage.ts'
 import { encodeText } from '../../base/text.ts'
+import { clusterIn } from '../../core/conflicts.ts'
 import { latestVersion } from '../../core/latest-version.ts'
 import { readDefaults, readOptions, timeoutMsDefault } from '../../core/options.ts'
 import { pause } from '../../core/pause.ts'
@@ -118,7 +119,7 @@ export class RightsWatch {
 
   /** Stands for the history of the data (`About.history`). */
   get dataHistory(): string {
-    return this.keyed('harmonydb guest history v1', this.host.core.timeline?.())
+    return this.keyed('harmonydb guest history v1', clusterIn(this.host.core.timeline?.()))
   }
 
   private keyed(...parts: readonly unknown[]): string {

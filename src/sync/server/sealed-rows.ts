@@ -19,6 +19,7 @@ import { nonceBytes } from '../../base/encryption.ts'
 import { HarmonyError, unwrap } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
 import { encodeText } from '../../base/text.ts'
+import { clusterIn } from '../../core/conflicts.ts'
 import { decodeValue } from '../../core/encoding/value-decode.ts'
 import { encodeValue } from '../../core/encoding/value-encode.ts'
 import { EntryReader } from '../../core/entries.ts'
@@ -110,7 +111,7 @@ export class SealedRows {
   }
 
   private cipher(nonce: Uint8Array) {
-    return xchacha20poly1305(this.mac('key', encodeText(this.core.timeline?.() ?? '')), nonce.slice())
+    return xchacha20poly1305(this.mac('key', encodeText(clusterIn(this.core.timeline?.()))), nonce.slice())
   }
 
   private mac(purpose: 'row' | 'nonce' | 'key' | 'draft', bytes: Uint8Array): Uint8Array {
