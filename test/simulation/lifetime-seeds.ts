@@ -44,6 +44,10 @@ const rareWithWitness = [
   1697, // A recovery meets the log of another one, which never got the vote.
   2055, // A device that was admitted, but never completed its join, must follow a recovery.
   2646, // The disk is full when a merge in the background finds its room.
+  3037, // The witness is put back during its removal, and the only voter finds that it has forked.
+  3272, // A device sleeps through a recovery and the removal of the witness.
+  3502, // A device has a commit that the witness lacks, and hears the witness's next leader.
+  3864, // Live results are kept while a fork is dropped.
 ]
 
 const ofLogins: readonly EventKind[] = ['narrow-line', 'token-slow', 'token-hangs', 'token-throws', 'token-null']

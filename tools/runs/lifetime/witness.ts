@@ -49,13 +49,15 @@ export class Witness {
       return context.within(20_000, call).catch(error => context.tell(`  it fails with ${said(error)}`))
     }
     const isLost = () => db.cluster.status().witness === 'lost'
+    // The error of the join names `recover` as the way out.
+    const hasNoVoter = ({ witness, health } = db.cluster.status()) => witness === undefined && health === 'no-quorum'
     const loss = context.forks.at(-1)
     // Some users first try to go on from the data of the witness.
     if (!isLost() || this.recovered === loss || context.plan.seed % 4 === 0) {
       if (onConflict === 'merge') context.history.merging.add(name)
       await attempt('joins', db.cluster.join({ link: place.link, onConflict }))
     }
-    if (!isLost() || this.recovered === loss) return
+    if (!(isLost() || hasNoVoter()) || this.recovered === loss) return
     this.recovered = loss
     const recovering = db.cluster.recover({ confirmDataLoss: true })
     // A user whose call was refused tries again.
