@@ -4,7 +4,7 @@
  *   dist/node/index.js, cli.js   Node. Packages stay imports, and npm installs them.
  *   dist/node/host.js            `harmonydb/host`. It shares its modules with them.
  *   dist/node/vite.js            `harmonydb/vite`. So does this.
- *   dist/simulation/index.js     `harmonydb/simulation`.
+ *   dist/simulation/index.js     `harmonydb/simulation`. So does this, but none that needs Node.
  *   dist/level/index.js          `harmonydb/level`.
  *   dist/bindings/               `harmonydb/react` and `harmonydb/vue`.
  *   dist/devtools/               `harmonydb/devtools`, its empty form for production, and the page
@@ -16,6 +16,8 @@
  * `worker: 'auto'` and Node's reader and writer threads start from a string. Plugins replace the
  * modules that create that string in development by ones that contain the bundle (see their
  * headers).
+ *
+ * There are no source maps. Every file keeps the names of functions and classes instead.
  */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -23,8 +25,8 @@ import { join } from 'node:path'
 import { build, type Plugin } from 'esbuild'
 import { defineConfig, type Options } from 'tsup'
 import { fewFiles } from './scripts/few-files.ts'
-import { inlinedWorker } from './scripts/inline-worker.ts'
-import { browserTarget, minifyAgain } from './scripts/minify.ts'
+import { importComments } from './scripts/import-comments.ts'
+import { type BuiltWorker, browserTarget, inlinedWorker } from './scripts/inline-worker.ts'
 
 const manifest = JSON.parse(readFileSync('package.json', 'utf8')) as { version: string }
 const nodeTarget = 'node20.19'
@@ -42,6 +44,16 @@ function noteOutputs(name: string, outputs: object | undefined): void {
   writeFileSync(`.tsbuild/files/${name}.json`, JSON.stringify(outputs))
 }
 
+/** `harmonydb/worker` is the script of the inlined worker, marked as a module. */
+function writeWorker({ source, metafile }: BuiltWorker): void {
+  noteOutputs('worker', metafile.outputs)
+  mkdirSync('dist/browser', { recursive: true })
+  writeFileSync('dist/browser/worker.js', `${source}export {}\n`)
+  writeFileSync('dist/browser/worker.d.ts', 'export {}\n')
+}
+
+const minifiedWithNames = { minifySyntax: true, minifyWhitespace: true }
+
 const poolThreadSource: Plugin = {
   name: 'pool-thread-source',
   setup({ onLoad }) {
@@ -50,7 +62,7 @@ const poolThreadSource: Plugin = {
         entryPoints: ['platform/node/pool-thread.ts'],
         bundle: true,
         write: false,
-        minify: true,
+        ...minifiedWithNames,
         format: 'cjs',
         platform: 'node',
         target: nodeTarget,
@@ -99,7 +111,6 @@ const declarations = {
 
 const everywhere: Options = {
   format: 'esm',
-  sourcemap: true,
   treeshake: false,
   silent: true,
   esbuildOptions: options => {
@@ -120,6 +131,14 @@ const hostDeclarations: Options = {
   },
 }
 
+const simulationDeclarations: Options = {
+  ...everywhere,
+  entry: { index: 'platform/simulation/entry.ts' },
+  outDir: 'dist/simulation',
+  tsconfig: 'platform/simulation/tsconfig.json',
+  dts: { ...declarations, only: true, entry: { index: '.tsbuild/platform/simulation/entry.d.ts' } },
+}
+
 for (const folder of ['node', 'browser', 'simulation', 'level', 'bindings', 'devtools'])
   rmSync(`dist/${folder}`, { recursive: true, force: true })
 
@@ -127,31 +146,26 @@ export default defineConfig([
   {
     ...everywhere,
     entry: {
-      index: 'platform/node/entry.ts',
-      host: 'platform/node/hosting/entry.ts',
-      vite: 'integrations/vite/entry.ts',
-      cli: 'tools/cli/main.ts',
+      'node/index': 'platform/node/entry.ts',
+      'node/host': 'platform/node/hosting/entry.ts',
+      'node/vite': 'integrations/vite/entry.ts',
+      'node/cli': 'tools/cli/main.ts',
+      'simulation/index': 'platform/simulation/entry.ts',
     },
-    outDir: 'dist/node',
+    outDir: 'dist',
+    esbuildOptions: options => {
+      options.legalComments = 'inline'
+      options.chunkNames = 'node/[name]-[hash]'
+    },
     tsconfig: 'platform/node/tsconfig.json',
     platform: 'node',
     target: nodeTarget,
     esbuildPlugins: [poolThreadSource],
     skipNodeModulesBundle: true,
     define: { 'process.env.HARMONYDB_VERSION': JSON.stringify(manifest.version) },
-    dts: { ...declarations, entry: { index: '.tsbuild/platform/node/entry.d.ts' } },
+    dts: { ...declarations, entry: { 'node/index': '.tsbuild/platform/node/entry.d.ts' } },
   },
-  ...(hasDeclarations ? [hostDeclarations] : []),
-  {
-    ...everywhere,
-    entry: { index: 'platform/simulation/entry.ts' },
-    outDir: 'dist/simulation',
-    tsconfig: 'platform/simulation/tsconfig.json',
-    platform: 'neutral',
-    target: nodeTarget,
-    skipNodeModulesBundle: true,
-    dts: { ...declarations, entry: { index: '.tsbuild/platform/simulation/entry.d.ts' } },
-  },
+  ...(hasDeclarations ? [hostDeclarations, simulationDeclarations] : []),
   {
     ...everywhere,
     entry: { index: 'integrations/level/entry.ts' },
@@ -188,7 +202,6 @@ export default defineConfig([
     target: browserTarget,
     noExternal: [/.*/],
     splitting: false,
-    sourcemap: false,
     esbuildPlugins: [rawFiles],
     dts: { ...declarations, entry: { index: '.tsbuild/integrations/devtools/entry.d.ts' } },
   },
@@ -200,27 +213,10 @@ export default defineConfig([
     platform: 'browser',
     target: browserTarget,
     noExternal: [/.*/],
-    minify: true,
-    plugins: [minifyAgain],
+    ...minifiedWithNames,
+    plugins: [importComments],
     splitting: true,
-    esbuildPlugins: [inlinedWorker(noteOutputs), fewFiles, noteFiles('page')],
+    esbuildPlugins: [inlinedWorker(writeWorker), fewFiles, noteFiles('page')],
     dts: { ...declarations, entry: { index: '.tsbuild/platform/browser/page/entry.d.ts' } },
-  },
-  {
-    ...everywhere,
-    entry: { worker: 'platform/browser/worker/entry.ts' },
-    outDir: 'dist/browser',
-    tsconfig: 'platform/browser/worker/tsconfig.json',
-    platform: 'browser',
-    target: browserTarget,
-    noExternal: [/.*/],
-    minify: true,
-    plugins: [minifyAgain],
-    splitting: false,
-    esbuildPlugins: [noteFiles('worker')],
-    // The file has no imports or exports of its own. This marks it as a module, whatever the
-    // bundled packages look like.
-    footer: { js: 'export {}' },
-    onSuccess: async () => writeFileSync('dist/browser/worker.d.ts', 'export {}\n'),
   },
 ])

@@ -2,8 +2,14 @@
  * Builds the browser's worker as one classic script, and puts it as a string into the module that
  * the page imports (`platform/browser/page/inlined-worker.ts`).
  */
-import { build, type Metafile, type Plugin } from 'esbuild'
-import { browserTarget, minified } from './minify.ts'
+import { build, type Metafile, type Plugin, transform } from 'esbuild'
+
+export const browserTarget = 'es2022'
+
+export interface BuiltWorker {
+  readonly source: string
+  readonly metafile: Metafile
+}
 
 /**
  * `src/index.ts` also names code of the page, which has dynamic imports. The worker calls none of
@@ -16,13 +22,13 @@ const withoutDynamicImports: Plugin = {
   },
 }
 
-async function buildWorker(): Promise<{ readonly source: string; readonly metafile: Metafile }> {
+async function buildWorker(): Promise<BuiltWorker> {
   const { outputFiles, metafile } = await build({
     entryPoints: ['platform/browser/worker/entry.ts'],
     bundle: true,
     write: false,
-    minify: true,
-    format: 'iife',
+    minifySyntax: true,
+    format: 'esm',
     platform: 'browser',
     target: browserTarget,
     legalComments: 'inline',
@@ -31,20 +37,23 @@ async function buildWorker(): Promise<{ readonly source: string; readonly metafi
     tsconfigRaw: { compilerOptions: { alwaysStrict: true, useDefineForClassFields: false } },
     plugins: [withoutDynamicImports],
   })
-  const text = outputFiles[0]?.text ?? ''
-  if (/(?<![.\w$])import\("/.test(text))
+  // In a script without imports and exports, esbuild shortens only local names. So stack traces
+  // name functions and classes, for 4 % more after gzip and at no cost while the worker runs.
+  const { code } = await transform(outputFiles[0]?.text ?? '', { minify: true, target: browserTarget })
+  if (/(?<![.\w$])import\("/.test(code))
     throw new Error('the worker calls import(), but a worker from blob: cannot find the files of the package')
-  return { source: minified(text).code, metafile }
+  return { source: `"use strict";(()=>{${code}})();\n`, metafile }
 }
 
-/** @param note Is told which modules are in the script. */
-export const inlinedWorker = (note: (name: string, outputs: object) => void = () => {}): Plugin => ({
+export const inlinedWorker = (onBuilt: (worker: BuiltWorker) => void = () => {}): Plugin => ({
   name: 'inlined-worker',
   setup({ onLoad }) {
     onLoad({ filter: /platform[\\/]browser[\\/]page[\\/]inlined-worker\.ts$/ }, async () => {
       const { source, metafile } = await buildWorker()
-      note('inlined-worker', metafile.outputs)
-      const contents = `export const workerScript = ${JSON.stringify(source)}`
+      onBuilt({ source, metafile })
+      // Otherwise stack traces have a random `blob:` address.
+      const named = `${source}//# sourceURL=harmonydb/worker.js`
+      const contents = `export const workerScript = ${JSON.stringify(named)}`
       return { contents, loader: 'js', watchFiles: Object.keys(metafile.inputs) }
     })
   },

@@ -15,11 +15,11 @@ interface BuiltFile {
 
 export interface Part {
   readonly gzipKiB: number
-  /** Minified bytes by module. */
+  /** Bytes by module. Those of the worker are counted before it is minified. */
   readonly modules: Readonly<Record<string, number>>
 }
 
-const files = (build: 'page' | 'worker' | 'inlined-worker' = 'page'): Readonly<Record<string, BuiltFile>> =>
+const files = (build: 'page' | 'worker' = 'page'): Readonly<Record<string, BuiltFile>> =>
   JSON.parse(readFileSync(join(root, `.tsbuild/files/${build}.json`), 'utf8'))
 
 /** What the browser's files import from elsewhere. */
@@ -42,7 +42,7 @@ export function filesOf(module: string): ReadonlySet<string> {
 /** The worker inside the package, which the build puts into a module as a string. */
 export const workerPart = (): Part => ({
   ...sizeOf(filesOf('platform/browser/page/inlined-worker.ts')),
-  modules: modulesOf(Object.values(files('inlined-worker'))),
+  modules: modulesOf(Object.values(files('worker'))),
 })
 
 const modulesOf = (built: readonly Pick<BuiltFile, 'inputs'>[]): Part['modules'] => {

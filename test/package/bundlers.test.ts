@@ -94,6 +94,12 @@ it('esbuild, for browsers', async () => {
   expect(warnings).toEqual([])
 })
 
+it('esbuild, for browsers: the simulation shares files with Node, but none that needs Node', async () => {
+  const stdin = { contents: `export * from 'harmonydb/simulation'`, resolveDir: project }
+  const { warnings } = await esbuild({ stdin, bundle: true, format: 'esm', write: false })
+  expect(warnings).toEqual([])
+})
+
 it('Vite: the devtools are in a build for development, and nothing of them in one for production', () => {
   write(project, { 'looked.js': `import { mountDevtools } from 'harmonydb/devtools'\nmountDevtools(globalThis.db)` })
   // In a process of its own, because Vite takes the export condition from NODE_ENV.

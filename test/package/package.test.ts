@@ -69,6 +69,16 @@ describe('the tarball', () => {
     expect(others).toEqual([])
   })
 
+  it('takes at most 4 MB packed, and 12 MB unpacked', () => {
+    expect(packed.size).toBeLessThanOrEqual(4e6)
+    expect(packed.unpackedSize).toBeLessThanOrEqual(12e6)
+  })
+
+  it('refers to no source map, which bundlers would miss', () => {
+    const built = packed.files.map(({ path }) => path).filter(path => path.startsWith('dist/'))
+    expect(built.filter(path => readFileSync(join(installed, path), 'utf8').includes('sourceMappingURL'))).toEqual([])
+  })
+
   it('has the pages that its README names', () => {
     const readme = readFileSync(join(installed, 'README.md'), 'utf8')
     const pages = [...readme.matchAll(/\]\(([\w./-]+)[)#]/g)].map(match => match[1] ?? '')

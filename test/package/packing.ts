@@ -9,6 +9,8 @@ export const root = fileURLToPath(new URL('../..', import.meta.url))
 
 export interface Packed {
   readonly filename: string
+  readonly size: number
+  readonly unpackedSize: number
   readonly files: readonly { readonly path: string }[]
 }
 

@@ -18,17 +18,17 @@ const all = new Set([...imported, ...opened])
 
 const parts: Readonly<Record<string, { readonly budgetKiB: number; readonly part: Part }>> = {
   'a page that imports the package': { budgetKiB: 5, part: sizeOf(imported) },
-  'a page that opens a database': { budgetKiB: 72, part: sizeOf(opened, imported) },
-  'the worker': { budgetKiB: 290, part: workerPart() },
-  collections: { budgetKiB: 52, part: sizeOf(filesOf('src/collections/layer.ts'), all) },
+  'a page that opens a database': { budgetKiB: 90, part: sizeOf(opened, imported) },
+  'the worker': { budgetKiB: 315, part: workerPart() },
+  collections: { budgetKiB: 66, part: sizeOf(filesOf('src/collections/layer.ts'), all) },
   'the Unicode tables': { budgetKiB: 16, part: sizeOf(filesOf('src/collections/words/text-rules.ts'), all) },
-  'live queries': { budgetKiB: 7, part: sizeOf(filesOf('src/live/live-page.ts'), all) },
-  drafts: { budgetKiB: 35, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), all) },
+  'live queries': { budgetKiB: 8, part: sizeOf(filesOf('src/live/live-page.ts'), all) },
+  drafts: { budgetKiB: 42, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), all) },
   'encryption of drafts': {
-    budgetKiB: 8,
+    budgetKiB: 10,
     part: sizeOf(filesOf('platform/browser/page/encryption.ts'), all),
   },
-  guests: { budgetKiB: 45, part: sizeOf(filesOf('platform/browser/page/guest.ts'), all) },
+  guests: { budgetKiB: 53, part: sizeOf(filesOf('platform/browser/page/guest.ts'), all) },
 }
 
 for (const [name, { budgetKiB, part }] of Object.entries(parts)) {
