@@ -314,7 +314,8 @@ export class HostCore implements RoomsHost {
     }
   }
 
-  use<T>(name: string, run: (db: Database) => T | Promise<T>): Promise<T> {
+  /** @param runIn Chooses the database for `run`. */
+  use<T>(name: string, run: (db: Database) => T | Promise<T>, runIn = (room: AwakeRoom) => run(room.db)): Promise<T> {
     return this.call(async () => {
       if (typeof run !== 'function') throw invalid(`use takes the name of a room and a function, not ${shown(run)}`)
       const hold = await this.holdNamed(roomNameOf(name))
@@ -322,7 +323,7 @@ export class HostCore implements RoomsHost {
       const { room, release } = hold
       try {
         room.core.context.room = { room: room.name, secret: room.secret, joinedAs: room.id }
-        return await run(room.db)
+        return await runIn(room)
       } finally {
         release()
       }

@@ -8,6 +8,7 @@ import { ForGuest, LimitError, lostData } from '../sync/protocol/errors.ts'
 import type { Tenant } from '../sync/server/fair/shares.ts'
 import { GuestGateway } from '../sync/server/guest-gateway.ts'
 import { GuestHost, inviteKeysOf, otherRoom } from '../sync/server/guest-host.ts'
+import type { LocalRoute } from '../sync/server/local-socket.ts'
 import type { TokenVerifier } from '../sync/server/logins.ts'
 import { sweepPauseMs } from '../sync/server/old-rows.ts'
 import { refusal } from '../sync/server/single-call.ts'
@@ -40,7 +41,7 @@ interface Guests extends RoomService {
 
 export class RoomGuests {
   readonly gateway: GuestGateway
-  private readonly host: HostCore
+  readonly host: HostCore
   /** When the old rows of a room were last looked for, by its id. Not each wake has to. */
   private readonly sweptMs = new Map<string, number>()
 
@@ -62,6 +63,24 @@ export class RoomGuests {
       },
       enter: caller => this.enter(room, caller).catch(error => Promise.reject(forGuest(error))),
     }
+  }
+
+  /**
+   * Into a room that the caller holds. So it also works while a closing host lets its calls end.
+   */
+  localRoute(room: AwakeRoom): LocalRoute {
+    const enter = async ({ tenant }: Caller) => {
+      const hold = room.hold()
+      if (hold === undefined) throw refusal('CLOSED', `the room "${room.name}" was closed`)
+      try {
+        await this.host.usedVersions.record('entry')
+        return await this.linked(hold, tenant)
+      } catch (error) {
+        hold.release()
+        throw forGuest(error)
+      }
+    }
+    return { gateway: this.gateway, room: room.name, enter }
   }
 
   private async rowOf(room: string) {

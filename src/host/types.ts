@@ -47,6 +47,9 @@ export interface RoomInfo {
   readonly isAwake: boolean
 }
 
+/** A user as the rules see it: `who.id`, such as `app:bob`, or that id with `who.claims`. */
+export type User = string | { readonly id: string; readonly claims?: Readonly<Record<string, unknown>> | undefined }
+
 export interface CreateRoomOptions {
   readonly limits?: Partial<RoomLimits> | undefined
   readonly labels?: Labels | undefined

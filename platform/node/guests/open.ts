@@ -42,3 +42,9 @@ export async function openGuestDrafts(
     store && (await formerDraftsOf(core, await store.roomsNote(core.address, user), openOutbox, given.onEvent))
   await openDrafts(db, { ...given, core, outbox, former, random: nodeRandom, elsewhere: draftsOf(core, stored?.note) })
 }
+
+/** For a user in the host's own process. */
+export const draftsInMemory =
+  (mutators: object = {}) =>
+  (db: object, core: GuestCore): Promise<void> =>
+    openGuestDrafts(db, core, { mutators }, undefined)

@@ -13,6 +13,7 @@ import { wholeRestoreOf } from '../../../src/host/backup/options.ts'
 import { CellOfThree } from '../../../src/host/cell/cell.ts'
 import { HostCore } from '../../../src/host/host.ts'
 import { hostKeysOf } from '../../../src/host/host-keys.ts'
+import { useAs } from '../../../src/host/local-user.ts'
 import type { HostPlatform } from '../../../src/host/ports.ts'
 import { checkedLimits, hostLimitsDefault, roomLimitsDefault } from '../../../src/host/room-options.ts'
 import { roomTimers } from '../../../src/host/room-timers.ts'
@@ -22,6 +23,7 @@ import type {
   RestoreOptions,
   RoomLimits,
   Rooms,
+  User,
   VerifiedBackup,
   VerifyBackupOptions,
 } from '../../../src/host/types.ts'
@@ -30,6 +32,7 @@ import type { Platform } from '../../../src/platform.ts'
 import { CacheBudget } from '../../../src/storage/buffer-pool/cache-budget.ts'
 import { memberWarnings } from '../../../src/sync/rules/member-warnings.ts'
 import { checkedRules, type Rules } from '../../../src/sync/rules/rules.ts'
+import { draftsInMemory } from '../guests/open.ts'
 import { cacheBytesOf, nextTurn, nodeClock, nodeRandom, nodeWebAssembly } from '../host.ts'
 import { KeepAlive } from '../keep-alive.ts'
 import type { MetricsOptions } from '../metrics/endpoint.ts'
@@ -95,6 +98,12 @@ export interface Host<C = NoNames> extends Mountable, AsyncDisposable {
    * @throws ABSENT, CORRUPT (its directory is missing or damaged), TIMEOUT (`awakeMax`), CLOSED.
    */
   use<T>(room: string, run: (db: Database<C>) => T | Promise<T>): Promise<T>
+  /**
+   * The same under the rules, as this user's own connection would be. The caller vouches for the
+   * user: no token is checked. `db` is closed when `run` has ended.
+   * @throws Also FORBIDDEN (`access`), UNAUTHORIZED (blocked), VALIDATION (no user).
+   */
+  use<T>(room: string, run: (db: Database<C>) => T | Promise<T>, options: { readonly as: User }): Promise<T>
   /**
    * Makes this cell the owner of its backup, and fences any other. Its present state becomes the
    * latest moment: all rooms are saved again, until `stats().backup.unsentRooms` is 0.
@@ -213,7 +222,9 @@ export async function createHost(options: HostOptions): Promise<Host> {
     ...front.mountable,
     rooms: core.rooms,
     started: core.started,
-    use: (room, run) => core.use(room, run),
+    // Counted, because `session && { as }` must not give all rights to a request without a session.
+    use: <T>(room: string, run: (db: Database) => T | Promise<T>, ...options: { readonly as: User }[]) =>
+      options.length === 0 ? core.use(room, run) : useAs(front.guests, room, run, options[0], draftsInMemory()),
     takeOverBackup: () => core.takeOverBackup(),
     stats: () => {
       const { counters } = core

@@ -47,8 +47,8 @@ export class Front {
   /** Other parts of the host add theirs. */
   readonly routes = new Routes()
   readonly guestListener: GuestListener
+  readonly guests: RoomGuests
   private readonly core: HostCore
-  private readonly guests: RoomGuests
   private readonly detachers = new Set<() => void>()
 
   constructor(core: HostCore, addressOf: AddressOf) {

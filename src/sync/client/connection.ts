@@ -27,6 +27,8 @@ import type { Transport } from './transport.ts'
 export interface GuestSocket {
   send(bytes: Uint8Array): void
   close(): void
+  /** Within the host's process, this takes the place of the handshake. */
+  enter?(run: string, requested: HandshakeOptions): void
 }
 
 export interface SocketEvents {
@@ -38,7 +40,8 @@ export interface SocketEvents {
 
 export interface ConnectionOptions {
   readonly address: GuestAddress
-  readonly visitor: Identity
+  /** Without keys only for a socket with `enter`. */
+  readonly visitor: Identity | Pick<Identity, 'id'>
   readonly random: Random
   readonly openSocket: (url: string, events: SocketEvents) => GuestSocket
 }
@@ -63,12 +66,14 @@ export class Connection {
   private readonly options: ConnectionOptions
   private readonly events: ConnectionEvents
   private readonly socket: GuestSocket
+  private readonly run: string
   private stage: Stage = { type: 'opening' }
 
   /** @param run Names the sequence of this tab's writes. */
   constructor(options: ConnectionOptions, run: string, events: ConnectionEvents) {
     this.options = options
     this.events = events
+    this.run = run
     this.socket = options.openSocket(options.address.url, {
       onOpen: () => this.greet(run),
       onMessage: frame => this.onFrame(frame),
@@ -92,13 +97,11 @@ export class Connection {
   /** U1: without the host's proof, this client says nothing more. */
   prove(token: Uint8Array, requested: HandshakeOptions): void {
     if (this.stage.type !== 'greeted') return
+    const { visitor } = this.options
+    if (!('publicKey' in visitor)) return this.socket.enter!(this.run, requested)
     const { protocol, transcript } = this.stage
     const hasOptions = protocol >= 2
-    const proof = proveGuest(
-      this.options.visitor,
-      transcript,
-      hasOptions ? withHandshakeOptions(requested, token) : token,
-    )
+    const proof = proveGuest(visitor, transcript, hasOptions ? withHandshakeOptions(requested, token) : token)
     this.socket.send(concatBytes(Uint8Array.of(hasOptions ? proofWithOptionsType : proofType), proof))
   }
 
@@ -115,6 +118,10 @@ export class Connection {
   private greet(run: string): void {
     if (this.stage.type !== 'opening') return
     const { random, visitor } = this.options
+    if (!('publicKey' in visitor)) {
+      this.stage = { type: 'greeted', transcript: new Uint8Array(0), peer: '', protocol: this.versions.version }
+      return this.events.onInput({ type: 'greeted' })
+    }
     const nonce = randomBytes(random, guestNonceBytes)
     const hello = encodeGuestHello({ ...this.versions, publicKey: visitor.publicKey, nonce, run })
     this.stage = { type: 'hello sent', hello }

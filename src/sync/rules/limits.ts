@@ -84,6 +84,30 @@ const memberDefaults = {
   busyMsBurst: 2_000,
 } satisfies Partial<GuestLimits>
 
+const plenty = 2 ** 30
+
+/** The defaults for users in the host's own process. The app's server sets their pace. */
+export const unthrottled = {
+  requestsPerSecond: plenty,
+  requestsBurst: plenty,
+  bytesPerSecond: plenty,
+  bytesBurst: plenty,
+  writesPerSecond: plenty,
+  writesBurst: plenty,
+  busyMsPerSecond: plenty,
+  busyMsBurst: plenty,
+  snapshots: plenty,
+} satisfies Partial<MemberLimits>
+
+/** The limits of such a user. Those of `remote` hold where the rules have set them. */
+export function localLimitsOf(remote: GuestLimits, given: Partial<GuestLimits> = {}): GuestLimits {
+  // A rate and its burst work only together.
+  const budgetOf = (name: string): string => name.replace(/PerSecond|Burst/, '')
+  const kept = Object.keys(given).map(budgetOf)
+  const lifted = Object.entries(unthrottled).filter(([name]) => !kept.includes(budgetOf(name)))
+  return { ...remote, ...Object.fromEntries(lifted) }
+}
+
 /** What one member may cost (`Rules.members.limits`). The other limits are those of the host. */
 export type MemberLimits = Pick<GuestLimits, keyof typeof memberDefaults>
 

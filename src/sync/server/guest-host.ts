@@ -22,7 +22,7 @@ import type { Identity } from '../../mesh/types.ts'
 import { encodeHostMessage } from '../protocol/answers.ts'
 import { ForGuest } from '../protocol/errors.ts'
 import { HostDocuments } from '../rules/host-documents.ts'
-import type { GuestLimits } from '../rules/limits.ts'
+import { type GuestLimits, localLimitsOf } from '../rules/limits.ts'
 import { ReadRule } from '../rules/read-rule.ts'
 import { checkedRules, type Rules } from '../rules/rules.ts'
 import { WriteRules } from '../rules/write-rules.ts'
@@ -85,6 +85,13 @@ export class GuestHost implements OpenRoom {
   readonly limits: GuestLimits
   private readonly host: Omit<SessionHost, 'tenant' | 'queue' | 'memory'>
   private readonly laneOf: (tenant: Tenant) => SessionHost['queue']
+  /** Apart from those of sockets, so that rendering a page takes nothing from its user's tabs. */
+  private readonly localQuotas = once(() => {
+    const { rules, limits, memberLimits } = this.gateway
+    const counted = (limits: GuestLimits) => ({ limits, quotas: new Quotas(this.host.clock, limits) })
+    const members = counted(localLimitsOf(memberLimits, rules.members?.limits))
+    return { ...counted(localLimitsOf(limits, rules.guests?.limits)), members }
+  })
   private readonly hasOwnGateway: boolean
   /** Derived at its first use: a hosted room needs none, and has to wake quickly. */
   private readonly identity: () => Identity
@@ -205,6 +212,7 @@ export class GuestHost implements OpenRoom {
     }
     const { tenant } = entrant
     const host = { ...this.host, tenant, queue: this.laneOf(tenant), memory: this.gateway.memory.accountOf(tenant) }
+    if (entrant.isLocal) Object.assign(host, this.localQuotas())
     const session: GuestSession = new GuestSession(host, link, entrant, () => {
       this.sessions.delete(session)
       onEnd()

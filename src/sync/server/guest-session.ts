@@ -142,6 +142,10 @@ export class GuestSession implements Inside, Session {
     else if (this.state.type === 'open') this.expiry.set(signed.expiresMs)
   }
 
+  async recheck(): Promise<void> {
+    if ((await this.state.requests?.rightsHold().catch(() => false)) === false) this.end()
+  }
+
   refuse(error: unknown): void {
     this.send(refusedMessage(error, this.host.report))
     this.end()

@@ -30,7 +30,8 @@ export class Quota {
   readonly busy: Budget
   readonly snapshots: SnapshotPlaces
   /**
-   * Of its calls over HTTP. All of them change one row, so at the same time they would conflict.
+   * Of its calls over HTTP, or by `host.use`. All of them change one row, so at the same time they
+   * would conflict.
    */
   readonly singleCalls: WriteOrder = { last: Promise.resolve(), pending: 0 }
   readonly spenders = new Set<Spender>()

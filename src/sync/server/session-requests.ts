@@ -153,7 +153,7 @@ export class SessionRequests {
       visitor,
       run,
       account,
-      order: account === undefined ? undefined : this.quota.singleCalls,
+      order: account === undefined && !entrant.isLocal ? undefined : this.quota.singleCalls,
       protocol: this.entrant.version,
       rights,
       busy: this.quota.busy,
@@ -179,6 +179,11 @@ export class SessionRequests {
     const request = decodeRequest(bytes)
     if (request === undefined || firstVersionOf(request.type) > this.entrant.version) return this.end()
     this.onRequest(request, bytes.length, nowMs)
+  }
+
+  /** Whether another run of the rules gives the same rights. */
+  async rightsHold(): Promise<boolean> {
+    return (await this.rights.holds()) && (await this.presenceSession?.holds()) !== false
   }
 
   /** Call it when the rights have changed. */
@@ -427,8 +432,7 @@ export class SessionRequests {
   private async renew(token: Uint8Array): Promise<Answer> {
     if (!this.renewals.take(this.host.clock.now()))
       throw overLimit('renewals', `a connection renews its token ${renewals.perSecond} times a second`)
-    const rightsHold = async () => (await this.rights.holds()) && (await this.presenceSession?.holds()) !== false
-    await this.session.renew(decodeText(token) ?? '', rightsHold)
+    await this.session.renew(decodeText(token) ?? '', () => this.rightsHold())
     return { type: 'renewed', claims: this.entrant.who.claims }
   }
 

@@ -127,7 +127,7 @@ function outcomeOf(answer: Answer): CallOutcome {
 }
 
 /** The text is longer than a public key, so no visitor with a key pair has such an id. */
-const digestOf = (kind: string, text: string): string =>
+export const digestOf = (kind: string, text: string): string =>
   hexEncode(sha256(encodeText(`harmonydb visitor of a single call, by its ${kind}: ${text}`)), 0, 16)
 
 /** What the check throws is about the caller's own input. */

@@ -49,6 +49,8 @@ export interface Entrant extends Caller {
    * its user, or for a visitor that of its network address.
    */
   readonly account?: string
+  /** It is in the host's process (`local-socket.ts`). */
+  readonly isLocal?: true
   /** Checks a later token of this connection. @throws ForGuest */
   readonly identify?: (token: string) => Promise<Omit<Caller, 'requested'>>
 }
@@ -57,6 +59,8 @@ export interface Entrant extends Caller {
 export interface Inside {
   readonly lane: Lane
   onMessage(bytes: Uint8Array): void
+  /** Runs its rules again, and ends it if they give other rights. */
+  recheck(): Promise<void>
   refuse(error: unknown): void
   end(): void
 }

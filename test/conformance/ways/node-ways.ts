@@ -107,6 +107,23 @@ async function asGuestOfHost(app = tasksApp): Promise<Way> {
   return { name: 'guest of a host', db, elsewhere, ...inRealTime, holdingDrafts, close }
 }
 
+async function asGuestOfUse(app = tasksApp): Promise<Way> {
+  const hosted = await startHosted(appRules('wide', undefined, app))
+  await hosted.host.rooms.create('app')
+  const elsewhere = await hosted.host.use('app', own => own as unknown as App)
+  return new Promise((resolve, reject) => {
+    const run = (db: unknown) =>
+      new Promise<void>(leave => {
+        const close = async (): Promise<void> => {
+          leave()
+          await hosted[Symbol.asyncDispose]()
+        }
+        resolve({ name: 'guest of host.use', db: db as App, elsewhere, ...inRealTime, close })
+      })
+    hosted.host.use('app', run, { as: 'app:ada' }).catch(reject)
+  })
+}
+
 export const nodeWays = {
   Node: inNode,
   follower: onFollower,
@@ -115,6 +132,7 @@ export const nodeWays = {
   'hosted room': inHostedRoom,
   guest: (app = tasksApp) => asGuest('guest', 'wide', app),
   'guest of a host': asGuestOfHost,
+  'guest of host.use': asGuestOfUse,
   'member with a login': (app = tasksApp) => asGuest('member with a login', 'member', app),
   'guest with narrow rights': (app = tasksApp) => asGuest('guest with narrow rights', 'narrow', app),
 } satisfies Partial<Record<WayName, () => Promise<Way>>>

@@ -56,6 +56,7 @@ export const ways = {
   },
   guest,
   'guest of a host': guest,
+  'guest of host.use': guest,
   'member with a login': member,
   'member in a second tab': member,
   'guest with narrow rights': { ...guest, 'all keys': 'FORBIDDEN', 'all documents': 'FORBIDDEN' },

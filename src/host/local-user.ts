@@ -1,0 +1,124 @@
+/**
+ * The database of a user in the host's own process: the ordinary client, over a `LocalSocket`. A
+ * member gets no replica, because the room is at hand.
+ */
+import type { Database, Draft, Who } from '../api/types.ts'
+import { HarmonyError, unwrap } from '../base/errors.ts'
+import { peerId } from '../base/ids.ts'
+import { collectionLayer } from '../collections/layer.ts'
+import { decodeValue } from '../core/encoding/value-decode.ts'
+import { encodeValue } from '../core/encoding/value-encode.ts'
+import { optionsOf } from '../core/option-names.ts'
+import { invalid, record, shown, timeoutMsDefault } from '../core/options.ts'
+import { endsWithin } from '../core/pause.ts'
+import { assemble } from '../database/assemble.ts'
+import { createLivePage } from '../live/live-page.ts'
+import { GuestCore } from '../sync/client/guest-core.ts'
+import { LocalSocket } from '../sync/server/local-socket.ts'
+import { digestOf } from '../sync/server/single-call.ts'
+import type { AwakeRoom } from './ports.ts'
+import type { RoomGuests } from './room-guests.ts'
+import type { User } from './types.ts'
+
+const idLengthMax = 512
+
+const isUndecided = ({ state }: Draft): boolean => state === 'kept' || state === 'sending'
+
+/** @param name Of the option, for messages. @throws VALIDATION, INVALID_VALUE */
+export function whoOf(user: User | undefined, name: string): Who {
+  const { id, claims } =
+    typeof user === 'object' && user !== null
+      ? optionsOf(user, { id: 1, claims: 1, room: 1 }, name)
+      : { id: user, claims: {} }
+  // Jobs and peers are `member`. In the rows of guests, a zero character ends the id.
+  if (typeof id !== 'string' || id === '' || id === 'member' || id.length > idLengthMax || id.includes('\0'))
+    throw invalid(
+      `${name} must name a user as the rules see it, like "app:bob", or "visitor:anonymous" without a login, not ${shown(id)}`,
+    )
+  return { id, claims: unwrap(decodeValue(encodeValue({ ...record(claims, 'claims') }, 'claims'))) as Who['claims'] }
+}
+
+export interface LocalUser {
+  readonly db: Database
+  readonly core: GuestCore
+  /** Runs the rules `access`, `read` and `presence` again. Other rights take a new connection. */
+  recheck(): Promise<void>
+}
+
+export interface LocalUserOptions {
+  /** Default: one for each user, so that its connections leave one row, as tabs do. */
+  readonly device?: string
+  readonly openDrafts?: ((db: object, core: GuestCore) => Promise<void>) | undefined
+  /** Returns what the client gets in place of a message of the host. */
+  readonly intercept?: (message: Uint8Array) => Uint8Array
+}
+
+/** The caller holds the room until it has closed the database. @throws As `openGuestCore`. */
+export async function openLocalUser(
+  guests: RoomGuests,
+  room: AwakeRoom,
+  who: Who,
+  { device = who.id, openDrafts, intercept = message => message }: LocalUserOptions = {},
+): Promise<LocalUser> {
+  const route = guests.localRoute(room)
+  const { rules, random } = guests.gateway
+  const visitor = digestOf('local device', device)
+  const collections = rules.collections && collectionLayer(rules.collections, undefined, false)
+  let socket: LocalSocket | undefined
+  let connectNow = (): void => {}
+  const core = new GuestCore({
+    address: { url: `the room "${room.name}"`, key: undefined },
+    visitor: { id: peerId(visitor) },
+    clock: guests.host.platform.clock,
+    random,
+    onNetwork(connect) {
+      connectNow = connect
+    },
+    openSocket(_, events) {
+      const onMessage = (bytes: Uint8Array): void => events.onMessage(intercept(bytes))
+      socket = new LocalSocket(route, { who, visitor }, { ...events, onMessage })
+      return socket
+    },
+  })
+  await core.open().catch(error => core.close().then(() => Promise.reject(error)))
+  const db = await assemble(core, {
+    layers: { collections, live: createLivePage },
+    onEvent: undefined,
+    openDrafts: openDrafts && (db => openDrafts(db, core)),
+    onClosed: () => socket?.processed,
+  })
+  const recheck = async (): Promise<void> => {
+    await socket?.session?.recheck()
+    connectNow()
+  }
+  return { db, core, recheck }
+}
+
+/** `host.use` with options. Without a user it fails, and never falls back to all rights. */
+export async function useAs<T>(
+  guests: RoomGuests,
+  name: string,
+  run: (db: Database) => T | Promise<T>,
+  options: { readonly as: User } | undefined,
+  openDrafts?: LocalUserOptions['openDrafts'],
+): Promise<T> {
+  const who = whoOf(optionsOf(options, { as: 1 }, 'the options of use').as, 'as')
+  return guests.host.use(name, run, async room => {
+    const { db, core } = await openLocalUser(guests, room, who, { openDrafts })
+    try {
+      const result = await run(db)
+      if (openDrafts !== undefined) await untilCommitted(db, core)
+      return result
+    } finally {
+      await db.close()
+    }
+  })
+}
+
+/** The outbox ends with the database, so a draft that still waited would be lost in silence. */
+async function untilCommitted(db: Database, { clock }: GuestCore): Promise<void> {
+  for (const { committed, mutator } of db.drafts.current?.filter(isUndecided) ?? []) {
+    if (await endsWithin(clock, timeoutMsDefault, Promise.allSettled([committed]))) await committed
+    else throw new HarmonyError('COMMIT_UNKNOWN', `a draft of "${mutator}" was not decided in time; read its keys`)
+  }
+}
