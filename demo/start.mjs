@@ -79,7 +79,7 @@ function end(text, status) {
 /** Rebuilds outputs that are older than their sources. */
 function build() {
   const shared = ['src', 'platform', 'tools', 'integrations', 'package.json', 'package-lock.json']
-  if (isStale('dist/node/cli.js', [...shared, 'tsup.config.ts'])) {
+  if (isStale('dist/node/cli.js', [...shared, 'scripts', 'tsup.config.ts'])) {
     console.log('building the library')
     // The demo does not need the type declarations.
     node('node_modules/tsup/dist/cli-default.js', '--no-dts')

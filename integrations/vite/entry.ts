@@ -25,7 +25,7 @@ export interface HarmonyPluginOptions {
 }
 
 /** The database's worker is one chunk, which no app can split. Vite would advise that above 500. */
-const workerKBMax = 1000
+const workerKBMax = 1200
 
 /**
  * Adds what the options name to `vite`, `vite preview` and `vite build`.

@@ -15,6 +15,8 @@ const generated = new Set(['node_modules', 'dist', '.harmonydb', 'package-lock.j
 export class App {
   readonly folder = realpathSync(mkdtempSync(join(tmpdir(), 'harmonydb-app-')))
   private readonly processes = new ProcessGroup()
+  /** What the last start has printed before its address, besides npm's echo of the script. */
+  preamble = ''
   /** Undefined while the server is stopped. */
   port: number | undefined
 
@@ -23,7 +25,8 @@ export class App {
       recursive: true,
       filter: path => !generated.has(basename(path)),
     })
-    if (process.env.DEEP === '1') this.npm('install', '--no-audit', '--no-fund', '--prefer-offline', tarball)
+    if (process.env.DEEP === '1')
+      this.npm('install', '--ignore-scripts', '--no-audit', '--no-fund', '--prefer-offline', tarball)
     else installByLinks(this.folder, tarball)
   }
 
@@ -34,6 +37,7 @@ export class App {
   async start(script: 'start' | 'dev' = 'start', env: Readonly<Record<string, string>> = {}): Promise<void> {
     const started = this.processes.start('npm', ['--prefix', this.folder, 'run', script], { ...env, PORT: '0' })
     this.port = Number(await started.printed(/Local: +http:\/\/127\.0\.0\.1:(\d+)\//))
+    this.preamble = (await started.printed(/^([\s\S]*?)\n.*Local: /)).replace(/^(>|npm) .*/gm, '').trim()
   }
 
   /** Kills the server. */

@@ -48,6 +48,7 @@ const makeDue = (app: App, id: string) =>
 
 test('seats are held, passed on and paid for, and never overbooked', async ({ app, newDevice, newTab }) => {
   await app.start('start', { HOLD_SECONDS: '3600' })
+  expect(app.preamble).toBe('')
   const [ada, bob] = [await newTab((await newDevice()).url), await newTab((await newDevice()).url)]
 
   await test.step('visitors look, and users hold a seat', async () => {

@@ -46,6 +46,7 @@ function changeSchema(folder: string): void {
 
 test('flatmates share a board, online and offline, until one moves out', async ({ app, newDevice, newTab }) => {
   await app.start()
+  expect(app.preamble).toBe('')
   const [adaLine, bobLine] = [await newDevice(), await newDevice()]
   const [ada, bob] = [await newTab(adaLine.url), await newTab(bobLine.url)]
 

@@ -54,6 +54,7 @@ const showsPhoto = (tab: Tab) =>
 
 test('notes are written alone, synced to a phone, and deleted', async ({ app, newDevice, newTab }) => {
   await app.start()
+  expect(app.preamble).toBe('')
   const [laptop, phone] = [await newDevice(), await newDevice()]
   const first = await newTab(laptop.url)
 
