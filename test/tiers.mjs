@@ -16,22 +16,26 @@ export const split = {
       room-changes rules servers shared-tabs-writes slow-* snapshot-* spaces successors survivors
       suspended tab-* tabs timers totals trace unreachable upgrades watches witness-cases witness-moves
       witness-forgeries witness-limits
+      guest-live lifetime meeting member-forks pipelined-writes plans screen verify-backup watch-all
       discarded-data dropped-spaces faults members merge-waits pitfalls prepared rooms transactions`,
   },
   node: {
     extended: `
       witness-heap bench cell cli-bench cli-host* cli-input cli-output cli-past cli-rooms cli-simulate cli-workloads
       damage deploy event-loop full-disk guest-attack guest-memory held-states host-backup* hosted-fairness hosted-heap
+      cli-documents drafts-over-releases failing-calls host-resources member-limits new-collections
+      released-app released-board rtc-conformance witness-server
       log-* *memory open-cost pool-writers released-mixed released-peers released-upgrade routers/* rtc
       rtc-adoption rtc-own-stack runtimes serve-app-errors signaling-attack threads vite writers
       cli-serve host-rebuild operating member-histories readers released-sync`,
   },
-  conformance: { extended: 'database-local database-space ways/mutations' },
+  unit: { extended: 'database/contended-keys life/exploration storage/page-store-damage storage/shared-writer' },
+  conformance: { extended: 'database-local database-space queries/queries ways/mutations ways/ways' },
   package: { extended: 'bundlers examples git-url image linked' },
-  browser: { basic: 'built-worker drafts hosted live open' },
+  browser: { basic: 'built-worker conformance hosted live offline' },
   demo: { basic: 'demo-bank' },
   chromium: { basic: 'blobs members tabs' },
-  'apps-chromium': { basic: 'notes' },
+  'apps-chromium': { basic: 'booking' },
   firefox: { basic: '' },
   webkit: { basic: '' },
   'apps-firefox': { basic: '' },
