@@ -55,6 +55,7 @@ describe('the tarball', () => {
       'LICENSE',
       'README.md',
       'CHANGELOG.md',
+      'SECURITY.md',
       'dist/node/cli.js',
       'dist/browser/worker.d.ts',
       'deploy/Dockerfile',

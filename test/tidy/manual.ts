@@ -6,7 +6,7 @@ import { posix } from 'node:path'
 import type { Tree, Violation } from './tree.ts'
 
 /** Pages whose code spans name source files, by the end of their paths. */
-const namesSources = /^(docs\/internals\/|src\/README\.md$)/
+const namesSources = /^(docs\/internals\/|src\/README\.md$|CONTRIBUTING\.md$)/
 
 const columnsMax = 100
 
@@ -38,7 +38,7 @@ export function missingSources(tree: Tree): Violation[] {
 }
 
 /** Pages for readers, as opposed to Markdown that is data. */
-const isPage = (path: string): boolean => /^(README|CHANGELOG)\.md$|^(docs|examples)\/.*\.md$/.test(path)
+const isPage = (path: string): boolean => /^[A-Z]+\.md$|^(docs|examples)\/.*\.md$/.test(path)
 
 /** Tables and code cannot be wrapped. */
 export function wideLines(tree: Tree): Violation[] {
