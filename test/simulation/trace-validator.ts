@@ -1,7 +1,7 @@
 /**
- * An external tool. It knows only what `harmonydb simulate --trace` writes, as docs/simulator.md
- * describes it, and uses none of HarmonyDB's code. It reports which of these rules the lines
- * contradict:
+ * An external tool. It knows only what `harmonydb simulate --trace` writes, as
+ * docs/internals/simulator-formats.md describes it, and uses none of HarmonyDB's code. It reports
+ * which of these rules the lines contradict:
  *
  *   order            `n` counts from 1, and time does not go back
  *   received         what is received was sent before
