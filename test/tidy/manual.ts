@@ -42,7 +42,7 @@ const isPage = (path: string): boolean => /^[A-Z]+\.md$|^(docs|examples)\/.*\.md
 
 /** Tables and code cannot be wrapped. */
 export function wideLines(tree: Tree): Violation[] {
-  return inPages(tree, /^([^|].*)$/g, (path, line) =>
+  return inPages(tree, /^(?!\s*\|)(.+)$/g, (path, line) =>
     isPage(path) && [...line].length > columnsMax ? `wrap it at ${columnsMax} columns` : undefined,
   )
 }
