@@ -6,17 +6,20 @@ import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 
-const root = fileURLToPath(new URL('..', import.meta.url))
+const repository = fileURLToPath(new URL('..', import.meta.url))
 const nodeMin = [20, 19]
 
-/** Ends the process if the installation fails. npm has printed the reason. */
-export function installPackages() {
+/**
+ * Ends the process if the installation fails. npm has printed the reason.
+ * @param root The folder of a package, with a final slash.
+ */
+export function installPackages(root = repository) {
   const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
   if (major < nodeMin[0] || (major === nodeMin[0] && minor < nodeMin[1])) {
     console.error(`HarmonyDB needs Node ${nodeMin.join('.')} or newer; this is ${process.version}`)
     process.exit(1)
   }
-  if (isCurrent()) return
+  if (isCurrent(root)) return
   console.log('installing packages (npm ci)')
   const { status, error } = spawnSync('npm', ['ci', '--include=dev', '--no-audit', '--no-fund', '--loglevel=error'], {
     cwd: root,
@@ -31,7 +34,7 @@ export function installPackages() {
 /**
  * Compares the versions in the lock file with those in the file that npm leaves in `node_modules`.
  */
-function isCurrent() {
+function isCurrent(root) {
   const installedPath = `${root}node_modules/.package-lock.json`
   if (!existsSync(installedPath)) return false
   try {

@@ -29,6 +29,7 @@ type Area =
   | 'integrations/vite'
   | 'examples'
   | 'scripts'
+  | 'site'
   | 'demo'
   | 'test'
   | 'root'
@@ -139,6 +140,7 @@ const allowed: Readonly<Record<Area, readonly Area[]>> = {
   'integrations/vite': [...database, 'src/index.ts', 'platform/node', 'platform/node/hosting'],
   // They import the package by its name, as an app does.
   examples: [],
+  site: ['scripts'],
   scripts: [],
   demo: ['scripts', 'integrations/devtools'],
   root: ['test', 'scripts'],
@@ -392,6 +394,7 @@ const isRoot = (path: string): boolean =>
   /^integrations\/devtools\/(entry|production|inspect-page)\.ts$/.test(path) ||
   path === 'platform/node/pool-thread.ts' ||
   path === 'platform/browser/worker/inline.ts' ||
+  path === 'site/.vitepress/config.mjs' ||
   /^demo\/(index\.html|start\.mjs|vite\.config\.ts)$/.test(path) ||
   /^test\/(run|released\/make)\.mjs$/.test(path) ||
   /^scripts\/(prepare|unicode-tables)\.mjs$/.test(path) ||

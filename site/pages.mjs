@@ -1,0 +1,51 @@
+/**
+ * Collects the pages of the site: all that links lead to from the README. A linked source file or
+ * folder becomes a page, too, so the site needs no address of the repository.
+ */
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { dirname, join, posix } from 'node:path'
+import { fileURLToPath } from 'node:url'
+
+export const repository = fileURLToPath(new URL('..', import.meta.url))
+
+/** Code comes first, because it can look like a link. */
+const codeOrLink = /```[\s\S]*?```|`[^`\n]*`|\]\((?![a-z]+:)([^)\s#]+)(#[^)\s]*)?\)/g
+const isImage = path => /\.(png|svg|jpg)$/.test(path)
+const isFolder = path => statSync(join(repository, path)).isDirectory()
+const read = path => readFileSync(join(repository, path), 'utf8')
+
+/** The page of a file or folder, below the root of the site. */
+export function pageOf(path) {
+  if (isImage(path)) return path
+  if (path.endsWith('.md')) return path.replace(/README\.md$/, 'index.md')
+  return `source/${path.replace(/[^\w/-]/g, '_')}.md`
+}
+
+export function writePages(folder) {
+  rmSync(folder, { recursive: true, force: true })
+  const paths = new Set(['README.md'])
+  for (const path of paths) {
+    const file = join(folder, pageOf(path))
+    mkdirSync(dirname(file), { recursive: true })
+    const follow = (whole, link, heading = '') => {
+      if (link === undefined) return whole
+      const target = targetOf(path, link)
+      paths.add(target)
+      return `](./${posix.relative(posix.dirname(path), pageOf(target))}${heading})`
+    }
+    if (isImage(path)) cpSync(join(repository, path), file)
+    else writeFileSync(file, path.endsWith('.md') ? read(path).replace(codeOrLink, follow) : sourcePage(path))
+  }
+}
+
+function targetOf(page, link) {
+  const path = posix.join(posix.dirname(page), link).replace(/\/$/, '')
+  if (!existsSync(join(repository, path))) throw new Error(`${page}: the link ${link} leads nowhere`)
+  return existsSync(join(repository, path, 'README.md')) ? posix.join(path, 'README.md') : path
+}
+
+function sourcePage(path) {
+  const text = isFolder(path) ? readdirSync(join(repository, path)).join('\n') : read(path).trimEnd()
+  const language = /\.(tsx?|mjs|json|ya?ml)$/.exec(path)?.[1] ?? 'text'
+  return `---\nsearch: false\naside: false\n---\n\n# ${path}\n\n~~~~${language}\n${text}\n~~~~\n`
+}
