@@ -35,7 +35,9 @@ export class App {
   }
 
   async start(script: 'start' | 'dev' = 'start', env: Readonly<Record<string, string>> = {}): Promise<void> {
-    const started = this.processes.start('npm', ['--prefix', this.folder, 'run', script], { ...env, PORT: '0' })
+    // Playwright forces colours, of which Node warns if the user has set NO_COLOR.
+    const variables = { ...env, PORT: '0', FORCE_COLOR: '0' }
+    const started = this.processes.start('npm', ['--prefix', this.folder, 'run', script], variables)
     this.port = Number(await started.printed(/Local: +http:\/\/127\.0\.0\.1:(\d+)\//))
     this.preamble = (await started.printed(/^([\s\S]*?)\n.*Local: /)).replace(/^(>|npm) .*/gm, '').trim()
   }
