@@ -164,6 +164,14 @@ export interface CollectionWriter<T, New, Id, Written, Options> {
   /** Inserts the document, or replaces the one with its id. */
   put(document: New, options?: Options): Promise<Written>
   /**
+   * Inserts all documents or none, and returns a result for each, in order. If one of them fails,
+   * the paths in the error's `issues` begin with its position. The limits are those of a
+   * transaction.
+   */
+  insertMany(documents: readonly New[], options?: Options): Promise<Written[]>
+  /** Like `insertMany`, but replaces the documents with these ids. */
+  putMany(documents: readonly New[], options?: Options): Promise<Written[]>
+  /**
    * Changes some fields, or everything with a function, which may run again after a conflict.
    * `undefined` removes an optional field, and leaves one with a default as it is. Fails with
    * `ABSENT` if there is no document with this id.

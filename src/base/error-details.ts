@@ -7,6 +7,8 @@
 export interface Details {
   /** The name of the quota or rate limit that a request has met. */
   readonly limit?: string | undefined
+  /** Which of the documents in a guest's write the host has refused. */
+  readonly position?: number | undefined
   /** The user whom the rule `access` has refused. */
   readonly deniedUser?: string | undefined
   /** The level that a call needs, and to which its room cannot rise. */

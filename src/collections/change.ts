@@ -50,7 +50,7 @@ export interface Seen {
   readonly known: KnownCatalog
   /** Undefined: there is no such document. */
   readonly stored: StoredDocument | undefined
-  readonly entries: KeyMap<SeenEntry>
+  readonly entries: Pick<KeyMap<SeenEntry>, 'get'>
 }
 
 export interface UniqueEntry {
@@ -69,13 +69,21 @@ export interface Planned extends Pick<TotalsPlan, 'additions' | 'isBounded' | 'a
   readonly unseen: readonly Uint8Array[]
   /** Unique entries that it adds while other documents wait for their migration. */
   readonly contested: readonly UniqueEntry[]
-  /** As the write leaves it. */
+  /** As the write leaves them. */
+  readonly catalog: Catalog
   readonly collection: StoredCollection
   /** It also changes the catalog. */
   readonly creates: boolean
   /** The level that the room needs for it. */
   readonly level: number
 }
+
+/**
+ * What is written, for one document or for many. `formerOwners` has an element for each operation
+ * on an index entry: the id that the entry had, or null.
+ */
+export type PlannedWrite = Pick<Planned, 'ops' | 'entriesFrom' | 'checks' | 'additions' | 'creates' | 'level'> &
+  (Pick<Planned, 'id'> | { readonly formerOwners: readonly (Uint8Array | null)[] })
 
 /**
  * @param id Encoded.
@@ -180,18 +188,31 @@ export function planChange(
   const creates = catalog !== known.catalog
   const level = creates ? levelOf(catalog) : 1
   const { additions, isBounded, awaited } = totals
-  return { id, ops, entriesFrom, checks, unseen, contested, collection, creates, level, additions, isBounded, awaited }
+  return {
+    id,
+    ops,
+    entriesFrom,
+    checks,
+    unseen,
+    contested,
+    catalog,
+    collection,
+    creates,
+    level,
+    additions,
+    isBounded,
+    awaited,
+  }
 }
 
-/** Adds the keys that the plan for this edit is likely to need, beside the catalog. */
-export function keysToRead(
+/** Adds the keys that the plan for this edit is likely to need for these indexes. */
+export function entriesToRead(
   catalog: Catalog,
-  collection: StoredCollection,
+  indexes: readonly StoredIndex[],
   { id, likely }: Edit,
   keys: Uint8Array[],
 ): void {
-  keys.push(keyIn(collection.number, id))
-  for (const index of collection.indexes) {
+  for (const index of indexes) {
     if (likely === undefined || index.state === 'failed' || (!index.unique && index.to === undefined)) continue
     for (const entry of entryKeys(index, likely, id)) {
       if (index.unique) keys.push(entry)

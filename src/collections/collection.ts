@@ -16,6 +16,7 @@ import { deleteOf, type Edit, insertOf, putOf, updateOf } from './edits.ts'
 import { type Include, includesOf, partsOf, splitOptions } from './include.ts'
 import { encodeId, type Fields } from './layout.ts'
 import { LiveDocuments, type LiveDocumentsOptions } from './live-query.ts'
+import { type ManyEdits, manyOf } from './many-edits.ts'
 import { rewriteSome } from './migration.ts'
 import { unrepeatableIn } from './migration-memory.ts'
 import { copyOfQuery, type GivenQuery, planWithoutCatalog } from './query.ts'
@@ -119,6 +120,16 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
   /** @throws VALIDATION, UNIQUE, and as `Database.put`. */
   put(document: unknown, options?: DocumentWriteOptions): Promise<Written> {
     return this.write(options, key => putOf(this.definition, document, this.space.defaultsFor(key)))
+  }
+
+  /** @throws As `insert`, without storing any of them. */
+  insertMany(documents: unknown, options?: DocumentWriteOptions): Promise<Written[]> {
+    return this.write(options, key => manyOf('insertMany', this.definition, documents, this.space.defaultsFor(key)))
+  }
+
+  /** @throws As `put`, without storing any of them. */
+  putMany(documents: unknown, options?: DocumentWriteOptions): Promise<Written[]> {
+    return this.write(options, key => manyOf('putMany', this.definition, documents, this.space.defaultsFor(key)))
   }
 
   /** @throws ABSENT, VALIDATION, UNIQUE, what the function throws, and as `Database.put`. */
@@ -250,10 +261,10 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
     return hasStored ? read() : found
   }
 
-  private async write(
+  private async write<T extends Written | Written[]>(
     options: DocumentWriteOptions | undefined,
-    editOf: (idempotencyKey: string | undefined) => Soon<Edit>,
-  ): Promise<Written> {
+    editOf: (idempotencyKey: string | undefined) => Soon<Edit | ManyEdits>,
+  ): Promise<T> {
     const { space, definition } = this
     this.reader.assertOpen()
     const given = optionsOf(options, documentWriteNames)
@@ -264,6 +275,6 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
       signal: signalOf(given),
     }
     const writing = space.order.add(space, definition, editOf(limits.idempotencyKey), limits)
-    return space.noticed(definition.name, writing)
+    return space.noticed(definition.name, writing as Promise<T>)
   }
 }

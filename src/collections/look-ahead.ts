@@ -9,18 +9,19 @@ import { isHarmonyError } from '../base/errors.ts'
 import type { TransactionAccess } from '../database/collection-layer.ts'
 import type { ReadAhead } from '../database/transaction/read-ahead.ts'
 import { collectionIn } from './catalog.ts'
-import { keysToRead } from './change.ts'
+import { entriesToRead } from './change.ts'
 import type { Definition } from './definitions.ts'
 import type { Edit } from './edits.ts'
 import type { CatalogMemory } from './known-catalog.ts'
-import { catalogKey } from './layout.ts'
+import { catalogKey, keyIn } from './layout.ts'
+import type { ManyEdits } from './many-edits.ts'
 import type { Soon } from './validation.ts'
 import { needsLoading } from './words/loaded.ts'
 
 export interface WaitingEdit {
   readonly definition: Definition
   /** A promise while its schema runs, or if that has failed. */
-  edit: Soon<Edit>
+  edit: Soon<Edit | ManyEdits>
 }
 
 /** The sizes of the documents are unknown, so the first fetch is small, and later ones grow. */
@@ -60,12 +61,13 @@ export class LookAhead {
     return this.left === 0 ? undefined : this.fetch(keys)
   }
 
-  /** False if they are not known yet. */
+  /** False if they are not known yet, or if the write fetches them itself. */
   private addKeys({ definition, edit }: WaitingEdit, keys: Uint8Array[]): boolean {
     const catalog = this.catalogs.newest?.catalog
     const collection = catalog && collectionIn(catalog, definition.name)
-    if (edit instanceof Promise || collection === undefined || needsLoading(collection)) return false
-    keysToRead(catalog!, collection, edit, keys)
+    if (edit instanceof Promise || 'edits' in edit || collection === undefined || needsLoading(collection)) return false
+    keys.push(keyIn(collection.number, edit.id))
+    entriesToRead(catalog!, collection.indexes, edit, keys)
     return true
   }
 

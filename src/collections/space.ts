@@ -14,7 +14,7 @@ import { hasFound } from '../shard/versioned.ts'
 import { Background } from './background.ts'
 import { IndexBuilder } from './builder.ts'
 import { emptyCatalog } from './catalog.ts'
-import { heldPauseMs, type Planned } from './change.ts'
+import { heldPauseMs, type PlannedWrite } from './change.ts'
 import type { DefaultsIn } from './defaults.ts'
 import type { Definition } from './definitions.ts'
 import { CatalogMemory, type KnownCatalog, outdatedIn } from './known-catalog.ts'
@@ -170,7 +170,7 @@ export class CollectionSpace {
     /** The timeline of the data on which the write is planned. */
     let timeline = catalogs.timeline()
     const send = async (
-      { ops: all, entriesFrom, additions, checks, creates, level }: Planned,
+      { ops: all, entriesFrom, additions, checks, creates, level }: PlannedWrite,
       ranges: readonly RangeCheck[],
     ): Promise<string | undefined> => {
       // The host computes the entries itself, and a long text has thousands.

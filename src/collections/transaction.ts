@@ -18,7 +18,7 @@ import { readDefaults } from '../core/options.ts'
 import type { DraftedWrite, TransactionAccess, TransactionDocuments } from '../database/collection-layer.ts'
 import { EntriesReader, type ReadSource } from '../database/reader.ts'
 import { versionOf } from '../shard/versioned.ts'
-import type { Planned } from './change.ts'
+import type { PlannedWrite } from './change.ts'
 import type { Definition } from './definitions.ts'
 import { draftedEdit } from './drafted/edit.ts'
 import { deleteOf, type Edit, insertOf, putOf, storeOf, updateOf } from './edits.ts'
@@ -27,6 +27,8 @@ import type { CatalogMemory } from './known-catalog.ts'
 import type { Fields } from './layout.ts'
 import { catalogKey } from './layout.ts'
 import { LookAhead, type WaitingEdit } from './look-ahead.ts'
+import { type ManyEdits, manyOf } from './many-edits.ts'
+import { ManyWrite } from './many-write.ts'
 import { copyOfQuery, type GivenQuery } from './query.ts'
 import { countIn, encodeIds, findIn, getIn, type State } from './read.ts'
 import type { TotalsWriter } from './totals/plan.ts'
@@ -63,6 +65,7 @@ export function documentsIn<C>(
     const made = edit instanceof Promise ? await edit : edit
     access.assertWritable()
     try {
+      if ('edits' in made) return (await new ManyWrite(target, definition, made).run()).documents
       return resultOf(await applyEdits(target, definition, { edits: [made] }))
     } catch (error) {
       onFailed(definition.name, error)
@@ -166,6 +169,16 @@ class DocumentsInTransaction implements TransactionCollection<Fields, Fields, un
     return this.write(() => putOf(this.definition, document, this.part.access.defaults))
   }
 
+  /** @throws As `insert`, without writing any of them. */
+  insertMany(documents: unknown): Promise<Fields[]> {
+    return this.write(() => manyOf('insertMany', this.definition, documents, this.part.access.defaults))
+  }
+
+  /** @throws As `put`, without writing any of them. */
+  putMany(documents: unknown): Promise<Fields[]> {
+    return this.write(() => manyOf('putMany', this.definition, documents, this.part.access.defaults))
+  }
+
   /**
    * For hosts of guests: like `put`, for a document that has been validated. No schema runs.
    * @throws UNIQUE, ABSENT, and as `Transaction.put`.
@@ -207,9 +220,9 @@ class DocumentsInTransaction implements TransactionCollection<Fields, Fields, un
   }
 
   /** @param editOf Called at once, so that it takes the arguments as they are now. */
-  private write<T>(editOf: () => Soon<Edit>): Promise<T> {
+  private write<T>(editOf: () => Soon<Edit | ManyEdits>): Promise<T> {
     const { access, queue } = this.part
-    let edit: Soon<Edit>
+    let edit: Soon<Edit | ManyEdits>
     try {
       access.assertWritable()
       edit = editOf()
@@ -269,12 +282,15 @@ function targetOf(
     // present ones.
     if (before.get(entry) === undefined) before.set(entry, owner)
   }
-  const keep = ({ ops, entriesFrom, id, additions }: Planned): string => {
+  const keep = (planned: PlannedWrite): string => {
+    const { ops, entriesFrom, additions } = planned
+    const formerOwner = (i: number): Uint8Array | null =>
+      'id' in planned ? (ops[i]!.type === 'put' ? null : planned.id) : planned.formerOwners[i - entriesFrom]!
     const changes = ops.map((op, i) => {
       if (i < entriesFrom) return { op, isChange: true }
       // The host computes the entries itself. Here only the transaction's reads need them.
       if (goesToHost) return { op, isChange: false }
-      if (op.type === 'delete' && added.length > 0) {
+      if (formerOwner(i) !== null && added.length > 0) {
         for (const entry of added) remember(entry, null)
         added = []
       }
@@ -283,9 +299,9 @@ function targetOf(
     })
     access.write(changes, additions)
     for (let i = entriesFrom; i < ops.length; i++) {
-      const { type, key } = ops[i]!
-      if (type === 'put') added.push(key)
-      else remember(key, id)
+      const owner = formerOwner(i)
+      if (owner === null) added.push(ops[i]!.key)
+      else remember(ops[i]!.key, owner)
     }
     return noVersion
   }

@@ -5,7 +5,9 @@
  *     Each document has at most one write under way. The calls that wait for it go out together.
  *
  * A call first waits until it and all earlier calls of its collection know their ids, because an
- * asynchronous schema may make up or change the id. Then it waits in the lane of its document.
+ * asynchronous schema may make up or change the id. Then it waits in the lane of its document. A
+ * call with many documents waits in all their lanes. It enters them at once, so no two calls wait
+ * for each other.
  */
 
 import type { WrittenDocument } from '../api/collection-types.ts'
@@ -18,6 +20,8 @@ import { timeoutClock } from '../core/timeout-clock.ts'
 import type { Definition } from './definitions.ts'
 import type { Edit } from './edits.ts'
 import type { Fields } from './layout.ts'
+import type { ManyEdits } from './many-edits.ts'
+import { type ManyCall, ManyWrite } from './many-write.ts'
 import type { Soon } from './validation.ts'
 import { applyEdits, type Batch, type Outcome, type WriteTarget } from './write.ts'
 
@@ -36,7 +40,7 @@ interface Limits {
   readonly signal: AbortSignalLike | undefined
 }
 
-type Written = WrittenDocument<Fields>
+type Written = WrittenDocument<Fields> | WrittenDocument<Fields>[]
 
 const callsAtOnce = 256
 /** How long a write waits for the function or the schema of a later call, which may wait for it. */
@@ -47,7 +51,7 @@ class Call {
   readonly limits: Limits
   readonly untilMs: number
   /** Undefined while the schema runs. */
-  edit: Edit | undefined
+  edit: Edit | ManyEdits | undefined
   /** `sent`: it is a part of a write that has no answer yet. */
   state: 'waiting' | 'sent' | 'over' = 'waiting'
   readonly result: Promise<Written>
@@ -55,6 +59,8 @@ class Call {
   private reject!: (error: unknown) => void
   /** Called when it is over. */
   onOver: (() => void) | undefined
+  /** Only for a call with many documents: takes over a lane in which it has become the first. */
+  takeLane: ((id: string) => void) | undefined
   private cancelTimer: (() => void) | undefined
   private readonly onAbort: (() => void) | undefined
 
@@ -112,11 +118,12 @@ export class WriteOrder {
   /** By space and collection. Only those with calls under way. */
   private readonly collections = new Map<string, Lanes>()
 
-  add(handle: Handle, definition: Definition, edit: Soon<Edit>, limits: Limits): Promise<Written> {
+  add(handle: Handle, definition: Definition, edit: Soon<Edit | ManyEdits>, limits: Limits): Promise<Written> {
     const name = `${handle.name.length} ${handle.name}${definition.name}`
     let lanes = this.collections.get(name)
     if (lanes === undefined) {
-      lanes = new Lanes(definition, () => this.collections.delete(name))
+      // A call without any lane may end after others have replaced these lanes.
+      lanes = new Lanes(definition, () => this.collections.get(name) === lanes && this.collections.delete(name))
       this.collections.set(name, lanes)
     }
     const call = new Call(handle, limits)
@@ -139,7 +146,7 @@ class Lanes {
     this.onIdle = onIdle
   }
 
-  add(call: Call, edit: Soon<Edit>): void {
+  add(call: Call, edit: Soon<Edit | ManyEdits>): void {
     if (edit instanceof Promise) {
       edit.then(
         made => {
@@ -163,23 +170,57 @@ class Lanes {
       this.arriving.delete(call)
       this.enter(call, call.edit)
     }
-    if (this.lanes.size === 0) this.onIdle()
+    this.endIfIdle()
   }
 
-  private enter(call: Call, { id }: Edit): void {
-    const text = keyText(id)
+  private enter(call: Call, edit: Edit | ManyEdits): void {
+    if ('edits' in edit) return void this.enterMany(call, edit)
+    const text = keyText(edit.id)
     const lane = this.lanes.get(text)
     if (lane === undefined) return void this.drain(text, [call])
     lane.push(call)
     call.startTimer()
   }
 
-  private async drain(text: string, first: readonly Call[]): Promise<void> {
-    const lane: Call[] = []
+  private async enterMany(call: Call, many: ManyEdits): Promise<void> {
+    const ids = new Set(many.edits.map(({ id }) => keyText(id)))
+    const held: string[] = []
+    for (const id of ids) {
+      const waiting = this.lanes.get(id)
+      if (waiting !== undefined) waiting.push(call)
+      else {
+        this.lanes.set(id, [])
+        held.push(id)
+      }
+    }
+    if (held.length < ids.size) {
+      call.startTimer()
+      await new Promise<void>(resolve => {
+        call.onOver = resolve
+        call.takeLane = id => held.push(id) === ids.size && resolve()
+      })
+    }
+    if (call.state !== 'over') await manyWritten(this.definition, call, many)
+    for (const id of held) {
+      const waiting = this.lanes.get(id)!
+      if (waiting.length > 0) void this.drain(id, waiting)
+      else this.lanes.delete(id)
+    }
+    this.endIfIdle()
+  }
+
+  private async drain(text: string, lane: Call[]): Promise<void> {
     this.lanes.set(text, lane)
-    for (let calls = first; calls.length > 0; calls = nextIn(lane))
+    for (let calls = nextIn(lane); calls.length > 0; calls = nextIn(lane)) {
+      const { takeLane } = calls[0]!
+      if (takeLane !== undefined) return takeLane(text)
       lane.unshift(...(await written(this.definition, calls)))
+    }
     this.lanes.delete(text)
+    this.endIfIdle()
+  }
+
+  private endIfIdle(): void {
     if (this.lanes.size === 0 && this.arriving.size === 0) this.onIdle()
   }
 }
@@ -189,7 +230,7 @@ function nextIn(lane: Call[]): readonly Call[] {
   const calls: Call[] = []
   let taken = 0
   for (const call of lane) {
-    const isAlone = call.state !== 'over' && call.limits.idempotencyKey !== undefined
+    const isAlone = call.state !== 'over' && (call.limits.idempotencyKey !== undefined || call.takeLane !== undefined)
     if (calls.length >= callsAtOnce || (isAlone && calls.length > 0)) break
     taken++
     if (call.state !== 'over') calls.push(call)
@@ -234,6 +275,40 @@ async function written(definition: Definition, calls: readonly Call[]): Promise<
   return left
 }
 
+/** Settles a call with many documents. Never rejects. */
+async function manyWritten(definition: Definition, call: Call, many: ManyEdits): Promise<void> {
+  const { handle, limits, untilMs } = call
+  // Until the write has its answer, the call can only fail.
+  const failure = call.result as Promise<never>
+  const steps: ManyCall = {
+    awaited(work) {
+      call.startTimer()
+      return Promise.race([failure, work])
+    },
+    send(write) {
+      call.stopTimer()
+      return call.state === 'over' ? failure : whileSent([call], write)
+    },
+  }
+  try {
+    call.stopTimer()
+    const target = handle.writing({ ...limits, timeoutMs: untilMs - timeoutClock(handle.core.clock).now() })
+    const { version, documents } = await new ManyWrite(target, definition, many, steps).run()
+    call.succeed(documents.map(document => ({ document, version })))
+  } catch (error) {
+    call.fail(error)
+  }
+}
+
+async function whileSent<T>(calls: readonly Call[], write: () => Soon<T>): Promise<T> {
+  for (const call of calls) call.state = 'sent'
+  try {
+    return await write()
+  } finally {
+    for (const call of calls) if (call.state === 'sent') call.state = 'waiting'
+  }
+}
+
 class CallBatch implements Batch {
   readonly edits: readonly Edit[]
   /** How many calls the latest write was for. */
@@ -244,7 +319,7 @@ class CallBatch implements Batch {
   constructor(calls: readonly Call[], untilMs: number) {
     this.calls = calls
     this.untilMs = untilMs
-    this.edits = calls.map(call => call.edit!)
+    this.edits = calls.map(call => call.edit as Edit)
     this.count = calls.length
     this.stopTimers()
   }
@@ -270,17 +345,12 @@ class CallBatch implements Batch {
     }).finally(() => cancel())
   }
 
-  async send(outcomes: readonly Outcome[], write: () => Soon<string | undefined>): Promise<string | undefined> {
+  send(outcomes: readonly Outcome[], write: () => Soon<string | undefined>): Promise<string | undefined> {
     const calls = this.calls.filter((_, i) => i < outcomes.length && 'document' in outcomes[i]!)
     // One that was aborted since it was planned has been told that it has no effect.
-    if (calls.some(({ state }) => state === 'over')) return undefined
+    if (calls.some(({ state }) => state === 'over')) return Promise.resolve(undefined)
     this.count = outcomes.length
     this.stopTimers()
-    for (const call of calls) call.state = 'sent'
-    try {
-      return await write()
-    } finally {
-      for (const call of calls) if (call.state === 'sent') call.state = 'waiting'
-    }
+    return whileSent(calls, write)
   }
 }

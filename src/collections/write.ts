@@ -15,7 +15,15 @@ import type { CoreOp } from '../core/ports.ts'
 import type { RangeCheck } from '../shard/state-machine/command.ts'
 import { versionOf } from '../shard/versioned.ts'
 import { collectionIn, emptyCatalog } from './catalog.ts'
-import { assertIndexable, type Planned, planChange, type Seen, type SeenEntry, type StoredDocument } from './change.ts'
+import {
+  assertIndexable,
+  type Planned,
+  type PlannedWrite,
+  planChange,
+  type Seen,
+  type SeenEntry,
+  type StoredDocument,
+} from './change.ts'
 import type { Definition } from './definitions.ts'
 import { type Edit, rewriteOf } from './edits.ts'
 import { type CatalogMemory, type KnownCatalog, readWithCatalog } from './known-catalog.ts'
@@ -33,7 +41,7 @@ export interface WriteTarget extends RangeTarget {
   /** Reads these keys from one state, the newest one. */
   look(keys: readonly Uint8Array[]): Soon<PackedEntries>
   /** Returns the version, or undefined if one of the conditions does not hold any more. */
-  write(planned: Planned, ranges: readonly RangeCheck[]): Soon<string | undefined>
+  write(planned: PlannedWrite, ranges: readonly RangeCheck[]): Soon<string | undefined>
   /** Reads a key from memory, possibly outdated. Undefined: not in memory. */
   peek?(key: Uint8Array): PackedEntries | undefined
   /** Returns `look` for a member's replica, which may be outdated. Undefined: there is none. */
@@ -151,9 +159,12 @@ export async function applyEdits(target: WriteTarget, definition: Definition, ba
       // An earlier write with the same idempotency key has taken effect instead of this one. In a
       // transaction, nothing has a version yet.
       const isRepeat = !target.looksFirst && stored !== undefined && version <= versionOf(stored.at)
-      if (!isRepeat && !target.looksFirst) remember(definition, rowOf(planned), outcomes.at(-1)!)
-      if (!isRepeat && target.isGuest === true)
-        return { version, outcomes: asOnHost(target, definition, planned, { version, outcomes }) }
+      const last = outcomes.at(-1)!
+      if (!isRepeat && !target.looksFirst && 'document' in last) {
+        remember(definition, rowOf(planned), last.document)
+        const document = target.isGuest && asOnHost(target, definition, rowOf(planned), version)
+        if (document) return { version, outcomes: [...outcomes.slice(0, -1), { document }] }
+      }
       if (!isRepeat || kind === 'delete') return { version, outcomes }
       return { version, outcomes: [{ document: await documentOf(stored, definition) }] }
     }
@@ -174,27 +185,24 @@ export async function applyEdits(target: WriteTarget, definition: Definition, ba
   }
 }
 
-function remember({ recent, name, key }: Definition, row: CoreOp, outcome: Outcome): void {
-  if (row.type === 'put' && 'document' in outcome) recent?.remember(name, outcome.document?.[key], () => row.value)
+export function remember({ recent, name, key }: Definition, row: CoreOp, document: Fields | undefined): void {
+  if (row.type === 'put') recent?.remember(name, document?.[key], () => row.value)
 }
 
-/** A host may have another schema, and store another document. A member's replica has it by now. */
-function asOnHost(
-  target: WriteTarget,
-  definition: Definition,
-  planned: Planned,
-  { version, outcomes }: Applied,
-): readonly Outcome[] {
-  const [row, last] = [rowOf(planned), outcomes.at(-1)!]
-  if (row.type === 'delete' || 'error' in last) return outcomes
+/**
+ * A host may have another schema, and store another document. A member's replica has it by now.
+ * Undefined if no difference is known.
+ */
+export function asOnHost(target: WriteTarget, { name }: Definition, row: CoreOp, version: string): Fields | undefined {
+  if (row.type === 'delete') return undefined
   try {
     const entries = target.peek?.(row.key)
     const stored = entries && onlyOf(entries)
-    if (stored === undefined || versionOf(stored.timestamp()) !== version) return outcomes
-    if (equalBytes(stored.bytes.subarray(stored.valueFrom, stored.valueTo), row.value)) return outcomes
-    return [...outcomes.slice(0, -1), { document: storedFields(stored, definition.name) }]
+    if (stored === undefined || versionOf(stored.timestamp()) !== version) return undefined
+    if (equalBytes(stored.bytes.subarray(stored.valueFrom, stored.valueTo), row.value)) return undefined
+    return storedFields(stored, name)
   } catch {
-    return outcomes // The write has succeeded, even if the database was closed since.
+    return undefined // The write has succeeded, even if the database was closed since.
   }
 }
 
@@ -275,7 +283,7 @@ function merged(plans: readonly Planned[], sendsAll: boolean): Planned {
 }
 
 /** @param isReplaced Nothing is lost with a document that cannot be migrated. */
-async function formerOf(
+export async function formerOf(
   stored: StoredDocument,
   definition: Definition,
   isReplaced: boolean,
@@ -317,7 +325,7 @@ function assumed(target: WriteTarget, { name }: Definition, id: Uint8Array, isNe
   return { known, stored: storedIn(reader), entries: new KeyMap(), keys: [] }
 }
 
-async function lookAtCatalog(target: WriteTarget, definition: Definition): Promise<KnownCatalog> {
+export async function lookAtCatalog(target: WriteTarget, definition: Definition): Promise<KnownCatalog> {
   const read = (keys: readonly Uint8Array[]) => target.look(keys)
   return (await readWithCatalog(target.catalogs, definition, read, () => [])).known
 }

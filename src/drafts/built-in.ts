@@ -4,6 +4,7 @@
  * like any other, because the host runs them.
  */
 import type { Transaction } from '../api/types.ts'
+import { invalid } from '../core/options.ts'
 import type { DraftedArgument, DraftedWrite, DraftedWriter } from '../database/collection-layer.ts'
 import { decodeArgument } from './arguments.ts'
 import type { NewDraft } from './outbox.ts'
@@ -46,6 +47,11 @@ export function expectBuiltIn(tx: Transaction, { mutator, args }: NewDraft): voi
   }
 }
 
+/** For callers without types. Several drafts would not be atomic. */
+function refuseMany(): never {
+  throw invalid('a draft of db.draft has one document; call insertMany or putMany in a mutator, or on db.collections')
+}
+
 /**
  * Returns `db.draft`.
  * @param argumentOf Checks what the caller has passed.
@@ -67,6 +73,11 @@ export function draftCollections(
       },
     ])
   return Object.freeze(
-    Object.fromEntries(collections.map(one => [one, Object.freeze(Object.fromEntries(callsOf(one)))])),
+    Object.fromEntries(
+      collections.map(one => [
+        one,
+        Object.freeze({ ...Object.fromEntries(callsOf(one)), insertMany: refuseMany, putMany: refuseMany }),
+      ]),
+    ),
   )
 }

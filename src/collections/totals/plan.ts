@@ -56,7 +56,7 @@ export function planTotals(
   definition: Definition,
   collection: StoredCollection,
   change: DocumentChange,
-  entries: KeyMap<{ readonly owner: Uint8Array | null; readonly at: WriteCheck['at'] }>,
+  entries: Pick<KeyMap<{ readonly owner: Uint8Array | null; readonly at: WriteCheck['at'] }>, 'get'>,
   writer: TotalsWriter | undefined,
 ): TotalsPlan {
   if (collection.totals === undefined && definition.declaredTotals === undefined) return nothing

@@ -420,7 +420,13 @@ function readIssues(reader: ByteReader): readonly Issue[] | undefined {
   return decoded.value as readonly Issue[]
 }
 
-const typeOfDetail = { limit: 'string', deniedUser: 'string', level: 'number', isDiverged: 'boolean' }
+const typeOfDetail = {
+  limit: 'string',
+  position: 'number',
+  deniedUser: 'string',
+  level: 'number',
+  isDiverged: 'boolean',
+}
 
 const writeDetails = (writer: ByteWriter, details: Details | undefined): ByteWriter =>
   details === undefined ? writer : writer.bytes(encodeValue(details))

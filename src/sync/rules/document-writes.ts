@@ -9,6 +9,7 @@
 
 import type { KeyPart } from '../../api/types.ts'
 import { concatBytes, equalBytes } from '../../base/bytes.ts'
+import { detailsOf, withDetails } from '../../base/error-details.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
 import type { Definition } from '../../collections/definitions.ts'
@@ -133,9 +134,21 @@ export class DocumentWrites {
       if (op.row.type === 'delete') continue
       await this.pause()
       const outcome = await this.outcomeOf(op)
-      if (outcome instanceof ForGuest) throw outcome
+      if (outcome instanceof ForGuest) throw this.refusalOf(op, outcome.error)
       this.outcomes.set(op, outcome)
     }
+  }
+
+  /** Call it after the rules. @throws ForGuest with EXISTS */
+  assertNotTaken({ taken }: Found): void {
+    if (taken.size === 0) return
+    const error = new HarmonyError('EXISTS', 'there is a document with this id already')
+    const op = this.ops.find(({ row }) => taken.has(keyText(row.key)))
+    throw op === undefined ? new ForGuest(error) : this.refusalOf(op, error)
+  }
+
+  private refusalOf(op: DocumentOp, error: HarmonyError): ForGuest {
+    return new ForGuest(withDetails(error, { ...detailsOf(error), position: this.ops.indexOf(op) }))
   }
 
   /** Call it after `validate`. @throws ForGuest, and the errors of the database. */
@@ -147,7 +160,7 @@ export class DocumentWrites {
       try {
         await (document === undefined ? documents.delete(op.id) : documents.store(document))
       } catch (error) {
-        throw isAboutDocument(error) ? new ForGuest(error) : error
+        throw isAboutDocument(error) ? this.refusalOf(op, error) : error
       }
     }
   }

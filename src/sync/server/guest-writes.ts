@@ -391,7 +391,7 @@ export class GuestWrites {
     const ops = additions === undefined ? own : [...(await this.additions.sums(tx, additions)), ...own]
     // The rule `read` runs in the transaction, so its result still holds at the commit (U6).
     await writeRules.check({ who, isMember, ops, state: tx, pause }, changed, () => readRule.decided(who, tx))
-    if (found.taken.size > 0) throw new ForGuest(new HarmonyError('EXISTS', 'there is a document with this id already'))
+    changed.assertNotTaken(found)
     if (additions !== undefined) await this.additions.add(tx, additions)
     for (const op of own) tx.change(op)
     await changed.write()

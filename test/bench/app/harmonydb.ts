@@ -12,7 +12,9 @@ export async function openHarmonyNotes(
   const db = await open({ name: 'app', collections, ...options })
   const { notes } = db.collections
   return {
-    insertAll: all => db.transaction(tx => Promise.all(all.map(note => tx.collections.notes.insert(note)))),
+    // The build of `--other` may be that of 0.3.
+    insertAll: all =>
+      notes.insertMany?.(all) ?? db.transaction(tx => Promise.all(all.map(note => tx.collections.notes.insert(note)))),
     insert: note => notes.insert(note),
     rename: (id, title) => notes.update(id, { title }),
     get: id => notes.get(id),

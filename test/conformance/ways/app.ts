@@ -48,6 +48,7 @@ export const mine = { index: 'byOwner', eq: [owner] } as const
 
 export const mutators = {
   add: async (tx: AppTransaction, task: Task) => void (await tx.collections.tasks.insert(task)),
+  addAll: async (tx: AppTransaction, tasks: Task[]) => void (await tx.collections.tasks.insertMany(tasks)),
   async append(tx: AppTransaction, { id, text }: { id: string; text: string }) {
     const task = await tx.collections.tasks.get(id)
     if (task === undefined) throw new Error('no such task')

@@ -22,6 +22,7 @@ import { additionRules } from './additions.ts'
 import { type App, type AppTransaction, mine, owner, type Task, taskOf } from './app.ts'
 import { blobsInDocuments, blobsInDrafts, blobsInKeys } from './blobs.ts'
 import { throughDevtools } from './devtools.ts'
+import { manyRules } from './many.ts'
 import { presenceRules } from './presence.ts'
 import { queryRules } from './queries.ts'
 import { randomCalls } from './random-calls.ts'
@@ -312,6 +313,7 @@ const rules: readonly WayRule[] = [
   { title: 'WAY6 a Blob stays the same object while its document changes', run: blobsInDocuments },
   { title: 'WAY7 a Blob in a draft is shown, and committed', needs: 'drafts', run: blobsInDrafts },
   ...totalRules,
+  ...manyRules,
   ...queryRules,
   ...(Object.entries(abilities) as [Ability, (db: App) => Promise<void>][]).map(([ability, use]) => ({
     title: `WAY8 ${ability}`,
