@@ -1,6 +1,6 @@
 /**
- * The procedures of `docs/operating.md`, step by step. Each ends with a restore into an empty
- * directory. The bucket is a mock, and with `--deep` SeaweedFS.
+ * The procedures of `docs/operating.md` and `docs/host-backups.md`, step by step. Each ends with a
+ * restore into an empty directory. The bucket is a mock, and with `--deep` SeaweedFS.
  */
 import fs, { cpSync, readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -175,7 +175,7 @@ procedure('Upgrade: new rules, and a visit to each room', async operator => {
   await operator.expectUserToEnter()
 })
 
-procedure('Back up and restore: add a backup to rooms that exist, and move it', async operator => {
+procedure('Set it up: add a backup to rooms that exist, and move it', async operator => {
   await operator.setUp(1)
   await operator.stop()
   await operator.start([0], { backup: undefined })
@@ -307,7 +307,7 @@ procedure('A full disk: delete a room, and the host is ready again', async opera
   expect(operator.metric('ready')).toBe(1)
 })
 
-test('each section of the page has a procedure here, or has no steps', () => {
+test('each section of the pages has a procedure here, or has no steps', () => {
   // `deploy.test.ts` runs the files of the first.
   const others = [
     'Deploy',
@@ -317,7 +317,9 @@ test('each section of the page has a procedure here, or has no steps', () => {
     'Metrics',
     'How many rooms a host bears',
   ]
-  const page = readFileSync(new URL('../../docs/operating.md', import.meta.url), 'utf8')
-  const headings = [...page.matchAll(/^##+ (.*)$/gm)].map(([, heading]) => heading)
+  const pages = ['operating', 'host-backups']
+    .map(name => readFileSync(new URL(`../../docs/${name}.md`, import.meta.url), 'utf8'))
+    .join('\n')
+  const headings = [...pages.matchAll(/^##+ (.*)$/gm)].map(([, heading]) => heading)
   expect(headings.filter(heading => !covered.has(heading!) && !others.includes(heading!))).toEqual([])
 })
