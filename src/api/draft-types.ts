@@ -16,7 +16,7 @@ export interface Draft<Returned = { result?: unknown }> {
   readonly mutator: string
   readonly args: unknown
   readonly state: 'kept' | 'sending' | 'committed' | 'refused'
-  /** Why it was refused: the message of what the mutator threw. */
+  /** Why it was refused: the message of what the mutator threw, or the text of a write rule. */
   readonly reason: string | undefined
   /** Why it was refused, as `DraftRefusal.code`. `ABORTED` if it was withdrawn. */
   readonly code: ErrorCode | undefined

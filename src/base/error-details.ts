@@ -11,6 +11,8 @@ export interface Details {
   readonly position?: number | undefined
   /** The user whom the rule `access` has refused. */
   readonly deniedUser?: string | undefined
+  /** `HarmonyError.reason`, the only detail that is public. */
+  readonly reason?: string | undefined
   /** The level that a call needs, and to which its room cannot rise. */
   readonly level?: number | undefined
   /** The state of a replica differs from that of its leader. */
@@ -19,8 +21,10 @@ export interface Details {
 
 const property = '@harmonydb/details'
 
-export const withDetails = <E extends Error>(error: E, details: Details): E =>
-  Object.defineProperty(error, property, { value: details, configurable: true })
+export function withDetails<E extends Error>(error: E, details: Details): E {
+  if (details.reason !== undefined) Object.assign(error, { reason: details.reason })
+  return Object.defineProperty(error, property, { value: details, configurable: true })
+}
 
 export const detailsOf = (error: unknown): Details =>
   (error as { readonly [property]?: Details } | undefined)?.[property] ?? {}

@@ -71,6 +71,11 @@ export class HarmonyError extends Error {
   readonly maybeCommitted: boolean
   /** For documents of collections: which fields are wrong, taken or missing. Otherwise empty. */
   readonly issues: readonly Issue[]
+  /**
+   * Why the app has refused this, in its own words: the text that a rule has returned, or a call
+   * has thrown. For a draft, it is `Draft.reason`. Show `error.reason ?? error.message`.
+   */
+  declare readonly reason?: string
 
   constructor(code: ErrorCode, message: string, details: ErrorDetails = {}) {
     super(message, details.cause === undefined ? undefined : { cause: details.cause })
@@ -85,8 +90,8 @@ export class HarmonyError extends Error {
 
   /** For logs: without this, `JSON.stringify` leaves out the message. */
   toJSON(): object {
-    const { name, code, message, retryable, maybeCommitted, issues } = this
-    return { name, code, message, retryable, maybeCommitted, issues }
+    const { name, code, message, retryable, maybeCommitted, issues, reason } = this
+    return { name, code, message, retryable, maybeCommitted, issues, ...(reason && { reason }) }
   }
 }
 

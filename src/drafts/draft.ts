@@ -5,6 +5,7 @@
  */
 
 import type { Draft, DraftRefusal } from '../api/types.ts'
+import { withDetails } from '../base/error-details.ts'
 import { type ErrorCode, errorCodes, HarmonyError } from '../base/errors.ts'
 import { invalid } from '../core/options.ts'
 import { decodeArgument } from './arguments.ts'
@@ -124,7 +125,9 @@ export class Call implements Draft {
     this.wouldBeRefused = undefined
     this.become('refused')
     const cause = thrown ?? (code === 'REFUSED' ? new Error(reason) : new HarmonyError(code, reason))
-    this.reject(new HarmonyError('REFUSED', `${this.mutator} was refused: ${reason}`, { cause }))
+    this.reject(
+      withDetails(new HarmonyError('REFUSED', `${this.mutator} was refused: ${reason}`, { cause }), { reason }),
+    )
   }
 
   /** The database was closed. An undecided draft stays in the outbox. */

@@ -32,7 +32,19 @@ export function refusalOf(error: unknown): string | undefined {
       return undefined
     cause = (cause as { readonly cause?: unknown }).cause
   }
-  return textOf(isHarmonyError(error, 'ABORTED') && error.cause !== undefined ? error.cause : error)
+  return textOf(thrownIn(error))
+}
+
+const thrownIn = (error: unknown): unknown =>
+  isHarmonyError(error, 'ABORTED') && error.cause !== undefined ? error.cause : error
+
+const messageIn = (thrown: unknown): unknown =>
+  typeof thrown === 'object' && thrown !== null ? (thrown as Partial<Error>).message : thrown
+
+/** The message of what a function has thrown, unless the database has worded it. */
+export function ownMessageOf(error: unknown): unknown {
+  const thrown = thrownIn(error)
+  return isHarmonyError(thrown) ? undefined : messageIn(thrown)
 }
 
 /** `DraftRefusal.code`. A mutator that aborts its transaction, or never returns, refuses itself. */
@@ -51,7 +63,7 @@ export const limitOf = (error: unknown): string | undefined =>
 
 /** The message, or the value that was thrown instead of an error. */
 function textOf(thrown: unknown): string {
-  const message = typeof thrown === 'object' && thrown !== null ? (thrown as Partial<Error>).message : thrown
+  const message = messageIn(thrown)
   if (typeof message === 'string' && message !== '') return message
   return thrown instanceof Error ? thrown.name : shown(thrown)
 }

@@ -7,7 +7,7 @@ import type { Database, Who } from '../api/types.ts'
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { invalid, shown } from '../core/options.ts'
 import { pause } from '../core/pause.ts'
-import { ForGuest, isTransient, LimitError } from '../sync/protocol/errors.ts'
+import { ForGuest, isTransient, LimitError, withReason } from '../sync/protocol/errors.ts'
 import { inTime } from '../sync/rules/in-time.ts'
 import { limitsOf } from '../sync/rules/limits.ts'
 import type { Rules } from '../sync/rules/rules.ts'
@@ -441,7 +441,8 @@ export class HostCore implements RoomsHost {
     )
     if (verdict !== true) {
       const reason = typeof verdict === 'string' && verdict !== '' ? `: ${verdict}` : ''
-      throw new HarmonyError('FORBIDDEN', `the rules do not let this user create the room "${name}"${reason}`)
+      const message = `the rules do not let this user create the room "${name}"${reason}`
+      throw withReason(new HarmonyError('FORBIDDEN', message), verdict)
     }
     const begin = () => this.created(name, { who, tenant, creator: who.id })
     return (tenant === undefined ? begin() : this.opening.creations.run(tenant, begin)).catch(error => {

@@ -104,7 +104,7 @@ function useProblem() {
   const attempt = (write: Promise<unknown>) =>
     write.then(
       () => setProblem(''),
-      (error: HarmonyError) => setProblem(sentences[error.code] ?? error.message),
+      (error: HarmonyError) => setProblem(error.reason ?? sentences[error.code] ?? error.message),
     )
   return [problem, attempt] as const
 }

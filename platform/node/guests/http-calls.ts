@@ -81,7 +81,13 @@ function answerFailure(
     ...(retryable && { 'retry-after': `${seconds}` }),
     ...(status === 401 && { 'www-authenticate': 'Bearer' }),
   }
-  answerJson(response, status, headers, { code, message, retryable, ...(issues?.length && { issues }) })
+  answerJson(response, status, headers, {
+    code,
+    message,
+    reason: details?.reason,
+    retryable,
+    ...(issues?.length && { issues }),
+  })
 }
 
 function answerJson(

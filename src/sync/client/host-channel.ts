@@ -166,7 +166,8 @@ export class HostChannel implements DraftChannel {
       const isTurnedAway = error.code === 'FORBIDDEN' && core.connection === undefined
       if (refusesDraft(error) && !isTurnedAway) {
         this.awaited = [...this.awaited, serial]
-        return { reason: error.message, cause: error.code === 'REFUSED' ? (error.cause ?? error) : error }
+        if (error.code === 'REFUSED') return { reason: error.message, cause: error.cause ?? error }
+        return { reason: error.reason ?? error.message, cause: error }
       }
       pass.isOver = true
       // ORDER2. A host of 0.3 answers a plain TIMEOUT if it cannot tell.

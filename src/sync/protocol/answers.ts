@@ -424,6 +424,7 @@ const typeOfDetail = {
   limit: 'string',
   position: 'number',
   deniedUser: 'string',
+  reason: 'string',
   level: 'number',
   isDiverged: 'boolean',
 }

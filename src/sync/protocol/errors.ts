@@ -17,6 +17,15 @@ export class ForGuest extends Error {
   }
 }
 
+const reasonMax = 500
+
+/** Gives a refusal the words of the app, if they are a text. */
+export function withReason(error: HarmonyError, words: unknown): HarmonyError {
+  if (typeof words !== 'string' || words === '') return error
+  const reason = words.length <= reasonMax ? words : `${words.slice(0, reasonMax - 1)}…`
+  return withDetails(error, { reason: reason.replace(/\p{Surrogate}/gu, '') })
+}
+
 /** A request has met a limit, and may succeed later. Released pages parse `(limit name)`. */
 export function limited(limit: string, meaning: string, remedy?: string): ForGuest {
   const message = `${meaning} (limit ${limit})${remedy === undefined ? '' : `; ${remedy}`}`

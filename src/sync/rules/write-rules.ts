@@ -15,7 +15,7 @@ import { encodeKey, partsOf } from '../../core/encoding/key.ts'
 import { decodeValue } from '../../core/encoding/value-decode.ts'
 import { shownKey } from '../../core/options.ts'
 import type { CoreOp } from '../../core/ports.ts'
-import { ForGuest, isTransient } from '../protocol/errors.ts'
+import { ForGuest, isTransient, withReason } from '../protocol/errors.ts'
 import type { DocumentWrites } from './document-writes.ts'
 import { inTime } from './in-time.ts'
 import type { ReadRights } from './read-rights.ts'
@@ -57,6 +57,14 @@ export interface Verdict {
   /** The keys and ranges that the rule has read. */
   readonly reads: readonly (Key | Range)[]
 }
+
+interface Decision extends Verdict {
+  /** What the rule has returned. `reason` may also be a text of the host. */
+  readonly returned?: unknown
+}
+
+/** In place of what a rule would have returned. */
+const failed = Symbol('failed')
 
 export class WriteRules {
   private readonly rules: readonly Named[]
@@ -120,7 +128,10 @@ export class WriteRules {
     const all = write.ops.map(changeOf)
     const reader = this.readerOf(write, all)
     const verdicts: Verdict[] = []
-    for (const i of all.keys()) verdicts.push(await this.verdictOn(write, all, i, reader))
+    for (const i of all.keys()) {
+      const { returned: _, ...verdict } = await this.verdictOn(write, all, i, reader)
+      verdicts.push(verdict)
+    }
     return verdicts
   }
 
@@ -135,7 +146,7 @@ export class WriteRules {
     position: number,
     reader: WriteReader,
     isEarly = () => false,
-  ): Promise<Verdict> {
+  ): Promise<Decision> {
     const one = all[position]!
     const { key, collection } = one
     const bytes = ops[position]?.key
@@ -154,15 +165,16 @@ export class WriteRules {
     const change = Object.defineProperties({ all }, Object.getOwnPropertyDescriptors(one)) as Change
     const allow = async (): Promise<unknown> => rule.allow(who, change, reader)
     const verdict = await inTime(this.host.clock, this.host.limits.ruleMs, `the rule "${name}"`, allow).catch(
-      error => !isEarly() && this.reasonOf(error, name),
+      error => !isEarly() && this.failureOf(error, name),
     )
     const allowed = verdict === true
-    const reason = allowed ? undefined : typeof verdict === 'string' ? verdict : 'not allowed'
-    return { ...about, allowed, rule: name, reason, reads: reader.reads.slice(before) }
+    const fallback = verdict === failed ? 'the rule has failed' : 'not allowed'
+    const reason = allowed ? undefined : typeof verdict === 'string' ? verdict : fallback
+    return { ...about, allowed, rule: name, reason, reads: reader.reads.slice(before), returned: verdict }
   }
 
   /** @throws The error, if the rule has not decided. */
-  private reasonOf(error: unknown, name: string): string {
+  private failureOf(error: unknown, name: string): typeof failed {
     // The state has expired, or there is no leader.
     if (isTransient(error) || isPermanentDamage(error)) throw error
     if (error instanceof ForGuest) {
@@ -170,16 +182,16 @@ export class WriteRules {
       throw error
     }
     this.host.report(new Error(`the rule "${name}" has thrown`, { cause: error }))
-    return 'the rule has failed'
+    return failed
   }
 }
 
-function assertAllowed({ key, collection, allowed, rule, reason }: Verdict, isMember = false): void {
+function assertAllowed({ key, collection, allowed, rule, reason, returned }: Decision, isMember = false): void {
   if (allowed) return
   const shown = collection === undefined ? shownKey(key) : `${collection} ${shownKey(key)}`
   const users = isMember ? 'members' : 'guests'
   const message = rule === undefined ? `no rule lets ${users} write ${shown}` : `rule "${rule}": ${reason} (${shown})`
-  throw new ForGuest(new HarmonyError('FORBIDDEN', message))
+  throw new ForGuest(withReason(new HarmonyError('FORBIDDEN', message), returned))
 }
 
 class WriteReader extends RuleReader implements RuleRead {

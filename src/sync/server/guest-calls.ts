@@ -13,8 +13,8 @@ import { calledBy } from '../../database/transaction/callers.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { decodeArgument } from '../../drafts/arguments.ts'
 import { hangs } from '../../drafts/hanging.ts'
-import { codeOf, refusalOf, refusedBy } from '../../drafts/refusal.ts'
-import { ForGuest } from '../protocol/errors.ts'
+import { codeOf, ownMessageOf, refusalOf, refusedBy } from '../../drafts/refusal.ts'
+import { ForGuest, withReason } from '../protocol/errors.ts'
 import type { CallRequest } from '../protocol/requests.ts'
 import { inTime } from '../rules/in-time.ts'
 import type { RulesHost } from '../rules/rules.ts'
@@ -121,8 +121,9 @@ export class GuestCalls {
     const reason = error instanceof ForGuest ? undefined : refusalOf(error)
     if (reason === undefined) return undefined
     const isBug = tellsOfSystem(error, reason)
-    if (isBug) this.host.report(new Error(`the function "${name}" has failed`, { cause: error }))
-    return new ForGuest(isBug ? new HarmonyError('REFUSED', `${name} has failed`) : refusedBy(codeOf(error), reason))
+    if (!isBug) return new ForGuest(withReason(refusedBy(codeOf(error), reason), ownMessageOf(error)))
+    this.host.report(new Error(`the function "${name}" has failed`, { cause: error }))
+    return new ForGuest(new HarmonyError('REFUSED', `${name} has failed`))
   }
 }
 
