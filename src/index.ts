@@ -79,18 +79,18 @@ export type { SharedPool } from './storage/buffer-pool/pool-memory.ts'
 export { helpToWrite, type WriteHelpers, type WriteOrder } from './storage/threads/parallel-batch.ts'
 export { storeFileKind } from './store/files.ts'
 export { type Finding, type StoreReport, type VerifyProgress, verifyStore } from './store/verify.ts'
+export type { RulesResult, RulesTest } from './sync/rules/explain.ts'
 export type { GuestLimits, MemberLimits } from './sync/rules/limits.ts'
-export {
-  type Change,
-  type DefinedRules,
-  defineRules,
-  type Login,
-  type PresenceVerdict,
-  type RuleCall,
-  type RuleRead,
-  type RuleState,
-  type Rules,
-  type WhoInRoom,
-  type WriteRule,
+export type {
+  Change,
+  Login,
+  PresenceVerdict,
+  RuleRead,
+  RuleState,
+  Rules,
+  WhoInRoom,
+  WriteRule,
 } from './sync/rules/rules.ts'
+export type { DefinedRules, RuleCall, RuleTransaction } from './sync/rules/typed-rules.ts'
+export { defineRules } from './sync/rules/typed-rules.ts'
 export type { TimerCounts } from './timers/runner.ts'

@@ -31,7 +31,7 @@ export const split = {
   },
   unit: { extended: 'database/contended-keys life/exploration storage/page-store-damage storage/shared-writer' },
   conformance: { extended: 'database-local database-space queries/queries ways/mutations ways/ways' },
-  package: { extended: 'bundlers examples git-url image linked' },
+  package: { extended: 'bundlers examples git-url image linked rule-types' },
   browser: { basic: 'built-worker conformance hosted live offline' },
   demo: { basic: 'demo-bank' },
   chromium: { basic: 'blobs members tabs' },

@@ -28,12 +28,15 @@ export {
   type RuleRead,
   type RuleState,
   type Rules,
+  type RulesResult,
+  type RulesTest,
+  type RuleTransaction,
   valueBytesMax,
   type WhoInRoom,
   type WriteRule,
 } from '../../src/index.ts'
 export { deleteDatabase, listDatabases } from './databases.ts'
-export { type RulesResult, type RulesTest, testRules } from './guests/test-rules.ts'
+export { testRules } from './guests/test-rules.ts'
 export { open, open as openDatabase } from './open.ts'
 export type { SignalingLimits } from './signaling/limits.ts'
 export type { SignalingStats } from './signaling/rooms.ts'

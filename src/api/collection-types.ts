@@ -221,9 +221,11 @@ export type CollectionDefinitions = Readonly<Record<string, CollectionDefinition
 
 /** References name a collection that is opened, too, and whose ids have the column's type. */
 export type Referring<C> = {
-  readonly [N in keyof C]: C[N] extends CollectionDefinition<infer T, unknown, unknown, unknown, infer R>
-    ? { readonly references?: { readonly [F in keyof R]: Target<C, R[F], NonNullable<Element<Field<T, F>>>> } }
-    : never
+  readonly [N in keyof C]: string extends N
+    ? unknown
+    : C[N] extends CollectionDefinition<infer T, unknown, unknown, unknown, infer R>
+      ? { readonly references?: { readonly [F in keyof R]: Target<C, R[F], NonNullable<Element<Field<T, F>>>> } }
+      : never
 }
 type Target<C, To, V> = To extends keyof C
   ? C[To] extends CollectionDefinition<unknown, unknown, infer Id>

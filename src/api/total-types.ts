@@ -20,7 +20,8 @@ export interface TotalDefinition<By = string, Sum = string> {
 }
 
 /** What the compiler knows of a total: the values that name a group, and the type of its sum. */
-interface TotalType<Values = readonly unknown[], Sum = number | bigint> {
+// No interface, because the declarations of an app could not name it.
+type TotalType<Values = readonly unknown[], Sum = number | bigint> = {
   readonly values: Values
   readonly sum: Sum
 }

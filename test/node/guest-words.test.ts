@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { collection } from '../../src/collections/define.ts'
-import { defineRules } from '../../src/sync/rules/rules.ts'
+import { defineRules } from '../../src/sync/rules/typed-rules.ts'
 import { startHost } from './guest-kit.ts'
 
 const collections = {

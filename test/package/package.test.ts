@@ -96,7 +96,7 @@ describe('the tarball', () => {
     expect(messages).toEqual([])
   })
 
-  it('exports to browsers what it exports to Node, servers and tests aside, and declares exactly that', async () => {
+  it('exports to browsers what it exports to Node, servers aside, and declares exactly that', async () => {
     const names = async (platform: string): Promise<string[]> => {
       const exported = Object.keys((await import(join(installed, `dist/${platform}/index.js`))) as object).sort()
       const declarations = readFileSync(join(installed, `dist/${platform}/index.d.ts`), 'utf8')
@@ -106,7 +106,7 @@ describe('the tarball', () => {
       expect(declared.sort()).toEqual(exported)
       return exported
     }
-    const onlyInNode = ['startSignalingServer', 'testRules']
+    const onlyInNode = ['startSignalingServer']
     expect((await names('node')).filter(name => !onlyInNode.includes(name))).toEqual(await names('browser'))
   })
 

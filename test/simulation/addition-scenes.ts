@@ -5,7 +5,8 @@ import { insideOf } from '../../platform/simulation/cluster.ts'
 import { simulate } from '../../platform/simulation/entry.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import type { Database, HarmonyError, KeySpace, Transaction } from '../../src/index.ts'
-import { defineRules, type WriteRule } from '../../src/sync/rules/rules.ts'
+import type { WriteRule } from '../../src/sync/rules/rules.ts'
+import { defineRules } from '../../src/sync/rules/typed-rules.ts'
 import { GuestWorld } from './guest-world.ts'
 
 const times = <T>(count: number, make: (i: number) => T): T[] => Array.from({ length: count }, (_, i) => make(i))

@@ -5,7 +5,7 @@ import type { Transaction } from '../../src/api/types.ts'
 import { isHarmonyError } from '../../src/base/errors.ts'
 import { encodeArgument } from '../../src/drafts/arguments.ts'
 import type { GuestCore } from '../../src/sync/client/guest-core.ts'
-import { defineRules } from '../../src/sync/rules/rules.ts'
+import { defineRules } from '../../src/sync/rules/typed-rules.ts'
 import { GuestWorld } from './guest-world.ts'
 
 const rules = defineRules({

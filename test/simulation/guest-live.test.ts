@@ -13,7 +13,7 @@ import { openDrafts } from '../../src/drafts/open-drafts.ts'
 import type { GuestCore } from '../../src/sync/client/guest-core.ts'
 import { draftsOf } from '../../src/sync/client/guest-drafts.ts'
 import type { GuestLimits } from '../../src/sync/rules/limits.ts'
-import { defineRules } from '../../src/sync/rules/rules.ts'
+import { defineRules } from '../../src/sync/rules/typed-rules.ts'
 import { GuestWorld } from './guest-world.ts'
 
 const tasks = collection({

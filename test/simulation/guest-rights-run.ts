@@ -7,7 +7,7 @@ import { type SimulatedPeer, simulate } from '../../platform/simulation/cluster.
 import type { Op } from '../../src/api/types.ts'
 import { isHarmonyError } from '../../src/base/errors.ts'
 import { seededRandom } from '../../src/base/random.ts'
-import { defineRules } from '../../src/sync/rules/rules.ts'
+import { defineRules } from '../../src/sync/rules/typed-rules.ts'
 import { GuestWorld } from './guest-world.ts'
 
 const note = ['board', 'note']

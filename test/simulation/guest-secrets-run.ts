@@ -19,7 +19,7 @@ import { encodeGuestHello, guestTranscript, ownVersions, proveGuest } from '../.
 import { makeIdentity } from '../../src/mesh/identity.ts'
 import { decodeHostMessage } from '../../src/sync/protocol/answers.ts'
 import { encodeRequest, type GuestRequest, helloType, proofType } from '../../src/sync/protocol/requests.ts'
-import { defineRules } from '../../src/sync/rules/rules.ts'
+import { defineRules } from '../../src/sync/rules/typed-rules.ts'
 import { GuestWorld } from './guest-world.ts'
 
 const orders = collection({

@@ -6,7 +6,7 @@ import { concatBytes } from '../../src/base/bytes.ts'
 import { collection } from '../../src/collections/define.ts'
 import { behindAll, prefixOf } from '../../src/collections/layout.ts'
 import type { Core } from '../../src/core/ports.ts'
-import { defineRules } from '../../src/sync/rules/rules.ts'
+import { defineRules } from '../../src/sync/rules/typed-rules.ts'
 import { GuestWorld } from './guest-world.ts'
 
 const schema = z.object({ id: z.string(), owner: z.string() })

@@ -8,7 +8,7 @@ import { joinOnOpen } from '../../src/index.ts'
 import type { Device, GuestCore } from '../../src/sync/client/guest-core.ts'
 import { draftsOf } from '../../src/sync/client/guest-drafts.ts'
 import { Replica } from '../../src/sync/replica/replica.ts'
-import { defineRules } from '../../src/sync/rules/rules.ts'
+import { defineRules } from '../../src/sync/rules/typed-rules.ts'
 import { GuestWorld } from './guest-world.ts'
 
 type App = Database<NoNames, { add: string }>

@@ -386,6 +386,7 @@ const isRoot = (path: string): boolean =>
   !path.includes('/') ||
   /^test\/.*\.(test|spec)\.ts$/.test(path) ||
   /^platform\/(node|browser\/page|browser\/worker|simulation)\/entry\.ts$/.test(path) ||
+  path.startsWith('test/package/rules/') ||
   path === 'tools/cli/main.ts' ||
   path === 'platform/node/hosting/entry.ts' ||
   path === 'integrations/vite/entry.ts' ||

@@ -6,20 +6,20 @@ export { type ErrorCode, type Issue, isHarmonyError } from '../../../src/base/er
 export { anyOf } from '../../../src/collections/any-of.ts'
 export { collection } from '../../../src/collections/define.ts'
 export { batchBytesMax, batchOpsMax, getManyKeysMax, keyBytesMax, valueBytesMax } from '../../../src/core/limits.ts'
+export type { RulesResult, RulesTest } from '../../../src/sync/rules/explain.ts'
 export type { GuestLimits, MemberLimits } from '../../../src/sync/rules/limits.ts'
 export type {
   Change,
-  DefinedRules,
   Login,
-  RuleCall,
   RuleRead,
   RuleState,
   Rules,
   WhoInRoom,
   WriteRule,
 } from '../../../src/sync/rules/rules.ts'
+export type { DefinedRules, RuleCall, RuleTransaction } from '../../../src/sync/rules/typed-rules.ts'
 export { deleteDatabase, listDatabases, open, openDatabase } from './open-on-demand.ts'
-export { defineRules } from './rules.ts'
+export { defineRules, testRules } from './rules.ts'
 export { generateSecret } from './secret.ts'
 
 /**

@@ -1,26 +1,16 @@
 /** `testRules`: tries out the rules for guests on a database in memory, in the tests of an app. */
 import { collectionLayer } from '../../../src/collections/layer.ts'
-import { type AddOp, createDatabase, type Key, type Op, type Rules, type Who } from '../../../src/index.ts'
-import { explainWrite, type Verdict } from '../../../src/sync/server/guest-host.ts'
+import {
+  type AddOp,
+  createDatabase,
+  type Op,
+  type Rules,
+  type RulesResult,
+  type RulesTest,
+} from '../../../src/index.ts'
+import { explainWrite } from '../../../src/sync/server/guest-host.ts'
 import { nodeClock } from '../host.ts'
 import { openNodeCore } from '../open.ts'
-
-export interface RulesTest {
-  /** The id that the rules see, or also the claims of its token and its room (default: `test`). */
-  readonly who: string | Who
-  /** What there is before the write. */
-  readonly state?: Iterable<readonly [key: Key, value: unknown]>
-  readonly write: Op | AddOp | readonly (Op | AddOp)[]
-}
-
-export interface RulesResult {
-  readonly allowed: boolean
-  /** The rule that refused the first refused operation, and its reason. */
-  readonly rule: string | undefined
-  readonly reason: string | undefined
-  /** One for each operation. */
-  readonly verdicts: readonly Verdict[]
-}
 
 /** @throws What a rule throws. */
 export async function testRules(rules: Rules, { who, state = [], write }: RulesTest): Promise<RulesResult> {

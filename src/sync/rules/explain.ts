@@ -2,7 +2,7 @@
  * Runs the rules for a write that is not made: for tests of rules, and to find out why one fails.
  */
 
-import type { AddOp, Op, Reader, Who } from '../../api/types.ts'
+import type { AddOp, Key, Op, Reader, Who } from '../../api/types.ts'
 import { encodeKey, partsOf } from '../../core/encoding/key.ts'
 import { encodeValue, encodeWithGaps } from '../../core/encoding/value-encode.ts'
 import type { CoreOp, Data } from '../../core/ports.ts'
@@ -13,6 +13,23 @@ import { limitsOf } from './limits.ts'
 import { ReadRule } from './read-rule.ts'
 import { checkedRules, type Rules } from './rules.ts'
 import { type Verdict, WriteRules } from './write-rules.ts'
+
+export interface RulesTest {
+  /** The id that the rules see, or also the claims of its token and its room (default: `test`). */
+  readonly who: string | Who
+  /** What there is before the write. */
+  readonly state?: Iterable<readonly [key: Key, value: unknown]>
+  readonly write: Op | AddOp | readonly (Op | AddOp)[]
+}
+
+export interface RulesResult {
+  readonly allowed: boolean
+  /** The rule that refused the first refused operation, and its reason. */
+  readonly rule: string | undefined
+  readonly reason: string | undefined
+  /** One for each operation. */
+  readonly verdicts: readonly Verdict[]
+}
 
 export interface Explained {
   readonly rules: Rules

@@ -7,10 +7,8 @@ import type {
   CollectionReader,
   Key,
   KeyPart,
-  LiveState,
   NoNames,
   Reader,
-  Referring,
   TimerCode,
   Transaction,
   Who,
@@ -89,7 +87,11 @@ type Readable = readonly (Key | ReadScope)[] | ReadScope
 /** What the rule `presence` returns. `{ claims }` is `true`, and shows these claims to all tabs. */
 export type PresenceVerdict = boolean | undefined | { readonly claims: Readonly<Record<string, unknown>> }
 
-type PresenceDecider<W, R> = (who: W, read: R, access: 'member' | 'guest') => PresenceVerdict | Promise<PresenceVerdict>
+export type PresenceDecider<W, R> = (
+  who: W,
+  read: R,
+  access: 'member' | 'guest',
+) => PresenceVerdict | Promise<PresenceVerdict>
 
 /** A login server whose tokens (JWT) are accepted. */
 export interface Login {
@@ -207,61 +209,13 @@ const writeRuleNames = { prefix: 1, collection: 1, readableReferences: 1, allow:
 const takenNames = ['visitor', 'invite', 'token', 'member']
 const keyAddress = /^https:|^http:\/\/(localhost|127\.0\.0\.1|\[::1\])[:/]/
 
-/** The parameters of a method need not fit exactly, so a function may name a narrower argument. */
-type Run<A, C> = { run(tx: Transaction<C> & { readonly who: WhoInRoom }, args: A): unknown }['run']
-
-/** A function of `Rules.calls`. */
-export type RuleCall<A = unknown, C = NoNames> =
-  | Run<A, C>
-  | {
-      /** Any Standard Schema. `run` gets what it makes of the caller's argument. */
-      readonly args?: StandardSchemaV1<unknown, A>
-      readonly run: Run<A, C>
-    }
-
-/** Its functions that take a `Who` first get one with a room. */
-type TypedWriteRule<C> = Omit<WriteRule, 'allow'> & {
-  readonly allow: (who: WhoInRoom, change: Change, read: RuleRead & LiveState<C>) => unknown
-}
-
-type InRoom<T> = { readonly [Name in keyof T]: WithRoom<T[Name]> }
-type WithRoom<F> = F extends (who: Who, ...rest: infer Rest) => infer R ? (who: WhoInRoom, ...rest: Rest) => R : F
-
-/** @typeParam M The type of each function's argument, by name. @typeParam F The functions. */
-export type TypedRules<C extends CollectionDefinitions, M, F> = InRoom<
-  Omit<Rules, 'collections' | 'calls' | 'jobs' | 'actions' | 'access' | 'read' | 'write' | 'presence' | 'setUp'>
-> &
-  TimerCode<C> & {
-    readonly access?: (who: WhoInRoom, read: RuleState & LiveState<C>) => Access | Promise<Access>
-    readonly read?: (who: WhoInRoom, read: RuleState & LiveState<C>) => Readable | Promise<Readable>
-    readonly write?: Readonly<Record<string, TypedWriteRule<C>>>
-    readonly presence?: boolean | PresenceDecider<WhoInRoom, RuleState & LiveState<C>>
-    readonly setUp?: (tx: Transaction<C>, who: WhoInRoom) => unknown
-    readonly collections?: C & Referring<C>
-    readonly calls?: F & { readonly [Name in keyof M]: RuleCall<M[Name], C> }
-  }
-
-/** `typeof rules`: it has the types of the calls and collections, for `openDatabase`. */
-export interface DefinedRules<C extends CollectionDefinitions, F extends object> extends Rules {
-  readonly collections?: C
-  readonly calls?: F
-}
-
-/**
- * Checks the rules of a host, and types them.
- * @throws VALIDATION
- */
-export const defineRules = <const C extends CollectionDefinitions = NoNames, M = NoNames, F extends object = NoNames>(
-  rules: TypedRules<C, M, F>,
-): DefinedRules<C, F> => checkedRules(rules as unknown as Rules) as DefinedRules<C, F>
-
 function assertCall(name: string, call: unknown): void {
   if (typeof call === 'function') return
   if (typeof call !== 'object' || call === null)
     throw invalid(`calls.${name} must be a function, or { args, run }, not ${shown(call)}`)
   if (!isCallName(name)) throw invalid(`a call cannot have the name ${shown(name)}: JavaScript or frameworks use it`)
   const { args, run } = optionsOf(
-    call as Partial<Exclude<RuleCall, Run<never, never>>>,
+    call as { args?: StandardSchemaV1; run?: unknown },
     { args: 1, run: 1 },
     `calls.${name}`,
   )

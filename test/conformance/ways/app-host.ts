@@ -1,5 +1,6 @@
 /** A host of the suite's app. */
-import { defineRules, type Rules } from '../../../src/sync/rules/rules.ts'
+import type { Rules } from '../../../src/sync/rules/rules.ts'
+import { defineRules } from '../../../src/sync/rules/typed-rules.ts'
 import { startHost, type TestHost } from '../../node/guest-kit.ts'
 import { tasksApp } from './app.ts'
 

@@ -1,0 +1,274 @@
+/**
+ * `defineRules`, and the types that it derives from its argument. Only literal names are checked: a
+ * name of the type `string` is left to the host. A wrong name is compared with a sentence, so that
+ * the compiler's message says what is wrong.
+ */
+import type { StandardSchemaV1 } from '@standard-schema/spec'
+import type {
+  Access,
+  ActionContext,
+  CollectionDefinition,
+  CollectionDefinitions,
+  Database,
+  Key,
+  KeyPart,
+  LiveState,
+  NoNames,
+  Referring,
+  ScheduleOptions,
+  Transaction,
+  TransactionOptions,
+} from '../../api/types.ts'
+import {
+  type Change,
+  checkedRules,
+  type PresenceDecider,
+  type RuleRead,
+  type RuleState,
+  type Rules,
+  type WhoInRoom,
+  type WriteRule,
+} from './rules.ts'
+
+/** The literals among `Names` that are not `Known`. `string` and its patterns are no literals. */
+type Unknown<Names, Known> = Names extends string
+  ? NoNames extends Record<Names, 1>
+    ? never
+    : Exclude<Names, `${Known & (string | number)}`>
+  : never
+
+type Literals<T> = Unknown<keyof T, never> & keyof T & string
+
+type Unless<Mistake, Right> = [Mistake] extends [never] ? Right : Mistake
+
+/** Rules without any names of a kind may be the base of others, so they can use all names. */
+type NamesIn<T> = [keyof T] extends [never] ? string : keyof T
+
+type WrongCollection<Name, C> = `the rules have no collection '${Unknown<Name, NamesIn<C>>}'`
+
+/** What `read.collections` has under a wrong name. */
+type NoSuchCollection = { readonly 'the rules have no collection of this name': never }
+
+/** Every literal matches this pattern, which goes before `string` and after the known names. */
+interface OtherCollections {
+  readonly [name: `${string & NoNames}`]: NoSuchCollection
+}
+
+type StateOf<C> = RuleState &
+  LiveState<C> &
+  (string extends NamesIn<C> ? unknown : { readonly collections: OtherCollections })
+
+type DocumentOperation<Name, T, Id> = {
+  readonly collection: Name
+  /** The id of the document. */
+  readonly key: readonly (Id extends KeyPart ? Id : KeyPart)[]
+  /** The document before the write, if there is one. */
+  readonly before: T | undefined
+} & ({ readonly type: 'put'; readonly value: T } | { readonly type: 'delete'; readonly value: undefined })
+
+type OperationOn<C, Name> = Name extends keyof C
+  ? C[Name] extends CollectionDefinition<infer T, unknown, infer Id>
+    ? DocumentOperation<Name, T, Id>
+    : unknown
+  : unknown
+
+type ChangeOf<C, Name> = OperationOn<C, Name> & {
+  readonly all: readonly ((OperationOn<C, NamesIn<C>> | { readonly collection?: never }) & Omit<Change, 'all'>)[]
+} & Change
+
+interface TypedWriteRule<C, Name> extends Omit<WriteRule, 'collection' | 'allow'> {
+  /** In place of `prefix`: the rule decides about the documents of this collection. */
+  readonly collection?: (keyof C | Unless<WrongCollection<Name, C>, Name>) & string
+  /** Returns `true` to allow the change, or the reason against it, which the user gets. */
+  readonly allow: (who: WhoInRoom, change: ChangeOf<C, Name>, read: RuleRead & StateOf<C>) => unknown
+}
+
+/** Of `a ? b : c`, the compiler infers one branch. The rules of the other have untyped changes. */
+type WriteRulesOf<C, W extends Readonly<Record<string, unknown>>> = {
+  readonly [Name in keyof W | (string & NoNames)]?: string extends Name ? OtherWriteRule<C> : TypedWriteRule<C, W[Name]>
+}
+
+/** The typed rules have to fit this type, too. So `allow` is a method. */
+interface OtherWriteRule<C> extends Omit<WriteRule, 'allow'> {
+  allow(who: WhoInRoom, change: Change, read: RuleRead & StateOf<C>): unknown
+}
+
+/** The compiler gives each object in a list the names of the others, as optional and undefined. */
+type ByName<V> = Readonly<Record<string, V | undefined>>
+type Scope = ByName<true | ByName<readonly unknown[] | ByName<boolean | readonly unknown[]>>>
+type Readable = readonly (Key | Scope)[] | Scope
+
+type IndexOfQuery<Q> = Q extends { readonly index?: infer Name } ? Name : string
+/** A field with references has an index, too. */
+type IndexOfReferences<R> = { [F in keyof R & string]: `${F} in ${R[F] & string}` }[keyof R & string]
+
+type WrongInCollection<Name extends string, Wanted, Definition> = Wanted extends object
+  ? Definition extends CollectionDefinition<unknown, unknown, unknown, infer Q, infer R, infer Totals>
+    ?
+        | `the collection '${Name}' has no index '${Unknown<keyof Wanted, IndexOfQuery<Q> | IndexOfReferences<R> | 'totals'>}'`
+        | `the collection '${Name}' has no total '${WrongTotal<Wanted['totals' & keyof Wanted], Totals>}'`
+    : never
+  : never
+
+type WrongTotal<Open, Totals> = Open extends readonly unknown[] | undefined
+  ? never
+  : Unknown<keyof Open, unknown extends Totals ? string : keyof Totals>
+
+/** The host fails on a name that is present and undefined. */
+type Undefined<S> = S extends readonly unknown[] | boolean | undefined
+  ? never
+  : {
+      [Name in Literals<S>]:
+        | (unknown extends S[Name]
+            ? never
+            : undefined extends Required<S>[Name]
+              ? `'${Name}' may be undefined; leave it out instead`
+              : never)
+        | Undefined<S[Name]>
+    }[Literals<S>]
+
+/** The compiler allows excess names in what a function returns, so this type looks for them. */
+type WrongInRead<R, C> = R extends Key
+  ? never
+  : R extends readonly (infer One)[] | Promise<infer One>
+    ? WrongInRead<One, C>
+    :
+        | WrongCollection<keyof R, C>
+        | Undefined<R>
+        | { [Name in Literals<R> & keyof C]: WrongInCollection<Name, R[Name], C[Name]> }[Literals<R> & keyof C]
+
+/** An argument may have more fields than its job declares, and wider types, such as a claim's. */
+type Tolerated<Given, Declared> = [Given | Declared, Extract<Declared, readonly unknown[]>] extends [object, never]
+  ? { [F in keyof Declared]: Declared[F] | Tolerated<Given[F & keyof Given], Declared[F]> } & Omit<
+      Given,
+      keyof Declared
+    >
+  : Declared extends Given
+    ? Given
+    : Extract<Given, Declared>
+
+type Scheduled<Declared, A> = undefined extends Declared
+  ? [args?: A, options?: ScheduleOptions]
+  : [args: A, options?: ScheduleOptions]
+type ArgumentOf<T, Name> = Name extends keyof T ? T[Name] : unknown
+
+/**
+ * The transaction of a function in the rules.
+ * @typeParam T The type of the argument of each job and action, by name.
+ */
+export interface RuleTransaction<C = NoNames, T = NoNames> extends Omit<Transaction<C>, 'schedule'> {
+  /** Sets a timer for this job or action, if the transaction commits. Returns the timer's id. */
+  schedule<Name extends string, Given = unknown>(
+    name: Unless<`the rules have no job or action '${Unknown<Name, NamesIn<T>>}'`, Name>,
+    ...rest: Scheduled<ArgumentOf<T, Name>, ArgumentOf<T, Name> | Tolerated<Given, ArgumentOf<T, Name>>>
+  ): string
+}
+
+/** A parameter without a declared type is `never`, and takes anything. */
+type ParameterOf<Code, Name, At extends number> = [Name] extends [keyof Code]
+  ? NonNullable<Code[Name]> extends (...given: infer P) => unknown
+    ? [P[At]] extends [undefined]
+      ? unknown
+      : P[At]
+    : unknown
+  : unknown
+
+/** The `& unknown` makes editors and declarations show the result. */
+type TimersOf<JobName extends string, Jobs, ActionName extends string, Actions> = {
+  [Name in JobName | ActionName]: Name extends JobName ? ParameterOf<Jobs, Name, 1> : ParameterOf<Actions, Name, 0>
+} & unknown
+
+/** Infers those functions of an object whose types do not depend on the inference. */
+type Each<Code> = { readonly [Name in keyof Code]?: Code[Name] }
+
+type Named<Name extends string, F> = { readonly [N in Name]?: unknown } & Readonly<Record<string, F>>
+
+type TypedContext<C, T> = Omit<ActionContext<C>, 'db'> & {
+  readonly db: {
+    transaction<R>(fn: (tx: RuleTransaction<C, T>) => R | Promise<R>, options?: TransactionOptions): Promise<R>
+  } & Database<C>
+}
+
+type TypedJob<C, T> = (tx: RuleTransaction<C, T>, args: never) => unknown
+type TypedAction<C, T> = (args: never, context: TypedContext<C, T>) => unknown
+
+/** The parameters of a method need not fit exactly, so a function may name a narrower argument. */
+type Run<A, Tx> = { run(tx: Tx & { readonly who: WhoInRoom }, args: A): unknown }['run']
+
+type CallIn<Tx, A> =
+  | Run<A, Tx>
+  | {
+      /** Any Standard Schema. `run` gets what it makes of the caller's argument. */
+      readonly args?: StandardSchemaV1<unknown, A>
+      readonly run: Run<A, Tx>
+    }
+
+/** A function of `Rules.calls`. */
+export type RuleCall<A = unknown, C = NoNames> = CallIn<Transaction<C>, A>
+
+/** `typeof rules`: it has the types of the calls and collections, for `openDatabase`. */
+export interface DefinedRules<C extends CollectionDefinitions, F extends object> extends Rules {
+  readonly collections?: C
+  readonly calls?: F
+}
+
+/** Nothing is inferred from here. Unlike `NoInfer`, it leaves no trace in the result. */
+type Known<T> = [T][T extends unknown ? 0 : never]
+
+/**
+ * The compiler fixes a type parameter at the first function whose parameters depend on it. So jobs
+ * and actions are inferred twice: `Jobs` and `Actions` for each other, and `AllJobs` and
+ * `AllActions` for the functions below them.
+ * @typeParam M The type of each call's argument, by name.
+ * @typeParam F The calls.
+ * @typeParam W The collection of each write rule, by name.
+ * @typeParam R What `read` returns.
+ */
+export type DefineRules = <
+  const C extends CollectionDefinitions = NoNames,
+  M = NoNames,
+  F extends object = NoNames,
+  const W extends Readonly<Record<string, unknown>> = Readonly<Record<string, string>>,
+  R extends Readable | Promise<Readable> = ReturnType<NonNullable<Rules['read']>>,
+  JobName extends string = never,
+  ActionName extends string = never,
+  Jobs = unknown,
+  Actions = unknown,
+  AllJobs = unknown,
+  AllActions = unknown,
+>(
+  rules: Pick<Rules, 'version' | 'logins' | 'authenticate' | 'guests' | 'members'> & {
+    readonly collections?: C & Referring<C>
+    readonly create?: (who: WhoInRoom, room: string) => unknown
+    readonly access?: (who: WhoInRoom, read: StateOf<C>) => Access | Promise<Access>
+    readonly read?: Unless<WrongInRead<Known<R>, Known<C>>, (who: WhoInRoom, read: StateOf<C>) => R>
+    readonly write?: WriteRulesOf<Known<C>, W>
+    readonly presence?: boolean | PresenceDecider<WhoInRoom, StateOf<C>>
+    readonly jobs?:
+      | (Named<JobName, TypedJob<Known<C>, Known<TimersOf<JobName, Jobs, ActionName, Actions>>>> &
+          Each<Jobs> &
+          Each<AllJobs>)
+      | undefined
+    readonly actions?:
+      | (Named<ActionName, TypedAction<Known<C>, Known<TimersOf<JobName, Jobs, ActionName, Actions>>>> &
+          Each<Actions> &
+          Each<AllActions>)
+      | undefined
+    readonly setUp?: (
+      tx: RuleTransaction<Known<C>, Known<TimersOf<JobName, AllJobs, ActionName, AllActions>>>,
+      who: WhoInRoom,
+    ) => unknown
+    readonly calls?: F & {
+      readonly [Name in keyof M]: CallIn<
+        RuleTransaction<C, Known<TimersOf<JobName, AllJobs, ActionName, AllActions>>>,
+        M[Name]
+      >
+    }
+  },
+) => DefinedRules<C, F>
+
+/**
+ * Checks the rules of a host, and types them.
+ * @throws VALIDATION
+ */
+export const defineRules: DefineRules = rules => checkedRules(rules as unknown as Rules) as never
