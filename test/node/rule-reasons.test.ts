@@ -52,6 +52,7 @@ test.each(['guest', 'member'])('a %s gets the reason alone', async access => {
     db.put('key', 1),
     db.add('key', 1),
     db.collections.notes.insert(note),
+    db.collections.notes.insertMany([note]),
     db.transaction(tx => tx.collections.notes.put(note)),
   ]
   for (const error of await Promise.all(writes.map(errorOf))) {
