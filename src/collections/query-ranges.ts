@@ -6,9 +6,7 @@ import { invalid, isArray, shown } from '../core/options.ts'
 import type { DeclaredIndex } from './definitions.ts'
 import { behindAll, behindMissing, encodeColumn, prefixOf } from './layout.ts'
 import { isRecord } from './values.ts'
-import { allOf, type Condition } from './where.ts'
-import { termsOf } from './words/document-words.ts'
-import { conditionOfRuns, conditionOfTerms, rangeOfTerm } from './words/terms.ts'
+import { rangeOfTerm, searchesOf, type TermSearch } from './words/terms.ts'
 
 /** Each range is read with a request of its own, and a guest has 100 of them in a burst. */
 export const rangesMax = 1000
@@ -33,13 +31,11 @@ export interface QueryRange {
   readonly shared: number
 }
 
-export interface Selection {
+export interface Selection extends Partial<TermSearch> {
   /** In the order of their keys. None overlaps another. */
   readonly ranges: readonly QueryRange[]
-  /** What a document has to meet besides. */
-  readonly condition?: Condition | undefined
-  /** Of `match`. The ranges have the first one, and the condition the others. */
-  readonly terms?: readonly string[]
+  /** If `match` has several spellings, a selection for each. The ranges are then theirs alone. */
+  readonly branches?: readonly Selection[]
 }
 
 /**
@@ -65,10 +61,11 @@ export function selectionOf(
   }
   if (index?.words !== undefined) {
     assertSearch(query, index, equal.length)
-    const terms = termsOf(query.match)
-    const ranges = prefixes.map(prefix => rangeOfTerm(prefix, terms[0]))
-    const conditions = [conditionOfTerms(index.words, terms.slice(1)), conditionOfRuns(index.words, query.match, terms)]
-    return { ranges, terms, condition: allOf(conditions) }
+    const branches = searchesOf(index.words, query.match).map(search => ({
+      ...search,
+      ranges: prefixes.map(prefix => rangeOfTerm(prefix, search.terms[0]?.[0])),
+    }))
+    return branches.length === 1 ? branches[0]! : { ranges: [], branches }
   }
   if (query.match !== undefined) throw invalid("match needs an index with words, such as text: { words: ['title'] }")
   const bound = (name: (typeof boundNames)[number]): Uint8Array | undefined => {
@@ -119,6 +116,12 @@ function assertSearch(query: GivenRanges, { name, on }: DeclaredIndex, equal: nu
 
 export const later = (a: Uint8Array, b: Uint8Array): Uint8Array => (compareBytes(a, b) >= 0 ? a : b)
 export const earlier = (a: Uint8Array, b: Uint8Array): Uint8Array => (compareBytes(a, b) <= 0 ? a : b)
+
+/** From the first of these ranges to the last. */
+export const spanOf = (ranges: readonly QueryRange[]) => ({
+  from: ranges.map(({ from }) => from).reduce(earlier),
+  to: ranges.map(({ to }) => to).reduce(later),
+})
 
 function equalValues(eq: unknown, index: DeclaredIndex | undefined): readonly unknown[] {
   if (eq === undefined) return []

@@ -5,6 +5,9 @@
  * Each entry in the ranges has a place, and the query returns each document at the first of its
  * places. With one range, the place is the key. With several, it is the rest of the key behind the
  * columns of `eq`, and ends with the id.
+ *
+ * A search with several spellings has a branch for each, which is a plan of its own. Their results
+ * follow each other, so a place then begins with the number of its branch.
  */
 import { compareBytes, concatBytes, isInRange, keySuccessor } from '../base/bytes.ts'
 import { keyText } from '../base/key-map.ts'
@@ -17,7 +20,15 @@ import { indexIn, isShared } from './catalog.ts'
 import type { DeclaredIndex, Definition } from './definitions.ts'
 import { type Include, includesOf, withIds } from './include.ts'
 import { encodeId, entryKeys, type Fields, hasMissingColumn, idOfEntry, keyIn } from './layout.ts'
-import { earlier, type GivenRanges, guestRangesMax, later, type QueryRange, selectionOf } from './query-ranges.ts'
+import {
+  earlier,
+  type GivenRanges,
+  guestRangesMax,
+  later,
+  type QueryRange,
+  type Selection,
+  selectionOf,
+} from './query-ranges.ts'
 import { copyOf } from './values.ts'
 import { allOf, type Condition, conditionOf } from './where.ts'
 
@@ -68,7 +79,9 @@ export class QueryPlan {
   readonly limit: number
   readonly condition: Condition | undefined
   /** Of `match`, the longest first. */
-  readonly terms: readonly string[]
+  readonly terms: NonNullable<Selection['terms']>
+  /** Those that are left after `after`, in the order of the query. */
+  readonly branches: readonly QueryPlan[] | undefined
   readonly includes: readonly Include[]
   readonly filter: ((document: unknown) => unknown) | undefined
   /** Entries of the index may be outdated, so each is compared with its document. */
@@ -78,8 +91,11 @@ export class QueryPlan {
   /** The place of `after`. */
   private readonly last: Uint8Array | undefined
 
-  /** @throws VALIDATION, INVALID_KEY, TOO_LARGE */
-  constructor(definition: Definition, collection: StoredCollection, given: GivenQuery | undefined) {
+  /**
+   * @param branch Plans only this part of the query.
+   * @throws VALIDATION, INVALID_KEY, TOO_LARGE
+   */
+  constructor(definition: Definition, collection: StoredCollection, given: GivenQuery | undefined, branch?: Selection) {
     const query = optionsOf(given, queryNames, 'the query')
     const { filter, after } = query
     if (filter !== undefined && typeof filter !== 'function')
@@ -87,18 +103,35 @@ export class QueryPlan {
     const declared = query.index === undefined ? undefined : declaredIndex(definition, query.index)
     const index = declared && storedIndex(definition, collection, declared)
     const most = definition.isOfGuest ? guestRangesMax : undefined
-    const { ranges, condition, terms = [] } = selectionOf(query, index?.number ?? collection.number, declared, most)
+    const {
+      ranges,
+      condition,
+      terms = [],
+      branches,
+    } = branch ?? selectionOf(query, index?.number ?? collection.number, declared, most)
     this.collection = collection
     this.index = index
     this.whole = ranges
     this.terms = terms
-    this.isMerged = ranges.length > 1
+    this.isMerged = ranges.length > 1 || branches !== undefined
     this.reverse = flag(query.reverse, 'reverse')
     this.limit = limitOf(query)
     this.condition = query.where === undefined ? condition : allOf([condition, conditionOf(query.where)])
     this.includes = includesOf(definition, query.include)
     this.filter = filter as QueryPlan['filter']
     this.verifies = index !== undefined && isShared(collection, index)
+    if (branches !== undefined) {
+      const planOf = (one: Selection, after?: unknown) =>
+        new QueryPlan(definition, collection, { ...query, after }, one)
+      const plans = branches.map(one => planOf(one))
+      // As in other queries, `after` need not meet `where`.
+      const isOfLast = (one: Selection): boolean => one.isSpelled!(documentOfLast(definition, after))
+      const at = after === undefined ? undefined : Math.max(0, branches.findIndex(isOfLast))
+      if (at !== undefined) plans[at] = planOf(branches[at]!, after)
+      this.branches = this.reverse ? plans.slice(0, (at ?? plans.length) + 1).reverse() : plans.slice(at)
+      this.ranges = this.branches.flatMap(({ ranges }) => ranges)
+      return
+    }
     const last = after === undefined ? undefined : this.placeOfLast(definition, after)
     this.last = last
     const left = last === undefined ? ranges : ranges.map(range => this.restOf(range, last))
@@ -111,14 +144,22 @@ export class QueryPlan {
 
   /** Equal for queries of one index that select the same documents in the same order. */
   get identity(): readonly unknown[] {
+    if (this.branches !== undefined) return this.branches.map(({ identity }) => identity)
     const ranges = this.whole.map(({ from, to, shared }) => [keyText(from), keyText(to), shared])
     const includes = this.includes.map(({ column }) => column)
     return [ranges, this.last && keyText(this.last), this.reverse, `${this.limit}`, this.condition?.text, includes]
   }
 
   /** Where the query finds a document; undefined if it does not. */
-  place(document: Fields, id: Uint8Array, keys = this.keysOf(document, id, this.terms[0])): Uint8Array | undefined {
-    const place = this.firstPlace(keys, id)
+  place(document: Fields, id: Uint8Array, keys?: readonly Uint8Array[]): Uint8Array | undefined {
+    if (this.branches !== undefined) {
+      for (const [i, branch] of this.branches.entries()) {
+        const place = branch.place(document, id, keys)
+        if (place !== undefined) return concatBytes(Uint8Array.of(this.reverse ? 0xff - i : i), place)
+      }
+      return undefined
+    }
+    const place = this.firstPlace(keys ?? this.keysOf(document, id, this.terms[0]?.[0]?.start), id)
     return place !== undefined && this.isLeft(place) && this.accepts(document) ? place : undefined
   }
 
@@ -172,9 +213,7 @@ export class QueryPlan {
 
   private placeOfLast(definition: Definition, after: unknown): Uint8Array {
     const { name, key } = definition
-    if (typeof after !== 'object' || after === null)
-      throw invalid(`after takes the last document that is shown, not ${shown(after)}`)
-    const document = withIds(definition, after as Fields)
+    const document = documentOfLast(definition, after)
     const id = encodeId(document[key], `after.${key}`)
     const last = this.firstPlace(this.keysOf(document, id), id)
     if (last !== undefined) return last
@@ -189,6 +228,11 @@ export class QueryPlan {
     if (this.reverse) return { from, to: earlier(to, tie === undefined ? key : keySuccessor(tie)), shared }
     return { from: later(from, tie ?? keySuccessor(key)), to, shared }
   }
+}
+
+function documentOfLast(definition: Definition, after: unknown): Fields {
+  if (typeof after === 'object' && after !== null) return withIds(definition, after as Fields)
+  throw invalid(`after takes the last document that is shown, not ${shown(after)}`)
 }
 
 /** Stands for an index that is not in the catalog yet. Its entries exist only in memory. */

@@ -12,6 +12,7 @@ import type { Definition } from './definitions.ts'
 import type { CatalogMemory } from './known-catalog.ts'
 import { catalogKey, encodeId, type Fields, prefixOf } from './layout.ts'
 import { type GivenQuery, QueryPlan } from './query.ts'
+import { spanOf } from './query-ranges.ts'
 import { countedAtOnce } from './read.ts'
 import { entriesFor } from './read-entries.ts'
 import { storedFields } from './stored-document.ts'
@@ -33,10 +34,38 @@ export async function findAtOnce(read: ReadAtOnce, query: GivenQuery | undefined
   // Other calls may learn of a newer catalog during the read.
   const at = read.catalogs.newest?.at
   const plan = knownPlan(read, query)
-  const range = plan && pageFor(plan, read.definition)
-  if (range === undefined) return undefined
-  const page = await read.core.scan(scanOnce(read.options, range))
-  return documentsIn(page, plan as QueryPlan, read.definition, at)
+  const first = plan?.branches?.[0] ?? plan
+  const range = first && pageFor(first, read.definition.isOfGuest)
+  if (plan === undefined || first === undefined || range === undefined) return undefined
+  if (first === plan || plan.limit <= range.limit) {
+    const found = documentsIn(await read.core.scan(scanOnce(read.options, range)), first, read.definition, at)
+    if (first === plan || found === undefined || found.length === plan.limit) return found
+  }
+  return findInSpan(read, plan, range, at)
+}
+
+/**
+ * Spellings are often neighbours in the index, so that one page has the entries of all branches.
+ */
+async function findInSpan(
+  { core, options, definition: { name, key } }: ReadAtOnce,
+  plan: QueryPlan,
+  first: PeekedRange,
+  at: number | undefined,
+): Promise<Fields[] | undefined> {
+  const { entries, done } = await core.scan(scanOnce(options, { ...first, ...spanOf(plan.ranges), limit: searchedMax }))
+  const reader = new EntryReader(entries)
+  reader.next()
+  if (!done || reader.timestamp() !== at) return undefined
+  const found = new Map<string, { readonly document: Fields; readonly place: Uint8Array }>()
+  while (reader.next()) {
+    if (!reader.present) return undefined
+    const document = storedFields(reader, name)
+    const place = plan.place(document, encodeId(document[key], key))
+    if (place !== undefined) found.set(keyText(place), { document, place })
+  }
+  const sorted = [...found.values()].sort((a, b) => plan.compare(a.place, b.place))
+  return sorted.slice(0, plan.limit).map(({ document }) => document)
 }
 
 /** The fields are written out, because two spreads cost as much as reading ten documents. */
@@ -80,22 +109,30 @@ export function peekDocuments(
     const { catalog, at } = catalogs.take(reader)
     if (collectionIn(catalog, definition.name) === undefined) return []
     const plan = knownPlan(read, query)
-    const range = plan && pageFor(plan, definition)
-    const page = range && core.peekPage?.(range)
-    return page && documentsIn(page, plan as QueryPlan, definition, at, onRead)
+    if (plan === undefined) return undefined
+    const found: Fields[] = []
+    // Nothing is awaited, so all pages are of one state.
+    for (const branch of plan.branches ?? [plan]) {
+      const range = pageFor(branch, branch !== plan || definition.isOfGuest)
+      const page = range && core.peekPage?.(range)
+      const documents = page && documentsIn(page, branch, definition, at, onRead)
+      if (documents === undefined) return undefined
+      if (found.push(...documents) >= plan.limit) break
+    }
+    return found.slice(0, plan.limit)
   } catch {
     return undefined
   }
 }
 
 /** Undefined if one page is not enough. */
-function pageFor(plan: QueryPlan, { isOfGuest }: Definition): PeekedRange | undefined {
+function pageFor(plan: QueryPlan, triesLeadTerm = false): PeekedRange | undefined {
   const { ranges, reverse, limit, index, collection, filter, includes, terms } = plan
   const range = ranges[0]
   if (range === undefined || plan.isMerged || limit === 0 || filter !== undefined || includes.length > 0)
     return undefined
   // The longest term may be a poor choice. But a guest has few requests, and tries it first.
-  if (terms.length > 1 && !isOfGuest) return undefined
+  if (terms.length > 1 && !triesLeadTerm) return undefined
   return {
     from: range.from,
     to: range.to,
@@ -137,6 +174,8 @@ function documentsIn(
 export async function countAtOnce(read: ReadAtOnce, query: GivenQuery | undefined): Promise<number | undefined> {
   const at = read.catalogs.newest?.at
   const plan = knownPlan(read, query)
+  // A snapshot costs a guest more requests than a page of documents does.
+  if (plan?.branches !== undefined && read.definition.isOfGuest) return (await findAtOnce(read, query))?.length
   if (plan === undefined || plan.isMerged || plan.filter !== undefined || plan.condition !== undefined) return undefined
   const { ranges, limit, index, continues } = plan
   // Documents before `after` can have entries behind it.

@@ -19,10 +19,11 @@ import { type Include, Included, type Named } from './include.ts'
 import { type CatalogMemory, readWithCatalog } from './known-catalog.ts'
 import { catalogKey, encodeId, type Fields, keyIn, prefixBytes, prefixOf, rowsOf } from './layout.ts'
 import { type GivenQuery, planWithoutCatalog, QueryPlan } from './query.ts'
-import type { QueryRange } from './query-ranges.ts'
+import { type QueryRange, spanOf } from './query-ranges.ts'
 import { type EntrySource, indexEntriesIn, type Paging, pagesIn, pagingOf } from './read-entries.ts'
 import { documentOf, storedFields } from './stored-document.ts'
 import { loadTextRules } from './words/loaded.ts'
+import { branchesIn } from './words/read-branches.ts'
 import { matchesIn } from './words/read-matches.ts'
 
 /** The most entries that the core counts in one message. */
@@ -91,9 +92,19 @@ export async function findIn(given: State, definition: Definition, query: GivenQ
 export async function countIn(given: State, definition: Definition, query: GivenQuery | undefined): Promise<number> {
   const { plan } = await planIn(given, definition, query)
   if (plan === undefined || plan.limit === 0 || plan.ranges.length === 0) return 0
-  const { index, limit, continues, filter, condition } = plan
-  const state = await stateFor(given, plan)
+  return countOf(await stateFor(given, plan), definition, plan, plan.limit)
+}
+
+async function countOf(state: State, definition: Definition, plan: QueryPlan, limit: number): Promise<number> {
+  const { index, continues, filter, condition, branches } = plan
   let count = 0
+  if (branches !== undefined && index?.state === 'ready') {
+    for await (const branch of branchesIn(state, branches)) {
+      count += await countOf(state, definition, branch, limit - count)
+      if (count === limit) break
+    }
+    return count
+  }
   if ((index !== undefined && index.state !== 'ready') || plan.verifies || continues || filter || condition) {
     await visitDocuments(state, definition, plan, limit, document => {
       if (filter === undefined || filter(document)) count++
@@ -108,6 +119,11 @@ export async function countIn(given: State, definition: Definition, query: Given
     for await (const { page } of pagesIn(state, range, { ...paging, keysOnly: true }))
       while (page.next()) if (++count >= limit) return limit
     return count
+  }
+  if (state.counts && plan.terms.length > 0 && !plan.isMerged && limit > pageEntries) {
+    const request = { ...state.options, ...spanOf(plan.ranges), reverse: false, keysOnly: true, limit: countedAtOnce }
+    const page = await state.source.pageOf({ ...request, continuation: undefined, count: 'values' }, undefined)
+    if (page.done) return Math.min(limit, page.count ?? 0)
   }
   // A document can have several entries in an index over an array, also in different pages.
   const ids = new Set<string>()
@@ -212,7 +228,17 @@ export async function visitDocuments(
       }
     }
   } else if (index.state !== 'ready') await visitSorted(state, definition, plan, visit)
-  else if (plan.terms.length < 2 || state.lock !== undefined) await visitByIndex(state, definition, plan, paging, visit)
+  else if (plan.branches !== undefined) {
+    let wantsMore = true
+    for await (const branch of branchesIn(state, plan.branches)) {
+      await visitDocuments(state, definition, branch, wanted, document => {
+        wantsMore = visit(document)
+        return wantsMore
+      })
+      if (!wantsMore) return
+    }
+  } else if (plan.terms.length < 2 || state.lock !== undefined)
+    await visitByIndex(state, definition, plan, paging, visit)
   else
     for await (const document of matchesIn(state, plan, wanted, entry => documentAt(state, entry, definition)))
       if (!visit(document)) return

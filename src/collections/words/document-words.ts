@@ -1,6 +1,6 @@
-/** The words that a document has in an index, and those that a search asks for. */
+/** The words that a document has in an index, and the limit on their number. */
 import { HarmonyError } from '../../base/errors.ts'
-import { invalid, isArray, shown } from '../../core/options.ts'
+import { isArray, shown } from '../../core/options.ts'
 import { loadedTextRules } from './loaded.ts'
 
 /** Different words. A write that replaces all of them must stay below 10,000 operations. */
@@ -55,19 +55,4 @@ export function wordsIn(
 export function tooManyWords(fields: readonly string[], most: number): HarmonyError {
   const message = `the text of ${fields.join(' and ')} has more than ${most} different words; divide the document, or index a field with a part of its text`
   return new HarmonyError('TOO_LARGE', message)
-}
-
-/**
- * The terms of a search, the longest first. A term that begins another one says nothing more.
- * @throws VALIDATION
- */
-export function termsOf(match: unknown): readonly string[] {
-  if (match === undefined || match === null) return []
-  if (typeof match !== 'string') throw invalid(`match must be a string, not ${shown(match)}`)
-  const terms = new Set<string>()
-  loadedTextRules().addWords(terms, match, wordsMax, true)
-  return [...terms]
-    .sort()
-    .filter((term, i, sorted) => sorted[i + 1]?.startsWith(term) !== true)
-    .sort((a, b) => b.length - a.length)
 }

@@ -24,7 +24,7 @@ export async function* matchesIn(
     const head = lead.from.subarray(0, lead.shared)
     return searched({
       lead,
-      others: terms.slice(1, 1 + askedTermsMax).map(term => rangeOfTerm(head, term)),
+      others: terms.slice(1, 1 + askedTermsMax).map(some => some.map(term => rangeOfTerm(head, term))),
       reverse,
       limit: Math.ceil(wanted / ranges.length),
       page: async ({ from, to }, limit) =>

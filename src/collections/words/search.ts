@@ -30,8 +30,8 @@ export interface Found {
 export interface Search {
   /** The entries of the lead term that are left. */
   readonly lead: Range
-  /** The entries of other terms. */
-  readonly others: readonly Range[]
+  /** The entries of other terms, with a range for each spelling. */
+  readonly others: readonly (readonly Range[])[]
   readonly reverse: boolean
   /** How many results the caller expects to take. */
   readonly limit: number
@@ -66,7 +66,7 @@ export async function* searched(search: Search): AsyncGenerator<Found, undefined
   const first = Math.max(firstRound.min, Math.min(firstRound.max, search.limit))
   const documents = new Candidates(search, first)
   let rest = search.lead
-  let asked: readonly Range[] = []
+  let asked: Search['others'] = []
   for (let size = first; compareBytes(rest.from, rest.to) < 0; size *= 2) {
     const { entries, done } = await read(search, rest, size)
     const lead: Offer = { entries, end: done ? endOf(rest, reverse) : behind(entries.at(-1)!.key, reverse) }
@@ -97,7 +97,7 @@ export async function* searched(search: Search): AsyncGenerator<Found, undefined
  */
 async function offerOf(
   search: Search,
-  term: Range,
+  term: readonly Range[],
   next: Entry,
   size: number,
 ): Promise<Offer | Uint8Array[] | undefined> {
@@ -106,10 +106,15 @@ async function offerOf(
   /** Up to this id, `ids` lacks none. Undefined: up to the end. */
   let completeTo: Uint8Array | undefined
   let hasSkipped = false
-  let rest = term
-  for (let pages = 0; pages < offerPagesMax; pages++) {
+  let rest = term[0]!
+  const waiting = term.slice(1)
+  for (let pages = 0; pages < offerPagesMax + term.length - 1; pages++) {
     const { entries, done } = await read(search, rest, size)
     for (const { id } of entries) ids.set(keyText(id), id)
+    if (done && waiting.length > 0) {
+      rest = waiting.pop()!
+      continue
+    }
     if (done) {
       if (completeTo === undefined && !hasSkipped) return [...ids.values()]
       const word = wordOf(next)

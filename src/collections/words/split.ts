@@ -42,6 +42,26 @@ function plainPoints(text: string, { kindOf, plainOf }: Tables): number[] {
   return points
 }
 
+/** As much of a word as an entry has. */
+export const cutWord = (word: string): string =>
+  word.length <= wordLengthMax ? word : [...word].slice(0, wordLengthMax).join('')
+
+/** What people type for an apostrophe. Each of them separates words. */
+const apostrophes = /[`´‘’‛′‵＇｀\u02b9-\u02bf\u055a\u05f3\u1fbd\u1fbf]/g
+
+/** The words of scripts with spaces. Each other character becomes `'` or a space. */
+export function spacedText(text: string): string {
+  tables ??= unpack()
+  let spaced = ''
+  let isInWord = false
+  for (const point of plainPoints(text.replace(apostrophes, "'"), tables)) {
+    const kind = tables.kindOf(point)
+    isInWord = kind === letter || (kind === mark && isInWord)
+    spaced += isInWord || point === 0x27 ? String.fromCodePoint(point) : ' '
+  }
+  return spaced
+}
+
 /** The unbroken stretches of scripts without spaces, spelled as their words are. */
 export function unspacedRuns(text: string): string[] {
   tables ??= unpack()

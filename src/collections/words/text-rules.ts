@@ -1,6 +1,7 @@
 /** Everything that needs the Unicode tables. `loaded.ts` loads it on demand. */
 import { folded } from './fold.ts'
-import { addWords, unspacedRuns } from './split.ts'
+import { soughtBy } from './sought.ts'
+import { addWords, spacedText } from './split.ts'
 
-export const textRules = { folded, addWords, unspacedRuns }
+export const textRules = { folded, addWords, soughtBy, spacedText }
 export type TextRules = typeof textRules
