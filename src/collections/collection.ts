@@ -27,6 +27,7 @@ import { assertNoPathColumn } from './survey.ts'
 import { LiveTotal } from './totals/live.ts'
 import { askedOf, totalOf } from './totals/read.ts'
 import type { Soon } from './validation.ts'
+import { pacedSearch } from './words/pacing.ts'
 
 type Written = WrittenDocument<Fields>
 
@@ -199,20 +200,23 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
     const { read, signal, lock } = this.reader.reading(options)
     const { core, source, catalogs } = this.space
     const { definition } = this
-    const reading = readFrom(source, read, async read => {
-      // The first query reads the catalog, so that it can take the short way, too.
-      if (catalogs.newest === undefined) {
-        const { plan } = await planIn({ source, options: read, lock, catalogs, isOne: false }, definition, query)
-        if (plan === undefined) return none
-      }
-      const inSnapshot = (): Promise<T> => this.inSnapshot({ options: read, lock }, inOneState)
-      const found =
-        (await atOnce({ core, catalogs, definition, options: read })) ??
-        (await this.persisted(read, includesOf(definition, query?.include), inSnapshot))
-      const isEmpty = found === 0 || (typeof found === 'object' && found.length === 0)
-      if (isEmpty && !this.space.isGuest) await assertNoPathColumn(core, catalogs.newest, definition, query?.index)
-      return found
-    }) as Promise<T>
+    const attempt = () =>
+      readFrom(source, read, async read => {
+        // The first query reads the catalog, so that it can take the short way, too.
+        if (catalogs.newest === undefined) {
+          const { plan } = await planIn({ source, options: read, lock, catalogs, isOne: false }, definition, query)
+          if (plan === undefined) return none
+        }
+        const inSnapshot = (): Promise<T> => this.inSnapshot({ options: read, lock }, inOneState)
+        const found =
+          (await atOnce({ core, catalogs, definition, options: read })) ??
+          (await this.persisted(read, includesOf(definition, query?.include), inSnapshot))
+        const isEmpty = found === 0 || (typeof found === 'object' && found.length === 0)
+        if (isEmpty && !this.space.isGuest) await assertNoPathColumn(core, catalogs.newest, definition, query?.index)
+        return found
+      }) as Promise<T>
+    const isPaced = this.space.isGuest && query?.match !== undefined
+    const reading = isPaced ? pacedSearch(core.clock, read.timeoutMs, signal, attempt) : attempt()
     return this.space.noticed(definition.name, unlessAborted(reading, signal, false))
   }
 

@@ -29,3 +29,18 @@ test('a guest stores texts whose entries would not fit into a message, and searc
     await host.close()
   }
 })
+
+test('searches with several spellings wait for the rate limit', async () => {
+  const write = { notes: { collection: 'notes', allow: () => true } } as const
+  const guests = { limits: { requestsBurst: 10 } }
+  const host = await startHost(defineRules({ version: 1, collections, read: () => [{ notes: true }], write, guests }))
+  try {
+    const { notes } = (await host.guest(undefined, collections)).collections
+    // These words lie between the spellings, so that one page is not enough.
+    await notes.insert({ id: 'a', text: `۱۲۳۴۵ ${Array.from({ length: 70 }, (_, i) => `w${i}`).join(' ')}` })
+    for (const match of ['1', '12', '123', '1234'])
+      expect(await notes.find({ index: 'text', match, limit: 20 })).toHaveLength(1)
+  } finally {
+    await host.close()
+  }
+})
