@@ -27,7 +27,7 @@ export const split = {
       released-app released-board rtc-conformance witness-server
       log-* *memory open-cost pool-writers released-mixed released-peers released-upgrade routers/* rtc
       rtc-adoption rtc-own-stack runtimes serve-app-errors signaling-attack threads vite writers
-      cli-serve host-rebuild operating member-histories readers released-sync released-words`,
+      cli-serve host-rebuild operating member-histories readers released-sync released-words import-documents`,
   },
   unit: { extended: 'database/contended-keys life/exploration storage/page-store-damage storage/shared-writer' },
   conformance: { extended: 'database-local database-space queries/queries ways/mutations ways/ways' },

@@ -241,6 +241,11 @@ const exceptions: readonly Exception[] = [
     to: /^src\/(api|collections|core|database)\//,
     why: 'commands take the collections from the catalog; the file is loaded only for documents',
   },
+  ...['destination', 'fit'].map(name => ({
+    from: `tools/cli/documents/${name}.ts`,
+    to: /^src\/collections\/(layout|validation|values)\.ts$/,
+    why: 'an import runs schemas as a write does; the file is loaded only for documents',
+  })),
   {
     from: 'src/database/backup/text.ts',
     to: /^src\/collections\/text\.ts$/,

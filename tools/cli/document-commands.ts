@@ -23,7 +23,7 @@ import {
 } from './data-commands.ts'
 import { CommandExit, exitStatus, usage } from './exit-status.ts'
 import type { Output } from './output.ts'
-import { catalogOf, declaredIn, withCollections } from './stored-collections.ts'
+import { anything, catalogOf, declaredIn, withCollections } from './stored-collections.ts'
 
 export interface CollectionOption {
   readonly collection: string
@@ -38,13 +38,23 @@ const pageDocuments = 200
 
 /**
  * The database with its collections, and what is known of the chosen one.
+ * @param keyOfNew The field with the id, if a missing collection is to be created without a schema.
  * @throws CommandExit if there is no such collection.
  */
-export async function chosenIn(plain: Database, options: CollectionOption & SpaceOption, read: ReadOptions) {
+export async function chosenIn(
+  plain: Database,
+  options: CollectionOption & SpaceOption,
+  read: ReadOptions,
+  keyOfNew?: string,
+) {
   const { collection: name } = options
-  const declared = await declaredIn(options.rules)
+  const ofRules = await declaredIn(options.rules)
   const catalog = await catalogOf(dataOf(plain, options), read)
-  const { db, unchecked } = withCollections(plain, catalog, declared)
+  const schema = Object.hasOwn(ofRules, name) ? ofRules[name]!.schema : undefined
+  const isNew =
+    keyOfNew !== undefined && options.rules === undefined && !catalog.collections.some(one => one.name === name)
+  const declared = isNew ? { [name]: { schema: anything, key: keyOfNew } } : ofRules
+  const { db } = withCollections(plain, catalog, declared)
   const space = dataOf(db, options)
   const names = Object.keys(space.collections)
   if (!names.includes(name)) {
@@ -54,7 +64,7 @@ export async function chosenIn(plain: Database, options: CollectionOption & Spac
   const { key } = catalog.collections.find(one => one.name === name) ?? declared[name]!
   const within = (state: { readonly collections: object }): Documents =>
     (state.collections as Readonly<Record<string, Documents>>)[name]!
-  return { db, space, key, within, documents: within(space), isChecked: !unchecked.includes(name) }
+  return { db, space, key, within, documents: within(space), schema, isChecked: schema !== undefined }
 }
 
 function withChosen(

@@ -113,6 +113,8 @@ const examples: Readonly<Record<string, readonly string[]>> = {
     '$ harmonydb import cities.jsonl',
     '$ harmonydb import people.csv --key country --key id --prefix person',
     '$ harmonydb import prices.csv --key id --typed --decimal comma',
+    '$ harmonydb import people.csv --collection people --rules rules.ts',
+    '$ harmonydb import people.csv --collection people --key id --typed --type born=date',
     '$ harmonydb scan --json | harmonydb import - --dir ./copy',
   ],
   backup: [

@@ -6,6 +6,8 @@
  * Of records with the same key the last one stays, with a note. A batch is written once, however
  * often it is retried: it carries an idempotency key. Memory is one batch, one record, and a hash
  * of each key.
+ *
+ * With `--collection`, the records are documents (`documents/`), and every problem is shown.
  */
 import { randomUUID } from 'node:crypto'
 import { createReadStream } from 'node:fs'
@@ -19,19 +21,14 @@ import {
   type KeyPart,
   type KeySpace,
   keyToText,
-  type Op,
   SeenKeys,
 } from '../../src/index.ts'
-import { type CommonOptions, dataOf, type SpaceOption, withTarget } from './data-commands.ts'
+import { dataOf, withTarget } from './data-commands.ts'
 import { CommandExit, describe, exitStatus, systemFailure, usage } from './exit-status.ts'
-import type { Input, RecordOptions } from './import-input.ts'
+import type { Destination, ImportOptions, Input } from './import-input.ts'
 import { recordsOf } from './import-records.ts'
 import type { Output } from './output.ts'
 import { ProgressLine } from './progress.ts'
-
-export interface ImportOptions extends CommonOptions, RecordOptions, SpaceOption {
-  readonly batch: number
-}
 
 const batchBytesMax = 1024 * 1024
 /** How long a batch is retried without a quorum. */
@@ -41,11 +38,17 @@ const problemsShownMax = 20
 /** After so many problems and no valid record, the file has another form. */
 const problemsHeldMax = 20
 
+interface Put {
+  readonly type: 'put'
+  readonly key: Key
+  readonly value: unknown
+}
+
 interface Batch {
   readonly into: KeySpace
   /** The space that its records name, as text. */
   readonly space: string | undefined
-  readonly ops: Op[]
+  readonly ops: Put[]
   /** The line number of each operation. */
   readonly lines: number[]
   bytes: number
@@ -53,7 +56,15 @@ interface Batch {
 
 export async function importFile(file: string, options: ImportOptions, output: Output): Promise<void> {
   const source = await openSource(file)
-  await withTarget(options, 'create', output, db => new Import(db, file, source, options, output).run())
+  const { collection, rules, keyFields, prefix } = options
+  if (collection !== undefined && prefix.length > 0) throw usage('--prefix is for keys, not for documents')
+  const mayCreate = collection === undefined || rules !== undefined || keyFields.length > 0
+  await withTarget(options, mayCreate ? 'create' : 'existing', output, async db => {
+    if (collection === undefined) return new Import(db, file, source, options, output).run()
+    const { destinationIn } = await import('./documents/destination.ts')
+    const destination = await destinationIn(db, { ...options, collection }, text => output.note(text))
+    return new Import(db, file, source, options, output, destination).run()
+  })
 }
 
 interface Source {
@@ -84,6 +95,7 @@ class Import {
   private readonly source: Source
   private readonly options: ImportOptions
   private readonly output: Output
+  private readonly destination: Destination | undefined
   private readonly importId = randomUUID()
   private readonly progress: ProgressLine
   private batches = 0
@@ -95,7 +107,15 @@ class Import {
   private held: string[] | undefined = []
   private batch: Batch
 
-  constructor(db: Database, file: string, source: Source, options: ImportOptions, output: Output) {
+  constructor(
+    db: Database,
+    file: string,
+    source: Source,
+    options: ImportOptions,
+    output: Output,
+    destination?: Destination,
+  ) {
+    this.destination = destination
     this.db = db
     this.file = file
     this.source = source
@@ -108,12 +128,13 @@ class Import {
   async run(): Promise<void> {
     try {
       const note = (line: number, text: string): void => this.progress.note(`line ${line}: ${text}`)
-      for await (const input of recordsOf(this.file, this.counted(), this.options, note)) await this.take(input)
+      for await (const input of recordsOf(this.file, this.counted(), this.options, note, this.destination))
+        await this.take(input)
+      await this.flush()
     } catch (cause) {
       if (isHarmonyError(cause) || cause instanceof CommandExit) throw this.stopped(cause)
       throw this.stopped(systemFailure('reading the input failed', cause))
     }
-    await this.flush()
     this.release(false)
     const { imported, replaced, problems } = this
     this.progress.end()
@@ -156,46 +177,47 @@ class Import {
     const { batch } = this
     if (batch.ops.length === 0) return
     this.batch = { ...batch, ops: [], lines: [], bytes: 0 }
-    try {
-      await this.write(batch.into, batch.ops)
-      for (const at of batch.ops.keys()) this.count(batch, at)
-    } catch (error) {
-      if (!isHarmonyError(error) || !isOfOneLine(error)) throw error
-      await this.oneByOne(batch)
-    }
+    await this.store(batch, 0, batch.ops.length)
     this.progress.tell(this.imported)
   }
 
-  /** The batch has a key or value that cannot be stored: finds it, and writes the others. */
-  private async oneByOne(batch: Batch): Promise<void> {
-    const { into, ops, lines } = batch
-    for (const [i, op] of ops.entries()) {
-      try {
-        await this.write(into, [op])
-        this.count(batch, i)
-      } catch (error) {
-        if (!isHarmonyError(error) || !isOfOneLine(error)) throw error
-        this.problem(lines[i] ?? 0, describe(error))
-      }
+  /** A part of the batch that is refused is halved, until the records at fault stand alone. */
+  private async store(batch: Batch, from: number, to: number): Promise<void> {
+    try {
+      await this.write(batch.into, batch.ops.slice(from, to))
+      for (let at = from; at < to; at++) this.count(batch, at)
+    } catch (error) {
+      if (!isHarmonyError(error) || !(this.destination ? ofOneDocument : ofOneRecord).includes(error.code)) throw error
+      // The cause lacks the position in the batch, which means nothing to the user.
+      const cause = isHarmonyError(error.cause) ? error.cause : error
+      if (to - from === 1) return this.problem(batch.lines[from]!, describe(cause))
+      const middle = (from + to) >> 1
+      await this.store(batch, from, middle)
+      await this.store(batch, middle, to)
     }
   }
 
   /** Counts a record that is stored. */
   private count({ space = '', ops, lines }: Batch, at: number): void {
     this.imported++
+    if (this.destination !== undefined) return
     const key = keyToText(ops[at]!.key as readonly KeyPart[])
     if (this.seen.add(Buffer.from(space), Buffer.from(key)) || ++this.replaced > problemsShownMax) return
     this.progress.note(`line ${lines[at]}: replaces an earlier record with the same key, ${key.slice(0, 200)}`)
   }
 
-  private async write(into: KeySpace, ops: readonly Op[]): Promise<void> {
+  private async write(into: KeySpace, ops: readonly Put[]): Promise<void> {
     const idempotencyKey = `import-${this.importId}-${this.batches++}`
     const { timeoutMs } = this.options
     const untilMs = performance.now() + patienceMs
     let lastReason = ''
     for (;;) {
       try {
-        await into.batch(ops, { idempotencyKey, timeoutMs })
+        const options = { idempotencyKey, timeoutMs }
+        await (this.destination?.write(
+          ops.map(({ value }) => value),
+          options,
+        ) ?? into.batch(ops, options))
         return
       } catch (error) {
         const again = isHarmonyError(error) && (error.retryable || error.code === 'COMMIT_UNKNOWN')
@@ -211,6 +233,7 @@ class Import {
   private problem(line: number, message: string): void {
     this.problems++
     const text = `line ${line}: ${message}`
+    if (this.destination !== undefined) return this.progress.note(text)
     if (this.held !== undefined) {
       this.held.push(text)
       if (this.held.length < problemsHeldMax) return
@@ -245,5 +268,6 @@ class Import {
 const spaceText = (space: Key | undefined): string | undefined =>
   space === undefined ? undefined : keyToText(space as readonly KeyPart[])
 
-const isOfOneLine = ({ code }: HarmonyError): boolean =>
-  code === 'INVALID_KEY' || code === 'INVALID_VALUE' || code === 'TOO_LARGE'
+/** The codes of errors that one line can cause. */
+const ofOneRecord = ['INVALID_KEY', 'INVALID_VALUE', 'TOO_LARGE']
+const ofOneDocument = [...ofOneRecord, 'VALIDATION', 'EXISTS', 'UNIQUE', 'ABSENT', 'REFERENCED', 'BOUND']

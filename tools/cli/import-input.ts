@@ -1,8 +1,10 @@
 /** What the readers of JSON and CSV take from `harmonydb import`, and what they give it. */
-import type { Key, KeyPart } from '../../src/index.ts'
+import type { Key, KeyPart, WriteOptions } from '../../src/index.ts'
 import type { Result } from '../../src/platform.ts'
-import type { DecimalMark } from './csv/cells.ts'
+import type { ColumnReader, DecimalMark } from './csv/cells.ts'
+import type { DateOptions } from './csv/dates.ts'
 import type { Quotes } from './csv/layout.ts'
+import type { CommonOptions, SpaceOption } from './data-commands.ts'
 
 export interface RecordOptions {
   readonly format: 'auto' | 'json' | 'csv'
@@ -14,6 +16,39 @@ export interface RecordOptions {
   readonly typed: boolean
   readonly decimal?: DecimalMark | undefined
   readonly quotes: Quotes
+  /** Of a file without a byte-order mark. Default: UTF-8. */
+  readonly encoding?: string | undefined
+}
+
+export const fieldTypes = ['string', 'number', 'bigint', 'boolean', 'date', 'json'] as const
+export type FieldType = (typeof fieldTypes)[number]
+
+export interface ImportOptions extends CommonOptions, RecordOptions, SpaceOption, DateOptions {
+  readonly batch: number
+  readonly collection?: string | undefined
+  readonly rules?: string | undefined
+  readonly ifAbsent?: boolean | undefined
+  /** By the name of a column. */
+  readonly type?: ReadonlyMap<string, FieldType | 'skip'> | undefined
+}
+
+export interface TableColumn {
+  readonly name: string
+  /** Its cells at the start of the file. */
+  readonly sample: readonly string[]
+  readonly reader: ColumnReader
+}
+
+export type RowReader = (cells: readonly string[]) => Promise<Result<ImportedRecord>>
+
+/** A collection. The key of each record is then an id, and its value a document. */
+export interface Destination {
+  /** The field with the id. */
+  readonly key: string
+  ofTable(columns: readonly TableColumn[]): Result<RowReader>
+  ofJson(value: unknown): Promise<Result<ImportedRecord>>
+  /** Stores all documents, or none. */
+  write(documents: readonly unknown[], options: WriteOptions): Promise<unknown>
 }
 
 export interface ImportedRecord {

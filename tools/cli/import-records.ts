@@ -13,10 +13,10 @@ import {
   valueFromJson,
 } from '../../src/index.ts'
 import type { Result } from '../../src/platform.ts'
-import type { ImportedRecord, Input, Note, RecordOptions } from './import-input.ts'
+import type { Destination, ImportedRecord, Input, Note, RecordOptions } from './import-input.ts'
 import { documentsOf } from './json-documents.ts'
 import type { Line } from './lines.ts'
-import { asUtf8, textBytesMax } from './text-input.ts'
+import { asUtf8, textBytesMax, withHead } from './text-input.ts'
 
 const plainRecords: RecordOptions = { format: 'auto', keyFields: [], prefix: [], typed: false, quotes: 'auto' }
 /** `scan --json` prints the version, which a new entry cannot have. */
@@ -28,11 +28,13 @@ export async function* recordsOf(
   chunks: AsyncIterable<Uint8Array>,
   options: RecordOptions,
   note: Note,
+  destination?: Destination,
 ): AsyncGenerator<Input> {
-  const { format } = options
-  const isCsv = format === 'auto' ? ['.csv', '.tsv'].includes(extname(file).toLowerCase()) : format === 'csv'
-  const text = asUtf8(chunks)
-  if (isCsv) return yield* (await import('./csv/table.ts')).inputsOfTable(text, options, note)
+  const { head, all } = await withHead(asUtf8(chunks, options.encoding), head => /\S\s?\n/.test(head.toString()))
+  const format = options.format === 'auto' ? formatOf(file, destination && head) : options.format
+  if (format === 'csv') return yield* (await import('./csv/table.ts')).inputsOfTable(all, options, note, destination)
+  const text = head.includes('\r') && !head.includes('\n') ? withLineFeeds(all) : all
+  if (destination !== undefined) return yield* documentsFor(destination, text)
   const others = new Set<string>()
   for await (const line of documentsOf(text, textBytesMax)) {
     // Lines that a backup as text has beside its entries.
@@ -57,12 +59,35 @@ export async function* recordsOf(
   }
 }
 
+/** @param head Decides if the name does not. Undefined: JSON. */
+function formatOf(file: string, head: Buffer | undefined): 'csv' | 'json' {
+  const ending = extname(file).toLowerCase()
+  if (ending === '.csv' || ending === '.tsv') return 'csv'
+  return head === undefined || ending.includes('json') || /^\s*[[{]/.test(head.toString()) ? 'json' : 'csv'
+}
+
+/** For JSON whose lines end in a carriage return alone. Its strings cannot have that byte. */
+async function* withLineFeeds(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  for await (const chunk of chunks) yield chunk.map(byte => (byte === 0x0d ? 0x0a : byte))
+}
+
+/** Some files separate their lines by commas, and some end in Ctrl-Z. */
+const trimmed = (line: string): string => line.split('\u001a', 1)[0]!.trim().replace(/,$/, '')
+
+async function* documentsFor(destination: Destination, chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Input> {
+  for await (const line of documentsOf(chunks, textBytesMax)) {
+    const text = 'text' in line ? trimmed(line.text) : ''
+    if ('text' in line && text === '') continue
+    const json = 'text' in line ? parseJson(text) : invalidValue(line.problem)
+    const value = json.ok ? valueFromJson(json.value) : json
+    yield { number: line.number, bytes: text.length, record: value.ok ? await destination.ofJson(value.value) : value }
+  }
+}
+
 function ofDocument(line: Line, options: RecordOptions, onOther: (name: string) => void): Input | undefined {
   const { number } = line
   if ('problem' in line) return { number, bytes: 0, record: invalidValue(line.problem) }
-  // Some files separate their lines by commas, and some end in Ctrl-Z.
-  const [uncut = ''] = line.text.split('\u001a', 1)
-  const text = uncut.trim().replace(/,$/, '')
+  const text = trimmed(line.text)
   return text === '' ? undefined : { number, bytes: text.length, record: parseRecord(text, options, onOther) }
 }
 

@@ -2,6 +2,7 @@
 import { type Command, InvalidArgumentError } from 'commander'
 import { decodeLink } from '../../src/index.ts'
 import { readNamedFile, usage } from './exit-status.ts'
+import { fieldTypes, type ImportOptions } from './import-input.ts'
 
 export function secretOf(options: { secret?: string; secretFile?: string }): string | undefined {
   if (options.secret !== undefined && options.secretFile !== undefined)
@@ -59,4 +60,18 @@ export function claims(text: string): Readonly<Record<string, unknown>> {
     if (typeof value === 'object' && value !== null && !Array.isArray(value)) return { ...value }
   } catch {} // reported below
   throw new InvalidArgumentError('must be a JSON object.')
+}
+
+export function encoding(label: string): string {
+  try {
+    return new TextDecoder(label).encoding
+  } catch {
+    throw new InvalidArgumentError('must be an encoding like windows-1252, macintosh or shift_jis.')
+  }
+}
+
+export function columnTypes(text: string, earlier: ImportOptions['type']): ImportOptions['type'] {
+  const type = [...fieldTypes, 'skip' as const].find(one => text.endsWith(`=${one}`))
+  if (type === undefined) throw new InvalidArgumentError(`must be COLUMN=TYPE, with ${fieldTypes.join(', ')} or skip.`)
+  return new Map(earlier).set(text.slice(0, -type.length - 1), type)
 }

@@ -20,10 +20,13 @@ import { explainRules, invite, revoke } from './guest-commands.ts'
 import { checkHelp, examplesOf, generalHelp } from './help.ts'
 import { addHost, addRooms } from './host-grammar.ts'
 import { importFile } from './import-command.ts'
+import { fieldTypes } from './import-input.ts'
 import {
   claims,
+  columnTypes,
   decimal,
   duration,
+  encoding,
   integer,
   keyFile,
   place,
@@ -145,16 +148,23 @@ export function createProgram(
       hasCollection(options) ? (await documentCommands()).scanDocuments(options, output) : scan(options, output),
     )
 
-  inSpace(program.command('import'))
+  ofDocuments(inSpace(program.command('import')))
     .description('store the records of a file: JSON lines, a JSON array, or CSV; progress goes to standard error')
     .argument(
       '<file>',
-      'a file of {"key": ..., "value": ...} records or, with --key, of any objects; - for standard input',
+      'a file of {"key": ..., "value": ...} records or, with --key or --collection, of any objects; - for standard input',
     )
-    .option('--key <field>', 'a field or column that is the key; repeat it for keys with several parts', repeated)
+    .option(
+      '--key <field>',
+      'a field or column that is the key; repeat it for keys with several parts; with --collection, the id of a new collection',
+      repeated,
+    )
     .option('--prefix <key>', 'put these parts before every key')
     .addOption(
-      new Option('--format <format>', 'auto: CSV if the name ends in .csv or .tsv, otherwise JSON')
+      new Option(
+        '--format <format>',
+        'auto: CSV if the name ends in .csv or .tsv, otherwise JSON; with --collection, the content counts too',
+      )
         .choices(['auto', 'json', 'csv'])
         .default('auto'),
     )
@@ -173,14 +183,23 @@ export function createProgram(
         .choices(['auto', 'on', 'off'])
         .default('auto'),
     )
-    .option('--batch <number>', 'records per write', integer(1, 5_000), 500)
-    .action((file: string, { key = [], prefix, ...options }) =>
-      importFile(
-        file,
-        { ...options, keyFields: key, prefix: prefix === undefined ? [] : partsOf(prefix) },
-        evenUnread(output),
-      ),
+    .option('--encoding <name>', 'of a file that is neither UTF-8 nor UTF-16, such as windows-1252', encoding)
+    .option(
+      '--type <column=type>',
+      `with --collection: ${fieldTypes.join(', ')}, or skip; repeat it for each column. Otherwise the schema or the stored documents give the type`,
+      columnTypes,
     )
+    .addOption(new Option('--dates <order>', 'with --collection: the order in 01/02/2026').choices(['dmy', 'mdy']))
+    .addOption(
+      new Option('--zone <zone>', 'with --collection: the time zone of dates without one').choices(['utc', 'local']),
+    )
+    .option('--if-absent', 'with --collection: report a row whose id is stored, instead of replacing the document')
+    .option('--batch <number>', 'records per write', integer(1, 5_000), 500)
+    .action((file: string, { key = [], prefix, ...options }) => {
+      hasCollection(options, ['rules', 'type', 'dates', 'zone', 'if-absent'])
+      const parts = prefix === undefined ? [] : partsOf(prefix)
+      return importFile(file, { ...options, keyFields: key, prefix: parts }, evenUnread(output))
+    })
 
   inSpace(program.command('backup'))
     .description(
@@ -431,9 +450,9 @@ const ofDocuments = (command: Command): Command =>
     .option(...rulesFile)
 
 /** @throws CommandExit if an option needs one, and there is none. */
-function hasCollection(options: Readonly<Record<string, unknown>>): boolean {
+function hasCollection(options: Readonly<Record<string, unknown>>, flags = ['rules', 'where']): boolean {
   if (options.collection !== undefined) return true
-  const needing = ['rules', 'where'].find(name => options[name] !== undefined)
+  const needing = flags.find(name => options[new Option(`--${name}`).attributeName()] !== undefined)
   if (needing !== undefined) throw usage(`--${needing} needs --collection`)
   return false
 }

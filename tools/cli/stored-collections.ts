@@ -84,7 +84,7 @@ const withoutRules = ". That is what the database has stored; --rules FILE gives
 /** The newest first: an app that has changed the fields of a total leaves one with its name. */
 const totalsIn = ({ totals = [] }: StoredCollection) => totals.filter(({ state }) => state !== 'failed').reverse()
 
-const anything: CollectionDefinition['schema'] = {
+export const anything: CollectionDefinition['schema'] = {
   '~standard': { version: 1, vendor: 'harmonydb', validate: value => ({ value }) },
 }
 

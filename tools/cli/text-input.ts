@@ -1,23 +1,27 @@
 /**
  * Reads text from files and pipes in the encodings that people have: UTF-8, and UTF-16 as Windows
  * writes it, with or without a byte-order mark. Other encodings cannot be told apart, so they are
- * refused as invalid UTF-8.
+ * refused as invalid UTF-8 unless the user names them.
  */
 import { TextDecoder } from 'node:util'
 import { usage } from './exit-status.ts'
 
 /** The largest value in base64, plus its key. */
 export const textBytesMax = 32 * 1024 * 1024
+const headBytesMax = 1024 * 1024
 
-/** @throws CommandExit if text in UTF-16 is malformed. */
-export async function* asUtf8(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+/**
+ * @param named The encoding, unless the first bytes show another.
+ * @throws CommandExit if text in another encoding than UTF-8 is malformed.
+ */
+export async function* asUtf8(chunks: AsyncIterable<Uint8Array>, named?: string): AsyncGenerator<Uint8Array> {
   let head: Uint8Array | undefined = new Uint8Array()
   let decoder: TextDecoder | undefined
   const converted = (chunk?: Uint8Array): Uint8Array => {
     try {
       return Buffer.from(decoder?.decode(chunk, { stream: chunk !== undefined }) ?? '')
     } catch {
-      throw usage('the input is not valid UTF-16')
+      throw usage(`the input is not valid ${decoder?.encoding.replace(/^utf-16.*/, 'UTF-16')}`)
     }
   }
   for await (const given of chunks) {
@@ -26,13 +30,33 @@ export async function* asUtf8(chunks: AsyncIterable<Uint8Array>): AsyncGenerator
       chunk = Buffer.concat([head, given])
       head = chunk.length < 2 ? chunk : undefined
       if (head !== undefined) continue
-      const encoding = utf16Of(chunk)
+      const encoding =
+        utf16Of(chunk) ?? (named === 'utf-8' || (chunk[0] === 0xef && chunk[1] === 0xbb) ? undefined : named)
       if (encoding !== undefined) decoder = new TextDecoder(encoding, { fatal: true })
     }
     yield decoder === undefined ? chunk : converted(chunk)
   }
   if (head !== undefined && head.length > 0) yield head
   if (decoder !== undefined) yield converted()
+}
+
+/** The first bytes of a stream, and the whole stream again. */
+export async function withHead(chunks: AsyncGenerator<Uint8Array>, isEnough: (head: Buffer) => boolean) {
+  let head = Buffer.alloc(0)
+  while (head.length <= headBytesMax && !isEnough(head)) {
+    const next = await chunks.next()
+    if (next.done === true) break
+    head = Buffer.concat([head, next.value])
+  }
+  async function* all(): AsyncGenerator<Uint8Array> {
+    try {
+      yield head
+      yield* chunks
+    } finally {
+      await chunks.return(undefined)
+    }
+  }
+  return { head, all: all() }
 }
 
 /** Without a mark, the zero byte beside the first character gives UTF-16 away. */

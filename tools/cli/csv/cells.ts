@@ -3,7 +3,7 @@
  * 1200 in others, so the decimal mark comes from an option, or from the other cells in the sample.
  * A cell that stays ambiguous is never guessed silently.
  */
-import { invalidValue, parseValue } from '../../../src/index.ts'
+import { invalidValue, parseJson, parseValue, valueFromJson } from '../../../src/index.ts'
 import type { Result } from '../../../src/platform.ts'
 
 export type DecimalMark = 'point' | 'comma'
@@ -27,6 +27,9 @@ function numberWith(mark: DecimalMark, cell: string): string | undefined {
   if (cell.length > numberLengthMax || !(mark === 'point' ? withPoint : withComma).test(cell)) return undefined
   return mark === 'point' ? cell.replace(/[^\d.e+-]/gi, '') : cell.replace(/[^\d,e+-]/gi, '').replace(',', '.')
 }
+
+export const isNumber = (text: string): boolean =>
+  (numberWith('point', plain(text)) ?? numberWith('comma', plain(text))) !== undefined
 
 const isAmbiguous = (cell: string): boolean => /^-?[1-9]\d{0,2}[.,]\d{3}$/.test(cell)
 const isOnlyWith = (mark: DecimalMark, cell: string): boolean =>
@@ -78,12 +81,18 @@ function arePrinted(cells: readonly string[]): boolean {
   return round.length === 0 || (dotted.length === cells.length && round.length < dotted.length)
 }
 
+/** A long integer is a bigint, and a number out of range an error. */
+function exactNumber(json: string): Result<unknown> {
+  const parsed = parseJson(json)
+  return parsed.ok ? valueFromJson(parsed.value) : parsed
+}
+
 const advice = 'name the decimal mark with --decimal point or --decimal comma'
 
 export class ColumnReader {
   private readonly name: string
   private readonly numbers: Numbers
-  private readonly hasNumbers: boolean
+  readonly hasNumbers: boolean
   private readonly note: (text: string) => void
   private readonly noted = new Set<string>()
 
@@ -124,6 +133,25 @@ export class ColumnReader {
     const fix = by === 'option' ? `it is no number with a decimal ${mark}` : `if it is a number, ${advice}`
     this.once('kept', `${cell} in ${this.name} is stored as text; ${fix}`)
     return { ok: true, value: text }
+  }
+
+  /** As `number`, for a cell that cannot be text: so `+5`, `007`, `.5` and `12,5` are numbers. */
+  requiredNumber(text: string): Result<unknown> | undefined {
+    const cell = plain(text)
+      .replace(/^\+(?!-)/, '')
+      .replace(/^(-?)0+(?=\d)/, '$1')
+      .replace(/^-?(?=[.,]\d)/, sign => `${sign}0`)
+    const readings = { point: numberWith('point', cell), comma: numberWith('comma', cell) }
+    const { mark, by } = this.numbers
+    const any = readings.point ?? readings.comma
+    if (any === undefined) return undefined
+    if (by === 'option' || by === 'column') {
+      const meant = readings[mark]
+      return meant === undefined ? invalidValue(`${cell} is no number with a decimal ${mark}`) : exactNumber(meant)
+    }
+    if (!isAmbiguous(cell)) return exactNumber(any)
+    if (mark === 'point' && cell.includes('.')) return this.number(cell)
+    return invalidValue(`${cell} can be ${Number(readings.point)} or ${Number(readings.comma)}; ${advice}`)
   }
 
   /** What is no number, boolean or JSON stays text. */

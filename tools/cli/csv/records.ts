@@ -29,6 +29,7 @@ const carriageReturn = 0x0d
 const space = 0x20
 const isLineEnd = (byte: number | undefined): boolean => byte === newline || byte === carriageReturn
 
+const notUtf8 = 'not valid UTF-8; name the encoding, as in --encoding windows-1252'
 const quotesOff = 'if quotation marks are plain text in this file, add --quotes off'
 const notClosed = `a quoted cell in this row has no closing quote; ${quotesOff}`
 const notDoubled = `a quoted cell in this row goes on after a quotation mark, which must be doubled (""); ${quotesOff}`
@@ -81,7 +82,7 @@ export class RecordReader {
       this.skipEmptyLines()
       const source = block.subarray(taken + before - this.pending.length, bytes)
       const number = this.line
-      records.push(isUtf8(source) ? { number, cells, source } : { number, problem: 'not valid UTF-8' })
+      records.push(isUtf8(source) ? { number, cells, source } : { number, problem: notUtf8 })
       this.advance(source.length)
       taken = bytes
       return null

@@ -4,11 +4,11 @@
  */
 import { invalidKey, invalidValue, type KeyPart, parseKey, parseValue } from '../../../src/index.ts'
 import type { Result } from '../../../src/platform.ts'
-import type { ImportedRecord, Input, Note, RecordOptions } from '../import-input.ts'
+import type { Destination, ImportedRecord, Input, Note, RecordOptions, RowReader } from '../import-input.ts'
 import { textBytesMax } from '../text-input.ts'
 import { ColumnReader, numbersOf } from './cells.ts'
 import { columnOf, declaredSeparator, isBlank, type Layout, layoutOf, mayBeRows, namesOf } from './layout.ts'
-import { type Cells, RecordReader } from './records.ts'
+import { type Cells, type CsvRecord, RecordReader } from './records.ts'
 
 /** The layout and the decimal marks are taken from so many bytes, however they arrive. */
 const sampleBytes = 256 * 1024
@@ -18,8 +18,9 @@ export async function* inputsOfTable(
   chunks: AsyncIterable<Uint8Array>,
   options: RecordOptions,
   note: Note,
+  destination?: Destination,
 ): AsyncGenerator<Input> {
-  const wanted = options.keyFields.length > 0 ? options.keyFields : ['key', 'value']
+  const wanted = destination ? [destination.key] : options.keyFields.length > 0 ? options.keyFields : ['key', 'value']
   let reading: { readonly layout: Layout; readonly reader: RecordReader } | undefined
   let table: Table | undefined
   for await (const { bytes, isLast } of blocksOf(chunks)) {
@@ -32,17 +33,27 @@ export async function* inputsOfTable(
       const { number } = record
       if (isBlank(record)) continue
       if (number < reading.layout.header) {
+        if (destination !== undefined && 'problem' in record)
+          return yield { number, bytes: 0, record: invalidValue(record.problem) }
         const text = 'cells' in record ? record.source.toString() : record.problem
-        if (declaredSeparator(text) === undefined) note(number, `skipped above the header: ${shown(text)}`)
+        if (declaredSeparator(text) !== undefined) continue
+        if (destination !== undefined && mayBeRow(record, reading.layout))
+          yield {
+            number,
+            bytes: 0,
+            record: invalidValue(`the row is above the header (line ${reading.layout.header})`),
+          }
+        else note(number, `skipped above the header: ${shown(text)}`)
       } else if ('problem' in record) yield { number, bytes: 0, record: invalidValue(record.problem) }
       else if (table === undefined) {
         const names = namesOf(record)
         const twice = names.find((name, at) => name !== '' && names.indexOf(name) !== at)
         if (twice !== undefined)
           return yield { number, bytes: 0, record: invalidValue(`the header has two columns named "${twice}"`) }
-        table = new Table(record, reading.layout, options, note)
+        table = new Table(record, reading.layout, options, note, destination)
+        if (table.documents?.ok === false) return yield { number, bytes: 0, record: table.documents }
       } else if (table.isHeader(record)) note(number, 'skipped, because it repeats the header')
-      else yield { number, bytes: record.source.length, record: table.recordOf(record) }
+      else yield { number, bytes: record.source.length, record: await table.recordOf(record) }
     }
   }
 }
@@ -70,12 +81,20 @@ async function* blocksOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<{ by
   yield { bytes: bytes.at(-1) === 0x1a ? bytes.subarray(0, -1) : bytes, isLast: true }
 }
 
+/** A title fills fewer cells than the table has columns. */
+function mayBeRow(record: CsvRecord, { rows }: Layout): boolean {
+  const width = rows.find(row => 'cells' in row)?.cells.length ?? 0
+  return 'cells' in record && record.cells.filter(cell => cell.trim() !== '').length >= Math.max(2, width)
+}
+
 function shown(text: string): string {
   const trimmed = text.replace(/^[\s,;|]+/, '').slice(0, 80)
   return JSON.stringify(trimmed.replace(/[\s,;|]+$/, ''))
 }
 
 class Table {
+  /** Undefined if the rows become keys and values. */
+  readonly documents: Result<RowReader> | undefined
   private readonly header: number
   private readonly names: readonly string[]
   private readonly layout: Layout
@@ -87,7 +106,7 @@ class Table {
   private line = 0
   private hasDoubtedQuotes = false
 
-  constructor(header: Cells, layout: Layout, options: RecordOptions, note: Note) {
+  constructor(header: Cells, layout: Layout, options: RecordOptions, note: Note, destination: Destination | undefined) {
     const names = namesOf(header)
     const { keyFields, decimal, quotes } = options
     const { dialect } = layout
@@ -96,17 +115,23 @@ class Table {
     this.layout = layout
     this.options = options
     this.note = note
-    this.keyColumns = (keyFields.length > 0 ? keyFields : ['key', 'value']).map(name => columnOf(names, name))
+    const wanted = keyFields.length > 0 ? keyFields : ['key', 'value']
+    this.keyColumns = destination ? [] : wanted.map(name => columnOf(names, name))
     const rows = layout.rows.flatMap(row => ('cells' in row && row.cells.length >= names.length ? [row.cells] : []))
-    const cells = names.map((_, at) => (options.typed || keyFields.length === 0 ? rows.map(row => row[at]!) : []))
+    const cells = names.map((_, at) =>
+      destination || options.typed || keyFields.length === 0 ? rows.map(row => row[at]!) : [],
+    )
     const numbers = numbersOf(cells, dialect.separator, decimal)
     this.columns = names.map(
       (name, at) => new ColumnReader(name, numbers[at]!, cells[at]!, text => note(this.line, text)),
     )
     if (quotes === 'auto' && !dialect.quotes)
       note(this.header, 'quotation marks are read as plain text; if they enclose cells, add --quotes on')
+    this.documents = destination?.ofTable(
+      names.map((name, at) => ({ name, sample: cells[at]!, reader: this.columns[at]! })),
+    )
     const others = names.filter((name, at) => name !== '' && !this.keyColumns.includes(at))
-    if (keyFields.length === 0 && !this.keyColumns.includes(undefined) && others.length > 0)
+    if (!destination && keyFields.length === 0 && !this.keyColumns.includes(undefined) && others.length > 0)
       note(this.header, `only "key" and "value" are stored, and not: ${others.join(', ')}; --key stores whole rows`)
   }
 
@@ -115,7 +140,7 @@ class Table {
     return cells.length > 1 && this.names.every((name, at) => cells[at]?.trim() === name)
   }
 
-  recordOf(row: Cells): Result<ImportedRecord> {
+  recordOf(row: Cells): Result<ImportedRecord> | ReturnType<RowReader> {
     const { names, keyColumns, options } = this
     const { cells } = row
     this.line = row.number
@@ -134,6 +159,7 @@ class Table {
       this.hasDoubtedQuotes = true
       this.note(row.number, 'a quoted cell joins this line with the next; if they are rows, add --quotes off')
     }
+    if (this.documents?.ok) return this.documents.value(cells)
     return options.keyFields.length === 0 ? this.pairOf(cells) : this.wholeRowOf(cells)
   }
 
@@ -165,7 +191,8 @@ class Table {
         return invalidKey(`the column ${JSON.stringify(names[at])} cannot be part of a key`)
       key.push(values[at] as KeyPart)
     }
-    const fields = names.flatMap((name, at) => (name === '' ? [] : [[name, values[at]] as const]))
+    const lacksNumber = (at: number): boolean => this.columns[at]!.hasNumbers && cells[at]!.trim() === ''
+    const fields = names.flatMap((name, at) => (name === '' || lacksNumber(at) ? [] : [[name, values[at]] as const]))
     return { ok: true, value: { key, value: Object.fromEntries(fields) } }
   }
 }
