@@ -25,6 +25,7 @@ export {
   spaceMethods,
 } from './core/methods.ts'
 export { optionsOf } from './core/option-names.ts'
+export { invalid, shown } from './core/options.ts'
 export type { Backend, Core, CoreJoin, SpaceCore } from './core/ports.ts'
 export { type Assembly, assemble } from './database/assemble.ts'
 export { loadBackup } from './database/backup/calls.ts'

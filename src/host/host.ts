@@ -10,6 +10,7 @@ import { pause } from '../core/pause.ts'
 import { ForGuest, isTransient, LimitError, withReason } from '../sync/protocol/errors.ts'
 import { inTime } from '../sync/rules/in-time.ts'
 import { limitsOf } from '../sync/rules/limits.ts'
+import { RuleCrash } from '../sync/rules/rule-crash.ts'
 import type { Rules } from '../sync/rules/rules.ts'
 import { FairSemaphore } from '../sync/server/fair/semaphore.ts'
 import type { Tenant } from '../sync/server/fair/shares.ts'
@@ -435,7 +436,7 @@ export class HostCore implements RoomsHost {
     const ask = async (): Promise<unknown> => create?.(who, name)
     const verdict = await inTime(this.platform.clock, limitsOf(guests?.limits).ruleMs, 'the rule create', ask).catch(
       error => {
-        this.report(new Error('the rule create has failed', { cause: error }), name)
+        this.report(new RuleCrash('the rule create has failed', error), name)
         if (error instanceof ForGuest) throw error.error
       },
     )

@@ -65,15 +65,11 @@ export async function openLocalUser(
   const visitor = digestOf('local device', device)
   const collections = rules.collections && collectionLayer(rules.collections, undefined, false)
   let socket: LocalSocket | undefined
-  let connectNow = (): void => {}
   const core = new GuestCore({
     address: { url: `the room "${room.name}"`, key: undefined },
     visitor: { id: peerId(visitor) },
     clock: guests.host.platform.clock,
     random,
-    onNetwork(connect) {
-      connectNow = connect
-    },
     openSocket(_, events) {
       const onMessage = (bytes: Uint8Array): void => events.onMessage(intercept(bytes))
       socket = new LocalSocket(route, { who, visitor }, { ...events, onMessage })
@@ -89,7 +85,8 @@ export async function openLocalUser(
   })
   const recheck = async (): Promise<void> => {
     await socket?.session?.recheck()
-    connectNow()
+    // The user's next call reports a refusal.
+    await core.connectNow().catch(() => {})
   }
   return { db, core, recheck }
 }

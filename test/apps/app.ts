@@ -83,6 +83,7 @@ function installByLinks(folder: string, tarball: string): void {
     link(installed, join(modules, name))
   }
   link('../vite/bin/vite.js', join(modules, '.bin/vite'))
+  if ('vitest' in wanted) link('../vitest/vitest.mjs', join(modules, '.bin/vitest'))
   link('../typescript/bin/tsc', join(modules, '.bin/tsc'))
 }
 

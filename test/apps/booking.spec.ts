@@ -117,5 +117,6 @@ test('seats are held, passed on and paid for, and never overbooked', async ({ ap
 })
 
 test('it compiles against the packed types @once', ({ app }) => {
+  expect(app.npm('test')).toContain('passed')
   expect(app.npm('run', 'build')).toContain('built in')
 })

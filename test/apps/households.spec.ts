@@ -147,6 +147,7 @@ test('flatmates share a board, online and offline, until one moves out', async (
 })
 
 test('it compiles against the packed types @once', ({ app }) => {
+  expect(app.npm('test')).toContain('passed')
   expect(app.npm('run', 'build')).toContain('built in')
 })
 

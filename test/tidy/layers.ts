@@ -395,7 +395,7 @@ const isRoot = (path: string): boolean =>
   path === 'tools/cli/main.ts' ||
   path === 'platform/node/hosting/entry.ts' ||
   path === 'integrations/vite/entry.ts' ||
-  /^examples\/\w+\/(index\.html|vite\.config\.ts)$/.test(path) ||
+  /^examples\/\w+\/(index\.html|vite\.config\.ts|server\/rules\.test\.ts)$/.test(path) ||
   /^integrations\/(bindings\/(react|vue)|level\/entry)\.ts$/.test(path) ||
   /^integrations\/devtools\/(entry|production|inspect-page)\.ts$/.test(path) ||
   path === 'platform/node/pool-thread.ts' ||

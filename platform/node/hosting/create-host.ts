@@ -14,7 +14,7 @@ import { CellOfThree } from '../../../src/host/cell/cell.ts'
 import { HostCore } from '../../../src/host/host.ts'
 import { hostKeysOf } from '../../../src/host/host-keys.ts'
 import { useAs } from '../../../src/host/local-user.ts'
-import type { HostPlatform } from '../../../src/host/ports.ts'
+import type { HostDisk, HostPlatform } from '../../../src/host/ports.ts'
 import { checkedLimits, hostLimitsDefault, roomLimitsDefault } from '../../../src/host/room-options.ts'
 import { roomTimers } from '../../../src/host/room-timers.ts'
 import type {
@@ -28,7 +28,7 @@ import type {
   VerifyBackupOptions,
 } from '../../../src/host/types.ts'
 import { openLocalCore } from '../../../src/local/local-core.ts'
-import type { Platform } from '../../../src/platform.ts'
+import type { Clock, Platform } from '../../../src/platform.ts'
 import { CacheBudget } from '../../../src/storage/buffer-pool/cache-budget.ts'
 import { memberWarnings } from '../../../src/sync/rules/member-warnings.ts'
 import { checkedRules, type Rules } from '../../../src/sync/rules/rules.ts'
@@ -243,7 +243,7 @@ export async function createHost(options: HostOptions): Promise<Host> {
   return Object.defineProperty(host, inspect.custom, { value: () => `Host ${inspect(dir)}` })
 }
 
-function reportTo(onError: HostOptions['onError']): (error: unknown, room: string | undefined) => void {
+export function reportTo(onError: HostOptions['onError']): (error: unknown, room: string | undefined) => void {
   if (onError !== undefined && typeof onError !== 'function')
     throw invalid(`onError must be a function, not ${shown(onError)}`)
   return (error, room) => {
@@ -257,32 +257,35 @@ function unlinked(): never {
   throw invalid('this room has no links to other peers')
 }
 
-const alone: Platform = {
+const alone: Omit<Platform, 'clock'> = {
   kind: 'node',
-  clock: nodeClock,
   random: nodeRandom,
   transport: { connect: unlinked, adopt: unlinked, assertAdoptable: unlinked, close() {} },
   foundingLock: undefined,
   webAssembly: nodeWebAssembly,
 }
 
-export function platformIn(dir: string, memoryBytes: number): HostPlatform {
-  const disk = hostDiskIn(dir)
+export const platformIn = (dir: string, memoryBytes: number): HostPlatform => ({
+  ...platformOn(hostDiskIn(dir), memoryBytes, nodeClock),
+  spool: openFileSpool,
+})
+
+export function platformOn(disk: HostDisk, memoryBytes: number, clock: Clock): HostPlatform {
+  const platform = { ...alone, clock }
   // The remaining twelfth is for the filters of leaves, which take up to an eighth of a page cache.
   const cacheBudget = new CacheBudget((memoryBytes * 2) / 3)
   const commitBudget = new CommitBudget(memoryBytes / 4)
   // One busy room may have as much as a database that is alone, if the others leave it that.
   const cacheBytes = cacheBytesOf()
   return {
-    clock: nodeClock,
+    clock,
     random: nodeRandom,
     nextTurn,
     disk,
     commitBudget,
-    spool: openFileSpool,
     openCore: (name, directory, options) =>
       openLocalCore({
-        platform: alone,
+        platform,
         directory,
         storageKind: disk.pathOf(name),
         cacheBytes,

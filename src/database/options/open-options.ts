@@ -178,7 +178,7 @@ function assertHosted(cluster: HostedOptions): void {
   flag(create, 'create')
 }
 
-function assertFunctions(given: object, what: string): void {
+export function assertFunctions(given: object, what: string): void {
   for (const [name, one] of Object.entries(record(given, what)))
     if (typeof one !== 'function') throw invalid(`${what}.${name} must be a function, not ${shown(one)}`)
 }

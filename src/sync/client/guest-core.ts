@@ -111,6 +111,12 @@ export class GuestCore implements Backend {
     return this.replicaDriver.open()
   }
 
+  /** Ends the pause between two attempts. Resolves when online, and rejects with a refusal. */
+  connectNow(): Promise<void> {
+    this.link.dispatch({ type: 'connectNow' })
+    return this.link.ready(callMs)
+  }
+
   /** A room that had this address before, if a replica tells of one. */
   get formerRoom(): string | undefined {
     return this.replicaDriver.replica?.stored.state.head?.formerRoom

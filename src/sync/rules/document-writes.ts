@@ -28,6 +28,7 @@ import { isCatalog, isRow } from '../protocol/rows.ts'
 import type { Found } from './conditions.ts'
 import type { HostDocuments } from './host-documents.ts'
 import type { ReadRights } from './read-rights.ts'
+import { RuleCrash } from './rule-crash.ts'
 import type { Change } from './rules.ts'
 
 /** The part of a transaction's collection that this needs, for documents of any type. */
@@ -231,7 +232,7 @@ export class DocumentWrites {
       return refusal('INVALID_KEY', `the ${key} of this document is not that of its row`)
     } catch (error) {
       if (isAboutDocument(error)) return new ForGuest(error)
-      this.host.report(new Error(`the schema of "${name}" has failed`, { cause: error }))
+      this.host.report(new RuleCrash(`the schema of "${name}" has failed`, error))
       return refusal('VALIDATION', `the schema of "${name}" has failed on this document`)
     }
   }

@@ -12,6 +12,7 @@ import { ForGuest, isTransient } from '../protocol/errors.ts'
 import { inTime } from './in-time.ts'
 import { ReadRights } from './read-rights.ts'
 import { failedRights, noRights, type ReadRuleHost, unknownRights } from './read-rule.ts'
+import { RuleCrash } from './rule-crash.ts'
 import { RuleReader } from './rule-reader.ts'
 
 export class PresenceRights extends ReadRights {
@@ -46,7 +47,7 @@ export class PresenceRule {
       return this.rightsOf(who, await inTime(clock, limits.ruleMs, 'the rule "presence"', ask))
     } catch (error) {
       const isLate = error instanceof ForGuest
-      if (!isRetry) report(isLate ? error : new Error('the rule "presence" has failed', { cause: error }))
+      if (!isRetry) report(isLate ? error : new RuleCrash('the rule "presence" has failed', error, who.id))
       return isLate || isTransient(error) ? unknownRights : failedRights
     }
   }

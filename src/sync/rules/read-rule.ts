@@ -12,6 +12,7 @@ import type { HostDocuments } from './host-documents.ts'
 import { inTime } from './in-time.ts'
 import { MemberRights } from './member-rights.ts'
 import { ReadRights } from './read-rights.ts'
+import { RuleCrash } from './rule-crash.ts'
 import { type CollectionsIn, RuleReader } from './rule-reader.ts'
 import type { RulesHost } from './rules.ts'
 
@@ -86,7 +87,7 @@ export class ReadRule {
     } catch (error) {
       rethrowDamage(error)
       const isLate = error instanceof ForGuest
-      if (!isRetry) report(isLate ? error : new Error('the rule "read" has failed', { cause: error }))
+      if (!isRetry) report(isLate ? error : new RuleCrash('the rule "read" has failed', error, who.id))
       return isLate || isTransient(error) ? unknownRights : failedRights
     }
   }
@@ -119,7 +120,7 @@ export class ReadRule {
     } catch (error) {
       if (isTransient(error) || isPermanentDamage(error)) throw error
       if (!isRetry)
-        report(error instanceof ForGuest ? error : new Error('the rule "access" has failed', { cause: error }))
+        report(error instanceof ForGuest ? error : new RuleCrash('the rule "access" has failed', error, who.id))
       throw error instanceof ForGuest ? error : accessUnknown()
     }
   }

@@ -19,6 +19,7 @@ import { ForGuest, isTransient, withReason } from '../protocol/errors.ts'
 import type { DocumentWrites } from './document-writes.ts'
 import { inTime } from './in-time.ts'
 import type { ReadRights } from './read-rights.ts'
+import { RuleCrash } from './rule-crash.ts'
 import { RuleReader } from './rule-reader.ts'
 import { type Change, prefixBytes, type RuleRead, type RulesHost, type WriteRule } from './rules.ts'
 
@@ -181,7 +182,7 @@ export class WriteRules {
       this.host.report(error)
       throw error
     }
-    this.host.report(new Error(`the rule "${name}" has thrown`, { cause: error }))
+    this.host.report(new RuleCrash(`the rule "${name}" has thrown`, error))
     return failed
   }
 }

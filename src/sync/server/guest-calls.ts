@@ -17,6 +17,7 @@ import { codeOf, ownMessageOf, refusalOf, refusedBy } from '../../drafts/refusal
 import { ForGuest, withReason } from '../protocol/errors.ts'
 import type { CallRequest } from '../protocol/requests.ts'
 import { inTime } from '../rules/in-time.ts'
+import { RuleCrash } from '../rules/rule-crash.ts'
 import type { RulesHost } from '../rules/rules.ts'
 import type { PageFields } from './page-fields.ts'
 import { tellsOfSystem } from './system-errors.ts'
@@ -122,7 +123,7 @@ export class GuestCalls {
     if (reason === undefined) return undefined
     const isBug = tellsOfSystem(error, reason)
     if (!isBug) return new ForGuest(withReason(refusedBy(codeOf(error), reason), ownMessageOf(error)))
-    this.host.report(new Error(`the function "${name}" has failed`, { cause: error }))
+    this.host.report(new RuleCrash(`the function "${name}" has failed`, error))
     return new ForGuest(new HarmonyError('REFUSED', `${name} has failed`))
   }
 }

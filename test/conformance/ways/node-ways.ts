@@ -3,6 +3,7 @@
 import { createWeakValues } from '../../../platform/memory/weak-values.ts'
 import { open } from '../../../platform/node/entry.ts'
 import { nodeClock } from '../../../platform/node/host.ts'
+import { testHost } from '../../../platform/node/hosting/entry.ts'
 import { simulate } from '../../../platform/simulation/entry.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
 import { shareDecodedBlobs } from '../../../src/core/encoding/blobs.ts'
@@ -124,6 +125,20 @@ async function asGuestOfUse(app = tasksApp): Promise<Way> {
   })
 }
 
+async function asMemberOfTest(app = tasksApp): Promise<Way> {
+  const { held, holdingDrafts } = heldDrafts()
+  const test = await testHost(appRules('member', held, app))
+  const db = (await test.as('app:ada', { mutators: app.mutators })) as unknown as App
+  const elsewhere = test.db as unknown as App
+  return { name: 'member of a test host', db, elsewhere, ...inRealTime, holdingDrafts, close: test.close }
+}
+
+/** Users in the host's own process. */
+export const localWays = {
+  'guest of host.use': asGuestOfUse,
+  'member of a test host': asMemberOfTest,
+} satisfies Partial<Record<WayName, () => Promise<Way>>>
+
 export const nodeWays = {
   Node: inNode,
   follower: onFollower,
@@ -132,7 +147,6 @@ export const nodeWays = {
   'hosted room': inHostedRoom,
   guest: (app = tasksApp) => asGuest('guest', 'wide', app),
   'guest of a host': asGuestOfHost,
-  'guest of host.use': asGuestOfUse,
   'member with a login': (app = tasksApp) => asGuest('member with a login', 'member', app),
   'guest with narrow rights': (app = tasksApp) => asGuest('guest with narrow rights', 'narrow', app),
 } satisfies Partial<Record<WayName, () => Promise<Way>>>

@@ -57,6 +57,8 @@ export const ways = {
   guest,
   'guest of a host': guest,
   'guest of host.use': guest,
+  // It has no replica.
+  'member of a test host': guest,
   'member with a login': member,
   'member in a second tab': member,
   'guest with narrow rights': { ...guest, 'all keys': 'FORBIDDEN', 'all documents': 'FORBIDDEN' },
