@@ -74,6 +74,8 @@ export default { plugins: [sveltekit()] }
 export const next: App = {
   packages: ['next@16.5.2', 'react@19.3.1', 'react-dom@19.3.1'],
   files: {
+    // By default, a build asks the public registry for advisories.
+    'next.config.mjs': 'export default { experimental: { agentUpgrade: false } }\n',
     'app/layout.js': `
 export default function Layout({ children }) {
   return <html lang="en"><body>{children}</body></html>
