@@ -13,7 +13,7 @@ const nodeMin = [20, 19]
  * Ends the process if the installation fails. npm has printed the reason.
  * @param root The folder of a package, with a final slash.
  */
-export function installPackages(root = repository) {
+export function installPackages(root = repository, env = process.env) {
   const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
   if (major < nodeMin[0] || (major === nodeMin[0] && minor < nodeMin[1])) {
     console.error(`HarmonyDB needs Node ${nodeMin.join('.')} or newer; this is ${process.version}`)
@@ -23,6 +23,7 @@ export function installPackages(root = repository) {
   console.log('installing packages (npm ci)')
   const { status, error } = spawnSync('npm', ['ci', '--include=dev', '--no-audit', '--no-fund', '--loglevel=error'], {
     cwd: root,
+    env,
     stdio: 'inherit',
     shell: process.platform === 'win32',
   })

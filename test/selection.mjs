@@ -3,7 +3,7 @@
  * (`tiers.mjs`) and by area (`areas.mjs`).
  */
 import { readdirSync } from 'node:fs'
-import { sep } from 'node:path'
+import { join } from 'node:path'
 import { areas } from './areas.mjs'
 import { split } from './tiers.mjs'
 
@@ -32,10 +32,18 @@ export const projects = Object.keys(paths)
 
 export const tiers = ['basic', 'extended']
 
+/**
+ * It enters no `node_modules`, which is large, and which another test may be installing.
+ * @returns {string[]}
+ */
+const filesBelow = folder =>
+  readdirSync(join(import.meta.dirname, folder), { withFileTypes: true })
+    .filter(({ name }) => name !== 'node_modules')
+    .flatMap(entry => (entry.isDirectory() ? filesBelow(`${folder}${entry.name}/`) : `${folder}${entry.name}`))
+
 /** Every test file, as a path below `test/`. */
-export const testFiles = readdirSync(import.meta.dirname, { recursive: true, encoding: 'utf8' })
-  .map(path => path.replaceAll(sep, '/'))
-  .filter(path => /\.(test|spec)\.[cm]?[jt]sx?$/.test(path) && !path.includes('node_modules/'))
+export const testFiles = filesBelow('')
+  .filter(path => /\.(test|spec)\.[cm]?[jt]sx?$/.test(path))
   .sort()
 
 /** @param {string} list */

@@ -98,7 +98,7 @@ export interface Line {
   stop(): void
 }
 
-export async function qualityOf(app: App): Promise<Line> {
+export async function qualityOf(app: Pick<App, 'port'>): Promise<Line> {
   const sockets = new Set<Socket>()
   let isCut = false
   const server = createServer({ noDelay: true }, near => {

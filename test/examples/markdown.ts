@@ -13,6 +13,8 @@
  *   sh serves    the same; the last command runs until it is stopped
  *   sh beside    in the directory of the page's first `sh serves` block, while that runs
  *   tsx          is compiled, and not run
+ *   js recipe    a file of the app under its heading; also `jsx`, `svelte` and `html`
+ *   sh recipe    installs, builds and serves that app
  *
  * A comment behind a `console.log(…)` is what it prints.
  */
@@ -33,6 +35,7 @@ export interface Example {
 const kinds = new Set([
   ...['ts', 'ts tab', 'ts tabs', 'ts guest', 'ts guide', 'ts file', 'tsx'],
   ...['html file', 'sh', 'sh serves', 'sh beside'],
+  ...['js recipe', 'jsx recipe', 'svelte recipe', 'html recipe', 'sh recipe'],
 ])
 /** Blocks that show text, and are not run. */
 const texts = new Set(['', 'http', 'text', 'json', 'nginx'])
@@ -68,6 +71,9 @@ export function readExamples(...wanted: readonly string[]): Example[] {
     .flatMap(page => examplesIn(page, readFileSync(`${root}${page}`, 'utf8')))
     .filter(({ kind }) => wanted.includes(kind))
 }
+
+/** The path that the comment in the first line of a file names. */
+export const pathOf = ({ text }: Example): string => /^(?:\/\/|<!--) (\S+)/.exec(text)![1]!
 
 export const asJavaScript = (text: string): string =>
   ts.transpileModule(text, {

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { type Example, readExamples, root } from './markdown.ts'
+import { type Example, pathOf, readExamples, root } from './markdown.ts'
 
 export function installNpx(project: string): void {
   mkdirSync(join(project, 'bin'))
@@ -31,7 +31,7 @@ export async function startServing({ place, text }: Example, project: string, cw
   if (cwd !== project) symlinkSync(join(project, 'node_modules'), join(cwd, 'node_modules'), 'junction')
   const page = place.replace(/\d+$/, '')
   for (const file of readExamples('ts file', 'html file').filter(one => one.place.startsWith(page))) {
-    const path = join(cwd, /^(?:\/\/|<!--) (\S+)/.exec(file.text)![1]!)
+    const path = join(cwd, pathOf(file))
     mkdirSync(dirname(path), { recursive: true })
     writeFileSync(path, file.text)
   }

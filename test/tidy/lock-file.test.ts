@@ -33,8 +33,8 @@ function missing(packages: Packages): string[] {
   return found
 }
 
-it('the lock file has the packages for every operating system', () => {
-  const { packages } = JSON.parse(readFileSync(`${root}package-lock.json`, 'utf8')) as { packages: Packages }
+it.each(['package-lock.json', 'test/apps/recipes/package-lock.json'])('%s has the packages for every system', path => {
+  const { packages } = JSON.parse(readFileSync(`${root}${path}`, 'utf8')) as { packages: Packages }
   expect(Object.keys(packages).length).toBeGreaterThan(100)
   expect(missing(packages)).toEqual([])
 })
