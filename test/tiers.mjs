@@ -29,7 +29,10 @@ export const split = {
       rtc-adoption rtc-own-stack runtimes serve-app-errors signaling-attack threads vite writers
       cli-serve host-rebuild operating member-histories readers released-sync released-words import-documents`,
   },
-  unit: { extended: 'database/contended-keys life/exploration storage/page-store-damage storage/shared-writer' },
+  unit: {
+    extended:
+      'collections/many database/contended-keys life/exploration storage/page-store-damage storage/shared-writer',
+  },
   conformance: { extended: 'database-local database-space queries/queries ways/local ways/mutations ways/ways' },
   package: { extended: 'bundlers examples git-url image linked rule-types' },
   browser: { basic: 'built-worker conformance hosted live offline' },

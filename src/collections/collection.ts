@@ -11,6 +11,7 @@ import { timeoutClock } from '../core/timeout-clock.ts'
 import { unlessAborted } from '../database/abort.ts'
 import { EntriesReader, readFrom } from '../database/reader.ts'
 import { CoreStateReader } from '../database/snapshot.ts'
+import type { DefaultsIn } from './defaults.ts'
 import type { Definition } from './definitions.ts'
 import { deleteOf, type Edit, insertOf, putOf, updateOf } from './edits.ts'
 import { type Include, includesOf, partsOf, splitOptions } from './include.ts'
@@ -115,22 +116,22 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
 
   /** @throws VALIDATION, EXISTS, UNIQUE (with `issues`), and as `Database.put`. */
   insert(document: unknown, options?: DocumentWriteOptions): Promise<Written> {
-    return this.write(options, key => insertOf(this.definition, document, this.space.defaultsFor(key)))
+    return this.write(options, defaults => insertOf(this.definition, document, defaults))
   }
 
   /** @throws VALIDATION, UNIQUE, and as `Database.put`. */
   put(document: unknown, options?: DocumentWriteOptions): Promise<Written> {
-    return this.write(options, key => putOf(this.definition, document, this.space.defaultsFor(key)))
+    return this.write(options, defaults => putOf(this.definition, document, defaults))
   }
 
   /** @throws As `insert`, without storing any of them. */
   insertMany(documents: unknown, options?: DocumentWriteOptions): Promise<Written[]> {
-    return this.write(options, key => manyOf('insertMany', this.definition, documents, this.space.defaultsFor(key)))
+    return this.write(options, defaults => manyOf('insertMany', this.definition, documents, defaults))
   }
 
   /** @throws As `put`, without storing any of them. */
   putMany(documents: unknown, options?: DocumentWriteOptions): Promise<Written[]> {
-    return this.write(options, key => manyOf('putMany', this.definition, documents, this.space.defaultsFor(key)))
+    return this.write(options, defaults => manyOf('putMany', this.definition, documents, defaults))
   }
 
   /** @throws ABSENT, VALIDATION, UNIQUE, what the function throws, and as `Database.put`. */
@@ -267,7 +268,7 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
 
   private async write<T extends Written | Written[]>(
     options: DocumentWriteOptions | undefined,
-    editOf: (idempotencyKey: string | undefined) => Soon<Edit | ManyEdits>,
+    editOf: (defaults: DefaultsIn | undefined) => Soon<Edit | ManyEdits>,
   ): Promise<T> {
     const { space, definition } = this
     this.reader.assertOpen()
@@ -278,7 +279,8 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
       allowsForSize: given.timeoutMs === undefined,
       signal: signalOf(given),
     }
-    const writing = space.order.add(space, definition, editOf(limits.idempotencyKey), limits)
+    const add = (defaults?: DefaultsIn) => space.order.add(space, definition, editOf(defaults), limits)
+    const writing = limits.idempotencyKey === undefined ? add() : space.withDefaults(limits.idempotencyKey, add)
     return space.noticed(definition.name, writing as Promise<T>)
   }
 }

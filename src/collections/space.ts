@@ -8,11 +8,11 @@ import { readOptions, timeoutMsDefault, transferMs } from '../core/options.ts'
 import { timeoutClock } from '../core/timeout-clock.ts'
 import type { SpaceAccess } from '../database/collection-layer.ts'
 import { writeVisibly } from '../database/live-query-registry.ts'
-import { TransactionDefaults } from '../database/transaction/defaults.ts'
 import type { RangeCheck } from '../shard/state-machine/command.ts'
 import { hasFound } from '../shard/versioned.ts'
 import { Background } from './background.ts'
 import { IndexBuilder } from './builder.ts'
+import { CallDefaults } from './call-defaults.ts'
 import { emptyCatalog } from './catalog.ts'
 import { heldPauseMs, type PlannedWrite } from './change.ts'
 import type { DefaultsIn } from './defaults.ts'
@@ -26,7 +26,6 @@ import { UniqueClaims } from './unique-claims.ts'
 import type { WriteTarget } from './write.ts'
 import type { WriteOrder } from './write-order.ts'
 
-const defaultsKept = 256
 const background = { idempotencyKey: undefined, timeoutMs: timeoutMsDefault, allowsForSize: true }
 
 interface Writing {
@@ -55,8 +54,7 @@ export class CollectionSpace {
   /** Undefined for guests and previews. */
   readonly totals: TotalsKeeper | undefined
   private readonly survey: Survey
-  /** The defaults of the latest calls with idempotency keys, by key. */
-  private readonly defaults = new Map<string, TransactionDefaults>()
+  private readonly defaults = new CallDefaults()
   private readonly builder: IndexBuilder
   private readonly onEvent: (event: DatabaseEvent) => void
   /** Collections whose schema is newer than this code. */
@@ -112,15 +110,14 @@ export class CollectionSpace {
   }
 
   /** A call that is repeated with its idempotency key gets the defaults of the first one. */
-  defaultsFor(idempotencyKey: string | undefined): DefaultsIn | undefined {
-    if (idempotencyKey === undefined) return undefined
-    const defaults = new TransactionDefaults()
-    defaults.earlier = this.defaults.get(idempotencyKey)?.made() ?? []
-    this.defaults.set(idempotencyKey, defaults)
-    const [oldest] = this.defaults.keys()
-    if (this.defaults.size > defaultsKept) this.defaults.delete(oldest!)
-    // A guest may not be allowed to read what it has stored.
-    return { defaults, space: this.name, mayRepeat: !this.isGuest }
+  async withDefaults<T>(idempotencyKey: string, call: (defaults: DefaultsIn) => Promise<T>): Promise<T> {
+    const defaults = this.defaults.begin(idempotencyKey)
+    try {
+      // A guest may not be allowed to read what it has stored.
+      return await call({ defaults, space: this.name, mayRepeat: !this.isGuest })
+    } finally {
+      this.defaults.end(idempotencyKey, defaults)
+    }
   }
 
   /** A transaction has read this catalog. An app may do all its work in transactions. */

@@ -1,4 +1,6 @@
 /** K17: `insertMany` and `putMany` beside the single calls, and what only they have. */
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import fc from 'fast-check'
 import { afterEach, describe, expect, it } from 'vitest'
 import { z } from 'zod'
@@ -99,6 +101,10 @@ async function empty(checked = schema) {
 
 const starts = {
   'a new collection': () => empty(),
+  'indexes whose entries no two documents share': async () => {
+    const { seen, open } = await watched()
+    return { seen, space: open({ people: collection({ ...bounded, indexes: { days: ['days'] }, references: {} }) }) }
+  },
   'an asynchronous schema': () => empty(schema.refine(async () => true)),
   'indexes that are being built': () => upgraded(1),
   'a migration': () => upgraded(2),
@@ -112,7 +118,7 @@ const changesOf = ({ ops, additions = [] }: CoreWrite): string[] =>
 
 it.each(Object.entries(starts))('results, errors and commits equal those of single calls: %s', async (_, start) => {
   const run = async (calls: readonly Call[], way: 'single' | 'many' | 'halves') => {
-    const { seen, space } = (await start()) as Awaited<ReturnType<typeof upgraded>>
+    const { seen, space } = (await start()) as unknown as Awaited<ReturnType<typeof upgraded>>
     const story: unknown[] = []
     for (const { verb, list } of calls) {
       seen.commits.length = 0
@@ -180,6 +186,39 @@ it.each(['insertMany', 'putMany'] as const)('a repeated %s returns the first def
   }
   const write = () => open(drawing).collections.people[verb](upTo(3), { idempotencyKey: verb })
   expect(await write()).toEqual(await write())
+})
+
+describe('K9 calls with an idempotency key', () => {
+  it.each(['insertMany', 'putMany'] as const)('retain no input of %s', async verb => {
+    setFlagsFromString('--expose-gc')
+    const collect = runInNewContext('gc') as () => void
+    const { people } = (await watched()).open(plain).collections
+    const write = async () => {
+      // Copies of the input share a function, and the schema strips it.
+      const marker = () => {}
+      const list = [
+        { id: 1, marker },
+        { id: 2, days: 2, marker },
+      ]
+      await people[verb](list, { idempotencyKey: verb })
+      return new WeakRef(marker)
+    }
+    const marker = await write()
+    await new Promise(resolve => setTimeout(resolve))
+    collect()
+    expect(marker.deref()).toBeUndefined()
+    expect(await people.count()).toBe(2)
+  })
+
+  it('keep the ids that the schema has drawn, during the first call and after it', async () => {
+    const drawing = collection({ schema: schema.extend({ id: z.number().default(Math.random) }), key: 'id' })
+    const { people } = (await watched()).open({ people: drawing }).collections
+    await people.insert({ id: -1 })
+    const write = () => people.insertMany([{}, {}, { text: 'other' }], { idempotencyKey: 'three' })
+    const [first, meanwhile] = await Promise.all([write(), write()])
+    expect([meanwhile, await write(), await write()]).toEqual([first, first, first])
+    expect(await people.count()).toBe(4)
+  })
 })
 
 it('of two databases that write one unique value at once, one stores nothing', async () => {
