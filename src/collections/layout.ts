@@ -165,11 +165,28 @@ export function entryKeys(index: Layout, document: Fields, id: Uint8Array, term 
  */
 export function assertEntriesFit(index: Columns, document: Fields, id: Uint8Array): void {
   if (index.words) headsOf({ ...index, number: 0 }, document, id, wordsIn(document, index.words, true).length)
-  else for (const row of rowsIn(index, document)) encodeEntry(index, row, id)
+  else if (!isSureToFit(index, document, id)) for (const row of rowsIn(index, document)) encodeEntry(index, row, id)
 }
 
-const columnKeys = (index: Layout, document: Fields, id: Uint8Array): readonly Uint8Array[] =>
-  distinct(rowsIn(index, document).map(row => keyIn(index.number, scratch, encodeEntry(index, row, id))))
+/** Most columns have numbers or short texts. Their entry need not be encoded a second time. */
+function isSureToFit({ on, fold }: Columns, document: Fields, id: Uint8Array): boolean {
+  let bytesMax = id.length
+  for (let i = 0; i < on.length; i++) {
+    const value = document[on[i]!]
+    if (typeof value === 'number' && !Number.isNaN(value)) bytesMax += 9
+    else if (typeof value === 'string' && !fold) bytesMax += 3 * value.length + 2
+    else return false
+  }
+  return bytesMax <= scratch.length
+}
+
+function columnKeys(index: Layout, document: Fields, id: Uint8Array): readonly Uint8Array[] {
+  const rows = rowsIn(index, document)
+  return rows.length === 1 ? [entryOf(index, rows[0]!, id)] : distinct(rows.map(row => entryOf(index, row, id)))
+}
+
+const entryOf = (index: Layout, row: readonly unknown[], id: Uint8Array): Uint8Array =>
+  keyIn(index.number, scratch, encodeEntry(index, row, id))
 
 /** An entry without its prefix is put together here: an array for each part would cost more. */
 const scratch = new Uint8Array(keyBytesMax - prefixBytes)

@@ -1,5 +1,6 @@
 /** The edits of `insertMany` and `putMany`, and errors that name one of their documents. */
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../base/errors.ts'
+import { keyText } from '../base/key-map.ts'
 import { batchOpsMax } from '../core/limits.ts'
 import { invalid, isArray, shown } from '../core/options.ts'
 import { tooMany } from '../database/reader.ts'
@@ -11,6 +12,8 @@ import type { Soon } from './validation.ts'
 export interface ManyEdits {
   readonly kind: 'insertMany' | 'putMany'
   readonly edits: readonly Edit[]
+  /** Their encoded ids, as text. */
+  readonly ids: ReadonlySet<string>
   /** As `Edit.mayDiffer`, for any of them. */
   readonly mayDiffer: boolean
 }
@@ -39,6 +42,7 @@ export function manyOf(
   const whole = (edits: readonly Edit[]): ManyEdits => ({
     kind,
     edits,
+    ids: new Set(edits.map(({ id }) => keyText(id))),
     mayDiffer: kind === 'insertMany' && defaults?.mayRepeat === true && defaults.defaults.made().length > 0,
   })
   return made.some(edit => edit instanceof Promise) ? allInOrder(made).then(whole) : whole(made as Edit[])

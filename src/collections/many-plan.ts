@@ -17,8 +17,8 @@ import { type ManyEdits, tooManyKeys } from './many-edits.ts'
 
 interface Changed {
   op: CoreOp
-  /** For an index entry: its owner before the write, or null. Undefined for other rows. */
-  readonly formerOwner: Uint8Array | null | undefined
+  /** Only for an index entry: its owner before the write, or null. */
+  readonly formerOwner: Uint8Array | null
 }
 
 export class ManyPlan {
@@ -26,8 +26,12 @@ export class ManyPlan {
   known: KnownCatalog
   /** Rows that have to be read before the plan is right. */
   readonly unseen: Uint8Array[] = []
+  readonly repeatsIds: boolean
   private readonly kind: ManyEdits['kind']
   private readonly read: KeyMap<SeenEntry>
+  private readonly entries: Changed[] = []
+  private readonly others: Changed[] = []
+  /** Both kinds. It stays empty if no document can meet the rows of another one. */
   private readonly changed = new KeyMap<Changed>()
   private readonly checks = new KeyMap<WriteCheck>()
   private readonly additions = new KeyMap<[Addition, ...Addition[]]>()
@@ -36,8 +40,9 @@ export class ManyPlan {
   private first: Planned | undefined
   private bytes = 0
 
-  constructor(kind: ManyEdits['kind'], known: KnownCatalog, read: KeyMap<SeenEntry>) {
+  constructor({ kind, ids, edits }: ManyEdits, known: KnownCatalog, read: KeyMap<SeenEntry>) {
     this.kind = kind
+    this.repeatsIds = ids.size < edits.length
     this.known = known
     this.read = read
   }
@@ -54,13 +59,14 @@ export class ManyPlan {
 
   /** Whether a later document has the id of this one of `rows`. */
   isReplaced(row: CoreOp): boolean {
-    return this.changed.get(row.key)!.op !== row
+    return this.repeatsIds && this.changed.get(row.key)!.op !== row
   }
 
   /** @throws TOO_LARGE */
   add(planned: Planned): void {
-    const { id, ops, entriesFrom } = planned
-    const { changed, checks, additions } = this
+    const { id, ops, entriesFrom, collection } = planned
+    const { entries, others, changed, checks, additions } = this
+    const mayMeet = this.repeatsIds || collection.indexes.some(({ unique, to }) => unique || to === collection.name)
     this.first ??= planned
     if (planned.creates) this.known = { ...this.known, catalog: planned.catalog }
     // The checks of the document that has changed a row cover what was there before.
@@ -72,23 +78,28 @@ export class ManyPlan {
       const earlier = changed.get(op.key)
       this.bytes += bytesOf(op) - (earlier === undefined ? 0 : bytesOf(earlier.op))
       if (earlier !== undefined) earlier.op = op
-      else changed.set(op.key, { op, formerOwner: i < entriesFrom ? undefined : op.type === 'put' ? null : id })
+      else {
+        const row = { op, formerOwner: op.type === 'put' ? null : id }
+        if (i < entriesFrom) others.push(row)
+        else entries.push(row)
+        if (mayMeet) changed.set(op.key, row)
+      }
     }
     this.rows.push(ops[entriesFrom - 1]!)
-    if (Math.max(changed.size + additions.size, checks.size) > batchOpsMax) throw tooManyKeys(this.kind)
+    if (Math.max(entries.length + others.length + additions.size, checks.size) > batchOpsMax)
+      throw tooManyKeys(this.kind)
     if (this.bytes > batchBytesMax) throw tooMany(`a call of ${this.kind} writes`, batchBytesMax, 'bytes')
   }
 
   /** @param isGuest The host repeats the documents in their order, and its rules see each. */
   write(isGuest: boolean): PlannedWrite {
     const { creates, level } = this.first!
-    const changed = this.changed.values
-    const rows = isGuest ? this.rows : changed.filter(one => one.formerOwner === undefined).map(({ op }) => op)
-    const entries = changed.filter(isChangedEntry)
+    const rows = isGuest ? this.rows : this.others.map(({ op }) => op)
+    const entries = this.entries.filter(isChangedEntry)
     return {
       ops: rows.concat(entries.map(({ op }) => op)),
       entriesFrom: rows.length,
-      formerOwners: entries.map(({ formerOwner }) => formerOwner ?? null),
+      formerOwners: entries.map(({ formerOwner }) => formerOwner),
       checks: this.checks.values,
       additions: this.additions.values.flat(),
       creates,
@@ -99,6 +110,5 @@ export class ManyPlan {
 
 /** K3: an entry that ends as it began is left out. */
 function isChangedEntry({ op, formerOwner }: Changed): boolean {
-  if (formerOwner === undefined) return false
   return op.type === 'put' ? formerOwner === null || !equalBytes(formerOwner, op.value) : formerOwner !== null
 }

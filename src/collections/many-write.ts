@@ -114,7 +114,7 @@ export class ManyWrite {
   private async decided(attempt: Attempt): Promise<Decided> {
     for (let unseen: readonly Uint8Array[] = []; ; ) {
       const state = await this.read(attempt, unseen)
-      const plan = new ManyPlan(this.many.kind, state.known, state.rows)
+      const plan = new ManyPlan(this.many, state.known, state.rows)
       try {
         const decided = await this.planned(attempt, state, plan)
         if (plan.unseen.length === 0) return decided
@@ -128,6 +128,7 @@ export class ManyWrite {
   private async planned(attempt: Attempt, state: State, plan: ManyPlan): Promise<Decided> {
     const { target, definition, call } = this
     const isInformed = attempt === 'informed'
+    const mayFind = isInformed || plan.repeatsIds
     let collection = collectionIn(state.known.catalog, definition.name)
     // Other code may have added an index that needs the tables.
     await loadTextRules(definition, collection)
@@ -137,7 +138,7 @@ export class ManyWrite {
     for (const { id, kind, decide } of this.many.edits) {
       let planned: Planned
       try {
-        const key = collection && keyIn(collection.number, id)
+        const key = collection && mayFind ? keyIn(collection.number, id) : undefined
         const stored = key && documentIn(isInformed ? plan.get(key) : plan.own(key))
         // An earlier document with this id may have Blobs that were not read yet.
         const filling = stored && filled(stored.bytes)
@@ -208,6 +209,7 @@ export class ManyWrite {
     const { target, definition, many } = this
     // The write has succeeded, even if this read does not.
     const { rows } = many.mayDiffer ? await this.read('informed', []).catch(() => state) : state
+    if (rows.size === 0 && !target.isGuest && !definition.recent?.isStarted) return documents
     const results: Fields[] = []
     for (const row of plan.rows) {
       const document = documents[results.length]!

@@ -183,7 +183,7 @@ class Lanes {
   }
 
   private async enterMany(call: Call, many: ManyEdits): Promise<void> {
-    const ids = new Set(many.edits.map(({ id }) => keyText(id)))
+    const { ids } = many
     const held: string[] = []
     for (const id of ids) {
       const waiting = this.lanes.get(id)
