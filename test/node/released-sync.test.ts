@@ -80,6 +80,23 @@ describe.each(builds.flatMap(page => builds.map(host => [page, host])))(
           .toMatchObject([{ reason: expect.stringContaining('missing') }])
       })
 
+    if (ofPage === current)
+      test.each(['member', 'guest'])('a %s stores many documents, or none if a rule refuses one', async name => {
+        const { user } = await start({
+          write: { cards: { collection: 'cards', allow: (_, { key }) => key[0] !== 'secret' } },
+        })
+        const { cards } = (await user(name)).collections
+        const card = (id: string, title = id) => ({ id, title, list: id, price: 1 })
+        await cards.insertMany([card('a'), card('b')])
+        await cards.putMany([card('a', 'spare'), card('b', 'a'), card('a', 'b')])
+        await expect(cards.insertMany([card('c'), card('a', 'd')])).rejects.toMatchObject({
+          code: 'EXISTS',
+          issues: [{ path: [1, 'id'] }],
+        })
+        await expect(cards.putMany([card('c'), card('secret')])).rejects.toMatchObject({ code: 'FORBIDDEN' })
+        expect(await cards.find()).toMatchObject([card('a', 'b'), card('b', 'a')])
+      })
+
     test('writes at once take effect once and in order around a refusal, also over a cut', async () => {
       const db = await (await start()).user('ada')
       for (const answers of [Infinity, 0, 1, 4]) {

@@ -1,5 +1,5 @@
 /** The seeds of the lifetime simulation that the tests run. */
-import { drawLifetimePlan, type EventKind, eventKinds, type LifetimePlan } from '../../tools/runs/lifetime/plan.ts'
+import { defaultKinds, drawLifetimePlan, type EventKind, type LifetimePlan } from '../../tools/runs/lifetime/plan.ts'
 import { seedsOf } from '../seeds.ts'
 
 /** Seeds with a meeting that few others have. */
@@ -62,9 +62,11 @@ const ofOperators: readonly EventKind[] = [
   'restore-rehearsed',
 ]
 
+const withPaste: readonly EventKind[] = ['paste', 'release', 'kill', 'line-cut', 'host-kill']
+
 /** With more kinds of events, these seeds would draw other plans. */
 function pinned(seeds: readonly number[], without: readonly EventKind[]) {
-  const events = eventKinds.filter(kind => !without.includes(kind))
+  const events = defaultKinds.filter(kind => !without.includes(kind))
   return (process.env.SEED === undefined ? seeds : []).map(seed => ({
     plan: drawLifetimePlan(seed, { events }),
     flags: `--seed ${seed} --events ${events}`,
@@ -77,6 +79,10 @@ export const lifetimePlans: readonly { readonly plan: LifetimePlan; readonly fla
   ...pinned(rareWithLogins, ofOperators),
   ...pinned(rareWithAll, []),
   ...seedsOf(40, 2000).map(seed => ({ plan: drawLifetimePlan(seed), flags: `--seed ${seed}` })),
+  ...seedsOf(6, 300).map(seed => ({
+    plan: drawLifetimePlan(seed, { events: withPaste }),
+    flags: `--seed ${seed} --events ${withPaste}`,
+  })),
   ...[...(process.env.SEED === undefined ? rareWithWitness : []), ...seedsOf(10, 1000)].map(seed => ({
     plan: drawLifetimePlan(seed, { setup: 'witness' }),
     flags: `--seed ${seed} --setup witness`,

@@ -22,6 +22,8 @@ interface Writes<Result> {
 }
 
 interface Documents extends Writes<Promise<unknown>> {
+  insertMany(documents: readonly Fields[]): Promise<unknown>
+  putMany(documents: readonly Fields[]): Promise<unknown>
   find(query?: object, options?: object): Promise<readonly Fields[]>
   live(query?: object): Live<readonly Fields[]>
   liveTotal(name: string): Live<number>
@@ -70,6 +72,19 @@ export function wholeNote(how: 'insert' | 'put', release: Release, edit: number,
   const columns = columnsOf(release)
   const note = { id, ...fieldsOf(columns, edit, id) }
   return { text: `${how} ${id}`, writes: valuesOf(columns, id, note), run: db => db.draft.notes[how](note) }
+}
+
+/** One edit, so a page that shows one of its notes has to show all. */
+export function manyNotes(release: Release, random: SeededRandom, edit: number): Typed {
+  const how = random.pick(['insertMany', 'putMany'] as const)
+  const columns = columnsOf(release)
+  const ids = [`n${edit}`, `m${edit}`, ...(how === 'putMany' ? [random.pick(sharedNotes), `n${edit}`] : [])]
+  const notes = ids.map(id => ({ id, ...fieldsOf(columns, edit, id) }))
+  return {
+    text: `${how} ${ids.join(', ')}`,
+    writes: Object.assign({}, ...notes.map(note => valuesOf(columns, note.id, note))),
+    run: db => db.collections.notes[how](notes),
+  }
 }
 
 export function drawEdit(typist: Typist, edit: number): Typed {

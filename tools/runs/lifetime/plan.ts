@@ -15,6 +15,7 @@ const hosted = ['host', 'cell'] as const
 /** The set-ups in which each kind of event can happen. `events.ts` says what it does. */
 const kinds = {
   type: setups,
+  paste: setups,
   withdraw: setups,
   'weeks-pass': setups,
 
@@ -82,6 +83,9 @@ const kinds = {
 export type EventKind = keyof typeof kinds
 export const eventKinds = Object.keys(kinds) as readonly EventKind[]
 
+/** A seed that has found a fault must keep its plan, so `paste` happens only if it is named. */
+export const defaultKinds = eventKinds.filter(kind => kind !== 'paste')
+
 export const deviceNames = ['ada', 'bob', 'cy'] as const
 
 export interface LifeEvent {
@@ -105,7 +109,7 @@ export interface LifetimePlan {
 export interface LifetimeShape {
   /** Default: the seed draws one without a witness. */
   readonly setup?: Setup | undefined
-  /** Default: all. */
+  /** Default: `defaultKinds`. */
   readonly events?: readonly EventKind[] | undefined
   readonly durationMs?: number | undefined
 }
@@ -120,7 +124,7 @@ export function drawLifetimePlan(seed: number, shape: LifetimeShape = {}): Lifet
   const random = seededRandom(`lifetime ${seed}`)
   const drawn = random.pick(setups.flatMap(one => Array<Setup>(shares[one]).fill(one)))
   const { setup = drawn, events, durationMs = setup === 'witness' ? 15_000 : 25_000 } = shape
-  const possible = (events ?? eventKinds).filter(kind => kinds[kind].some(one => one === setup))
+  const possible = (events ?? defaultKinds).filter(kind => kinds[kind].some(one => one === setup))
   const common = possible.filter(kind => everyday.includes(kind) && random.chance(0.6))
   const chosen = [...common, ...random.shuffle(possible).slice(0, random.between(2, 6))]
   if (setup === 'witness') chosen.push(...random.shuffle(possible.filter(kind => kinds[kind].length === 1)).slice(0, 2))

@@ -1,6 +1,6 @@
 /** Events of the app: what its users type, and what its developers release or roll back. */
 import { dayMs } from '../../hosts/bucket.ts'
-import { drawEdit, wholeNote } from '../app.ts'
+import { drawEdit, manyNotes, wholeNote } from '../app.ts'
 import type { Page } from '../page.ts'
 import { derivedBy, needsVersion, type Release } from '../releases.ts'
 import { type Events, occupy, type Scene } from './scene.ts'
@@ -56,6 +56,10 @@ function rollBack(scene: Scene): Promise<void> | undefined {
 
 export const appEvents = {
   type,
+  paste(scene) {
+    const page = pageOf(scene)
+    if (!scene.device.isApart) page?.type(edit => manyNotes(page.viewer.release, scene.random, edit))
+  },
   withdraw(scene) {
     const page = pageOf(scene)
     if (page !== undefined && page.waiting.length > 0) page.withdraw(scene.random.pick(page.waiting))
