@@ -267,6 +267,19 @@ test('case 8: the promise to a silent leader ends, although its socket is open',
   await w.until(phone, { role: 'leader' }, 4000)
 })
 
+test('a large write takes one entry, although the witness keeps the line of the leader busy', async () => {
+  const w = await witnessWorld('busy line')
+  const writers = [await w.join('phone'), await w.join('tablet')]
+  for (const { db } of writers) await w.run(db.put('note', 'tea'))
+  await w.cluster.advance(5000)
+  for (const { name } of [w.laptop, ...writers]) w.cluster.shape(name, { roundTripMs: 20, bytesPerMs: 30 })
+  const before = replicaOf(w.laptop).status().lastIndex
+  const photo = randomBytes(w.cluster.world.random('photo'), 600_000)
+  await w.cluster.run(Promise.all(writers.map(({ db, name }) => db.put(name, photo))), 300_000)
+  await w.cluster.advance(30_000)
+  expect(replicaOf(w.laptop).status().lastIndex).toBe(before + writers.length)
+})
+
 /** The snapshot takes 80 seconds on this line. */
 const keys = isDeep ? 500 : 24
 const line = { roundTripMs: 200, bytesPerMs: keys * 1.25 }

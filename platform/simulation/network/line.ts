@@ -2,8 +2,8 @@
  * The line between one process and the internet: its round trip, its loss, and its bandwidth in
  * each direction. A message crosses the line of its sender, and then that of its receiver.
  *
- * - Messages that exceed the bandwidth wait in a queue. The links of the process take turns, as TCP
- *   connections do. Both lanes of one link share a place in that order, as on one socket.
+ * - Messages that exceed the bandwidth wait in a queue. Busy links get equal shares of the bytes,
+ *   as TCP connections do. Both lanes of one link have one share, as on one socket.
  * - A lost packet is sent again by the transport. So loss delays a message, and all later ones on
  *   its lane, by a round trip and a timeout. That time doubles if the packet is lost again.
  */
@@ -44,12 +44,16 @@ export function assertLine(options: LineOptions): void {
 }
 
 interface Waiting {
+  /** The value of `servedBytes` at which it has passed. */
+  readonly finish: number
   readonly bytes: number
   readonly passed: () => void
 }
 
-/** One direction of a line. */
+/** One direction of a line, with self-clocked fair queueing. */
 class Queue {
+  /** What a link that was always busy would have sent by now. */
+  private servedBytes = 0
   private readonly scheduler: Scheduler
   private readonly line: Line
   /** By link, in the order of their turns. */
@@ -64,7 +68,7 @@ class Queue {
     const isIdle = this.waiting.size === 0
     if (isIdle && this.line.options.bytesPerMs === undefined) return passed()
     const ofLink = this.waiting.get(link) ?? []
-    ofLink.push({ bytes, passed })
+    ofLink.push({ bytes, passed, finish: (ofLink.at(-1)?.finish ?? this.servedBytes) + bytes })
     this.waiting.set(link, ofLink)
     if (isIdle) this.serve()
   }
@@ -75,10 +79,11 @@ class Queue {
   }
 
   private serve(): void {
-    const [next] = this.waiting
+    const [next] = [...this.waiting].sort(([, a], [, b]) => a[0]!.finish - b[0]!.finish)
     if (next === undefined) return
     const [link, ofLink] = next
-    const { bytes, passed } = ofLink[0]!
+    const { bytes, passed, finish } = ofLink[0]!
+    this.servedBytes = finish
     this.scheduler.after(bytes / (this.line.options.bytesPerMs ?? Number.POSITIVE_INFINITY), 'line', () => {
       ofLink.shift()
       this.waiting.delete(link)

@@ -30,6 +30,14 @@ it('the links of a process share its bandwidth, and take turns', () => {
   expect(all()).toEqual(['bc 0', 'ba 5', 'ab 10', 'ac 20', 'ab 30', 'ab 40'])
 })
 
+it('a link with small messages gets as many bytes as one with large messages', () => {
+  const { conditions, send, all } = network()
+  conditions.shape('a', { bytesPerMs: 100 })
+  for (let n = 0; n < 2; n++) send('a', 'b', 1000)
+  for (let n = 0; n < 3; n++) send('a', 'c', 100)
+  expect(all()).toEqual(['ab 10', 'ac 11', 'ac 12', 'ac 13', 'ab 23'])
+})
+
 it('a lost packet delays its message by a round trip and a timeout, and longer if it is lost again', () => {
   const { conditions } = network()
   conditions.shape('a', { roundTripMs: 100, lossChance: 0.2 })
