@@ -306,8 +306,10 @@ class Life {
       ...this.devices.filter(one => one.hasConflict).map(({ name }) => `${name} has a conflict`),
       ...this.pages.flatMap(page => this.unfinished(page)?.replace(/^/, `${page.viewer.name} `) ?? []),
     ]
+    // A photo goes to the leader, to each other device, to a witness, and into its next snapshot.
+    const photoBytes = 600_000 * (this.witness === undefined ? 1 : this.devices.length + 2)
     const slowestMs = Math.max(
-      ...this.devices.map(({ line }) => 4 * line.shape.roundTripMs + 6e5 / line.shape.bytesPerMs),
+      ...this.devices.map(({ line }) => 4 * line.shape.roundTripMs + photoBytes / line.shape.bytesPerMs),
     )
     const undecided = context.history.edits.filter(({ outcome }) => outcome === undefined)
     if (await context.until(() => stuck().length === 0, settleMs + undecided.length * slowestMs)) return true

@@ -15,9 +15,7 @@ export async function type(scene: Scene): Promise<void> {
     if (page === undefined) return
     const { release } = page.viewer
     // Large photos make a run slow, and matter only where they take long.
-    // A leader sends each to its witness, too, and again in snapshots.
-    const largeBytes = scene.witness === undefined ? 600_000 : 200_000
-    const photoBytes = device.line.shape.bytesPerMs < 100 ? largeBytes : 20_000
+    const photoBytes = device.line.shape.bytesPerMs < 100 ? 600_000 : 20_000
     // A merge reports a conflict for anything else that two sides have written.
     page.type((edit, ids) =>
       device.isApart ? wholeNote('insert', release, edit) : drawEdit({ release, random, ids, photoBytes }, edit),
