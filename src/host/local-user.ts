@@ -45,12 +45,17 @@ export interface LocalUser {
   recheck(): Promise<void>
 }
 
+export interface Interceptor {
+  onSend(request: Uint8Array): void
+  /** Returns what the client gets in place of a message of the host. */
+  replace(message: Uint8Array): Uint8Array
+}
+
 export interface LocalUserOptions {
   /** Default: one for each user, so that its connections leave one row, as tabs do. */
   readonly device?: string
   readonly openDrafts?: ((db: object, core: GuestCore) => Promise<void>) | undefined
-  /** Returns what the client gets in place of a message of the host. */
-  readonly intercept?: (message: Uint8Array) => Uint8Array
+  readonly interceptor?: Interceptor
 }
 
 /** The caller holds the room until it has closed the database. @throws As `openGuestCore`. */
@@ -58,7 +63,7 @@ export async function openLocalUser(
   guests: RoomGuests,
   room: AwakeRoom,
   who: Who,
-  { device = who.id, openDrafts, intercept = message => message }: LocalUserOptions = {},
+  { device = who.id, openDrafts, interceptor }: LocalUserOptions = {},
 ): Promise<LocalUser> {
   const route = guests.localRoute(room)
   const { rules, random } = guests.gateway
@@ -71,8 +76,9 @@ export async function openLocalUser(
     clock: guests.host.platform.clock,
     random,
     openSocket(_, events) {
-      const onMessage = (bytes: Uint8Array): void => events.onMessage(intercept(bytes))
-      socket = new LocalSocket(route, { who, visitor }, { ...events, onMessage })
+      const onMessage = (bytes: Uint8Array): void => events.onMessage(interceptor?.replace(bytes) ?? bytes)
+      const onSend = (bytes: Uint8Array): void => interceptor?.onSend(bytes)
+      socket = new LocalSocket(route, { who, visitor }, { ...events, onMessage, onSend })
       return socket
     },
   })
@@ -104,7 +110,8 @@ export async function useAs<T>(
     const { db, core } = await openLocalUser(guests, room, who, { openDrafts })
     try {
       const result = await run(db)
-      if (openDrafts !== undefined) await untilCommitted(db, core)
+      // The outbox ends with the database, so a draft that still waited would be lost in silence.
+      if (openDrafts !== undefined) await Promise.all(await decidedDrafts(db, core))
       return result
     } finally {
       await db.close()
@@ -112,10 +119,11 @@ export async function useAs<T>(
   })
 }
 
-/** The outbox ends with the database, so a draft that still waited would be lost in silence. */
-async function untilCommitted(db: Database, { clock }: GuestCore): Promise<void> {
-  for (const { committed, mutator } of db.drafts.current?.filter(isUndecided) ?? []) {
-    if (await endsWithin(clock, timeoutMsDefault, Promise.allSettled([committed]))) await committed
-    else throw new HarmonyError('COMMIT_UNKNOWN', `a draft of "${mutator}" was not decided in time; read its keys`)
-  }
+/** Waits for the undecided drafts, and returns their outcomes. @throws COMMIT_UNKNOWN */
+export async function decidedDrafts(db: Database, { clock }: GuestCore): Promise<Draft['committed'][]> {
+  const drafts = db.drafts.current?.filter(isUndecided) ?? []
+  for (const { committed, mutator } of drafts)
+    if (!(await endsWithin(clock, timeoutMsDefault, committed)))
+      throw new HarmonyError('COMMIT_UNKNOWN', `a draft of "${mutator}" was not decided in time; read its keys`)
+  return drafts.map(({ committed }) => committed)
 }

@@ -116,7 +116,7 @@ test('seats are held, passed on and paid for, and never overbooked', async ({ ap
   expectNothingUncaught(ada, bob)
 })
 
-test('it compiles against the packed types @once', ({ app }) => {
+test('its rules pass their tests, and it compiles against the packed types @once', ({ app }) => {
   expect(app.npm('test')).toContain('passed')
   expect(app.npm('run', 'build')).toContain('built in')
 })

@@ -146,7 +146,7 @@ test('flatmates share a board, online and offline, until one moves out', async (
   expectNothingUncaught(ada, bob)
 })
 
-test('it compiles against the packed types @once', ({ app }) => {
+test('its rules pass their tests, and it compiles against the packed types @once', ({ app }) => {
   expect(app.npm('test')).toContain('passed')
   expect(app.npm('run', 'build')).toContain('built in')
 })

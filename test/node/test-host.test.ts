@@ -74,6 +74,16 @@ describe('advance', () => {
       await expect(late()).rejects.toMatchObject({ code: 'CLOSED' })
   })
 
+  test('begins after the drafts that were made before it', async () => {
+    const calls = { hold: (tx: Transaction) => tx.schedule('ring', null, { afterMs: day }) }
+    const ring = vi.fn()
+    await using host = await testHost({ version: 1, calls, actions: { ring } })
+    const bob = await host.as('app:bob')
+    for (let i = 0; i < 20; i++) bob.mutate.hold()
+    await host.advance(day)
+    expect(ring).toHaveBeenCalledTimes(20)
+  })
+
   test('is exact to the millisecond under fake timers', async ({ onTestFinished }) => {
     vi.useFakeTimers()
     onTestFinished(() => void vi.useRealTimers())
@@ -85,6 +95,31 @@ describe('advance', () => {
     await host.advance(1)
     expect(ring).toHaveBeenCalledOnce()
   })
+})
+
+test('users keep their claims, presence and reasons for a month', async () => {
+  await using host = await testHost(
+    defineRules({
+      version: 1,
+      collections,
+      read: () => ({ cards: true }),
+      presence: ({ claims }) => ({ claims }),
+      write: {
+        cards: { collection: 'cards', allow: (who, { value }) => value?.id === who.claims.card || 'not yours' },
+      },
+    }),
+  )
+  const claims = { card: 'b' }
+  const [ada, bob] = [await host.as('app:ada'), await host.as('app:bob', { claims })]
+  const tabs = ada.presence.live()
+  tabs.subscribe(() => {})
+  bob.presence.set('here')
+  await host.advance(31 * day)
+  await expect.poll(() => tabs.current).toMatchObject([{ who: { id: 'app:bob', claims }, state: 'here' }])
+  await expect(ada.collections.cards.put({ id: 'b' })).rejects.toMatchObject({ ...forbidden, reason: 'not yours' })
+  await expect(ada.draft.cards.put({ id: 'b' }).committed).rejects.toMatchObject({ reason: 'not yours' })
+  await bob.collections.cards.put({ id: 'b' })
+  expect(await host.db.collections.cards.find()).toEqual([{ id: 'b' }])
 })
 
 test('rates do not hold, and sizes do', async () => {
@@ -116,6 +151,21 @@ describe('a bug is no refusal', () => {
     const crash = { code: 'VALIDATION', message: expect.stringContaining(text) }
     await expect(visit()).rejects.toMatchObject(crash)
     await expect(host.close()).rejects.toMatchObject(crash)
+  })
+
+  test('in a draft, and the next draft goes on', async () => {
+    const write = { cards: { collection: 'cards', allow: bug } } as const
+    const host = await testHost(
+      defineRules({ version: 1, collections, access: () => 'member', write, calls: { bug, go() {} } }),
+    )
+    const bob = await host.as('app:bob')
+    const drafts = [bob.draft.cards.insert({ id: 'a' }), bob.mutate.bug()]
+    await bob.mutate.go().committed
+    for (const draft of drafts) {
+      await expect(draft.committed).rejects.toThrow('a bug')
+      expect(draft.code).toBe('VALIDATION')
+    }
+    await expect(host.close()).rejects.toThrow('a bug')
   })
 
   test('in create', () =>

@@ -29,7 +29,7 @@ test('flatmates share the cards, and a stranger stays outside', async () => {
 test('only the owner decides who lives here', async () => {
   const { ada, bob } = await moveIn()
   await expect(bob.collections.people.update('token:bob', { role: 'owner' })).rejects.toThrow('only the owner')
-  await expect(ada.collections.people.delete('token:ada')).rejects.toThrow('the owner stays')
+  await expect(ada.collections.people.delete('token:ada')).rejects.toMatchObject({ reason: 'the owner stays' })
   await ada.collections.people.update('token:bob', { role: 'moved out' })
   await expect(bob.collections.cards.find()).rejects.toMatchObject(forbidden)
 })

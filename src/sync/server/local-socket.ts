@@ -13,6 +13,7 @@ interface Client {
   onOpen(): void
   onMessage(bytes: Uint8Array): void
   onClose(): void
+  onSend?(bytes: Uint8Array): void
 }
 
 export interface LocalRoute extends Pick<Destination, 'room' | 'enter'> {
@@ -50,6 +51,7 @@ export class LocalSocket {
 
   send(bytes: Uint8Array): void {
     const copy = bytes.slice()
+    this.client.onSend?.(copy)
     this.inTurn(session => session.onMessage(copy))
   }
 

@@ -1,5 +1,6 @@
 /** Rules without casts. A comment has a part of the message for the mistake in the next line. */
 import { defineRules, type Transaction, testRules } from 'harmonydb'
+import { testHost } from 'harmonydb/host'
 import { z } from 'zod'
 import { base } from './schema.ts'
 
@@ -34,6 +35,10 @@ defineRules({
   write: { ...rules.write, more: { collection: 'lists', allow: (_, { value }) => value?.title } },
 })
 await testRules(rules, { who: 'ada', write: [] })
+const bob = await (await testHost(rules)).as('app:bob', { claims: { role: 'owner' } })
+await bob.collections.lists.find()
+// Property 'lsits' does not exist
+await bob.collections.lsits.find()
 defineRules({ ...base, read: who => (flag ? { lists: true } : { tasks: { byOwner: [who.id] } }) })
 
 defineRules({

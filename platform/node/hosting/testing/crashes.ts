@@ -1,8 +1,11 @@
 /** Keeps a bug in the rules from passing for a refusal in a test. */
 import { HarmonyError } from '../../../../src/base/errors.ts'
 import { shown } from '../../../../src/core/options.ts'
+import { refusedBy } from '../../../../src/drafts/refusal.ts'
+import type { Interceptor } from '../../../../src/host/local-user.ts'
 import { decodeHostMessage, encodeHostMessage } from '../../../../src/sync/protocol/answers.ts'
 import { errorAnswer, ForGuest } from '../../../../src/sync/protocol/errors.ts'
+import { decodeRequest } from '../../../../src/sync/protocol/requests.ts'
 import type { RuleCrash } from '../../../../src/sync/rules/rule-crash.ts'
 
 const errorOf = ({ message, cause }: RuleCrash): HarmonyError =>
@@ -24,12 +27,27 @@ export class Crashes {
     if (crash !== undefined) throw errorOf(crash)
   }
 
+  /** For one device of this user. */
+  interceptorFor(user: string): Interceptor {
+    const drafts = new Set<number>()
+    return {
+      onSend(bytes) {
+        const request = decodeRequest(bytes)
+        if (request?.type === 'pipelined' && request.write.type === 'call') drafts.add(request.write.number)
+      },
+      replace: bytes => this.reveal(user, bytes, drafts),
+    }
+  }
+
   /** Returns the message for this user, with the crash in place of the refusal that follows it. */
-  reveal(user: string, bytes: Uint8Array): Uint8Array {
+  private reveal(user: string, bytes: Uint8Array, drafts: ReadonlySet<number>): Uint8Array {
     const crash = [...this.pending].find(one => (one.user ?? user) === user)
     if (crash === undefined) return bytes
     const sent = decodeHostMessage(bytes)
-    const answer = errorAnswer(new ForGuest(errorOf(crash)), () => {})
+    const error = errorOf(crash)
+    // After a plain VALIDATION, the client would send the draft again for ever.
+    const isDraft = sent?.type === 'answer' && drafts.has(sent.number)
+    const answer = errorAnswer(new ForGuest(isDraft ? refusedBy(error.code, error.message) : error), () => {})
     if (sent?.type === 'refused') return encodeHostMessage({ ...sent, code: answer.code, message: answer.message })
     // That code only tells the client to read again.
     if (sent?.type !== 'answer' || sent.answer.type !== 'error' || sent.answer.code === 'SNAPSHOT_TOO_OLD') return bytes

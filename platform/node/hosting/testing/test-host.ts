@@ -11,7 +11,7 @@ import { untilShown } from '../../../../src/database/live-query-registry.ts'
 import { assertFunctions } from '../../../../src/database/options/open-options.ts'
 import { hostClosed } from '../../../../src/host/hibernation.ts'
 import { HostCore } from '../../../../src/host/host.ts'
-import { type LocalUser, openLocalUser, whoOf } from '../../../../src/host/local-user.ts'
+import { decidedDrafts, type LocalUser, openLocalUser, whoOf } from '../../../../src/host/local-user.ts'
 import type { AwakeRoom } from '../../../../src/host/ports.ts'
 import { RoomGuests } from '../../../../src/host/room-guests.ts'
 import { roomTimers } from '../../../../src/host/room-timers.ts'
@@ -114,7 +114,7 @@ export async function testHost(rules: Rules, options?: TestHostOptions): Promise
       const user = await openLocalUser(guests, room, whoOf({ id, claims }, 'as'), {
         device: `${devices++}`,
         openDrafts: draftsInMemory(mutators),
-        intercept: message => crashes.reveal(id, message),
+        interceptor: crashes.interceptorFor(id),
       })
       if (closing !== undefined) return user.db.close().then(() => Promise.reject(hostClosed()))
       users.push(user)
@@ -124,6 +124,7 @@ export async function testHost(rules: Rules, options?: TestHostOptions): Promise
       if (!Number.isFinite(ms) || ms < 0) throw invalid(`advance takes milliseconds from 0 on, not ${shown(ms)}`)
       const advanced = advancing.then(async () => {
         const before = crashes.all.length
+        await Promise.all(users.map(({ db, core }) => decidedDrafts(db, core)))
         await advance(host, room.id, clock, ms)
         await untilVisible(room, users)
         crashes.assertNone(before)
