@@ -33,4 +33,6 @@ export interface Reporter {
 export interface Terminable {
   /** Resolves when the worker may be terminated. */
   end(): Promise<void>
+  /** The page is about to be unloaded, unless its user cancels that. */
+  mayEnd(): void
 }

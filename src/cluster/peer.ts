@@ -76,7 +76,7 @@ export class Peer {
   private readonly directory: Directory
   private readonly administration: Administration
   private readonly clusterNote: ClusterNote
-  private readonly checkpoints: Checkpoints
+  readonly checkpoints: Checkpoints
   private readonly vitals: Vitals
   private readonly quorumWait: QuorumWait
   /** Set once the peer has stopped or closed. Every request gets this error from then on. */

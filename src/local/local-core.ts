@@ -493,6 +493,11 @@ export class LocalCore extends LocalSpace implements Core {
     return this.inTurn(later<Compacted>(done => this.clients.compact(done)))
   }
 
+  /** See `Checkpoints.makeAtOnce`. */
+  checkpointAtOnce(): void {
+    this.peer.checkpoints.makeAtOnce()
+  }
+
   statusSnapshot(): StatusSnapshot {
     return this.statusFeed.statusSnapshot()
   }

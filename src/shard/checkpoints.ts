@@ -37,6 +37,8 @@ const checkpointBytesIdle = 1024 * 1024
  * times as old. Writers then lose about 1 / `ages` of their time at most.
  */
 const inTabs = { bytesMin: 16 * 1024, waitMsMin: 300, pauses: 6, ages: 25 } as const
+/** The next page waits for the store while a tab makes its last checkpoint. */
+const atOnceMsMax = 400
 /**
  * A lone tab keeps this share of a tail, 256 KiB. When another tab takes over, the watches of all
  * tabs continue from there.
@@ -228,6 +230,20 @@ export class Checkpoints {
   make(done: Done): void {
     this.wanted.push(done)
     this.step()
+  }
+
+  /**
+   * The process will probably be ended in a moment. Makes a checkpoint without pauses if that saves
+   * the next start some work.
+   */
+  makeAtOnce(): void {
+    const { engine } = this.host
+    if (engine.refusal !== undefined || engine.checkpointMs > atOnceMsMax) return
+    engine.whenIdle(() => {
+      if (this.ready && this.isDueWhenIdle) this.make(() => {})
+      engine.hurryCheckpoint()
+    })
+    engine.hurryCheckpoint()
   }
 
   /** Calls back once no checkpoint is running: at once if there is none. */

@@ -300,6 +300,11 @@ export class PagedEngine implements GroupEngine, SharedTree {
     return this.pace.msFor(this.dirtyBytes / this.pool.pageBytes)
   }
 
+  /** Writes the remaining pages of a running checkpoint without a pause. */
+  hurryCheckpoint(): void {
+    this.pace.hurry?.()
+  }
+
   /** How often operations have asked for a page. */
   get pagesUsed(): number {
     const { hits, misses } = this.pool.status()

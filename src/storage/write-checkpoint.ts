@@ -16,6 +16,8 @@ const pageMsMin = 0.05
 
 /** Estimates the time that a checkpoint takes from the last one: storages differ tenfold. */
 export class CheckpointPace {
+  /** Set while a checkpoint pauses between two slices: writes all its other pages at once. */
+  hurry: (() => void) | undefined
   private pageMs = pageMsMin
 
   msFor(pages: number): number {
@@ -41,25 +43,30 @@ export interface BegunCheckpoint {
 }
 
 /** @param spentMs In the slices so far. */
-export function writeCheckpoint(begun: BegunCheckpoint, done: Done, spentMs = 0): void {
-  const { pool, store, clock, meta } = begun
+export function writeCheckpoint(begun: BegunCheckpoint, done: Done, spentMs = 0, pagesMin = 8): void {
+  const { pool, store, clock, meta, pace } = begun
+  pace.hurry = undefined
   const beganMs = clock.now()
   const spent = (): number => spentMs + clock.now() - beganMs
   let pages = 0
-  let left = pool.writeSome(8)
+  let left = pool.writeSome(pagesMin)
   while (left > 0 && clock.now() < beganMs + sliceMs && pages < slicePagesMax) {
     left = pool.writeSome(8)
     pages += 8
   }
   if (left > 0) {
     const soFarMs = spent()
-    clock.after(0, () => writeCheckpoint(begun, done, soFarMs))
+    const cancel = clock.after(0, () => writeCheckpoint(begun, done, soFarMs))
+    pace.hurry = () => {
+      cancel()
+      writeCheckpoint(begun, done, soFarMs, left)
+    }
     return
   }
   begun.logDurable(unflushed => {
     if (unflushed !== undefined) return done(unflushed)
     store.finishCheckpoint(meta, error => {
-      begun.pace.took(begun.pages, spent())
+      pace.took(begun.pages, spent())
       done(error)
     })
   })

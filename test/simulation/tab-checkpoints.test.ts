@@ -71,3 +71,27 @@ it('makes some beside a steady writer, which take a small part of the time', () 
   const { checkpointMs } = host.life.store.engine
   expect(checkpointsOf(host) * checkpointMs).toBeLessThan((clock.now() - beganMs) / 20)
 })
+
+it('leaves nothing to replay if it is warned of its end, also during another checkpoint', () => {
+  for (const isDuringOne of [false, true]) {
+    const host = tab()
+    const { checkpoints } = host.life.peer
+    const { engine } = host.life.store
+    write(host, 40)
+    if (isDuringOne) checkpoints.make(() => {})
+    expect(host.put('last', 'x'.repeat(20_000))).toBe('ok')
+    expect(engine.checkpointing).toBe(isDuringOne)
+    checkpoints.makeAtOnce()
+    host.world.runUntil(() => !engine.checkpointing)
+    host.crash()
+    expect([entriesToReplay(host.restart()), host.get('last')]).toEqual([0, 'x'.repeat(20_000)])
+  }
+})
+
+it('makes none for a few writes when it is warned', () => {
+  const host = tab()
+  write(host, 10)
+  host.life.peer.checkpoints.makeAtOnce()
+  host.world.run(1000)
+  expect(checkpointsOf(host)).toBe(0)
+})

@@ -1,4 +1,7 @@
-/** Terminates a worker at a moment that leaves IndexedDB usable (`indexeddb/connecting.ts`). */
+/**
+ * Terminates a worker at a moment that leaves IndexedDB usable (`indexeddb/connecting.ts`), and
+ * warns it before the browser does so.
+ */
 
 import { openBridge } from '../../../src/rpc/bridge.ts'
 import type { RpcPort } from '../../../src/rpc/protocol.ts'
@@ -19,10 +22,14 @@ export function endOf(worker: Worker): WorkerEnd {
   const bridge = openBridge<object, Terminable>(port1 as RpcPort, {})
   let state: 'running' | 'frozen' | 'asked' | 'ended' = 'running'
   let timer: ReturnType<typeof setTimeout> | undefined
+  // At `pagehide` a message comes too late. A worker of an earlier build lacks this call.
+  const warn = (): void => void bridge.remote.mayEnd().catch(() => {})
+  globalThis.addEventListener?.('beforeunload', warn)
   const terminate = (): void => {
     state = 'ended'
     clearTimeout(timer)
     stopFollowing()
+    globalThis.removeEventListener?.('beforeunload', warn)
     bridge.close()
     worker.terminate()
   }

@@ -23,6 +23,8 @@
  *       never used again. The browser grants locks to frozen tabs, too. One of them would keep the
  *       slot's own lock from the reloading owner, and from the tabs that are awake.
  * TAB7  The main slot of shared tabs is chosen once, as by TAB3 but among all stores, and recorded.
+ * TAB8  A worker may outlive its page, to finish a checkpoint. A separate tab waits for that before
+ *       it chooses a slot: it would take an empty one instead.
  *
  * Tabs of 0.2 keep no list and hold no second lock. They know the slot's lock, the mark of
  * adoption, the mark of a room's data and the messages of TAB4, so those keep their names.
@@ -45,6 +47,8 @@ const ownSlotWaitMs = 500
 const adopterWaitMs = 3000
 /** After an adopter has answered that it is closing the slot. */
 export const handBackMsMax = 10_000
+/** Chromium stops the last task of a worker after two seconds. */
+const lastTaskWaitMs = 3000
 const askAgainMs = 200
 const blockedAfterMs = 1000
 
@@ -71,12 +75,19 @@ const adoptedNameOf = (name: string, index: number): string => `${storeNameOf(na
 const markNameOf = (room: string): string => `harmonydb:has:${room}`
 /** TAB6. A random name follows. */
 const tenurePrefixOf = (name: string, index: number): string => `harmonydb:tenure:${index}:${escaped(name)}:`
+const lastTaskNameOf = (name: string): string => `harmonydb:last-task:${name}`
+
+/** TAB8. The lock is held until the next task of this realm, or until its end. */
+export function markLastTask(name: string): void {
+  navigator.locks.request(lastTaskNameOf(name), { mode: 'shared' }, () => {}).catch(() => {})
+}
 
 /** What the browser says about the locks of a database's slots at one moment. */
 export async function slotLocks(name: string) {
   const { held = [], pending = [] } = await waitingFor('locks', navigator.locks.query())
   const holderOf = (lockName: string) => held.find(lock => lock.name === lockName)
   return {
+    hasLastTask: holderOf(lastTaskNameOf(name)) !== undefined,
     isHeld: (index: number) => holderOf(storeNameOf(name, index)) !== undefined,
     isFree: (index: number) => ![...held, ...pending].some(lock => lock.name === storeNameOf(name, index)),
     isAdopted: (index: number) => holderOf(adoptedNameOf(name, index)) !== undefined,
@@ -105,6 +116,11 @@ const allSlots = Array.from({ length: slotsMax }, (_, index) => index)
 export async function claimSlot(name: string, own: readonly number[], read?: ReadStore): Promise<Slot> {
   assertLocks()
   let locks = await slotLocks(name)
+  if (locks.hasLastTask) {
+    const signal = AbortSignal.timeout(lastTaskWaitMs)
+    await navigator.locks.request(lastTaskNameOf(name), { signal }, () => {}).catch(() => {})
+    locks = await slotLocks(name)
+  }
   for (const [i, index] of own.entries()) {
     const isAdopted = locks.isAdopted(index)
     const slot = await (i === 0 || isAdopted ? claimBriefly(name, index, isAdopted) : takeSlot(name, index))

@@ -10,12 +10,25 @@
  */
 import { exposeCore, type RpcPort } from '../../../src/index.ts'
 import type { Terminable } from '../../network/opening-wire.ts'
-import { type BrowserRequest, openBrowserCore } from './open-core.ts'
+import { markLastTask } from '../tabs/slots.ts'
+import { type BrowserRequest, type OpenedBrowserCore, openBrowserCore } from './open-core.ts'
 import { bridgeFor } from './released-page.ts'
 import { endConnecting } from './storage/indexeddb/connecting.ts'
+import { withinThisTask } from './storage/opfs/turns.ts'
 
 exposeCore(self as unknown as RpcPort, async given => {
   const request = given as BrowserRequest
-  if (request.endPort !== undefined) bridgeFor(request)<Terminable, object>(request.endPort, { end: endConnecting })
-  return openBrowserCore(request)
+  let opened: OpenedBrowserCore | undefined
+  const own: Terminable = {
+    end: endConnecting,
+    mayEnd() {
+      if (opened?.about.slot === undefined) return
+      const { core } = opened
+      markLastTask(request.name)
+      withinThisTask(() => core.checkpointAtOnce())
+    },
+  }
+  if (request.endPort !== undefined) bridgeFor(request)(request.endPort, own)
+  opened = await openBrowserCore(request)
+  return opened
 })

@@ -11,19 +11,6 @@ import { noteWork, waitingFor } from '../../progress.ts'
 const openWaitMsMax = 3000
 const openRetryMs = 20
 
-/**
- * Defers a flush until the events that are already queued have been handled, so that their writes
- * share it.
- */
-const turns = new MessageChannel()
-const due: (() => void)[] = []
-turns.port1.onmessage = () => due.shift()?.()
-
-export function nextTurn(run: () => void): void {
-  due.push(run)
-  turns.port2.postMessage(undefined)
-}
-
 export function opfsError(cause: unknown, doing: string): HarmonyError {
   if (isHarmonyError(cause)) return cause
   const what = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause)

@@ -34,7 +34,8 @@ import { SyncQueue } from '../../../../../src/base/sync-queue.ts'
 import type { Completion, Done, LogFile } from '../../../../../src/platform.ts'
 import { Changes } from './changes.ts'
 import type { FileWatch } from './file-watch.ts'
-import { nextTurn, openHandle, opfsError, readFully, rewriteBytes, whenFree, writeFully } from './handles.ts'
+import { openHandle, opfsError, readFully, rewriteBytes, whenFree, writeFully } from './handles.ts'
+import { nextTurn } from './turns.ts'
 
 const headBytes = 4096
 const usedHeadBytes = 64

@@ -13,7 +13,8 @@ import { SyncQueue } from '../../../../../src/base/sync-queue.ts'
 import type { Completion, Done, PageFile } from '../../../../../src/platform.ts'
 import { Changes } from './changes.ts'
 import type { FileWatch } from './file-watch.ts'
-import { nextTurn, opfsError, readFully, rewriteBytes, writeFully } from './handles.ts'
+import { opfsError, readFully, rewriteBytes, writeFully } from './handles.ts'
+import { mayWaitForTask, nextTurn } from './turns.ts'
 
 const sectorBytes = 512
 const extentBytesMax = 1024 * 1024
@@ -42,6 +43,8 @@ export class OpfsPageFile implements PageFile {
     this.syncs = new SyncQueue(done =>
       nextTurn(() => {
         const failure = this.changes.flush(() => handle.flush())
+        // Looking for the file takes a task. The log, which acknowledges writes, always looks.
+        if (failure === undefined && !mayWaitForTask()) return done(undefined)
         watch.confirm(pageFileName(name), failure, done)
       }),
     )
