@@ -7,6 +7,7 @@ import { flag } from '../../src/core/options.ts'
 import { HarmonyError } from '../../src/index.ts'
 import { serviceWorkerPlugin } from './service-worker.ts'
 import { dataFolder, type Served, serveOn } from './serving.ts'
+import { workerFilePlugin } from './worker-file.ts'
 
 export interface HarmonyPluginOptions {
   /**
@@ -24,14 +25,15 @@ export interface HarmonyPluginOptions {
   readonly serviceWorker?: boolean | undefined
 }
 
-/** The database's worker is one chunk, which no app can split. Vite would advise that above 500. */
+/** The database's core is one chunk, which no app can split. Vite would advise that above 500. */
 const workerKBMax = 1200
 
 /**
- * Adds what the options name to `vite`, `vite preview` and `vite build`.
+ * Builds the database's worker as a file, and adds what the options name to `vite`, `vite preview`
+ * and `vite build`.
  * @throws HarmonyError VALIDATION
  */
-export function harmonydb(options: HarmonyPluginOptions): Plugin[] {
+export function harmonydb(options: HarmonyPluginOptions = {}): Plugin[] {
   const names = { rules: 1, signaling: 1, witness: 1, serviceWorker: 1 } as const
   const { rules, witness, signaling = witness, serviceWorker } = optionsOf(options, names, 'the argument of harmonydb')
   flag(witness, 'witness')
@@ -44,6 +46,7 @@ export function harmonydb(options: HarmonyPluginOptions): Plugin[] {
       name: 'harmonydb:build',
       config: ({ build }) => ({ build: { chunkSizeWarningLimit: build?.chunkSizeWarningLimit ?? workerKBMax } }),
     },
+    workerFilePlugin(),
     ...(rules !== undefined || signaling ? [serverPlugin({ rules, signaling, witness } as Served)] : []),
     ...(serviceWorker ? [serviceWorkerPlugin()] : []),
   ]

@@ -417,9 +417,10 @@ export interface OpenOptions<
   tabs?: 'shared' | 'separate' | undefined
   /**
    * Browsers: where the database runs. `auto`: in a dedicated worker. `false`: on this thread. A
-   * function: in the worker that it returns, for bundlers and strict content security policies.
+   * function: in the worker that it returns, for bundlers and strict content security policies. A
+   * `URL` of the file `harmonydb/worker`: as `auto`, but the browser can keep the compiled code.
    */
-  worker?: 'auto' | false | (() => unknown) | undefined
+  worker?: 'auto' | false | { readonly href: string } | (() => unknown) | undefined
   /**
    * The most memory for the page cache in bytes, at least 1 MiB. The data may be much larger.
    * Default in Node.js: an eighth of the memory of the machine or container, from 64 MiB to 1 GiB.

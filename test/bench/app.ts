@@ -14,7 +14,13 @@ import { type Report, rotated, type SuiteOptions } from './suite-options.ts'
 import { shownMs, type Timed, timeLines, timeTable } from './times.ts'
 
 export const appCaseNames: readonly string[] = [...visitCaseNames, ...workCaseNames]
-export const appEngineNames: readonly string[] = ['harmonydb', 'harmonydb-shared', 'dexie', 'sqlite-wasm']
+export const appEngineNames: readonly string[] = [
+  'harmonydb',
+  'harmonydb-url',
+  'harmonydb-shared',
+  'dexie',
+  'sqlite-wasm',
+]
 export const appBrowserNames: readonly Engine[] = ['chromium', 'firefox']
 
 /** The VFS opfs-sahpool keeps its files open, so a second tab cannot open them. */

@@ -22,8 +22,8 @@ export function assertStorage(storage: OpenOptions['storage'] = 'auto') {
 
 /** Test environments have some browser globals, but not all. @throws VALIDATION */
 export function assertWorker(worker: OpenOptions['worker'] = 'auto'): void {
-  if (worker !== 'auto' && worker !== false && typeof worker !== 'function') {
-    throw invalid('worker must be "auto", false, or a function that returns a Worker')
+  if (worker !== 'auto' && worker !== false && typeof worker !== 'function' && !(worker instanceof URL)) {
+    throw invalid('worker must be "auto", false, a URL, or a function that returns a Worker')
   }
   const isOtherWorker = 'ServiceWorkerGlobalScope' in globalThis || 'SharedWorkerGlobalScope' in globalThis
   if (isOtherWorker && worker !== false && typeof Worker !== 'function') {
@@ -31,7 +31,7 @@ export function assertWorker(worker: OpenOptions['worker'] = 'auto'): void {
       'service workers and shared workers cannot start the worker of HarmonyDB; open the database in a page, and send it messages',
     )
   }
-  const needed = worker === 'auto' ? ['MessageChannel', 'Worker'] : ['MessageChannel']
+  const needed = worker === 'auto' || worker instanceof URL ? ['MessageChannel', 'Worker'] : ['MessageChannel']
   const missing = needed.find(name => typeof (globalThis as Record<string, unknown>)[name] !== 'function')
   if (missing === undefined) return
   throw invalid(

@@ -4,9 +4,9 @@
  *
  * The build replaces this module, because application bundlers would follow the expression in
  * `dist` to a file that does not exist there. The built form contains the worker's bundle as a
- * string (`scripts/inline-worker.ts`).
+ * string (`scripts/inline-worker.ts`). `harmonydb/vite` replaces that by an address.
  *
  * It is imported dynamically, so that a page with its own worker does not load it.
  */
-export const workerScript: string | (() => Worker) = () =>
+export const workerScript: string | URL | (() => Worker) = () =>
   new Worker(new URL('../worker/entry.ts', import.meta.url), { type: 'module', name: 'harmonydb' })

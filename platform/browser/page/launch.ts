@@ -3,10 +3,13 @@
  * still loads its own part, and asks for its locks.
  */
 
-type Script = string | (() => unknown)
+/** Its text, the address of its module, a copy of that module, or a function that starts it. */
+export type Script = string | URL | Blob | (() => unknown)
 
-interface Launched {
+export interface Launched {
   readonly worker: Worker
+  /** For an address: whether the worker could import it. It hears no message before that. */
+  readonly imported?: Promise<boolean>
   /** Frees the copy of the script. The worker's first message does that, too. */
   revoke(): void
 }
@@ -16,16 +19,46 @@ interface UrlPolicy {
 }
 let policy: UrlPolicy | undefined
 
-/** @param script Its text, or a function that starts it. */
 export function launch(script: Script): Launched {
-  if (typeof script !== 'string') return { worker: script() as Worker, revoke() {} }
+  if (typeof script === 'function') return { worker: script() as Worker, revoke() {} }
+  return script instanceof URL ? importInWorker(script) : runInWorker(script)
+}
+
+/** The first queries go first. */
+const compileDelayMs = 500
+
+/**
+ * Chromium keeps the compiled code of a module that a worker imports, but not that of the worker's
+ * own script.
+ */
+function importInWorker({ href }: URL): Launched {
+  const importing = `import(${JSON.stringify(href)})`
+  const launched = runInWorker(
+    `${importing}.then(()=>postMessage(performance.getEntriesByType('resource').some(file=>file.transferSize>file.encodedBodySize&&file.encodedBodySize)?'downloaded':'cached'),()=>postMessage('failed'))`,
+  )
+  const outcome = new Promise<'downloaded' | 'cached' | 'failed'>(resolve => {
+    launched.worker.addEventListener('message', ({ data }) => resolve(data), { once: true })
+    launched.worker.addEventListener('error', () => resolve('failed'), { once: true })
+  })
+  void outcome.then(how => {
+    if (how !== 'downloaded' || !('userAgentData' in navigator)) return
+    // Chromium stores the code only at the second import. This one spares the next visit that work.
+    const ifCached = `fetch(${JSON.stringify(href)},{cache:'only-if-cached',mode:'same-origin'})`
+    const script = `postMessage(0);${ifCached}.then(()=>${importing}).catch(()=>{}).then(()=>setTimeout(close,100))`
+    setTimeout(runInWorker, compileDelayMs, script)
+  })
+  return { ...launched, imported: outcome.then(how => how !== 'failed') }
+}
+
+function runInWorker(script: string | Blob): Launched {
   // A page that requires Trusted Types allows this unless it lists the policies it accepts.
   const { trustedTypes } = globalThis as { trustedTypes?: { createPolicy(name: string, rules: UrlPolicy): UrlPolicy } }
   policy ??= trustedTypes?.createPolicy('harmonydb', { createScriptURL: url => url })
   const url = URL.createObjectURL(new Blob([script], { type: 'text/javascript' }))
   const revoke = (): void => URL.revokeObjectURL(url)
   try {
-    const worker = new Worker(policy?.createScriptURL(url) ?? url, { name: 'harmonydb' })
+    const type = script instanceof Blob ? 'module' : 'classic'
+    const worker = new Worker(policy?.createScriptURL(url) ?? url, { name: 'harmonydb', type })
     worker.addEventListener('message', revoke, { once: true })
     return { worker, revoke }
   } catch (error) {
@@ -50,15 +83,15 @@ export class EarlyWorker {
   }
 
   /** The caller now has to end the worker. Undefined: there is none, and there will be none. */
-  take(): Worker | undefined {
+  take(): Launched | undefined {
     const { state } = this
     this.state = 'over'
-    return typeof state === 'object' ? state.worker : undefined
+    return typeof state === 'object' ? state : undefined
   }
 
   /** Ends the worker unless it was taken. */
   end(): void {
     if (typeof this.state === 'object') this.state.revoke()
-    this.take()?.terminate()
+    this.take()?.worker.terminate()
   }
 }

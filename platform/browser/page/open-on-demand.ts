@@ -84,7 +84,8 @@ async function openWith<C extends CollectionDefinitions, M>(
       // All scripts are requested together, the worker's first. The step that needs one of them
       // reports its failure.
       const requesting = runsOwnWorker(options, tabs).then(runs => {
-        if (runs) import('./inlined-worker.ts').then(part => early.start(part.workerScript)).catch(() => {})
+        if (runs && options.worker instanceof URL) early.start(options.worker)
+        else if (runs) import('./inlined-worker.ts').then(part => early.start(part.workerScript)).catch(() => {})
       })
       await Promise.race([requesting.catch(() => {}), new Promise(resolve => setTimeout(resolve, locksWaitMs))])
       if (options.collections) import('../../../src/collections/layer.ts').catch(() => {})
@@ -103,7 +104,8 @@ const optionsIn = (given: unknown): OpenOptions => (typeof given === 'string' ? 
 /** Whether the call will probably run the package's own worker. A client runs none. */
 async function runsOwnWorker(options: OpenOptions, tabsDefault: OpenOptions['tabs']): Promise<boolean> {
   const { name, worker = 'auto', cluster, storage, tabs = tabsDefault } = options
-  if (worker !== 'auto' || 'guest' in Object(cluster) || 'host' in Object(cluster)) return false
+  if (worker !== 'auto' && !(worker instanceof URL)) return false
+  if ('guest' in Object(cluster) || 'host' in Object(cluster)) return false
   if (tabs !== 'shared' || storage === 'memory') return true
   const { held = [] } = await navigator.locks.query()
   return !held.some(lock => lock.name === holderLockName(name))

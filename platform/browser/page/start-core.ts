@@ -12,15 +12,16 @@ import type { ConnectOptions, Peek } from '../../../src/rpc/client.ts'
 import type { RpcPort } from '../../../src/rpc/protocol.ts'
 import { bridgeVersion, otherBuild } from '../../network/opening-wire.ts'
 import type { BrowserAbout, BrowserRequest, OnPage, OpenedBrowserCore } from '../worker/open-core.ts'
-import { type EarlyWorker, launch } from './launch.ts'
+import { type EarlyWorker, type Launched, launch, type Script } from './launch.ts'
 import { forScripts, type Opening } from './opening.ts'
 import { pageLocks, shareLocks } from './page-locks.ts'
 import { createLocalPorts, createRtcHost } from './rtc-host.ts'
 import { generateSecret } from './secret.ts'
 import { forWorker, hearReports, ofCore, type Reports } from './waits.ts'
+import { keptCopy, loadCopy } from './worker-copy.ts'
 import { endOf } from './worker-end.ts'
 
-export type WorkerChoice = 'auto' | (() => unknown)
+export type WorkerChoice = 'auto' | Pick<URL, 'href'> | (() => unknown)
 
 /** What the options of `open` decide. */
 export type CoreRequest = Omit<BrowserRequest, 'rtcPort' | 'endPort' | 'lifeLock' | 'reports'>
@@ -65,9 +66,10 @@ export async function startInWorker<T extends { readonly about: unknown }>(
   connect: Connect<T>,
   early?: EarlyWorker,
 ): Promise<Started<T & { readonly about: BrowserAbout }>> {
-  const script = choice === 'auto' ? await loadScript(request.script) : choice
+  const script = await loadScript(choice, request.script)
   opening.step(forScripts)
-  const worker = early?.take() ?? startWorker(script)
+  const worker =
+    script instanceof URL ? await startAt(script, opening, early) : (early?.take() ?? startWorker(script)).worker
   const { port1, port2: rtcPort } = new MessageChannel()
   const rtc = createRtcHost(port1)
   const { port: endPort, end: endWorker } = endOf(worker)
@@ -120,6 +122,7 @@ export async function startInWorker<T extends { readonly about: unknown }>(
     opening.step(ofCore.locks)
     await watchLife()
     endWith(about.lockName)
+    keep(script)
     return { ...connected, about, reports }
   } finally {
     worker.removeEventListener('error', onError)
@@ -130,30 +133,56 @@ export async function startInWorker<T extends { readonly about: unknown }>(
 const scriptWaitMs = 150
 
 /**
- * The script of a holder, with which this tab can take over without a network. If this page cannot
- * talk to that script, it loads its own now.
+ * The script of a holder, with which this tab can take over without a network. If the holder has
+ * none that this page can talk to, the page loads its own now.
  */
 export function spareScript(holder: SharedAbout, choice: WorkerChoice | false): string | undefined {
-  if (holder.bridgeVersion === bridgeVersion) return holder.script
-  if (choice === 'auto') loadScript(undefined).catch(() => {})
+  if (holder.bridgeVersion === bridgeVersion && holder.script !== undefined) return holder.script
+  if (choice !== false) scriptOf(choice).then(keep, () => {})
   return undefined
 }
 
+function keep(script: Script): void {
+  if (script instanceof URL) loadCopy(script).catch(() => {})
+}
+
+async function scriptOf(choice: WorkerChoice): Promise<Script> {
+  if (choice !== 'auto') return choice as Script
+  return (await loadPart(() => import('./inlined-worker.ts'), 'workerScript')).workerScript
+}
+
 /** @param spare A script from an earlier holder. It may be of another build, so it comes second. */
-async function loadScript(spare: string | undefined): Promise<string | (() => Worker)> {
-  const loading = loadPart(() => import('./inlined-worker.ts'), 'workerScript').then(part => part.workerScript)
-  if (spare === undefined) return loading
+async function loadScript(choice: WorkerChoice, spare: string | undefined): Promise<Script> {
+  if (spare === undefined) return scriptOf(choice)
+  const loading = scriptOf(choice).then<Script>(script => (script instanceof URL ? loadCopy(script) : script))
   return Promise.race([loading.catch(() => spare), new Promise<string>(use => setTimeout(use, scriptWaitMs, spare))])
 }
 
-function startWorker(script: string | (() => unknown)): Worker {
-  let worker: Worker
+/**
+ * Starts a worker from the page's copy if there is one, or if the worker cannot import the address:
+ * a policy may forbid that, and in some browsers a worker from `blob:` has no service worker.
+ */
+async function startAt(address: URL, opening: Opening, early: EarlyWorker | undefined): Promise<Worker> {
+  if (keptCopy(address) === undefined) {
+    const { worker, imported } = early?.take() ?? startWorker(address)
+    if (await Promise.race([imported, new Promise<void>(ended => opening.onEnd(ended))])) return worker
+    worker.terminate()
+  }
+  early?.end()
+  const copy = await loadCopy(address)
+  opening.step(forScripts)
+  return startWorker(copy).worker
+}
+
+function startWorker(script: Script): Launched {
+  let launched: Launched
   try {
-    worker = launch(script).worker
+    launched = launch(script)
   } catch (error) {
     throw isHarmonyError(error) ? error : notStarted(messageOf(error))
   }
-  if (typeof worker?.postMessage === 'function' && typeof worker.addEventListener === 'function') return worker
+  const { worker } = launched
+  if (typeof worker?.postMessage === 'function' && typeof worker.addEventListener === 'function') return launched
   throw invalid('the function given as worker must return a Worker')
 }
 

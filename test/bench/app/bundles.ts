@@ -35,10 +35,12 @@ function engineOf({ root, modulePath, otherModulePath = '' }: SuiteOptions, name
     return { needs: [wasm, install], entries: { main, worker }, assets: [wasm] }
   }
   const build = name === 'harmonydb-other' ? otherModulePath : modulePath
+  const hasAddress = name === 'harmonydb-url'
+  const worker = hasAddress ? `new URL('worker.js', import.meta.url)` : 'undefined'
   const main = `import { collection, open } from ${JSON.stringify(build)}
     import { openHarmonyNotes } from ${source('harmonydb.ts')}
-    export const start = options => openHarmonyNotes({ collection, open }, options)`
-  return { needs: [build, 'npm run build'], entries: { main } }
+    export const start = options => openHarmonyNotes({ collection, open }, { ...options, worker: ${worker} })`
+  return { needs: [build, 'npm run build'], entries: { main }, assets: hasAddress ? [join(build, '../worker.js')] : [] }
 }
 
 /** @returns The files of the site, or why the engine cannot be measured. */

@@ -1,0 +1,193 @@
+/** The built package under Vite: a worker that has an address, and reloads right after writes. */
+import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { build, type InlineConfig, type PreviewServer, preview } from 'vite'
+import type * as plugin from '../../integrations/vite/entry.ts'
+import type * as api from '../../platform/browser/page/entry.ts'
+import type { Tab } from './driver/tab.ts'
+import { expect, test } from './fixtures.ts'
+
+declare const harmony: typeof api
+declare const db: api.Database
+
+const servers: PreviewServer[] = []
+const stopServers = () => Promise.all(servers.splice(0).map(server => server.close()))
+test.afterEach(stopServers)
+
+interface App extends plugin.HarmonyPluginOptions {
+  readonly base?: string
+  readonly headers?: Record<string, string>
+}
+
+/** By default the browser may cache nothing, so its cache cannot stand in for a missing file. */
+async function serveApp(app: App = {}) {
+  const { base = '/app/', headers = { 'cache-control': 'no-store' }, ...options } = app
+  const root = test.info().outputPath(`${servers.length}`)
+  const installed = join(root, 'node_modules/harmonydb')
+  for (const part of ['package.json', 'dist/node', 'dist/browser'])
+    cpSync(part, join(installed, part), { recursive: true })
+  writeFileSync(join(root, 'package.json'), '{}')
+  writeFileSync(join(root, 'index.html'), '<body><script type="module" src="/main.js"></script></body>')
+  writeFileSync(join(root, 'main.js'), `import * as harmony from 'harmonydb'; globalThis.harmony = harmony`)
+  const { harmonydb }: typeof plugin = await import(pathToFileURL(join(installed, 'dist/node/vite.js')).href)
+  const address = { host: '127.0.0.1', port: 0, headers }
+  const plugins = [harmonydb(options)]
+  const config: InlineConfig = {
+    root,
+    base,
+    plugins,
+    configFile: false,
+    logLevel: 'warn',
+    preview: address,
+  }
+  await build(config)
+  const server = await preview(config)
+  servers.push(server)
+  const requested = new Set<string>()
+  server.httpServer!.prependListener('request', ({ url }) => /worker-.*\.js/.test(url) && requested.add(url))
+  return { url: server.resolvedUrls!.local[0]!, assets: join(root, 'dist/assets'), requested }
+}
+
+/** Opens the database, and returns how often that was done, or the error. */
+const visits = (tab: Tab, options: api.OpenOptions = { name: 'app' }, worker = '') =>
+  tab.run(
+    async (options, worker) => {
+      try {
+        const opened = await harmony.openDatabase({ ...options, worker: worker ? new URL(worker) : 'auto' })
+        Object.assign(globalThis, { db: opened })
+        await db.put('visits', Number((await db.get('visits')) ?? 0) + 1)
+        return await db.get('visits')
+      } catch (error) {
+        return `${(error as api.HarmonyError).code} ${error}`
+      }
+    },
+    options,
+    worker,
+  )
+
+const workersIn = (folder: string): string[] => readdirSync(folder).filter(name => name.startsWith('worker-'))
+
+function removeWorkers(folder: string): void {
+  for (const name of readdirSync(folder)) if (name.includes('worker-')) rmSync(join(folder, name))
+}
+
+const hasCopy = (tab: Tab) =>
+  expect
+    .poll(() => tab.run(() => performance.getEntriesByType('resource').some(({ name }) => /worker-/.test(name))))
+    .toBe(true)
+
+test('tabs load one file of the worker, and keep it over a deploy that removes it @everywhere', async ({ newTab }) => {
+  const { url, assets, requested } = await serveApp()
+  const [holder, client, late] = [await newTab(url), await newTab(url), await newTab(url)]
+  expect([await visits(holder), await visits(client)]).toEqual([1, 2])
+  const workers = workersIn(assets)
+  expect(workers).toEqual([expect.stringMatching(/^worker-/)])
+  expect([...requested]).toEqual([`/app/assets/${workers[0]}`])
+  for (const tab of [holder, client]) await hasCopy(tab)
+  removeWorkers(assets)
+  expect(await visits(holder, { name: 'other' })).toBe(1)
+  await holder.close()
+  expect(await client.run(() => db.get('visits'))).toBe(2)
+  expect(await visits(late, { name: 'third' })).toMatch(/^TIMEOUT .*worker-.*reload the page/)
+})
+
+test('the service worker has the worker for a reload without a network @everywhere', async ({ newTab }) => {
+  const tab = await newTab((await serveApp({ base: './', serviceWorker: true })).url)
+  await expect.poll(() => tab.run(() => navigator.serviceWorker.controller?.state)).toBe('activated')
+  await stopServers()
+  await tab.reload()
+  expect(await visits(tab)).toBe(1)
+})
+
+test('the files may be on another origin @everywhere', async ({ newTab }) => {
+  const cdn = await serveApp({ base: './' })
+  const { url, assets, requested } = await serveApp({ base: './' })
+  const page = join(assets, '../index.html')
+  const html = readFileSync(join(cdn.assets, '../index.html'), 'utf8')
+  writeFileSync(page, html.replaceAll('"./assets/', `"${cdn.url}assets/`))
+  expect(await visits(await newTab(url))).toBe(1)
+  expect([[...cdn.requested], [...requested]]).toEqual([[`/assets/${workersIn(cdn.assets)[0]}`], []])
+})
+
+test('a policy that allows only the chunks of the page is enough @everywhere', async ({ newTab }) => {
+  const { url, assets } = await serveApp()
+  const chunks = readdirSync(assets).filter(name => !name.startsWith('worker-'))
+  const sources = chunks.map(name => `${url}assets/${name}`).join(' ')
+  const policy = `default-src 'none'; script-src ${sources}; worker-src blob:`
+  const page = join(assets, '../index.html')
+  writeFileSync(page, `<meta http-equiv="content-security-policy" content="${policy}">${readFileSync(page)}`)
+  expect(await visits(await newTab(url))).toBe(1)
+})
+
+test('the option takes an address, also one that the worker may not import @everywhere', async ({ newTab }) => {
+  const headers = { 'content-security-policy': 'script-src 127.0.0.1:*/app/assets/; worker-src blob:' }
+  const { url, assets, requested } = await serveApp({ headers })
+  const tab = await newTab(url)
+  const address = `${url}worker-own.js`
+  expect(await visits(tab, { name: 'app' }, address)).toMatch(/^TIMEOUT .*worker-own/)
+  cpSync('dist/browser/worker.js', join(assets, '../worker-own.js'))
+  expect(await visits(tab, { name: 'app' }, address)).toBe(1)
+  expect([...requested]).toEqual(['/app/worker-own.js'])
+})
+
+test('a reload right after writes finds them all; Chromium replays none @everywhere', async ({ newTab, engine }) => {
+  const tab = await newTab((await serveApp()).url)
+  for (const tabs of ['shared', 'separate'] as const) {
+    await visits(tab, { name: tabs, tabs })
+    await tab.run(async () => {
+      await db.transaction(tx => {
+        for (let n = 0; n < 2000; n++) void tx.put(['note', n], 'x'.repeat(400))
+      })
+      // Longer than a look at the files is trusted, and shorter than the wait for a checkpoint.
+      await new Promise(resolve => setTimeout(resolve, 120))
+    })
+    await tab.reload()
+    expect(await visits(tab, { name: tabs, tabs })).toBe(2)
+    const { storage, cache } = await tab.run(async () => db.status())
+    expect(storage.keys).toBe(2001)
+    // A replay would touch the hundred pages of the notes.
+    if (engine === 'chromium') expect(cache.hits + cache.misses).toBeLessThan(100)
+  }
+})
+
+test('writes around unloads that are cancelled are all stored @everywhere', async ({ newTab }) => {
+  const tab = await newTab((await serveApp()).url)
+  await visits(tab)
+  await tab.run(async () => {
+    for (let n = 0; n < 20; n++) {
+      const before = db.put(['before', n], 'x'.repeat(30_000))
+      dispatchEvent(new Event('beforeunload'))
+      await Promise.all([before, db.put(['after', n], n)])
+    }
+  })
+  await tab.reload()
+  expect(await visits(tab)).toBe(2)
+  expect(await tab.run(async () => (await db.status()).storage.keys)).toBe(41)
+})
+
+test('a separate tab gets its slot back although its last checkpoint is slow @chromium', async ({ newTab }) => {
+  const { url, assets } = await serveApp()
+  const slowDisk = `import './${workersIn(assets)[0]}'
+    const { prototype } = FileSystemSyncAccessHandle, { flush } = prototype
+    const channel = new BroadcastChannel('slow')
+    channel.onmessage = () => {
+      prototype.flush = function () {
+        for (const until = Date.now() + 600; Date.now() < until; );
+        flush.call(this)
+      }
+      channel.postMessage(0)
+    }`
+  writeFileSync(join(assets, 'slow.js'), slowDisk)
+  const tab = await newTab(url)
+  const options = { name: 'app', tabs: 'separate' } as const
+  await visits(tab, options, `${url}assets/slow.js`)
+  await tab.run(async () => {
+    await db.put('large', 'x'.repeat(100_000))
+    const channel = new BroadcastChannel('slow')
+    channel.postMessage(0)
+    await new Promise(resolve => (channel.onmessage = resolve))
+  })
+  await tab.reload()
+  expect(await visits(tab, options)).toBe(2)
+})
