@@ -78,7 +78,8 @@ test('many calls of one user meet no default rate, and add no rows', async () =>
 })
 
 test('a rate that the rules set holds across calls', async () => {
-  await using hosted = await start({ requestsBurst: 2, requestsPerSecond: 0.001 })
+  // Each call takes three requests: its outbox opens with two.
+  await using hosted = await start({ requestsBurst: 4, requestsPerSecond: 0.001 })
   await hosted.host.use('a', db => db.get(own), bob)
   await expect(hosted.host.use('a', db => db.get(own), bob)).rejects.toThrow('requestsPerSecond')
 })
