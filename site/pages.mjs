@@ -8,8 +8,8 @@ import { fileURLToPath } from 'node:url'
 
 export const repository = fileURLToPath(new URL('..', import.meta.url))
 
-/** Code comes first, because it can look like a link. */
-const codeOrLink = /```[\s\S]*?```|`[^`\n]*`|\]\((?![a-z]+:)([^)\s#]+)(#[^)\s]*)?\)/g
+/** Code comes first, because it can look like a link. A code span may wrap. */
+const codeOrLink = /```[\s\S]*?```|`(?:[^`\n]|\n(?!\n))*`|\]\((?![a-z]+:)([^)\s#]+)(#[^)\s]*)?\)/g
 const isImage = path => /\.(png|svg|jpg)$/.test(path)
 const isFolder = path => statSync(join(repository, path)).isDirectory()
 const read = path => readFileSync(join(repository, path), 'utf8')
