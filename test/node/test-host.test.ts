@@ -171,6 +171,14 @@ describe('a bug is no refusal', () => {
   test('in create', () =>
     expect(testHost({ version: 1, create: bug }, { creator: 'app:bob' })).rejects.toThrow('a bug'))
 
+  test('but an error that the rule has thrown on purpose is one, as in production', async () => {
+    using logged = vi.spyOn(console, 'error').mockReturnValue()
+    const allow = () => Promise.reject(new Error('not yours'))
+    await using host = await testHost({ version: 1, write: { all: { prefix: [], allow } } })
+    await expect((await host.as('app:bob')).put('k', 1)).rejects.toMatchObject({ code: 'FORBIDDEN' })
+    expect(logged).toHaveBeenCalledOnce()
+  })
+
   test('unless onError takes it', async () => {
     const onError = vi.fn()
     await using host = await testHost({ ...open, write }, { onError })

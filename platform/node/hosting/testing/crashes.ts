@@ -1,12 +1,20 @@
 /** Keeps a bug in the rules from passing for a refusal in a test. */
-import { HarmonyError } from '../../../../src/base/errors.ts'
+import { HarmonyError, isHarmonyError } from '../../../../src/base/errors.ts'
 import { shown } from '../../../../src/core/options.ts'
 import { refusedBy } from '../../../../src/drafts/refusal.ts'
 import type { Interceptor } from '../../../../src/host/local-user.ts'
 import { decodeHostMessage, encodeHostMessage } from '../../../../src/sync/protocol/answers.ts'
 import { errorAnswer, ForGuest } from '../../../../src/sync/protocol/errors.ts'
 import { decodeRequest } from '../../../../src/sync/protocol/requests.ts'
-import type { RuleCrash } from '../../../../src/sync/rules/rule-crash.ts'
+import { RuleCrash } from '../../../../src/sync/rules/rule-crash.ts'
+import { tellsOfSystem } from '../../../../src/sync/server/system-errors.ts'
+
+/** A rule may refuse one request by throwing an error of the app's own, as a call does. */
+export function isBug(error: unknown): error is RuleCrash {
+  if (!(error instanceof RuleCrash)) return false
+  const { cause, user } = error
+  return user !== undefined || !(cause instanceof Error) || isHarmonyError(cause) || tellsOfSystem(cause, cause.message)
+}
 
 const errorOf = ({ message, cause }: RuleCrash): HarmonyError =>
   new HarmonyError('VALIDATION', `${message}: ${Object(cause).message ?? shown(cause)}`, { cause })

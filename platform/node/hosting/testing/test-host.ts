@@ -18,14 +18,13 @@ import { roomTimers } from '../../../../src/host/room-timers.ts'
 import type { User } from '../../../../src/host/types.ts'
 import { secretFrom } from '../../../../src/index.ts'
 import { versionOf } from '../../../../src/shard/versioned.ts'
-import { RuleCrash } from '../../../../src/sync/rules/rule-crash.ts'
 import { checkedRules, type Rules } from '../../../../src/sync/rules/rules.ts'
 import { draftsInMemory } from '../../guests/open.ts'
 import { cacheBytesOf, nodeRandom } from '../../host.ts'
 import { KeepAlive } from '../../keep-alive.ts'
 import { platformOn, reportTo } from '../create-host.ts'
 import { advance } from './advance.ts'
-import { Crashes } from './crashes.ts'
+import { Crashes, isBug } from './crashes.ts'
 import { memoryDisk } from './memory-disk.ts'
 import { rulesUnderTest } from './rules-under-test.ts'
 import { TestClock } from './test-clock.ts'
@@ -81,7 +80,7 @@ export async function testHost(rules: Rules, options?: TestHostOptions): Promise
       platform: platformOn(memoryDisk(), cacheBytesOf(), clock),
       keys: [secretFrom(nodeRandom)],
       rules: rulesUnderTest(rules, clock, crash => isStrict && crashes.all.push(crash)),
-      report: (error, room) => (isStrict && error instanceof RuleCrash ? crashes.add(error) : report(error, room)),
+      report: (error, room) => (isStrict && isBug(error) ? crashes.add(error) : report(error, room)),
       services: host => [roomTimers(host, () => new AbortController())],
     }),
   )
