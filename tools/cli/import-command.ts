@@ -142,7 +142,11 @@ class Import {
     if (this.options.json) await this.output.line(JSON.stringify(summary))
     else this.output.note(`imported ${imported} in ${summary.seconds} s (${this.progress.rate(imported)}/s)`)
     if (replaced > 0) this.output.note(`${replaced} of the records replaced an earlier one with the same key`)
-    if (problems > 0) throw new CommandExit(exitStatus.failed, `${problems} records were not imported`)
+    if (problems > 0)
+      throw new CommandExit(
+        exitStatus.failed,
+        `${problems} ${problems === 1 ? 'record was' : 'records were'} not imported`,
+      )
   }
 
   private emptyBatch(space: Key | undefined): Batch {
