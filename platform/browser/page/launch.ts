@@ -24,30 +24,17 @@ export function launch(script: Script): Launched {
   return script instanceof URL ? importInWorker(script) : runInWorker(script)
 }
 
-/** The first queries go first. */
-const compileDelayMs = 500
-
 /**
  * Chromium keeps the compiled code of a module that a worker imports, but not that of the worker's
  * own script.
  */
 function importInWorker({ href }: URL): Launched {
-  const importing = `import(${JSON.stringify(href)})`
-  const launched = runInWorker(
-    `${importing}.then(()=>postMessage(performance.getEntriesByType('resource').some(file=>file.transferSize>file.encodedBodySize&&file.encodedBodySize)?'downloaded':'cached'),()=>postMessage('failed'))`,
-  )
-  const outcome = new Promise<'downloaded' | 'cached' | 'failed'>(resolve => {
-    launched.worker.addEventListener('message', ({ data }) => resolve(data), { once: true })
-    launched.worker.addEventListener('error', () => resolve('failed'), { once: true })
+  const launched = runInWorker(`import(${JSON.stringify(href)}).then(()=>postMessage(true),()=>postMessage(false))`)
+  const imported = new Promise<boolean>(resolve => {
+    launched.worker.addEventListener('message', ({ data }) => resolve(data !== false), { once: true })
+    launched.worker.addEventListener('error', () => resolve(false), { once: true })
   })
-  void outcome.then(how => {
-    if (how !== 'downloaded' || !('userAgentData' in navigator)) return
-    // Chromium stores the code only at the second import. This one spares the next visit that work.
-    const ifCached = `fetch(${JSON.stringify(href)},{cache:'only-if-cached',mode:'same-origin'})`
-    const script = `postMessage(0);${ifCached}.then(()=>${importing}).catch(()=>{}).then(()=>setTimeout(close,100))`
-    setTimeout(runInWorker, compileDelayMs, script)
-  })
-  return { ...launched, imported: outcome.then(how => how !== 'failed') }
+  return { ...launched, imported }
 }
 
 function runInWorker(script: string | Blob): Launched {

@@ -38,8 +38,8 @@ export async function loadCopy(address: Address): Promise<Blob> {
 
 async function obtain({ href, loadInlined }: Address): Promise<Blob> {
   try {
-    // The cache may have kept a wrong answer.
-    return await download(href, 'default').catch(() => download(href, 'reload'))
+    // The cache has what the holder imported, also offline. But it may have kept a wrong answer.
+    return await download(href, 'force-cache').catch(() => download(href, 'reload'))
   } catch (error) {
     if (loadInlined === undefined) throw error
     return new Blob([(await loadInlined()).workerScript])
