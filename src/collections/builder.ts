@@ -11,7 +11,7 @@
  * document is the reason.
  */
 import { compareBytes, concatBytes, keySuccessor } from '../base/bytes.ts'
-import { type ErrorCode, type HarmonyError, isHarmonyError } from '../base/errors.ts'
+import { type ErrorCode, HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { type Timestamp, timestamp } from '../base/ids.ts'
 import { KeyMap } from '../base/key-map.ts'
 import { isLevelRefusal } from '../base/levels.ts'
@@ -35,6 +35,7 @@ import {
   withNewerSchema,
   withState,
 } from './catalog.ts'
+import { heldPauseMs } from './change.ts'
 import type { DeclaredIndex, Definition } from './definitions.ts'
 import type { CatalogMemory, KnownCatalog } from './known-catalog.ts'
 import { behindAll, catalogKey, entryKeys, prefixOf } from './layout.ts'
@@ -92,6 +93,13 @@ export class IndexBuilder {
   private settled: KnownCatalog | undefined
   private working = false
   private readonly background: Background
+  private readonly newBackground: () => Background
+  /** The calls of `startUnique` under way. */
+  private readonly starting = new Map<Definition, Promise<void>>()
+  /** Unique indexes that the room cannot take. Only the background work tries them again. */
+  private readonly refused = new Set<DeclaredIndex>()
+  /** Saves each write the comparison of the indexes. */
+  private readonly started = new WeakSet<StoredCollection>()
   private readonly repairs: IndexRepairs
   private restsUntilMs = Number.NEGATIVE_INFINITY
   private readonly onError: (error: HarmonyError) => void
@@ -99,12 +107,14 @@ export class IndexBuilder {
   private readonly reported = new Set<string>()
 
   constructor(
-    background: Background,
+    newBackground: () => Background,
     definitions: readonly Definition[],
     writing: () => WriteTarget,
     onDuplicate: (duplicate: Duplicate) => void,
     onError: (error: HarmonyError) => void,
   ) {
+    const background = newBackground()
+    this.newBackground = newBackground
     this.core = background.core
     this.catalogs = background.catalogs
     this.definitions = definitions
@@ -134,11 +144,65 @@ export class IndexBuilder {
     })
   }
 
+  /** The declared unique indexes that this handle has yet to make `building`. */
+  unstartedIn(definition: Definition, collection: StoredCollection): readonly DeclaredIndex[] {
+    if (this.started.has(collection)) return noIndexes
+    const unstarted = definition.indexes.filter(declared => {
+      if (!declared.unique || this.refused.has(declared)) return false
+      const index = indexIn(collection, declared)
+      return (
+        index === undefined || (index.state === 'failed' && !collection.isMigrating && !this.failed.has(index.number))
+      )
+    })
+    if (unstarted.length === 0) this.started.add(collection)
+    return unstarted
+  }
+
+  /** Makes them `building` at once, for a write that waits (K18). Other work may take long. */
+  startUnique(definition: Definition): Promise<void> {
+    const starting =
+      this.starting.get(definition) ??
+      this.addUnique(definition).finally(() => {
+        this.starting.delete(definition)
+        this.notice()
+      })
+    this.starting.set(definition, starting)
+    return starting
+  }
+
+  private async addUnique(definition: Definition): Promise<void> {
+    const { name, version, key } = definition
+    const { clock } = this.core
+    const { newest } = this.catalogs
+    const seen = newest && collectionIn(newest.catalog, name)
+    // A transaction asks for each of its documents, because it goes on with the former catalog.
+    if (seen !== undefined && this.unstartedIn(definition, seen).length === 0) return
+    const background = this.newBackground()
+    for (const untilMs = clock.now() + readDefaults.timeoutMs; ; ) {
+      const known = await background.readCatalog()
+      const collection = collectionIn(known.catalog, name)
+      if (collection?.version !== version || collection.key !== key) return
+      const [declared] = this.unstartedIn(definition, collection)
+      if (declared === undefined) return
+      try {
+        await this.add(known, { definition, declared, collection, index: indexIn(collection, declared) }, background)
+      } catch (cause) {
+        if (isLasting(cause)) this.refused.add(declared)
+        else if (!isHarmonyError(cause) || !(cause.retryable || cause.maybeCommitted)) throw cause
+        else if (clock.now() < untilMs) await new Promise<void>(resolve => void clock.after(heldPauseMs, resolve))
+        else {
+          const message = `this write was not sent, because the unique index "${declared.name}" of "${name}" could not be added first: ${cause.message}`
+          throw new HarmonyError('TIMEOUT', message, { cause })
+        }
+      }
+    }
+  }
+
   /**
    * Whether the next attempt would fail, too. If so, it is put off, and the error reported once.
    */
   private isPermanent(error: unknown): boolean {
-    if (!isHarmonyError(error) || !(permanent.includes(error.code) || isLevelRefusal(error))) return false
+    if (!isHarmonyError(error) || !isLasting(error)) return false
     this.restsUntilMs = this.core.clock.now() + restMs
     if (this.reported.has(error.message)) return true
     this.reported.add(error.message)
@@ -218,8 +282,11 @@ export class IndexBuilder {
     for (const { number, state } of migrated.indexes) if (state === 'building') this.mine.add(number)
   }
 
-  private async add(known: KnownCatalog, { collection, declared, index }: Task): Promise<void> {
-    const { background } = this
+  private async add(
+    known: KnownCatalog,
+    { collection, declared, index }: Task,
+    background = this.background,
+  ): Promise<void> {
     if (index !== undefined && !(await background.clear(index, known))) return
     const catalog = index
       ? withState(known.catalog, index, 'building')
@@ -340,6 +407,9 @@ export class IndexBuilder {
   }
 }
 
+const isLasting = (error: unknown): boolean =>
+  isHarmonyError(error) && (permanent.includes(error.code) || isLevelRefusal(error))
+
 const idOf = (id: Uint8Array): unknown => {
   const parts = decodeKey(id)
   return parts.ok ? parts.value[0] : undefined
@@ -354,4 +424,5 @@ interface Step {
 }
 
 const none: ReadonlySet<Stuck> = new Set()
+const noIndexes: readonly DeclaredIndex[] = []
 const over: Step = { isOver: true, ops: [], checks: [], duplicate: undefined }

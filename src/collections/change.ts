@@ -67,7 +67,9 @@ export interface Planned extends Pick<TotalsPlan, 'additions' | 'isBounded' | 'a
   readonly checks: readonly WriteCheck[]
   /** Entries that have to be read before it is known what to write. */
   readonly unseen: readonly Uint8Array[]
-  /** Unique entries that it adds while other documents wait for their migration. */
+  /**
+   * Unique entries that it adds while other documents wait for their migration or their entries.
+   */
   readonly contested: readonly UniqueEntry[]
   /** As the write leaves them. */
   readonly catalog: Catalog
@@ -173,7 +175,7 @@ export function planChange(
         else checks.push({ key: target, at: seen.at })
       }
       if (!index.unique) continue
-      if (collection.isMigrating) contested.push({ index, entry })
+      if (collection.isMigrating || index.state === 'building') contested.push({ index, entry })
       const seen = entries.get(entry)
       if (seen === undefined && looksFirst) unseen.push(entry)
       if (seen !== undefined && seen.owner !== null && !equalBytes(seen.owner, id)) taken.push(...takenIn(index))

@@ -133,6 +133,7 @@ export class ManyWrite {
     // Other code may have added an index that needs the tables.
     await loadTextRules(definition, collection)
     const lookAtOthers = (keys: readonly Uint8Array[]) => target.look(keys.filter(key => plan.own(key) === undefined))
+    const writer = { look: lookAtOthers, hasWaited: target.hasWaited }
     const documents: Fields[] = []
     let awaited: string | undefined
     for (const { id, kind, decide } of this.many.edits) {
@@ -150,8 +151,8 @@ export class ManyWrite {
         assertCountable(definition, document)
         const seen = { known: plan.known, stored, entries: plan }
         planned = planChange(definition, seen, id, document, isInformed, target.totals)
-        if (planned.contested.length > 0)
-          await target.claims?.assertFree(definition, state.known, planned, lookAtOthers)
+        const checking = target.claims?.check(definition, { known: state.known, stored }, planned, document, writer)
+        if (checking !== undefined) await checking
         // A document that cannot be migrated keeps totals incomplete, so its removal cannot wait.
         if (stored === undefined || former !== undefined) awaited ??= planned.awaited
         documents.push(document)

@@ -22,6 +22,7 @@ import { ChangedDocuments } from './live-changes.ts'
 import { LiveCollection } from './live-collection.ts'
 import { Survey } from './survey.ts'
 import { type Announced, TotalsKeeper } from './totals/keeper.ts'
+import { UnbuiltUnique } from './unbuilt-unique.ts'
 import { UniqueClaims } from './unique-claims.ts'
 import type { WriteTarget } from './write.ts'
 import type { WriteOrder } from './write-order.ts'
@@ -82,7 +83,6 @@ export class CollectionSpace {
     const isFiltered = builds ? undefined : () => core.statusSnapshot().cluster.access === 'guest'
     this.catalogs = new CatalogMemory(undefined, timeline, isFiltered)
     const isMember = builds && !isPreview
-    this.claims = isMember ? new UniqueClaims(core) : undefined
     this.survey = new Survey(core, isMember ? definitions : [], error => onEvent({ type: 'error', error }))
     this.totals = isMember
       ? new TotalsKeeper(
@@ -94,12 +94,13 @@ export class CollectionSpace {
         )
       : undefined
     this.builder = new IndexBuilder(
-      new Background(core, this.catalogs, requireLevel),
+      () => new Background(core, this.catalogs, requireLevel),
       isMember ? definitions : [],
       () => this.writing(background),
       duplicate => onEvent({ type: 'duplicate', ...duplicate }),
       error => onEvent({ type: 'error', error }),
     )
+    this.claims = isMember ? new UniqueClaims(core, new UnbuiltUnique(core, this.builder)) : undefined
   }
 
   /** What live results over a collection share. */
@@ -206,6 +207,13 @@ export class CollectionSpace {
       assertWaiting(total) {
         if (timeoutClock(core.clock).now() < untilMs) return
         const message = `this write moves the total "${total}" towards its bound, and waited in vain until that is built, or its documents are migrated; it was not sent. Try again`
+        throw new HarmonyError('TIMEOUT', message)
+      },
+      hasWaited(ms) {
+        // Each read of the check has its own time limit, so it makes progress or fails.
+        if (allowsForSize) untilMs += ms
+        if (allowsForSize || timeoutClock(core.clock).now() < untilMs) return
+        const message = 'the check of a new unique index took all the time; this write was not sent. Try again'
         throw new HarmonyError('TIMEOUT', message)
       },
       look: keys => look(keys, 'linearizable'),

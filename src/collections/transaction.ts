@@ -310,6 +310,7 @@ function targetOf(
     claims,
     totals,
     assertWaiting: () => access.assertWritable(),
+    hasWaited: () => access.assertWritable(),
     looksFirst: true,
     look: keys => access.look(keys, ahead.fetched),
     lookAt: async (from, to) => ({ keys: keysOf(await access.lookAt(from, to, 2)), check: undefined }),

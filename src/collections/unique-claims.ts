@@ -9,16 +9,16 @@
 import { equalBytes } from '../base/bytes.ts'
 import { isHarmonyError } from '../base/errors.ts'
 import { KeyMap } from '../base/key-map.ts'
-import { EntryReader, type PackedEntries } from '../core/entries.ts'
+import { EntryReader } from '../core/entries.ts'
 import type { Data } from '../core/ports.ts'
 import { pagesOf } from './background.ts'
 import { collectionIn, type StoredCollection, type StoredIndex } from './catalog.ts'
-import { notUnique, type Planned, takenIn } from './change.ts'
+import { notUnique, type Planned, type Seen, takenIn } from './change.ts'
 import type { Definition } from './definitions.ts'
 import type { KnownCatalog } from './known-catalog.ts'
-import { entryKeys, keyIn, prefixBytes, rowsOf } from './layout.ts'
+import { entryKeys, type Fields, keyIn, prefixBytes, rowsOf } from './layout.ts'
 import { documentOf, isOutdated } from './stored-document.ts'
-import type { Soon } from './validation.ts'
+import type { UnbuiltUnique, UniqueWriter } from './unbuilt-unique.ts'
 
 const documentsAtOnce = 1000
 /** Two owners of an entry make the index fail, so a few are enough. */
@@ -32,34 +32,55 @@ export const uniqueIndexesOf = ({ indexes }: StoredCollection): readonly StoredI
 
 export class UniqueClaims {
   private readonly core: Data
+  private readonly unbuilt: UnbuiltUnique
   /** By collection. `of` names the data and the indexes for which they were read. */
   private readonly read = new Map<string, { readonly of: string; readonly claims: Promise<Claims> }>()
 
-  constructor(core: Data) {
+  constructor(core: Data, unbuilt: UnbuiltUnique) {
     this.core = core
+    this.unbuilt = unbuilt
   }
 
-  /** @throws UNIQUE */
-  async assertFree(
+  /**
+   * Checks what the indexes cannot tell yet (K13, K18). Undefined: there is nothing to check.
+   * @throws UNIQUE, TIMEOUT
+   */
+  check(
+    definition: Definition,
+    seen: Omit<Seen, 'entries'>,
+    planned: Planned,
+    document: Fields,
+    writer: UniqueWriter,
+  ): Promise<void> | undefined {
+    if (this.unbuilt.needsStart(definition, seen, planned, document))
+      return this.unbuilt.start(definition, writer).then(() => this.assertFree(definition, seen.known, planned, writer))
+    return planned.contested.length === 0 ? undefined : this.assertFree(definition, seen.known, planned, writer)
+  }
+
+  private async assertFree(
     definition: Definition,
     known: KnownCatalog,
-    { id, collection, contested }: Planned,
-    look: (keys: readonly Uint8Array[]) => Soon<PackedEntries>,
+    planned: Planned,
+    writer: UniqueWriter,
   ): Promise<void> {
+    const { id, collection, contested } = planned
+    await this.unbuilt.assertFree(definition, known, planned, writer)
+    if (!collection.isMigrating || contested.length === 0) return
     const claims = await this.claimsIn(definition, known, collection)
     for (const { index, entry } of contested) {
       const owners = claims.get(entry) ?? []
       if (owners.length === 0 || owners.some(owner => equalBytes(owner, id))) continue
       // An owner that was rewritten or deleted since has left the matter to the index.
-      const rows = new EntryReader(await look(owners.map(owner => keyIn(collection.number, owner))))
+      const rows = new EntryReader(await writer.look(owners.map(owner => keyIn(collection.number, owner))))
       while (rows.next())
         if (rows.present && isOutdated(rows, definition)) throw notUnique(definition.name, takenIn(index))
     }
   }
 
-  /** Frees the memory of the migrations that are over. */
+  /** Frees the memory of the migrations and builds that are over. */
   notice(known: KnownCatalog | undefined): void {
     if (known === undefined) return
+    this.unbuilt.notice(known)
     for (const name of this.read.keys()) if (!collectionIn(known.catalog, name)?.isMigrating) this.read.delete(name)
   }
 

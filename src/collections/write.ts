@@ -55,6 +55,8 @@ export interface WriteTarget extends RangeTarget {
   readonly totals: TotalsWriter | undefined
   /** @throws If the write has no more time to wait for the total with this name. */
   assertWaiting(total: string): void
+  /** It has waited for the check of a new unique index. @throws If it has no more time. */
+  hasWaited(ms: number): void
 }
 
 /** The edits that one write is for. */
@@ -250,8 +252,10 @@ async function decided(target: WriteTarget, definition: Definition, batch: Batch
         }
         const planned = planChange(definition, seen, id, document, target.looksFirst, target.totals)
         if (document === undefined) ranges = await assertNotReferred(target, definition, seen.known.catalog, id)
-        if (planned.contested.length > 0 && kind !== 'rewrite')
-          await target.claims?.assertFree(definition, seen.known, planned, keys => target.look(keys))
+        else if (kind !== 'rewrite') {
+          const checking = target.claims?.check(definition, seen, planned, document, target)
+          if (checking !== undefined) await checking
+        }
         const row = rowOf(planned)
         bytes += row.type === 'put' ? row.value.length : 0
         plans.push(planned)

@@ -40,6 +40,34 @@ it('a host with a new index admits guests when they can use it', async () => {
   }
 })
 
+it('K18 a new unique index holds for a guest with older code', async () => {
+  let newer: Database | undefined
+  host = await startHost(defineRules({ version: 1, collections: { orders }, read: () => [] }), db => newer ?? db)
+  const member = host.db as unknown as Database<{ orders: typeof orders }>
+  await member.collections.orders.insertMany(Array.from({ length: 450 }, (_, id) => ({ id, owner: `${id}` })))
+  const collections = { orders: collection({ schema, key: 'id', indexes: { owner: { on: ['owner'], unique: true } } }) }
+  newer = createDatabase(slow(host.core), undefined, {
+    collections: collectionLayer(collections),
+    live: createLivePage,
+  }) as Database
+  const also = await host.also(
+    defineRules({
+      version: 2,
+      collections,
+      read: () => [{ orders: true }],
+      write: { orders: { collection: 'orders', allow: () => true } },
+    }),
+  )
+  const guest = await open({ name: 'guest', cluster: { guest: also.address }, collections: { orders } })
+  try {
+    await expect(guest.collections.orders.insert({ id: -1, owner: '449' })).rejects.toMatchObject({ code: 'UNIQUE' })
+    await guest.collections.orders.insert({ id: -1, owner: 'ada' })
+  } finally {
+    await guest.close()
+    also.close()
+  }
+})
+
 /** Others have their turn between the writes of whoever uses this core. */
 const slow = (core: Core): Core =>
   new Proxy(core, {

@@ -11,6 +11,7 @@ import { catalogKey } from '../../../src/collections/layout.ts'
 import { EntryReader } from '../../../src/core/entries.ts'
 import { readDefaults } from '../../../src/core/options.ts'
 import type { Core } from '../../../src/core/ports.ts'
+import { withTimeouts } from '../../../src/core/timeout-clock.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { openFileOutbox } from '../../../src/drafts/file-outbox.ts'
 import { openDrafts } from '../../../src/drafts/open-drafts.ts'
@@ -33,7 +34,8 @@ beforeEach(async () => {
 afterEach(() => core.close())
 
 const layer = () => collectionLayer(today, event => events.push(event))
-const open = (over: Core = core) => createDatabase(over, undefined, { collections: layer() }).collections.people
+const openAll = (over: Core = core) => createDatabase(over, undefined, { collections: layer() })
+const open = (over: Core = core) => openAll(over).collections.people
 
 async function states(): Promise<string[]> {
   const reader = new EntryReader(await core.getMany([catalogKey], readDefaults))
@@ -69,6 +71,125 @@ it('an index is also built for an app that does everything in transactions', asy
   const db = createDatabase(core, undefined, { collections: collectionLayer(today) })
   await db.transaction(tx => tx.collections.people.update(3, { mail: 'x' }))
   await becomes('ready', 'ready')
+})
+
+type People = ReturnType<typeof open>
+const collisions: Readonly<Record<string, (people: People) => Promise<unknown>>> = {
+  insert: people => people.insert({ id: -1, mail: '449' }),
+  update: people => people.update(0, { mail: '449' }),
+  'a write beside the builder': people =>
+    people.insert({ id: -1, mail: 'a' }).then(() => people.put({ id: -2, mail: '449' })),
+  'two new documents': people => Promise.all([-1, -2].map(id => people.insert({ id, mail: 'a' }))),
+  'putMany with the owner': people => people.putMany([449, -1].map(id => ({ id, mail: '449' }))),
+  insertMany: people =>
+    people.insertMany([
+      { id: -1, mail: 'a' },
+      { id: -2, mail: '449' },
+    ]),
+  'a transaction that reads the new catalog, too': () =>
+    openAll().transaction(
+      async ({ collections: { people } }) => {
+        await people.insert({ id: -1, mail: '449' })
+        await people.insert({ id: -2, mail: 'a' })
+      },
+      { isolation: 'read-committed' },
+    ),
+  'a transaction that locks all documents': () =>
+    openAll().transaction(
+      async ({ collections: { people } }) => {
+        await people.find()
+        await people.update(0, { mail: '449' })
+      },
+      { locking: 'pessimistic' },
+    ),
+  'a transaction': () => openAll().transaction(tx => tx.collections.people.insert({ id: -1, mail: '449' })),
+}
+
+async function insertWithoutIndex(): Promise<void> {
+  const { people } = createDatabase(core, undefined, { collections: collectionLayer(old) }).collections
+  await people.insertMany(Array.from({ length: 450 }, (_, id) => ({ id, mail: `${id}` })))
+}
+
+it.each(Object.entries(collisions))('K18 a new unique index holds before it is built: %s', async (_, collide) => {
+  await insertWithoutIndex()
+  const people = open()
+  await expect(collide(people)).rejects.toMatchObject({ code: 'UNIQUE' })
+  await people.get(0)
+  await becomes('ready', 'ready')
+})
+
+it('K18 a value that its owner gives up is free before the index is built', async () => {
+  await insertWithoutIndex()
+  const people = open()
+  await people.putMany([
+    { id: 449, mail: 'other' },
+    { id: 448, mail: '449' },
+  ])
+  await people.insert({ id: -1, mail: '448' })
+  await becomes('ready', 'ready')
+})
+
+/** The builder never gets its snapshot. `beforeScan` can delay the other reads of documents. */
+const withoutBuild = (beforeScan: () => unknown, clock = core.clock): Core =>
+  new Proxy<Core>(core, {
+    get(target, name) {
+      if (name === 'clock') return clock
+      if (name === 'snapshot') return () => new Promise(() => {})
+      const value = target[name as keyof Core]
+      if (name !== 'scan') return typeof value === 'function' ? value.bind(target) : value
+      return async (request: Parameters<Core['scan']>[0]) => {
+        await beforeScan()
+        return core.scan(request)
+      }
+    },
+  })
+
+it('K18 writes share one read of the documents, which the default timeout does not count', async () => {
+  const { people: before } = createDatabase(core, undefined, { collections: collectionLayer(old) }).collections
+  await before.insertMany(Array.from({ length: 2500 }, (_, id) => ({ id, mail: `${id}` })))
+  let scans = 0
+  const clock = withTimeouts(core.clock, { now: () => scans * 8000, after: (ms, run) => core.clock.after(ms, run) })
+  const people = open(withoutBuild(() => scans++, clock))
+  await people.insert({ id: -1, mail: 'a' })
+  const atFirst = scans
+  await people.insert({ id: -2, mail: 'b' })
+  expect(scans).toBe(atFirst)
+  for (const mail of ['0', '999', '1000', '2499', 'b'])
+    await expect(people.insert({ id: -3, mail })).rejects.toMatchObject({ code: 'UNIQUE' })
+  expect(await states()).toEqual(['building'])
+})
+
+it('K18 only a write of a new value waits, and no longer than its timeoutMs', async () => {
+  await insertWithoutIndex()
+  const people = open(withoutBuild(() => new Promise(() => {})))
+  const late = people.insert({ id: -1, mail: 'a' }, { timeoutMs: 100 })
+  await expect(late).rejects.toMatchObject({ code: 'TIMEOUT', retryable: true, maybeCommitted: false })
+  await people.update(0, { tags: ['a'] })
+  await people.delete(1)
+  expect(await people.getMany([-1, 0, 1])).toEqual([undefined, { id: 0, mail: '0', tags: ['a'] }, undefined])
+})
+
+it('K18 stored duplicates can be repaired, and the index holds from the next opening', async () => {
+  await insertContradiction()
+  await openAll().transaction(tx => tx.collections.people.update(249, { mail: '249' }))
+  await expect(open().insert({ id: -1, mail: '248' })).rejects.toMatchObject({ code: 'UNIQUE' })
+})
+
+it('K18 only the draft with a taken value is refused', async () => {
+  await insertWithoutIndex()
+  const db = createDatabase<typeof today, { add: number }>(core, undefined, {
+    collections: layer(),
+    live: createLivePage,
+  })
+  const outbox = await openFileOutbox(createMemoryDirectory(), nodeRandom)
+  const add = (tx: Pick<typeof db, 'collections'>, id: number) =>
+    tx.collections.people.insert({ id: -id, mail: `${id}` })
+  await openDrafts(db, { core, outbox, mutators: { add }, random: nodeRandom })
+  const results = await Promise.allSettled([449, 450].map(id => db.mutate.add(id).committed))
+  expect(results).toMatchObject([
+    { status: 'rejected', reason: { code: 'REFUSED', cause: { code: 'UNIQUE' } } },
+    { status: 'fulfilled' },
+  ])
 })
 
 it('two documents with one value are reported, and a later open tries again', async () => {
