@@ -2,15 +2,14 @@
  * The database of a user in the host's own process: the ordinary client, over a `LocalSocket`. A
  * member gets no replica, because the room is at hand.
  */
-import type { Database, Draft, Who } from '../api/types.ts'
-import { HarmonyError, unwrap } from '../base/errors.ts'
+import type { Database, Who } from '../api/types.ts'
+import { unwrap } from '../base/errors.ts'
 import { peerId } from '../base/ids.ts'
 import { collectionLayer } from '../collections/layer.ts'
 import { decodeValue } from '../core/encoding/value-decode.ts'
 import { encodeValue } from '../core/encoding/value-encode.ts'
 import { optionsOf } from '../core/option-names.ts'
-import { invalid, record, shown, timeoutMsDefault } from '../core/options.ts'
-import { endsWithin } from '../core/pause.ts'
+import { invalid, record, shown } from '../core/options.ts'
 import { assemble } from '../database/assemble.ts'
 import { createLivePage } from '../live/live-page.ts'
 import { GuestCore } from '../sync/client/guest-core.ts'
@@ -19,10 +18,9 @@ import { digestOf } from '../sync/server/single-call.ts'
 import type { AwakeRoom } from './ports.ts'
 import type { RoomGuests } from './room-guests.ts'
 import type { User } from './types.ts'
+import { withDrafts } from './with-drafts.ts'
 
 const idLengthMax = 512
-
-const isUndecided = ({ state }: Draft): boolean => state === 'kept' || state === 'sending'
 
 /** @param name Of the option, for messages. @throws VALIDATION, INVALID_VALUE */
 export function whoOf(user: User | undefined, name: string): Who {
@@ -109,21 +107,10 @@ export async function useAs<T>(
   return guests.host.use(name, run, async room => {
     const { db, core } = await openLocalUser(guests, room, who, { openDrafts })
     try {
-      const result = await run(db)
-      // The outbox ends with the database, so a draft that still waited would be lost in silence.
-      if (openDrafts !== undefined) await Promise.all(await decidedDrafts(db, core))
-      return result
+      const drafts = () => (openDrafts && db.drafts.current) ?? []
+      return await withDrafts(Promise.resolve(db).then(run), drafts, core.clock)
     } finally {
       await db.close()
     }
   })
-}
-
-/** Waits for the undecided drafts, and returns their outcomes. @throws COMMIT_UNKNOWN */
-export async function decidedDrafts(db: Database, { clock }: GuestCore): Promise<Draft['committed'][]> {
-  const drafts = db.drafts.current?.filter(isUndecided) ?? []
-  for (const { committed, mutator } of drafts)
-    if (!(await endsWithin(clock, timeoutMsDefault, committed)))
-      throw new HarmonyError('COMMIT_UNKNOWN', `a draft of "${mutator}" was not decided in time; read its keys`)
-  return drafts.map(({ committed }) => committed)
 }

@@ -1,9 +1,11 @@
 import { expect, test } from 'vitest'
 import { defineRules } from '../../platform/node/entry.ts'
+import { nodeClock } from '../../platform/node/host.ts'
 import { coreOfHost } from '../../platform/node/hosting/create-host.ts'
 import type { Database } from '../../src/api/types.ts'
 import { readDefaults } from '../../src/core/options.ts'
 import { scanRows } from '../../src/core/timer-rows.ts'
+import { withDrafts } from '../../src/host/with-drafts.ts'
 import { startHosted } from './hosted-kit.ts'
 
 const rules = defineRules({
@@ -12,7 +14,7 @@ const rules = defineRules({
   members: { write: 'deny' },
   read: who => [['own', who.id]],
   write: { own: { prefix: ['own'], allow: (who, { key }) => key[1] === who.id } },
-  calls: { who: tx => tx.who, note: tx => tx.put('note', tx.who.id) },
+  calls: { who: tx => tx.who, note: tx => tx.put('note', tx.who.id), count: tx => tx.add('count', 1) },
 })
 const bob = { as: 'app:bob' }
 const own = ['own', 'app:bob']
@@ -51,6 +53,27 @@ test('a draft that was not awaited is committed, or fails the call', async () =>
   await send('note')
   expect(await hosted.host.use('a', db => db.get('note'))).toBe(bob.as)
   await expect(send('unknown')).rejects.toMatchObject({ code: 'REFUSED' })
+})
+
+test.each(['throws', 'has a refused draft'])('all drafts are committed if the function %s', async how => {
+  await using hosted = await start()
+  const used = hosted.host.use(
+    'a',
+    db => {
+      if (how !== 'throws') Reflect.get(db.mutate, 'unknown')()
+      for (let n = 0; n < 300; n++) Reflect.get(db.mutate, 'count')()
+      throw new Error('redirect')
+    },
+    bob,
+  )
+  await expect(used).rejects.toThrow(how === 'throws' ? 'redirect' : 'unknown')
+  expect(await hosted.host.use('a', db => db.get('count'))).toBe(300)
+})
+
+test('a function that awaits a draft fails if the draft is never decided', async () => {
+  const draft = { id: 'a', state: 'kept', mutator: 'note', committed: new Promise(() => {}) } as const
+  const clock = { after: (_: number, run: () => void) => nodeClock.after(0, run) }
+  await expect(withDrafts(draft.committed, () => [draft], clock)).rejects.toMatchObject({ code: 'COMMIT_UNKNOWN' })
 })
 
 test('options without a user are refused', async () => {

@@ -11,11 +11,12 @@ import { untilShown } from '../../../../src/database/live-query-registry.ts'
 import { assertFunctions } from '../../../../src/database/options/open-options.ts'
 import { hostClosed } from '../../../../src/host/hibernation.ts'
 import { HostCore } from '../../../../src/host/host.ts'
-import { decidedDrafts, type LocalUser, openLocalUser, whoOf } from '../../../../src/host/local-user.ts'
+import { type LocalUser, openLocalUser, whoOf } from '../../../../src/host/local-user.ts'
 import type { AwakeRoom } from '../../../../src/host/ports.ts'
 import { RoomGuests } from '../../../../src/host/room-guests.ts'
 import { roomTimers } from '../../../../src/host/room-timers.ts'
 import type { User } from '../../../../src/host/types.ts'
+import { decidedDrafts } from '../../../../src/host/with-drafts.ts'
 import { secretFrom } from '../../../../src/index.ts'
 import { versionOf } from '../../../../src/shard/versioned.ts'
 import { checkedRules, type Rules } from '../../../../src/sync/rules/rules.ts'
@@ -123,7 +124,7 @@ export async function testHost(rules: Rules, options?: TestHostOptions): Promise
       if (!Number.isFinite(ms) || ms < 0) throw invalid(`advance takes milliseconds from 0 on, not ${shown(ms)}`)
       const advanced = advancing.then(async () => {
         const before = crashes.all.length
-        await Promise.all(users.map(({ db, core }) => decidedDrafts(db, core)))
+        await Promise.all(users.map(({ db, core }) => decidedDrafts(db.drafts.current ?? [], core.clock)))
         await advance(host, room.id, clock, ms)
         await untilVisible(room, users)
         crashes.assertNone(before)
