@@ -95,6 +95,11 @@ test('a schema neither coerces a cell to another meaning, nor drops it unnoticed
   expect((await imported(text, ...rules, '--type', 'other=skip')).stored).toHaveLength(2)
 })
 
+test('an id that a spreadsheet has rounded is reported', async () => {
+  const expected = { status: 1, stored: [{ id: 'a' }], reports: { 2: has('rounded') } }
+  expect(await imported('id\n1.23457E+12\na', '--key', 'id')).toEqual(expected)
+})
+
 test('--typed gives a whole column one type', async () => {
   expect(await imported('id,zip,n\n1,01067,1\n2,10115,\n3,1,n/a\n1,2,3\n,1,1', ...withoutRules)).toEqual({
     status: 1,
@@ -163,4 +168,7 @@ test.each(['serve', 'host'])('standard input reaches a running %s', async kind =
   const ended = await run(cli, ['import', '-', ...where, ...rules], { stdin: 'id;n\r\n1;0,5\r\n2;0,5\r\n3;2\r\n' })
   expect(ended).toMatchObject({ status: 1, err: has('line 3: UNIQUE') })
   expect((await runHere(['scan', ...where])).out).toBe('1\t{"id":1,"n":0.5}\n3\t{"id":3,"n":2}\n')
+  if (kind !== 'host') return
+  const untyped = await run(cli, ['import', '-', ...where], { stdin: 'id,price\n4,12.5\n' })
+  expect(untyped).toMatchObject({ status: 2, err: has('the type of the column "price" is unknown') })
 })

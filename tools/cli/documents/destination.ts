@@ -8,6 +8,7 @@ import type { Fields } from '../../../src/collections/layout.ts'
 import { fieldOf, isRecord } from '../../../src/collections/values.ts'
 import { type Database, invalidKey, invalidValue, type KeyPart, SeenKeys, valueToText } from '../../../src/index.ts'
 import type { Result } from '../../../src/platform.ts'
+import { dateOf } from '../csv/dates.ts'
 import { columnOf } from '../csv/layout.ts'
 import { type CollectionOption, chosenIn } from '../document-commands.ts'
 import { usage } from '../exit-status.ts'
@@ -42,6 +43,10 @@ export async function destinationIn(
     if (!fitted.ok) return fitted
     const id = fieldOf(fitted.value.output, key) ?? ''
     if (typeof id === 'string' && id.trim() === '') return invalidKey(`the id, "${key}", is missing or empty`)
+    if (typeof id === 'string' && /^\d[.,]\d+E\+\d+$/.test(id) && !named.has(key))
+      return invalidKey(
+        `a spreadsheet has rounded the id to ${id}; save that column as text, or pass --type "${key}=string"`,
+      )
     const text = valueToText(id)
     if (!seen.add(noSpace, Buffer.from(text)))
       return invalidKey(`an earlier row has the same id, ${text.slice(0, 200)}`)
@@ -54,6 +59,12 @@ export async function destinationIn(
     if (given === 'skip' || header === '') return undefined
     const isFixed = given !== undefined || schema === undefined
     const apparent = typeOfCells(sample)
+    // A host has a schema, which would refuse each later change of a document with a wrong type.
+    if (options.room !== undefined && schema === undefined && !typed && (given ?? stored.get(name)) === undefined)
+      if (apparent !== 'string' || sample.some(cell => dateOf(cell, options) !== undefined))
+        throw usage(
+          `the type of the column "${header}" is unknown; give the host's --rules, or --type "${header}=TYPE"`,
+        )
     let type = given ?? stored.get(name) ?? (typed || apparent === 'string' ? apparent : undefined)
     if (isFixed && type === undefined && apparent !== undefined)
       note(`the column "${header}" is stored as text; --typed or --type "${header}=${apparent}" would convert it`)
