@@ -29,7 +29,7 @@ export function* memberWarnings({ access, read, write, collections, members }: R
   }
   if (read !== undefined)
     yield {
-      message: `WARNING: the rule "read" does not bind members: each has a copy of the whole room. Let "access" return 'guest' for users who may read only a part.`,
+      message: `WARNING: the rule "read" does not bind members: each has a copy of the whole room. That is fine if "access" returns 'guest' for all users who may read only a part.`,
       // It is right for the guests of the same room.
       isLikelyMistake: false,
     }
