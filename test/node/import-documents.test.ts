@@ -2,6 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest'
+import { z } from 'zod'
 import { generateSecret } from '../../platform/node/entry.ts'
 import { createHost } from '../../platform/node/hosting/entry.ts'
 import { dateOf } from '../../tools/cli/csv/dates.ts'
@@ -170,5 +171,32 @@ test.each(['serve', 'host'])('standard input reaches a running %s', async kind =
   expect((await runHere(['scan', ...where])).out).toBe('1\t{"id":1,"n":0.5}\n3\t{"id":3,"n":2}\n')
   if (kind !== 'host') return
   const untyped = await run(cli, ['import', '-', ...where], { stdin: 'id,price\n4,12.5\n' })
-  expect(untyped).toMatchObject({ status: 2, err: has('the type of the column "price" is unknown') })
+  expect(untyped).toMatchObject({ status: 2, err: has('has the field "price"') })
+})
+
+test('a room that the running host has yet to migrate takes rows only with its rules', async () => {
+  const [dir, key, room] = [folder.in('db'), generateSecret(), ['--room', 'hall']]
+  const items = { key: 'id', schema: z.object({ id: z.string(), name: z.string() }) } as const
+  {
+    await using former = await createHost({ dir, key, rules: { version: 1, collections: { items } } })
+    await former.rooms.create('hall')
+    await former.use('hall', db => db.collections.items.put({ id: 'a', name: 'Ada' }))
+  }
+  const rules = withRules(
+    'id: z.string(), full: z.string()',
+    'version: 2, migrate: ({ id, name }) => ({ id, full: name })',
+  )
+  await using host = await createHost({ dir, key, rules: { ...(await importRules(rules[1])), version: 2 } })
+  const statusOf = async (text: string, ...args: string[]) => {
+    writeFileSync(folder.in('input'), text)
+    return (await runHere(['import', folder.in('input'), ...target(), ...room, ...args])).status
+  }
+  expect([await statusOf('id,full\nb,Bob'), await statusOf('id,full\nb,Bob', ...rules)]).toEqual([2, 0])
+  const stored = () => host.use('hall', db => Reflect.get(db.collections, 'items').find())
+  await stored()
+  for (const old of ['id,name\nb,Old', '{"id":"b","name":"Old"}']) expect(await statusOf(old)).toBeGreaterThan(0)
+  expect(await stored()).toEqual([
+    { id: 'a', full: 'Ada' },
+    { id: 'b', full: 'Bob' },
+  ])
 })

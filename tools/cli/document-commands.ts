@@ -61,10 +61,10 @@ export async function chosenIn(
     const others = names.length === 0 ? 'there are none' : `there are: ${names.join(', ')}`
     throw new CommandExit(exitStatus.notFound, `no such collection: ${name}; ${others}`)
   }
-  const { key } = catalog.collections.find(one => one.name === name) ?? declared[name]!
+  const { key, version = 1 } = catalog.collections.find(one => one.name === name) ?? declared[name]!
   const within = (state: { readonly collections: object }): Documents =>
     (state.collections as Readonly<Record<string, Documents>>)[name]!
-  return { db, space, key, within, documents: within(space), schema, isChecked: schema !== undefined }
+  return { db, space, key, version, within, documents: within(space), schema, isChecked: schema !== undefined }
 }
 
 function withChosen(

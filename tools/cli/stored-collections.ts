@@ -52,7 +52,7 @@ export function withCollections(plain: KeySpace, catalog: Catalog, declared: Col
   for (const { name, version } of catalog.collections) {
     const known = Object.hasOwn(declared, name) ? (declared[name]!.version ?? 1) : version
     // A look at the data would migrate them, and lock out the app that runs.
-    if (known !== version) {
+    if (known !== version && (known < version || known !== serverVersionOf(plain, name))) {
       const message = `"${name}" has version ${version}, and the rules have version ${known}; give the rules that the app runs`
       throw new HarmonyError('VERSION_MISMATCH', message)
     }
@@ -62,7 +62,10 @@ export function withCollections(plain: KeySpace, catalog: Catalog, declared: Col
   const checked = ofRules.map(definition => {
     const { name } = definition
     const stored = collectionIn(catalog, name)
-    return [name, stored === undefined ? declared[name]! : asStored(declared[name]!, definition, stored)] as const
+    return [
+      name,
+      stored?.version !== definition.version ? declared[name]! : asStored(declared[name]!, definition, stored),
+    ] as const
   })
   const names = [...others, ...ofRules].map(({ name }) => name)
   const given = Object.fromEntries([...others.map(one => [one.name, uncheckedOf(one, names)] as const), ...checked])
@@ -78,6 +81,10 @@ export function withCollections(plain: KeySpace, catalog: Catalog, declared: Col
   const db = createDatabase(database, undefined, { ...layers, collections, declared: layers.declared ?? ofRules })
   return { db, unchecked: others.map(one => one.name) }
 }
+
+/** Of the schema in the running server. A room keeps an older one until it is next used. */
+export const serverVersionOf = (plain: KeySpace, name: string): number | undefined =>
+  insideOf(plain).layers.declared?.find(one => one.name === name)?.version
 
 const withoutRules = ". That is what the database has stored; --rules FILE gives the names in the app's code"
 

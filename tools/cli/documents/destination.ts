@@ -13,6 +13,7 @@ import { columnOf } from '../csv/layout.ts'
 import { type CollectionOption, chosenIn } from '../document-commands.ts'
 import { usage } from '../exit-status.ts'
 import type { Destination, FieldType, ImportedRecord, ImportOptions, TableColumn } from '../import-input.ts'
+import { serverVersionOf } from '../stored-collections.ts'
 import { type Field, fieldOfCell, fieldOfJson, typeOf, typeOfCells } from './fields.ts'
 import { fitToSchema } from './fit.ts'
 
@@ -27,9 +28,13 @@ export async function destinationIn(
   note: (text: string) => void,
 ): Promise<Destination> {
   const { keyFields, timeoutMs, typed, type: named = new Map<string, FieldType | 'skip'>() } = options
-  const { documents, key, schema } = await chosenIn(db, options, { timeoutMs }, keyFields[0])
+  const { documents, key, version, schema } = await chosenIn(db, options, { timeoutMs }, keyFields[0])
   if (keyFields.some(name => name !== key))
     throw usage(`the id of a document in ${options.collection} is its field "${key}" alone; leave out --key`)
+  /** Of a schema that the running server has, and this command lacks. */
+  const unseenVersion = schema === undefined ? serverVersionOf(db, options.collection) : undefined
+  if (unseenVersion !== undefined && unseenVersion > version)
+    throw usage(`the server has yet to migrate ${options.collection} to version ${unseenVersion}; give its --rules`)
   if (schema === undefined) note('no schema checks these documents; --rules FILE would')
   const ends = [false, true].map(reverse => documents.find({ reverse, limit: sampleDocuments }, { timeoutMs }))
   const stored = typesIn((await Promise.all(ends)).flat())
@@ -37,6 +42,10 @@ export async function destinationIn(
   const { shape, entries } = Object(schema) as { readonly shape?: object; readonly entries?: object }
   const known = [...new Set([key, ...Object.keys(shape ?? entries ?? {}), ...stored.keys()])]
   const seen = new SeenKeys()
+
+  /** That schema would refuse each later change of a document with a wrong field or type. */
+  const needsRules = (field: string, mayBeNoText: boolean): boolean =>
+    unseenVersion !== undefined && !stored.has(field) && (stored.size > 0 || mayBeNoText)
 
   async function recordOf(fields: readonly Field[]): Promise<Result<ImportedRecord>> {
     const fitted = await fitToSchema(fields, schema)
@@ -59,12 +68,8 @@ export async function destinationIn(
     if (given === 'skip' || header === '') return undefined
     const isFixed = given !== undefined || schema === undefined
     const apparent = typeOfCells(sample)
-    // A host has a schema, which would refuse each later change of a document with a wrong type.
-    if (options.room !== undefined && schema === undefined && !typed && (given ?? stored.get(name)) === undefined)
-      if (apparent !== 'string' || sample.some(cell => dateOf(cell, options) !== undefined))
-        throw usage(
-          `the type of the column "${header}" is unknown; give the host's --rules, or --type "${header}=TYPE"`,
-        )
+    const mayBeNoText = !typed && (apparent !== 'string' || sample.some(cell => dateOf(cell, options) !== undefined))
+    if (given === undefined && needsRules(name, mayBeNoText)) throw usage(unknownField(header))
     let type = given ?? stored.get(name) ?? (typed || apparent === 'string' ? apparent : undefined)
     if (isFixed && type === undefined && apparent !== undefined)
       note(`the column "${header}" is stored as text; --typed or --type "${header}=${apparent}" would convert it`)
@@ -86,12 +91,15 @@ export async function destinationIn(
       const missing = needed.find(name => !names.includes(name) && !headers.includes(name))
       if (missing !== undefined)
         return invalidValue(`there is no column "${missing}"; the header has: ${headers.join(', ')}`)
+      if (!names.includes(key)) note(`there is no column "${key}", so importing this file again may add its rows again`)
       const readers = columns.map((column, at) => readerOf(column, names[at]!))
       return { ok: true, value: cells => recordOf(readers.flatMap((read, at) => read?.(cells[at]!) ?? [])) }
     },
     async ofJson(value) {
       if (!isRecord(value)) return invalidValue('the record is not a JSON object')
       const fields = Object.entries(known.includes('document') ? value : unwrapped(value, key))
+      const unknown = fields.find(([name, one]) => one !== null && !named.has(name) && needsRules(name, false))
+      if (unknown !== undefined) return invalidValue(unknownField(unknown[0]))
       return recordOf(
         fields.flatMap(([name, one]) => {
           const type = named.get(name) ?? (schema === undefined ? stored.get(name) : undefined)
@@ -102,6 +110,9 @@ export async function destinationIn(
     write: (values, write) => documents[options.ifAbsent ? 'insertMany' : 'putMany'](values as Fields[], write),
   }
 }
+
+const unknownField = (name: string): string =>
+  `no document that was looked at has the field "${name}"; give the server's --rules, or --type "${name}=TYPE"`
 
 /** The type of each field; undefined if it has several. */
 function typesIn(documents: readonly Fields[]): ReadonlyMap<string, FieldType | undefined> {
