@@ -125,6 +125,11 @@ export class IndexBuilder {
     this.repairs = new IndexRepairs(this.background)
   }
 
+  /** All that is left has just failed, and would fail again. */
+  get isStuck(): boolean {
+    return !this.working && this.core.clock.now() < this.restsUntilMs
+  }
+
   /** Called after each call that has read the catalog. */
   notice(): void {
     const { newest } = this.catalogs

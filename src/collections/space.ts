@@ -56,7 +56,7 @@ export class CollectionSpace {
   readonly totals: TotalsKeeper | undefined
   private readonly survey: Survey
   private readonly defaults = new CallDefaults()
-  private readonly builder: IndexBuilder
+  readonly builder: IndexBuilder
   private readonly onEvent: (event: DatabaseEvent) => void
   /** Collections whose schema is newer than this code. */
   private readonly outdated = new Set<string>()

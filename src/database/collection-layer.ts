@@ -83,6 +83,8 @@ export interface CollectionLayer<C> {
 /** The collections in the data of one space. */
 export interface SpaceDocuments<C> {
   readonly collections: Collections<C>
+  /** Whether a migration or an index cannot go on, as with a document that does not fit. */
+  isBuildStuck(): boolean
   /** The same ones inside a transaction. Called at most once for each. */
   within(transaction: TransactionAccess): TransactionDocuments<C>
   /**

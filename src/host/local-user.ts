@@ -15,7 +15,7 @@ import { createLivePage } from '../live/live-page.ts'
 import { GuestCore } from '../sync/client/guest-core.ts'
 import { LocalSocket } from '../sync/server/local-socket.ts'
 import { digestOf } from '../sync/server/single-call.ts'
-import type { AwakeRoom } from './ports.ts'
+import type { AwakeRoom, RoomService } from './ports.ts'
 import type { RoomGuests } from './room-guests.ts'
 import type { User } from './types.ts'
 import { withDrafts } from './with-drafts.ts'
@@ -105,12 +105,27 @@ export async function useAs<T>(
 ): Promise<T> {
   const who = whoOf(optionsOf(options, { as: 1 }, 'the options of use').as, 'as')
   return guests.host.use(name, run, async room => {
+    const { open } = room.service(makeUsers)
     const { db, core } = await openLocalUser(guests, room, who, { openDrafts })
+    open.add(db)
     try {
       const drafts = () => (openDrafts && db.drafts.current) ?? []
       return await withDrafts(Promise.resolve(db).then(run), drafts, core.clock)
     } finally {
+      open.delete(db)
       await db.close()
     }
   })
+}
+
+/** Closes these databases with their room. Like any client, they would try to connect again. */
+function makeUsers(): RoomService & { readonly open: Set<Database> } {
+  const open = new Set<Database>()
+  return {
+    open,
+    stop() {
+      for (const db of open) db.close().catch(() => {})
+      return undefined
+    },
+  }
 }

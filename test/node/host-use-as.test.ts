@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { z } from 'zod'
 import { defineRules } from '../../platform/node/entry.ts'
 import { nodeClock } from '../../platform/node/host.ts'
 import { coreOfHost } from '../../platform/node/hosting/create-host.ts'
@@ -74,6 +75,34 @@ test('a function that awaits a draft fails if the draft is never decided', async
   const draft = { id: 'a', state: 'kept', mutator: 'note', committed: new Promise(() => {}) } as const
   const clock = { after: (_: number, run: () => void) => nodeClock.after(0, run) }
   await expect(withDrafts(draft.committed, () => [draft], clock)).rejects.toMatchObject({ code: 'COMMIT_UNKNOWN' })
+})
+
+test('a watch and waiting drafts end with their room', async () => {
+  await using hosted = await start()
+  const { host } = hosted
+  const used = host.use(
+    'a',
+    async db => {
+      const changes = db.watch({ prefix: own })[Symbol.asyncIterator]().next().catch(String)
+      await db.get(own)
+      await host.rooms.update('a', { limits: { bytes: 1 } })
+      Reflect.get(db.mutate, 'note')()
+      await host.rooms.delete('a')
+      await changes
+    },
+    bob,
+  )
+  await expect(used).rejects.toMatchObject({ code: 'CLOSED' })
+})
+
+test('a document that cannot be migrated keeps no user waiting', async () => {
+  const schema = z.object({ id: z.string() })
+  await using hosted = await startHosted({ ...rules, collections: { notes: { schema, key: 'id' } } })
+  await hosted.host.rooms.create('a')
+  await hosted.host.use('a', db => Reflect.get(db.collections, 'notes').put({ id: 'n' }))
+  const notes = { schema: schema.extend({ by: z.string() }), key: 'id', version: 2, indexes: { by: ['by'] } } as const
+  await hosted.restart(undefined, { ...rules, version: 2, collections: { notes } })
+  expect(await hosted.host.use('a', db => db.get(own), bob)).toBeUndefined()
 })
 
 test('options without a user are refused', async () => {

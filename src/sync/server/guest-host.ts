@@ -246,6 +246,7 @@ export class GuestHost implements OpenRoom {
         if (documents.isBuilt) return
         // If the level cannot rise, there is nothing to wait for.
         await requireLevelIn(core, documents.level, untilMs - clock.now())
+        if (spaceRefOf(this.db).documents?.()?.isBuildStuck()) return
         await pause(clock, pauseMs)
       }
     } catch {
