@@ -304,6 +304,8 @@ class Life {
     const { context } = this
     const stuck = (): string[] => [
       ...this.devices.filter(one => one.hasConflict).map(({ name }) => `${name} has a conflict`),
+      // Two histories can both look healthy while a user's join is under way.
+      ...this.devices.filter(one => one.state !== 'free').map(({ name }) => `${name} is busy`),
       ...this.pages.flatMap(page => this.unfinished(page)?.replace(/^/, `${page.viewer.name} `) ?? []),
     ]
     // A photo goes to the leader, to each other device, to a witness, and into its next snapshot.
