@@ -100,6 +100,13 @@ test('the service worker has the worker for a reload without a network @everywhe
   expect(await visits(tab)).toBe(1)
 })
 
+test('live queries need no script once a database with drafts is open @everywhere', async ({ newTab }) => {
+  const tab = await newTab((await serveApp()).url)
+  await visits(tab, { name: 'app', mutators: {} })
+  await stopServers()
+  expect(await tab.run(() => db.live(['visits'], read => read.get('visits')).ready)).toBe(1)
+})
+
 test('the files may be on another origin @everywhere', async ({ newTab }) => {
   const cdn = await serveApp({ base: './' })
   const { url, assets, requested } = await serveApp({ base: './' })

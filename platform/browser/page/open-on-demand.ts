@@ -89,6 +89,7 @@ async function openWith<C extends CollectionDefinitions, M>(
       })
       await Promise.race([requesting.catch(() => {}), new Promise(resolve => setTimeout(resolve, locksWaitMs))])
       if (options.collections) import('../../../src/collections/layer.ts').catch(() => {})
+      if (options.collections ?? options.mutators) import('../../../src/live/live-page.ts').catch(() => {})
       return loadPart(() => import('./open.ts'), 'openInPage')
     })
     const db = await page.openInPage(nameOrOptions, tabs, early, letPass)

@@ -95,7 +95,9 @@ export async function openInPage<C extends CollectionDefinitions, M>(
         tell,
         !isGuest(cluster),
       )
-    await collections?.load?.()
+    // A browser never retries a failed dependency of a module. After the opening, such a failure
+    // would leave the screen empty, without an error for the app to show.
+    await Promise.all([collections?.load?.(), (collections ?? options.mutators) && loadLive()])
     const call: OpenCall = { options, opening, early, tell, collections }
     if (isGuest(cluster)) return openGuest(call, cluster, onDeletable)
     try {
@@ -356,11 +358,10 @@ const pageClock: Core['clock'] = {
   soon: run => queueMicrotask(run),
 }
 
-/** Loads what keeps live results up to date with the first of them. */
-const startLive: StartLive = async host => {
-  const { createLivePage } = await loadPart(() => import('../../../src/live/live-page.ts'), 'createLivePage')
-  return createLivePage(host)
-}
+const loadLive = () => loadPart(() => import('../../../src/live/live-page.ts'), 'createLivePage')
+
+/** An app without collections and drafts loads this part with its first live result. */
+const startLive: StartLive = async host => (await loadLive()).createLivePage(host)
 
 const spool = async () => (await loadPart(() => import('./spool.ts'), 'openBlobSpool')).openBlobSpool()
 
