@@ -18,6 +18,7 @@ import { isLevelRefusal } from '../base/levels.ts'
 import { decodeKey } from '../core/encoding/key.ts'
 import { EntryReader } from '../core/entries.ts'
 import { inState, readDefaults } from '../core/options.ts'
+import { pause } from '../core/pause.ts'
 import type { CoreOp, CoreReadOptions } from '../core/ports.ts'
 import type { SpaceAccess } from '../database/collection-layer.ts'
 import type { WriteCheck } from '../shard/state-machine/command.ts'
@@ -194,7 +195,7 @@ export class IndexBuilder {
       } catch (cause) {
         if (isLasting(cause)) this.refused.add(declared)
         else if (!isHarmonyError(cause) || !(cause.retryable || cause.maybeCommitted)) throw cause
-        else if (clock.now() < untilMs) await new Promise<void>(resolve => void clock.after(heldPauseMs, resolve))
+        else if (clock.now() < untilMs) await pause(clock, heldPauseMs)
         else {
           const message = `this write was not sent, because the unique index "${declared.name}" of "${name}" could not be added first: ${cause.message}`
           throw new HarmonyError('TIMEOUT', message, { cause })
@@ -307,7 +308,7 @@ export class IndexBuilder {
       return reader.timestamp()
     }
     const before = await progress()
-    await new Promise<void>(resolve => void this.core.clock.after(progressMs, resolve))
+    await pause(this.core.clock, progressMs)
     return before === (await progress())
   }
 

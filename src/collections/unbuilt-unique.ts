@@ -11,6 +11,7 @@ import { type ByteRange, equalBytes, keySuccessor } from '../base/bytes.ts'
 import { fnv1a } from '../base/fnv1a.ts'
 import type { Timestamp } from '../base/ids.ts'
 import { EntryReader, lastKey, type PackedEntries } from '../core/entries.ts'
+import { endsWithin } from '../core/pause.ts'
 import type { Data } from '../core/ports.ts'
 import { timeoutClock } from '../core/timeout-clock.ts'
 import { pagesOf } from './background.ts'
@@ -139,16 +140,11 @@ export class UnbuiltUnique {
   /** The work goes on after a writer has given up, so that its next attempt finds it done. */
   private async awaited<T>(work: Promise<T>, writer: UniqueWriter): Promise<T> {
     const clock = timeoutClock(this.core.clock)
-    const done = work.then(value => ({ value }))
     for (;;) {
       const sinceMs = clock.now()
-      let cancel = (): void => {}
-      const pause = new Promise<undefined>(resolve => {
-        cancel = clock.after(askMs, () => resolve(undefined))
-      })
-      const result = await Promise.race([done, pause]).finally(cancel)
+      const done = (await endsWithin(clock, askMs, work)) && { value: await work }
       writer.hasWaited(clock.now() - sinceMs)
-      if (result !== undefined) return result.value
+      if (done) return done.value
     }
   }
 }
