@@ -45,7 +45,10 @@ const isLongInteger = (cell: string): boolean => /^\s*-?\d+\s*$/.test(cell) && !
 function read(text: string, type: FieldType, column: ColumnReader, options: DateOptions): Result<unknown> | undefined {
   if (type === 'string') return is(text)
   if (type === 'date') return dateOf(text, options)
-  if (type === 'json') return isJson(text) && parseValue(text).ok ? parseValue(text) : undefined
+  if (type === 'json') {
+    const parsed = isJson(text) ? parseValue(text) : undefined
+    return parsed?.ok ? parsed : undefined
+  }
   if (type === 'boolean') {
     // Spreadsheets write these in their own language.
     if (/^(?:true|t|yes|y|1|wahr|vrai|verdadero|vero)$/i.test(text.trim())) return is(true)
