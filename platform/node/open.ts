@@ -129,9 +129,9 @@ async function openIn(use: DirectoryUse, options: OpenOptions): Promise<Database
       mutators &&
       (async db => {
         const { openDrafts } = await import('../../src/drafts/open-drafts.ts')
-        const { openFileOutbox } = await import('../../src/drafts/file-outbox.ts')
+        const { openFileOutbox } = await import('../../src/drafts/outbox/file-outbox.ts')
         const file = await openFileOutbox(directory, random, { clock: nodeClock, nextTurn })
-        const part = encryption && (await import('../../src/drafts/encrypted-outbox.ts'))
+        const part = encryption && (await import('../../src/drafts/outbox/encrypted-outbox.ts'))
         const outbox = part ? new part.EncryptedOutbox(file, encryption) : file
         await openDrafts(db, { core, outbox, mutators, offline, random, room: roomOfDrafts(cluster), onEvent: tell })
       }),

@@ -18,9 +18,9 @@ import { collectionLayer } from '../../src/collections/layer.ts'
 import { provideTextRules } from '../../src/collections/words/loaded.ts'
 import { textRules } from '../../src/collections/words/text-rules.ts'
 import type { DerivesBits } from '../../src/database/encryption.ts'
-import { EncryptedOutbox } from '../../src/drafts/encrypted-outbox.ts'
-import { openFileOutbox } from '../../src/drafts/file-outbox.ts'
 import { openDrafts } from '../../src/drafts/open-drafts.ts'
+import { EncryptedOutbox } from '../../src/drafts/outbox/encrypted-outbox.ts'
+import { openFileOutbox } from '../../src/drafts/outbox/file-outbox.ts'
 import {
   assemble,
   type CollectionDefinitions,

@@ -4,16 +4,16 @@ import type { CollectionDefinitions, Collections } from '../api/collection-types
 import type { DatabaseEvent } from '../api/types.ts'
 import type { CollectionLayer } from '../database/collection-layer.ts'
 import { DocumentCollection } from './collection.ts'
-import { encodeFields } from './declared-fields.ts'
-import { type Definition, definitionsOf } from './definitions.ts'
 import { draftedArgument } from './drafted/argument.ts'
+import { RecentDocuments } from './drafted/recent-documents.ts'
 import { targetOf, updatedAtOnce } from './drafted/target.ts'
-import { MigrationMemories } from './migration-memory.ts'
-import { RecentDocuments } from './recent-documents.ts'
+import { encodeFields } from './schema/declared-fields.ts'
+import { type Definition, definitionsOf } from './schema/definitions.ts'
+import { MigrationMemories } from './schema/migration-memory.ts'
 import { CollectionSpace } from './space.ts'
 import { documentsIn, readersIn } from './transaction.ts'
 import { loadTextRules } from './words/loaded.ts'
-import { WriteOrder } from './write-order.ts'
+import { WriteOrder } from './write/order.ts'
 
 /**
  * @param onEvent Called with `duplicate` events.

@@ -1,4 +1,6 @@
-/** The error for data that an offline guest has not read before (`drafts/offline-source.ts`). */
+/**
+ * The error for data that an offline guest has not read before (`drafts/screen/offline-source.ts`).
+ */
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 
 const cause = 'cache miss'

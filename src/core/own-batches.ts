@@ -36,7 +36,7 @@ const entryRanges: readonly ByteRange[] = [
   { from: Uint8Array.of(0x10), to: Uint8Array.of(tag) },
 ]
 
-/** The part of a catalog that says where the documents are (`collections/catalog.ts`). */
+/** The part of a catalog that says where the documents are (`collections/format/catalog.ts`). */
 interface Listed {
   readonly number: number
   readonly indexes: readonly { readonly to?: string | undefined }[]

@@ -591,7 +591,9 @@ export interface Backend extends Data, Presences {
   close(): Promise<void>
 }
 
-/** Edits that components render before live results have them (`drafts/optimistic-edits.ts`). */
+/**
+ * Edits that components render before live results have them (`drafts/screen/optimistic-edits.ts`).
+ */
 export interface LiveOverlay {
   /** The components that render results. The page of the results sets it. */
   views: { exist(): boolean; tell(): void } | undefined

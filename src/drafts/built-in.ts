@@ -6,8 +6,8 @@
 import type { Transaction } from '../api/types.ts'
 import { invalid } from '../core/options.ts'
 import type { DraftedArgument, DraftedWrite, DraftedWriter } from '../database/collection-layer.ts'
-import { decodeArgument } from './arguments.ts'
-import type { NewDraft } from './outbox.ts'
+import type { NewDraft } from './outbox/outbox.ts'
+import { decodeArgument } from './record/arguments.ts'
 
 export const draftedWrites: readonly DraftedWrite[] = ['insert', 'put', 'update', 'delete']
 
@@ -19,7 +19,7 @@ export function parseBuiltIn(name: string): { readonly collection: string; reado
   return collection === undefined ? undefined : { collection, write: write as DraftedWrite }
 }
 
-/** Whether the drafts of this mutator change a document that is there (`bases.ts`). */
+/** Whether the drafts of this mutator change a document that is there (`record/bases.ts`). */
 export const hasBase = (name: string): boolean => ['put', 'update'].includes(parseBuiltIn(name)?.write ?? '')
 
 /** A guest first sends this in place of a base. A host that needs it answers VERSION_MISMATCH. */

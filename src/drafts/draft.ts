@@ -8,10 +8,10 @@ import type { Draft, DraftRefusal } from '../api/types.ts'
 import { withDetails } from '../base/error-details.ts'
 import { type ErrorCode, errorCodes, HarmonyError } from '../base/errors.ts'
 import { invalid } from '../core/options.ts'
-import { decodeArgument } from './arguments.ts'
 import { hasBase } from './built-in.ts'
-import { KeptDefaults } from './kept-defaults.ts'
-import type { NewDraft, StoredDraft } from './outbox.ts'
+import type { NewDraft, StoredDraft } from './outbox/outbox.ts'
+import { decodeArgument } from './record/arguments.ts'
+import { KeptDefaults } from './record/kept-defaults.ts'
 
 /** What the list of drafts does for one of them. */
 export interface CallHost {

@@ -3,7 +3,7 @@
 import type { Database } from '../api/types.ts'
 import { addDrafts, collectionLayerOf } from '../database/core-database.ts'
 import { Drafts, type DraftsOptions } from './drafts.ts'
-import type { AnyMutator } from './sender.ts'
+import type { AnyMutator } from './send/sender.ts'
 
 export interface DraftsHost extends Omit<DraftsOptions, 'db' | 'mutators' | 'collections'> {
   /** `OpenOptions.mutators`, validated. Only the application knows their types. */

@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { seededRandom } from '../../src/base/random.ts'
-import { entryKeys } from '../../src/collections/layout.ts'
+import { entryKeys } from '../../src/collections/format/layout.ts'
 import { provideTextRules } from '../../src/collections/words/loaded.ts'
 import { textRules } from '../../src/collections/words/text-rules.ts'
 import { encodeKey } from '../../src/core/encoding/key.ts'

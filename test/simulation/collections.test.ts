@@ -23,14 +23,14 @@ const mutations: readonly Mutation[] = [
     ],
   },
   {
-    file: 'src/collections/change.ts',
+    file: 'src/collections/write/change.ts',
     edits: [
       ["if (index.state === 'building') {", `if (index.state === 'building' && !(${without('K3')})) {`],
       ['if (!index.unique) continue', `if (!index.unique || ${without('K4')}) continue`],
     ],
   },
   {
-    file: 'src/collections/edits.ts',
+    file: 'src/collections/write/edits.ts',
     edits: [
       [
         'let made = yield* validatedChange(',
@@ -40,11 +40,11 @@ const mutations: readonly Mutation[] = [
     ],
   },
   {
-    file: 'src/collections/unknown-fields.ts',
+    file: 'src/collections/inference/unknown-fields.ts',
     edits: [['|| isRemoved) continue', `|| isRemoved || ${without('K6')}) continue`]],
   },
   {
-    file: 'src/collections/read.ts',
+    file: 'src/collections/query/read.ts',
     edits: [
       [
         "else if (index.state !== 'ready') await",

@@ -5,8 +5,8 @@ import { coreOf, type SimulatedPeer, simulate } from '../../platform/simulation/
 import type { Database, Draft, Mutator, NoNames } from '../../src/api/types.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import { joinOnOpen } from '../../src/database/joins.ts'
-import { openFileOutbox } from '../../src/drafts/file-outbox.ts'
 import { openDrafts } from '../../src/drafts/open-drafts.ts'
+import { openFileOutbox } from '../../src/drafts/outbox/file-outbox.ts'
 import { bundle, type Mutation, removeBundles } from '../mutated-bundle.ts'
 import type * as Runs from './drafts-run.ts'
 import { runDrafts } from './drafts-run.ts'
@@ -30,7 +30,7 @@ describe('drafts of a peer that is killed while it sends them', () => {
 
   it('would be refused after their own success without the serial number', async () => {
     const mutation: Mutation = {
-      file: 'src/drafts/executed-watermark.ts',
+      file: 'src/drafts/send/executed-watermark.ts',
       edits: [['return { last,', 'return { last: 0,']],
     }
     const { runDrafts } = (await import(await bundle('test/simulation/drafts-run.ts', mutation))) as typeof Runs

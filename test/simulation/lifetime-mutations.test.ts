@@ -18,7 +18,7 @@ const breaches: readonly Breach[] = [
     promise: 'Intent',
     fault: 'a draft counts as committed without its effect',
     needs: ['alone'],
-    file: 'src/drafts/peer-channel.ts',
+    file: 'src/drafts/send/peer-channel.ts',
     edits: [['running = Promise.resolve(', "running = Promise.resolve(draft.mutator.endsWith('update') || "]],
   },
   {
@@ -46,14 +46,14 @@ const breaches: readonly Breach[] = [
     promise: 'Progress',
     fault: 'the return of the network does not wake the sender',
     needs: ['host', 'offline'],
-    file: 'src/drafts/sender.ts',
+    file: 'src/drafts/send/sender.ts',
     edits: [['      this.retries = 0\n      this.wake()', '']],
   },
   {
     promise: 'No deletion on doubt',
     fault: 'a failed read of the outbox counts as an empty file',
     needs: ['storage-error'],
-    file: 'src/drafts/file-outbox.ts',
+    file: 'src/drafts/outbox/file-outbox.ts',
     edits: [['resolve(found.value) : reject(found.error)', 'resolve(found.value) : resolve(new Uint8Array(0))']],
   },
   {

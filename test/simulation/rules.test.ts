@@ -22,7 +22,7 @@ const mutations: readonly Mutation[] = [
     ],
   },
   {
-    file: 'src/collections/live-query.ts',
+    file: 'src/collections/live/query.ts',
     edits: [['if (plan === undefined || this', `if (${without('L2')} || plan === undefined || this`]],
   },
   {
@@ -34,7 +34,7 @@ const mutations: readonly Mutation[] = [
     edits: [['if (page === undefined) return writing', `if (${without('L5')} || page === undefined) return writing`]],
   },
   {
-    file: 'src/drafts/file-outbox.ts',
+    file: 'src/drafts/outbox/file-outbox.ts',
     edits: [
       [
         'await sync(loaded.file)\n        // Only now',
@@ -43,7 +43,7 @@ const mutations: readonly Mutation[] = [
     ],
   },
   {
-    file: 'src/drafts/pipeline.ts',
+    file: 'src/drafts/send/pipeline.ts',
     edits: [
       ['of found)', `of ${without('D3')} ? [...found].reverse() : found)`],
       [': outbox.refuse(', `: ${without('D4')} || outbox.refuse(`],
@@ -55,7 +55,7 @@ const mutations: readonly Mutation[] = [
     edits: [['live(host.core === core', `live(!(${without('D5')}) && host.core === core`]],
   },
   {
-    file: 'src/drafts/drafted-state.ts',
+    file: 'src/drafts/screen/drafted-state.ts',
     edits: [
       [
         'onWrite([...sums, ...ops])',

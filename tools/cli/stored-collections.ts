@@ -13,11 +13,11 @@ import {
   type StoredCollection,
   type StoredIndex,
   totalIn,
-} from '../../src/collections/catalog.ts'
-import { type Definition, definitionsOf } from '../../src/collections/definitions.ts'
-import { CatalogMemory } from '../../src/collections/known-catalog.ts'
+} from '../../src/collections/format/catalog.ts'
+import { CatalogMemory } from '../../src/collections/format/known-catalog.ts'
+import { catalogKey } from '../../src/collections/format/layout.ts'
 import { layerOf } from '../../src/collections/layer.ts'
-import { catalogKey } from '../../src/collections/layout.ts'
+import { type Definition, definitionsOf } from '../../src/collections/schema/definitions.ts'
 import { EntryReader } from '../../src/core/entries.ts'
 import { readOptions } from '../../src/core/options.ts'
 import { spaceRefOf } from '../../src/database/space-ref.ts'

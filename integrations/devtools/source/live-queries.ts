@@ -1,8 +1,8 @@
 /** Counts what the live results of a page do, from the moment when the devtools are mounted. */
 
 import type { Database } from '../../../src/api/types.ts'
-import { decodeCatalog, emptyCatalog } from '../../../src/collections/catalog.ts'
-import { catalogKey, prefixBytes } from '../../../src/collections/layout.ts'
+import { decodeCatalog, emptyCatalog } from '../../../src/collections/format/catalog.ts'
+import { catalogKey, prefixBytes } from '../../../src/collections/format/layout.ts'
 import { decodeKey } from '../../../src/core/encoding/key.ts'
 import { EntryReader } from '../../../src/core/entries.ts'
 import { readOptions } from '../../../src/core/options.ts'

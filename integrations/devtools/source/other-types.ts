@@ -3,9 +3,9 @@
  * as text. The database cannot refuse it: a field may have several types, and an index orders them.
  */
 import { isHarmonyError } from '../../../src/base/errors.ts'
-import type { Definition } from '../../../src/collections/definitions.ts'
-import { type Fields, timeOf } from '../../../src/collections/layout.ts'
-import { fieldOf, isRecord } from '../../../src/collections/values.ts'
+import { type Fields, timeOf } from '../../../src/collections/format/layout.ts'
+import { fieldOf, isRecord } from '../../../src/collections/format/values.ts'
+import type { Definition } from '../../../src/collections/schema/definitions.ts'
 import { valueToText } from '../../../src/database/text/tagged-json.ts'
 
 /** Documents that are read at each end of the collection. */

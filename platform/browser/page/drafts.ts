@@ -3,7 +3,7 @@
 import type { EncryptionKey } from '../../../src/api/types.ts'
 import { loadPart } from '../../../src/database/load-part.ts'
 import { type DraftsHost, openDrafts } from '../../../src/drafts/open-drafts.ts'
-import type { Outbox } from '../../../src/drafts/outbox.ts'
+import type { Outbox } from '../../../src/drafts/outbox/outbox.ts'
 import type { Opening } from './opening.ts'
 import { pageRandom as random } from './random.ts'
 import { openSharedOutbox } from './shared-outbox.ts'

@@ -32,7 +32,7 @@
 import { type DBSchema, type IDBPDatabase, type IDBPObjectStore, openDB, unwrap } from 'idb'
 import { equalBytes } from '../../../src/base/bytes.ts'
 import { databaseClosed, HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
-import type { NewDraft, Outbox, OutboxChange, StoredDefaults, StoredDraft } from '../../../src/drafts/outbox.ts'
+import type { NewDraft, Outbox, OutboxChange, StoredDefaults, StoredDraft } from '../../../src/drafts/outbox/outbox.ts'
 import { endingWithPage, giveUpDatabase, onPageCached } from '../../network/page-cached.ts'
 import { draftsLockName, nameIn } from '../tabs/names.ts'
 import { holdLock } from '../tabs/presence.ts'

@@ -1,7 +1,7 @@
 /** Opens a database as a guest or a member, in Node. `device.ts` says what it stores. */
 
-import { openFileOutbox } from '../../../src/drafts/file-outbox.ts'
 import { type DraftsHost, openDrafts } from '../../../src/drafts/open-drafts.ts'
+import { openFileOutbox } from '../../../src/drafts/outbox/file-outbox.ts'
 import type { GuestOptions, HostedOptions } from '../../../src/index.ts'
 import { type GuestCore, type GuestCoreOptions, openGuestCore } from '../../../src/sync/client/guest-core.ts'
 import { draftsOf, formerDraftsOf } from '../../../src/sync/client/guest-drafts.ts'

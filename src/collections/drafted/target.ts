@@ -1,14 +1,22 @@
-/** The document that a draft of `db.draft` writes, as this device has it (`drafts/bases.ts`). */
+/**
+ * The document that a draft of `db.draft` writes, as this device has it (`drafts/record/bases.ts`).
+ */
 
 import { onlyOf } from '../../core/own-row.ts'
 import type { DraftedWrite, DraftTarget } from '../../database/collection-layer.ts'
-import { collectionIn, decodeCatalog } from '../catalog.ts'
-import type { Definition } from '../definitions.ts'
-import { replacedOf, updateOf } from '../edits.ts'
-import { catalogKey, encodeId, type Fields, keyIn } from '../layout.ts'
-import { documentName, type RecentDocuments } from '../recent-documents.ts'
-import { documentOf, encodeDocument, type StoredBytes, schemaVersionOf, storedFields } from '../stored-document.ts'
-import { fieldOf, isRecord, isSame, withoutUndefined } from '../values.ts'
+import { collectionIn, decodeCatalog } from '../format/catalog.ts'
+import { catalogKey, encodeId, type Fields, keyIn } from '../format/layout.ts'
+import {
+  documentOf,
+  encodeDocument,
+  type StoredBytes,
+  schemaVersionOf,
+  storedFields,
+} from '../format/stored-document.ts'
+import { fieldOf, isRecord, isSame, withoutUndefined } from '../format/values.ts'
+import type { Definition } from '../schema/definitions.ts'
+import { replacedOf, updateOf } from '../write/edits.ts'
+import { documentName, type RecentDocuments } from './recent-documents.ts'
 
 /** Undefined if this code cannot run the draft. */
 export function targetOf(

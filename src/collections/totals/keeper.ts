@@ -18,7 +18,6 @@ import { EntryReader } from '../../core/entries.ts'
 import { readDefaults, shown } from '../../core/options.ts'
 import type { CoreOp } from '../../core/ports.ts'
 import type { WriteCheck } from '../../shard/state-machine/command.ts'
-import type { Background } from '../background.ts'
 import {
   type Catalog,
   collectionIn,
@@ -28,11 +27,12 @@ import {
   type StoredTotal,
   totalIn,
   withTotal,
-} from '../catalog.ts'
-import type { Definition } from '../definitions.ts'
-import type { KnownCatalog } from '../known-catalog.ts'
-import { catalogKey, prefixBytes, prefixOf, rowsOf } from '../layout.ts'
-import { storedFields } from '../stored-document.ts'
+} from '../format/catalog.ts'
+import type { KnownCatalog } from '../format/known-catalog.ts'
+import { catalogKey, prefixBytes, prefixOf, rowsOf } from '../format/layout.ts'
+import { storedFields } from '../format/stored-document.ts'
+import type { Background } from '../maintenance/background.ts'
+import type { Definition } from '../schema/definitions.ts'
 import { distinctTotals, isBounded } from './declared.ts'
 import type { TotalsWriter } from './plan.ts'
 import { entryKeyOf, isSummable, noShare, type Share, shareOf, stepsOf, titleOf } from './shares.ts'

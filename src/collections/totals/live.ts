@@ -7,7 +7,7 @@ import { RangeSet } from '../../core/range-set.ts'
 import { type LiveEffect, type LiveQuery, type LiveResult, RangesGroup } from '../../database/live-result.ts'
 import { CoreStateReader } from '../../database/snapshot.ts'
 import type { Integer } from '../../shard/additions/addition.ts'
-import { catalogKey, rowsOf } from '../layout.ts'
+import { catalogKey, rowsOf } from '../format/layout.ts'
 import type { CollectionSpace } from '../space.ts'
 import { type Asked, locate, sumIn, totalOf, zeroOf } from './read.ts'
 

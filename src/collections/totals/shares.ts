@@ -15,10 +15,18 @@ import { keyText } from '../../base/key-map.ts'
 import { decodeKey, partEnd } from '../../core/encoding/key.ts'
 import { invalid, isArray, shown } from '../../core/options.ts'
 import { bigintBitsMax, type Integer } from '../../shard/additions/addition.ts'
-import type { StoredTotal } from '../catalog.ts'
-import type { Definition } from '../definitions.ts'
-import { assertEntriesFit, encodePart, entryKeys, type Fields, isMissing, prefixBytes, prefixOf } from '../layout.ts'
-import { invalidDocument } from '../validation.ts'
+import type { StoredTotal } from '../format/catalog.ts'
+import {
+  assertEntriesFit,
+  encodePart,
+  entryKeys,
+  type Fields,
+  isMissing,
+  prefixBytes,
+  prefixOf,
+} from '../format/layout.ts'
+import type { Definition } from '../schema/definitions.ts'
+import { invalidDocument } from '../schema/validation.ts'
 import { type DeclaredTotal, isInteger } from './declared.ts'
 
 const sumEnd = Uint8Array.of(1)

@@ -1,10 +1,10 @@
 /** Reads the documents of a query whose `match` has several terms, from one state. */
 import { concatBytes, equalBytes } from '../../base/bytes.ts'
 import { EntryReader } from '../../core/entries.ts'
-import { type Fields, prefixOf } from '../layout.ts'
-import type { QueryPlan } from '../query.ts'
-import type { QueryRange } from '../query-ranges.ts'
-import type { EntrySource } from '../read-entries.ts'
+import { type Fields, prefixOf } from '../format/layout.ts'
+import type { QueryPlan } from '../query/plan.ts'
+import type { QueryRange } from '../query/ranges.ts'
+import type { EntrySource } from '../query/read-entries.ts'
 import { askedTermsMax, type Found, searched } from './search.ts'
 import { rangeOfTerm } from './terms.ts'
 

@@ -13,7 +13,7 @@
 import { compareBytes, concatBytes, isInRange, keySuccessor } from '../../base/bytes.ts'
 import { keyText } from '../../base/key-map.ts'
 import { EntryReader, type PackedEntries } from '../../core/entries.ts'
-import { behindAll, type Fields } from '../layout.ts'
+import { behindAll, type Fields } from '../format/layout.ts'
 
 /** from ≤ key < to */
 interface Range {

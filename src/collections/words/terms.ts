@@ -1,9 +1,9 @@
 /** What `match` selects of an index with words: ranges of entries, and conditions. */
 import { concatBytes } from '../../base/bytes.ts'
 import { invalid, shown } from '../../core/options.ts'
-import { behindAll, encodePart, type Fields } from '../layout.ts'
-import { fieldOf } from '../values.ts'
-import { allOf, type Condition } from '../where.ts'
+import { behindAll, encodePart, type Fields } from '../format/layout.ts'
+import { fieldOf } from '../format/values.ts'
+import { allOf, type Condition } from '../query/where.ts'
 import { wordsIn, wordsMax } from './document-words.ts'
 import { loadedTextRules } from './loaded.ts'
 import type { Spelling, Term } from './spellings.ts'

@@ -18,8 +18,8 @@ import { encodeKey } from './key.ts'
  */
 const firstKey = Uint8Array.of(0x10)
 /**
- * The tag before everything that belongs to collections (`src/collections/layout.ts`). No key of a
- * user has it, and it sorts after all of those. So this is where an open range ends.
+ * The tag before everything that belongs to collections (`src/collections/format/layout.ts`). No
+ * key of a user has it, and it sorts after all of those. So this is where an open range ends.
  */
 export const collectionsTag = 0x60
 const behindKeys = Uint8Array.of(collectionsTag)

@@ -3,7 +3,7 @@
 import { HarmonyError } from '../../base/errors.ts'
 import { KeyMap } from '../../base/key-map.ts'
 import { formatLevels } from '../../base/levels.ts'
-import { levelOfSaved, SavedRows, usableCollections } from '../../collections/saved-rows.ts'
+import { levelOfSaved, SavedRows, usableCollections } from '../../collections/transfer/saved-rows.ts'
 import { isCatalog } from '../../core/backup-rows.ts'
 import { spaceNameBytesMax } from '../../core/limits.ts'
 import { invalid } from '../../core/options.ts'

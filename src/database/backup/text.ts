@@ -1,15 +1,20 @@
 /**
  * Exports as text: a line `{"key":…,"value":…}` for each entry, and one with `collection` and
- * `document` for each document (`collections/text.ts`). Those of other spaces have a field `space`.
- * A blocked guest is a line `{"blocked":…,"value":…}`, a timer `{"timer":…,"value":…}`, and a
- * database without anything `emptyLine`.
+ * `document` for each document (`collections/transfer/text.ts`). Those of other spaces have a field
+ * `space`. A blocked guest is a line `{"blocked":…,"value":…}`, a timer `{"timer":…,"value":…}`,
+ * and a database without anything `emptyLine`.
  */
 import { concatBytes, equalBytes } from '../../base/bytes.ts'
 import { crc32c } from '../../base/checksum.ts'
 import { HarmonyError, isHarmonyError, unwrap } from '../../base/errors.ts'
 import { KeyMap } from '../../base/key-map.ts'
 import { decodeText } from '../../base/text.ts'
-import { DocumentReader, type DocumentRecord, type DocumentRows, DocumentWriter } from '../../collections/text.ts'
+import {
+  DocumentReader,
+  type DocumentRecord,
+  type DocumentRows,
+  DocumentWriter,
+} from '../../collections/transfer/text.ts'
 import { blockPrefixBytes, isBlock, isUsers } from '../../core/backup-rows.ts'
 import { decodeKey, encodeKey } from '../../core/encoding/key.ts'
 import { decodeValue } from '../../core/encoding/value-decode.ts'

@@ -18,7 +18,7 @@ import { untilShown } from '../live-query-registry.ts'
 import { partOf } from '../load-part.ts'
 import type { MergeWork } from './hosted.ts'
 
-export const loadMerge = partOf(() => import('../../collections/merge.ts'), 'addBatch')
+export const loadMerge = partOf(() => import('../../collections/transfer/merge.ts'), 'addBatch')
 
 const retryPolicy = { minMs: 200, maxMs: 30_000 }
 /** How long the caller of a join waits while no batch can be added. */

@@ -1,6 +1,6 @@
 /**
  * What schemas have filled into the documents of a transaction, such as random ids. Another run of
- * the same function gets the same values (`collections/defaults.ts`).
+ * the same function gets the same values (`collections/schema/defaults.ts`).
  */
 
 /** The defaults that one write has filled in. A plain value that can be stored. */

@@ -1,6 +1,6 @@
 /**
  * The data that a peer has staged for a merge, in the realm of the peer. The application's realm
- * adds them to the room (`collections/merge.ts`), because the schemas are there.
+ * adds them to the room (`collections/transfer/merge.ts`), because the schemas are there.
  *
  * STAGE1  The peer gives up its data only after a durable copy of all acknowledged writes exists.
  * STAGE2  A file counts once the peer has another cluster than the file's origin. So the one write

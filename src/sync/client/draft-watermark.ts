@@ -1,7 +1,7 @@
 /**
  * Drafts that run for the screen look whether they have taken effect. For peers, that is a row of
- * the database (`drafts/executed-watermark.ts`). A guest asks its host instead, and makes up the
- * row.
+ * the database (`drafts/send/executed-watermark.ts`). A guest asks its host instead, and makes up
+ * the row.
  */
 import { encodeValue } from '../../core/encoding/value-encode.ts'
 import { EntryPacker, type PackedEntries } from '../../core/entries.ts'

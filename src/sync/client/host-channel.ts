@@ -12,8 +12,9 @@
  * sent, so such a draft is refused.
  */
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import { decodeArgument, encodeArgument } from '../../drafts/arguments.ts'
 import { baseOnRequest, parseBuiltIn } from '../../drafts/built-in.ts'
+import { decodeArgument, encodeArgument } from '../../drafts/record/arguments.ts'
+import { limitOf } from '../../drafts/refusal.ts'
 import {
   type Batch,
   type Delivery,
@@ -23,8 +24,7 @@ import {
   type SendWindow,
   untraceable,
   windowOfOne,
-} from '../../drafts/channel.ts'
-import { limitOf } from '../../drafts/refusal.ts'
+} from '../../drafts/send/channel.ts'
 import { versionOf } from '../../shard/versioned.ts'
 import { refusesDraft, windowBytes } from '../protocol/pipelining.ts'
 import { visitorName } from '../protocol/requests.ts'

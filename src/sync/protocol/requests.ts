@@ -42,7 +42,7 @@
  *   latest         number
  *   compare        number | an ancestry (`ancestry.ts`)
  *   wasLost        number | text registration
- *   declare        bytes fields (`collections/declared-fields.ts`)
+ *   declare        bytes fields (`collections/schema/declared-fields.ts`)
  *   presence       number | id128 key (`presence-id.ts`) | a request (`presence/wire.ts`)
  *   renew          number | bytes token
  *   ping           number

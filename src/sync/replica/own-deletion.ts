@@ -5,10 +5,10 @@
  *       of totals. A user may sign out at any time, and use the rest alone.
  */
 import { equalBytes, isInRange } from '../../base/bytes.ts'
-import type { StoredCollection } from '../../collections/catalog.ts'
-import { CatalogMemory } from '../../collections/known-catalog.ts'
-import { catalogKey, entryKeys, prefixBytes, rowsOf } from '../../collections/layout.ts'
-import { storedFields } from '../../collections/stored-document.ts'
+import type { StoredCollection } from '../../collections/format/catalog.ts'
+import { CatalogMemory } from '../../collections/format/known-catalog.ts'
+import { catalogKey, entryKeys, prefixBytes, rowsOf } from '../../collections/format/layout.ts'
+import { storedFields } from '../../collections/format/stored-document.ts'
 import { entryKeyOf, noShare, type Share, shareOf, stepsOf } from '../../collections/totals/shares.ts'
 import { loadTextRules } from '../../collections/words/loaded.ts'
 import { EntryReader } from '../../core/entries.ts'

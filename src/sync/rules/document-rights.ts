@@ -6,8 +6,7 @@
 import { type ByteRange, compareBytes, concatBytes, equalBytes, keySuccessor, startsWith } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
-import { decodeCatalog, indexIn } from '../../collections/catalog.ts'
-import type { DeclaredIndex, Definition } from '../../collections/definitions.ts'
+import { decodeCatalog, indexIn } from '../../collections/format/catalog.ts'
 import {
   behindAll,
   catalogKey,
@@ -17,8 +16,9 @@ import {
   keyIn,
   prefixBytes,
   prefixOf,
-} from '../../collections/layout.ts'
-import { type StoredBytes, storedFields } from '../../collections/stored-document.ts'
+} from '../../collections/format/layout.ts'
+import { type StoredBytes, storedFields } from '../../collections/format/stored-document.ts'
+import type { DeclaredIndex, Definition } from '../../collections/schema/definitions.ts'
 import { titleOf } from '../../collections/totals/shares.ts'
 import { decodeKey } from '../../core/encoding/key.ts'
 import { EntryPacker, EntryReader, type PackedEntries } from '../../core/entries.ts'

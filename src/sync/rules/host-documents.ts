@@ -1,8 +1,8 @@
 /**
  * The collections that guests of a host may use, if its rules have any. Guests send and receive the
- * rows of collections (`collections/layout.ts`) as every client does, so that queries and live
- * results are those of every database. But a host writes only documents: it validates them, and
- * computes their index entries itself.
+ * rows of collections (`collections/format/layout.ts`) as every client does, so that queries and
+ * live results are those of every database. But a host writes only documents: it validates them,
+ * and computes their index entries itself.
  */
 
 import type { CollectionDefinitions } from '../../api/types.ts'
@@ -22,13 +22,13 @@ import {
   type StoredTotal,
   totalIn,
   withCollection,
-} from '../../collections/catalog.ts'
-import { createCollections } from '../../collections/create.ts'
-import { type DeclaredIndex, type Definition, definitionsOf } from '../../collections/definitions.ts'
-import { CatalogMemory, type KnownCatalog } from '../../collections/known-catalog.ts'
-import { catalogKey, prefixOf } from '../../collections/layout.ts'
+} from '../../collections/format/catalog.ts'
+import { CatalogMemory, type KnownCatalog } from '../../collections/format/known-catalog.ts'
+import { catalogKey, prefixOf } from '../../collections/format/layout.ts'
+import { type DeclaredIndex, type Definition, definitionsOf } from '../../collections/schema/definitions.ts'
 import { provideTextRules } from '../../collections/words/loaded.ts'
 import { textRules } from '../../collections/words/text-rules.ts'
+import { createCollections } from '../../collections/write/create.ts'
 import { EntryReader, type PackedEntries } from '../../core/entries.ts'
 import { readOptions } from '../../core/options.ts'
 import type { Data } from '../../core/ports.ts'

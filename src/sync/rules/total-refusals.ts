@@ -7,7 +7,7 @@
  */
 import { equalBytes } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import { storedFields } from '../../collections/stored-document.ts'
+import { storedFields } from '../../collections/format/stored-document.ts'
 import { shareOf, titleOf } from '../../collections/totals/shares.ts'
 import { AdditionError } from '../../core/addition-error.ts'
 import type { CoreOp } from '../../core/ports.ts'

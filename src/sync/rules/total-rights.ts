@@ -7,9 +7,9 @@
  */
 import { concatBytes, equalBytes, startsWith } from '../../base/bytes.ts'
 import { keyText } from '../../base/key-map.ts'
-import type { IndexKey, StoredTotal } from '../../collections/catalog.ts'
-import type { Definition } from '../../collections/definitions.ts'
-import { encodePart, isMissing, prefixBytes } from '../../collections/layout.ts'
+import type { IndexKey, StoredTotal } from '../../collections/format/catalog.ts'
+import { encodePart, isMissing, prefixBytes } from '../../collections/format/layout.ts'
+import type { Definition } from '../../collections/schema/definitions.ts'
 import { type DeclaredTotal, isSameTotal } from '../../collections/totals/declared.ts'
 import { columnsIn, isSumKey } from '../../collections/totals/shares.ts'
 import { invalid, isArray, shown } from '../../core/options.ts'

@@ -6,7 +6,7 @@
  */
 import { HarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
-import { encodeId, prefixBytes } from '../../collections/layout.ts'
+import { encodeId, prefixBytes } from '../../collections/format/layout.ts'
 import { EntryReader } from '../../core/entries.ts'
 import { readDefaults } from '../../core/options.ts'
 import type { Data } from '../../core/ports.ts'

@@ -1,7 +1,7 @@
 /** Executes the reads of one guest on its host, each from one snapshot of the database. */
 import { concatBytes } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
-import { catalogKey, prefixOf } from '../../collections/layout.ts'
+import { catalogKey, prefixOf } from '../../collections/format/layout.ts'
 import { EntryReader } from '../../core/entries.ts'
 import { valueBytesMax } from '../../core/limits.ts'
 import { inState } from '../../core/options.ts'

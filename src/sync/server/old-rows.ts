@@ -12,7 +12,7 @@
 import { type ByteRange, equalBytes } from '../../base/bytes.ts'
 import { isHarmonyError } from '../../base/errors.ts'
 import type { Timestamp } from '../../base/ids.ts'
-import { pagesOf } from '../../collections/background.ts'
+import { pagesOf } from '../../collections/maintenance/background.ts'
 import { decodeValue } from '../../core/encoding/value-decode.ts'
 import { encodeValue } from '../../core/encoding/value-encode.ts'
 import { EntryReader } from '../../core/entries.ts'

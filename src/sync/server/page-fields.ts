@@ -2,11 +2,11 @@
  * K15 for the functions of the rules: no schema of the host strips a field that the page declares.
  */
 import type { Issue } from '../../base/errors.ts'
-import { newerAmong } from '../../collections/declared-fields.ts'
-import type { Definition } from '../../collections/definitions.ts'
-import { unknownToHost } from '../../collections/revision.ts'
-import { missingIn } from '../../collections/unknown-fields.ts'
-import { invalidDocument } from '../../collections/validation.ts'
+import { unknownToHost } from '../../collections/inference/revision.ts'
+import { missingIn } from '../../collections/inference/unknown-fields.ts'
+import { newerAmong } from '../../collections/schema/declared-fields.ts'
+import type { Definition } from '../../collections/schema/definitions.ts'
+import { invalidDocument } from '../../collections/schema/validation.ts'
 
 /** A guest chooses the argument, and each of these fields is looked up in all collections. */
 const strippedMax = 256

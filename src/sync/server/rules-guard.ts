@@ -7,7 +7,7 @@
 import { equalBytes, keySuccessor } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { isPermanentDamage } from '../../base/permanent-damage.ts'
-import { catalogKey } from '../../collections/layout.ts'
+import { catalogKey } from '../../collections/format/layout.ts'
 import { encodeValue } from '../../core/encoding/value-encode.ts'
 import { EntryReader } from '../../core/entries.ts'
 import { follow } from '../../core/follow.ts'

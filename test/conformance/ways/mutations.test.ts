@@ -26,7 +26,7 @@ const faults: readonly Fault[] = [
     title: 'a guest loses a document when its preview ends',
     mutations: [
       {
-        file: 'src/drafts/drafted-core.ts',
+        file: 'src/drafts/screen/drafted-core.ts',
         edits: [["return reader.present ? { type: 'put'", "return false ? { type: 'put'"]],
       },
     ],
@@ -56,7 +56,7 @@ const faults: readonly Fault[] = [
     title: 'writes of one document do not wait for each other',
     mutations: [
       {
-        file: 'src/collections/write-order.ts',
+        file: 'src/collections/write/order.ts',
         edits: [['const lane = this.lanes.get(text)', 'const lane = undefined']],
       },
     ],

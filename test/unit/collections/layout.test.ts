@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { concatBytes } from '../../../src/base/bytes.ts'
 import { keyText } from '../../../src/base/key-map.ts'
-import { assertEntriesFit, encodePart, entryKeys, isMissing } from '../../../src/collections/layout.ts'
+import { assertEntriesFit, encodePart, entryKeys, isMissing } from '../../../src/collections/format/layout.ts'
 import { keyBytesMax } from '../../../src/core/limits.ts'
 
 const number = 0x1234

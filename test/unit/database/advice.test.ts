@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { timestamp } from '../../../src/base/ids.ts'
-import { definitionsOf } from '../../../src/collections/definitions.ts'
+import { definitionsOf } from '../../../src/collections/schema/definitions.ts'
 import { encodeKey } from '../../../src/core/encoding/key.ts'
 import { encodeValue } from '../../../src/core/encoding/value-encode.ts'
 import { refusalOf } from '../../../src/core/refusals.ts'

@@ -6,9 +6,9 @@ import { nodeRandom } from '../../../platform/node/host.ts'
 import type { Transaction } from '../../../src/api/types.ts'
 import { collection } from '../../../src/collections/define.ts'
 import { encryptionFrom } from '../../../src/database/encryption.ts'
-import { EncryptedOutbox } from '../../../src/drafts/encrypted-outbox.ts'
-import { openFileOutbox } from '../../../src/drafts/file-outbox.ts'
-import type { Outbox } from '../../../src/drafts/outbox.ts'
+import { EncryptedOutbox } from '../../../src/drafts/outbox/encrypted-outbox.ts'
+import { openFileOutbox } from '../../../src/drafts/outbox/file-outbox.ts'
+import type { Outbox } from '../../../src/drafts/outbox/outbox.ts'
 import { offlineDevice, shownBy } from './device.ts'
 
 let drawn = 0

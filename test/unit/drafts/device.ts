@@ -6,9 +6,9 @@ import type { CollectionDefinitions, Live, Mutators } from '../../../src/api/typ
 import { collectionLayer } from '../../../src/collections/layer.ts'
 import type { Core } from '../../../src/core/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
-import { openFileOutbox } from '../../../src/drafts/file-outbox.ts'
 import { openDrafts } from '../../../src/drafts/open-drafts.ts'
-import type { Outbox } from '../../../src/drafts/outbox.ts'
+import { openFileOutbox } from '../../../src/drafts/outbox/file-outbox.ts'
+import type { Outbox } from '../../../src/drafts/outbox/outbox.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'
 import { openLoneCore } from '../../lone-core.ts'
 

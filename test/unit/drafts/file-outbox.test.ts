@@ -3,8 +3,8 @@ import { describe, expect, it } from 'vitest'
 import { createMemoryDirectory } from '../../../platform/memory/directory.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { seededRandom } from '../../../src/base/random.ts'
-import { openFileOutbox } from '../../../src/drafts/file-outbox.ts'
-import { decodeRecords, encodeRecord } from '../../../src/drafts/outbox-records.ts'
+import { openFileOutbox } from '../../../src/drafts/outbox/file-outbox.ts'
+import { decodeRecords, encodeRecord } from '../../../src/drafts/outbox/outbox-records.ts'
 import type { Directory, LogFile } from '../../../src/platform.ts'
 
 const call = (n: number, bytes = 3) => ({ id: `id ${n}`, mutator: 'book', args: new Uint8Array(bytes).fill(n) })

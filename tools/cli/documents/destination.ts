@@ -4,8 +4,8 @@
  * The type of a column comes from the first of these that knows it: `--type`, the schema, the
  * stored documents, and with `--typed` the cells. Otherwise it is text.
  */
-import type { Fields } from '../../../src/collections/layout.ts'
-import { fieldOf, isRecord } from '../../../src/collections/values.ts'
+import type { Fields } from '../../../src/collections/format/layout.ts'
+import { fieldOf, isRecord } from '../../../src/collections/format/values.ts'
 import { type Database, invalidKey, invalidValue, type KeyPart, SeenKeys, valueToText } from '../../../src/index.ts'
 import type { Result } from '../../../src/platform.ts'
 import { dateOf } from '../csv/dates.ts'

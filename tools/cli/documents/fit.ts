@@ -3,9 +3,9 @@
  * type of a field, so each field that the schema refuses moves on to its next meaning.
  */
 import { type Issue, messageOf } from '../../../src/base/errors.ts'
-import type { Fields } from '../../../src/collections/layout.ts'
-import { issueOf, listed } from '../../../src/collections/validation.ts'
-import { copyOf, fieldOf } from '../../../src/collections/values.ts'
+import type { Fields } from '../../../src/collections/format/layout.ts'
+import { copyOf, fieldOf } from '../../../src/collections/format/values.ts'
+import { issueOf, listed } from '../../../src/collections/schema/validation.ts'
 import { type CollectionDefinition, invalidValue } from '../../../src/index.ts'
 import type { Result } from '../../../src/platform.ts'
 import { type Field, typeOf } from './fields.ts'

@@ -2,7 +2,7 @@
 import type { CollectionsOf } from '../../../../src/api/rule-call-types.ts'
 import type { Database, DatabaseOf, OpenOptionsOf, Who } from '../../../../src/api/types.ts'
 import { isHarmonyError } from '../../../../src/base/errors.ts'
-import { definitionsOf } from '../../../../src/collections/definitions.ts'
+import { definitionsOf } from '../../../../src/collections/schema/definitions.ts'
 import { latestVersion } from '../../../../src/core/latest-version.ts'
 import { optionsOf } from '../../../../src/core/option-names.ts'
 import { invalid, shown, timeoutMsDefault } from '../../../../src/core/options.ts'

@@ -1,0 +1,45 @@
+/**
+ * The documents that a page has read or written last, as bases for its drafts. A guest has them
+ * nowhere else, and other devices lose them when newer code migrates the room.
+ */
+import { keyText } from '../../base/key-map.ts'
+
+const bytesMax = 4 * 1024 * 1024
+/** What the smallest document costs in memory. */
+const entryBytes = 256
+
+export class RecentDocuments {
+  /** Two generations of encoded documents. The older one is dropped when the newer one is full. */
+  private newer: Map<string, Uint8Array> | undefined
+  private older: Map<string, Uint8Array> | undefined
+  private bytes = 0
+
+  /** Until then nothing is kept, so that a database without drafts pays nothing. */
+  start(): void {
+    this.newer ??= new Map()
+  }
+
+  get isStarted(): boolean {
+    return this.newer !== undefined
+  }
+
+  /** @param encode Returns bytes that nothing changes later. */
+  remember(collection: string, id: unknown, encode: () => Uint8Array): void {
+    if (this.newer === undefined) return
+    const [name, document] = [documentName(collection, id), encode()]
+    this.bytes += document.length - (this.newer.get(name)?.length ?? -entryBytes)
+    this.newer.set(name, document)
+    if (this.bytes < bytesMax) return
+    this.older = this.newer
+    this.newer = new Map()
+    this.bytes = 0
+  }
+
+  recall(collection: string, id: unknown): Uint8Array | undefined {
+    const name = documentName(collection, id)
+    return this.newer?.get(name) ?? this.older?.get(name)
+  }
+}
+
+export const documentName = (collection: string, id: unknown): string =>
+  `${collection.length} ${collection} ${typeof id} ${id instanceof Uint8Array ? keyText(id) : id}`

@@ -1,0 +1,281 @@
+/**
+ * An update or put of an older schema version, on a document of the present one. It is a three-way
+ * merge of `migrate(base)`, `migrate(base + change)` and the stored document.
+ *
+ * D11  A named field that `migrate` keeps or renames is always written. An update writes a derived
+ *      field only while the stored one equals that of its base, and is refused otherwise. What
+ *      `migrate` draws is no edit.
+ */
+import { isArray } from '../../core/options.ts'
+import type { Fields } from '../format/layout.ts'
+import { areTimesInOrder, fieldOf, isRecord, isSame, valueAt, withoutUndefined } from '../format/values.ts'
+import type { DefaultsIn } from '../schema/defaults.ts'
+import type { Definition } from '../schema/definitions.ts'
+import { carriedOut, probed } from '../schema/validation.ts'
+import { updateOf } from '../write/edits.ts'
+import { declaredNames, type NamesAt, namesIn, type Place, withFieldsOf } from './declared-names.ts'
+import { partnersOf } from './list-pairs.ts'
+import {
+  common,
+  differences,
+  drawn,
+  mapLeaves,
+  matches,
+  Probes,
+  type Sample,
+  shifted,
+  touches,
+  varied,
+} from './probes.ts'
+import { upgraded } from './revision.ts'
+import { assertDetermined, completed, undetermined } from './without-base.ts'
+
+export interface OldWrite {
+  readonly write: 'put' | 'update'
+  /** The version of `fields` and `base`. */
+  readonly from: number
+  readonly fields: Fields
+  /** The author's schema has transformed the fields already. */
+  readonly isOutput: boolean
+  readonly author: NamesAt
+  readonly base: Fields | undefined
+}
+
+/** Where the migration puts a named field. */
+interface Route {
+  readonly name: string
+  /** The places that have its value as it is. */
+  readonly copies: readonly Place[]
+  /** Other places that depend on it. */
+  readonly derived: readonly Place[]
+}
+
+interface Merging {
+  readonly probes: Probes
+  readonly old: OldWrite
+  readonly current: Fields
+  /** A removed field is `undefined`. */
+  readonly change: Fields
+  /** Undefined without a base. */
+  readonly before: Sample | undefined
+  readonly after: Sample
+}
+
+/** Returns the document to store. @throws VALIDATION */
+export async function migratedWrite(
+  definition: Definition,
+  old: OldWrite,
+  current: Fields,
+  defaults: DefaultsIn | undefined,
+): Promise<Fields> {
+  const { write, fields, base, author } = old
+  const probes = new Probes(definition, old.from)
+  const removed = write === 'put' ? [...(author([]) ?? Object.keys(base ?? current))] : []
+  const { [definition.key]: _, ...change }: Fields = { ...Object.fromEntries(removed.map(name => [name])), ...fields }
+  const isWhole = base !== undefined || write === 'put'
+  const input = isWhole
+    ? withoutUndefined({ ...base, ...change, [definition.key]: current[definition.key] })
+    : await completed(probes, change, current)
+  const [after, before] = await probes.samples(base === undefined ? [input] : [input, base])
+  if (after === undefined) throw probes.refusal('migrate fails on its result; make it again')
+  const merging: Merging = { probes, old, current, change, before, after }
+  const routes: Route[] = []
+  for (const name of Object.keys(change)) routes.push(await routeOf(merging, name))
+  const document = await validatedMerge(merging, await merge(merging, routes), defaults)
+  await assertEffect(merging, routes, document)
+  return document
+}
+
+/** A put replaces what others have written, and an update without a base cannot know of it. */
+const isGuarded = ({ old, before }: Merging): boolean => old.write === 'update' && before !== undefined
+
+const placesOf = ({ copies, derived }: Route): Place[] => [...copies, ...derived]
+
+async function routeOf(merging: Merging, name: string): Promise<Route> {
+  const { probes, old, current, after } = merging
+  const former = fieldOf(old.base, name)
+  let copies = await probes.copiesOf(after, name, former)
+  // A second copy of a field that stays has a life of its own.
+  if (copies.some(place => isSame(place, [name])) && Object.hasOwn(current, name)) copies = [[name]]
+  if (isGuarded(merging) && copies.some(place => !isSame(place, [name]))) {
+    // A join with an empty text looks like a rename.
+    const others = { ...(varied(after.input) as Fields), [name]: fieldOf(after.input, name) }
+    const absent = new Map<string, string>()
+    await probes.run(after.input, other => void absent.set(other, '~'))
+    const { places } = await probes.effectOf(after, { ...Object.fromEntries(absent), ...others })
+    copies = copies.filter(place => !touches(places, place))
+  }
+  const isStored = (place: Place): boolean => valueAt(current, place) !== undefined
+  // The values that this one replaces show best what follows from the field.
+  const replaced = [former, ...copies.map(place => valueAt(current, place))]
+  let places: Place[] = []
+  for (const value of replaced) places.push(...(await probes.effectOf(after, { [name]: value })).places)
+  if (!isGuarded(merging) || ![...copies, ...places].some(isStored))
+    places = await probes.dependents(after, name, replaced)
+  if (isGuarded(merging) && ![...copies, ...places].some(isStored)) {
+    // Other fields may hide its effect, as a price of 0 hides that of its unit.
+    const [other] = await probes.samples([{ ...(varied(after.input) as Fields), [name]: fieldOf(after.input, name) }])
+    places.push(...(other === undefined ? [] : await probes.dependents(other, name, [former])))
+  }
+  const derived = places.filter(place => !touches(copies, place))
+  // Of an object that depends on the field, only the parts that do are written.
+  const isOuter = (place: Place): boolean => derived.some(one => one.length > place.length && touches([one], place))
+  return { name, copies, derived: derived.filter(place => !isOuter(place)) }
+}
+
+/** One place in all documents of the merge. */
+interface Sides {
+  /** The steady results. */
+  readonly before: unknown
+  readonly after: unknown
+  /** `after` with the values that one run has drawn. */
+  readonly result: unknown
+  readonly current: unknown
+}
+
+/** Applies what differs between `before` and `after`. List elements keep their drawn values. */
+function merged({ before, after, result, current }: Sides, isForced = false): unknown {
+  if (!isForced && isSame(before, after)) return current
+  if (isArray(before) && isArray(after) && isArray(current)) {
+    const [from, to] = [before, after].map(
+      list => mapLeaves(list, leaf => (leaf === drawn ? undefined : leaf)) as unknown[],
+    )
+    const stored = matches(before, current) ? [...current.keys()] : partnersOf(from!, current)
+    return partnersOf(to!, from!).map((j, i) => {
+      const sides = { before: before[j], after: after[i], result: fieldOf(result, i), current: current[stored[j]!] }
+      return sides.current === undefined ? sides.result : merged(sides)
+    })
+  }
+  if (!isRecord(before) || !isRecord(after) || !isRecord(current))
+    return after === drawn && before === drawn ? (current ?? result) : result
+  const fields = Object.keys({ ...current, ...before, ...after }).map(name => [
+    name,
+    merged(sidesAt({ before, after, result, current }, [name])),
+  ])
+  return withoutUndefined(Object.fromEntries(fields))
+}
+
+const sidesAt = ({ before, after, result, current }: Sides, place: Place): Sides => ({
+  before: valueAt(before, place),
+  after: valueAt(after, place),
+  result: valueAt(result, place),
+  current: valueAt(current, place),
+})
+
+/** Like `withValueAt`, but creates the objects on the way. */
+function withPlace(whole: unknown, [step, ...rest]: Place, value: unknown): unknown {
+  if (step === undefined) return value
+  if (!isRecord(whole) && value === undefined) return whole
+  return withoutUndefined({ ...(isRecord(whole) ? whole : {}), [step]: withPlace(fieldOf(whole, step), rest, value) })
+}
+
+/** @throws VALIDATION if another writer has changed a derived field. */
+async function merge(merging: Merging, routes: readonly Route[]): Promise<Fields> {
+  const { probes, old, current, change, before, after } = merging
+  const result = after.results[0]!
+  const sides: Sides = { before: before?.steady, after: after.steady, result, current }
+  let document = before === undefined ? current : merged(sides)
+  if (isGuarded(merging)) await assertUncontested(merging, before!, routes)
+  const own = namesIn(declaredNames(probes.definition, result, () => [result, current]))
+  for (const { name, copies, derived } of routes) {
+    for (const place of isGuarded(merging) ? [] : derived) {
+      document = withPlace(document, place, merged(sidesAt(sides, place), true))
+      // An entry that was removed from a map has no place in the result.
+      const parent = place.slice(0, -1)
+      if (parent.length === 0 || !isRecord(change[name])) continue
+      for (const entry of Object.keys(valueAt(current, parent) ?? {})) {
+        const isNewer = own(parent)?.has(entry) && old.author([name])?.has(entry) === false
+        if (!isNewer && valueAt(result, [...parent, entry]) === undefined)
+          document = withPlace(document, [...parent, entry], undefined)
+      }
+    }
+    for (const place of copies) {
+      const author: NamesAt = inner => old.author([name, ...inner.slice(place.length)])
+      document = withPlace(
+        document,
+        place,
+        withFieldsOf(change[name], valueAt(current, place), { wider: own, narrower: author }, place),
+      )
+    }
+  }
+  return document as Fields
+}
+
+/** Each derived place has to be stored as the base has it, or as this update wants it. */
+async function assertUncontested(merging: Merging, before: Sample, routes: readonly Route[]): Promise<void> {
+  const { probes, current, after } = merging
+  const copies = routes.flatMap(route => route.copies)
+  const changed = [...differences(before.steady, after.steady), ...differences(after.steady, before.steady)]
+  let contested = [...changed, ...routes.flatMap(route => route.derived)].filter(place => !touches(copies, place))
+  for (const sample of [before, after]) {
+    if (contested.length === 0) return
+    const expected = await asStored(probes, sample)
+    contested = contested.filter(place => !matches(valueAt(expected, place), valueAt(current, place)))
+  }
+  if (contested.length > 0) throw changedSince(probes, contested[0]!)
+}
+
+const changedSince = (probes: Probes, place: Place) =>
+  probes.refusal(`"${place.join('.')}" was changed by another write since; make it again`)
+
+/** What a migration of this input would have stored at any time. */
+async function asStored(probes: Probes, { input, results }: Sample): Promise<Fields> {
+  const stored = async (result: Fields | undefined) =>
+    (async () => carriedOut(upgraded(probes.definition, input, result)))().catch(() => result)
+  const steady = common(await Promise.all(results.map(stored)))
+  // All runs may fall into one tick. A time that no other time or number moves is the clock's.
+  const other = await stored(await probes.run(shifted(input) as Fields))
+  return common([steady, other, await stored(await probes.run(input))], times => areTimesInOrder(...times))!
+}
+
+/** Runs the present schema, which must not transform what the author's has transformed (K8). */
+async function validatedMerge(
+  { probes, old, current }: Merging,
+  given: Fields,
+  defaults?: DefaultsIn,
+): Promise<Fields> {
+  const { definition } = probes
+  const { made } = await carriedOut(probed(definition, given))
+  const isKept = ([name, value]: [string, unknown]): boolean =>
+    isSame(value, fieldOf(given, name)) && !isSame(value, fieldOf(made, name) ?? value)
+  const outputs = Object.entries(old.isOutput ? withoutUndefined(old.fields) : {}).filter(isKept)
+  const stored = { ...current, ...Object.fromEntries(outputs) }
+  const names = Object.keys({ ...stored, ...given }).filter(
+    name => !isSame(fieldOf(given, name), fieldOf(stored, name)),
+  )
+  const change = old.isOutput ? () => given : Object.fromEntries(names.map(name => [name, fieldOf(given, name)]))
+  return (await updateOf(definition, current[definition.key], change, defaults).decide(stored))!
+}
+
+/** Refuses a write if one of its fields may have an effect that the merge lacks. */
+async function assertEffect(merging: Merging, routes: readonly Route[], document: Fields): Promise<void> {
+  const { probes, old, current, change, before, after } = merging
+  const own = namesIn(declaredNames(probes.definition, document))
+  // A spread also passes on fields that the schema then strips.
+  const isKept = (place: Place): boolean =>
+    valueAt(document, place) !== undefined || valueAt(current, place) !== undefined || own([])?.has(place[0]) === true
+  const written = routes.flatMap(placesOf).filter(isKept)
+  const isRelevant = (name: string): boolean =>
+    (old.author([])?.has(name) || !old.author([])?.has(probes.definition.key)) &&
+    (old.write === 'update' || change[name] !== undefined)
+  const lost = routes.filter(route => isRelevant(route.name) && !placesOf(route).some(isKept))
+  const explained = [...written, [probes.definition.key]]
+  if (old.write === 'update' && old.base === undefined) {
+    if (lost.length > 0) throw probes.refusal(undetermined)
+    explained.push(...(await assertDetermined(probes, after, change, current, written, isKept)))
+  }
+  const edited = lost.find(({ name }) => before !== undefined && !isSame(change[name], fieldOf(old.base, name)))
+  // A drawn value may depend on the field, as a salted hash does.
+  const draws = differences(after.results[0], after.steady).some(at => !areTimesInOrder(valueAt(after.results[0], at)))
+  if (edited !== undefined && (written.length === 0 || draws))
+    throw probes.refusal(`the present version has no place for "${edited.name}"`)
+  const hasParts = ({ name, derived }: Route): boolean => derived.length > 0 && isRecord(change[name])
+  if (lost.length === 0 && (before !== undefined || !routes.some(hasParts))) return
+  // The probes have missed where a field or one of its parts goes. That may be any other place.
+  for (const name of Object.keys(after.input))
+    if (!Object.hasOwn(change, name)) explained.push(...(await probes.copiesOf(after, name, undefined)))
+  const doubtful = differences(await asStored(probes, after), document).find(
+    place => !touches(explained, place) && Object.hasOwn(after.steady, place[0]!),
+  )
+  if (doubtful !== undefined) throw changedSince(probes, doubtful)
+}

@@ -1,0 +1,87 @@
+/**
+ * Runs schemas. A schema may answer at once or with a promise, and one write may need several
+ * answers. So that work is written as generators, which wait only if the schema does.
+ *
+ * K5  The whole document that results is validated, also when a part of it changes.
+ */
+import type { StandardSchemaV1 } from '@standard-schema/spec'
+import { HarmonyError, type Issue } from '../../base/errors.ts'
+import { shown } from '../../core/options.ts'
+import type { Fields } from '../format/layout.ts'
+import { copyOf, isRecord } from '../format/values.ts'
+import type { Definition } from './definitions.ts'
+
+const issuesShown = 3
+
+export type Soon<T> = T | Promise<T>
+/** Yields promises, and is resumed with their results. */
+export type Steps<T> = Generator<PromiseLike<unknown>, T, unknown>
+
+/** Returns a promise only if a step has to wait. */
+export function carriedOut<T>(steps: Steps<T>, step = steps.next()): Soon<T> {
+  if (step.done) return step.value
+  return Promise.resolve(step.value).then(
+    value => carriedOut(steps, steps.next(value)),
+    error => carriedOut(steps, steps.throw(error)),
+  )
+}
+
+/** Like `await`, for steps. */
+export function* awaited<T>(value: T | PromiseLike<T>): Steps<T> {
+  return (typeof fieldThen(value) === 'function' ? yield value as PromiseLike<T> : value) as T
+}
+
+const fieldThen = (value: unknown): unknown => (value as { readonly then?: unknown } | null | undefined)?.then
+
+/** The schema gets a copy, because a transform may change its argument. */
+const answerOf = ({ schema }: Definition, given: unknown): Steps<StandardSchemaV1.Result<unknown>> =>
+  awaited(schema['~standard'].validate(copyOf(given)))
+
+/**
+ * Returns what the schema makes of an input. Fields may have the value `undefined`.
+ * @throws VALIDATION, with `issues`, and what the schema throws.
+ */
+export function* validated(definition: Definition, given: unknown): Steps<Fields> {
+  const result = yield* answerOf(definition, given)
+  if (result.issues !== undefined) throw invalidDocument(definition.name, Array.from(result.issues, issueOf))
+  if (isRecord(result.value)) return result.value
+  const message = `a document must be a plain object, not ${shown(result.value)}`
+  throw invalidDocument(definition.name, [{ message, path: [] }])
+}
+
+export interface Probed {
+  /** Undefined: the schema refuses the input. */
+  readonly made: Fields | undefined
+  readonly messages: readonly string[]
+}
+
+/** Runs the schema to learn how it behaves. It may throw, because no caller gave it this input. */
+export function* probed(definition: Definition, input: unknown): Steps<Probed> {
+  try {
+    const result = yield* answerOf(definition, input)
+    if (result.issues === undefined) return { made: isRecord(result.value) ? result.value : undefined, messages: [] }
+    return { made: undefined, messages: Array.from(result.issues, ({ message }) => message) }
+  } catch {
+    return { made: undefined, messages: [] }
+  }
+}
+
+export function issueOf({ message, path = [] }: StandardSchemaV1.Issue): Issue {
+  const steps = Array.from(path, step => (typeof step === 'object' ? step.key : step))
+  return { message, path: steps.map(step => (typeof step === 'number' ? step : String(step))) }
+}
+
+export function invalidDocument(name: string, issues: readonly Issue[]): HarmonyError {
+  return new HarmonyError('VALIDATION', `this document does not fit the schema of "${name}": ${listed(issues)}`, {
+    issues,
+  })
+}
+
+/** The first few issues as a text. */
+export function listed(issues: readonly Issue[]): string {
+  const shown = issues
+    .slice(0, issuesShown)
+    .map(({ message, path }) => (path.length === 0 ? message : `${path.join('.')}: ${message}`))
+  if (issues.length > issuesShown) shown.push(`and ${issues.length - issuesShown} more`)
+  return shown.join('; ')
+}

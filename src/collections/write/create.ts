@@ -1,0 +1,47 @@
+/** Creates collections that have no documents yet. Hosts do so before they admit guests. */
+import { isHarmonyError } from '../../base/errors.ts'
+import { timestamp } from '../../base/ids.ts'
+import { importRow, underImport } from '../../core/backup-rows.ts'
+import { EntryReader } from '../../core/entries.ts'
+import { readDefaults } from '../../core/options.ts'
+import type { Data } from '../../core/ports.ts'
+import { requireLevelIn } from '../../database/require-level.ts'
+import { collectionIn, encodeCatalog, levelOf, withCollection } from '../format/catalog.ts'
+import { CatalogMemory, type KnownCatalog } from '../format/known-catalog.ts'
+import { catalogKey } from '../format/layout.ts'
+import type { Definition } from '../schema/definitions.ts'
+import { heldPauseMs } from './change.ts'
+
+/** @throws CONFLICT during an import, and the errors of reads and writes. */
+export async function createCollections(core: Data, definitions: readonly Definition[]): Promise<KnownCatalog> {
+  const memory = new CatalogMemory()
+  for (;;) {
+    const timeline = core.timeline?.()
+    const reader = new EntryReader(await core.getMany([catalogKey, importRow], readDefaults))
+    reader.next()
+    const known = memory.take(reader)
+    const missing = definitions.filter(({ name }) => collectionIn(known.catalog, name) === undefined)
+    if (missing.length === 0) return known
+    if (reader.next() && reader.present) throw underImport()
+    const catalog = missing.reduce(withCollection, known.catalog)
+    const value = encodeCatalog(catalog)
+    const level = levelOf(catalog)
+    await requireLevelIn(core, level, readDefaults.timeoutMs)
+    try {
+      await core.write({
+        ops: [{ type: 'put', key: catalogKey, value }],
+        checks: [
+          { key: catalogKey, at: known.at },
+          { key: importRow, at: timestamp(0) },
+        ],
+        lineage: known.at > 0 || level > 1 ? timeline : undefined,
+        idempotencyKey: undefined,
+        timeoutMs: readDefaults.timeoutMs,
+      })
+    } catch (error) {
+      // Another peer has changed the catalog, or a prepared transaction has read it.
+      if (!isHarmonyError(error, 'CONFLICT')) throw error
+      if (error.retryable) await new Promise<void>(resolve => void core.clock.after(heldPauseMs, resolve))
+    }
+  }
+}

@@ -1,0 +1,188 @@
+/**
+ * What `insert`, `put`, `update` and `delete` do to a document. An edit takes its arguments when it
+ * is made, so the caller may change them right after the call.
+ */
+import { equalBytes } from '../../base/bytes.ts'
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { invalid, isArray, shown } from '../../core/options.ts'
+import { encodeId, type Fields } from '../format/layout.ts'
+import type { StoredBytes } from '../format/stored-document.ts'
+import { copyOf, fieldOf, isRecord, isSame, withoutUndefined } from '../format/values.ts'
+import { type Revision, revised } from '../inference/revision.ts'
+import { assertNoRow } from '../query/include.ts'
+import { type DefaultsIn, validatedWithDefaults } from '../schema/defaults.ts'
+import type { Definition } from '../schema/definitions.ts'
+import { assertNoPaths } from '../schema/dotted-names.ts'
+import { awaited, carriedOut, invalidDocument, type Soon, type Steps, validated } from '../schema/validation.ts'
+
+type Compute = (stored: Fields) => unknown
+
+export interface Edit {
+  /** Encoded. */
+  readonly id: Uint8Array
+  /**
+   * - `insert`: the first attempt assumes that there is no such document.
+   * - `put`, `delete`: a document that cannot be migrated counts as absent.
+   * - `rewrite`: the document stays, even if one of the indexes cannot hold it.
+   */
+  readonly kind: 'insert' | 'put' | 'update' | 'delete' | 'rewrite'
+  /** The schema has filled in values, and an earlier call may have stored other ones. */
+  readonly mayDiffer?: boolean
+  /** What it is likely to store, if that is known without the stored document. */
+  readonly likely?: Fields
+  /**
+   * Returns what to store in place of the document that there is. Undefined: nothing.
+   * @param bytes That document before its migration, if they are at hand.
+   */
+  decide(stored: Fields | undefined, bytes?: StoredBytes): Soon<Fields | undefined>
+}
+
+/** @throws VALIDATION. The edit throws EXISTS. */
+export const insertOf = (definition: Definition, input: unknown, defaults?: DefaultsIn): Soon<Edit> =>
+  carriedOut(inserting(definition, input, defaults))
+
+function* inserting(definition: Definition, input: unknown, defaults: DefaultsIn | undefined): Steps<Edit> {
+  assertNoRow(definition, input)
+  const given = defaults === undefined ? input : copyOf(input)
+  const document = withoutUndefined(
+    yield* defaults === undefined ? validated(definition, given) : validatedWithDefaults(definition, given, defaults),
+  )
+  defaults?.defaults.check?.(definition.name, given, document)
+  return insertedOf(definition, document, defaults?.mayRepeat === true && defaults.defaults.made().length > 0)
+}
+
+/** Like `insertOf`, for a document that has been validated. */
+export function insertedOf(definition: Definition, document: Fields, mayDiffer = false): Edit {
+  const { name, key } = definition
+  const decide = (stored: Fields | undefined): Fields => {
+    if (stored === undefined) return document
+    const message = `"${name}" already has a document with the ${key} ${shown(document[key])}`
+    throw new HarmonyError('EXISTS', message, { issues: [{ message: 'is taken', path: [key] }] })
+  }
+  return { id: idOf(definition, document), kind: 'insert', decide, mayDiffer, likely: document }
+}
+
+/** @throws VALIDATION, and so does the edit. */
+export const putOf = (definition: Definition, input: unknown, defaults?: DefaultsIn): Soon<Edit> =>
+  carriedOut(putting(definition, input, defaults))
+
+function* putting(definition: Definition, input: unknown, defaults: DefaultsIn | undefined): Steps<Edit> {
+  assertNoRow(definition, input)
+  const copy = copyOf(input)
+  // A schema may take an instance of a class.
+  const given = isRecord(copy) ? copy : copyOf({ ...(input as Fields) })
+  const made = yield* defaults === undefined
+    ? validated(definition, copy)
+    : validatedWithDefaults(definition, copy, defaults)
+  return replacedOf(definition, made, given, defaults)
+}
+
+/** Like `putOf`, for what the schema has made of `given`. */
+export function replacedOf(definition: Definition, made: Fields, given = made, defaults?: DefaultsIn): Edit {
+  // The id is that of the stored document in any case, whether it is an input or not.
+  const isPassed = (name: string): boolean => name !== definition.key
+  const decide = (stored: Fields | undefined): Soon<Fields> =>
+    carriedOut(checked(definition, { stored, given, made, isPassed }, defaults))
+  return { id: idOf(definition, made), kind: 'put', decide, likely: made }
+}
+
+/** The document to store, unless the transaction objects to it. */
+function* checked(
+  definition: Definition,
+  { stored, given, made, isPassed }: Omit<Revision, 'stored'> & { readonly stored: Fields | undefined },
+  defaults: DefaultsIn | undefined,
+): Steps<Fields> {
+  const document =
+    stored === undefined ? withoutUndefined(made) : yield* revised(definition, { stored, given, made, isPassed })
+  defaults?.defaults.check?.(definition.name, given, document)
+  return document
+}
+
+/** Stores a document that has been validated. */
+export const storeOf = (definition: Definition, document: Fields): Edit => ({
+  id: idOf(definition, document),
+  kind: 'put',
+  decide: () => document,
+  likely: document,
+})
+
+/**
+ * @throws INVALID_KEY, VALIDATION. The edit throws ABSENT, VALIDATION, and what the function
+ *   throws.
+ */
+export function updateOf(definition: Definition, id: unknown, change: unknown, defaults?: DefaultsIn): Edit {
+  const { name, key } = definition
+  const encoded = encodeId(id, key)
+  if (typeof change !== 'function' && (typeof change !== 'object' || change === null || isArray(change)))
+    throw invalid(`update takes an object with the changed fields, or a function, not ${shown(change)}`)
+  assertNoRow(definition, change)
+  const taken = (typeof change === 'function' ? change : copyOf({ ...change })) as Fields | Compute
+  function* updating(stored: Fields): Steps<Fields> {
+    const document = yield* typeof taken === 'function'
+      ? computed(definition, stored, taken, defaults)
+      : patched(definition, stored, taken, defaults)
+    if (equalBytes(encoded, idOf(definition, document))) return document
+    const message = 'an update cannot change the id; delete the document, and insert another one'
+    throw invalidDocument(name, [{ message, path: [key] }])
+  }
+  /** The app's code runs again only for another document. */
+  let last: { readonly stored: Fields; readonly result: Soon<Fields> } | undefined
+  const decide = (stored: Fields | undefined): Soon<Fields> => {
+    if (stored === undefined) throw new HarmonyError('ABSENT', `"${name}" has no document with the ${key} ${shown(id)}`)
+    if (last === undefined || !isSame(last.stored, stored)) last = { stored, result: carriedOut(updating(stored)) }
+    return last.result
+  }
+  return { id: encoded, kind: 'update', decide }
+}
+
+/** New parts of a document, such as the elements of a list, can have random defaults, too. */
+const validatedChange = (definition: Definition, given: Fields, defaults: DefaultsIn | undefined): Steps<Fields> =>
+  defaults === undefined ? validated(definition, given) : validatedWithDefaults(definition, copyOf(given), defaults)
+
+function* computed(definition: Definition, stored: Fields, change: Compute, defaults?: DefaultsIn): Steps<Fields> {
+  const given = (yield* awaited(change(copyOf(stored)))) as Fields
+  assertNoRow(definition, given)
+  const made = yield* validatedChange(definition, given, defaults)
+  return yield* checked(definition, { stored, given, made, isPassed: () => false }, defaults)
+}
+
+/** `undefined` removes a field. A field with a default cannot be absent, so it stays as it is. */
+function* patched(definition: Definition, stored: Fields, patch: Fields, defaults?: DefaultsIn): Steps<Fields> {
+  let given = { ...stored, ...patch }
+  let made = yield* validatedChange(definition, withoutUndefined(given), defaults)
+  const reset = Object.keys(patch).filter(
+    name => patch[name] === undefined && fieldOf(made, name) !== undefined && Object.hasOwn(stored, name),
+  )
+  for (const name of reset) {
+    const keeping = { ...given, [name]: stored[name] }
+    try {
+      made = yield* validated(definition, withoutUndefined(keeping))
+      given = keeping
+    } catch (error) {
+      // The stored value no longer fits the schema, so the default replaces it.
+      if (!isHarmonyError(error, 'VALIDATION')) throw error
+    }
+  }
+  assertNoPaths(definition, stored, patch, made)
+  const isPassed = (name: string): boolean => name !== definition.key && fieldOf(patch, name) !== undefined
+  return yield* checked(definition, { stored, given, made, isPassed }, defaults)
+}
+
+/** @throws INVALID_KEY */
+export const deleteOf = ({ key }: Definition, id: unknown): Edit => ({
+  id: encodeId(id, key),
+  kind: 'delete',
+  decide: () => undefined,
+})
+
+/** Stores a document of an older version as this code reads it. */
+export const rewriteOf = (id: Uint8Array): Edit => ({ id, kind: 'rewrite', decide: stored => stored })
+
+/** @throws VALIDATION */
+function idOf({ name, key }: Definition, document: Fields): Uint8Array {
+  try {
+    return encodeId(fieldOf(document, key), key)
+  } catch (error) {
+    throw invalidDocument(name, [{ message: (error as Error).message, path: [key] }])
+  }
+}

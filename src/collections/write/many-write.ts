@@ -1,0 +1,235 @@
+/**
+ * The write of `insertMany` and `putMany`: read, plan, write, and after a conflict start again.
+ *
+ * K17 Many documents are stored as single calls in one transaction would store them, or not at all.
+ */
+import { detailsOf } from '../../base/error-details.ts'
+import { isHarmonyError } from '../../base/errors.ts'
+import { KeyMap } from '../../base/key-map.ts'
+import { importRow } from '../../core/backup-rows.ts'
+import { filled } from '../../core/encoding/blobs.ts'
+import { batchOpsMax } from '../../core/limits.ts'
+import { versionOf } from '../../shard/versioned.ts'
+import { collectionIn, type StoredIndex } from '../format/catalog.ts'
+import { type KnownCatalog, readWithCatalog } from '../format/known-catalog.ts'
+import { type Fields, keyIn } from '../format/layout.ts'
+import { documentOf } from '../format/stored-document.ts'
+import type { Definition } from '../schema/definitions.ts'
+import type { Soon } from '../schema/validation.ts'
+import { assertCountable } from '../totals/shares.ts'
+import { loadTextRules, needsLoading } from '../words/loaded.ts'
+import {
+  assertIndexable,
+  entriesToRead,
+  type Planned,
+  planChange,
+  type SeenEntry,
+  type StoredDocument,
+} from './change.ts'
+import { atPosition, type ManyEdits, tooManyKeys } from './many-edits.ts'
+import { ManyPlan } from './many-plan.ts'
+import { asOnHost, formerOf, lookAtCatalog, remember, type WriteTarget } from './write.ts'
+
+/** A call outside transactions, which its time limit or its signal may end. */
+export interface ManyCall {
+  /** Waits for the app's code. */
+  awaited<T>(work: Promise<T>): Promise<T>
+  send(write: () => Soon<string | undefined>): Soon<string | undefined>
+}
+
+export interface ManyWritten {
+  readonly version: string
+  readonly documents: readonly Fields[]
+}
+
+/**
+ * - `optimistic`: assumes that the ids and unique values are free. The write checks that.
+ * - `informed`: reads them first.
+ */
+type Attempt = 'optimistic' | 'informed'
+
+interface State {
+  readonly known: KnownCatalog
+  readonly rows: KeyMap<SeenEntry>
+}
+
+interface Decided {
+  readonly state: State
+  readonly plan: ManyPlan
+  readonly documents: readonly Fields[]
+  /** As `Planned.awaited`. */
+  readonly awaited: string | undefined
+}
+
+const inTransaction: ManyCall = { awaited: work => work, send: write => write() }
+
+export class ManyWrite {
+  private readonly target: WriteTarget
+  private readonly definition: Definition
+  private readonly many: ManyEdits
+  private readonly call: ManyCall
+
+  constructor(target: WriteTarget, definition: Definition, many: ManyEdits, call = inTransaction) {
+    this.target = target
+    this.definition = definition
+    this.many = many
+    this.call = call
+  }
+
+  /** @throws The error of the first document that fails, and the errors of the target. */
+  async run(): Promise<ManyWritten> {
+    const { target, definition, many } = this
+    if (many.edits.length === 0) return { version: '', documents: [] }
+    let attempt: Attempt = many.kind === 'insertMany' && !target.looksFirst ? 'optimistic' : 'informed'
+    try {
+      for (;;) {
+        const decided = await this.decided(attempt)
+        const { state, plan, awaited } = decided
+        if (awaited !== undefined) {
+          await target.totals?.untilComplete(definition, () => target.assertWaiting(awaited))
+          // A transaction goes on: it has read the former catalog, so its commit has a conflict.
+          if (!target.looksFirst) {
+            await lookAtCatalog(target, definition)
+            continue
+          }
+        }
+        const version = await this.call.send(() => target.write(plan.write(target.isGuest === true), []))
+        if (version !== undefined)
+          return { version, documents: target.looksFirst ? decided.documents : await this.stored(decided, version) }
+        // The conflict may be that of the catalog alone, and a guest may be allowed to read no
+        // more.
+        if (attempt === 'optimistic' && (await lookAtCatalog(target, definition)).at === state.known.at)
+          attempt = 'informed'
+      }
+    } catch (error) {
+      const { position } = detailsOf(error)
+      if (position !== undefined) throw atPosition(error, position)
+      if (attempt === 'informed' || !dependsOnData(error)) throw error
+      // An earlier document may fail, too, and a host of 0.3 names no position.
+      const first = await this.decided('informed').catch((found: unknown) => found)
+      throw dependsOnData(first) ? first : error
+    }
+  }
+
+  private async decided(attempt: Attempt): Promise<Decided> {
+    for (let unseen: readonly Uint8Array[] = []; ; ) {
+      const state = await this.read(attempt, unseen)
+      const plan = new ManyPlan(this.many, state.known, state.rows)
+      try {
+        const decided = await this.planned(attempt, state, plan)
+        if (plan.unseen.length === 0) return decided
+      } catch (error) {
+        if (plan.unseen.length === 0) throw error
+      }
+      unseen = unseen.concat(plan.unseen)
+    }
+  }
+
+  private async planned(attempt: Attempt, state: State, plan: ManyPlan): Promise<Decided> {
+    const { target, definition, call } = this
+    const isInformed = attempt === 'informed'
+    const mayFind = isInformed || plan.repeatsIds
+    let collection = collectionIn(state.known.catalog, definition.name)
+    // Other code may have added an index that needs the tables.
+    await loadTextRules(definition, collection)
+    const lookAtOthers = (keys: readonly Uint8Array[]) => target.look(keys.filter(key => plan.own(key) === undefined))
+    const writer = { look: lookAtOthers, hasWaited: target.hasWaited }
+    const documents: Fields[] = []
+    let awaited: string | undefined
+    for (const { id, kind, decide } of this.many.edits) {
+      let planned: Planned
+      try {
+        const key = collection && mayFind ? keyIn(collection.number, id) : undefined
+        const stored = key && documentIn(isInformed ? plan.get(key) : plan.own(key))
+        // An earlier document with this id may have Blobs that were not read yet.
+        const filling = stored && filled(stored.bytes)
+        if (filling !== undefined) await call.awaited(filling)
+        const former = stored && (await formerOf(stored, definition, kind === 'put'))
+        const deciding = decide(former, stored)
+        const document = (deciding instanceof Promise ? await call.awaited(deciding) : deciding)!
+        assertIndexable(definition, document, id)
+        assertCountable(definition, document)
+        const seen = { known: plan.known, stored, entries: plan }
+        planned = planChange(definition, seen, id, document, isInformed, target.totals)
+        const checking = target.claims?.check(definition, { known: state.known, stored }, planned, document, writer)
+        if (checking !== undefined) await checking
+        // A document that cannot be migrated keeps totals incomplete, so its removal cannot wait.
+        if (stored === undefined || former !== undefined) awaited ??= planned.awaited
+        documents.push(document)
+      } catch (error) {
+        throw atPosition(error, documents.length)
+      }
+      plan.add(planned)
+      collection = planned.collection
+    }
+    return { state, plan, documents, awaited }
+  }
+
+  /** Reads the catalog, these keys, and those that the plan is sure to need, from one state. */
+  private async read(attempt: Attempt, unseen: readonly Uint8Array[]): Promise<State> {
+    const { target, definition } = this
+    const rows = new KeyMap<SeenEntry>()
+    const { newest } = target.catalogs
+    const present = newest && newest.at > 0 ? collectionIn(newest.catalog, definition.name) : undefined
+    const needsNothing = attempt === 'optimistic' && unseen.length === 0 && present?.indexes.every(({ to }) => !to)
+    if (needsNothing && present!.key === definition.key) return { known: newest!, rows }
+    let keys: readonly Uint8Array[] = []
+    const keysOf = () => (keys = this.keysFor(attempt, unseen))
+    const { known, reader } = await readWithCatalog(target.catalogs, definition, all => target.look(all), keysOf)
+    for (const key of keys) {
+      reader.next()
+      const owner = reader.present ? reader.bytes.subarray(reader.valueFrom, reader.valueTo) : null
+      rows.set(key, { owner, at: reader.timestamp() })
+    }
+    return { known, rows }
+  }
+
+  private keysFor(attempt: Attempt, unseen: readonly Uint8Array[]): readonly Uint8Array[] {
+    const { definition, many } = this
+    const catalog = this.target.catalogs.newest?.catalog
+    const collection = catalog && collectionIn(catalog, definition.name)
+    const keys = [...unseen]
+    if (collection !== undefined) {
+      // A put needs only the references that it changes, and a guest may not read the others.
+      const isNeeded = ({ unique, to }: StoredIndex): boolean =>
+        unique ? attempt === 'informed' : many.kind === 'insertMany' && to !== definition.name
+      const indexes = needsLoading(collection) ? [] : collection.indexes.filter(isNeeded)
+      for (const edit of many.edits) {
+        if (attempt === 'informed') keys.push(keyIn(collection.number, edit.id))
+        entriesToRead(catalog!, indexes, edit, keys)
+      }
+    } else if (catalog !== undefined && !definition.isOfGuest) keys.push(importRow)
+    const distinct = new KeyMap<Uint8Array>()
+    for (const key of keys) distinct.set(key, key)
+    if (distinct.size >= batchOpsMax) throw tooManyKeys(many.kind)
+    return distinct.values
+  }
+
+  /** A host, or an earlier call with the same idempotency key, may have stored other documents. */
+  private async stored({ state, plan, documents }: Decided, version: string): Promise<readonly Fields[]> {
+    const { target, definition, many } = this
+    // The write has succeeded, even if this read does not.
+    const { rows } = many.mayDiffer ? await this.read('informed', []).catch(() => state) : state
+    if (rows.size === 0 && !target.isGuest && !definition.recent?.isStarted) return documents
+    const results: Fields[] = []
+    for (const row of plan.rows) {
+      const document = documents[results.length]!
+      const found = documentIn(rows.get(row.key))
+      const at = found && versionOf(found.at)
+      if (plan.isReplaced(row)) results.push(document)
+      else if (at !== undefined && (many.mayDiffer ? version === at : version <= at))
+        results.push(await documentOf(found!, definition))
+      else {
+        remember(definition, row, document)
+        results.push((target.isGuest && asOnHost(target, definition, row, version)) || document)
+      }
+    }
+    return results
+  }
+}
+
+const documentIn = (row: SeenEntry | undefined): StoredDocument | undefined =>
+  row?.owner ? { at: row.at, bytes: row.owner, valueFrom: 0, valueTo: row.owner.length } : undefined
+
+const dependsOnData = (error: unknown): boolean =>
+  isHarmonyError(error) && ['EXISTS', 'UNIQUE', 'ABSENT'].includes(error.code)

@@ -1,0 +1,365 @@
+/**
+ * Writes of documents: decide, plan, write, and after a conflict look at the newest state and plan
+ * again. A database sends the conditions with the write, and reads only if there is a conflict. A
+ * transaction reads first, and its commit checks the conditions.
+ *
+ * Several edits of one document go out as one write. It stores the last result, under the
+ * conditions of all of them, so each edit succeeds or fails as it would alone.
+ */
+import { concatBytes, equalBytes } from '../../base/bytes.ts'
+import { KeyMap, keyText } from '../../base/key-map.ts'
+import { importRow, underImport } from '../../core/backup-rows.ts'
+import { EntryReader, type PackedEntries } from '../../core/entries.ts'
+import { onlyOf } from '../../core/own-row.ts'
+import type { CoreOp } from '../../core/ports.ts'
+import type { RangeCheck } from '../../shard/state-machine/command.ts'
+import { versionOf } from '../../shard/versioned.ts'
+import { collectionIn, emptyCatalog } from '../format/catalog.ts'
+import { type CatalogMemory, type KnownCatalog, readWithCatalog } from '../format/known-catalog.ts'
+import { type Fields, keyIn } from '../format/layout.ts'
+import { documentOf, isOutdated, storedFields } from '../format/stored-document.ts'
+import type { Definition } from '../schema/definitions.ts'
+import type { Soon } from '../schema/validation.ts'
+import type { TotalsWriter } from '../totals/plan.ts'
+import { assertCountable } from '../totals/shares.ts'
+import { loadTextRules } from '../words/loaded.ts'
+import {
+  assertIndexable,
+  type Planned,
+  type PlannedWrite,
+  planChange,
+  type Seen,
+  type SeenEntry,
+  type StoredDocument,
+} from './change.ts'
+import { type Edit, rewriteOf } from './edits.ts'
+import { assertNotReferred, type RangeTarget } from './references.ts'
+import type { UniqueClaims } from './unique-claims.ts'
+
+export interface WriteTarget extends RangeTarget {
+  readonly catalogs: CatalogMemory
+  /** Reads these keys from one state, the newest one. */
+  look(keys: readonly Uint8Array[]): Soon<PackedEntries>
+  /** Returns the version, or undefined if one of the conditions does not hold any more. */
+  write(planned: PlannedWrite, ranges: readonly RangeCheck[]): Soon<string | undefined>
+  /** Reads a key from memory, possibly outdated. Undefined: not in memory. */
+  peek?(key: Uint8Array): PackedEntries | undefined
+  /** Returns `look` for a member's replica, which may be outdated. Undefined: there is none. */
+  replica?(): WriteTarget['look'] | undefined
+  /** All conditions have to be read before `write`. */
+  readonly looksFirst: boolean
+  /** The write goes to a host, whose rules have to see the result of each edit. */
+  readonly isGuest?: boolean
+  /** Undefined for guests and previews: the host, or the real run, checks them. */
+  readonly claims: UniqueClaims | undefined
+  readonly totals: TotalsWriter | undefined
+  /** @throws If the write has no more time to wait for the total with this name. */
+  assertWaiting(total: string): void
+  /** It has waited for the check of a new unique index. @throws If it has no more time. */
+  hasWaited(ms: number): void
+}
+
+/** The edits that one write is for. */
+export interface Batch {
+  /** At least one, all of the same document. Those at the end may be left for another write. */
+  readonly edits: readonly Edit[]
+  /** Waits for the app's code in the edit at this position. Undefined: it takes too long. */
+  awaited?<T>(work: Promise<T>, position: number): Promise<{ readonly value: T } | undefined>
+  /** Sends the write for the edits with these outcomes. Undefined: they are planned again. */
+  send?(outcomes: readonly Outcome[], write: () => Soon<string | undefined>): Promise<string | undefined>
+  /** The caller of this edit no longer waits for it. */
+  isWithdrawn?(position: number): boolean
+}
+
+export type Outcome = { readonly document: Fields | undefined } | { readonly error: unknown }
+
+export interface Applied {
+  /** The version of the write. Empty if there was nothing to write. */
+  readonly version: string
+  /** For the first edits of the batch. */
+  readonly outcomes: readonly Outcome[]
+}
+
+/** A write of a guest has at most this many results of one document, and ends at this size. */
+const guestResultsMax = 32
+const guestBytesMax = 64 * 1024
+
+/**
+ * The document as the only edit of a batch has left it.
+ * @throws What the edit throws, UNIQUE, ABSENT, REFERENCED
+ */
+export function resultOf({ outcomes }: Applied): Fields | undefined {
+  const outcome = outcomes[0]!
+  if ('error' in outcome) throw outcome.error
+  return outcome.document
+}
+
+/**
+ * Stores a document of an older version as this code knows it. Does nothing if it is gone or
+ * newer.
+ * @throws UNIQUE, VALIDATION, and the errors of the target.
+ */
+export async function rewriteIn(target: WriteTarget, definition: Definition, id: Uint8Array): Promise<void> {
+  const seen = await look(target, definition, id, [])
+  if (seen.stored === undefined || !isOutdated(seen.stored, definition)) return
+  resultOf(await applyEdits(target, definition, { edits: [rewriteOf(id)] }))
+  definition.migrated?.forget(seen.stored)
+}
+
+/** @throws The errors of the target. Those of single edits are in the outcomes. */
+export async function applyEdits(target: WriteTarget, definition: Definition, batch: Batch): Promise<Applied> {
+  const { id, kind, mayDiffer } = batch.edits[0]!
+  const isNew = kind === 'insert'
+  // A guest may not be allowed to look whether there is such a document.
+  const { newest } = target.catalogs
+  const isUnknown = newest === undefined || (target.isGuest === true && !collectionIn(newest.catalog, definition.name))
+  if (isNew && target.peek !== undefined && isUnknown) await lookAtCatalog(target, definition)
+  let seen = assumed(target, definition, id, isNew)
+  const replica = seen === undefined ? target.replica?.() : undefined
+  if (replica !== undefined) {
+    // The host confirms an error, too.
+    const local = await look({ ...target, look: replica }, definition, id, []).catch(() => undefined)
+    if (local !== undefined && collectionIn(local.known.catalog, definition.name) !== undefined) seen = local
+  }
+  /** The document may be outdated, so what is wrong with it has to be found again. */
+  let isAssumed = seen !== undefined
+  seen ??= await look(target, definition, id, [])
+  for (;;) {
+    const { outcomes, plans, ranges } = await decided(target, definition, batch, seen)
+    if (plans.length === 0) {
+      if (!isAssumed && seen.known.catalog === emptyCatalog && !definition.isOfGuest) {
+        // An import stores its catalog last, so the document may only seem to be absent.
+        seen = await look(target, definition, id, [importRow])
+        if (seen.entries.get(importRow)?.owner) throw underImport()
+        if (seen.known.catalog !== emptyCatalog) continue
+      }
+      if (!isAssumed) return { version: '', outcomes }
+      isAssumed = false
+      seen = await look(target, definition, id, [])
+      continue
+    }
+    // The write checks the version of the document, so it also confirms the errors of other edits.
+    const planned = plans.length === 1 ? plans[0]! : merged(plans, target.isGuest === true)
+    const { checks, unseen, awaited } = planned
+    if (awaited !== undefined && kind !== 'rewrite' && !(await isUnmigratable(seen.stored, definition))) {
+      await target.totals?.untilComplete(definition, () => target.assertWaiting(awaited))
+      // A transaction goes on: it has read the former catalog, so its commit has a conflict.
+      if (!target.looksFirst) {
+        seen = await look(target, definition, id, [])
+        isAssumed = false
+        // If it repeats an earlier insert, only the write itself can tell.
+        if (isNew && batch.edits.length === 1) seen = { ...seen, stored: undefined }
+        continue
+      }
+    }
+    const write = () => target.write(planned, ranges)
+    const version = unseen.length > 0 ? undefined : await (batch.send?.(outcomes, write) ?? write())
+    if (version !== undefined) {
+      // The write has succeeded, even if this read does not.
+      const found = mayDiffer ? (await look(target, definition, id, []).catch(() => undefined))?.stored : undefined
+      const stored = found !== undefined && versionOf(found.at) === version ? found : seen.stored
+      // An earlier write with the same idempotency key has taken effect instead of this one. In a
+      // transaction, nothing has a version yet.
+      const isRepeat = !target.looksFirst && stored !== undefined && version <= versionOf(stored.at)
+      const last = outcomes.at(-1)!
+      if (!isRepeat && !target.looksFirst && 'document' in last) {
+        remember(definition, rowOf(planned), last.document)
+        const document = target.isGuest && asOnHost(target, definition, rowOf(planned), version)
+        if (document) return { version, outcomes: [...outcomes.slice(0, -1), { document }] }
+      }
+      if (!isRepeat || kind === 'delete') return { version, outcomes }
+      return { version, outcomes: [{ document: await documentOf(stored, definition) }] }
+    }
+    // The conflict may be that of the catalog alone, and a guest may be allowed to read no more.
+    const known: KnownCatalog =
+      isNew && isAssumed && target.isGuest === true ? await lookAtCatalog(target, definition) : seen.known
+    if (known.at !== seen.known.at) {
+      seen = { ...seen, known }
+      continue
+    }
+    isAssumed = false
+    // An edit that was refused has no conditions here, but has to find the same entries again.
+    const entries: Uint8Array[] = [...checks.slice(2).map(({ key }) => key), ...unseen]
+    seen = await look(target, definition, id, batch.edits.length > 1 ? [...seen.keys, ...entries] : entries)
+    // Nothing was sent yet. If it repeats an earlier insert, only the write itself can tell.
+    if (isNew && unseen.length > 0 && !target.looksFirst && batch.edits.length === 1)
+      seen = { ...seen, stored: undefined }
+  }
+}
+
+export function remember({ recent, name, key }: Definition, row: CoreOp, document: Fields | undefined): void {
+  if (row.type === 'put') recent?.remember(name, document?.[key], () => row.value)
+}
+
+/**
+ * A host may have another schema, and store another document. A member's replica has it by now.
+ * Undefined if no difference is known.
+ */
+export function asOnHost(target: WriteTarget, { name }: Definition, row: CoreOp, version: string): Fields | undefined {
+  if (row.type === 'delete') return undefined
+  try {
+    const entries = target.peek?.(row.key)
+    const stored = entries && onlyOf(entries)
+    if (stored === undefined || versionOf(stored.timestamp()) !== version) return undefined
+    if (equalBytes(stored.bytes.subarray(stored.valueFrom, stored.valueTo), row.value)) return undefined
+    return storedFields(stored, name)
+  } catch {
+    return undefined // The write has succeeded, even if the database was closed since.
+  }
+}
+
+interface Decided {
+  readonly outcomes: readonly Outcome[]
+  /** For each edit that changes something: the write from the stored document to its result. */
+  readonly plans: readonly Planned[]
+  readonly ranges: readonly RangeCheck[]
+}
+
+/** Runs the edits one after the other, each on the result of those before. */
+async function decided(target: WriteTarget, definition: Definition, batch: Batch, seen: Seen): Promise<Decided> {
+  const { stored, known } = seen
+  // Other code may have added an index that needs the tables.
+  const loading = loadTextRules(definition, collectionIn(known.catalog, definition.name))
+  if (loading !== undefined) await loading
+  const outcomes: Outcome[] = []
+  const plans: Planned[] = []
+  let ranges: readonly RangeCheck[] = []
+  let current: Fields | undefined
+  let bytes = 0
+  for (let position = 0; position < batch.edits.length; position++) {
+    const { id, kind, decide } = batch.edits[position]!
+    if (target.isGuest === true && (plans.length >= guestResultsMax || bytes >= guestBytesMax)) break
+    // Otherwise, the next edit could hide that this one crosses a bound.
+    if (plans.at(-1)?.isBounded || plans.at(-1)?.awaited !== undefined) break
+    if (batch.isWithdrawn?.(position) === true) {
+      outcomes.push({ error: undefined })
+      continue
+    }
+    try {
+      const isFirst = plans.length === 0
+      if (isFirst)
+        current = stored && kind !== 'delete' ? await formerOf(stored, definition, kind === 'put') : undefined
+      let document = decide(current, isFirst ? stored : undefined)
+      if (document instanceof Promise) {
+        const result = await (batch.awaited?.(document, position) ?? document.then(value => ({ value })))
+        if (result === undefined) break
+        document = result.value
+      }
+      if (document !== undefined || (isFirst ? stored : current) !== undefined) {
+        if (document !== undefined && kind !== 'rewrite') {
+          assertIndexable(definition, document, id)
+          assertCountable(definition, document)
+        }
+        const planned = planChange(definition, seen, id, document, target.looksFirst, target.totals)
+        if (document === undefined) ranges = await assertNotReferred(target, definition, seen.known.catalog, id)
+        else if (kind !== 'rewrite') {
+          const checking = target.claims?.check(definition, seen, planned, document, target)
+          if (checking !== undefined) await checking
+        }
+        const row = rowOf(planned)
+        bytes += row.type === 'put' ? row.value.length : 0
+        plans.push(planned)
+        current = document
+      }
+      outcomes.push({ document })
+    } catch (error) {
+      outcomes.push({ error })
+    }
+  }
+  return { outcomes, plans, ranges }
+}
+
+/** The operation on the document itself. */
+const rowOf = ({ ops, entriesFrom }: Planned): CoreOp => ops[entriesFrom - 1]!
+
+/** The last plan, with the conditions of all. */
+function merged(plans: readonly Planned[], sendsAll: boolean): Planned {
+  const last = plans.at(-1)!
+  const earlier = sendsAll ? plans.slice(0, -1).map(rowOf) : []
+  const checks = new Map(plans.flatMap(plan => plan.checks).map(check => [keyText(check.key), check]))
+  return {
+    ...last,
+    ops: [...earlier, ...last.ops],
+    entriesFrom: earlier.length + last.entriesFrom,
+    checks: [...checks.values()],
+    unseen: plans.flatMap(plan => plan.unseen),
+  }
+}
+
+/** @param isReplaced Nothing is lost with a document that cannot be migrated. */
+export async function formerOf(
+  stored: StoredDocument,
+  definition: Definition,
+  isReplaced: boolean,
+): Promise<Fields | undefined> {
+  try {
+    return await documentOf(stored, definition)
+  } catch (error) {
+    if (isReplaced && isOutdated(stored, definition)) return undefined
+    throw error
+  }
+}
+
+/** Such a document keeps totals incomplete, so its removal cannot wait for them. */
+async function isUnmigratable(stored: StoredDocument | undefined, definition: Definition): Promise<boolean> {
+  return stored !== undefined && (await formerOf(stored, definition, true)) === undefined
+}
+
+interface Looked extends Seen {
+  /** Of the entries. */
+  readonly keys: readonly Uint8Array[]
+}
+
+/**
+ * What the first attempt can assume without a read: the catalog that is known, and the document if
+ * it is in memory. The write checks the versions of both.
+ */
+function assumed(target: WriteTarget, { name }: Definition, id: Uint8Array, isNew: boolean): Looked | undefined {
+  const known = target.catalogs.newest
+  if (known === undefined || target.peek === undefined) return undefined
+  // Live results may have read a catalog that only a draft would write.
+  if (known.at === 0 && known.catalog.collections.length > 0) return undefined
+  if (isNew) return { known, stored: undefined, entries: new KeyMap(), keys: [] }
+  const collection = collectionIn(known.catalog, name)
+  const entries = collection && target.peek(keyIn(collection.number, id))
+  if (entries === undefined) return undefined
+  const reader = new EntryReader(entries)
+  // An absent document may have been written a moment ago.
+  if (!reader.next() || !reader.present) return undefined
+  return { known, stored: storedIn(reader), entries: new KeyMap(), keys: [] }
+}
+
+export async function lookAtCatalog(target: WriteTarget, definition: Definition): Promise<KnownCatalog> {
+  const read = (keys: readonly Uint8Array[]) => target.look(keys)
+  return (await readWithCatalog(target.catalogs, definition, read, () => [])).known
+}
+
+/** Reads the catalog, the document and these index entries from one state. */
+async function look(
+  target: WriteTarget,
+  definition: Definition,
+  id: Uint8Array,
+  keys: readonly Uint8Array[],
+): Promise<Looked> {
+  const entries = keys.length < 2 ? keys : [...new Map(keys.map(key => [keyText(key), key])).values()]
+  const { known, collection, reader } = await readWithCatalog(
+    target.catalogs,
+    definition,
+    all => target.look(all),
+    prefix => (prefix === undefined ? entries : [concatBytes(prefix, id), ...entries]),
+  )
+  if (collection !== undefined) reader.next()
+  const stored = collection !== undefined && reader.present ? storedIn(reader) : undefined
+  const found = new KeyMap<SeenEntry>()
+  for (const key of entries) {
+    reader.next()
+    const owner = reader.present ? reader.bytes.slice(reader.valueFrom, reader.valueTo) : null
+    found.set(key, { owner, at: reader.timestamp() })
+  }
+  return { known, stored, entries: found, keys: entries }
+}
+
+function storedIn(reader: EntryReader): StoredDocument {
+  const { bytes, valueFrom, valueTo } = reader
+  return { at: reader.timestamp(), bytes, valueFrom, valueTo }
+}

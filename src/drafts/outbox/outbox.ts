@@ -1,0 +1,95 @@
+/**
+ * Where drafts are stored until they are decided. Each platform has an implementation: a file of
+ * the peer's directory (`file-outbox.ts`), or an IndexedDB database that all tabs of a browser
+ * profile share.
+ *
+ * OUT1  `add` resolves once the draft survives a crash. Serials grow in the order of the calls, and
+ *       none is used again under the same `id`, not even after the draft is gone. A serial is
+ *       greater than the `after` of its call.
+ * OUT2  `drafts` returns what is durable and was not removed, in the order of the serials.
+ * OUT3  `refuse` and `remove` resolve once their effect survives a crash. Without such a draft they
+ *       do nothing.
+ * OUT4  `exclusively` runs `work` while no other user of the outbox runs its own. The lock ends
+ *       with its holder, or when its shared tab is frozen. Such work must decide no draft any more.
+ * OUT5  `onChange` reports what other users of the outbox have changed, each change once. Changes
+ *       of different users may come in another order.
+ * OUT6  `noteAttempt` resolves once the note survives a crash. A draft up to it may have been
+ *       committed although the answer was lost, so it cannot be withdrawn. Drafts are sent in
+ *       order, so one note is enough.
+ * OUT7  Errors are HarmonyErrors. `close` completes the calls that were made before it. Every later
+ *       call rejects with CLOSED.
+ * OUT8  `keepDefaults` stores a revision only over the one before it, and resolves once that
+ *       survives a crash. Otherwise it returns what is stored, if there is such a draft.
+ * OUT9  `renumber` gives all drafts from a serial on new serials as in OUT1, and keeps their order.
+ *       It is atomic, and resolves with those drafts once it survives a crash. Other users hear of
+ *       the last draft first, so that their order is right after each change.
+ */
+
+/** In place of the name of a mutator: only those with the key can read it. */
+export const hiddenName = '(encrypted)'
+
+/** A call of a mutator, as it is stored. */
+export interface StoredDraft {
+  readonly serial: number
+  readonly id: string
+  readonly mutator: string
+  /** Encoded as a value. */
+  readonly args: Uint8Array
+  /** Why it was refused; undefined if it is undecided. */
+  readonly reason: string | undefined
+  /** The code of the error that refused it. Release 0.2 stores none. */
+  readonly code?: string | undefined
+  /** Absent until a preview has drawn some. */
+  readonly defaults?: StoredDefaults
+}
+
+/** What schemas have filled into the documents of a draft (`record/kept-defaults.ts`). */
+export interface StoredDefaults {
+  /** From 1. */
+  readonly revision: number
+  readonly bytes: Uint8Array
+}
+
+export type NewDraft = Pick<StoredDraft, 'id' | 'mutator' | 'args'>
+
+export type OutboxChange =
+  | { readonly type: 'added'; readonly draft: StoredDraft }
+  | { readonly type: 'refused'; readonly draft: StoredDraft }
+  /** A tab of 0.3 takes it for `added`, and ignores it for a draft that it knows. */
+  | { readonly type: 'renumbered'; readonly draft: StoredDraft }
+  /** `version` is that of its commit. Undefined: it was dismissed. */
+  | {
+      readonly type: 'removed'
+      readonly id: string
+      readonly version: string | undefined
+      readonly result?: Uint8Array | undefined
+    }
+  /** The page was in the back/forward cache, where it hears of no change. */
+  | { readonly type: 'missed' }
+
+export interface Outbox {
+  /** 16 random bytes, drawn when the outbox was created. */
+  readonly id: Uint8Array
+  /** The owner sets it before its first call of `drafts`. */
+  onChange: (change: OutboxChange) => void
+  add(draft: NewDraft, after?: number): Promise<StoredDraft>
+  /** @param after Drafts up to this serial may be left out. */
+  drafts(after?: number): Promise<readonly StoredDraft[]>
+  renumber(from: number, after: number): Promise<readonly StoredDraft[]>
+  keepDefaults(draft: StoredDraft, defaults: StoredDefaults): Promise<StoredDefaults | undefined>
+  refuse(draft: StoredDraft, reason: string, code?: string): Promise<void>
+  /** @param version Undefined: it is dismissed. @param result For other users of the outbox. */
+  remove(draft: StoredDraft, version: string | undefined, result?: Uint8Array): Promise<void>
+  /** The serial of the last draft that may have taken effect; 0: none. */
+  attempted(): Promise<number>
+  /** @param first The first undecided draft, which is all that a tab of 0.3 can be told. */
+  noteAttempt(serial: number, first?: number): Promise<void>
+  /** Whether a tab of 0.3 is open, which would withdraw any draft but one. Default: none is. */
+  hasOlderUser?(): Promise<boolean>
+  exclusively(work: () => Promise<void>): Promise<void>
+  /** Whether the user that has the lock answers in this time. Default: it does not. */
+  isHolderAlive?(timeoutMs: number): Promise<boolean>
+  /** @throws TIMEOUT if the `work` that runs has lost its lock (OUT4). Default: it never does. */
+  assertTurn?(): void
+  close(): Promise<void>
+}

@@ -1,0 +1,123 @@
+/**
+ * What schemas have filled into the documents of one draft, such as random ids.
+ *
+ * D9  All runs of a draft get the defaults of the first one: previews, the sender, other tabs, and
+ *     runs after a restart. A later draft may name an id that was on the screen.
+ *
+ * The draft's base (`bases.ts`) is stored as one more entry of their list. It is that of no write,
+ * so a tab of release 0.3 keeps it as it is.
+ */
+import { equalBytes } from '../../base/bytes.ts'
+import { decodeValue } from '../../core/encoding/value-decode.ts'
+import { encodeValue } from '../../core/encoding/value-encode.ts'
+import type { Fields } from '../../database/collection-layer.ts'
+import type { FilledDefaults, TransactionDefaults } from '../../database/transaction/defaults.ts'
+import type { StoredDefaults } from '../outbox/outbox.ts'
+
+interface Values {
+  readonly list: readonly FilledDefaults[]
+  readonly bytes: Uint8Array
+}
+
+export interface KeptBase {
+  /** Undefined if it follows from the drafts before, or is not known. */
+  readonly document?: Fields | undefined
+  /** As `DraftTarget.madeOn`. */
+  readonly made?: Fields | undefined
+}
+
+const noWrite: FilledDefaults = { space: '', collection: '', input: 0, id: 0, parts: [], fields: [] }
+const noBase: KeptBase = {}
+const none: Values = { list: [], bytes: new Uint8Array() }
+
+export class KeptDefaults {
+  /** Grows when those of another tab replace the ones that runs here have used. */
+  era = 0
+  base = noBase
+  /** What this tab has last given to the outbox. */
+  written: StoredDefaults | undefined
+  private values = none
+  /** What the outbox has. */
+  private stored = { revision: 0, values: none, base: noBase }
+  private saving: Promise<void> | undefined
+
+  get isSaved(): boolean {
+    return this.values === this.stored.values && this.base === this.stored.base
+  }
+
+  some(matches: (value: unknown) => boolean): boolean {
+    return this.values.list.some(({ fields }) => fields.some(([, value]) => matches(value)))
+  }
+
+  /**
+   * Gives them to a run. The result takes in what the run has drawn so far. It returns false if
+   * another run has drawn something else first: this one then has to be repeated.
+   */
+  lend(defaults: TransactionDefaults): () => boolean {
+    let lent = this.values
+    defaults.earlier = lent.list
+    return () => {
+      const made = valuesOf(defaults.made())
+      if (made === undefined || equalBytes(made.bytes, lent.bytes)) return true
+      if (!equalBytes(made.bytes, this.values.bytes)) {
+        if (lent !== this.values) return false
+        this.values = made
+      }
+      lent = this.values
+      return true
+    }
+  }
+
+  /** Takes what was read from the outbox. A save that is under way finds that out by itself. */
+  read(stored: StoredDefaults | undefined): void {
+    if (stored !== undefined && stored.revision > this.stored.revision && this.saving === undefined) this.adopt(stored)
+  }
+
+  /** @param keep As `Outbox.keepDefaults`. */
+  save(keep: (defaults: StoredDefaults) => Promise<StoredDefaults | undefined>): Promise<void> {
+    this.saving ??= this.saveAll(keep).finally(() => {
+      this.saving = undefined
+    })
+    // The save that is under way may be past its last look at the values.
+    return this.saving.then(() => (this.isSaved ? undefined : this.save(keep)))
+  }
+
+  private async saveAll(keep: (defaults: StoredDefaults) => Promise<StoredDefaults | undefined>): Promise<void> {
+    while (!this.isSaved) {
+      const { values, base } = this
+      const revision = this.stored.revision + 1
+      const bytes = base === noBase ? values.bytes : encodeValue([...values.list, { ...noWrite, base }])
+      this.written = { revision, bytes }
+      const other = await keep(this.written)
+      if (other === undefined) this.stored = { revision, values, base }
+      else this.adopt(other)
+    }
+  }
+
+  private adopt({ revision, bytes }: StoredDefaults): void {
+    // What cannot be read is drawn again: that must not keep the draft from being sent.
+    const decoded = decodeValue(bytes)
+    const entries: (FilledDefaults & { base?: KeptBase })[] =
+      decoded.ok && Array.isArray(decoded.value) ? decoded.value : []
+    const base = entries.find(entry => entry?.base)?.base ?? noBase
+    const values = valuesOf(entries.filter(entry => !entry?.base)) ?? none
+    const isEqual = equalBytes(values.bytes, this.values.bytes)
+    // A tab that has stored only a base has drawn nothing that could replace the values here.
+    if (!isEqual && (values !== none || base === noBase)) {
+      this.values = values
+      this.era++
+    }
+    // A base that is still to be saved is the newer one.
+    this.base = this.base === this.stored.base ? base : { ...this.base, made: this.base.made ?? base.made }
+    this.stored = { revision, values: isEqual ? this.values : values, base }
+  }
+}
+
+/** Undefined if one cannot be stored. Its document cannot either, so the run fails. */
+function valuesOf(list: readonly FilledDefaults[]): Values | undefined {
+  try {
+    return list.length === 0 ? none : { list, bytes: encodeValue(list) }
+  } catch {
+    return undefined
+  }
+}

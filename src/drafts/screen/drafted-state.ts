@@ -1,0 +1,258 @@
+/**
+ * One state of the database with writes that are not committed. Transactions can run on it: their
+ * commits go to `onWrite`, and nowhere else.
+ */
+
+import { assert } from '../../base/assert.ts'
+import { concatBytes, equalBytes, keySuccessor } from '../../base/bytes.ts'
+import { isHarmonyError } from '../../base/errors.ts'
+import { KeyMap, keyText } from '../../base/key-map.ts'
+import { isCacheMiss } from '../../core/cache-miss.ts'
+import { EntryPacker, EntryReader, lastKey, type PackedEntries } from '../../core/entries.ts'
+import { inState, readOptions } from '../../core/options.ts'
+import type {
+  Core,
+  CoreContext,
+  CoreOp,
+  CorePage,
+  CoreReadOptions,
+  CoreScan,
+  CoreSnapshot,
+  CoreWrite,
+  Data,
+} from '../../core/ports.ts'
+import { opsOfAdditions } from '../../database/additions.ts'
+import { coveredBy, mergedEntries, mergedPage } from '../../database/transaction/merged-page.ts'
+import { OwnWrites } from '../../database/transaction/own-writes.ts'
+import { byKey } from '../../shard/additions/addition.ts'
+import { cachedName, checkpointName, endOfRow } from './read-cache.ts'
+import { digestOf, type ReadKey, Trace, valueAt } from './trace.ts'
+
+/** What transactions use of a core. */
+export type TransactionCore = Pick<
+  Core,
+  | 'context'
+  | 'isPeer'
+  | 'requireLevel'
+  | 'clock'
+  | 'getMany'
+  | 'scan'
+  | 'snapshot'
+  | 'release'
+  | 'write'
+  | 'lock'
+  | 'unlock'
+  | 'statusSnapshot'
+>
+
+const local = readOptions({ consistency: 'local' })
+const keysAtOnce = 500
+
+export class DraftedState implements TransactionCore {
+  readonly context: CoreContext = {}
+  /** A mutator may lock and schedule, also a guest's: a peer will run it. */
+  readonly isPeer = true
+  readonly writes = new OwnWrites(false)
+  /** Records the reads of the draft that runs. Those of live results are not recorded. */
+  trace: Trace | undefined
+  readonly snapshot: () => CoreSnapshot
+  private readonly core: Data
+  private readonly name: string
+  /** The snapshot that drafts read. It differs only for an offline guest. */
+  private readonly baseName: string
+  private readonly packer = new EntryPacker()
+  /** What comparisons have read below the writes. Most drafts read the same keys and ranges. */
+  private readonly storedKeys = new KeyMap<Uint8Array | null>()
+  private readonly storedPages = new Map<string, CorePage>()
+  /** Called with the writes of each transaction. */
+  onWrite: (ops: readonly CoreOp[]) => void = () => {}
+
+  /** @param state Has to be retained as long as this object is used. */
+  constructor(core: Data, state: CoreSnapshot) {
+    this.core = core
+    this.name = state.name
+    this.baseName = state.name === cachedName ? checkpointName : state.name
+    this.snapshot = () => state
+  }
+
+  get clock(): Data['clock'] {
+    return this.core.clock
+  }
+
+  async getMany(keys: readonly Uint8Array[], options: CoreReadOptions): Promise<PackedEntries> {
+    const { trace } = this
+    try {
+      return await this.knownEntries(keys, options)
+    } catch (error) {
+      if (trace === undefined || !isCacheMiss(error)) throw error
+    }
+    if (keys.length > 1) {
+      const each = await Promise.all(keys.map(key => this.getMany([key], options)))
+      return { count: keys.length, bytes: concatBytes(...each.map(({ bytes }) => bytes)) }
+    }
+    // An insert reads its id and its unique entries, which no result has read before.
+    trace.assumed.push(keys[0]!.slice())
+    this.packer.absent()
+    return this.packer.finish()
+  }
+
+  private async knownEntries(keys: readonly Uint8Array[], options: CoreReadOptions): Promise<PackedEntries> {
+    const { trace } = this
+    const own = keys.map(key => this.writes.get(key))
+    const others = keys.filter((_, i) => own[i] === undefined)
+    const stored =
+      others.length === 0
+        ? undefined
+        : await traced(trace, () => this.core.getMany(others, inState(options, trace ? this.baseName : this.name)))
+    const entries = stored && others.length === keys.length ? stored : mergedEntries(this.packer, keys, own, stored)
+    if (trace === undefined) return entries
+    const reader = new EntryReader(entries)
+    for (const [i, given] of keys.entries()) {
+      reader.next()
+      const op = own[i]
+      const key = op?.key ?? given.slice()
+      trace.keys.push({ key, value: op === undefined ? valueAt(reader) : writtenBy(op), isStored: op === undefined })
+      // Not if the read fails: what is closed to a guest cannot be watched either.
+      if (op === undefined) trace.ranges.push({ from: key, to: keySuccessor(key) })
+    }
+    return entries
+  }
+
+  async scan(request: CoreScan): Promise<CorePage> {
+    const { follow, count } = request
+    const isPlain = follow === undefined && count === undefined && request.with === undefined
+    assert(isPlain, 'drafts lie over plain scans only')
+    const { trace } = this
+    const page = await traced(trace, () => this.pageOf(request, trace, asked => this.core.scan(asked)))
+    trace?.pages.push({ request, digest: digestOf(page) })
+    return page
+  }
+
+  /** Reads the stored keys of these traces together, so that `repeat` need not ask for each. */
+  async prepare(traces: readonly Trace[]): Promise<void> {
+    const wanted = new KeyMap<Uint8Array>()
+    for (const { keys } of traces) for (const { key, isStored } of keys) if (isStored) wanted.set(key, key)
+    const keys = wanted.values
+    // What a guest may not read any more fails again in `repeat`, for its draft alone.
+    for (let at = 0; at < keys.length; at += keysAtOnce)
+      await this.fetch(keys.slice(at, at + keysAtOnce)).catch(unlessUnreadable)
+  }
+
+  /** Returns the trace that the same reads leave in this state; undefined if an answer differs. */
+  async repeat(former: Trace): Promise<Trace | undefined> {
+    const trace = new Trace()
+    try {
+      for (const read of former.keys) {
+        const { key } = read
+        const op = this.writes.get(key)
+        if (op === undefined && this.storedKeys.get(key) === undefined) await this.fetch([key])
+        if (!hasValue(read, op === undefined ? (this.storedKeys.get(key) ?? undefined) : writtenBy(op)))
+          return undefined
+        trace.keys.push({ ...read, isStored: op === undefined })
+        if (op === undefined) trace.ranges.push({ from: key, to: keySuccessor(key) })
+      }
+      for (const read of former.pages) {
+        const page = await this.pageOf(read.request, trace, asked => this.storedPage(asked))
+        if (digestOf(page) !== read.digest) return undefined
+        trace.pages.push(read)
+      }
+      return trace
+    } catch (error) {
+      return unlessUnreadable(error)
+    }
+  }
+
+  private async fetch(keys: readonly Uint8Array[]): Promise<void> {
+    const reader = new EntryReader(await this.core.getMany(keys, inState(local, this.baseName)))
+    for (const key of keys) {
+      reader.next()
+      this.storedKeys.set(key, valueAt(reader) ?? null)
+    }
+  }
+
+  private async storedPage(request: CoreScan): Promise<CorePage> {
+    const { from, to, continuation, reverse, keysOnly, limit } = request
+    const id = JSON.stringify([
+      [from, to, continuation?.after].map(key => key && keyText(key)),
+      reverse,
+      keysOnly,
+      limit,
+    ])
+    const page = this.storedPages.get(id) ?? (await this.core.scan({ ...request, ...inState(local, this.baseName) }))
+    this.storedPages.set(id, page)
+    return page
+  }
+
+  private async pageOf(request: CoreScan, trace: Trace | undefined, read: Data['scan']): Promise<CorePage> {
+    const snapshot = trace ? this.baseName : this.name
+    let after = request.continuation?.after
+    for (;;) {
+      const asked = { ...request, snapshot, continuation: after && { snapshot, after }, apart: false }
+      const page = this.isOwnRow(asked) ? { entries: this.packer.finish(), done: true, snapshot } : await read(asked)
+      const covered = coveredBy(asked, page)
+      trace?.ranges.push(covered)
+      const own = this.writes.within(covered.from, covered.to)
+      if (own.length === 0 && (page.entries.count > 0 || page.done)) return page
+      if (request.reverse) own.reverse()
+      const merged = mergedPage(this.packer, asked, page, own)
+      if (merged.entries.count > 0 || merged.done) return merged
+      // Everything in this page is deleted.
+      after = lastKey(page.entries)
+    }
+  }
+
+  /** An offline guest can show a document of its drafts without knowing what is stored there. */
+  private isOwnRow({ from, to }: CoreScan): boolean {
+    if (this.name !== cachedName || from === undefined || to === undefined) return false
+    return this.writes.get(from) !== undefined && equalBytes(to, endOfRow(from))
+  }
+
+  /** The numbers are read as by the draft itself, so it runs again when one of them changes. */
+  async write({ ops, additions = [] }: CoreWrite): Promise<{ readonly version: string }> {
+    const { onWrite } = this
+    const sums: CoreOp[] = []
+    for (const ofKey of byKey(additions)) {
+      // A guest's call may add to a number that is closed to the guest.
+      const found = await opsOfAdditions(ofKey, keys => this.knownEntries(keys, local)).catch(unlessUnreadable)
+      sums.push(...(found ?? []))
+    }
+    onWrite([...sums, ...ops])
+    return this.snapshot()
+  }
+
+  /** One transaction runs at a time. */
+  async lock(): Promise<{ readonly startOrder: number }> {
+    return { startOrder: 1 }
+  }
+
+  /** A preview stores nothing. */
+  async requireLevel(): Promise<void> {}
+
+  unlock(): void {}
+  release(): void {}
+
+  statusSnapshot(): ReturnType<Data['statusSnapshot']> {
+    return this.core.statusSnapshot()
+  }
+}
+
+/** Notes in the trace if the read fails. */
+async function traced<T>(trace: Trace | undefined, read: () => T | Promise<T>): Promise<T> {
+  try {
+    return await read()
+  } catch (error) {
+    if (trace !== undefined) trace.reach = isUnreadable(error) && trace.reach !== 'none' ? 'this state' : 'none'
+    throw error
+  }
+}
+
+const isUnreadable = (error: unknown): boolean => isHarmonyError(error, 'FORBIDDEN') || isCacheMiss(error)
+
+function unlessUnreadable(error: unknown): undefined {
+  if (!isUnreadable(error)) throw error
+}
+
+const writtenBy = (op: CoreOp): Uint8Array | undefined => (op.type === 'put' ? op.value : undefined)
+
+const hasValue = ({ value }: ReadKey, now: Uint8Array | undefined): boolean =>
+  value === now || (value !== undefined && now !== undefined && equalBytes(value, now))

@@ -1,0 +1,42 @@
+/** Finds the edits that a mutator makes before it waits for anything, for `optimistic-edits.ts`. */
+import type { Transaction } from '../../api/types.ts'
+import type { DeclaredCollection, Fields } from '../../database/collection-layer.ts'
+import { byName } from '../by-name.ts'
+import type { AnyMutator } from '../send/sender.ts'
+
+export interface FirstEdit {
+  readonly collection: string
+  readonly id: unknown
+  readonly fields: Fields
+}
+
+const never = (): Promise<never> => new Promise(() => {})
+
+/** Runs the mutator with a transaction that answers no call, so the run ends at its first wait. */
+export function firstEdits(
+  mutator: AnyMutator,
+  argument: unknown,
+  declared: readonly DeclaredCollection[],
+  who: unknown,
+): readonly FirstEdit[] {
+  const edits: FirstEdit[] = []
+  const silent = (known: Fields) => byName<unknown>(() => never, known)
+  const recorders = declared.map(({ name, key }) => {
+    const update = (id: unknown, fields: Fields | undefined) => {
+      if (typeof fields === 'object') edits.push({ collection: name, id, fields: { ...fields } })
+      return never()
+    }
+    const put = (document: Fields | undefined) => update(document?.[key], document)
+    const drafted = (write: string, { id, change, document }: Readonly<Record<string, Fields>>) =>
+      write === 'put' ? put(document) : update(id, change)
+    return [name, silent({ update, put, drafted })]
+  })
+  try {
+    const tx = silent({ collections: Object.fromEntries(recorders), who })
+    // The preview reports what is wrong with the draft.
+    Promise.resolve(mutator(tx as unknown as Transaction, argument)).catch(() => {})
+    return edits
+  } catch {
+    return []
+  }
+}

@@ -1,0 +1,115 @@
+/**
+ * Edits of drafts that no preview shows yet. A preview is asynchronous, but React resets a
+ * controlled input at the end of its event, and Vue at its next rendering. So components get these
+ * edits during the call. Only fields of shown documents change: order, counts and sums follow with
+ * the preview.
+ */
+
+import type { Data, LiveOverlay } from '../../core/ports.ts'
+import type { Fields } from '../../database/collection-layer.ts'
+import { collectionOf, mapDocuments, noteOrigin, originOf } from '../../database/equal-results.ts'
+import type { Call } from '../draft.ts'
+import type { FirstEdit } from './first-edits.ts'
+
+interface FieldEdit {
+  readonly sequence: number
+  readonly value: unknown
+}
+
+/** Is replaced by each further edit of its document. */
+interface DocumentEdit {
+  readonly call: Call
+  readonly fields: ReadonlyMap<string, FieldEdit>
+  /** The results so far, so that memoized components keep their props. */
+  readonly edited: WeakMap<Fields, Fields>
+}
+
+/** Components hear of further edits of one turn together, because each time they visit all rows. */
+const noticesPerTurn = 16
+
+const nameOf = (collection: string, id: unknown): string => `${collection.length} ${collection} ${typeof id} ${id}`
+
+export class OptimisticEdits implements LiveOverlay {
+  views: LiveOverlay['views']
+  /** The number of the newest edit. */
+  sequence = 0
+  /** The feed has passed on a preview of all edits up to this one. */
+  previewed = 0
+  private readonly clock: Data['clock']
+  private readonly documents = new Map<string, DocumentEdit>()
+  private readonly authors = new WeakMap<object, Call>()
+  private results = new WeakMap<object, unknown>()
+  private notices = 0
+
+  constructor(clock: Data['clock']) {
+    this.clock = clock
+  }
+
+  get isEmpty(): boolean {
+    return this.documents.size === 0
+  }
+
+  /** @param find Is called only if components render results. */
+  add(call: Call, find: () => readonly FirstEdit[]): void {
+    if (this.views?.exist() !== true) return
+    const edits = find()
+    if (edits.length === 0) return
+    const sequence = ++this.sequence
+    for (const edit of edits) {
+      const name = nameOf(edit.collection, edit.id)
+      const fields = new Map(this.documents.get(name)?.fields)
+      for (const [field, value] of Object.entries(edit.fields)) fields.set(field, { sequence, value })
+      this.documents.set(name, { call, fields, edited: new WeakMap() })
+    }
+    this.results = new WeakMap()
+    if (this.notices++ === 0) this.clock.soon(() => this.endTurn())
+    if (this.notices <= noticesPerTurn) this.views.tell()
+  }
+
+  apply(value: unknown): unknown {
+    if (this.isEmpty || typeof value !== 'object' || value === null) return value
+    if (!this.results.has(value)) this.results.set(value, mapDocuments(value, this.edited))
+    return this.results.get(value)
+  }
+
+  retire(upTo = this.previewed): boolean {
+    const { results } = this
+    for (const [name, { call, fields }] of this.documents) {
+      const left = new Map([...fields].filter(([, { sequence }]) => sequence > upTo))
+      if (left.size === 0) this.documents.delete(name)
+      else if (left.size < fields.size) this.documents.set(name, { call, fields: left, edited: new WeakMap() })
+      else continue
+      this.results = new WeakMap()
+    }
+    return results !== this.results
+  }
+
+  authorOf(value: unknown): Call | undefined {
+    return this.authors.get(originOf(value) as object)
+  }
+
+  private endTurn(): void {
+    const areLeft = this.notices > noticesPerTurn
+    this.notices = 0
+    if (areLeft) this.views?.tell()
+  }
+
+  /** @param row A document, perhaps with included ones in the place of ids. */
+  private readonly edited = (row: Fields): Fields => {
+    const document = originOf(row)
+    const collection = collectionOf(document)
+    const edit = collection && this.documents.get(nameOf(collection.name, document[collection.key]))
+    if (collection === undefined || edit === undefined) return row
+    const known = edit.edited.get(row)
+    if (known !== undefined) return known
+    const change = Object.fromEntries([...edit.fields].map(([field, { value }]) => [field, value]))
+    const updated = collection.updated(document, change)
+    if (updated === undefined) return row
+    const included = Object.entries(row).filter(([field, value]) => !Object.is(value, document[field]))
+    const result = row === document ? updated : { ...updated, ...Object.fromEntries(included) }
+    if (result !== updated) noteOrigin(result, updated)
+    this.authors.set(updated, edit.call)
+    edit.edited.set(row, result)
+    return result
+  }
+}

@@ -1,0 +1,234 @@
+/**
+ * What the drafts would write. They run one after the other on one state of the database, as the
+ * sender would run them. Nothing of it is committed.
+ *
+ * D8  A draft runs again only if something that it has read has changed. Otherwise the next preview
+ *     takes over its writes.
+ * D14 A draft that fails here says why (`Draft.wouldBeRefused`), unless its run lacked something
+ *     that the sender has.
+ */
+
+import type { Database, DraftRefusal } from '../../api/types.ts'
+import { equalBytes } from '../../base/bytes.ts'
+import { isHarmonyError } from '../../base/errors.ts'
+import { keyText } from '../../base/key-map.ts'
+import { headOf } from '../../core/encoding/document-head.ts'
+import { endsWithin } from '../../core/pause.ts'
+import type { CoreOp, CoreSnapshot, Data } from '../../core/ports.ts'
+import { RangeSet } from '../../core/range-set.ts'
+import { calledBy } from '../../database/transaction/callers.ts'
+import type { CoreTransaction } from '../../database/transaction/transaction.ts'
+import { parseBuiltIn } from '../built-in.ts'
+import type { Call } from '../draft.ts'
+import type { NewSerials } from '../outbox/new-serials.ts'
+import { codeOf, refusalOf } from '../refusal.ts'
+import type { DraftsElsewhere } from '../send/channel.ts'
+import type { ExecutedWatermark } from '../send/executed-watermark.ts'
+import type { AnyMutator } from '../send/sender.ts'
+import { DraftedState, type TransactionCore } from './drafted-state.ts'
+import { cachedName } from './read-cache.ts'
+import { Trace } from './trace.ts'
+
+export interface PreviewHost {
+  readonly watermark: ExecutedWatermark
+  readonly newSerials: NewSerials
+  readonly mutators: ReadonlyMap<string, AnyMutator>
+  readonly elsewhere: DraftsElsewhere | undefined
+  /** `Outbox.id` */
+  readonly outbox: Uint8Array
+  /** Another object at each call, because a mutator may change it. */
+  argumentOf(call: Call): unknown
+  /** Is awaited before a draft runs on this state. */
+  readonly before?: (call: Call, state: DraftedState) => Promise<void>
+  /** Stores the defaults that a run has drawn. Never rejects. */
+  saveDefaults(call: Call): Promise<void>
+  /** `Draft.wouldBeRefused` of some drafts has changed. */
+  onForeseen(): void
+  /** The drafts that are undecided, in order. @param asOf The version of a state. Default: now. */
+  undecided(asOf?: string): readonly Call[]
+  /** `OfflineSource.checkpoint` */
+  checkpoint?(): { readonly version: string; readonly committed: readonly Call[] } | undefined
+  /** A database like the real one, over another core. */
+  over(core: TransactionCore): Pick<Database, 'transaction'>
+}
+
+/** The page waits for the drafts, so one that takes longer is not shown. */
+const runMs = 2000
+/** A mutator that awaits only its transaction ends this soon after it. */
+const endMs = 500
+/** Calls whose mutator has not returned yet. They are not run again before it does. */
+const hanging = new WeakSet<Call>()
+
+/** One run of a draft. */
+interface Step {
+  readonly call: Call
+  readonly trace: Trace
+  /** None if it has failed. */
+  readonly ops: readonly CoreOp[]
+  readonly refusal?: DraftRefusal | undefined
+  /** The era of the defaults with which the draft ran. */
+  readonly era: number
+}
+
+const isCurrent = ({ call, era }: Step): boolean => call.defaults.era === era
+
+export class Preview {
+  readonly state: DraftedState
+  /** What the drafts have read. */
+  ranges = new RangeSet([])
+  /** Equal for previews of the same state of the database. */
+  private readonly base: string
+  private readonly steps: Step[] = []
+  /** The serial of the last draft that is part of that state. Undefined: it was not read. */
+  private executed: number | undefined
+  /** Pending saves of defaults, which must be stored before they are shown. */
+  private readonly saving: Promise<void>[] = []
+  private db: Pick<Database, 'transaction'> | undefined
+  /** The draft that wrote a value. Made when it is first needed. */
+  private byValue: Map<string, Call> | undefined
+
+  private constructor(core: Data, snapshot: CoreSnapshot) {
+    this.state = new DraftedState(core, snapshot)
+    this.base = `${core.timeline?.()} ${snapshot.version} ${snapshot.name === cachedName}`
+  }
+
+  /**
+   * @param former An earlier preview, of any state.
+   * @throws SNAPSHOT_TOO_OLD, CLOSED, and other errors of the core.
+   */
+  static async of(core: Data, snapshot: CoreSnapshot, host: PreviewHost, former?: Preview): Promise<Preview> {
+    // A connection may end between the answer for a draft and its commit in the feed, in either
+    // order. So an offline guest runs its drafts on the last state whose watermark it knows.
+    const checkpoint = snapshot.name === cachedName ? host.checkpoint?.() : undefined
+    const { version } = checkpoint ?? snapshot
+    const preview = new Preview(core, { ...snapshot, version })
+    let calls = host.undecided(version)
+    if (checkpoint !== undefined) calls = [...new Set([...checkpoint.committed, ...calls])]
+    const keepsFormer = checkpoint !== undefined && former !== undefined && former.state.snapshot().version === version
+    if (calls.length === 0) return preview
+    const isSameBase = keepsFormer || former?.base === preview.base
+    // The state may have drafts already whose sender does not know that yet.
+    let executed = (isSameBase ? former.executed : undefined) ?? (await host.watermark.lastIn(core, snapshot))
+    preview.executed = executed
+    if (host.newSerials.areUnsent(executed)) executed = await host.newSerials.executedUpTo(executed)
+    const waiting = calls.filter(({ stored }) => stored === undefined || stored.serial > executed)
+    const steps = former?.steps ?? []
+    const same = isSameBase ? preview.takeSame(waiting, steps) : 0
+    await preview.takeOthers(waiting.slice(same), steps.slice(same), host)
+    await Promise.all(preview.saving)
+    if (!preview.steps.every(isCurrent)) return Preview.of(core, snapshot, host, preview)
+    preview.ranges = new RangeSet([host.watermark.range, ...preview.steps.flatMap(({ trace }) => trace.ranges)])
+    const refusals = new Map(preview.steps.map(({ call, refusal }) => [call, refusal]))
+    if (calls.filter(call => call.foresee(refusals.get(call))).length > 0) host.onForeseen()
+    return preview
+  }
+
+  get calls(): readonly Call[] {
+    return this.steps.map(({ call }) => call)
+  }
+
+  /** The draft that this value comes from. */
+  authorOf(value: Uint8Array): Call | undefined {
+    if (this.byValue === undefined) {
+      this.byValue = new Map()
+      for (const { call, ops } of this.steps) {
+        for (const op of ops) {
+          if (op.type !== 'put' || this.state.writes.get(op.key) !== op) continue
+          const { value } = op
+          // Live results show a document without the version of its schema.
+          this.byValue.set(keyText(value.subarray(headOf(value, 0, value.length).from)), call)
+        }
+      }
+    }
+    return this.byValue.get(keyText(value))
+  }
+
+  /** Takes over the first steps of a preview of the same state, and returns how many. */
+  private takeSame(calls: readonly Call[], steps: readonly Step[]): number {
+    for (const [i, step] of steps.entries()) {
+      if (step.call !== calls[i] || step.trace.reach === 'none' || !isCurrent(step)) break
+      this.take(step)
+    }
+    return this.steps.length
+  }
+
+  /** @param steps Of drafts that have run on other data, or after other drafts. */
+  private async takeOthers(calls: readonly Call[], steps: readonly Step[], host: PreviewHost): Promise<void> {
+    const known = new Map(
+      steps.filter(step => step.trace.reach === 'any state' && isCurrent(step)).map(step => [step.call, step]),
+    )
+    await this.state.prepare(calls.flatMap(call => known.get(call)?.trace ?? []))
+    for (const call of calls) {
+      if (host.before !== undefined) await host.before(call, this.state)
+      const step = known.get(call)
+      const trace = step && (await this.state.repeat(step.trace))
+      this.take(step && trace ? { ...step, trace } : await this.run(call, host))
+    }
+  }
+
+  private take(step: Step): void {
+    this.steps.push(step)
+    for (const op of step.ops) this.state.writes.set(op)
+  }
+
+  private async run(call: Call, host: PreviewHost, retries = 1): Promise<Step> {
+    const { mutators, elsewhere } = host
+    const mutator = mutators.get(call.mutator)
+    const trace = new Trace()
+    let ops: readonly CoreOp[] = []
+    // The ids of a guest follow from the serial.
+    if (elsewhere !== undefined) await call.added.catch(() => {})
+    const { era } = call.defaults
+    if (hanging.has(call)) trace.reach = 'none'
+    if (mutator === undefined || hanging.has(call)) return { call, trace, ops, era }
+    let running: Promise<unknown> | undefined
+    let isFirst = (): boolean => true
+    let own: CoreTransaction | undefined
+    let refusal: DraftRefusal | undefined
+    this.state.trace = trace
+    this.state.onWrite = written => {
+      ops = written
+    }
+    this.db ??= host.over(this.state)
+    try {
+      await this.db.transaction(
+        async tx => {
+          own = tx as CoreTransaction
+          const { defaults } = own
+          isFirst = call.defaults.lend(defaults)
+          if (call.stored !== undefined) elsewhere?.shareIds?.(defaults, host.outbox, call.stored.serial)
+          running = Promise.resolve(mutator(calledBy(tx, elsewhere?.who()), host.argumentOf(call)))
+          await running
+        },
+        // Another attempt would read the same state.
+        { retries: 0, timeoutMs: runMs },
+      )
+    } catch (error) {
+      if (isHarmonyError(error, 'TIMEOUT')) {
+        // The time also runs out if this page, or the holder of its store, is frozen.
+        if (retries > 0 && (await endsWithin(this.state.clock, endMs, Promise.resolve(running))))
+          return await this.run(call, host, retries - 1)
+        trace.reach = 'none'
+        hanging.add(call)
+        const end = () => void hanging.delete(call)
+        Promise.resolve(running).then(end, end)
+      }
+      if (isHarmonyError(error, 'SNAPSHOT_TOO_OLD') || isHarmonyError(error, 'CLOSED')) throw error
+      // A preview has no other spaces, and a guest's host can read what is forbidden to the guest.
+      const reason = trace.reach === 'any state' && own?.hasNamedSpace !== true ? refusalOf(error) : undefined
+      if (reason !== undefined) refusal = { code: codeOf(error), reason }
+    } finally {
+      this.state.trace = undefined
+    }
+    // What a mutator makes of other data that this device lacks cannot be known.
+    const isGuess = trace.assumed.some(key => !ops.some(op => equalBytes(op.key, key)))
+    if (isGuess && parseBuiltIn(call.mutator) === undefined) ops = []
+    if (!isFirst()) return this.run(call, host)
+    if (!call.defaults.isSaved) {
+      const saving = host.saveDefaults(call)
+      // Another tab may have shown others already. The screen does not wait for a draft made here.
+      if (!call.isOwn) this.saving.push(saving)
+    }
+    return { call, trace, ops, refusal, era }
+  }
+}

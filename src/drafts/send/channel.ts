@@ -1,0 +1,98 @@
+/**
+ * The port through which the sender has drafts executed: by this peer (`peer-channel.ts`), or by a
+ * host (`sync/client/guest-drafts.ts`).
+ */
+
+import type { Who } from '../../api/types.ts'
+import { HarmonyError } from '../../base/errors.ts'
+import type { TransactionDefaults } from '../../database/transaction/defaults.ts'
+import type { StoredDraft } from '../outbox/outbox.ts'
+
+/** The version of a draft's commit and its encoded result, or why the draft was refused. */
+export type Outcome =
+  | { readonly version: string; readonly result?: Uint8Array | undefined }
+  /** With `watermark`, the sender first tries to renumber the draft. No later one has left. */
+  | { readonly reason: string; readonly cause: unknown; readonly watermark?: number | undefined }
+
+export interface Delivery {
+  readonly draft: StoredDraft
+  /** The draft may have been sent before, by any tab. */
+  readonly isRepeated: boolean
+  /** It cannot have run, even if the watermark has passed it (D21). */
+  readonly isNew?: boolean
+  /** Returns the argument with the draft's base. Undefined: drafts of this mutator have none. */
+  readonly withBase?: (() => Promise<unknown>) | undefined
+}
+
+export interface Batch {
+  /** At least one, in order. Each is the predecessor of the next. */
+  readonly deliveries: readonly Delivery[]
+  /** The serial of the draft before the first. 0 if the outbox has stored all earlier outcomes. */
+  readonly predecessor: number
+  /** The outbox has stored the outcomes of all drafts up to this serial. */
+  readonly acknowledged: number
+  /** No later draft of this outbox has been sent, except in the batches that are in flight. */
+  readonly attempted: number
+  /** Await it before a draft leaves, because this process may end before the answer. */
+  note(): Promise<void>
+}
+
+/** How much may be unanswered. A single draft may exceed `bytes`. */
+export interface SendWindow {
+  readonly batches: number
+  /** For each batch. */
+  readonly drafts: number
+  /** Of the arguments in each batch. */
+  readonly bytes: number
+}
+
+export const windowOfOne: SendWindow = { batches: 1, drafts: 1, bytes: 0 }
+
+/** The sender drops a channel after a failure, and when another tab has sent drafts. */
+export interface DraftChannel {
+  /** Read before each batch. */
+  readonly window: SendWindow
+  /**
+   * Returns one promise for each delivery. Batches must leave in the order of the calls.
+   *
+   * A promise resolves with undefined if the draft has not run, and is to be sent again at once. It
+   * rejects with what keeps the draft from being decided now, with `maybeCommitted` if this attempt
+   * may have run it. In both cases no later draft may overtake it. The sender then waits for all
+   * promises, and starts again from this draft.
+   */
+  send(batch: Batch): readonly Promise<Outcome | undefined>[]
+  /** Called when `Batch.acknowledged` has risen. */
+  acknowledge?(serial: number): void
+}
+
+/** The drafts of a guest are executed by its host. */
+export interface DraftsElsewhere {
+  /** The caller, as the host knows it. */
+  readonly who: () => Who
+  /** @throws UNAUTHORIZED if the outbox belongs to another user than the present one. */
+  assertOwner(): void
+  /** Lets a run for the screen draw the ids that the host will draw. */
+  shareIds?(defaults: TransactionDefaults, outbox: Uint8Array, serial: number): void
+  /** Whether this default may be such an id, which depends on the serial. */
+  isSharedId?(value: unknown): boolean
+  /**
+   * Called under the outbox lock, also without drafts, so that the channel can ask the host for its
+   * watermark before the first edit.
+   * @param outbox `Outbox.id`
+   */
+  open(outbox: Uint8Array): DraftChannel
+}
+
+/**
+ * The room has got a draft that this outbox has not sent. So the outbox is an older copy, for
+ * example from a backup of the device. The lost outbox may have committed this draft, or not.
+ * @param watermark Only for a draft with `Delivery.isNew`.
+ */
+export function untraceable(watermark?: number): Outcome {
+  const reason =
+    'the storage of this device was restored or cleared in part, so it is not known whether this was done; look, and repeat it if not'
+  return { reason, cause: new HarmonyError('COMMIT_UNKNOWN', reason), watermark }
+}
+
+export const duringMerge = (): HarmonyError =>
+  new HarmonyError('TIMEOUT', 'it waits until the merge is complete', { retryable: true })

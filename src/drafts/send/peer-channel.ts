@@ -1,0 +1,189 @@
+/**
+ * Executes drafts on this peer. A batch is one transaction, which also moves the watermark. One
+ * batch is in flight, because the next one has to read its writes.
+ *
+ * D16  A draft counts as executed before only if this outbox has sent it, and the database records
+ *      its commit. Any other draft that the watermark has reached is refused, or renumbered (D21).
+ * D20  A draft is refused only as the first of its transaction, on the newest state, and its batch
+ *      ends there. So the watermark passes a refusal only after the outbox has stored it.
+ */
+
+import type { Database, Transaction } from '../../api/types.ts'
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import type { Backend } from '../../core/ports.ts'
+import { timerKeys } from '../../database/timers/receipts.ts'
+import type { CoreTransaction } from '../../database/transaction/transaction.ts'
+import { expectBuiltIn } from '../built-in.ts'
+import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
+import type { KeptDefaults } from '../record/kept-defaults.ts'
+import { refusalOf } from '../refusal.ts'
+import { type Batch, type Delivery, type DraftChannel, duringMerge, type Outcome, untraceable } from './channel.ts'
+import type { ExecutedWatermark } from './executed-watermark.ts'
+import { hangs } from './hanging.ts'
+import { TotalSteps } from './total-steps.ts'
+
+/** A transaction takes no further draft after one of these, which keeps it far from its limits. */
+const batchMax = { drafts: 512, bytes: 512 * 1024, keys: 4000, ms: 200 } as const
+/** A long transaction may lose against other writers for ever, so it is soon made shorter. */
+const ofSeveral = { retries: 2 } as const
+
+/**
+ * Ends a run that must be repeated as the first of a transaction: a preview has shown other
+ * defaults meanwhile, or the run may have needed the versions of the drafts before it.
+ */
+const rerun = Symbol('rerun')
+
+interface PeerOptions {
+  readonly db: Pick<Database, 'transaction'>
+  readonly core: Pick<Backend, 'clock' | 'statusSnapshot'>
+  readonly outbox: Pick<Outbox, 'assertTurn'>
+  readonly mutators: ReadonlyMap<string, (tx: Transaction, args: unknown) => unknown>
+  readonly events: {
+    defaultsOf(draft: StoredDraft): KeptDefaults
+    argumentOf(draft: StoredDraft, receiver: 'here'): Promise<unknown>
+  }
+}
+
+/** One run of the function of a transaction. */
+interface Attempt {
+  readonly tx: CoreTransaction
+  /** It reads this peer's state without asking the leader. Only a commit validates those reads. */
+  readonly isLocal: boolean
+  phase: 'reading the mark' | 'running' | 'committing'
+  /** How many drafts have run to their end. */
+  count: number
+  /** The mutator that was called last. */
+  running?: Promise<unknown>
+}
+
+export class PeerChannel implements DraftChannel {
+  readonly window = { batches: 1, drafts: batchMax.drafts as number, bytes: batchMax.bytes }
+  private readonly options: PeerOptions
+  private readonly watermark: ExecutedWatermark
+
+  constructor(options: PeerOptions, watermark: ExecutedWatermark) {
+    this.options = options
+    this.watermark = watermark
+  }
+
+  send(batch: Batch): Promise<Outcome | undefined>[] {
+    const { deliveries } = batch
+    const deciding = this.decide(batch).then(outcomes => {
+      // Among many refusals, full batches would be taken up again and again.
+      const drafts = outcomes.length < deliveries.length ? outcomes.length : this.window.drafts
+      this.window.drafts = Math.min(batchMax.drafts, 8 * drafts)
+      return outcomes
+    })
+    return deliveries.map((_, i) => deciding.then(outcomes => outcomes[i]))
+  }
+
+  /** Returns the outcomes of the first drafts: at least one. */
+  private async decide({ deliveries, note }: Batch): Promise<readonly Outcome[]> {
+    const { serial } = deliveries[0]!.draft
+    const last = this.watermark.reached ?? (await this.watermark.read())
+    // Before the note: with it, such a draft would pass for an executed one after a crash.
+    if (last >= serial && !deliveries[0]!.isRepeated) return [untraceable(deliveries[0]!.isNew ? last : undefined)]
+    // The database records a batch as a range of serials, which must include no withdrawn draft.
+    const run = deliveries.filter(
+      ({ draft, isRepeated }, i) => draft.serial === serial + i && (last < serial || isRepeated),
+    )
+    if (last < serial) await note()
+    // An earlier attempt may still be on a slow line. A read at the leader waits behind it.
+    const startsLocally = !deliveries[0]!.isRepeated && this.options.core.statusSnapshot().cluster.health !== 'solo'
+    return this.execute(run, startsLocally)
+  }
+
+  private async execute(deliveries: readonly Delivery[], startsLocally = false): Promise<readonly Outcome[]> {
+    let attempt = undefined as Attempt | undefined
+    let passed: readonly boolean[]
+    try {
+      passed = await this.options.db.transaction(
+        tx => {
+          const isLocal = startsLocally && attempt === undefined
+          attempt = { tx: tx as CoreTransaction, isLocal, phase: 'reading the mark', count: 0 }
+          return this.fill(attempt, deliveries)
+        },
+        deliveries.length > 1 ? ofSeveral : undefined,
+      )
+    } catch (cause) {
+      if (attempt === undefined || (isHarmonyError(cause) && cause.maybeCommitted)) throw cause
+      return this.recover(attempt, deliveries, cause)
+    }
+    try {
+      await attempt?.tx.partsApplied()
+      const version = await this.watermark.version()
+      return passed.map(isCommitted => (isCommitted ? { version } : untraceable()))
+    } catch (cause) {
+      throw new HarmonyError('COMMIT_UNKNOWN', 'it was committed, but this peer cannot read that yet', { cause })
+    }
+  }
+
+  /**
+   * Returns for each draft that the watermark will have passed whether it is known to be committed.
+   */
+  private async fill(attempt: Attempt, deliveries: readonly Delivery[]): Promise<boolean[]> {
+    const { core } = this.options
+    const { tx } = attempt
+    const first = deliveries[0]!.draft.serial
+    const { last, isCommitted } = await this.watermark.readIn(tx, attempt.isLocal)
+    // The merge has begun after these drafts were taken up.
+    if (core.statusSnapshot().cluster.merge !== undefined) throw duringMerge()
+    if (last >= first)
+      return deliveries.slice(0, last - first + 1).map(one => one.isRepeated && isCommitted(one.draft.serial))
+    attempt.phase = 'running'
+    // The list of drafts waits for live results, so the next batch need not.
+    tx.awaitsLiveResults = false
+    if (deliveries.length > 1) for (const { draft } of deliveries) expectBuiltIn(tx, draft)
+    const totals = new TotalSteps(tx)
+    const endMs = core.clock.now() + batchMax.ms
+    for (const { draft } of deliveries) {
+      await this.run(attempt, draft)
+      totals.endStep()
+      attempt.count++
+      if (tx.isAcross || tx.writes.size > batchMax.keys || core.clock.now() > endMs) break
+    }
+    attempt.phase = 'committing'
+    await totals.check()
+    this.watermark.pass(tx, first, first + attempt.count - 1)
+    return Array(attempt.count).fill(true)
+  }
+
+  private async run(attempt: Attempt, draft: StoredDraft): Promise<void> {
+    const { events, mutators, outbox } = this.options
+    const { tx } = attempt
+    tx.hasReadVersions = false
+    tx.defaults.reset()
+    tx.defaults.timerKey = timerKeys(draft.id)
+    const isFirst = events.defaultsOf(draft).lend(tx.defaults)
+    // Decoded for each attempt, because a mutator may change what it gets.
+    const argument = await events.argumentOf(draft, 'here')
+    tx.assertOpen()
+    attempt.running = Promise.resolve(mutators.get(draft.mutator)!(tx, argument))
+    await attempt.running
+    await (tx.isAcross ? tx.documentsWritten() : tx.finishDocuments())
+    tx.assertOpen()
+    tx.writes.assertNotRefused()
+    outbox.assertTurn?.()
+    if (!isFirst() || (tx.hasReadVersions && attempt.count > 0)) throw rerun
+  }
+
+  /** After a transaction that has not committed: narrows its error down to one draft. */
+  private async recover(
+    attempt: Attempt,
+    deliveries: readonly Delivery[],
+    cause: unknown,
+  ): Promise<readonly Outcome[]> {
+    const { phase, count, isLocal, running } = attempt
+    if (phase === 'running' && count > 0) return this.execute(deliveries.slice(0, count), isLocal)
+    if (cause === rerun) return this.execute(deliveries, isLocal)
+    const reason = refusalOf(cause)
+    const isOfContent = reason !== undefined || isHarmonyError(cause, 'CONFLICT') || isHarmonyError(cause, 'QUOTA')
+    if (isOfContent && count > 1) return this.execute(deliveries.slice(0, count >> 1), isLocal)
+    if (reason !== undefined) return isLocal ? this.execute(deliveries.slice(0, 1)) : [{ reason, cause }]
+    const { clock } = this.options.core
+    if (running === undefined || !isHarmonyError(cause, 'TIMEOUT') || !(await hangs(clock, running))) throw cause
+    // All drafts after it would wait, too.
+    const { mutator } = deliveries[0]!.draft
+    return [{ reason: `${mutator} does not return; a mutator may await nothing but its transaction`, cause }]
+  }
+}

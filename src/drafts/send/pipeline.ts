@@ -1,0 +1,259 @@
+/**
+ * Sends drafts during one hold of the outbox lock: in order, in batches, and with as many batches
+ * in flight as the channel allows. Outcomes are stored in the same order.
+ *
+ * When a draft comes back undecided, the pipeline drains: it sends nothing until all drafts in
+ * flight are answered. It then starts again from that draft, or ends with its error (go-back-N).
+ *
+ * D19  `Outbox.attempted` covers every draft that may have run. After a pipeline has ended, it
+ *      covers no later one, so those can be withdrawn.
+ */
+
+import { assert } from '../../base/assert.ts'
+import { isHarmonyError } from '../../base/errors.ts'
+import { hasBase } from '../built-in.ts'
+import type { NewSerials } from '../outbox/new-serials.ts'
+import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
+import { codeOf } from '../refusal.ts'
+import { type DraftChannel, type Outcome, type SendWindow, windowOfOne } from './channel.ts'
+import type { ExecutedWatermark } from './executed-watermark.ts'
+
+export interface Decision {
+  readonly draft: StoredDraft
+  readonly outcome: Outcome
+}
+
+export interface PipelineEvents {
+  onSending(drafts: readonly StoredDraft[], isSending: boolean): void
+  /** The argument for a run here, or for a host with a newer schema version. */
+  argumentOf(draft: StoredDraft, receiver: 'here' | 'newer'): Promise<unknown>
+  /** As `Outbox.renumber`. Returns false if the drafts have to keep their serials. */
+  renumber(from: number, after: number): Promise<boolean>
+  /** Stores what later drafts need of these. Never rejects. */
+  onLeaving(drafts: readonly StoredDraft[]): Promise<unknown>
+  /** The outbox has stored these. */
+  onDecided(decisions: readonly Decision[]): void
+}
+
+export interface PipelineHost {
+  readonly outbox: Outbox
+  readonly watermark: ExecutedWatermark
+  readonly newSerials: NewSerials
+  readonly events: PipelineEvents
+  maySend(draft: StoredDraft): boolean
+  /** The last attempt has failed. One draft finds out whether that is over. */
+  isProbing(): boolean
+  onProgress(): void
+}
+
+type Answer =
+  | { readonly type: 'pending' | 'skipped' }
+  | { readonly type: 'decided'; readonly outcome: Outcome }
+  /** The outcome holds only if the draft cannot be renumbered. */
+  | { readonly type: 'passed'; readonly outcome: Outcome; readonly watermark: number }
+  | { readonly type: 'failed'; readonly error: unknown }
+
+interface Flight {
+  readonly draft: StoredDraft
+  /** Consecutive batches have consecutive numbers. */
+  readonly batch: number
+  answer: Answer
+}
+
+export class Pipeline {
+  /** Something has changed since the pipeline last looked for drafts. */
+  isWoken = true
+  private readonly host: PipelineHost
+  /** The undecided drafts that were read. The first ones are in `flights`. */
+  private readonly queue: StoredDraft[] = []
+  private readonly flights: Flight[] = []
+  /** No later draft may have run, except for those whose answers are pending. */
+  private reached = 0
+  /** `Outbox.attempted`, once `stored` resolves. */
+  private note = { serial: 0, stored: Promise.resolve() }
+  private resume = (): void => {}
+
+  constructor(host: PipelineHost) {
+    this.host = host
+  }
+
+  /** The first undecided draft. */
+  get next(): StoredDraft | undefined {
+    return this.queue[0]
+  }
+
+  wake(): void {
+    this.isWoken = true
+    this.resume()
+  }
+
+  /**
+   * Sends until no draft is left that may be sent. Takes and returns `Outbox.attempted`.
+   * @throws What keeps `next` from being decided now.
+   */
+  async run(channel: DraftChannel, attempted: number): Promise<number> {
+    this.reached = attempted
+    this.note.serial = attempted
+    try {
+      for (;;) {
+        const changed = this.change()
+        await this.fill(channel)
+        const answer = this.flights[0]?.answer
+        if (answer === undefined) return this.reached
+        if (answer.type === 'failed') throw answer.error
+        if (answer.type === 'pending') await changed
+        else if (answer.type === 'passed') await this.renumber(answer.watermark, answer.outcome)
+        else await (answer.type === 'decided' ? this.store(channel) : this.drain())
+      }
+    } finally {
+      await this.drain()
+      if (this.note.serial > this.reached) await this.host.outbox.noteAttempt(this.reached).catch(() => {})
+    }
+  }
+
+  /** Resolves with the next answer or call of `wake`. */
+  private change(): Promise<void> {
+    return new Promise(resolve => {
+      this.resume = resolve
+    })
+  }
+
+  /** Sends batches until the window is full. */
+  private async fill(channel: DraftChannel): Promise<void> {
+    const { host, queue, flights } = this
+    while (this.hasRoom(channel.window)) {
+      if (queue.length - flights.length < channel.window.drafts && this.isWoken) await this.read()
+      if (queue.length === flights.length) return
+      const isSingle = host.isProbing() || (queue.length > 1 && (await host.outbox.hasOlderUser?.()))
+      const window = isSingle ? windowOfOne : channel.window
+      const drafts = this.hasRoom(window) ? this.nextBatch(window) : []
+      if (drafts.length === 0) return
+      this.send(channel, drafts)
+    }
+  }
+
+  private hasRoom({ batches }: SendWindow): boolean {
+    const { flights } = this
+    if (flights.length === 0) return true
+    if (flights.at(-1)!.batch - flights[0]!.batch + 1 >= batches) return false
+    return flights.every(({ answer: { type } }) => type === 'pending' || type === 'decided')
+  }
+
+  private async read(): Promise<void> {
+    this.isWoken = false
+    const after = this.queue.at(-1)?.serial ?? 0
+    const found = await this.host.outbox.drafts(after)
+    for (const draft of found) if (draft.reason === undefined && draft.serial > after) this.queue.push(draft)
+  }
+
+  private nextBatch(window: SendWindow): StoredDraft[] {
+    const batch: StoredDraft[] = []
+    let bytes = 0
+    for (const draft of this.queue.slice(this.flights.length, this.flights.length + window.drafts)) {
+      bytes += draft.args.length
+      if (!this.host.maySend(draft) || (batch.length > 0 && bytes > window.bytes)) break
+      batch.push(draft)
+    }
+    return batch
+  }
+
+  private send(channel: DraftChannel, drafts: readonly StoredDraft[]): void {
+    const { outbox, events } = this.host
+    outbox.assertTurn?.()
+    events.onSending(drafts, true)
+    const before = this.flights.at(-1)
+    const answers = channel.send({
+      deliveries: drafts.map(draft => ({
+        draft,
+        isRepeated: draft.serial <= this.reached,
+        isNew: this.host.newSerials.areUnsent(draft.serial, this.reached),
+        withBase: hasBase(draft.mutator) ? () => events.argumentOf(draft, 'newer') : undefined,
+      })),
+      predecessor: before?.draft.serial ?? 0,
+      acknowledged: this.next!.serial - 1,
+      attempted: this.reached,
+      note: () => this.noteUpTo(drafts.at(-1)!.serial),
+    })
+    assert(answers.length === drafts.length, 'a channel answers each draft')
+    for (const [i, draft] of drafts.entries()) {
+      const flight: Flight = { draft, batch: (before?.batch ?? 0) + 1, answer: { type: 'pending' } }
+      this.flights.push(flight)
+      answers[i]!.then(
+        outcome => this.onAnswer(flight, answerOf(outcome)),
+        error => this.onAnswer(flight, { type: 'failed', error }),
+      )
+    }
+  }
+
+  private noteUpTo(serial: number): Promise<void> {
+    if (serial > this.note.serial)
+      this.note = { serial, stored: this.host.outbox.noteAttempt(serial, this.next?.serial) }
+    return this.note.stored
+  }
+
+  private onAnswer(flight: Flight, answer: Answer): void {
+    flight.answer = answer
+    const mayHaveRun =
+      answer.type === 'failed' ? isHarmonyError(answer.error) && answer.error.maybeCommitted : answer.type === 'decided'
+    // A draft without a note has not left, whatever its answer says.
+    if (mayHaveRun && flight.draft.serial <= this.note.serial)
+      this.reached = Math.max(this.reached, flight.draft.serial)
+    this.resume()
+  }
+
+  /** Starts again with serials above the watermark (D21), or else refuses the first draft. */
+  private async renumber(watermark: number, refusal: Outcome): Promise<void> {
+    const first = this.flights[0]!
+    assert(first.draft.serial > this.reached, 'a draft that may have run keeps its serial')
+    if (await this.host.events.renumber(first.draft.serial, watermark)) {
+      await this.drain()
+      this.queue.length = 0
+      this.isWoken = true
+    } else first.answer = { type: 'decided', outcome: refusal }
+  }
+
+  /** Stores the outcomes of the first flights, which frees their part of the window. */
+  private async store(channel: DraftChannel): Promise<void> {
+    const { outbox, events, watermark } = this.host
+    const decisions: Decision[] = []
+    for (const { draft, answer } of this.flights) {
+      if (answer.type !== 'decided') break
+      decisions.push({ draft, outcome: answer.outcome })
+    }
+    await events.onLeaving(decisions.map(({ draft }) => draft))
+    // If one was executed, its effect has to replace its preview. A member's replica may be behind.
+    if (decisions.some(({ outcome }) => 'cause' in outcome && isHarmonyError(outcome.cause, 'COMMIT_UNKNOWN')))
+      await watermark.catchUp()
+    outbox.assertTurn?.()
+    const writes = await Promise.allSettled(
+      decisions.map(({ draft, outcome }) =>
+        'version' in outcome
+          ? outbox.remove(draft, outcome.version, outcome.result)
+          : outbox.refuse(draft, outcome.reason, codeOf(outcome.cause)),
+      ),
+    )
+    events.onDecided(decisions.filter((_, i) => writes[i]!.status === 'fulfilled'))
+    const failure = writes.find(write => write.status === 'rejected')
+    const count = failure === undefined ? writes.length : writes.indexOf(failure)
+    this.flights.splice(0, count)
+    this.queue.splice(0, count)
+    if (failure !== undefined) throw failure.reason
+    channel.acknowledge?.(decisions.at(-1)!.draft.serial)
+    this.host.onProgress()
+    // The tab that has added a draft may have ended before it could say so.
+    if (this.queue.length === 0) this.isWoken = true
+  }
+
+  /** Waits for all answers, and leaves their drafts in the queue. */
+  private async drain(): Promise<void> {
+    for (const flight of this.flights) while (flight.answer.type === 'pending') await this.change()
+    const drafts = this.flights.splice(0).map(({ draft }) => draft)
+    if (drafts.length > 0) this.host.events.onSending(drafts, false)
+  }
+}
+
+function answerOf(outcome: Outcome | undefined): Answer {
+  if (outcome === undefined) return { type: 'skipped' }
+  const watermark = 'reason' in outcome ? outcome.watermark : undefined
+  return watermark === undefined ? { type: 'decided', outcome } : { type: 'passed', outcome, watermark }
+}

@@ -1,0 +1,253 @@
+/**
+ * Decides when drafts are sent. `pipeline.ts` sends them during one hold of the outbox lock.
+ *
+ *   state     meaning                                          next
+ *   idle      nothing to send, or the cluster cannot write     locking, when woken
+ *   locking   another tab may have the outbox lock             sending, backoff
+ *   sending   a pipeline runs                                  idle, locking, backoff
+ *   backoff   a draft has failed although the cluster is well  locking, after a delay or when woken
+ *   stopped   the database is closed
+ *
+ * Nothing is polled. The sender is woken when a draft was added, when another user of the outbox
+ * has changed something, and when the cluster can write again.
+ *
+ * D15  An outbox may be an older copy of itself, and cannot tell. So the serials of each opening
+ *      begin above the wall clock, and above the watermark once that is read. A new draft then has
+ *      no serial that the lost outbox has used.
+ */
+
+import type { Database, Transaction } from '../../api/types.ts'
+import { backoffMs } from '../../base/backoff.ts'
+import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import type { Backend } from '../../core/ports.ts'
+import type { Cancel } from '../../platform.ts'
+import type { NewSerials } from '../outbox/new-serials.ts'
+import { hiddenName, type Outbox, type StoredDraft } from '../outbox/outbox.ts'
+import type { KeptDefaults } from '../record/kept-defaults.ts'
+import { limitOf } from '../refusal.ts'
+import type { DraftChannel, DraftsElsewhere } from './channel.ts'
+import { ExecutedWatermark } from './executed-watermark.ts'
+import { PeerChannel } from './peer-channel.ts'
+import { Pipeline, type PipelineEvents } from './pipeline.ts'
+
+const backoff = { minMs: 100, maxMs: 30_000 } as const
+/** More than an outbox can store in that time, so that serials do not overtake the clock. */
+const serialsPerMs = 100
+/** Leaves room for safe integers, whatever the clock says. */
+const clockSerialMax = 2 ** 52
+/** Another attempt would most likely meet these again, for as long as this tab is open. */
+const permanent: readonly ErrorCode[] = ['CORRUPT', 'QUOTA', 'UNAUTHORIZED', 'VERSION_MISMATCH']
+/** Any other error is reported only after this many retries. */
+const silentRetries = 5
+
+/** What the application gave; only it knows the type of the argument. */
+export type AnyMutator = (tx: Transaction, args: unknown) => unknown
+
+/** Hears what becomes of the drafts that are sent here. */
+export interface SenderEvents extends PipelineEvents {
+  /** Called after `onSending`. */
+  defaultsOf(draft: StoredDraft): KeptDefaults
+  /**
+   * This draft is next, and all others wait until it can be sent, perhaps by another tab.
+   * @param why Undefined: its mutator is not known here.
+   * @param isHeld Whether this is still the reason. Default: it is.
+   */
+  onHeld(id: string, why?: HarmonyError, isHeld?: () => boolean): void
+  /** Another tab may be sending. Call the result when it is this one's turn. */
+  onWaiting(): Cancel
+  /** `Sender.isCutOff` has changed. */
+  onReach(): void
+}
+
+export interface SenderOptions {
+  readonly db: Pick<Database, 'transaction'>
+  readonly core: Pick<Backend, 'clock' | 'subscribe' | 'getMany' | 'statusSnapshot'>
+  readonly outbox: Outbox
+  readonly newSerials: NewSerials
+  readonly mutators: ReadonlyMap<string, AnyMutator>
+  readonly events: SenderEvents
+  /** Undefined: here. */
+  readonly elsewhere: DraftsElsewhere | undefined
+  /** The drafts are for this room. Undefined: for the database, in whichever room it is. */
+  readonly room: string | undefined
+}
+
+type State =
+  | { readonly type: 'idle' | 'locking' | 'stopped' }
+  | { readonly type: 'sending'; readonly pipeline: Pipeline }
+  | { readonly type: 'backoff'; readonly cancel: Cancel }
+
+/**
+ * Where a draft would be committed now. `away`: outside of the room of the drafts. `alone`: in this
+ * database, which needs no other peer.
+ */
+type Reach = 'nowhere' | 'away' | 'alone' | 'room'
+
+const away = (room: string | undefined): HarmonyError =>
+  new HarmonyError('NOT_MEMBER', `it waits until this database is a member of the room "${room}"`)
+
+export class Sender {
+  private options: SenderOptions
+  readonly watermark: ExecutedWatermark
+  private readonly unsubscribe: () => void
+  private state: State = { type: 'idle' }
+  private reach: Reach = 'nowhere'
+  /** The channel of the last pipeline. It stays valid while `Outbox.attempted` has this value. */
+  private kept: { readonly channel: DraftChannel; attempted: number } | undefined
+  /** Since a draft was last decided, or the cluster came back. */
+  private retries = 0
+  /** The limit or the code of the last failure. */
+  private obstacle: string | undefined
+  /** How many calls of `between` wait for the drafts in flight. */
+  private waiting = 0
+  /** By the clock, when the first draft was made here. */
+  private clockSerial: number | undefined
+
+  constructor(options: SenderOptions) {
+    this.options = options
+    this.watermark = new ExecutedWatermark(options.core, options.outbox.id)
+    this.unsubscribe = options.core.subscribe(({ cluster }) => {
+      const { reach: before, isCutOff: wasCutOff } = this
+      this.reach = reachOf(cluster, options.room)
+      if (this.reach === before) return
+      this.kept = undefined
+      if (this.isCutOff !== wasCutOff) options.events.onReach()
+      if (this.reach === 'nowhere') return
+      if (cluster.health === 'ok' && this.watermark.reached === undefined) void this.watermark.catchUp()
+      this.retries = 0
+      this.wake()
+    })
+  }
+
+  /** No draft can be sent until the cluster changes. */
+  get isCutOff(): boolean {
+    return this.reach === 'nowhere' || this.reach === 'away'
+  }
+
+  get isAlone(): boolean {
+    return this.reach === 'alone'
+  }
+
+  /** A new draft needs a greater serial (D15). */
+  serialFloor(): number {
+    this.clockSerial ??= Math.min(Math.floor(this.options.core.clock.wall() * serialsPerMs), clockSerialMax)
+    return Math.max(this.clockSerial, this.watermark.reached ?? 0)
+  }
+
+  wake(): void {
+    const { state } = this
+    if (state.type === 'sending') state.pipeline.wake()
+    else if ((state.type === 'idle' || state.type === 'backoff') && this.reach !== 'nowhere') void this.run()
+  }
+
+  /** Runs `work` while no draft is being sent, here or in another tab. */
+  async between(work: () => Promise<void>): Promise<void> {
+    this.waiting++
+    try {
+      await this.options.outbox.exclusively(work)
+    } finally {
+      this.waiting--
+      this.wake()
+    }
+  }
+
+  /** Sends the drafts that are left through `db`. @throws What keeps one from being decided now. */
+  finish(db: SenderOptions['db']): Promise<void> {
+    this.options = { ...this.options, db }
+    this.kept = undefined
+    return this.options.outbox.exclusively(() => this.send(this.newPipeline()))
+  }
+
+  /** What is being sent may still be committed, but is sent again after the next start. */
+  stop(): void {
+    this.enter({ type: 'stopped' })
+    this.unsubscribe()
+  }
+
+  private enter(next: State): void {
+    if (this.state.type === 'backoff') this.state.cancel()
+    if (this.state.type !== 'stopped') this.state = next
+  }
+
+  private async run(): Promise<void> {
+    const { core, outbox, events } = this.options
+    this.enter({ type: 'locking' })
+    const hasTurn = events.onWaiting()
+    const pipeline = this.newPipeline()
+    try {
+      await outbox.exclusively(() => {
+        hasTurn()
+        this.enter({ type: 'sending', pipeline })
+        return this.send(pipeline)
+      })
+      this.enter({ type: 'idle' })
+      if (pipeline.isWoken) this.wake()
+    } catch {
+      hasTurn()
+      // Also after CLOSED: another peer may replace the one that was closed.
+      if (this.state.type === 'stopped') return
+      this.enter({ type: 'backoff', cancel: core.clock.after(backoffMs(backoff, this.retries++), () => this.wake()) })
+    }
+  }
+
+  private newPipeline(): Pipeline {
+    return new Pipeline({
+      ...this.options,
+      watermark: this.watermark,
+      maySend: draft => this.state.type !== 'stopped' && this.waiting === 0 && !this.isCutOff && this.knows(draft),
+      isProbing: () => this.retries > 0,
+      onProgress: () => {
+        this.retries = 0
+      },
+    })
+  }
+
+  /** Call it under the lock. @throws What keeps a draft from being decided now. */
+  private async send(pipeline: Pipeline): Promise<void> {
+    const { outbox, elsewhere, events, room } = this.options
+    try {
+      const attempted = await outbox.attempted()
+      if (this.kept?.attempted !== attempted)
+        this.kept = { channel: elsewhere?.open(outbox.id) ?? new PeerChannel(this.options, this.watermark), attempted }
+      const { kept } = this
+      kept.attempted = await pipeline.run(kept.channel, attempted)
+    } catch (error) {
+      this.kept = undefined
+      if (pipeline.next !== undefined && isHarmonyError(error)) this.report(pipeline.next, error)
+      throw error
+    }
+    const { next } = pipeline
+    if (next === undefined) return
+    if (this.reach === 'away') events.onHeld(next.id, away(room), () => this.reach === 'away')
+    // Another tab may run the code that knows this name. A change that it makes wakes this one.
+    else if (!this.knows(next)) events.onHeld(next.id)
+  }
+
+  private knows({ mutator }: StoredDraft): boolean {
+    const { elsewhere, mutators } = this.options
+    return elsewhere === undefined ? mutators.has(mutator) : mutator !== hiddenName
+  }
+
+  private report({ id }: StoredDraft, error: HarmonyError): void {
+    const { events } = this.options
+    const limit = limitOf(error)
+    const obstacle = limit ?? error.code
+    this.obstacle = obstacle
+    if (permanent.includes(error.code)) events.onHeld(id, error)
+    else if (limit !== undefined || this.retries >= silentRetries)
+      events.onHeld(id, error, () => this.obstacle === obstacle && !this.isCutOff)
+  }
+}
+
+function reachOf(
+  { health, room, merge, access }: ReturnType<Backend['statusSnapshot']>['cluster'],
+  home: string | undefined,
+): Reach {
+  // The drafts of a guest without access, or whose room is gone, are refused at once.
+  const isExcluded = health === 'left' && access !== undefined
+  // A draft may need data that a merge has not added yet, and the watermark is among those.
+  if (!isExcluded && ((health !== 'ok' && health !== 'solo') || merge !== undefined)) return 'nowhere'
+  if (home === undefined) return health === 'solo' ? 'alone' : 'room'
+  // Alone in its room, it still looks for the others, and what it writes may not be theirs.
+  return health === 'solo' || home.normalize() !== room?.normalize() ? 'away' : 'room'
+}

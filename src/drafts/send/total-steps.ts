@@ -1,0 +1,48 @@
+/**
+ * The bounds of a total apply to the net change of a commit. In a batch of drafts, a delivery would
+ * then cover an earlier sale beyond the stock. So this checks the change of each draft.
+ */
+import { KeyMap } from '../../base/key-map.ts'
+import { EntryReader } from '../../core/entries.ts'
+import { readDefaults } from '../../core/options.ts'
+import { numberAt, opAfter } from '../../database/additions.ts'
+import type { CoreTransaction } from '../../database/transaction/transaction.ts'
+import type { Addition } from '../../shard/additions/addition.ts'
+
+export class TotalSteps {
+  private readonly tx: CoreTransaction
+  private readonly totals = new KeyMap<{ net: Addition; readonly steps: [Addition, ...Addition[]] }>()
+
+  constructor(tx: CoreTransaction) {
+    this.tx = tx
+  }
+
+  /** Call it after each draft. */
+  endStep(): void {
+    for (const net of this.tx.writes.additions ?? []) {
+      if (net.total === undefined || (net.min ?? net.max) === undefined) continue
+      const known = this.totals.get(net.key)
+      if (known === undefined) this.totals.set(net.key, { net, steps: [net] })
+      else if (known.net !== net) {
+        known.steps.push({ ...net, delta: BigInt(net.delta) - BigInt(known.net.delta) })
+        known.net = net
+      }
+    }
+  }
+
+  /** Only a total that goes up and down is read, because a read can conflict. @throws BOUND */
+  async check(): Promise<void> {
+    const mixed = this.totals.values.filter(
+      ({ steps }) => steps.some(({ delta }) => delta < 0) && steps.some(({ delta }) => delta > 0),
+    )
+    if (mixed.length === 0) return
+    const keys = mixed.map(({ net }) => net.key)
+    // This read makes the commit depend on the numbers, but it returns them with the additions.
+    await this.tx.entriesOf(keys, readDefaults, undefined)
+    const stored = new EntryReader(await this.tx.reads.unrecorded(keys, readDefaults))
+    for (const { steps } of mixed) {
+      stored.next()
+      opAfter(numberAt(stored), steps)
+    }
+  }
+}
