@@ -2,10 +2,16 @@
  * Clock, randomness and memory of a Node process. Timers do not keep the process running
  * (`keep-alive.ts`).
  */
+
 import { randomFillSync } from 'node:crypto'
 import { totalmem } from 'node:os'
+import { provideAsyncContexts } from '../../src/base/async-context.ts'
 import type { Clock, Random, WebAssemblyHost } from '../../src/platform.ts'
+import { nodeContexts } from './async-contexts.ts'
 import { clearTimeout, nowMs, setImmediate, setTimeout, soon } from './timers.ts'
+
+// Here, because all that runs a database in Node takes its clock from this file.
+provideAsyncContexts(nodeContexts)
 
 /** The longest delay that `setTimeout` takes. */
 const delayMsMax = 2 ** 31 - 1

@@ -3,11 +3,13 @@
  * may then call the database, and one that throws interrupts nothing: the host reports the error as
  * it reports any uncaught one (`window.onerror`, `uncaughtException`).
  */
+import { bindContext } from '../base/async-context.ts'
 import type { Clock } from '../platform.ts'
 
 export function outsideCore<A extends readonly unknown[]>(
   clock: Pick<Clock, 'soon'>,
   listener: (...values: A) => void,
 ): (...values: A) => void {
-  return (...values) => clock.soon(() => listener(...values))
+  const bound = bindContext(listener)
+  return (...values) => clock.soon(() => bound(...values))
 }

@@ -3,6 +3,7 @@
  * date, can be loaded with the first one.
  */
 
+import { bindContext } from '../base/async-context.ts'
 import { isDeletion } from '../base/deleted.ts'
 import { keyText } from '../base/key-map.ts'
 import { encodeValue } from '../core/encoding/value-encode.ts'
@@ -90,7 +91,8 @@ export class LiveQueryRegistry {
     if (!isArray(key)) throw invalid(`the key of a live query must be an array, not ${shown(key)}`)
     if (typeof read !== 'function') throw invalid(`live takes a function that reads, not ${shown(read)}`)
     // With its text, because a hot update of a module brings another function under the same key.
-    return this.get(`${keyText(encodeValue(key, 'key'))} ${read}`, { read, about: { call: 'db.live', args: [key] } })
+    const id = `${keyText(encodeValue(key, 'key'))} ${read}`
+    return this.get(id, { read: bindContext(read), about: { call: 'db.live', args: [key] } })
   }
 
   /**

@@ -2,6 +2,7 @@
 
 import type { Live } from '../api/live-types.ts'
 import type { LiveState } from '../api/types.ts'
+import { bindContext } from '../base/async-context.ts'
 import { isDeletion } from '../base/deleted.ts'
 import { isHarmonyError } from '../base/errors.ts'
 import { isCacheMiss } from '../core/cache-miss.ts'
@@ -102,8 +103,7 @@ export class LiveResult implements Live<unknown> {
   readonly subscribe = (listener: (value: unknown) => void): (() => void) => {
     if (typeof listener !== 'function') throw invalid(`subscribe takes a function, not ${shown(listener)}`)
     listener(this.value) // first, so that a listener that throws is not subscribed
-    // Wrapped, because one function may subscribe twice.
-    const call = (): void => listener(this.value)
+    const call = bindContext(() => listener(this.value))
     this.listeners.add(call)
     this.use(this)
     return () => {

@@ -5,6 +5,7 @@
  */
 
 import type { Draft, DraftRefusal } from '../api/types.ts'
+import { captureContext, type InContext, inEmptyContext } from '../base/async-context.ts'
 import { withDetails } from '../base/error-details.ts'
 import { type ErrorCode, errorCodes, HarmonyError } from '../base/errors.ts'
 import { invalid } from '../core/options.ts'
@@ -32,6 +33,8 @@ export class Call implements Draft {
   readonly defaults = new KeptDefaults()
   /** It was made through this database, so no other tab has shown it before. */
   readonly isOwn: boolean
+  /** Its mutator runs there. */
+  readonly inContext: InContext
   state: Draft['state'] = 'kept'
   reason: string | undefined
   code: ErrorCode | undefined
@@ -59,6 +62,7 @@ export class Call implements Draft {
     // The declared names are no part of what the caller has passed.
     if (hasBase(mutator)) delete (this.args as { names?: unknown } | undefined)?.names
     this.isOwn = added !== undefined
+    this.inContext = this.isOwn ? captureContext() : inEmptyContext
     this.added = added ?? Promise.resolve()
     const base = added && host.keepBase(this)
     this.kept = base === undefined ? this.added : this.added.then(() => base)

@@ -4,6 +4,7 @@
  */
 
 import type { Database, DatabaseEvent, Draft, Live } from '../api/types.ts'
+import { type InContext, inEmptyContext } from '../base/async-context.ts'
 import { databaseClosed, HarmonyError } from '../base/errors.ts'
 import { hexEncode } from '../base/hex.ts'
 import { randomBytes } from '../base/random.ts'
@@ -309,6 +310,10 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
 
   defaultsOf({ id }: StoredDraft): KeptDefaults {
     return this.calls.get(id)?.defaults ?? new KeptDefaults()
+  }
+
+  contextOf({ id }: StoredDraft): InContext {
+    return this.calls.get(id)?.inContext ?? inEmptyContext
   }
 
   keepBase(call: Call): Promise<void> | undefined {

@@ -9,6 +9,7 @@
  */
 
 import type { ActionContext, ActionSignal, Database } from '../api/types.ts'
+import { inEmptyContext } from '../base/async-context.ts'
 import { backoffMs } from '../base/backoff.ts'
 import { HarmonyError } from '../base/errors.ts'
 import type { CoreOp, Data } from '../core/ports.ts'
@@ -141,7 +142,7 @@ export class ActionTry {
       }
       cancelBeat = clock.after(beatMs, beat)
       this.giveUp = () => resolve(undefined)
-      ;(async () => action(args, context))().then(() => resolve({ isDone: true }), fail)
+      inEmptyContext(async () => action(args, context)).then(() => resolve({ isDone: true }), fail)
     })
     cancelBeat()
     return result

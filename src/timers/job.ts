@@ -8,6 +8,7 @@
  */
 
 import type { Database, Transaction, Who } from '../api/types.ts'
+import { inEmptyContext } from '../base/async-context.ts'
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { EntryReader } from '../core/entries.ts'
 import { readDefaults, timeoutMsDefault } from '../core/options.ts'
@@ -59,7 +60,7 @@ export async function tryJob(host: JobHost, timer: Listed, job: AnyJob): Promise
       bytes.defaults.timerKey = timerKeys(row.key)
       own.stage = 'running'
       try {
-        await job(calledBy(tx, who), row.args)
+        await inEmptyContext(() => job(calledBy(tx, who), row.args))
       } catch (error) {
         // After the end of the transaction, each of its calls throws.
         if (!isHarmonyError(bytes.end, 'TIMEOUT')) own.stage = 'thrown'

@@ -12,6 +12,7 @@
 
 import type { WrittenDocument } from '../../api/collection-types.ts'
 import type { AbortSignalLike } from '../../api/types.ts'
+import { captureContext } from '../../base/async-context.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
 import { aborted } from '../../core/options.ts'
@@ -50,6 +51,7 @@ class Call {
   readonly handle: Handle
   readonly limits: Limits
   readonly untilMs: number
+  readonly inContext = captureContext()
   /** Undefined while the schema runs. */
   edit: Edit | ManyEdits | undefined
   /** `sent`: it is a part of a write that has no answer yet. */
@@ -200,7 +202,7 @@ class Lanes {
         call.takeLane = id => held.push(id) === ids.size && resolve()
       })
     }
-    if (call.state !== 'over') await manyWritten(this.definition, call, many)
+    if (call.state !== 'over') await call.inContext(() => manyWritten(this.definition, call, many))
     for (const id of held) {
       const waiting = this.lanes.get(id)!
       if (waiting.length > 0) void this.drain(id, waiting)
@@ -242,7 +244,7 @@ function nextIn(lane: Call[]): readonly Call[] {
 
 /** Settles the first calls with one write, and returns the others. Never rejects. */
 async function written(definition: Definition, calls: readonly Call[]): Promise<readonly Call[]> {
-  const { handle, limits } = calls[0]!
+  const { handle, limits, inContext } = calls[0]!
   const untilMs = calls.reduce((latest, call) => Math.max(latest, call.untilMs), Number.NEGATIVE_INFINITY)
   const batch = new CallBatch(calls, untilMs)
   let settled = 0
@@ -252,7 +254,7 @@ async function written(definition: Definition, calls: readonly Call[]): Promise<
       timeoutMs: untilMs - timeoutClock(handle.core.clock).now(),
       allowsForSize: calls.some(call => call.limits.allowsForSize),
     })
-    const { version, outcomes } = await applyEdits(target, definition, batch)
+    const { version, outcomes } = await inContext(() => applyEdits(target, definition, batch))
     for (const outcome of outcomes) {
       const call = calls[settled++]!
       if ('error' in outcome) call.fail(outcome.error)
@@ -319,7 +321,11 @@ class CallBatch implements Batch {
   constructor(calls: readonly Call[], untilMs: number) {
     this.calls = calls
     this.untilMs = untilMs
-    this.edits = calls.map(call => call.edit as Edit)
+    // The write runs in the context of the first call.
+    this.edits = calls.map((call, position): Edit => {
+      const edit = call.edit as Edit
+      return position === 0 ? edit : { ...edit, decide: (...stored) => call.inContext(() => edit.decide(...stored)) }
+    })
     this.count = calls.length
     this.stopTimers()
   }

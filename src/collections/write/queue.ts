@@ -2,12 +2,14 @@
  * The writes of a transaction that return promises. They run in their order. The commit waits for
  * all of them, and fails with the error of one whose promise the caller has not looked at.
  */
+import { captureContext, type InContext } from '../../base/async-context.ts'
 
 /** @param following The jobs that wait behind this one, in their order. */
 type Run<J> = (job: J, following: Iterable<J>) => Promise<unknown>
 
 interface Queued<J> {
   readonly job: J
+  readonly inContext: InContext
   readonly write: Write
   next: Queued<J> | undefined
   /** Undefined until something waits for all writes up to this one. */
@@ -26,7 +28,7 @@ export class WriteQueue<J> {
   }
 
   add(job: J): Promise<unknown> {
-    const queued: Queued<J> = { job, write: new Write(), next: undefined, end: undefined }
+    const queued: Queued<J> = { job, inContext: captureContext(), write: new Write(), next: undefined, end: undefined }
     const { last } = this
     this.last = queued
     if (last === undefined) void this.drain(queued)
@@ -62,7 +64,7 @@ export class WriteQueue<J> {
       const queued = this.first
       const { write } = queued
       try {
-        write.succeed(await this.run(queued.job, this))
+        write.succeed(await queued.inContext(() => this.run(queued.job, this)))
       } catch (error) {
         this.failed.push({ write, error })
         write.fail(error)

@@ -5,6 +5,7 @@
 
 import type { Live } from '../../api/live-types.ts'
 import type { Presence, PresenceEntry } from '../../api/presence-types.ts'
+import { bindContext } from '../../base/async-context.ts'
 import { Budget } from '../../base/budget.ts'
 import { equalBytes } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
@@ -87,7 +88,7 @@ export class PresenceFacade implements Presence {
   on<D, S>(name: string, listener: (data: D, from: PresenceEntry<S | undefined>) => void): () => void {
     this.assertUsable()
     if (typeof listener !== 'function') throw invalid(`presence.on takes a function, not ${shown(listener)}`)
-    const one = { name: checkedName(name), listener } as MessageListener
+    const one = { name: checkedName(name), listener: bindContext(listener) } as MessageListener
     this.own.listeners.add(one)
     this.start()
     return () => void this.own.listeners.delete(one)

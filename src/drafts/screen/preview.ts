@@ -197,7 +197,9 @@ export class Preview {
           const { defaults } = own
           isFirst = call.defaults.lend(defaults)
           if (call.stored !== undefined) elsewhere?.shareIds?.(defaults, host.outbox, call.stored.serial)
-          running = Promise.resolve(mutator(calledBy(tx, elsewhere?.who()), host.argumentOf(call)))
+          running = Promise.resolve(
+            call.inContext(() => mutator(calledBy(tx, elsewhere?.who()), host.argumentOf(call))),
+          )
           await running
         },
         // Another attempt would read the same state.

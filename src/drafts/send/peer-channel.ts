@@ -9,6 +9,7 @@
  */
 
 import type { Database, Transaction } from '../../api/types.ts'
+import type { InContext } from '../../base/async-context.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import type { Backend } from '../../core/ports.ts'
 import { timerKeys } from '../../database/timers/receipts.ts'
@@ -40,6 +41,7 @@ interface PeerOptions {
   readonly mutators: ReadonlyMap<string, (tx: Transaction, args: unknown) => unknown>
   readonly events: {
     defaultsOf(draft: StoredDraft): KeptDefaults
+    contextOf(draft: StoredDraft): InContext
     argumentOf(draft: StoredDraft, receiver: 'here'): Promise<unknown>
   }
 }
@@ -137,7 +139,7 @@ export class PeerChannel implements DraftChannel {
     const totals = new TotalSteps(tx)
     const endMs = core.clock.now() + batchMax.ms
     for (const { draft } of deliveries) {
-      await this.run(attempt, draft)
+      await this.options.events.contextOf(draft)(() => this.run(attempt, draft))
       totals.endStep()
       attempt.count++
       if (tx.isAcross || tx.writes.size > batchMax.keys || core.clock.now() > endMs) break

@@ -17,6 +17,7 @@
  */
 
 import type { Database, Transaction } from '../../api/types.ts'
+import type { InContext } from '../../base/async-context.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import type { Backend } from '../../core/ports.ts'
@@ -47,6 +48,7 @@ export type AnyMutator = (tx: Transaction, args: unknown) => unknown
 export interface SenderEvents extends PipelineEvents {
   /** Called after `onSending`. */
   defaultsOf(draft: StoredDraft): KeptDefaults
+  contextOf(draft: StoredDraft): InContext
   /**
    * This draft is next, and all others wait until it can be sent, perhaps by another tab.
    * @param why Undefined: its mutator is not known here.

@@ -4,6 +4,7 @@
  */
 
 import type { HostedOptions } from '../../api/types.ts'
+import { bindContext } from '../../base/async-context.ts'
 import { detailsOf, withDetails } from '../../base/error-details.ts'
 import { databaseClosed, HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
@@ -96,7 +97,7 @@ export class HostLink implements RequestsLink {
     this.failedUploads = new FailedUploads(clock)
     this.requests = new Requests(this.timeouts, this)
     this.waiters = new Waiters(clock)
-    this.askToken = tokenSource(options.token, input => this.dispatch(input))
+    this.askToken = bindContext(tokenSource(options.token, input => this.dispatch(input)))
     this.silence = new Silence(clock, {
       blockedMs: () => this.connection?.transport?.blockedMs ?? 0,
       ping: () =>
