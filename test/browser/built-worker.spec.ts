@@ -168,13 +168,21 @@ for (const script of ['open', 'inlined-worker', 'drafts']) {
   test(`open gives up on a script that never arrives: ${script}`, async ({ page }) => {
     await page.clock.install()
     const requested = new Promise(resolve => void page.route(new RegExp(`/${script}-\\w+\\.js$`), resolve))
+    // The worker's script is requested long before it is needed, and each step until then starts
+    // the time anew. The last of these steps reads the tab's slots.
+    const needed = script === 'inlined-worker' && page.waitForEvent('console', message => message.text() === 'slots')
     const running = runs(
       page,
       `${opening}
+      const { getItem } = Storage.prototype
+      Storage.prototype.getItem = function (key) {
+        if (key === 'harmonydb/app/slots') console.log('slots')
+        return getItem.call(this, key)
+      }
       const error = await open({ name: 'app', mutators: {} }).catch(error => error)
       equal([error.code, error.message.split(';')[0]], ['TIMEOUT', 'a script of HarmonyDB has not arrived'])`,
     )
-    await requested
+    await Promise.all([requested, needed])
     await page.clock.runFor(61_000)
     await running
   })
