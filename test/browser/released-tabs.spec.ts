@@ -109,7 +109,8 @@ for (const release of releasesWith('opfs-tabs')) {
         const client = await start(context, second, { name: 'own', storage: 'opfs' })
         const link = await call(client, 'share', site.signal(await site.listen()))
         const hasScript = () => performance.getEntriesByType('resource').some(({ name }) => name.includes('inlined-w'))
-        await expect.poll(() => client.evaluate(hasScript)).toBe(second === 'current')
+        // A client loads its own script only if it cannot talk to that of the holder.
+        await expect.poll(() => client.evaluate(hasScript)).toBe(second === 'current' && release === '0.3')
         await client.route('**/inlined-worker*', route => route.abort())
         await holder.close()
         const laptop = await site.peer(await built<NodeBuild>('index'), 'laptop')

@@ -3,8 +3,7 @@
  * as a peer by link. Each build also opens what the other has stored, as after a rollback.
  */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { type DatabaseEvent, open } from '../../platform/node/entry.ts'
-import { createHost } from '../../platform/node/hosting/entry.ts'
+import type { DatabaseEvent } from '../../platform/node/entry.ts'
 import { room } from '../released/app.ts'
 import { type Board, nextCollections, nextRules } from '../released/board.ts'
 import {
@@ -18,18 +17,13 @@ import {
   waitingDifferences,
 } from '../released/board-content.ts'
 import { Site, untilCaughtUp, untilLed, untilSaved } from '../released/board-site.ts'
-import { buildOf, hostBuildOf } from '../released/builds.ts'
 import { releasesWith } from '../released/fixture.ts'
+import { current, load, thisBuild } from './any-build.ts'
 import { type TemporaryFolder, temporaryFolder } from './cli-kit.ts'
 
-const current = { open, createHost }
-
-const load = async (name: string): Promise<typeof current> =>
-  name === 'this build' ? current : { ...(await buildOf(name)), ...(await hostBuildOf(name)) }
-
 const pairs = releasesWith('board').flatMap(release => [
-  [release, 'this build'],
-  ['this build', release],
+  [release, thisBuild],
+  [thisBuild, release],
 ])
 
 async function expectPresence(sender: Board, receiver: Board): Promise<void> {

@@ -1,172 +1,222 @@
 /** Pages and hosts of the releases from 0.3 on and of this build, in all pairs, under load. */
 import { randomBytes } from 'node:crypto'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { open } from '../../platform/node/entry.ts'
-import { createHost } from '../../platform/node/hosting/entry.ts'
 import { limitOf } from '../../src/drafts/refusal.ts'
 import type { Rules } from '../../src/sync/rules/rules.ts'
 import { rules } from '../released/board.ts'
 import { until } from '../released/board-content.ts'
 import { Site } from '../released/board-site.ts'
-import { buildOf, hostBuildOf } from '../released/builds.ts'
 import { burstOfDrafts, linesOfBurst, outcomesOfBurst } from '../released/bursts.ts'
 import { releasesWith } from '../released/fixture.ts'
+import {
+  committedRows,
+  goShopping,
+  meantRows,
+  openScreen,
+  refusals,
+  type Shop,
+  shop,
+  shopRules,
+} from '../released/shop.ts'
 import { startProxy, type TcpProxy } from '../tcp-proxy.ts'
+import { current, load, thisBuild } from './any-build.ts'
 import { type TemporaryFolder, temporaryFolder } from './cli-kit.ts'
 
-const current = 'this build'
-const builds = [...releasesWith('board'), current]
+const pairs = releasesWith('board').flatMap(release => [
+  [release, release],
+  [release, thisBuild],
+  [thisBuild, release],
+])
 
-describe.each(builds.flatMap(page => builds.map(host => [page, host])))(
-  'a page of %s, a host of %s',
-  (ofPage, ofHost) => {
-    let folder: TemporaryFolder
-    let site: Site
-    let proxy: TcpProxy
+describe.each([...pairs, [thisBuild, thisBuild]])('a page of %s, a host of %s', (ofPage, ofHost) => {
+  let folder: TemporaryFolder
+  let site: Site
+  let proxy: TcpProxy
 
-    beforeEach(() => {
-      folder = temporaryFolder()
-      site = new Site(folder.path)
-    })
+  beforeEach(() => {
+    folder = temporaryFolder()
+    site = new Site(folder.path)
+  })
 
-    afterEach(async () => {
-      await site.close()
-      proxy.close()
-      folder.remove()
-      expect(site.errors).toEqual([])
-    })
+  afterEach(async () => {
+    await site.close()
+    proxy.close()
+    folder.remove()
+    expect(site.errors).toEqual([])
+  })
 
-    async function start(changes: Partial<Rules> = {}) {
-      const listener = await site.listen()
-      const hosting = ofHost === current ? { createHost } : await hostBuildOf(ofHost)
-      const host = await site.host(hosting, 'host', { rules: { ...rules, ...changes } }, listener)
-      await host.rooms.create('home')
-      proxy = await startProxy(Number(new URL(listener.url).port))
-      const build = ofPage === current ? { open } : await buildOf(ofPage)
-      const user = (name: string, token = () => name, of = build) =>
-        site.user(of, name, listener, { cluster: { host: `http://${proxy.address}/db`, room: 'home', token } })
-      return { host, user }
+  async function start(changes: Partial<Rules> = {}) {
+    const listener = await site.listen()
+    const host = await site.host(await load(ofHost), 'host', { rules: { ...rules, ...changes } }, listener)
+    await host.rooms.create('home')
+    proxy = await startProxy(Number(new URL(listener.url).port))
+    const build = await load(ofPage)
+    const user = (name: string, token = () => name, of = build) =>
+      site.user(of, name, listener, { cluster: { host: `http://${proxy.address}/db`, room: 'home', token } })
+    const shopper = (name: string) =>
+      site.user<Shop>(build, name, { ...listener, url: `http://${proxy.address}/db` }, shop)
+    return { host, user, shopper }
+  }
+
+  test.each(['member', 'guest'])('the drafts of a %s take effect once and in order, also over a cut', async name => {
+    const { user } = await start({ guests: { limits: { writesBurst: 1000, requestsBurst: 1000 } } })
+    const db = await user(name)
+    for (const answers of [Infinity, 0, 1, 3]) {
+      proxy.cutAfter(answers)
+      expect(await burstOfDrafts(db, `${answers}`)).toEqual(outcomesOfBurst)
+      expect(await db.get(['log', `${answers}`])).toEqual(linesOfBurst)
     }
+    expect(proxy.connections()).toBeGreaterThan(2)
+  })
 
-    test.each(['member', 'guest'])('the drafts of a %s take effect once and in order, also over a cut', async name => {
-      const { user } = await start({ guests: { limits: { writesBurst: 1000, requestsBurst: 1000 } } })
+  test.each(['member', 'guest'])(
+    'the live results of a %s follow its drafts and others, also over a cut',
+    async name => {
+      const { host, user } = await start({ guests: { limits: { writesBurst: 1000, requestsBurst: 1000 } } })
       const db = await user(name)
-      for (const answers of [Infinity, 0, 1, 3]) {
+      for (const answers of [Infinity, 0, 1, 2, 4]) {
+        const key = ['log', `${answers}`]
+        const live = db.live(key, async state => (await state.get<string[]>(key)) ?? [])
+        const frames: string[][] = []
+        live.subscribe(() => frames.push(live.current ?? []))
+        await live.ready
         proxy.cutAfter(answers)
         expect(await burstOfDrafts(db, `${answers}`)).toEqual(outcomesOfBurst)
-        expect(await db.get(['log', `${answers}`])).toEqual(linesOfBurst)
+        const lines = [...linesOfBurst, 'of the host']
+        await host.use('home', own => own.put(key, lines))
+        await expect.poll(() => live.current).toEqual(lines)
+        if (ofPage !== thisBuild) continue
+        // No frame has a draft twice, or lacks one that an earlier frame had.
+        const lengths = frames.map(({ length }) => length).sort((a, b) => a - b)
+        expect(frames).toEqual(lengths.map(length => lines.slice(0, length)))
+      }
+      expect(proxy.connections()).toBeGreaterThan(3)
+    },
+  )
+
+  // A guest of 0.3 does not see its drafts at once.
+  if (ofPage !== '0.3')
+    test.each(['member', 'guest'])('the drafts of a %s reach the ids on its screen, also over a cut', async name => {
+      const db = await (await start(shopRules)).shopper(name)
+      for (const answers of [Infinity, 0, 1, 3]) {
+        const owner = `${answers}`
+        const screen = await openScreen(db, owner)
+        proxy.cutAfter(answers)
+        const meant = meantRows(await goShopping(db, owner, screen), owner)
+        expect(await refusals(db)).toEqual([])
+        expect(await committedRows(db, owner)).toEqual(meant)
+        await expect.poll(screen).toEqual(meant)
       }
       expect(proxy.connections()).toBeGreaterThan(2)
     })
 
-    // A host of 0.3 gets one draft at a time.
-    if (ofHost === current)
-      test.each(['member', 'guest'])('a %s takes over a batch of this build whose answers were lost', async name => {
-        const { host, user } = await start({ guests: { limits: { writesBurst: 1000, requestsBurst: 1000 } } })
-        const lines = () => host.use('home', own => own.get(['log', 'burst']))
-        const patient = { timeout: 20_000 }
-        const first = await user(name, undefined, { open })
-        await first.mutate.log({ list: 'before', text: '' }).committed
-        proxy.dropAnswers()
-        void burstOfDrafts(first, 'burst')
-        await expect.poll(lines, patient).toEqual(linesOfBurst.slice(0, outcomesOfBurst.indexOf('ABSENT')))
-        expect(first.drafts.current).toHaveLength(outcomesOfBurst.length)
-        await first.close()
-        const second = await user(name)
-        await second.mutate.log({ list: 'after', text: '' }).committed
-        expect(await lines()).toEqual(linesOfBurst)
-        await expect
-          .poll(() => second.drafts.current, patient)
-          .toMatchObject([{ reason: expect.stringContaining('missing') }])
-      })
-
-    if (ofPage === current)
-      test.each(['member', 'guest'])('a %s stores many documents, or none if a rule refuses one', async name => {
-        const { user } = await start({
-          write: { cards: { collection: 'cards', allow: (_, { key }) => key[0] !== 'secret' } },
-        })
-        const { cards } = (await user(name)).collections
-        const card = (id: string, title = id) => ({ id, title, list: id, price: 1 })
-        await cards.insertMany([card('a'), card('b')])
-        await cards.putMany([card('a', 'spare'), card('b', 'a'), card('a', 'b')])
-        await expect(cards.insertMany([card('c'), card('a', 'd')])).rejects.toMatchObject({
-          code: 'EXISTS',
-          issues: [{ path: [1, 'id'] }],
-        })
-        await expect(cards.putMany([card('c'), card('secret')])).rejects.toMatchObject({ code: 'FORBIDDEN' })
-        expect(await cards.find()).toMatchObject([card('a', 'b'), card('b', 'a')])
-      })
-
-    test('writes at once take effect once and in order around a refusal, also over a cut', async () => {
-      const db = await (await start()).user('ada')
-      for (const answers of [Infinity, 0, 1, 4]) {
-        const key = `sum ${answers}`
-        proxy.cutAfter(answers)
-        // Each bound holds only if exactly the writes before it have taken effect.
-        const add = (sum: number) =>
-          db.add(key, 1, { min: sum, max: sum }).then(
-            () => sum,
-            ({ code }) => code,
-          )
-        expect(await Promise.all([1, 2, 3, 0, 4, 5, 6].map(add))).toEqual([1, 2, 3, 'BOUND', 4, 5, 6])
-        expect(await db.get(key)).toBe(6)
-      }
-      expect(proxy.connections()).toBeGreaterThan(1)
+  // A host of 0.3 gets one draft at a time.
+  if (ofHost !== '0.3')
+    test.each(['member', 'guest'])('a %s takes over a batch of this build whose answers were lost', async name => {
+      const { host, user } = await start({ guests: { limits: { writesBurst: 1000, requestsBurst: 1000 } } })
+      const lines = () => host.use('home', own => own.get(['log', 'burst']))
+      const patient = { timeout: 20_000 }
+      const first = await user(name, undefined, current)
+      await first.mutate.log({ list: 'before', text: '' }).committed
+      proxy.dropAnswers()
+      void burstOfDrafts(first, 'burst')
+      await expect.poll(lines, patient).toEqual(linesOfBurst.slice(0, outcomesOfBurst.indexOf('ABSENT')))
+      expect(first.drafts.current).toHaveLength(outcomesOfBurst.length)
+      await first.close()
+      const second = await user(name)
+      await second.mutate.log({ list: 'after', text: '' }).committed
+      expect(await lines()).toEqual(linesOfBurst)
+      await expect
+        .poll(() => second.drafts.current, patient)
+        .toMatchObject([{ reason: expect.stringContaining('missing') }])
     })
 
-    test('a large value goes up, comes down over a cut, and is part of a first opening', async () => {
-      const { user } = await start({ members: { limits: { valueBytes: 2 ** 21, messageBytes: 2 ** 22 } } })
-      const [ada, bob] = [await user('ada'), await user('bob')]
-      const bytes = randomBytes(1_500_000)
-      proxy.cutAfter(5)
-      ada.draft.cards.insert({ id: 'a', title: 'a', list: 'a', price: 1, photo: new Blob([bytes]) })
-      await ada.draft.cards.update('a', { price: 2 }).committed
-      for (const db of [bob, await user('cyd')]) {
-        const { price, photo } = (await db.collections.cards.get('a'))!
-        expect([price, bytes.equals(new Uint8Array(await photo!.arrayBuffer()))]).toEqual([2, true])
-      }
-      expect(proxy.connections()).toBeGreaterThan(3)
-    })
-
-    test('drafts go on while a token is renewed', async () => {
-      const accepted = new Set<string>()
+  if (ofPage !== '0.3')
+    test.each(['member', 'guest'])('a %s stores many documents, or none if a rule refuses one', async name => {
       const { user } = await start({
-        authenticate: async token => ({
-          sub: 'ada',
-          expiresMs: Date.now() + (accepted.add(token).size === 1 ? 2500 : 3_600_000),
-        }),
+        write: { cards: { collection: 'cards', allow: (_, { key }) => key[0] !== 'secret' } },
       })
-      let tokens = 0
-      const db = await user('ada', () => `ada ${tokens++}`)
-      const lines: string[] = []
-      await until('a second token is in use', async () => {
-        const isRenewed = accepted.size > 1
-        await db.mutate.log({ list: 'ada', text: `${lines.length}` }).committed
-        lines.push(`${lines.length}`)
-        return isRenewed
+      const { cards } = (await user(name)).collections
+      const card = (id: string, title = id) => ({ id, title, list: id, price: 1 })
+      await cards.insertMany([card('a'), card('b')])
+      await cards.putMany([card('a', 'spare'), card('b', 'a'), card('a', 'b')])
+      await expect(cards.insertMany([card('c'), card('a', 'd')])).rejects.toMatchObject({
+        code: 'EXISTS',
+        issues: [{ path: [1, 'id'] }],
       })
-      expect(await db.get(['log', 'ada'])).toEqual(lines)
-      expect(proxy.connections()).toBe(ofPage === current && ofHost === current ? 1 : 2)
+      await expect(cards.putMany([card('c'), card('secret')])).rejects.toMatchObject({ code: 'FORBIDDEN' })
+      expect(await cards.find()).toMatchObject([card('a', 'b'), card('b', 'a')])
     })
 
-    test('a guest learns which limit it has met', async () => {
-      const db = await (await start({ guests: { limits: { bytesPerDay: 3000 } } })).user('guest')
-      const insert = (id: string) =>
-        db.collections.cards.insert(
-          { id, title: id, list: id, price: 1, photo: new Blob([randomBytes(1800)]) },
-          { timeoutMs: 3000 },
+  test('writes at once take effect once and in order around a refusal, also over a cut', async () => {
+    const db = await (await start()).user('ada')
+    for (const answers of [Infinity, 0, 1, 4]) {
+      const key = `sum ${answers}`
+      proxy.cutAfter(answers)
+      // Each bound holds only if exactly the writes before it have taken effect.
+      const add = (sum: number) =>
+        db.add(key, 1, { min: sum, max: sum }).then(
+          () => sum,
+          ({ code }) => code,
         )
-      await insert('a')
-      const error = await insert('b').catch(error => error)
-      expect(error).toMatchObject({ code: 'TIMEOUT', message: expect.stringContaining('(limit bytesPerDay)') })
-      if (ofPage === current) expect(limitOf(error)).toBe('bytesPerDay')
-    })
+      expect(await Promise.all([1, 2, 3, 0, 4, 5, 6].map(add))).toEqual([1, 2, 3, 'BOUND', 4, 5, 6])
+      expect(await db.get(key)).toBe(6)
+    }
+    expect(proxy.connections()).toBeGreaterThan(1)
+  })
 
-    test('a member learns of its removal', async () => {
-      const { host, user } = await start({ access: async (_, db) => ((await db.get('closed')) ? false : 'member') })
-      const db = await user('ada')
-      await host.use('home', own => own.put('closed', true))
-      await expect.poll(() => db.cluster.status().access).toBe(false)
+  test('a large value goes up, comes down over a cut, and is part of a first opening', async () => {
+    const { user } = await start({ members: { limits: { valueBytes: 2 ** 21, messageBytes: 2 ** 22 } } })
+    const [ada, bob] = [await user('ada'), await user('bob')]
+    const bytes = randomBytes(1_500_000)
+    proxy.cutAfter(5)
+    ada.draft.cards.insert({ id: 'a', title: 'a', list: 'a', price: 1, photo: new Blob([bytes]) })
+    await ada.draft.cards.update('a', { price: 2 }).committed
+    for (const db of [bob, await user('cyd')]) {
+      const { price, photo } = (await db.collections.cards.get('a'))!
+      expect([price, bytes.equals(new Uint8Array(await photo!.arrayBuffer()))]).toEqual([2, true])
+    }
+    expect(proxy.connections()).toBeGreaterThan(3)
+  })
+
+  test('drafts go on while a token is renewed', async () => {
+    const accepted = new Set<string>()
+    const { user } = await start({
+      authenticate: async token => ({
+        sub: 'ada',
+        expiresMs: Date.now() + (accepted.add(token).size === 1 ? 2500 : 3_600_000),
+      }),
     })
-  },
-)
+    let tokens = 0
+    const db = await user('ada', () => `ada ${tokens++}`)
+    const lines: string[] = []
+    await until('a second token is in use', async () => {
+      const isRenewed = accepted.size > 1
+      await db.mutate.log({ list: 'ada', text: `${lines.length}` }).committed
+      lines.push(`${lines.length}`)
+      return isRenewed
+    })
+    expect(await db.get(['log', 'ada'])).toEqual(lines)
+    expect(proxy.connections()).toBe([ofPage, ofHost].includes('0.3') ? 2 : 1)
+  })
+
+  test('a guest learns which limit it has met', async () => {
+    const db = await (await start({ guests: { limits: { bytesPerDay: 3000 } } })).user('guest')
+    const insert = (id: string) =>
+      db.collections.cards.insert(
+        { id, title: id, list: id, price: 1, photo: new Blob([randomBytes(1800)]) },
+        { timeoutMs: 3000 },
+      )
+    await insert('a')
+    const error = await insert('b').catch(error => error)
+    expect(error).toMatchObject({ code: 'TIMEOUT', message: expect.stringContaining('(limit bytesPerDay)') })
+    if (ofPage === thisBuild) expect(limitOf(error)).toBe('bytesPerDay')
+  })
+
+  test('a member learns of its removal', async () => {
+    const { host, user } = await start({ access: async (_, db) => ((await db.get('closed')) ? false : 'member') })
+    const db = await user('ada')
+    await host.use('home', own => own.put('closed', true))
+    await expect.poll(() => db.cluster.status().access).toBe(false)
+  })
+})

@@ -1,9 +1,12 @@
-/** A room by link of 0.3 gets a witness and loses it again, over real sockets and files. */
-import { expect, onTestFinished, test } from 'vitest'
+/**
+ * A room by link of 0.3 gets a witness and loses it again, over real sockets and files. The
+ * witnesses and devices of later releases continue with this build, and beside it.
+ */
+import { describe, expect, onTestFinished, test } from 'vitest'
 import * as current from '../../platform/node/entry.ts'
-import type { Board } from '../released/board.ts'
 import {
   boardDifferences,
+  continueBoard,
   decideEdits,
   fillBoard,
   leaveEdits,
@@ -11,8 +14,11 @@ import {
   until,
   waitingDifferences,
 } from '../released/board-content.ts'
-import { Site } from '../released/board-site.ts'
+import { Site, storedPorts, untilWitnessIs } from '../released/board-site.ts'
 import { buildOf } from '../released/builds.ts'
+import { putFiles, readFixture, releasesWith } from '../released/fixture.ts'
+import type { StoredWitness } from '../released/make-witness.ts'
+import { load, thisBuild } from './any-build.ts'
 import { temporaryFolder } from './cli-kit.ts'
 
 /** The signalling server is that of 0.3 until `updateServer`. */
@@ -33,9 +39,6 @@ async function started() {
   }
   return { released, site, via: server.url, updateServer }
 }
-
-const reaches = (db: Board, witness: string) =>
-  until(`the witness is ${witness}`, () => db.cluster.status().witness === witness)
 
 test('the link stays, and a device of 0.3 keeps its data and drafts until its update', async () => {
   const { released, site, via, updateServer } = await started()
@@ -81,13 +84,66 @@ test('a new room works on a server of 0.3, and gets its witness with the update'
   const { site, via, updateServer } = await started()
   const laptop = await site.peer(current, 'laptop')
   const link = await laptop.cluster.share({ via, witness: true })
-  await reaches(laptop, 'refused')
+  await untilWitnessIs(laptop, 'refused')
   const phone = await site.peer(current, 'phone')
   await phone.cluster.join(link)
   await phone.put('note', 'milk')
   await phone.close()
   await updateServer()
-  await reaches(laptop, 'ok')
+  await untilWitnessIs(laptop, 'ok')
   await laptop.close()
   expect(await (await site.peer(current, 'phone')).get('note')).toBe('milk')
+})
+
+describe.each(releasesWith('witness'))('a room with a witness of release %s', release => {
+  function putBack() {
+    const { files, link } = readFixture<StoredWitness>(release, 'witness')
+    const folder = temporaryFolder()
+    putFiles(folder.path, files)
+    const site = new Site(folder.path)
+    onTestFinished(() => site.close().then(() => folder.remove()))
+    return { site, link }
+  }
+
+  test('a device shows its data and drafts without it', async () => {
+    const { site } = putBack()
+    await site.listen(storedPorts.node)
+    const phone = await site.peer(current, 'encrypted-phone')
+    expect(await waitingDifferences(phone, 'phone')).toEqual([])
+    expect(await boardDifferences(phone)).toEqual([])
+    expect(phone.cluster.status().level).toBe(3)
+  })
+
+  test.each([
+    ['witness', thisBuild, thisBuild],
+    ['running', thisBuild, release],
+    ['witness', release, thisBuild],
+  ])('the directory "%s" under %s serves one device at a time, first one of %s', async (name, ofServer, ofPhone) => {
+    const { site, link } = putBack()
+    await site.witness(await load(ofServer), name, storedPorts.node)
+    const phone = await site.peer(await load(ofPhone), 'encrypted-phone')
+    expect(await sentDifferences(phone, 'phone')).toEqual([])
+    expect(await phone.get('missed')).toBe(true)
+    await phone.close()
+    const tablet = await site.peer(current, 'tablet')
+    await tablet.cluster.join(link)
+    expect(await continueBoard(tablet)).toEqual([])
+    await tablet.close()
+    const laptop = await site.peer(await load(release), 'laptop')
+    expect(await laptop.get('stock', { consistency: 'linearizable' })).toBe(4)
+    expect(site.errors).toEqual([])
+  })
+
+  test('a device notices an older copy of the directory, and refills it', async () => {
+    const { site } = putBack()
+    await site.witness(current, 'outdated', storedPorts.node)
+    const laptop = await site.peer(current, 'laptop')
+    await untilWitnessIs(laptop, 'lost')
+    await laptop.cluster.recover({ confirmDataLoss: true })
+    await untilWitnessIs(laptop, 'ok')
+    await laptop.close()
+    const phone = await site.peer(current, 'encrypted-phone')
+    expect(await sentDifferences(phone, 'phone')).toEqual([])
+    expect(await phone.get('missed')).toBe(true)
+  })
 })

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
 import { join } from 'node:path'
+import type * as node from '../../platform/node/entry.ts'
 import type { Host, HostOptions } from '../../platform/node/hosting/entry.ts'
 import { attachSignaling } from '../../platform/node/signaling/server.ts'
 import { s3Keys, startS3Mock } from '../node/s3-mock.ts'
@@ -13,6 +14,8 @@ import type { HostBuild } from './builds.ts'
 import type { Files } from './fixture.ts'
 
 export type BoardHost = Host<typeof collections>
+
+export type WitnessBuild = Pick<typeof node, 'startSignalingServer'>
 
 export const hostKey = 'hs1_releasedreleasedhostkeyone'
 export const secondHostKey = 'hs1_releasedreleasedhostkeytwo'
@@ -59,6 +62,20 @@ export class Site {
     return `ws://${new URL(url).host}/signal`
   }
 
+  /** A signalling server with a witness in the folder `name`. Waits for a port that is in use. */
+  async witness({ startSignalingServer }: WitnessBuild, name: string, port: number): Promise<node.SignalingServer> {
+    const witness = { dir: join(this.folder, name), onError: (error: unknown) => void this.errors.push(error) }
+    let server: node.SignalingServer | undefined
+    await until(`port ${port} is free`, async () => {
+      server = await startSignalingServer({ port, witness }).catch(error =>
+        error.code === 'LOCKED' ? undefined : Promise.reject(error),
+      )
+      return server
+    })
+    this.closers.push(() => server!.close())
+    return server!
+  }
+
   /** A host stores the name of its bucket, but not the endpoint. A folder's path would change. */
   async bucket(stored: Files = {}) {
     const { endpoint, objects, close } = await startS3Mock()
@@ -86,12 +103,13 @@ export class Site {
     }
   }
 
-  peer(build: Build, name: string, options: object = {}): Promise<Board> {
+  /** @typeParam App For `options` with other collections and mutators. */
+  peer<App = Board>(build: Build, name: string, options: object = {}): Promise<NoInfer<App>> {
     return this.device(build, name, { ...timerCode, ...options })
   }
 
   /** The device of this user, in the room `home`. */
-  user(build: Build, name: string, { url }: Listener, options: object = {}): Promise<Board> {
+  user<App = Board>(build: Build, name: string, { url }: Listener, options: object = {}): Promise<NoInfer<App>> {
     return this.device(build, name, { cluster: { host: url, room: 'home', token: () => name }, ...options })
   }
 
@@ -99,13 +117,16 @@ export class Site {
     for (const close of this.closers.splice(0).reverse()) await close()
   }
 
-  private async device({ open }: Build, name: string, options: object): Promise<Board> {
+  private async device<App>({ open }: Build, name: string, options: object): Promise<App> {
     const key = name.startsWith('encrypted') ? { encryptionKey: await encryptionKey() } : {}
     const db = await open({ name, storage: { dir: join(this.folder, name) }, ...board, ...key, ...options })
     this.closers.push(() => db.close())
-    return db
+    return db as App
   }
 }
+
+export const untilWitnessIs = (db: Board, state: string): Promise<void> =>
+  until(`the witness is ${state}`, () => db.cluster.status().witness === state)
 
 export const untilSaved = (host: BoardHost): Promise<void> =>
   until('the bucket has everything', () => host.stats().backup?.unsentRooms === 0)

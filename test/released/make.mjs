@@ -14,6 +14,8 @@
  *   *-profile.br   what it stores in a browser profile with several tabs (`profile.ts`)
  *   board.br       what `board.ts` stores in Node and in buckets (`make-board.ts`)
  *   *-tabs.br      what it stores in a browser profile with shared tabs (`make-tabs.ts`)
+ *   witness.br     a witness of that application, and its devices (`make-witness.ts`)
+ *   shop.br        waiting drafts of `shop.ts` with generated ids, and a fork (`make-shop.ts`)
  *   package.br     the code for Node, without comments and indentation
  *   browser.br     the code for browsers
  *   *.d.ts         the types of the package
@@ -55,7 +57,15 @@ else await writeUntilKilled(killedFolder)
 
 async function makeAll() {
   // Each part is named by the fixture that it writes last.
-  const parts = { node: writeNode, app: writeApp, board: writeBoard, 'indexeddb-tabs': writeTabs, package: writeCode }
+  const parts = {
+    node: writeNode,
+    app: writeApp,
+    board: writeBoard,
+    witness: writeWitness,
+    shop: writeShop,
+    'indexeddb-tabs': writeTabs,
+    package: writeCode,
+  }
   mkdirSync(target, { recursive: true })
   for (const [name, write] of Object.entries(parts)) {
     if (existsSync(join(target, `${name}.br`))) continue
@@ -92,6 +102,16 @@ async function writeApp(folder) {
 async function writeBoard(folder) {
   const { makeBoard } = await import('./make-board.ts')
   writeFixture(join(target, 'board'), await makeBoard({ open, createHost }, folder))
+}
+
+async function writeWitness(folder) {
+  const { makeWitness } = await import('./make-witness.ts')
+  writeFixture(join(target, 'witness'), await makeWitness(released, folder))
+}
+
+async function writeShop(folder) {
+  const { makeShop } = await import('./make-shop.ts')
+  writeFixture(join(target, 'shop'), await makeShop({ open, createHost }, folder))
 }
 
 async function writeTabs(folder) {

@@ -34,6 +34,15 @@ import type * as react03 from './0.3/react.d.ts'
 import type * as simulation03 from './0.3/simulation.d.ts'
 import type * as vite03 from './0.3/vite.d.ts'
 import type * as vue03 from './0.3/vue.d.ts'
+import type * as browser04 from './0.4/browser.d.ts'
+import type * as devtools04 from './0.4/devtools.d.ts'
+import type * as host04 from './0.4/host.d.ts'
+import type * as level04 from './0.4/level.d.ts'
+import type * as node04 from './0.4/node.d.ts'
+import type * as react04 from './0.4/react.d.ts'
+import type * as simulation04 from './0.4/simulation.d.ts'
+import type * as vite04 from './0.4/vite.d.ts'
+import type * as vue04 from './0.4/vue.d.ts'
 import type { Arguments, collections } from './app.ts'
 
 /** The exports of this build, as the programs of each release see them. */
@@ -55,6 +64,15 @@ export const released = {
     react satisfies typeof react03,
     vue satisfies typeof vue03,
   ],
+  '0.4': [
+    node satisfies Omit<Functions<typeof node04>, 'openDatabase' | 'collection' | 'defineRules'> &
+      Record<keyof typeof node04, unknown>,
+    host satisfies Record<keyof typeof host04, unknown>,
+    simulation satisfies Record<keyof typeof simulation04, unknown>,
+    level satisfies Record<keyof typeof level04, unknown>,
+    react satisfies typeof react04,
+    vue satisfies typeof vue04,
+  ],
 } as const
 
 type Functions<T> = Omit<T, 'open' | 'isHarmonyError'>
@@ -69,6 +87,8 @@ export type Known = [
   Expect<node02.Member['link'], node.Member['link']>,
   Expect<node03.ErrorCode, node.ErrorCode>,
   Expect<node03.DatabaseEvent['type'], node.DatabaseEvent['type']>,
+  Expect<node04.ErrorCode, node.ErrorCode>,
+  Expect<node04.DatabaseEvent['type'], node.DatabaseEvent['type']>,
 ]
 /** Options that a program of then passes. */
 export type Taken = [
@@ -93,6 +113,13 @@ export type Taken = [
   Expect<host03.HostOptions, host.HostOptions>,
   Expect<Parameters<typeof node03.collection>, Parameters<typeof node.collection>>,
   Expect<level03.HarmonyLevelOptions<string, string>, level.HarmonyLevelOptions<string, string>>,
+  Expect<Omit<node04.OpenOptions, 'onEvent'>, node.OpenOptions>,
+  Expect<Omit<browser04.OpenOptions, 'onEvent'>, browser.OpenOptions>,
+  Expect<Omit<simulation04.PeerOptions, 'onEvent'>, simulation.PeerOptions>,
+  Expect<node04.Rules, node.Rules>,
+  Expect<host04.HostOptions, host.HostOptions>,
+  Expect<Parameters<typeof node04.collection>, Parameters<typeof node.collection>>,
+  Expect<level04.HarmonyLevelOptions<string, string>, level.HarmonyLevelOptions<string, string>>,
 ]
 /** Objects that a program of then receives and passes on. */
 export type Returned = [
@@ -123,6 +150,14 @@ export type Returned = [
   Expect<typeof vite, typeof vite03>,
   Expect<Methods<simulation.SimulatedCluster>, Omit<Methods<simulation03.SimulatedCluster>, 'peer' | 'peers'>>,
   Expect<Methods<simulation.SimulatedPeer>, Methods<simulation03.SimulatedPeer>>,
+  Expect<node.Database, node04.Database>,
+  Expect<node.Database<Collections, Arguments>, node04.Database<Collections, Arguments>>,
+  Expect<host.Host<Collections>, host04.Host<Collections>>,
+  Expect<keyof typeof browser04, keyof typeof browser>,
+  Expect<typeof devtools, typeof devtools04>,
+  Expect<typeof vite, typeof vite04>,
+  Expect<Methods<simulation.SimulatedCluster>, Omit<Methods<simulation04.SimulatedCluster>, 'peer' | 'peers'>>,
+  Expect<Methods<simulation.SimulatedPeer>, Methods<simulation04.SimulatedPeer>>,
 ]
 /** Its `members` may have any kind of link. */
 type AnyLink<T extends { members: unknown }> = Omit<T, 'members'> & {
