@@ -409,14 +409,16 @@ function call(machine: Machine, event: Call): void {
   } else if (desired.type === 'closed') {
     return refuse(messages.closed())
   } else if (event.type === 'join') {
-    const obstacle = phase.type === 'stopped' ? phase.why : fullDiskIn(phase)?.why
-    if (obstacle !== undefined) return refuse(obstacle)
+    if (phase.type === 'stopped') return refuse(phase.why)
+    const full = fullDiskIn(phase)
+    if (full !== undefined && !outlastsRepair(machine, event.options)) return refuse(full.why)
     const { isForked } = machine.view
     if (isForked && event.options.onConflict === 'fail' && event.options.background !== true)
       return refuse(messages.forked())
     if (desired.type === 'room' && (!isForked || isWaiting(machine, 'join')))
       return refuse(messages.inRoomAlready(desired.options.room))
     machine.desired = { type: 'room', id, room: roomHash(event.options.room), options: event.options }
+    if (full !== undefined) return void machine.effects.push({ type: 'answer', id, error: undefined })
   } else if (event.type === 'resolve') {
     if (desired.type !== 'room') return refuse(messages.leftWhileJoining())
     machine.callers = [...machine.callers, event]
@@ -650,11 +652,17 @@ function fail(machine: Machine, { error, isSpare }: Failure): void {
   const isRepairable = error.code === 'QUOTA' || (error.code === 'CORRUPT' && isSpare)
   if (isOver || !isRepairable) return stop(machine, error)
   machine.effects.push({ type: 'report', as: 'paused', error })
+  const { desired } = machine
+  if (desired.type === 'room' && outlastsRepair(machine, desired.options)) answer(machine, 'join', undefined)
   refuseJoin(machine, error)
   if (error.code === 'CORRUPT')
     return go(machine, { type: 'replacing', what: 'store', into: machine.view.cluster, damage: error, failures: 0 })
   go(machine, { type: 'opening', full: { why: error, failures: fullDiskIn(machine.phase)?.failures ?? 0 } })
 }
+
+/** The application uses the peer without waiting for such a join, so it would not repeat it. */
+const outlastsRepair = ({ view }: Machine, { background, bootstrap, room }: PeerJoin): boolean =>
+  background === true && (bootstrap === false || isAtHome(view.home, roomHash(room)))
 
 function stop(machine: Machine, why: HarmonyError, isLost = false): void {
   refuseJoin(machine, why)

@@ -7,8 +7,10 @@ import { joinOf, type Sight, send, viewOf } from './kit.ts'
 
 const quota = new HarmonyError('QUOTA', '')
 
-/** A member of the room `r` without a leader. Its join in the background has been answered. */
-function member() {
+const rejoin: Event = { type: 'join', id: 1, options: joinOf({ background: true }) }
+
+/** A member of the room `r` without a leader. */
+function restarted() {
   const home = { standing: 'member', room: roomHash('r') } as const
   let sight: Sight = { hasData: true, hasOtherMembers: true, hasLeader: false, home }
   const answers: string[] = []
@@ -25,8 +27,14 @@ function member() {
     send(rig, event, now)
     return rig.state.phase.type
   }
-  tell({ type: 'join', id: 1, options: joinOf({ background: true }) }, {}, 0)
   return { tell, answers, health: () => viewOf(rig.state, sight).health }
+}
+
+/** Its join in the background has been answered. */
+function member() {
+  const peer = restarted()
+  peer.tell(rejoin, {}, 0)
+  return peer
 }
 
 const stops = { failure: { error: quota, isSpare: false } }
@@ -53,6 +61,17 @@ it('a recovery that cannot open the files on a full disk does not stop the datab
   expect(tell({ type: 'done', error: quota }, stopped)).toBe('opening')
   expect(answers).toEqual(['1 ok', '2 QUOTA'])
   expect(tell({ type: 'done' }, runs)).toBe('paused')
+  tell({ type: 'due' })
+  expect(tell({ type: 'done' })).toBe('catchingUp')
+})
+
+it.each(['before', 'after'])('a member returns to its room if the disk fills just %s its join begins', when => {
+  const { tell, answers } = restarted()
+  if (when === 'after') tell(rejoin, { isRestored: false })
+  expect(tell({ type: 'tick' }, stops)).toBe('opening')
+  if (when === 'before') tell(rejoin)
+  expect(answers).toEqual(['1 ok'])
+  expect(tell({ type: 'done' }, { ...runs, isRestored: true })).toBe('paused')
   tell({ type: 'due' })
   expect(tell({ type: 'done' })).toBe('catchingUp')
 })
