@@ -62,8 +62,11 @@ export class PeerChannel implements DraftChannel {
   readonly window = { batches: 1, drafts: batchMax.drafts as number, bytes: batchMax.bytes }
   private readonly options: PeerOptions
   private readonly watermark: ExecutedWatermark
+  /** The last attempt has failed, perhaps because this peer is far behind its leader. */
+  private readonly isProbing: () => boolean
 
-  constructor(options: PeerOptions, watermark: ExecutedWatermark) {
+  constructor(options: PeerOptions, watermark: ExecutedWatermark, isProbing: () => boolean) {
+    this.isProbing = isProbing
     this.options = options
     this.watermark = watermark
   }
@@ -92,7 +95,7 @@ export class PeerChannel implements DraftChannel {
     if (last < serial) await note()
     // An earlier attempt may still be on a slow line. A read at the leader waits behind it.
     const startsLocally = !deliveries[0]!.isRepeated && this.options.core.statusSnapshot().cluster.health !== 'solo'
-    return this.execute(run, startsLocally)
+    return this.execute(run, startsLocally && !this.isProbing())
   }
 
   private async execute(deliveries: readonly Delivery[], startsLocally = false): Promise<readonly Outcome[]> {

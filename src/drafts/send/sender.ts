@@ -32,6 +32,8 @@ import { PeerChannel } from './peer-channel.ts'
 import { Pipeline, type PipelineEvents } from './pipeline.ts'
 
 const backoff = { minMs: 100, maxMs: 30_000 } as const
+/** A peer times out while it catches up with its leader, and nothing wakes it when it has. */
+const backoffWhileBehind = { ...backoff, maxMs: 1000 } as const
 /** More than an outbox can store in that time, so that serials do not overtake the clock. */
 const serialsPerMs = 100
 /** Leaves room for safe integers, whatever the clock says. */
@@ -184,20 +186,24 @@ export class Sender {
       })
       this.enter({ type: 'idle' })
       if (pipeline.isWoken) this.wake()
-    } catch {
+    } catch (error) {
       hasTurn()
       // Also after CLOSED: another peer may replace the one that was closed.
       if (this.state.type === 'stopped') return
-      this.enter({ type: 'backoff', cancel: core.clock.after(backoffMs(backoff, this.retries++), () => this.wake()) })
+      const isBehind = this.options.elsewhere === undefined && isHarmonyError(error, 'TIMEOUT')
+      const delayMs = backoffMs(isBehind ? backoffWhileBehind : backoff, this.retries++)
+      this.enter({ type: 'backoff', cancel: core.clock.after(delayMs, () => this.wake()) })
     }
   }
+
+  private readonly isProbing = (): boolean => this.retries > 0
 
   private newPipeline(): Pipeline {
     return new Pipeline({
       ...this.options,
       watermark: this.watermark,
       maySend: draft => this.state.type !== 'stopped' && this.waiting === 0 && !this.isCutOff && this.knows(draft),
-      isProbing: () => this.retries > 0,
+      isProbing: this.isProbing,
       onProgress: () => {
         this.retries = 0
       },
@@ -210,7 +216,10 @@ export class Sender {
     try {
       const attempted = await outbox.attempted()
       if (this.kept?.attempted !== attempted)
-        this.kept = { channel: elsewhere?.open(outbox.id) ?? new PeerChannel(this.options, this.watermark), attempted }
+        this.kept = {
+          channel: elsewhere?.open(outbox.id) ?? new PeerChannel(this.options, this.watermark, this.isProbing),
+          attempted,
+        }
       const { kept } = this
       kept.attempted = await pipeline.run(kept.channel, attempted)
     } catch (error) {
