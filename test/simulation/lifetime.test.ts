@@ -3,21 +3,18 @@ import { setImmediate } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { drawLifetimePlan, isLifetimePlan } from '../../tools/runs/lifetime/plan.ts'
 import { runLifetime } from '../../tools/runs/lifetime/run.ts'
-import { lifetimePlans } from './lifetime-seeds.ts'
+import { keptPlan, lifetimePlans } from './lifetime-seeds.ts'
 
-it.each(lifetimePlans)(
-  'an app keeps its promises over the lifetime of seed $plan.seed, $plan.setup',
-  async ({ plan, flags }) => {
-    // A run never returns to the event loop, which has to report the last one.
-    await setImmediate()
-    const { violations, judged } = await runLifetime(plan)
-    expect(violations, `harmonydb simulate --workload lifetime ${flags} --shrink`).toEqual([])
-    expect(judged.screens).toBeGreaterThan(0)
-  },
-)
+it.each(lifetimePlans)('an app keeps its promises in $name, $plan.setup', async ({ plan, flags }) => {
+  // A run never returns to the event loop, which has to report the last one.
+  await setImmediate()
+  const { violations, judged } = await runLifetime(plan)
+  expect(violations, `harmonydb simulate --workload lifetime ${flags} --shrink`).toEqual([])
+  expect(judged.screens).toBeGreaterThan(0)
+})
 
 it('the oracle accepts a refusal of drafts below the watermark if their page has reloaded', async () => {
-  const plan = drawLifetimePlan(1757)
+  const plan = keptPlan('below-the-watermark.json')
   const restore = plan.schedule.find(({ kind }) => kind === 'device-restored')!
   const reload = { ...restore, kind: 'reload', atMs: restore.atMs + restore.forMs + 400, forMs: 0 } as const
   const { violations, story } = await runLifetime({ ...plan, schedule: [...plan.schedule, reload] })
