@@ -12,13 +12,17 @@ import { unlessAborted } from '../database/abort.ts'
 import { EntriesReader, readFrom } from '../database/reader.ts'
 import { CoreStateReader } from '../database/snapshot.ts'
 import { encodeId, type Fields } from './format/layout.ts'
+import { storedFields } from './format/stored-document.ts'
+import { LiveCount } from './live/count.ts'
 import { LiveDocuments, type LiveDocumentsOptions } from './live/query.ts'
 import { rewriteSome } from './maintenance/migration.ts'
 import { assertNoPathColumn } from './maintenance/survey.ts'
+import { countAtOnce, countIn } from './query/count.ts'
+import { encodeIds, getIn } from './query/get.ts'
 import { type Include, includesOf, partsOf, splitOptions } from './query/include.ts'
+import { findAtOnce, findIn, peekDocuments } from './query/page.ts'
 import { copyOfQuery, type GivenQuery, planWithoutCatalog } from './query/plan.ts'
-import { countIn, encodeIds, findIn, getIn, planIn, type State } from './query/read.ts'
-import { countAtOnce, findAtOnce, peekDocuments, type ReadAtOnce } from './query/read-at-once.ts'
+import { planIn, type State } from './query/state.ts'
 import type { DefaultsIn } from './schema/defaults.ts'
 import type { Definition } from './schema/definitions.ts'
 import { unrepeatableIn } from './schema/migration-memory.ts'
@@ -74,7 +78,7 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
       query,
       options,
       [],
-      read => findAtOnce(read, query),
+      read => findAtOnce(this.space, read, this.definition, query),
       state => findIn(state, this.definition, query),
     )
   }
@@ -86,7 +90,7 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
       query,
       options,
       0,
-      read => countAtOnce(read, query),
+      read => countAtOnce(this.space, read, this.definition, query),
       state => countIn(state, this.definition, query),
     )
   }
@@ -146,7 +150,7 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
 
   /** @throws VALIDATION, INVALID_KEY, TOO_LARGE for a query that is none. */
   live(query?: GivenQuery): Live<readonly Fields[]> {
-    return this.liveDocuments('list', query, documents => documents) as Live<readonly Fields[]>
+    return this.liveDocuments('list', query) as Live<readonly Fields[]>
   }
 
   /** @throws VALIDATION, INVALID_KEY, TOO_LARGE */
@@ -158,30 +162,35 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
 
   /** @throws As `live`. */
   liveCount(query?: GivenQuery): Live<number> {
-    return this.liveDocuments('count', query, ({ length }) => length) as Live<number>
+    return this.liveDocuments('count', query) as Live<number>
   }
 
   private liveDocuments(
     kind: string,
     passed: GivenQuery | undefined,
-    view: LiveDocumentsOptions['view'],
+    view: LiveDocumentsOptions['view'] = documents => documents,
   ): Live<unknown> {
     const given = copyOfQuery(passed)
     const { space, definition } = this
     const { filter, includes, identity } = planWithoutCatalog(definition, given)
     if (filter !== undefined) throw invalid('live queries take no filter: use where, or db.live with a function')
-    if (kind === 'count' && includes.length > 0) return this.liveDocuments(kind, { ...given, include: undefined }, view)
+    if (kind === 'count' && includes.length > 0) return this.liveDocuments(kind, { ...given, include: undefined })
     const id = JSON.stringify([kind, definition.name, given?.index, identity])
     let first: readonly Fields[] = []
     const peek = (): unknown => {
-      const { core, catalogs, changes } = space
-      const found = peekDocuments({ core, catalogs, definition }, given, (read, at) => changes.remember(read, at))
+      if (kind === 'count') return peekDocuments(space, definition, given)?.length
+      const found = peekDocuments(space, definition, given, row =>
+        space.changes.remember(storedFields(row, definition.name), row.timestamp()),
+      )
       first = found ?? []
       return found && view(Object.freeze(found))
     }
     return space.live(
       `documents ${id}`,
-      (result, core) => new LiveDocuments(space, core, result, { definition, query: given, view, first }),
+      (result, core) =>
+        kind === 'count'
+          ? new LiveCount(space, core, result, definition, given)
+          : new LiveDocuments(space, core, result, { definition, query: given, view, first }),
       peek,
       { call: `${definition.name}.${liveCalls[kind]}`, args: [kind === 'one' ? given?.gte : given] },
     )
@@ -195,7 +204,7 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
     query: GivenQuery | undefined,
     options: ReadOptions | undefined,
     none: T,
-    atOnce: (read: ReadAtOnce) => Promise<T | undefined>,
+    atOnce: (options: CoreReadOptions) => Promise<T | undefined>,
     inOneState: (state: State) => Promise<T>,
   ): Promise<T> {
     const { read, signal, lock } = this.reader.reading(options)
@@ -203,15 +212,14 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
     const { definition } = this
     const attempt = () =>
       readFrom(source, read, async read => {
-        // The first query reads the catalog, so that it can take the short way, too.
+        // The first query reads the catalog, so that it needs no snapshot either.
         if (catalogs.newest === undefined) {
           const { plan } = await planIn({ source, options: read, lock, catalogs, isOne: false }, definition, query)
           if (plan === undefined) return none
         }
         const inSnapshot = (): Promise<T> => this.inSnapshot({ options: read, lock }, inOneState)
         const found =
-          (await atOnce({ core, catalogs, definition, options: read })) ??
-          (await this.persisted(read, includesOf(definition, query?.include), inSnapshot))
+          (await atOnce(read)) ?? (await this.persisted(read, includesOf(definition, query?.include), inSnapshot))
         const isEmpty = found === 0 || (typeof found === 'object' && found.length === 0)
         if (isEmpty && !this.space.isGuest) await assertNoPathColumn(core, catalogs.newest, definition, query?.index)
         return found

@@ -44,12 +44,9 @@ const mutations: readonly Mutation[] = [
     edits: [['|| isRemoved) continue', `|| isRemoved || ${without('K6')}) continue`]],
   },
   {
-    file: 'src/collections/query/read.ts',
+    file: 'src/collections/query/plan.ts',
     edits: [
-      [
-        "else if (index.state !== 'ready') await",
-        `else if (index.state !== 'ready' && !(index.number < 0xffff && ${without('K7')})) await`,
-      ],
+      ["if (state === 'ready') return", `if (state === 'ready' || (stored !== undefined && ${without('K7')})) return`],
     ],
   },
 ]

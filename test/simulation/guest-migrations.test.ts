@@ -37,3 +37,26 @@ test('a guest is told for good that a document cannot be migrated, and nothing o
     expect(String(error)).not.toContain('ada')
   }
 })
+
+test('a guest reads its own documents by an index, although that of another user cannot be migrated', async () => {
+  const schema = z.object({ id: z.number(), owner: z.string() })
+  const migrate = (note: Record<string, unknown>) => schema.parse(note['owner'] === 'ada' ? {} : note)
+  const release = (version: number) => ({
+    notes: collection({ schema, key: 'id', indexes: { byOwner: ['owner'] }, version, migrate }),
+  })
+  const cluster = simulate('migrations')
+  const [older, host] = [1, 2].map(n => cluster.peer(`v${n}`, { collections: release(n) }))
+  for (const peer of [older!, host!]) {
+    await peer.open()
+    await peer.join()
+  }
+  await cluster.run(older!.db.collections.notes.insertMany(['ada', 'bob'].map((owner, id) => ({ id, owner }))))
+  const collections = release(2)
+  const world = new GuestWorld(cluster, 'migrations')
+  const rules = defineRules({ version: 1, collections, read: () => [{ notes: { byOwner: ['bob'] } }] })
+  await cluster.run(world.serve(host as never, rules))
+  const { notes } = (await cluster.run(world.guest(collections))).db.collections
+  const own = { index: 'byOwner', eq: ['bob'] } as const
+  expect(await cluster.run(notes.find(own))).toEqual([{ id: 1, owner: 'bob' }])
+  expect(await cluster.run(notes.liveCount(own).ready)).toBe(1)
+})

@@ -22,7 +22,7 @@ const mutations: readonly Mutation[] = [
     ],
   },
   {
-    file: 'src/collections/live/query.ts',
+    file: 'src/collections/live/selection.ts',
     edits: [['if (plan === undefined || this', `if (${without('L2')} || plan === undefined || this`]],
   },
   {

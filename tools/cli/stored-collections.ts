@@ -3,17 +3,18 @@
  * names, ids, indexes, references and totals, and every writer keeps those up. It lacks the schemas
  * and the names of indexes, and `--rules` can supply those.
  */
+
 import type { WithCollections } from '../../integrations/devtools/source/documents.ts'
 import { insideOf } from '../../integrations/devtools/source/place.ts'
 import {
   type Catalog,
   collectionIn,
   indexIn,
-  isShared,
   type StoredCollection,
   type StoredIndex,
   totalIn,
 } from '../../src/collections/format/catalog.ts'
+import { indexStateIn } from '../../src/collections/format/index-state.ts'
 import { CatalogMemory } from '../../src/collections/format/known-catalog.ts'
 import { catalogKey } from '../../src/collections/format/layout.ts'
 import { layerOf } from '../../src/collections/layer.ts'
@@ -71,7 +72,8 @@ export function withCollections(plain: KeySpace, catalog: Catalog, declared: Col
   const given = Object.fromEntries([...others.map(one => [one.name, uncheckedOf(one, names)] as const), ...checked])
   const definitions = definitionsOf(given).map((definition): Definition => {
     const stored = others.find(({ name }) => name === definition.name)
-    if (stored !== undefined) return { ...definition, readTotals: totalsIn(stored), advice: withoutRules }
+    if (stored !== undefined)
+      return { ...definition, readTotals: totalsIn(stored), advice: withoutRules, lacksCode: true }
     return { ...definition, readTotals: ofRules.find(({ name }) => name === definition.name)?.declaredTotals ?? [] }
   })
   const { database } = spaceRefOf(plain)
@@ -96,9 +98,12 @@ export const anything: CollectionDefinition['schema'] = {
 }
 
 /** Declaring any other index would build or repair it. */
-const needsNoWork = (collection: StoredCollection, index: StoredIndex | undefined): boolean =>
-  index?.state === 'ready' &&
-  (index.on.length === 1 || index.words !== undefined || (index.empties === 'kept' && !isShared(collection, index)))
+function needsNoWork(collection: StoredCollection, index: StoredIndex | undefined): boolean {
+  if (index === undefined) return false
+  const empties = index.on.length > 1 && index.words === undefined ? 'kept' : undefined
+  // A migration goes on whether or not the index is declared.
+  return indexStateIn({ ...collection, isMigrating: false }, { ...index, empties }, index) === 'ready'
+}
 
 /**
  * Leaves out the indexes, references and totals that the database does not have in this form. A

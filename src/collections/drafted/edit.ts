@@ -1,11 +1,13 @@
 /** The edit that a draft of `db.draft` becomes when it runs, on this device or on a host. */
+
 import { HarmonyError } from '../../base/errors.ts'
 import { invalid } from '../../core/options.ts'
 import type { DraftedWrite } from '../../database/collection-layer.ts'
 import type { Fields } from '../format/layout.ts'
-import { migrated, type StoredBytes, schemaVersionOf, storedFields } from '../format/stored-document.ts'
+import { type StoredBytes, schemaVersionOf, storedFields } from '../format/stored-document.ts'
 import { fieldOf, isRecord } from '../format/values.ts'
 import { type DeclaredNames, declaredNames, namesIn, withFieldsOf } from '../inference/declared-names.ts'
+import { migrated } from '../inference/migrated-document.ts'
 import { migratedWrite, type OldWrite } from '../inference/migrated-write.ts'
 import { missingIn } from '../inference/unknown-fields.ts'
 import type { DefaultsIn } from '../schema/defaults.ts'

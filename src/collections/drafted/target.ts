@@ -6,14 +6,9 @@ import { onlyOf } from '../../core/own-row.ts'
 import type { DraftedWrite, DraftTarget } from '../../database/collection-layer.ts'
 import { collectionIn, decodeCatalog } from '../format/catalog.ts'
 import { catalogKey, encodeId, type Fields, keyIn } from '../format/layout.ts'
-import {
-  documentOf,
-  encodeDocument,
-  type StoredBytes,
-  schemaVersionOf,
-  storedFields,
-} from '../format/stored-document.ts'
+import { encodeDocument, type StoredBytes, schemaVersionOf, storedFields } from '../format/stored-document.ts'
 import { fieldOf, isRecord, isSame, withoutUndefined } from '../format/values.ts'
+import { documentOf } from '../inference/migrated-document.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { replacedOf, updateOf } from '../write/edits.ts'
 import { documentName, type RecentDocuments } from './recent-documents.ts'

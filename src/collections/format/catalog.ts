@@ -20,7 +20,7 @@ import { isTextual, type TextOptions } from '../words/loaded.ts'
  * - `failed`: a unique index that two documents contradict, or one that was given up. Neither used
  *   nor maintained.
  */
-export type IndexState = 'building' | 'ready' | 'failed'
+export type BuildState = 'building' | 'ready' | 'failed'
 
 /** Identified by its columns and flags. Names are aliases in the code of an app. */
 export interface StoredIndex extends TextOptions {
@@ -29,7 +29,7 @@ export interface StoredIndex extends TextOptions {
   readonly unique: boolean
   /** The values are ids of documents in this collection, which have to exist. */
   readonly to: string | undefined
-  readonly state: IndexState
+  readonly state: BuildState
   /**
    * Only in a compound index in which an empty array counts as missing (`maintenance/repair.ts`).
    * `repairing`: documents from before may lack those entries.
@@ -45,7 +45,7 @@ export type IndexKey = Pick<StoredIndex, 'on' | 'unique' | 'to' | 'words' | 'fol
 export interface StoredTotal extends DeclaredTotal {
   readonly number: number
   /** As for an index. `failed`: it was given up. */
-  readonly state: IndexState
+  readonly state: BuildState
 }
 
 export interface StoredCollection {
@@ -55,8 +55,14 @@ export interface StoredCollection {
   readonly key: string
   /** The greatest schema version that any client has. */
   readonly version: number
-  /** There may be documents of older versions. Then no index can be used. */
+  /** There may be documents of older versions. */
   readonly isMigrating: boolean
+  /**
+   * Equal to `version`: a migration has passed all documents, and those that it has left keep no
+   * index from being used. Builds before 0.5 ignore this field, and keep it when they raise
+   * `version`.
+   */
+  readonly rewrittenTo?: number
   readonly indexes: readonly StoredIndex[]
   /** Absent if there are none. */
   readonly totals?: readonly StoredTotal[]
@@ -177,7 +183,7 @@ export const indexKeyOf = ({ on, unique, to, words, fold }: IndexKey): IndexKey 
   ...(fold ? { fold } : {}),
 })
 
-const newIndex = (number: number, index: IndexKey, state: IndexState): StoredIndex => ({
+const newIndex = (number: number, index: IndexKey, state: BuildState): StoredIndex => ({
   number,
   ...indexKeyOf(index),
   state,
@@ -188,7 +194,7 @@ const newIndex = (number: number, index: IndexKey, state: IndexState): StoredInd
 export const withReplaced = (catalog: Catalog, { number }: StoredIndex, by: StoredIndex | undefined): Catalog =>
   withEachIndex(catalog, index => (index.number !== number ? [index] : by === undefined ? [] : [by]))
 
-export const withState = (catalog: Catalog, index: StoredIndex, state: IndexState): Catalog =>
+export const withState = (catalog: Catalog, index: StoredIndex, state: BuildState): Catalog =>
   withEachIndex(catalog, one => [one.number === index.number ? { ...one, state } : one])
 
 /**
@@ -276,11 +282,18 @@ export function withNewerSchema(catalog: Catalog, definition: Declared): Catalog
   return newer
 }
 
+/** Sets or removes `rewrittenTo`. */
+export function withRewritten(catalog: Catalog, name: string, isSo: boolean): Catalog {
+  const changed = ({ rewrittenTo: _, ...rest }: StoredCollection) =>
+    isSo ? { ...rest, rewrittenTo: rest.version } : rest
+  return { ...catalog, collections: catalog.collections.map(one => (one.name === name ? changed(one) : one)) }
+}
+
 /** Says that all documents are migrated, and that these indexes and totals have no rows. */
 export function withMigrated(catalog: Catalog, name: string, gone: readonly (StoredIndex | StoredTotal)[]): Catalog {
   const collections = catalog.collections.map(one => {
     if (one.name !== name) return one
-    const { totals = [], ...rest } = one
+    const { totals = [], rewrittenTo: _, ...rest } = one
     const kept = totals.filter(total => !gone.includes(total))
     const indexes = one.indexes.filter(index => !gone.includes(index))
     return { ...rest, isMigrating: false, indexes, ...(kept.length > 0 && { totals: kept }) }

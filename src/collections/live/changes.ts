@@ -1,10 +1,11 @@
 /** Documents as commits have changed them: decoded once for all live results that show them. */
+
 import { keyText } from '../../base/key-map.ts'
 import { historyOf } from '../../core/conflicts.ts'
 import type { CoreOp } from '../../core/ports.ts'
 import { originalDocuments } from '../../database/equal-results.ts'
 import { type Fields, prefixBytes } from '../format/layout.ts'
-import { documentOf } from '../format/stored-document.ts'
+import { documentOf } from '../inference/migrated-document.ts'
 import type { QueryPlan } from '../query/plan.ts'
 import type { Definition } from '../schema/definitions.ts'
 

@@ -21,6 +21,9 @@ interface Ordered {
   count: number
 }
 
+/** Whether a result includes or counts the document with this key, for which it has no row. */
+export type Holds = (key: Uint8Array, keyAsText: string) => boolean
+
 export class LiveCollection implements LiveGroup {
   readonly rows = new HeldRows()
   private readonly changes: ChangedDocuments
@@ -29,8 +32,7 @@ export class LiveCollection implements LiveGroup {
   private readonly orders = new Map<QueryPlan['index'], Ordered>()
   /** Every change in their ranges concerns them. */
   private readonly others = new Set<LiveQuery>()
-  /** The documents that results include, by their keys as text. */
-  private readonly included = new Map<LiveQuery, ReadonlyMap<string, unknown>>()
+  private readonly holders = new Map<LiveQuery, Holds>()
 
   constructor(changes: ChangedDocuments, definition: Definition) {
     this.changes = changes
@@ -38,14 +40,14 @@ export class LiveCollection implements LiveGroup {
   }
 
   /** @param plan Undefined if the result cannot take in changes. */
-  set(query: LiveQuery, plan: QueryPlan | undefined, included?: ReadonlyMap<string, unknown>): void {
+  set(query: LiveQuery, plan: QueryPlan | undefined, holds?: Holds): void {
     this.end(query)
     if (plan === undefined) {
       this.others.add(query)
       return
     }
     this.plans.set(query, plan)
-    if (included !== undefined) this.included.set(query, included)
+    if (holds !== undefined) this.holders.set(query, holds)
     const order = this.orders.get(plan.index) ?? { plan, ranges: new RangeIndex(), count: 0 }
     this.orders.set(plan.index, order)
     for (const range of plan.ranges) order.ranges.add(range, query)
@@ -54,7 +56,7 @@ export class LiveCollection implements LiveGroup {
 
   end(query: LiveQuery): void {
     this.others.delete(query)
-    this.included.delete(query)
+    this.holders.delete(query)
     const plan = this.plans.get(query)
     const order = plan && this.orders.get(plan.index)
     if (plan === undefined || order === undefined) return
@@ -75,8 +77,8 @@ export class LiveCollection implements LiveGroup {
     const found = new Set<LiveQuery>()
     const add = (query: LiveQuery): void => void found.add(query)
     for (const query of this.others) if (query.ranges.has(op.key)) add(query)
-    const text = this.included.size === 0 ? '' : keyText(op.key)
-    for (const [query, documents] of this.included) if (documents.has(text)) add(query)
+    const text = this.holders.size === 0 ? '' : keyText(op.key)
+    for (const [query, holds] of this.holders) if (holds(op.key, text)) add(query)
     const [plan] = this.plans.values()
     if (plan === undefined) return found
     if (compareBytes(op.key, catalogKey) === 0) return new Set([...found, ...this.plans.keys()])

@@ -2,6 +2,7 @@
  * The documents that a live result includes. A commit that changes one of them is taken in without
  * a read. A row that names a document which is not held here makes the result read again.
  */
+
 import type { ByteRange } from '../../base/bytes.ts'
 import { concatBytes } from '../../base/bytes.ts'
 import { keyText } from '../../base/key-map.ts'
@@ -10,9 +11,10 @@ import type { CoreOp, Data } from '../../core/ports.ts'
 import { markDrafted, originalDocuments } from '../../database/equal-results.ts'
 import type { LiveEffect } from '../../database/live-result.ts'
 import { behindAll, type Fields, prefixBytes } from '../format/layout.ts'
-import { documentOf } from '../format/stored-document.ts'
+import { documentOf } from '../inference/migrated-document.ts'
+import { readIncluded } from '../query/get.ts'
 import type { Included, Named } from '../query/include.ts'
-import { readIncluded, type State } from '../query/read.ts'
+import type { State } from '../query/state.ts'
 import type { Definition } from '../schema/definitions.ts'
 import type { ChangedDocuments } from './changes.ts'
 

@@ -5,28 +5,26 @@
  *     limit holds twice as many documents, and is read again only when it runs short.
  */
 
-import { type ByteRange, compareBytes, keySuccessor, startsWith } from '../../base/bytes.ts'
-import { isHarmonyError } from '../../base/errors.ts'
+import { startsWith } from '../../base/bytes.ts'
 import { keyText } from '../../base/key-map.ts'
-import { isCacheMiss } from '../../core/cache-miss.ts'
 import type { EntryReader } from '../../core/entries.ts'
-import { readOptions } from '../../core/options.ts'
-import type { CoreOp, CoreSnapshot, Data } from '../../core/ports.ts'
+import type { CoreOp, Data } from '../../core/ports.ts'
 import { RangeSet } from '../../core/range-set.ts'
 import { markDrafted, originalDocuments } from '../../database/equal-results.ts'
-import type { LiveEffect, LiveQuery, LiveResult } from '../../database/live-result.ts'
-import { CoreStateReader } from '../../database/snapshot.ts'
-import { catalogKey, encodeId, type Fields, prefixOf, rowsOf } from '../format/layout.ts'
-import { documentOf } from '../format/stored-document.ts'
+import type { LiveEffect, LiveResult } from '../../database/live-result.ts'
+import { encodeId, type Fields, prefixOf } from '../format/layout.ts'
+import { documentOf } from '../inference/migrated-document.ts'
+import { documentIn } from '../query/filter.ts'
 import { Included } from '../query/include.ts'
 import type { GivenQuery, QueryPlan } from '../query/plan.ts'
-import { planIn, visitDocuments } from '../query/read.ts'
+import { selectInOrder } from '../query/select.ts'
 import type { Definition } from '../schema/definitions.ts'
 import type { CollectionSpace } from '../space.ts'
 import { type ChangedDocuments, idIn } from './changes.ts'
-import type { LiveCollection } from './collection.ts'
+import type { Holds } from './collection.ts'
 import { LiveIncluded } from './included.ts'
 import { LiveRows, type Row } from './rows.ts'
+import { LiveSelection, type Planned } from './selection.ts'
 
 export interface LiveDocumentsOptions {
   readonly definition: Definition
@@ -37,30 +35,13 @@ export interface LiveDocumentsOptions {
   readonly first: readonly Fields[]
 }
 
-const local = readOptions({ consistency: 'local' })
-const ofCatalog = { from: catalogKey, to: keySuccessor(catalogKey) }
-
-export class LiveDocuments implements LiveQuery {
-  ranges = new RangeSet([ofCatalog])
-  readonly result: LiveResult
-  private readonly space: CollectionSpace
-  private readonly core: Data
-  readonly group: LiveCollection
+export class LiveDocuments extends LiveSelection {
   private readonly changes: ChangedDocuments
-  private readonly definition: Definition
-  private readonly query: GivenQuery | undefined
   private readonly view: LiveDocumentsOptions['view']
-  /** Undefined while there is no such collection. */
-  private plan: QueryPlan | undefined
   private rows: LiveRows
   /** Undefined without `include`. */
   private included: LiveIncluded | undefined
-  /** There may be further documents after the last row. */
-  private hasMore = false
   private hasChanged = false
-  /** Others hold the same documents, so nothing may be released twice, or held after the end. */
-  private isOver = false
-  private failure: { readonly error: unknown } | undefined
 
   constructor(
     space: CollectionSpace,
@@ -68,13 +49,8 @@ export class LiveDocuments implements LiveQuery {
     result: LiveResult,
     { definition, query, view, first }: LiveDocumentsOptions,
   ) {
-    this.space = space
-    this.core = core
+    super(space, core, result, definition, query)
     this.changes = space.changes
-    this.group = space.liveOf(definition)
-    this.result = result
-    this.definition = definition
-    this.query = query
     this.view = view
     const { key } = definition
     // Their places do not matter, because the result is read before it takes in changes.
@@ -86,29 +62,14 @@ export class LiveDocuments implements LiveQuery {
       document,
     }))
     this.rows = new LiveRows(this.group.rows, rows, false)
-    this.group.set(this, undefined)
   }
 
-  async read(state: CoreSnapshot): Promise<boolean> {
-    try {
-      await this.space.noticed(this.definition.name, this.readFrom(state))
-      this.failure = undefined
-    } catch (error) {
-      if (isHarmonyError(error, 'SNAPSHOT_TOO_OLD') || isHarmonyError(error, 'CLOSED')) return false
-      // An offline guest goes on with the rows that it holds.
-      if (!isCacheMiss(error) || this.plan === undefined) this.failure = { error }
-      // What a guest may not read, it cannot watch.
-      if (isHarmonyError(error, 'FORBIDDEN')) this.ranges = new RangeSet([ofCatalog])
-    }
-    if (this.isOver) return true
-    this.group.set(this, this.failure === undefined ? this.plan : undefined, this.included?.documents)
-    this.hasChanged = true
-    return true
+  protected holds(): Holds | undefined {
+    const documents = this.included?.documents
+    return documents && ((_, text) => documents.has(text))
   }
 
-  apply(op: CoreOp): LiveEffect {
-    const { plan } = this
-    if (plan === undefined || this.failure !== undefined || compareBytes(op.key, catalogKey) === 0) return 'due'
+  protected take(op: CoreOp, plan: QueryPlan): LiveEffect {
     if (this.included === undefined) return this.applyToRows(op, plan)
     const effect = this.included.apply(op)
     if (effect === 'changed') this.hasChanged = true
@@ -135,9 +96,8 @@ export class LiveDocuments implements LiveQuery {
     return !this.hasMore || this.rows.length >= plan.limit ? 'changed' : 'due'
   }
 
-  show(): boolean {
-    const { result, failure } = this
-    if (failure !== undefined) return result.fail(failure.error)
+  protected publish(): boolean {
+    const { result } = this
     if (!this.hasChanged) return false
     this.hasChanged = false
     const limit = this.plan?.limit ?? 0
@@ -149,14 +109,12 @@ export class LiveDocuments implements LiveQuery {
     return true
   }
 
-  end(): void {
-    this.isOver = true
+  override end(): void {
     this.rows.end()
-    this.group.end(this)
+    super.end()
   }
 
-  private async readFrom(snapshot: CoreSnapshot): Promise<void> {
-    const { source, catalogs } = this.space
+  protected async load({ state, snapshot, catalog, plan }: Planned): Promise<void> {
     const { key } = this.definition
     // A document that the app has changed in place stays until it is written. But its stored
     // content, the key here, decides about its place.
@@ -164,7 +122,7 @@ export class LiveDocuments implements LiveQuery {
     const decode = (entry: EntryReader): Fields | Promise<Fields> => {
       const at = entry.timestamp()
       const known = this.group.rowOf(this, idIn(entry.bytes, entry.keyFrom, entry.keyTo))?.document
-      const isCurrent = known !== undefined && this.changes.versionOf(known, snapshot.name) === at
+      const isCurrent = known !== undefined && this.changes.versionOf(known, snapshot) === at
       if (isCurrent && !originalDocuments.isModified(known)) return known
       const document = documentOf(entry, this.definition)
       const kept = (read: Fields): Fields => {
@@ -173,42 +131,36 @@ export class LiveDocuments implements LiveQuery {
         if (at === 0) markDrafted(read)
         const same =
           known !== undefined && originalDocuments.canKeep(known, read) ? known : originalDocuments.record(read)
-        return at === 0 ? same : this.changes.remember(same, at, snapshot.name)
+        return at === 0 ? same : this.changes.remember(same, at, snapshot)
       }
       return document instanceof Promise ? document.then(kept) : kept(document)
     }
-    const reader = new CoreStateReader(this.core, snapshot, () => source.ended())
-    const state = { source: reader, options: local, lock: undefined, catalogs, isOne: true, decode }
-    const { plan, catalog } = await planIn(state, this.definition, this.query).catch(error => {
-      // The schema is newer than this code, which no document can change.
-      if (isHarmonyError(error, 'VERSION_MISMATCH')) this.ranges = new RangeSet([ofCatalog])
-      throw error
-    })
     const rows: Row[] = []
     const most = 2 * (plan?.limit ?? 0)
-    const watched = plan === undefined || most === 0 ? [ofCatalog] : [ofCatalog, ...watchedBy(plan)]
-    this.ranges = new RangeSet(watched)
+    let hasMore = false
     if (plan !== undefined && most > 0) {
-      await visitDocuments(state, this.definition, plan, most + 1, document => {
+      await selectInOrder({ ...state, decode }, this.definition, plan, most + 1, match => {
+        // K19: a document that cannot be migrated ends the rows in reserve.
+        hasMore = rows.length === most || (match.failure !== undefined && rows.length >= plan.limit)
+        if (hasMore) return false
+        const document = documentIn(match)
         const id = encodeId(document[key], key)
         const place = plan.place(document, id) ?? id
         rows.push({ owner: this, place, id: keyText(id), document: modified.get(document) ?? document })
-        return rows.length <= most
+        return true
       })
     }
-    const hasMore = rows.length > most
-    if (hasMore) rows.pop()
     let included: LiveIncluded | undefined
     if (plan !== undefined && plan.includes.length > 0) {
       const documents = rows.map(({ document }) => document)
       included = new LiveIncluded(this.core, this.changes, new Included(plan.includes, catalog), documents)
-      this.ranges = new RangeSet([...watched, ...included.ranges])
+      this.ranges = new RangeSet([...this.ranges.ranges, ...included.ranges])
       await included.read(state, this.included)
     }
     if (this.isOver) return
     this.hasMore = hasMore
     this.included = included
-    this.plan = plan
+    this.hasChanged = true
     this.rows.end()
     this.rows = new LiveRows(this.group.rows, rows, plan?.reverse === true)
   }
@@ -242,9 +194,3 @@ function isShown(value: unknown, shown: unknown): boolean {
   for (let i = 0; i < value.length; i++) if (value[i] !== shown[i] && !isShown(value[i], shown[i])) return false
   return true
 }
-
-/** Without an index, only documents in the range matter. */
-const watchedBy = ({ index, collection, ranges }: QueryPlan): readonly ByteRange[] =>
-  index === undefined || ranges.length === 0
-    ? ranges.map(({ from, to }) => ({ from, to }))
-    : [rowsOf(collection.number)]

@@ -1,30 +1,23 @@
 /**
- * Adds the indexes that this app declares to the catalog, and fills them beside writers.
+ * Brings the catalog to what this app declares: migrates documents, and adds, fills and repairs
+ * indexes, one task at a time. Each call of a collection may start it.
  *
- * An index is `building` first. From that commit on, every writer maintains it, and the builder
- * goes through the documents from before, some at a time. Each step checks the documents that it
- * has read, so that it never writes the entry of an outdated one. The last id is kept under the
- * prefix of the index, where another peer continues if this one goes away. Two builders at once do
- * no harm: one of them has conflicts.
- *
- * A failure ends the work. The next call of any collection begins it again, after a pause if a
- * document is the reason.
+ *   state    meaning                                         next
+ *   idle     nothing to do, or a read or write has failed    working, if a call finds a task
+ *   working  it takes the next task from the newest catalog  idle, resting
+ *   resting  the tasks that are left would fail again        as idle, after five seconds
  */
-import { compareBytes, concatBytes, keySuccessor } from '../../base/bytes.ts'
-import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import { type Timestamp, timestamp } from '../../base/ids.ts'
-import { KeyMap } from '../../base/key-map.ts'
+
+import { assert } from '../../base/assert.ts'
+import { inEmptyContext } from '../../base/async-context.ts'
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { isLevelRefusal } from '../../base/levels.ts'
 import { decodeKey } from '../../core/encoding/key.ts'
-import { EntryReader } from '../../core/entries.ts'
-import { inState, readDefaults } from '../../core/options.ts'
+import { readDefaults } from '../../core/options.ts'
 import { pause } from '../../core/pause.ts'
-import type { CoreOp, CoreReadOptions } from '../../core/ports.ts'
 import type { SpaceAccess } from '../../database/collection-layer.ts'
-import type { WriteCheck } from '../../shard/state-machine/command.ts'
 import {
   collectionIn,
-  encodeCatalog,
   indexIn,
   isSameIndex,
   type StoredCollection,
@@ -35,26 +28,19 @@ import {
   withNewerSchema,
   withState,
 } from '../format/catalog.ts'
+import { indexStateIn, isRewritten } from '../format/index-state.ts'
 import type { CatalogMemory, KnownCatalog } from '../format/known-catalog.ts'
-import { behindAll, catalogKey, entryKeys, prefixOf } from '../format/layout.ts'
-import { storedFields } from '../format/stored-document.ts'
 import type { DeclaredIndex, Definition } from '../schema/definitions.ts'
 import { loadTextRules } from '../words/loaded.ts'
 import { heldPauseMs } from '../write/change.ts'
 import type { WriteTarget } from '../write/write.ts'
 import type { Background } from './background.ts'
-import { rewriteAll } from './migration.ts'
+import { fill, isAbandoned } from './fill.ts'
+import { isOfDocument, Migration } from './migration.ts'
 import { IndexRepairs } from './repair.ts'
 
-const documentsAtOnce = 200
-/** A step ends after the document that reaches this. */
-const entriesAtOnce = 2000
-/** Errors of a document, which the next attempt would meet again. */
-const permanent: readonly ErrorCode[] = ['VALIDATION', 'UNIQUE', 'ABSENT', 'TOO_LARGE', 'INVALID_KEY', 'INVALID_VALUE']
-/** How long to wait after one of them. The application may change the document. */
+/** Meanwhile the application may change the document that is in the way. */
 const restMs = 5000
-/** Another peer that builds an index shows progress within this time. */
-const progressMs = 3000
 
 /** Two documents that have the same values in the columns of a unique index. */
 export interface Duplicate {
@@ -63,11 +49,14 @@ export interface Duplicate {
   readonly ids: readonly [unknown, unknown]
 }
 
-interface Migration {
+interface MigrationTask {
   readonly definition: Definition
   readonly collection: StoredCollection
   readonly declared?: undefined
 }
+
+/** `next`: the catalog says what is left to do. `stuck`: the same task would fail again. */
+type Outcome = 'next' | 'stuck'
 
 interface Task {
   readonly definition: Definition
@@ -77,33 +66,38 @@ interface Task {
   readonly index: StoredIndex | undefined
 }
 
-/** A collection that cannot be migrated, or an index for which the room lacks the level. */
+/** A collection whose migration cannot end, or an index that cannot be added or filled. */
 type Stuck = Definition | DeclaredIndex
+
+type State =
+  /** In the catalog `settled`, there was nothing to do. */
+  | { readonly type: 'idle'; readonly settled?: KnownCatalog }
+  | { readonly type: 'working' }
+  | { readonly type: 'resting'; readonly untilMs: number }
 
 export class IndexBuilder {
   private readonly core: SpaceAccess['core']
   private readonly catalogs: CatalogMemory
   private readonly definitions: readonly Definition[]
   private readonly onDuplicate: (duplicate: Duplicate) => void
-  private readonly writing: () => WriteTarget
-  /** Numbers of the indexes that this peer builds, and not another one. */
-  private readonly mine = new Set<number>()
-  /** Each handle tries once to build an index that has failed before. */
-  private readonly failed = new Set<number>()
-  /** The catalog in which there was nothing to do. */
-  private settled: KnownCatalog | undefined
-  private working = false
+  private readonly onError: (error: HarmonyError) => void
   private readonly background: Background
   private readonly newBackground: () => Background
+  private readonly repairs: IndexRepairs
+  private readonly migrations: ReadonlyMap<Definition, Migration>
+  private state: State = { type: 'idle' }
+  /**
+   * What this handle has done for an index, by its number.
+   * - `building`: it builds the index, and need not wait for another peer.
+   * - `failed`: it has found a duplicate. Only the next handle tries again.
+   */
+  private readonly attempts = new Map<number, 'building' | 'failed'>()
   /** The calls of `startUnique` under way. */
   private readonly starting = new Map<Definition, Promise<void>>()
   /** Unique indexes that the room cannot take. Only the background work tries them again. */
   private readonly refused = new Set<DeclaredIndex>()
   /** Saves each write the comparison of the indexes. */
   private readonly started = new WeakSet<StoredCollection>()
-  private readonly repairs: IndexRepairs
-  private restsUntilMs = Number.NEGATIVE_INFINITY
-  private readonly onError: (error: HarmonyError) => void
   /** The messages of errors that were reported. */
   private readonly reported = new Set<string>()
 
@@ -121,33 +115,29 @@ export class IndexBuilder {
     this.definitions = definitions
     this.onDuplicate = onDuplicate
     this.onError = onError
-    this.writing = writing
+    this.migrations = new Map(
+      definitions.map(one => [
+        one,
+        new Migration(background, writing, one, (index, ids) => this.onFailed(one, index, ids)),
+      ]),
+    )
     this.background = background
     this.repairs = new IndexRepairs(this.background)
   }
 
   /** All that is left has just failed, and would fail again. */
   get isStuck(): boolean {
-    return !this.working && this.core.clock.now() < this.restsUntilMs
+    return this.state.type === 'resting' && this.core.clock.now() < this.state.untilMs
   }
 
   /** Called after each call that has read the catalog. */
   notice(): void {
     const { newest } = this.catalogs
-    if (this.working || newest === undefined || newest === this.settled) return
-    if (this.core.clock.now() < this.restsUntilMs) return
-    if (this.nextTask(newest) === undefined) {
-      this.settled = newest
-      return
-    }
-    this.working = true
-    const over = (): void => {
-      this.working = false
-    }
-    this.work().then(over, error => {
-      over()
-      this.isPermanent(error)
-    })
+    const { state } = this
+    if (newest === undefined || state.type === 'working' || this.isStuck) return
+    if (state.type === 'idle' && state.settled === newest) return
+    if (this.nextTask(newest) === undefined) this.state = { type: 'idle', settled: newest }
+    else void inEmptyContext(() => this.work())
   }
 
   /** The declared unique indexes that this handle has yet to make `building`. */
@@ -155,10 +145,8 @@ export class IndexBuilder {
     if (this.started.has(collection)) return noIndexes
     const unstarted = definition.indexes.filter(declared => {
       if (!declared.unique || this.refused.has(declared)) return false
-      const index = indexIn(collection, declared)
-      return (
-        index === undefined || (index.state === 'failed' && !collection.isMigrating && !this.failed.has(index.number))
-      )
+      const state = indexStateIn(collection, declared)
+      return state === 'absent' || (state === 'failed' && !collection.isMigrating && this.isDue(collection, declared))
     })
     if (unstarted.length === 0) this.started.add(collection)
     return unstarted
@@ -204,88 +192,104 @@ export class IndexBuilder {
     }
   }
 
-  /**
-   * Whether the next attempt would fail, too. If so, it is put off, and the error reported once.
-   */
-  private isPermanent(error: unknown): boolean {
-    if (!isHarmonyError(error) || !isLasting(error)) return false
-    this.restsUntilMs = this.core.clock.now() + restMs
-    if (this.reported.has(error.message)) return true
+  private report(error: HarmonyError): void {
+    if (this.reported.has(error.message)) return
     this.reported.add(error.message)
     this.onError(error)
-    return true
   }
 
-  private nextTask({ catalog }: KnownCatalog, stuck: ReadonlySet<Stuck> = none): Task | Migration | undefined {
+  private onFailed({ name, indexes }: Definition, index: StoredIndex, [a, b]: readonly [Uint8Array, Uint8Array]): void {
+    this.attempts.set(index.number, 'failed')
+    const declared = indexes.find(one => isSameIndex(one, index))
+    this.onDuplicate({ collection: name, index: declared?.name ?? index.on.join(), ids: [idOf(a), idOf(b)] })
+  }
+
+  private isDue(collection: StoredCollection, declared: DeclaredIndex): boolean {
+    const index = indexIn(collection, declared)
+    const state = indexStateIn(collection, declared, index)
+    if (state === 'failed') return this.attempts.get(index!.number) !== 'failed'
+    return state === 'shared' ? !this.repairs.hasRepaired(index!) : state !== 'ready'
+  }
+
+  private nextTask({ catalog }: KnownCatalog, stuck?: ReadonlySet<Stuck>): Task | MigrationTask | undefined {
     for (const definition of this.definitions) {
-      if (stuck.has(definition)) continue
       const collection = collectionIn(catalog, definition.name)
       // Calls of these collections fail.
       if (collection === undefined || collection.version > definition.version) continue
-      if (collection.key !== definition.key) continue
-      if (collection.version < definition.version || collection.isMigrating) return { definition, collection }
-      definition.migrated?.clear()
-      for (const declared of definition.indexes) {
-        const index = indexIn(collection, declared)
-        const isDone =
-          index?.state === 'ready'
-            ? declared.empties === undefined || !this.repairs.isDue(collection, index)
-            : index?.state === 'failed' && this.failed.has(index.number)
-        if (!isDone && !stuck.has(declared)) return { definition, declared, collection, index }
-      }
+      if (collection.key !== definition.key || definition.lacksCode) continue
+      const isOlder = collection.version < definition.version
+      if (!isOlder && !collection.isMigrating) definition.migrated?.clear()
+      else if (!stuck?.has(definition)) return { definition, collection }
+      else if (isOlder || !isRewritten(collection)) continue
+      const declared = definition.indexes.find(one => !stuck?.has(one) && this.isDue(collection, one))
+      if (declared !== undefined) return { definition, declared, collection, index: indexIn(collection, declared) }
     }
     return undefined
   }
 
   private async work(): Promise<void> {
+    assert(this.state.type !== 'working', 'a builder does one task at a time')
+    this.state = { type: 'working' }
     const stuck = new Set<Stuck>()
-    const orSkip = (work: Promise<void>, what: Stuck): Promise<void> =>
-      work.catch(error => {
-        if (!this.isPermanent(error)) throw error
-        stuck.add(what)
-      })
-    await loadTextRules(...this.definitions)
-    for (;;) {
-      const known = await this.background.readCatalog()
-      const task = this.nextTask(known, stuck)
-      if (task === undefined) return
-      if (task.declared === undefined) {
-        await orSkip(this.migrate(known, task), task.definition)
-        continue
+    try {
+      await loadTextRules(...this.definitions)
+      for (;;) {
+        const known = await this.background.readCatalog()
+        const task = this.nextTask(known, stuck)
+        if (task === undefined) break
+        const running = task.declared === undefined ? this.migrate(known, task) : this.advance(known, task)
+        const outcome = await running.catch((error): Outcome => {
+          if (!isLasting(error)) throw error
+          this.report(error)
+          return 'stuck'
+        })
+        if (outcome === 'stuck') stuck.add(task.declared ?? task.definition)
       }
-      const { index } = task
-      if (index?.state === 'ready') await this.repairs.advance(known, task.collection, index)
-      else if (index?.state !== 'building') await orSkip(this.add(known, task), task.declared)
-      else if (this.mine.has(index.number) || (await this.isAbandoned(index))) await this.fill(task, index)
+    } catch {
+      // The database cannot be read or written now. The next call begins the work again.
     }
+    this.state = stuck.size === 0 ? { type: 'idle' } : { type: 'resting', untilMs: this.core.clock.now() + restMs }
   }
 
-  private async migrate(known: KnownCatalog, { definition, collection }: Migration): Promise<void> {
+  private async advance(known: KnownCatalog, task: Task): Promise<Outcome> {
+    const { definition, collection, index } = task
+    if (index?.state === 'ready') await this.repairs.advance(known, collection, index)
+    else if (index?.state !== 'building') await this.add(known, task)
+    else if (this.attempts.has(index.number) || (await isAbandoned(this.background, index))) {
+      this.adopt(index)
+      const end = await fill(this.background, collection, index)
+      if (end === 'postponed') return 'stuck'
+      if (end !== 'over') this.onFailed(definition, index, end)
+    }
+    return 'next'
+  }
+
+  private adopt({ number, state }: StoredIndex): void {
+    if (state === 'building' && !this.attempts.has(number)) this.attempts.set(number, 'building')
+  }
+
+  private async migrate(known: KnownCatalog, { definition, collection }: MigrationTask): Promise<Outcome> {
     const { background } = this
     const { name, version } = definition
     if (collection.version < version) {
       await background.writeCatalog(withNewerSchema(known.catalog, definition), known)
-      return
+      return 'next'
     }
-    await rewriteAll(background, this.writing, definition, collection, (index, ids) => {
-      this.failed.add(index.number)
-      const declared = definition.indexes.find(one => isSameIndex(one, index))
-      this.onDuplicate({
-        collection: name,
-        index: declared?.name ?? index.on.join(),
-        ids: [idOf(ids[0]), idOf(ids[1])],
-      })
-    })
+    const left = await this.migrations.get(definition)!.run(collection)
+    for (const { error } of left) this.report(error)
     const now = await background.readCatalog()
     const migrated = collectionIn(now.catalog, name)
-    if (migrated?.version !== version) return
-    const gone = [...unusedIn(migrated, definition), ...(migrated.totals ?? [])].filter(
-      ({ state }) => state === 'failed',
-    )
-    for (const index of gone) if (!(await background.clear(index, now))) return
-    if (!(await background.writeCatalog(withMigrated(now.catalog, name, gone), now))) return
-    // No peer builds an index during a migration.
-    for (const { number, state } of migrated.indexes) if (state === 'building') this.mine.add(number)
+    if (migrated?.version !== version) return 'next'
+    if (left.length === 0) {
+      const gone = [...unusedIn(migrated, definition), ...(migrated.totals ?? [])].filter(
+        ({ state }) => state === 'failed',
+      )
+      for (const index of gone) if (!(await background.clear(index, now))) return 'next'
+      if (!(await background.writeCatalog(withMigrated(now.catalog, name, gone), now))) return 'next'
+    }
+    // No peer builds an index during the pass.
+    for (const index of migrated.indexes) this.adopt(index)
+    return left.length === 0 ? 'next' : 'stuck'
   }
 
   private async add(
@@ -297,138 +301,16 @@ export class IndexBuilder {
     const catalog = index
       ? withState(known.catalog, index, 'building')
       : withIndex(known.catalog, collection.name, declared)
-    if (await background.writeCatalog(catalog, known)) this.mine.add(index?.number ?? known.catalog.next)
-  }
-
-  /** Whether the peer that has added the index makes no progress. */
-  private async isAbandoned({ number }: StoredIndex): Promise<boolean> {
-    const progress = async (): Promise<Timestamp> => {
-      const reader = new EntryReader(await this.core.getMany([prefixOf(number)], readDefaults))
-      reader.next()
-      return reader.timestamp()
-    }
-    const before = await progress()
-    await pause(this.core.clock, progressMs)
-    return before === (await progress())
-  }
-
-  private async fill(task: Task, index: StoredIndex): Promise<void> {
-    this.mine.add(index.number)
-    let size = documentsAtOnce
-    for (;;) {
-      this.background.begin()
-      const taken = await this.core.snapshot(readDefaults)
-      let step: Step
-      try {
-        step = await this.step(task, index, inState(readDefaults, taken.name), size)
-      } finally {
-        this.core.release(taken.name)
-      }
-      if (step.isOver) return
-      const isWritten = await this.background.write(step.ops, step.checks)
-      if (isWritten && step.duplicate !== undefined) {
-        this.failed.add(index.number)
-        this.onDuplicate(step.duplicate)
-      }
-      // Documents that change all the time must not hold it up for ever.
-      size = isWritten ? documentsAtOnce : Math.max(1, size >> 2)
-    }
-  }
-
-  /** Plans the entries of the next documents. */
-  private async step(
-    { definition, collection, declared }: Task,
-    index: StoredIndex,
-    options: CoreReadOptions,
-    size: number,
-  ): Promise<Step> {
-    const progressKey = prefixOf(index.number)
-    const head = new EntryReader(await this.core.getMany([catalogKey, progressKey], options))
-    head.next()
-    const known = this.catalogs.take(head)
-    const now = collectionIn(known.catalog, collection.name)
-    const isBuilding = now?.indexes.some(
-      one => one.number === index.number && one.state === 'building' && one.empties === index.empties,
-    )
-    if (now?.number !== collection.number || isBuilding !== true) return over
-    head.next()
-    const checks: WriteCheck[] = [
-      { key: catalogKey, at: known.at },
-      { key: progressKey, at: head.timestamp() },
-    ]
-    const prefix = prefixOf(collection.number)
-    const last = head.present ? head.bytes.slice(head.valueFrom, head.valueTo) : undefined
-    const from = last === undefined ? prefix : keySuccessor(concatBytes(prefix, last))
-    const range = { from, to: concatBytes(prefix, behindAll), reverse: false, keysOnly: false }
-    const page = await this.core.scan({ ...options, ...range, limit: size, continuation: undefined })
-    const wanted: { readonly key: Uint8Array; readonly id: Uint8Array }[] = []
-    const documents = new EntryReader(page.entries)
-    let lastId: Uint8Array | undefined
-    let isLast = page.done
-    while (documents.next()) {
-      if (wanted.length >= entriesAtOnce) {
-        isLast = false
-        break
-      }
-      const key = documents.key()
-      const document = storedFields(documents, collection.name)
-      const id = key.slice(prefix.length)
-      lastId = id
-      checks.push({ key, at: documents.timestamp() })
-      for (const entry of entryKeys(index, document, id)) wanted.push({ key: entry, id })
-    }
-    const ops: CoreOp[] = []
-    const present = new EntryReader(
-      await this.core.getMany(
-        wanted.map(({ key }) => key),
-        options,
-      ),
-    )
-    const added = new KeyMap<Uint8Array>()
-    for (const { key, id } of wanted) {
-      present.next()
-      const owner = present.present ? present.bytes.slice(present.valueFrom, present.valueTo) : added.get(key)
-      if (owner === undefined) {
-        added.set(key, id)
-        ops.push({ type: 'put', key, value: id })
-        checks.push({ key, at: timestamp(0) })
-      } else if (compareBytes(owner, id) !== 0) {
-        const catalog = withState(known.catalog, index, 'failed')
-        const other = new EntryReader(await this.core.getMany([concatBytes(prefix, owner)], options))
-        other.next()
-        return {
-          isOver: false,
-          ops: [{ type: 'put', key: catalogKey, value: encodeCatalog(catalog) }],
-          checks: [...checks, { key: concatBytes(prefix, owner), at: other.timestamp() }],
-          duplicate: { collection: definition.name, index: declared.name, ids: [idOf(owner), idOf(id)] },
-        }
-      }
-    }
-    if (isLast) {
-      const catalog = withState(known.catalog, index, 'ready')
-      ops.push({ type: 'put', key: catalogKey, value: encodeCatalog(catalog) })
-      if (last !== undefined) ops.push({ type: 'delete', key: progressKey })
-    } else ops.push({ type: 'put', key: progressKey, value: lastId! })
-    return { isOver: false, ops, checks, duplicate: undefined }
+    if (await background.writeCatalog(catalog, known))
+      this.attempts.set(index?.number ?? known.catalog.next, 'building')
   }
 }
 
-const isLasting = (error: unknown): boolean =>
-  isHarmonyError(error) && (permanent.includes(error.code) || isLevelRefusal(error))
+const isLasting = (error: unknown): boolean => isOfDocument(error) || (isHarmonyError(error) && isLevelRefusal(error))
 
 const idOf = (id: Uint8Array): unknown => {
   const parts = decodeKey(id)
   return parts.ok ? parts.value[0] : undefined
 }
 
-interface Step {
-  /** Another peer has finished the index. */
-  readonly isOver: boolean
-  readonly ops: readonly CoreOp[]
-  readonly checks: readonly WriteCheck[]
-  readonly duplicate: Duplicate | undefined
-}
-
-const none: ReadonlySet<Stuck> = new Set()
 const noIndexes: readonly DeclaredIndex[] = []
-const over: Step = { isOver: true, ops: [], checks: [], duplicate: undefined }

@@ -3,7 +3,8 @@
  * were missing. Earlier builds give it none, and they maintain every index in the catalog.
  *
  * K11 An earlier build never queries an index with such entries: it would leave them behind when it
- *     changes the documents. It does not recognize that index (`format/catalog.ts`), and builds a copy.
+ *     changes the documents. It does not recognize that index (`format/catalog.ts`), and builds a
+ *     copy.
  *
  * So an index of an earlier build is taken over and repaired once. A copy shows that such a build
  * still writes. Queries then check each entry against its document, and each `open` repairs again.
@@ -39,9 +40,8 @@ export class IndexRepairs {
     this.background = background
   }
 
-  /** @param index Compound, and `ready`. */
-  isDue(collection: StoredCollection, index: StoredIndex): boolean {
-    return index.empties !== 'kept' || (isShared(collection, index) && !this.repaired.has(index.number))
+  hasRepaired({ number }: StoredIndex): boolean {
+    return this.repaired.has(number)
   }
 
   /** Takes the next step. The caller reads the catalog again afterwards. */

@@ -9,6 +9,7 @@
  * A search with several spellings has a branch for each, which is a plan of its own. Their results
  * follow each other, so a place then begins with the number of its branch.
  */
+
 import { compareBytes, concatBytes, isInRange, keySuccessor } from '../../base/bytes.ts'
 import { keyText } from '../../base/key-map.ts'
 import { partitionPoint } from '../../base/search.ts'
@@ -16,7 +17,8 @@ import { optionsOf } from '../../core/option-names.ts'
 import { flag, invalid, limitOf, shown } from '../../core/options.ts'
 import { originOf } from '../../database/equal-results.ts'
 import type { StoredCollection, StoredIndex } from '../format/catalog.ts'
-import { indexIn, isShared } from '../format/catalog.ts'
+import { indexIn } from '../format/catalog.ts'
+import { indexStateIn } from '../format/index-state.ts'
 import { encodeId, entryKeys, type Fields, hasMissingColumn, idOfEntry, keyIn } from '../format/layout.ts'
 import { copyOf } from '../format/values.ts'
 import type { DeclaredIndex, Definition } from '../schema/definitions.ts'
@@ -71,6 +73,11 @@ export class QueryPlan {
   readonly collection: StoredCollection
   /** Undefined: the query runs over the ids. */
   readonly index: StoredIndex | undefined
+  /**
+   * What is read. Entries of a `shared index` may be outdated. Only the whole `collection` does not
+   * come in the order of the query.
+   */
+  readonly source: 'ids' | 'index' | 'shared index' | 'collection'
   /** The entries, or documents, that are left after `after`. No range is empty. */
   readonly ranges: readonly QueryRange[]
   /** Places are not keys, also if only one range is left. */
@@ -84,8 +91,6 @@ export class QueryPlan {
   readonly branches: readonly QueryPlan[] | undefined
   readonly includes: readonly Include[]
   readonly filter: ((document: unknown) => unknown) | undefined
-  /** Entries of the index may be outdated, so each is compared with its document. */
-  readonly verifies: boolean
   /** The ranges from their beginning. */
   private readonly whole: readonly QueryRange[]
   /** The place of `after`. */
@@ -101,7 +106,7 @@ export class QueryPlan {
     if (filter !== undefined && typeof filter !== 'function')
       throw invalid(`filter must be a function, not ${shown(filter)}`)
     const declared = query.index === undefined ? undefined : declaredIndex(definition, query.index)
-    const index = declared && storedIndex(definition, collection, declared)
+    const { index, source } = accessOf(definition, collection, declared)
     const most = definition.isOfGuest ? guestRangesMax : undefined
     const {
       ranges,
@@ -111,6 +116,7 @@ export class QueryPlan {
     } = branch ?? selectionOf(query, index?.number ?? collection.number, declared, most)
     this.collection = collection
     this.index = index
+    this.source = source
     this.whole = ranges
     this.terms = terms
     this.isMerged = ranges.length > 1 || branches !== undefined
@@ -119,7 +125,6 @@ export class QueryPlan {
     this.condition = query.where === undefined ? condition : allOf([condition, conditionOf(query.where)])
     this.includes = includesOf(definition, query.include)
     this.filter = filter as QueryPlan['filter']
-    this.verifies = index !== undefined && isShared(collection, index)
     if (branches !== undefined) {
       const planOf = (one: Selection, after?: unknown) =>
         new QueryPlan(definition, collection, { ...query, after }, one)
@@ -238,15 +243,38 @@ function documentOfLast(definition: Definition, after: unknown): Fields {
 /** Stands for an index that is not in the catalog yet. Its entries exist only in memory. */
 const virtualNumber = 0xffff
 
-function storedIndex(definition: Definition, collection: StoredCollection, declared: DeclaredIndex): StoredIndex {
-  const stored = indexIn(collection, declared) ?? { ...declared, number: virtualNumber, state: 'building' as const }
-  const isOutdated = collection.isMigrating || collection.version < definition.version
-  const isUnrepaired = declared.empties !== undefined && stored.empties !== declared.empties
-  const state = isOutdated || isUnrepaired ? 'building' : stored.state
-  if (state === 'ready') return stored
+/**
+ * K7  A query uses an index only if it is complete in the state that it reads. Until then, it reads
+ *     the whole collection.
+ */
+function accessOf(
+  definition: Definition,
+  collection: StoredCollection,
+  declared: DeclaredIndex | undefined,
+): Pick<QueryPlan, 'index' | 'source'> {
+  if (declared === undefined) return { index: undefined, source: 'ids' }
+  const stored = indexIn(collection, declared)
+  const state = hasOwnValues(definition, collection) ? 'stale' : indexStateIn(collection, declared, stored)
+  if (state === 'ready') return { index: stored, source: 'index' }
+  if (state === 'shared') return { index: stored, source: 'shared index' }
+  const empties = declared.empties ?? stored?.empties
   // Several documents may still have the same values in a unique one, and each needs its own place.
-  return { ...stored, ...(isUnrepaired ? { empties: 'kept' as const } : {}), state, unique: false }
+  const index = {
+    ...declared,
+    number: stored?.number ?? virtualNumber,
+    state: 'building',
+    empties,
+    unique: false,
+  } as const
+  return { index, source: 'collection' }
 }
+
+/**
+ * Whether this code may read other values than the indexes have, although the catalog says nothing
+ * of it. It may be newer, or its `migrate` may be corrected. A guest relies on its host for that.
+ */
+const hasOwnValues = ({ version, migrated, isOfGuest, lacksCode }: Definition, collection: StoredCollection): boolean =>
+  collection.version < version || (collection.isMigrating && !isOfGuest && !lacksCode && !migrated?.hasPassed)
 
 /** For a collection that does not exist: only what the query selects matters, not the numbers. */
 export const planWithoutCatalog = (definition: Definition, query: GivenQuery | undefined): QueryPlan =>

@@ -37,6 +37,8 @@ export interface Definition {
    * it would store their bounds, which the app may have changed since (SUM5).
    */
   readonly readTotals?: readonly DeclaredTotal[]
+  /** It is made from the catalog. That its `migrate` fails says nothing about a document. */
+  readonly lacksCode?: boolean
   /** Ends the error for an index, a reference or a total that this definition lacks. */
   readonly advice?: string
 }

@@ -38,6 +38,7 @@ interface Kept {
   /** By the checksum of the stored bytes. */
   readonly documents: Map<number, Remembered>
   bytes: number
+  hasPassed?: true
 }
 
 export class MigrationMemory {
@@ -51,8 +52,7 @@ export class MigrationMemory {
 
   /** @param stored The decoded `bytes`. */
   async recall(bytes: StoredBytes, stored: Fields, migrate: () => Promise<Fields>): Promise<Fields> {
-    const kept = this.all.get(this.name) ?? { documents: new Map<number, Remembered>(), bytes: 0 }
-    this.all.set(this.name, kept)
+    const kept = this.kept()
     const [sum, size] = [sumOf(bytes), sizeOf(bytes)]
     const known = kept.documents.get(sum)
     const result = known !== undefined && isSame(known.stored, stored) ? known.result : migrate()
@@ -76,6 +76,21 @@ export class MigrationMemory {
 
   clear(): void {
     this.all.delete(this.name)
+  }
+
+  /** Whether this code has tried to rewrite each document, and has left no index outdated. */
+  get hasPassed(): boolean {
+    return this.all.get(this.name)?.hasPassed === true
+  }
+
+  notePass(): void {
+    this.kept().hasPassed = true
+  }
+
+  private kept(): Kept {
+    const kept = this.all.get(this.name) ?? { documents: new Map<number, Remembered>(), bytes: 0 }
+    this.all.set(this.name, kept)
+    return kept
   }
 }
 

@@ -4,6 +4,7 @@
  * SUM6  A read uses the stored sum only if the total is complete in the state that it reads. Until
  *       then, and in states from before the total, it sums the documents.
  */
+
 import { equalBytes } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { EntryReader, lastKey } from '../../core/entries.ts'
@@ -13,8 +14,9 @@ import { pageEntries } from '../../database/scan.ts'
 import { decodeInteger, type Integer } from '../../shard/additions/addition.ts'
 import { collectionIn, isComplete, type StoredCollection, totalIn } from '../format/catalog.ts'
 import { catalogKey, rowsOf } from '../format/layout.ts'
-import { documentOf, type StoredBytes } from '../format/stored-document.ts'
-import type { State } from '../query/read.ts'
+import type { StoredBytes } from '../format/stored-document.ts'
+import { documentOf, orStored } from '../inference/migrated-document.ts'
+import type { State } from '../query/state.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { issueOf } from '../schema/validation.ts'
 import type { DeclaredTotal } from './declared.ts'
@@ -90,8 +92,11 @@ async function summed({ source, options, lock }: State, asked: Asked, collection
     for (;;) {
       const { entries, snapshot, done } = await source.pageOf({ ...range, continuation }, lock)
       for (const row = new EntryReader(entries); row.next(); ) {
-        const { sums, amount } = shareOf(placed, await documentOf(row, definition))
-        if (sums.some(key => equalBytes(key, wanted))) value = plus(value, amount)
+        const { document, failure } = await orStored(documentOf(row, definition), row, definition.name)
+        const { sums, amount } = shareOf(placed, document)
+        const isIn = sums.some(key => equalBytes(key, wanted))
+        if (failure !== undefined && (isIn || definition.lacksCode)) throw failure
+        if (isIn) value = plus(value, amount)
       }
       if (done) return value
       continuation = { snapshot, after: lastKey(entries) }

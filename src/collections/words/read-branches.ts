@@ -1,9 +1,9 @@
 /** Passes over the branches of a search that have no entries, as most spellings have none. */
 import { compareBytes } from '../../base/bytes.ts'
 import { lastKey } from '../../core/entries.ts'
+import type { EntrySource } from '../query/entries.ts'
 import type { QueryPlan } from '../query/plan.ts'
 import { spanOf } from '../query/ranges.ts'
-import type { EntrySource } from '../query/read-entries.ts'
 
 /** In their order. A caller that has enough with the first one causes no read here. */
 export async function* branchesIn(

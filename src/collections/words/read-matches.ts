@@ -1,10 +1,12 @@
 /** Reads the documents of a query whose `match` has several terms, from one state. */
+
 import { concatBytes, equalBytes } from '../../base/bytes.ts'
 import { EntryReader } from '../../core/entries.ts'
-import { type Fields, prefixOf } from '../format/layout.ts'
+import { prefixOf } from '../format/layout.ts'
+import type { EntrySource } from '../query/entries.ts'
+import type { Filter, Match } from '../query/filter.ts'
 import type { QueryPlan } from '../query/plan.ts'
 import type { QueryRange } from '../query/ranges.ts'
-import type { EntrySource } from '../query/read-entries.ts'
 import { askedTermsMax, type Found, searched } from './search.ts'
 import { rangeOfTerm } from './terms.ts'
 
@@ -16,8 +18,8 @@ export async function* matchesIn(
   { source, options }: EntrySource,
   plan: QueryPlan,
   wanted: number,
-  decode: (entry: EntryReader) => Fields | Promise<Fields>,
-): AsyncGenerator<Fields, undefined, undefined> {
+  filter: Filter,
+): AsyncGenerator<Match, undefined, undefined> {
   const { reverse, terms, ranges, isMerged } = plan
   const prefix = prefixOf(plan.collection.number)
   const searchIn = (lead: QueryRange) => {
@@ -36,10 +38,9 @@ export async function* matchesIn(
         const keys = ids.map(id => concatBytes(prefix, id))
         const reader = new EntryReader(await source.entriesOf(keys, options, undefined))
         const found: (Found | undefined)[] = []
-        for (const id of ids) {
-          const document = reader.next() && reader.present ? await decode(reader) : undefined
-          const place = document && plan.place(document, id)
-          found.push(place && { document, place: isMerged ? concatBytes(head, place) : place })
+        while (reader.next()) {
+          const match = reader.present ? await filter.placed(reader) : undefined
+          found.push(match && { match, place: isMerged ? concatBytes(head, match.place!) : match.place! })
         }
         return found
       },
@@ -62,7 +63,7 @@ export async function* matchesIn(
     if (first === undefined) return undefined
     const { search, place } = first
     // A document with a list has the same place in several ranges.
-    if (last === undefined || !equalBytes(last, place)) yield search.next!.document
+    if (last === undefined || !equalBytes(last, place)) yield search.next!.match
     last = place
     search.next = (await search.results.next()).value
   }

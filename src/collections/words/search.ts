@@ -10,10 +10,12 @@
  * - A term that begins few words offers their next ids. The entries of one word are in the order of
  *   their ids, so these cover a stretch within the present word of the lead term.
  */
+
 import { compareBytes, concatBytes, isInRange, keySuccessor } from '../../base/bytes.ts'
 import { keyText } from '../../base/key-map.ts'
 import { EntryReader, type PackedEntries } from '../../core/entries.ts'
-import { behindAll, type Fields } from '../format/layout.ts'
+import { behindAll } from '../format/layout.ts'
+import type { Match } from '../query/filter.ts'
 
 /** from ≤ key < to */
 interface Range {
@@ -22,7 +24,7 @@ interface Range {
 }
 
 export interface Found {
-  readonly document: Fields
+  readonly match: Match
   /** The entry at which the query returns it. */
   readonly place: Uint8Array
 }

@@ -3,6 +3,7 @@
  *
  * K17 Many documents are stored as single calls in one transaction would store them, or not at all.
  */
+
 import { detailsOf } from '../../base/error-details.ts'
 import { isHarmonyError } from '../../base/errors.ts'
 import { KeyMap } from '../../base/key-map.ts'
@@ -13,7 +14,7 @@ import { versionOf } from '../../shard/versioned.ts'
 import { collectionIn, type StoredIndex } from '../format/catalog.ts'
 import { type KnownCatalog, readWithCatalog } from '../format/known-catalog.ts'
 import { type Fields, keyIn } from '../format/layout.ts'
-import { documentOf } from '../format/stored-document.ts'
+import { documentOf } from '../inference/migrated-document.ts'
 import type { Definition } from '../schema/definitions.ts'
 import type { Soon } from '../schema/validation.ts'
 import { assertCountable } from '../totals/shares.ts'

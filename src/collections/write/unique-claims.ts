@@ -6,6 +6,7 @@
  *
  * Older code cannot write any more, so outdated documents only get fewer. They are read once.
  */
+
 import { equalBytes } from '../../base/bytes.ts'
 import { isHarmonyError } from '../../base/errors.ts'
 import { KeyMap } from '../../base/key-map.ts'
@@ -14,7 +15,8 @@ import type { Data } from '../../core/ports.ts'
 import { collectionIn, type StoredCollection, type StoredIndex } from '../format/catalog.ts'
 import type { KnownCatalog } from '../format/known-catalog.ts'
 import { entryKeys, type Fields, keyIn, prefixBytes, rowsOf } from '../format/layout.ts'
-import { documentOf, isOutdated } from '../format/stored-document.ts'
+import { isOutdated } from '../format/stored-document.ts'
+import { documentOf } from '../inference/migrated-document.ts'
 import { pagesOf } from '../maintenance/background.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { notUnique, type Planned, type Seen, takenIn } from './change.ts'

@@ -6,6 +6,7 @@
  * Several edits of one document go out as one write. It stores the last result, under the
  * conditions of all of them, so each edit succeeds or fails as it would alone.
  */
+
 import { concatBytes, equalBytes } from '../../base/bytes.ts'
 import { KeyMap, keyText } from '../../base/key-map.ts'
 import { importRow, underImport } from '../../core/backup-rows.ts'
@@ -17,7 +18,8 @@ import { versionOf } from '../../shard/versioned.ts'
 import { collectionIn, emptyCatalog } from '../format/catalog.ts'
 import { type CatalogMemory, type KnownCatalog, readWithCatalog } from '../format/known-catalog.ts'
 import { type Fields, keyIn } from '../format/layout.ts'
-import { documentOf, isOutdated, storedFields } from '../format/stored-document.ts'
+import { isOutdated, storedFields } from '../format/stored-document.ts'
+import { documentOf } from '../inference/migrated-document.ts'
 import type { Definition } from '../schema/definitions.ts'
 import type { Soon } from '../schema/validation.ts'
 import type { TotalsWriter } from '../totals/plan.ts'

@@ -2,12 +2,14 @@
  * The drafts of `db.draft` on a host. Each becomes the write that its guest would send now with
  * `db.collections`. So the same rights, rules and limits decide about it.
  */
+
 import { concatBytes } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { timestamp } from '../../base/ids.ts'
 import { draftedEdit, needsBase } from '../../collections/drafted/edit.ts'
-import { documentOf, encodeDocument, schemaVersionOf } from '../../collections/format/stored-document.ts'
+import { encodeDocument, schemaVersionOf } from '../../collections/format/stored-document.ts'
 import { fieldOf } from '../../collections/format/values.ts'
+import { documentOf } from '../../collections/inference/migrated-document.ts'
 import { readDefaults } from '../../core/options.ts'
 import { onlyOf } from '../../core/own-row.ts'
 import type { CoreOp } from '../../core/ports.ts'

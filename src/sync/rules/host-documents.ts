@@ -13,7 +13,6 @@ import {
   decodeCatalog,
   emptyCatalog,
   encodeForGuests,
-  indexIn,
   indexKeyOf,
   isComplete,
   levelOf,
@@ -23,6 +22,7 @@ import {
   totalIn,
   withCollection,
 } from '../../collections/format/catalog.ts'
+import { indexStateIn } from '../../collections/format/index-state.ts'
 import { CatalogMemory, type KnownCatalog } from '../../collections/format/known-catalog.ts'
 import { catalogKey, prefixOf } from '../../collections/format/layout.ts'
 import { type DeclaredIndex, type Definition, definitionsOf } from '../../collections/schema/definitions.ts'
@@ -179,11 +179,11 @@ const numbersOf = ({ collections }: Catalog): readonly (readonly [number, string
     ...indexes.map(index => [index.number, JSON.stringify([name, indexKeyOf(index)])] as const),
   ])
 
-/** Whether queries can use the index later, and not yet. */
-export function isPending(collection: StoredCollection, index: DeclaredIndex): boolean {
-  const { state, empties } = indexIn(collection, index) ?? {}
-  return collection.isMigrating || (state === 'ready' ? empties !== index.empties : state !== 'failed')
-}
+/**
+ * Whether queries can use the index later, and not yet. Guests of 0.4 await the whole migration.
+ */
+export const isPending = (collection: StoredCollection, index: DeclaredIndex): boolean =>
+  collection.isMigrating || ['absent', 'building', 'stale'].includes(indexStateIn(collection, index))
 
 /**
  * The catalog as guests see it: the collections of the rules. They get no indexes for references,

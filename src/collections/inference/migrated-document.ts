@@ -1,0 +1,67 @@
+/** A document of an older schema version is migrated when it is read, until it is rewritten. */
+import { copyBytes, equalBytes } from '../../base/bytes.ts'
+import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
+import { shown } from '../../core/options.ts'
+import { noteCollection } from '../../database/equal-results.ts'
+import { encodeId, type Fields } from '../format/layout.ts'
+import { isOutdated, type StoredBytes, schemaVersionOf, storedFields } from '../format/stored-document.ts'
+import { copyOf } from '../format/values.ts'
+import type { Definition } from '../schema/definitions.ts'
+import { carriedOut, invalidDocument } from '../schema/validation.ts'
+import { upgraded } from './revision.ts'
+
+/**
+ * Decodes a document as the app knows it. Returns a promise only if it has to be migrated.
+ * @throws CORRUPT, and VALIDATION if it cannot be migrated.
+ */
+export function documentOf(stored: StoredBytes, definition: Definition): Fields | Promise<Fields> {
+  const fields = storedFields(stored, definition.name)
+  if (definition.recent?.isStarted && schemaVersionOf(stored) <= definition.version)
+    definition.recent.remember(definition.name, fields[definition.key], () =>
+      copyBytes(stored.bytes, stored.valueFrom, stored.valueTo),
+    )
+  const edited = definition.recent?.isStarted ? definition.edited : undefined
+  if (!isOutdated(stored, definition)) return noteCollection(fields, edited)
+  const from = schemaVersionOf(stored)
+  const migrate = (): Promise<Fields> => migrated(fields, from, definition)
+  const found = definition.migrated?.recall(stored, fields, migrate) ?? migrate()
+  if (edited === undefined) return found
+  return found instanceof Promise ? found.then(one => noteCollection(one, edited)) : noteCollection(found, edited)
+}
+
+/** The message names the document, because there may be millions. */
+export async function migrated(fields: Fields, from: number, definition: Definition): Promise<Fields> {
+  const { name, key, migrate } = definition
+  try {
+    const given = migrate === undefined ? fields : await migrate(copyOf(fields), from)
+    const document = await carriedOut(upgraded(definition, fields, given))
+    // It stays where it is, so under another id no read would find it.
+    if (equalBytes(encodeId(document[key], key), encodeId(fields[key], key))) return document
+    throw invalidDocument(name, [{ message: 'a migration cannot change the id', path: [key] }])
+  } catch (cause) {
+    const { issues } = isHarmonyError(cause) ? cause : { issues: undefined }
+    const message = `the document of "${name}" with the id ${shown(fields[key])} cannot be migrated from version ${from}: ${messageOf(cause)}`
+    throw new HarmonyError('VALIDATION', message, { issues, cause })
+  }
+}
+
+export interface ReadDocument {
+  /** With a `failure`, its fields as they are stored. They say which queries select it. */
+  readonly document: Fields
+  /** Why it cannot be migrated. */
+  readonly failure?: HarmonyError | undefined
+}
+
+/** @param reading What `documentOf` has returned for `stored`, which must stay where it is. */
+export async function orStored(
+  reading: Fields | Promise<Fields>,
+  stored: StoredBytes,
+  name: string,
+): Promise<ReadDocument> {
+  try {
+    return { document: await reading }
+  } catch (failure) {
+    if (!isHarmonyError(failure, 'VALIDATION')) throw failure
+    return { document: storedFields(stored, name), failure }
+  }
+}

@@ -1,0 +1,105 @@
+/**
+ * Decodes the batches of a source, and passes on the documents that the query selects, each once.
+ *
+ * K19 A document that cannot be migrated is selected by its stored fields, as in an index. It fails
+ *     only the queries that would hand it to the app.
+ */
+
+import { equalBytes } from '../../base/bytes.ts'
+import { keyText } from '../../base/key-map.ts'
+import type { EntryReader } from '../../core/entries.ts'
+import { isRewritten } from '../format/index-state.ts'
+import type { Fields } from '../format/layout.ts'
+import { storedFields } from '../format/stored-document.ts'
+import { documentOf, orStored, type ReadDocument } from '../inference/migrated-document.ts'
+import type { Definition } from '../schema/definitions.ts'
+import type { Soon } from '../schema/validation.ts'
+import type { QueryPlan } from './plan.ts'
+import { type Batch, idAt } from './source.ts'
+import type { Decode } from './state.ts'
+
+export interface Match extends ReadDocument {
+  /** Undefined if the source has the order, and no comparison needed it. */
+  readonly place: Uint8Array | undefined
+}
+
+/**
+ * Returns whether the caller wants more. Stages are no generators, whose promises for each document
+ * would cost as much as decoding it.
+ */
+export type Visit = (match: Match) => boolean
+
+/** @throws VALIDATION if it cannot be migrated. */
+export function documentIn({ document, failure }: Match): Fields {
+  if (failure !== undefined) throw failure
+  return document
+}
+
+export const asStored = (row: EntryReader, { name }: Definition): Fields => storedFields(row, name)
+
+export class Filter {
+  /** How many entries have led to no document. */
+  absent = 0
+  private readonly definition: Definition
+  private readonly plan: QueryPlan
+  private readonly decode: Decode
+  /** Documents that may come again, in the one batch of a first request. */
+  private seen: Set<string> | undefined
+
+  constructor(definition: Definition, plan: QueryPlan, decode: Decode | undefined) {
+    const { source, collection, terms } = plan
+    this.definition = definition
+    this.plan = plan
+    // A page of an index is the hot path, and spares the copy that `documentOf` makes for drafts.
+    this.decode = decode ?? (source === 'index' && terms.length < 2 && !collection.isMigrating ? asStored : documentOf)
+  }
+
+  /** Returns whether the caller wants more. Only a migration makes that a promise. */
+  take(batch: Batch, visit: Visit, from = 0): Soon<boolean> {
+    const { rows, entries } = batch
+    for (let i = from; rows.next(); i++) {
+      if (!rows.present) {
+        this.absent++
+        continue
+      }
+      const match = this.matchAt(rows, entries?.[i]?.place)
+      if (match instanceof Promise)
+        return match.then(one => (one === undefined || visit(one)) && this.take(batch, visit, i + 1))
+      if (match !== undefined && !visit(match)) return false
+    }
+    return true
+  }
+
+  /** For a row that comes in no order. Its match has a place. */
+  async placed(row: EntryReader): Promise<Match | undefined> {
+    return this.withPlace(await this.migrated(this.decode(row, this.definition), row), row)
+  }
+
+  private matchAt(row: EntryReader, entry: Uint8Array | undefined): Soon<Match | undefined> {
+    const { plan } = this
+    const document = this.decode(row, this.definition)
+    if (document instanceof Promise) return this.migrated(document, row).then(read => this.withPlace(read, row, entry))
+    if (plan.source === 'collection' || plan.source === 'shared index') return this.withPlace({ document }, row, entry)
+    if (plan.branches === undefined && !plan.hasSeveral(document))
+      return plan.accepts(document) ? { document, failure: undefined, place: undefined } : undefined
+    return entry !== undefined || this.isNew(row) ? this.withPlace({ document }, row, entry) : undefined
+  }
+
+  /** @param entry The document counts only if this is its first place. */
+  private withPlace({ document, failure }: ReadDocument, row: EntryReader, entry?: Uint8Array): Match | undefined {
+    const place = this.plan.place(document, idAt(row))
+    return place !== undefined && (entry === undefined || equalBytes(place, entry))
+      ? { document, failure, place }
+      : undefined
+  }
+
+  private isNew(row: EntryReader): boolean {
+    this.seen ??= new Set()
+    return this.seen.size < this.seen.add(keyText(idAt(row))).size
+  }
+
+  private async migrated(reading: Soon<Fields>, row: EntryReader): Promise<ReadDocument> {
+    const { name, lacksCode } = this.definition
+    return lacksCode && !isRewritten(this.plan.collection) ? { document: await reading } : orStored(reading, row, name)
+  }
+}
