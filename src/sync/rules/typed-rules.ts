@@ -41,7 +41,7 @@ type Literals<T> = Unknown<keyof T, never> & keyof T & string
 
 type Unless<Mistake, Right> = [Mistake] extends [never] ? Right : Mistake
 
-/** Rules without any names of a kind may be the base of others, so they can use all names. */
+/** Rules without collections may be the base of others, so they can use all names. */
 type NamesIn<T> = [keyof T] extends [never] ? string : keyof T
 
 type WrongCollection<Name, C> = `the rules have no collection '${Unknown<Name, NamesIn<C>>}'`
@@ -147,20 +147,35 @@ type Tolerated<Given, Declared> = [Given | Declared, Extract<Declared, readonly 
     ? Given
     : Extract<Given, Declared>
 
-type Scheduled<Declared, A> = undefined extends Declared
-  ? [args?: A, options?: ScheduleOptions]
-  : [args: A, options?: ScheduleOptions]
 type ArgumentOf<T, Name> = Name extends keyof T ? T[Name] : unknown
+
+/**
+ * What `schedule` takes after the name. In generic code the compiler cannot decide a condition, and
+ * would accept nothing for it. As an index, such a condition counts as `string`.
+ */
+type Scheduled<Declared, A> = {
+  readonly required: [args: A, options?: ScheduleOptions]
+  readonly optional: [args?: A, options?: ScheduleOptions]
+  readonly [unchecked: string]: [args?: unknown, options?: ScheduleOptions]
+}[unknown extends Declared ? string : undefined extends Declared ? 'optional' : 'required']
+
+/** Always `never`. The compiler infers `Given` from here, since it does not look into an index. */
+type Inferring<Given> = [Given] extends [unknown] ? never : [args: Given, options?: ScheduleOptions]
 
 /**
  * The transaction of a function in the rules.
  * @typeParam T The type of the argument of each job and action, by name.
  */
 export interface RuleTransaction<C = NoNames, T = NoNames> extends Omit<Transaction<C>, 'schedule'> {
-  /** Sets a timer for this job or action, if the transaction commits. Returns the timer's id. */
+  /**
+   * Sets a timer for this job or action, if the transaction commits. Returns the timer's id. It
+   * takes any name, because a job may come from a spread object or belong to another peer.
+   */
   schedule<Name extends string, Given = unknown>(
-    name: Unless<`the rules have no job or action '${Unknown<Name, NamesIn<T>>}'`, Name>,
-    ...rest: Scheduled<ArgumentOf<T, Name>, ArgumentOf<T, Name> | Tolerated<Given, ArgumentOf<T, Name>>>
+    name: Name,
+    ...rest:
+      | Scheduled<ArgumentOf<T, Name>, ArgumentOf<T, Name> | Tolerated<Given, ArgumentOf<T, Name>>>
+      | Inferring<Given>
   ): string
 }
 
@@ -173,9 +188,16 @@ type ParameterOf<Code, Name, At extends number> = [Name] extends [keyof Code]
     : unknown
   : unknown
 
-/** The `& unknown` makes editors and declarations show the result. */
+/**
+ * Jobs whose names are only known as `string` may differ in their arguments. The `& unknown` makes
+ * editors and declarations show the result.
+ */
 type TimersOf<JobName extends string, Jobs, ActionName extends string, Actions> = {
-  [Name in JobName | ActionName]: Name extends JobName ? ParameterOf<Jobs, Name, 1> : ParameterOf<Actions, Name, 0>
+  [Name in JobName | ActionName]: string extends Name
+    ? unknown
+    : Name extends JobName
+      ? ParameterOf<Jobs, Name, 1>
+      : ParameterOf<Actions, Name, 0>
 } & unknown
 
 /** Infers those functions of an object whose types do not depend on the inference. */

@@ -175,3 +175,34 @@ export const generic = <Of extends CollectionDefinitions>(of: Of & Referring<Of>
   })
 export const forOne = <Name extends keyof C>(one: Name): Rules =>
   defineRules({ ...base, write: { a: { collection: one, allow } } })
+
+declare const shared: Readonly<Record<string, Job<string, C>>>
+const jobs = { job, count: (_: Transaction<C>, count: number) => count }
+defineRules({ ...base, jobs, setUp: tx => tx.schedule('ofAnotherPeer', 1, { afterMs: 1 }) })
+defineRules({ ...base, jobs, setUp: tx => tx.schedule(flag ? 'count' : 'ofAnotherPeer', 1) })
+defineRules({ ...base, jobs: { ...shared, job }, setUp: tx => tx.schedule('ofShared', 'a') })
+defineRules({ ...plain, jobs: { own: tx => tx.schedule('ofPlain') } })
+defineRules({ ...base, actions: { mail: (_, { db }) => db.transaction(tx => tx.schedule('ofAnotherPeer')) } })
+defineRules({ ...base, jobs, calls: { a: (tx, given: [string, unknown]) => tx.schedule(...given) } })
+defineRules({ ...base, jobs, calls: { a: (tx, given: Parameters<Transaction['schedule']>) => tx.schedule(...given) } })
+defineRules({ ...base, jobs, calls: { a: (tx, given: ['count', number]) => tx.schedule(...given) } })
+export const anyName = <Name extends string>(one: Name): Rules =>
+  defineRules({ ...base, jobs, setUp: tx => [tx.schedule(one), tx.schedule(`${one} again`, 1, { id: one })] })
+export const withoutJobs = <Name extends string>(one: Name): Rules =>
+  defineRules({ ...base, setUp: tx => tx.schedule(one, 1) })
+export const ownName = <Name extends keyof typeof jobs>(one: Name, args: Parameters<(typeof jobs)[Name]>[1]): Rules =>
+  defineRules({ ...base, jobs, calls: { a: tx => tx.schedule(one, args) } })
+export const computedName = <Name extends string>(one: Name): Rules =>
+  defineRules({ ...base, jobs: { [one]: jobs.count }, setUp: tx => tx.schedule(one, 1) })
+export const byNames = <Name extends string>(given: Record<Name, Job<number, C>>, first: Name): Rules =>
+  defineRules({ ...base, jobs: given, setUp: tx => tx.schedule(first, 1), calls: { inTransaction } })
+export const givenJobs = <Given extends typeof shared>(given: Given, first: keyof Given & string): Rules =>
+  defineRules({ ...base, jobs: given, setUp: tx => tx.schedule(first, 'a') })
+export const moreJobs = <More extends typeof shared>(more: More): Rules =>
+  defineRules({ ...base, jobs: { ...more, ...jobs }, setUp: tx => [tx.schedule('count', 1), inTransaction(tx)] })
+export const besideInline = <More extends typeof shared>(more: More): Rules =>
+  defineRules({ ...base, jobs: { ...more, again: tx => tx.schedule('again') } })
+export const moreActions = <More extends Record<string, typeof action>>(more: More): Rules =>
+  defineRules({ ...base, jobs, actions: { ...more, action }, calls: { a: tx => tx.schedule('action', 'a') } })
+export const anyArgument = <A>(one: Job<A, C>, args: A): Rules =>
+  defineRules({ ...base, jobs: { one }, setUp: tx => tx.schedule('one', args) })

@@ -1,5 +1,5 @@
 /** Rules without casts. A comment has a part of the message for the mistake in the next line. */
-import { defineRules, type Transaction, testRules } from 'harmonydb'
+import { defineRules, type RuleTransaction, type Transaction, testRules } from 'harmonydb'
 import { testHost } from 'harmonydb/host'
 import { z } from 'zod'
 import { base } from './schema.ts'
@@ -81,17 +81,17 @@ defineRules({
   presence: async (who, read) => (await read.collections.tasks.count({ index: 'byOwnr', eq: [who.id] })) > 0,
   jobs: {
     remind,
-    // the rules have no job or action 'expir'
-    expire: (tx, { id }: { id: string }) => tx.schedule('expir', { id }),
+    // 'number' is not assignable to type 'string'
+    expire: (tx, { id }: { id: string }) => tx.schedule('remind', { id: id.length }),
     // Property 'task' does not exist
     clean: tx => tx.collections.task,
   },
   actions: {
-    // the rules have no job or action 'remnd'
-    mail: (_to: string, { db }) => db.transaction(tx => tx.schedule('remnd')),
+    // Expected 2-3 arguments
+    mail: (_to: string, { db }) => db.transaction(tx => tx.schedule('remind')),
   },
-  // the rules have no job or action 'clear'
-  setUp: tx => tx.schedule('clear'),
+  // Expected 2-3 arguments
+  setUp: tx => tx.schedule('expire'),
   calls: {
     // 'number' is not assignable to type 'string'
     inline: { args: z.number(), run: (tx, id) => tx.schedule('expire', { id }) },
@@ -103,7 +103,11 @@ defineRules({
     misspelled: tx => tx.schedule('remind', { ib: 'a' }),
   },
 })
-// the rules have no job or action 'clear'
-defineRules({ ...base, calls: { a: tx => tx.schedule('clear') }, jobs: { clean: tx => tx.delete('a') } })
+function later(tx: RuleTransaction<typeof base.collections, { remind: { id: string } }>) {
+  // 'number' is not assignable to type 'string'
+  tx.schedule('remind', { id: 1 })
+}
+defineRules({ ...base, jobs: { remind, other: remind }, calls: { later, a: tx => later(tx) } })
+defineRules({ ...base, jobs: { remind }, setUp: tx => tx.schedule<'remind'>('remind', { id: 'a' }) })
 // 'number' is not assignable to type 'string'
 defineRules({ ...base, calls: { a: tx => tx.schedule('remind', { id: 1 }) }, jobs: { remind, b: tx => tx.nowMs } })
