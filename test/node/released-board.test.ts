@@ -105,8 +105,10 @@ describe.each(releasesWith('board'))('the stores of release %s', release => {
     ['that was killed', 'running', {}],
     ['that is restored from its bucket', 'empty', { restore: true }],
   ])('a host %s', (_, name, options) => {
+    const bucket = () => site.bucket((name === 'running' && stored.buckets.running) || stored.buckets.host)
+
     test('has its rooms, wakes one for its timer, and continues the backup', async () => {
-      const { backup } = await site.bucket(stored.buckets.host)
+      const { backup } = await bucket()
       const ran = new Set<string>()
       const log: typeof timerCode.jobs.log = (tx, line) => {
         ran.add(line.list)
@@ -126,7 +128,7 @@ describe.each(releasesWith('board'))('the stores of release %s', release => {
 
     test('takes waiting drafts once, and remembers results and blocked users', async () => {
       const listener = await site.listen(storedPorts.node)
-      const { backup } = await site.bucket(stored.buckets.host)
+      const { backup } = await bucket()
       await site.host(current, name, { backup, ...options }, listener)
       const devices = await Promise.all(users.map(user => site.user(current, user, listener)))
       for (const [at, db] of devices.entries()) expect(await sentDifferences(db, users[at]!)).toEqual([])

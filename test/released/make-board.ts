@@ -22,8 +22,8 @@ import { type Files, filesIn } from './fixture.ts'
 
 export interface StoredBoard {
   readonly files: Files
-  /** By the name of their host. */
-  readonly buckets: Readonly<Record<'host' | 'rekeyed' | 'rekeyedIdle', Files>>
+  /** By the name of their host. Release 0.3 has none for `running`. */
+  readonly buckets: Readonly<Record<'host' | 'rekeyed' | 'rekeyedIdle', Files> & { running?: Files }>
   readonly link: string
   /** Of `host`. */
   readonly rooms: readonly RoomInfo[]
@@ -44,10 +44,11 @@ export async function makeBoard(build: Release, folder: string): Promise<StoredB
   const closing = <T>(making: Promise<T>): Promise<T> => making.finally(() => site.close())
   await closing(makeAlone(build, site))
   const link = await closing(makeLinked(build, site))
-  const { bucket, ...facts } = await closing(makeHost(build, site))
+  const { bucket, running, ...facts } = await closing(makeHost(build, site))
   await closing(makeCell(build, site))
   const buckets = {
     host: bucket,
+    running,
     rekeyed: await closing(changeKey(build, site, 'rekeyed', ['home'])),
     rekeyedIdle: await closing(changeKey(build, site, 'rekeyedIdle', ['home', 'idle'])),
   }
@@ -111,9 +112,11 @@ async function makeHost(build: Release, site: Site) {
   await untilSaved(host)
   const rooms = await host.rooms.list()
   cpSync(join(site.folder, 'host'), join(site.folder, 'running'), { recursive: true })
+  // Closing uploads more, and a host whose directory is behind its bucket is fenced.
+  const running = Object.fromEntries(objects)
   await host.close()
   for (const [at, db] of devices.entries()) await leaveEdits(db, users[at]!)
-  return { bucket: Object.fromEntries(objects), rooms, filledMs }
+  return { bucket: Object.fromEntries(objects), running, rooms, filledMs }
 }
 
 async function makeCell(build: Release, site: Site): Promise<void> {
