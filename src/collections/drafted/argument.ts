@@ -18,7 +18,7 @@ import { copyOf, withoutUndefined } from '../format/values.ts'
 import { type DeclaredNames, declaredNames, namesIn } from '../inference/declared-names.ts'
 import { assertNoRow } from '../query/include.ts'
 import type { Definition } from '../schema/definitions.ts'
-import { invalidDocument, issueOf } from '../schema/validation.ts'
+import { invalidDocument, issueOf, resultAtOnce } from '../schema/validation.ts'
 import { insertOf } from '../write/edits.ts'
 import type { RecentDocuments } from './recent-documents.ts'
 
@@ -65,15 +65,9 @@ function assertChange({ name, key, schema }: Definition, id: unknown, change: Fi
     const message = 'an update cannot change the id; delete the document, and insert another one'
     throw invalidDocument(name, [{ message, path: [key] }])
   }
-  let result: ReturnType<(typeof schema)['~standard']['validate']>
-  try {
-    // With an id of a wrong type, schemas skip checks across fields, which would see defaults.
-    result = schema['~standard'].validate({ ...withoutUndefined(copyOf(change)), [key]: Symbol() })
-  } catch {
-    return // No caller has given it this input.
-  }
-  if (result instanceof Promise) return void result.catch(() => {})
-  const issues = Array.from(result.issues ?? [], issueOf).filter(
+  // With an id of a wrong type, schemas skip checks across fields, which would see defaults.
+  const result = resultAtOnce(schema, { ...withoutUndefined(copyOf(change)), [key]: Symbol() })
+  const issues = Array.from(result?.issues ?? [], issueOf).filter(
     ({ path: [field] }) => field !== undefined && field !== key && Object.hasOwn(change, field),
   )
   if (issues.length > 0) throw invalidDocument(name, issues)

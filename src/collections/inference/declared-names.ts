@@ -6,18 +6,15 @@
  * D17  A draft keeps the fields that its author's schema does not declare, and never loses a field
  *      that only this schema declares.
  */
-import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { isArray } from '../../core/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { copyOf, fieldOf, isRecord, withValueAt } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'
-import { issueOf } from '../schema/validation.ts'
+import { fieldsOf } from '../schema/field-tree.ts'
+import { resultAtOnce } from '../schema/validation.ts'
+import { type Place, refusedNames, watchedRun } from '../schema/watched-fields.ts'
 import { partnersOf } from './list-pairs.ts'
 import { madeUpName } from './unknown-fields.ts'
-import { zodNames } from './zod-names.ts'
-
-/** The path of an object, without positions: the elements of a list share their schema. */
-export type Place = readonly string[]
 
 /** Lists of names, by the JSON text of their place. A guest may send anything in its place. */
 export type DeclaredNames = Readonly<Record<string, unknown>>
@@ -36,8 +33,7 @@ export function namesIn(names: unknown): NamesAt {
 }
 
 /**
- * Standard Schema cannot list fields. But a validator looks for each field that it declares, also
- * for an absent one, and also in an invalid input.
+ * The names that the schema declares for each object of this input.
  * @param documents Whole ones. They show the names of an object whose fields the schema lists.
  */
 export function declaredNames(
@@ -45,68 +41,19 @@ export function declaredNames(
   input: Fields,
   documents = (): readonly Fields[] => [],
 ): DeclaredNames {
-  const found = new Map<string, Set<string>>()
-  /** Maps, and objects that a preprocessing step copies: all their fields are read. */
-  const listed = new Map<string, Place>()
-  /** The objects of the input, with the names that were read other than by a copy. */
-  const objects = new Map<string, { readonly place: Place; readonly asked: Set<string> }>()
-  const watched = (value: unknown, place: Place, within: readonly unknown[]): unknown => {
-    if (typeof value !== 'object' || within.includes(value)) return value
-    const inside = [...within, value]
-    if (isArray(value)) return value.map(element => watched(element, place, inside))
-    if (!isRecord(value)) return copyOf(value)
-    const text = JSON.stringify(place)
-    const asked = objects.get(text)?.asked ?? new Set()
-    objects.set(text, { place, asked })
-    let uncopied: Set<string> | undefined
-    const noted = (name: string | symbol): string | symbol => {
-      if (typeof name !== 'string') return name
-      found.set(text, (found.get(text) ?? new Set<string>()).add(name))
-      if (!uncopied?.delete(name)) asked.add(name)
-      return name
+  const found: Record<string, readonly string[]> = {}
+  let listed = 0
+  for (const [text, { place, read, asked, isListed }] of watchedRun(definition.schema, input)) {
+    const hidden = fieldsOf(definition).hiddenNames(place)
+    let names = hidden && [...hidden, ...asked]
+    if (names === undefined && isListed && listed++ < listedMax) {
+      const kept = keptNames(definition, documents(), place)
+      const refused = place.length === 0 ? refusedNames(definition.schema, input) : undefined
+      names = (refused ?? kept) && [...(refused ?? []), ...(kept ?? [])]
     }
-    const fields = Object.entries(value).map(([name, field]) => [name, watched(field, [...place, name], inside)])
-    return new Proxy(Object.fromEntries(fields), {
-      get: (target, name) => target[noted(name)],
-      has: (target, name) => noted(name) in target,
-      ownKeys(target) {
-        if ([...(found.get(text) ?? [])].every(name => name in {})) listed.set(text, place)
-        uncopied = new Set(Object.keys(target))
-        return Reflect.ownKeys(target)
-      },
-    })
+    if (names !== undefined || read.size > 0) found[text] = [...new Set(names ?? read)]
   }
-  resultOf(definition, watched(input, [], []))
-  for (const [text, { place, asked }] of objects) {
-    const { names, isHidden } = zodNames(definition.schema, place)
-    if (names === undefined || !isHidden) continue
-    found.set(text, new Set([...names, ...asked]))
-    listed.delete(text)
-  }
-  for (const [text, place] of [...listed].slice(0, listedMax)) {
-    const names = keptNames(definition, documents(), place)
-    if (place.length === 0) {
-      // A schema objects only to the values of its own fields.
-      const wrong = Object.fromEntries(Object.keys(input).map(name => [name, Symbol()]))
-      const refused = resultOf(definition, wrong)?.issues
-      if (refused !== undefined || names !== undefined)
-        found.set(
-          text,
-          new Set([...Array.from(refused ?? [], issue => String(issueOf(issue).path[0])), ...(names ?? [])]),
-        )
-    } else if (names !== undefined) found.set(text, new Set(names))
-  }
-  return Object.fromEntries([...found].map(([place, names]) => [place, [...names]]))
-}
-
-/** Undefined if the schema is asynchronous or throws: no caller has given it this input. */
-function resultOf({ schema }: Definition, input: unknown): StandardSchemaV1.Result<unknown> | undefined {
-  try {
-    const result = schema['~standard'].validate(input)
-    return result instanceof Promise ? void result.catch(() => {}) : result
-  } catch {
-    return undefined
-  }
+  return found
 }
 
 const objectsAt = (value: unknown, place: Place): Fields[] => {
@@ -120,13 +67,13 @@ const keptBefore = new WeakMap<Definition, Map<string, readonly string[]>>()
 
 /** The names that the schema was seen to keep at a place. Undefined if it keeps any, as a map. */
 function keptNames(definition: Definition, documents: readonly Fields[], place: Place): readonly string[] | undefined {
-  const outputOf = (input: unknown): unknown => fieldOf(resultOf(definition, input), 'value')
+  const outputOf = (input: unknown): unknown => fieldOf(resultAtOnce(definition.schema, input), 'value')
   const objects = documents.flatMap(document => objectsAt(outputOf(copyOf(document)), place))
   const [value = null] = objects.flatMap(Object.values)
   const isFixed = documents.some(document => {
     const probe = copyOf(document)
     for (const object of objectsAt(probe, place)) Object.assign(object, { [madeUpName]: value })
-    const result = resultOf(definition, probe)
+    const result = resultAtOnce(definition.schema, probe)
     return result?.issues === undefined && objectsAt(result?.value, place).some(object => !(madeUpName in object))
   })
   if (!isFixed) return undefined

@@ -9,11 +9,11 @@
 import { isArray } from '../../core/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { areTimesInOrder, fieldOf, isRecord, isSame, valueAt, withoutUndefined } from '../format/values.ts'
-import type { DefaultsIn } from '../schema/defaults.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { carriedOut, probed } from '../schema/validation.ts'
+import type { Place } from '../schema/watched-fields.ts'
 import { updateOf } from '../write/edits.ts'
-import { declaredNames, type NamesAt, namesIn, type Place, withFieldsOf } from './declared-names.ts'
+import { declaredNames, type NamesAt, namesIn, withFieldsOf } from './declared-names.ts'
 import { partnersOf } from './list-pairs.ts'
 import {
   common,

@@ -7,7 +7,7 @@ import { invalid, isArray } from '../../core/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { copyOf, fieldOf, isRecord, isSame, valueAt } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'
-import type { Place } from './declared-names.ts'
+import type { Place } from '../schema/watched-fields.ts'
 
 /** Stands for a value that differs from run to run, such as a time or a random id. */
 export const drawn = Symbol('drawn')

@@ -18,8 +18,8 @@ import {
   withoutUndefined,
   withValueAt,
 } from '../format/values.ts'
-import { shapeOf } from '../schema/declared-shape.ts'
 import type { Definition } from '../schema/definitions.ts'
+import { fieldsOf } from '../schema/field-tree.ts'
 import { invalidDocument, listed, probed, type Steps, validated } from '../schema/validation.ts'
 import { missingIn, partsOf, type Sides, withUnknownFields } from './unknown-fields.ts'
 
@@ -77,7 +77,7 @@ function* replacing(
   // The usual case: the schema neither strips nor changes anything in the stored document.
   const isPlain = isSame(again, stored) && sourceOf([]) !== 'guest'
   const once = isPlain ? made : yield* onceTransformed(definition, sides, sourceOf)
-  if (isPlain && shapeOf(definition.schema) === undefined) return withoutUndefined(once)
+  if (isPlain && !fieldsOf(definition).passesUndeclared) return withoutUndefined(once)
   return withoutUndefined(yield* withUnknownFields(definition, { ...sides, made: once }))
 }
 

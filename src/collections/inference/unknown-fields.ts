@@ -8,8 +8,8 @@
 import { isArray } from '../../core/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { fieldOf, isRecord, isSame, type Path, valueAt, withValueAt } from '../format/values.ts'
-import { type Shape, shapeOf } from '../schema/declared-shape.ts'
 import type { Definition } from '../schema/definitions.ts'
+import { fieldsOf, placeOf } from '../schema/field-tree.ts'
 import { probed, type Steps } from '../schema/validation.ts'
 import { originsOf, partnersOf } from './list-pairs.ts'
 
@@ -94,7 +94,7 @@ export function* withUnknownFields(definition: Definition, whole: Sides<Fields>)
     // The schema has stripped it from the input.
     if (fieldOf(given, name) !== undefined) return true
     if (fieldOf(yield* madeOf(stored, path), name) !== undefined) return false
-    const textOf = (last: string): string => JSON.stringify([...path.filter(step => typeof step === 'string'), last])
+    const textOf = (last: string): string => JSON.stringify([...placeOf(path), last])
     const asked = answers.size < namesMax || answers.has(textOf(name)) ? name : madeUpName
     const text = textOf(asked)
     if (!answers.has(text) && answers.size < probesMax)
@@ -109,23 +109,23 @@ export function* withUnknownFields(definition: Definition, whole: Sides<Fields>)
     return objects.get(stored)
   }
 
-  function* restored(sides: Sides, path: Path, shape: Shape | undefined): Steps<unknown> {
+  function* restored(sides: Sides, path: Path): Steps<unknown> {
     const { stored, given, made } = sides
     const parts = typeof stored === 'object' ? partsOf(sides) : undefined
     if (parts === undefined) return made
     const entries: [string | number, unknown][] = []
-    for (const part of parts)
-      entries.push([part.step, yield* restored(part, [...path, part.givenStep], shape?.at(part.step))])
+    for (const part of parts) entries.push([part.step, yield* restored(part, [...path, part.givenStep])])
     if (!isRecord(made)) return entries.map(([, element]) => element)
     for (const [name, value] of isRecord(stored) ? Object.entries(stored) : []) {
       const isRemoved = Object.hasOwn(given as Fields, name) && fieldOf(given, name) === undefined
       if (Object.hasOwn(made, name) || isRemoved) continue
-      if (shape?.omits(name) === true || (yield* isUnknown(sides, name, path))) entries.push([name, value])
+      if (fieldsOf(definition).onlyPasses(path, name) || (yield* isUnknown(sides, name, path)))
+        entries.push([name, value])
     }
     return Object.fromEntries(entries)
   }
 
-  return (yield* restored(whole, [], shapeOf(definition.schema))) as Fields
+  return (yield* restored(whole, [])) as Fields
 }
 
 /** The stored document does not fit the schema, so its field is tried in one that does. */

@@ -5,7 +5,7 @@
  */
 import type { Fields } from '../format/layout.ts'
 import { fieldOf, isSame, valueAt } from '../format/values.ts'
-import type { Place } from './declared-names.ts'
+import type { Place } from '../schema/watched-fields.ts'
 import { type Probes, type Sample, touches } from './probes.ts'
 
 /** Migrations call the methods of these types. */

@@ -6,8 +6,8 @@ import type { HarmonyError } from '../../base/errors.ts'
 import { invalid } from '../../core/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { fieldOf } from '../format/values.ts'
-import { shapeOf } from './declared-shape.ts'
 import type { DeclaredIndex, Definition } from './definitions.ts'
+import { fieldsOf } from './field-tree.ts'
 import { invalidDocument } from './validation.ts'
 
 const isDotted = (name: string): boolean => name.includes('.')
@@ -40,7 +40,7 @@ export function assertNoPaths({ name, schema }: Definition, stored: Fields, patc
   for (const field of Object.keys(patch)) {
     if (!isDotted(field) || Object.hasOwn(stored, field)) continue
     const [head] = field.split('.') as [string]
-    const isKnown = Object.hasOwn(made, field) && shapeOf(schema)?.omits(field) !== true
+    const isKnown = Object.hasOwn(made, field) && !fieldsOf({ schema }).onlyPasses([], field)
     if (isKnown || (patch[field] === undefined && !leadsInto(stored, field.split('.')))) continue
     const message = `is no field, and update takes no paths; pass the whole of "${head}", or a function`
     throw invalidDocument(name, [{ message, path: [field] }])

@@ -66,6 +66,16 @@ export function* probed(definition: Definition, input: unknown): Steps<Probed> {
   }
 }
 
+/** Undefined if the schema is asynchronous or throws: no caller has given it this input. */
+export function resultAtOnce(schema: StandardSchemaV1, input: unknown): StandardSchemaV1.Result<unknown> | undefined {
+  try {
+    const result = schema['~standard'].validate(input)
+    return result instanceof Promise ? void result.catch(() => {}) : result
+  } catch {
+    return undefined
+  }
+}
+
 export function issueOf({ message, path = [] }: StandardSchemaV1.Issue): Issue {
   const steps = Array.from(path, step => (typeof step === 'object' ? step.key : step))
   return { message, path: steps.map(step => (typeof step === 'number' ? step : String(step))) }
