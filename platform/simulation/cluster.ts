@@ -14,6 +14,8 @@
  */
 
 import { encodeText } from '../../src/base/text.ts'
+import { provideMigratedWrite } from '../../src/collections/inference/loaded.ts'
+import { migratedWrite } from '../../src/collections/inference/migrated-write.ts'
 import { collectionLayer } from '../../src/collections/layer.ts'
 import { provideTextRules } from '../../src/collections/words/loaded.ts'
 import { textRules } from '../../src/collections/words/text-rules.ts'
@@ -122,8 +124,6 @@ export class SimulatedPeer<C extends CollectionDefinitions = NoNames, M = NoName
     this.cluster = cluster
     this.process = process
     this.options = options
-    // An import would take real time, and the run would not repeat.
-    provideTextRules(textRules)
     this.layer = options.collections && collectionLayer<C>(options.collections, options.onEvent)
     const { encryptionKey } = options
     this.prepared = encryptionKey && this.prepare(encryptionKey)
@@ -359,6 +359,9 @@ export class SimulatedCluster {
   private preparing: Promise<void>[] = []
 
   constructor(seed: number | string, { trace, ...options }: ClusterOptions = {}) {
+    // An import would take real time, and the run would not repeat.
+    provideTextRules(textRules)
+    provideMigratedWrite(migratedWrite)
     this.world = new World(seed, options)
     this.world.trace = trace
   }

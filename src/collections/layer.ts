@@ -7,6 +7,7 @@ import { DocumentCollection } from './collection.ts'
 import { draftedArgument } from './drafted/argument.ts'
 import { RecentDocuments } from './drafted/recent-documents.ts'
 import { targetOf, updatedAtOnce } from './drafted/target.ts'
+import { loadMigratedWrite } from './inference/loaded.ts'
 import { encodeFields } from './schema/declared-fields.ts'
 import { type Definition, definitionsOf } from './schema/definitions.ts'
 import { MigrationMemories } from './schema/migration-memory.ts'
@@ -51,7 +52,10 @@ export function layerOf<C extends CollectionDefinitions>(
         return definition && targetOf(definition, recent, ...draft)
       }
     },
-    load: () => loadTextRules(...declared),
+    async load(hasDrafts) {
+      const migratesDrafts = hasDrafts && declared.some(({ version }) => version > 1)
+      await Promise.all([loadTextRules(...declared), migratesDrafts && loadMigratedWrite()])
+    },
     in(access) {
       const definitions: readonly Definition[] = declared.map(one => ({
         ...one,

@@ -74,8 +74,8 @@ export interface CollectionLayer<C> {
   readonly fields: () => Uint8Array
   /** From this call on, the layer remembers the documents that the page has seen last. */
   draftTargets(): DraftTargets
-  /** Loads what the declared indexes need, if anything. Live queries cannot wait for it. */
-  load?(): Promise<void> | undefined
+  /** Loads what indexes and drafts need. Live queries cannot wait, and a page may go offline. */
+  load?(hasDrafts?: boolean): Promise<void>
   /** Called once for each handle of a space. */
   in(space: SpaceAccess): SpaceDocuments<C>
 }

@@ -43,6 +43,23 @@ test('an open database needs no further script for transactions, spaces, past ve
   expect(requested).toEqual([])
 })
 
+test('only an app with drafts and a second version loads the code that migrates drafts, while it opens', async ({
+  page,
+}) => {
+  await runs(
+    page,
+    `${opening}
+    const schema = { '~standard': { version: 1, vendor: 'none', validate: value => ({ value }) } }
+    const loaded = []
+    for (const [version, offline] of [[1, true], [2, false], [2, true]]) {
+      const db = await open({ name: 'app', offline, collections: { notes: { schema, key: 'id', version } } })
+      loaded.push(performance.getEntriesByType('resource').some(({ name }) => name.includes('/migrated-write-')))
+      await db.close()
+    }
+    equal(loaded, [false, false, true])`,
+  )
+})
+
 test('past versions stay without the option, also in another storage, until it is false', async ({ page }) => {
   await runs(
     page,

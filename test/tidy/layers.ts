@@ -197,6 +197,8 @@ const layerEntries = [
   'src/database/encryption.ts',
   'src/database/backup/encrypted-spool.ts',
   'src/collections/layer.ts',
+  'src/collections/inference/loaded.ts',
+  'src/collections/inference/migrated-write.ts',
   'src/collections/words/loaded.ts',
   'src/collections/words/text-rules.ts',
   'src/drafts/open-drafts.ts',

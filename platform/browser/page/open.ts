@@ -97,7 +97,10 @@ export async function openInPage<C extends CollectionDefinitions, M>(
       )
     // A browser never retries a failed dependency of a module. After the opening, such a failure
     // would leave the screen empty, without an error for the app to show.
-    await Promise.all([collections?.load?.(), (collections ?? options.mutators) && loadLive()])
+    await Promise.all([
+      collections?.load?.(options.mutators !== undefined),
+      (collections ?? options.mutators) && loadLive(),
+    ])
     const call: OpenCall = { options, opening, early, tell, collections }
     if (isGuest(cluster)) return openGuest(call, cluster, onDeletable)
     try {

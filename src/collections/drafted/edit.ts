@@ -7,8 +7,9 @@ import type { Fields } from '../format/layout.ts'
 import { type StoredBytes, schemaVersionOf, storedFields } from '../format/stored-document.ts'
 import { fieldOf, isRecord } from '../format/values.ts'
 import { type DeclaredNames, declaredNames, namesIn, withFieldsOf } from '../inference/declared-names.ts'
+import { loadMigratedWrite } from '../inference/loaded.ts'
 import { migrated } from '../inference/migrated-document.ts'
-import { migratedWrite, type OldWrite } from '../inference/migrated-write.ts'
+import type { OldWrite, Update } from '../inference/migrated-write.ts'
 import { missingIn } from '../inference/unknown-fields.ts'
 import type { DefaultsIn } from '../schema/defaults.ts'
 import type { Definition } from '../schema/definitions.ts'
@@ -62,10 +63,13 @@ export function draftedEdit(
     isOutput: write === 'put' || !!base,
   }
   const migrating = (plain: Edit): Edit =>
-    over(plain, (current, stored) => {
+    over(plain, async (current, stored) => {
       // A document that is not rewritten yet also has what others have written since the base.
       const isOld = stored !== undefined && schemaVersionOf(stored) === from
-      return migratedWrite(definition, isOld ? { ...old, base: storedFields(stored, name) } : old, current, defaults)
+      const based = isOld ? { ...old, base: storedFields(stored, name) } : old
+      const update: Update = (one, change) =>
+        updateOf(definition, current[definition.key], change, defaults).decide(one)
+      return (await loadMigratedWrite())(definition, based, current, update)
     })
   return write === 'update' ? migrating(edit) : migrated(fields, from, definition).then(one => migrating(editOf(one)))
 }

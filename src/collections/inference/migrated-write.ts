@@ -10,9 +10,8 @@ import { isArray } from '../../core/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { areTimesInOrder, fieldOf, isRecord, isSame, valueAt, withoutUndefined } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'
-import { carriedOut, probed } from '../schema/validation.ts'
+import { carriedOut, probed, type Soon } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
-import { updateOf } from '../write/edits.ts'
 import { declaredNames, type NamesAt, namesIn, withFieldsOf } from './declared-names.ts'
 import { partnersOf } from './list-pairs.ts'
 import {
@@ -41,6 +40,9 @@ export interface OldWrite {
   readonly base: Fields | undefined
 }
 
+/** What an ordinary `update` makes of a document. */
+export type Update = (stored: Fields, change: Fields | (() => Fields)) => Soon<Fields | undefined>
+
 /** Where the migration puts a named field. */
 interface Route {
   readonly name: string
@@ -66,7 +68,7 @@ export async function migratedWrite(
   definition: Definition,
   old: OldWrite,
   current: Fields,
-  defaults: DefaultsIn | undefined,
+  update: Update,
 ): Promise<Fields> {
   const { write, fields, base, author } = old
   const probes = new Probes(definition, old.from)
@@ -81,7 +83,7 @@ export async function migratedWrite(
   const merging: Merging = { probes, old, current, change, before, after }
   const routes: Route[] = []
   for (const name of Object.keys(change)) routes.push(await routeOf(merging, name))
-  const document = await validatedMerge(merging, await merge(merging, routes), defaults)
+  const document = await validatedMerge(merging, await merge(merging, routes), update)
   await assertEffect(merging, routes, document)
   return document
 }
@@ -229,11 +231,7 @@ async function asStored(probes: Probes, { input, results }: Sample): Promise<Fie
 }
 
 /** Runs the present schema, which must not transform what the author's has transformed (K8). */
-async function validatedMerge(
-  { probes, old, current }: Merging,
-  given: Fields,
-  defaults?: DefaultsIn,
-): Promise<Fields> {
+async function validatedMerge({ probes, old, current }: Merging, given: Fields, update: Update): Promise<Fields> {
   const { definition } = probes
   const { made } = await carriedOut(probed(definition, given))
   const isKept = ([name, value]: [string, unknown]): boolean =>
@@ -244,7 +242,7 @@ async function validatedMerge(
     name => !isSame(fieldOf(given, name), fieldOf(stored, name)),
   )
   const change = old.isOutput ? () => given : Object.fromEntries(names.map(name => [name, fieldOf(given, name)]))
-  return (await updateOf(definition, current[definition.key], change, defaults).decide(stored))!
+  return (await update(stored, change))!
 }
 
 /** Refuses a write if one of its fields may have an effect that the merge lacks. */
