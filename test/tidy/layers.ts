@@ -338,6 +338,40 @@ export function raftMeetsStorage(tree: Tree): Violation[] {
   return found
 }
 
+/** The folders of `src/collections`, the lowest first. `.` stands for the files beside them. */
+const collectionLayers = [
+  ['format'],
+  ['schema'],
+  ['inference'],
+  ['query', 'words'],
+  ['totals'],
+  ['write'],
+  ['maintenance'],
+  ['drafted'],
+  ['live'],
+  ['.'],
+  ['transfer'],
+]
+
+/** These lie with their feature, but lower folders need them. */
+const sharedInCollections = /\/(totals\/declared|words\/(loaded|document-words)|maintenance\/background)\.ts$/
+
+/** Types are left out: a definition and a space name the parts of all layers that they carry. */
+export function collectionFolders(tree: Tree): Violation[] {
+  const folderOf = (path: string): string => /^src\/collections\/([^/]+)\//.exec(path)?.[1] ?? '.'
+  const layerOf = (path: string): number => collectionLayers.findIndex(layer => layer.includes(folderOf(path)))
+  const found: Violation[] = []
+  for (const { path, imports } of tree.values()) {
+    if (!path.startsWith('src/collections/')) continue
+    if (layerOf(path) < 0) found.push({ path, line: 1, message: 'give this folder a place in collectionLayers' })
+    for (const { target, line, typeOnly } of imports) {
+      if (typeOnly || !target?.startsWith('src/collections/') || sharedInCollections.test(target)) continue
+      if (layerOf(target) > layerOf(path)) found.push({ path, line, message: `${target} is in a higher layer` })
+    }
+  }
+  return found
+}
+
 /** A relative import must name an existing file, with its extension. */
 export function brokenImports(tree: Tree): Violation[] {
   const found: Violation[] = []

@@ -16,7 +16,7 @@ import {
   promisesBelowDatabase,
   wideComments,
 } from './language.ts'
-import { brokenImports, cycles, deadFiles, importDirection, raftMeetsStorage } from './layers.ts'
+import { brokenImports, collectionFolders, cycles, deadFiles, importDirection, raftMeetsStorage } from './layers.ts'
 import { brokenLinks, lostPages, missingSources, wideLines } from './manual.ts'
 import { readTree, shown, type Tree, treeOf, type Violation } from './tree.ts'
 
@@ -47,6 +47,21 @@ const rules: readonly Rule[] = [
       files: { 'src/a.ts': text, 'src/b.ts': 'show(error.message)', 'src/base/error-text.ts': text },
       breaks: ['src/a.ts:1'],
     })),
+  },
+  {
+    title: 'the folders of collections import only lower ones',
+    check: collectionFolders,
+    samples: [
+      {
+        files: {
+          'src/collections/schema/a.ts': `import '../write/b.ts'\nimport('../c.ts')\nimport type { C } from '../c.ts'`,
+          'src/collections/write/b.ts': `import '../schema/a.ts'`,
+          'src/collections/c.ts': `import './write/b.ts'`,
+        },
+        breaks: ['src/collections/schema/a.ts:1', 'src/collections/schema/a.ts:2'],
+      },
+      { files: { 'src/collections/other/a.ts': '' }, breaks: ['src/collections/other/a.ts:1'] },
+    ],
   },
   {
     title: 'layers import only lower layers',
