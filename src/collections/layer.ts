@@ -5,6 +5,7 @@ import type { DatabaseEvent } from '../api/types.ts'
 import type { CollectionLayer } from '../database/collection-layer.ts'
 import { DocumentCollection } from './collection.ts'
 import { draftedArgument } from './drafted/argument.ts'
+import { draftDocuments } from './drafted/documents.ts'
 import { RecentDocuments } from './drafted/recent-documents.ts'
 import { targetOf, updatedAtOnce } from './drafted/target.ts'
 import { loadMigratedWrite } from './inference/loaded.ts'
@@ -45,6 +46,7 @@ export function layerOf<C extends CollectionDefinitions>(
     draftedArgument: (collection, ...call) =>
       draftedArgument(declared.find(({ name }) => name === collection)!, ...call, recent),
     fields: () => encodeFields(declared),
+    draftDocuments: draftDocuments(recent),
     draftTargets() {
       recent.start()
       return (collection, ...draft) => {

@@ -33,6 +33,8 @@ export interface DraftedArgument {
   readonly id?: unknown
   readonly change?: object
   readonly names?: object
+  readonly input?: object
+  readonly creator?: string
 }
 
 export type Fields = Readonly<Record<string, unknown>>
@@ -59,6 +61,25 @@ export interface DraftTarget {
 /** Returns undefined for a draft that this code cannot run. */
 export type DraftTargets = (collection: string, write: DraftedWrite, argument: unknown) => DraftTarget | undefined
 
+export interface DocumentRef {
+  readonly collection: string
+  readonly id: unknown
+}
+
+export interface DraftDocuments {
+  /** Another text for each document. */
+  nameOf(document: DocumentRef): string
+  /** Whether it is among those that the page has seen last, also in a preview. */
+  wasSeen(document: DocumentRef): boolean
+  forget(name: string): void
+  /** Returns them as they are stored, without a migration. @throws INVALID_KEY */
+  read(
+    collection: string,
+    ids: readonly unknown[],
+    entriesOf: (keys: readonly Uint8Array[]) => PackedEntries | Promise<PackedEntries>,
+  ): Promise<readonly (Fields | undefined)[]>
+}
+
 /** What each collection of a transaction has for it. */
 export interface DraftedWriter {
   /** Announces a later call of `drafted`, in a transaction that reads one state. */
@@ -76,6 +97,7 @@ export interface CollectionLayer<C> {
   draftTargets(): DraftTargets
   /** Loads what indexes and drafts need. Live queries cannot wait, and a page may go offline. */
   load?(hasDrafts?: boolean): Promise<void>
+  readonly draftDocuments: DraftDocuments
   /** Called once for each handle of a space. */
   in(space: SpaceAccess): SpaceDocuments<C>
 }

@@ -9,7 +9,8 @@ import { captureContext, type InContext, inEmptyContext } from '../base/async-co
 import { withDetails } from '../base/error-details.ts'
 import { type ErrorCode, errorCodes, HarmonyError } from '../base/errors.ts'
 import { invalid } from '../core/options.ts'
-import { hasBase } from './built-in.ts'
+import type { DraftedArgument } from '../database/collection-layer.ts'
+import { asPassed, parseBuiltIn } from './built-in.ts'
 import type { NewDraft, StoredDraft } from './outbox/outbox.ts'
 import { decodeArgument } from './record/arguments.ts'
 import { KeptDefaults } from './record/kept-defaults.ts'
@@ -18,8 +19,8 @@ import { KeptDefaults } from './record/kept-defaults.ts'
 export interface CallHost {
   dismiss(call: Call): Promise<void>
   withdraw(call: Call): Promise<void>
-  /** As `Bases.keep`. */
-  keepBase(call: Call): Promise<void> | undefined
+  /** Stores the base and the creator of a new draft. Undefined if it needs neither. */
+  record(call: Call): Promise<void> | undefined
 }
 
 export class Call implements Draft {
@@ -43,6 +44,9 @@ export class Call implements Draft {
   readonly added: Promise<void>
   readonly kept: Promise<void>
   readonly committed: Draft['committed']
+  /** The documents that the last preview of an app's mutator has created. `null`: a draft fails. */
+  created: ReadonlySet<string> | null | undefined
+  private readonly likelyCreator: string | undefined
   private readonly host: CallHost
   private copy: Draft | undefined
   /** The version of the draft's commit. The caller gets it only when live results show it. */
@@ -58,13 +62,14 @@ export class Call implements Draft {
     this.bytes = args
     this.id = id
     this.mutator = mutator
-    this.args = this.argument()
-    // The declared names are no part of what the caller has passed.
-    if (hasBase(mutator)) delete (this.args as { names?: unknown } | undefined)?.names
+    const argument = this.argument()
+    const builtIn = parseBuiltIn(mutator) && typeof argument === 'object' && (argument as DraftedArgument | null)
+    this.args = builtIn ? asPassed(builtIn) : argument
+    this.likelyCreator = builtIn ? builtIn.creator : undefined
     this.isOwn = added !== undefined
     this.inContext = this.isOwn ? captureContext() : inEmptyContext
     this.added = added ?? Promise.resolve()
-    const base = added && host.keepBase(this)
+    const base = added && host.record(this)
     this.kept = base === undefined ? this.added : this.added.then(() => base)
     this.committed = new Promise((resolve, reject) => {
       this.resolve = resolve
@@ -78,6 +83,12 @@ export class Call implements Draft {
   /** A copy that the app has not seen. Undefined if it cannot be read. */
   argument(): unknown {
     return readable(this.bytes)
+  }
+
+  /** The id of the draft that has created its document on this device (`record/creators.ts`). */
+  get creator(): string | undefined {
+    const { creator = this.likelyCreator } = this.defaults.base
+    return creator ?? undefined
   }
 
   get isDecided(): boolean {

@@ -29,15 +29,18 @@ import { NewSerials } from './outbox/new-serials.ts'
 import { hiddenName, type NewDraft, type Outbox, type OutboxChange, type StoredDraft } from './outbox/outbox.ts'
 import { decodeArgument, encodeArgument } from './record/arguments.ts'
 import { Bases } from './record/bases.ts'
+import { Dependencies } from './record/dependencies.ts'
+import { DeviceDocuments } from './record/device-documents.ts'
 import { KeptDefaults } from './record/kept-defaults.ts'
+import { UnconfirmedDrafts } from './record/unconfirmed.ts'
 import { codeOf, limitOf } from './refusal.ts'
 import { DraftedCore } from './screen/drafted-core.ts'
 import { EarlyPreviews } from './screen/early-previews.ts'
 import { firstEdits } from './screen/first-edits.ts'
 import { OfflineSource } from './screen/offline-source.ts'
 import type { PreviewHost } from './screen/preview.ts'
-import type { DraftsElsewhere } from './send/channel.ts'
-import type { Decision } from './send/pipeline.ts'
+import type { DraftsElsewhere, Refusal } from './send/channel.ts'
+import { type Decision, type Dependent, storeRefusals } from './send/pipeline.ts'
 import { type AnyMutator, Sender, type SenderEvents, type SenderOptions } from './send/sender.ts'
 
 export interface DraftsOptions {
@@ -100,10 +103,14 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   private offlineSource: OfflineSource | undefined
   private readonly previewHost: PreviewHost
   private readonly bases: Bases
+  private readonly dependencies: Dependencies
+  private readonly unconfirmed: UnconfirmedDrafts
   /** Drafts that this tab could not send when it was their turn: the id, and the code or limit. */
   private readonly held = new Set<string>()
   /** Resolves when the defaults that previews have drawn so far are stored. */
   private saved: Promise<unknown> = Promise.resolve()
+  /** Resolves when the refusals of `refuseUnsent` are stored. */
+  private refusing: Promise<void> | undefined
   /** Resolves when the drafts that wait for Blobs have been handed to the outbox. */
   private unread: Promise<void> | undefined
   /** Ends the live result of `keepPreviews`. */
@@ -119,17 +126,40 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     const known = Object.freeze(Object.fromEntries(Object.keys(options.mutators).map(name => [name, caller(name)])))
     // A host runs every draft, so a function here is only a preview.
     this.mutate = elsewhere === undefined ? known : byName(caller, known)
+    const documents = new DeviceDocuments(core, collections)
+    const dependencies = new Dependencies(documents, {
+      calls: this.calls,
+      elsewhere,
+      onEvent: options.onEvent,
+      undecided: () => this.undecided(),
+      runBefore: calls => this.bases.runBefore(calls),
+      saveDefaults: call => this.saveDefaults(call),
+    })
+    this.dependencies = dependencies
+    this.unconfirmed = new UnconfirmedDrafts(elsewhere, (calls, cause) =>
+      this.refuseUnsent(calls, { reason: cause.message, cause }),
+    )
     this.draft = draftCollections(
       names,
       (...given) => collections!.draftedArgument(...given),
-      (mutator, argument) => this.call(mutator, argument),
+      (mutator, argument) => this.call(mutator, dependencies.creators.withLikely(mutator, argument)),
     )
     const newSerials = new NewSerials(
       outbox,
       stored.reduce((last, { serial }) => Math.max(last, serial), 0),
     )
     this.newSerials = newSerials
-    this.sender = new Sender({ db, core, outbox, newSerials, mutators, events: this, elsewhere, room })
+    this.sender = new Sender({
+      db,
+      core,
+      outbox,
+      newSerials,
+      mutators,
+      events: this,
+      order: dependencies,
+      elsewhere,
+      room,
+    })
     const previewed = collections && {
       ...collections,
       in: (space: SpaceAccess) => collections.in({ ...space, isPreview: true }),
@@ -142,6 +172,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       undecided: asOf => this.undecided(asOf),
       checkpoint: () => this.offlineSource?.checkpoint(),
       outbox: outbox.id,
+      dependencies,
       argumentOf: call => (this.bases.isOld(call) ? this.bases.withBase(call) : decodeArgument(call.bytes)),
       saveDefaults: call => this.saveDefaults(call),
       onForeseen: () => this.tell(),
@@ -149,7 +180,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       over: state => createDatabase(state as Core, undefined, { collections: previewed, isPreview: true }),
     }
     this.bases = new Bases(core, collections?.draftTargets(), this.previewHost)
-    for (const draft of stored) this.index(this.callOf(draft))
+    for (const draft of stored) this.index(this.callOf(draft, false))
     if (options.former !== undefined) options.former.onChange = () => this.tell()
     this.ready = Promise.resolve(this.current)
     this.bases.keepMissing()
@@ -245,6 +276,8 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       await this.finish(last)
     this.sender.stop()
     if (this.unread !== undefined) await this.unread
+    await this.dependencies.creators.settled
+    if (this.refusing !== undefined) await endsWithin(this.options.core.clock, closingMs, this.refusing)
     await this.bases.settled
     await this.saved
     await Promise.all([this.options.outbox.close(), this.options.former?.close()])
@@ -287,8 +320,10 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       if (stored === undefined || call.isDecided || (await outbox.attempted()) >= stored.serial)
         throw new HarmonyError('CONFLICT', `${call.mutator} was sent already, so it cannot be withdrawn`)
       // Other tabs do not announce the bases that they store.
-      for (const draft of drafts) this.calls.get(draft.id)?.defaults.read(draft.defaults)
+      for (const draft of drafts) if (draft.reason === undefined) this.add(draft)
       await this.bases.settled
+      const withdrawal = { draft: stored, outcome: { reason: withdrawn, cause: undefined } }
+      await this.refuseAll(await this.dependencies.dependentsOf([withdrawal], 0))
       await this.bases.takeOut(call)
       outbox.assertTurn?.()
       await outbox.remove(stored, undefined)
@@ -298,10 +333,32 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     await this.bases.readAgainAfter(call)
   }
 
+  /** Call it under the outbox lock. */
+  private async refuseAll(refused: readonly Dependent[]): Promise<void> {
+    await storeRefusals(this.options.outbox, refused, stored => this.onDecided(stored))
+    this.onDecided(refused)
+  }
+
+  /** If the outbox fails, the sender refuses these drafts when it is their turn. */
+  private refuseUnsent(calls: readonly Call[], outcome: Refusal): void {
+    this.dependencies.reject(calls, outcome)
+    const refuse = async (): Promise<void> => {
+      await Promise.allSettled(calls.map(({ added }) => added))
+      const attempted = await this.options.outbox.attempted()
+      const unsent = calls.filter(({ stored, isDecided }) => !isDecided && (stored?.serial ?? 0) > attempted)
+      await this.refuseAll(unsent.map(({ stored }) => ({ draft: stored!, outcome })))
+    }
+    this.refusing = this.sender.between(refuse).catch(() => {})
+  }
+
+  async onRead(drafts: readonly StoredDraft[]): Promise<void> {
+    for (const draft of drafts) this.add(draft)
+    if (!this.dependencies.creators.hasMutators || drafts.every(({ id }) => this.calls.get(id)?.isOwn)) return
+    for (const draft of await this.options.outbox.drafts()) this.calls.get(draft.id)?.defaults.read(draft.defaults)
+  }
+
   onSending(drafts: readonly StoredDraft[], isSending: boolean): void {
     for (const draft of drafts) {
-      // The tab that has added it may be too busy to say so.
-      if (isSending) this.add(draft)
       this.sentUpTo = Math.max(this.sentUpTo, draft.serial)
       this.calls.get(draft.id)?.sending(isSending)
     }
@@ -316,8 +373,9 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     return this.calls.get(id)?.inContext ?? inEmptyContext
   }
 
-  keepBase(call: Call): Promise<void> | undefined {
-    return this.bases.keep(call)
+  record(call: Call): Promise<void> | undefined {
+    const [base, creator] = [this.bases.keep(call), this.dependencies.creators.add(call, true)]
+    return creator?.then(() => base) ?? base
   }
 
   async argumentOf({ id, args }: StoredDraft, receiver: 'here' | 'newer'): Promise<unknown> {
@@ -432,6 +490,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
         return untilShown(core, version, untilMs)
       })
     if (shown !== undefined) await shown
+    if (sent === 'by another tab') this.dependencies.onCommitted(commits.map(({ call }) => call))
     for (const { call } of commits) {
       call.announce()
       this.forget(call)
@@ -480,6 +539,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   }
 
   private stopWaiting(call: Call): void {
+    this.dependencies.onDecided(call)
     this.waiting.delete(call)
     this.bases.delete(call)
   }
@@ -503,10 +563,13 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     const call = new Call(this, { id, mutator, args: bytes }, added)
     this.index(call)
     this.changed(true)
+    this.unconfirmed.add(call)
     if (this.drafted instanceof EarlyPreviews) this.drafted.onCall(call)
     adding.then(
       stored => {
         this.onStored(call, stored)
+        const refusal = this.dependencies.refusalOf(call, false)
+        if (refusal !== undefined) this.refuseUnsent([call], refusal)
         this.tell()
         this.sender.wake()
       },
@@ -586,7 +649,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   /** Does nothing if the draft was refused, and has been dismissed now. */
   private onWithdrawn(call: Call): void {
     void this.bases.takeOut(call)
-    call.refuse('it was withdrawn', 'ABORTED')
+    call.refuse(withdrawn, 'ABORTED')
     this.forget(call)
   }
 
@@ -598,16 +661,17 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       return known.defaults.read(stored.defaults)
     }
     this.newSerials.add(stored.serial)
-    const call = this.callOf(stored)
+    const call = this.callOf(stored, true)
     this.index(call)
     this.bases.expect(call)
   }
 
-  private callOf(stored: StoredDraft): Call {
+  private callOf(stored: StoredDraft, isNew: boolean): Call {
     const call = new Call(this, stored, undefined)
     call.stored = stored
     call.defaults.read(stored.defaults)
     if (stored.reason !== undefined) call.refuse(stored.reason, stored.code)
+    else void this.dependencies.creators.add(call, isNew)
     return call
   }
 
@@ -624,6 +688,8 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     this.keepPreviews()
   }
 }
+
+const withdrawn = 'it was withdrawn'
 
 const silent =
   'drafts cannot be sent yet: another tab of this browser is sending one, and does not answer; show that tab, or close it'

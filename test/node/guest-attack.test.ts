@@ -83,6 +83,7 @@ const samples: { readonly [Type in RequestType]: GuestRequest & { readonly type:
       args: encodeValue(1),
     },
   },
+  recall: { type: 'recall', outbox: '1'.repeat(32), serial: 1 },
   acknowledge: { type: 'acknowledge', outbox: '1'.repeat(32), serial: 1 },
   moreChanges: { type: 'moreChanges', number: 1 },
   done: { type: 'done', number: 1, at, run: '1'.repeat(32) },

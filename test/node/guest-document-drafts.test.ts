@@ -52,8 +52,9 @@ test('a draft can do what the same write could, and tells nothing of closed docu
     draft.notes.delete('own'),
     draft.notes.update('own', { text: 'x'.repeat(1000) }),
     draft.notes.update('closed', { owner }),
-    draft.notes.put({ id: 'closed', owner }),
     draft.notes.delete('closed'),
+    draft.notes.delete('absent'),
+    draft.notes.put({ id: 'closed', owner }),
     draft.others.insert({ id: 'own', owner }),
     (db as Database<object, Record<string, object>>).mutate['draft.notes.put']!({
       version: 1,
@@ -67,8 +68,9 @@ test('a draft can do what the same write could, and tells nothing of closed docu
     'only your own',
     'valueBytes',
     'has no document',
+    'that this guest may read',
+    'that this guest may read',
     'with this id already',
-    undefined,
     'no collection',
     'schema',
   ]

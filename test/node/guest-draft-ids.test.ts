@@ -1,16 +1,18 @@
 /** The random ids that a guest's draft shows are those that its host stores. */
+
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { z } from 'zod'
 import { collection, defineRules } from '../../platform/node/entry.ts'
 import type { Database, Transaction } from '../../src/api/types.ts'
-import { draftIds } from '../../src/sync/protocol/draft-ids.ts'
+import { encodeValue } from '../../src/core/encoding/value-encode.ts'
+import { decodeRecord, draftIds } from '../../src/sync/protocol/draft-ids.ts'
 import { shownBy } from '../unit/drafts/device.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 
 const id = z.uuid().default(() => crypto.randomUUID())
 const collections = {
   tasks: collection({
-    schema: z.object({ id, owner: z.string(), title: z.string(), done: z.boolean().default(false) }),
+    schema: z.object({ id, link: id, owner: z.string(), title: z.string(), done: z.boolean().default(false) }),
     key: 'id',
     indexes: { byOwner: ['owner'] },
   }),
@@ -41,8 +43,10 @@ async function openGuest() {
   /** The ids that the page has computed for `give`. */
   const foreseen: string[] = []
   async function give(tx: Tx) {
-    for (const owner of ['boss', tx.who.id])
-      foreseen.push((await tx.collections.tasks.insert({ owner, title: `for ${owner}` })).id)
+    for (const owner of ['boss', tx.who.id]) {
+      const { id, link } = await tx.collections.tasks.insert({ owner, title: `for ${owner}` })
+      foreseen.push(id, link)
+    }
   }
   const mutators = { ...calls, give, wait() {} }
   const guest = (await host.guest(mutators as never, collections)) as unknown as Database<
@@ -78,23 +82,29 @@ it('a guest cannot foresee the id of a document that is closed to it', async () 
   const [own] = await shownBy(mine, ({ length }) => length === 1)
   letPass()
   await draft.committed
-  const ids = Object.fromEntries((await stored()).map(task => [task.owner, task.id]))
-  expect(ids[own!.owner]).toBe(own!.id)
-  // The early preview and the real one draw the same ids.
-  expect(foreseen).toEqual([expect.any(String), own!.id, foreseen[0], own!.id])
-  expect(foreseen).not.toContain(ids.boss)
+  const tasks = Object.fromEntries((await stored()).map(task => [task.owner, task]))
+  expect(tasks[own!.owner]).toEqual(own)
+  expect(foreseen).toContain(own!.id)
+  for (const secret of [tasks.boss!.id, tasks.boss!.link]) expect(foreseen).not.toContain(secret)
 })
 
-it('ids differ by user, outbox, draft and collection, and only UUIDs are replaced', () => {
-  const drawn = crypto.randomUUID()
+it('a record has no values, and a malformed one is not decoded', () => {
+  const decoded = (write: unknown) => decodeRecord(encodeValue([true, [write]]))?.writes[0]
+  const { fields, ids } = decoded(['tasks', 1, 0, [], [[['id'], 0, 'chosen']], []])!
+  expect([fields, ids]).toEqual([[], [{ path: ['id'], seed: 0 }]])
+  for (const write of [null, ['tasks'], ['tasks', 1, 0, ['x'], [], []], ['tasks', 1, 0, [], [['id', 0]], []]])
+    expect(decoded(write)).toBeUndefined()
+})
+
+it('ids differ by user, outbox, draft, collection and seed, and only UUIDs are replaced', () => {
   const ids = [
-    draftIds('ada', 'aa', 1)('tasks', drawn),
-    draftIds('bob', 'aa', 1)('tasks', drawn),
-    draftIds('ada', 'bb', 1)('tasks', drawn),
-    draftIds('ada', 'aa', 2)('tasks', drawn),
-    draftIds('ada', 'aa', 1)('notes', drawn),
+    draftIds('ada', 'aa', 1, 'content').idOf('tasks', 0),
+    draftIds('bob', 'aa', 1, 'content').idOf('tasks', 0),
+    draftIds('ada', 'bb', 1, 'content').idOf('tasks', 0),
+    draftIds('ada', 'aa', 2, 'content').idOf('tasks', 0),
+    draftIds('ada', 'aa', 1, 'content').idOf('notes', 0),
+    draftIds('ada', 'aa', 1, 'content').idOf('tasks', 1),
   ]
-  expect(new Set(ids.map(one => z.uuidv4().parse(one))).size).toBe(5)
-  expect(draftIds('ada', 'aa', 1, new Set([ids[0]]))('tasks', drawn)).not.toBe(ids[0])
-  expect(draftIds('ada', 'aa', 1)('tasks', 'V1StGXR8_Z5jdHi6B-myT')).toBe('V1StGXR8_Z5jdHi6B-myT')
+  expect(new Set(ids.map(one => z.uuidv4().parse(one))).size).toBe(6)
+  expect(draftIds('ada', 'aa', 1, 'content').replaces('V1StGXR8_Z5jdHi6B-myT')).toBe(false)
 })

@@ -110,6 +110,18 @@ describe.each([...pairs, [thisBuild, thisBuild]])('a page of %s, a host of %s', 
       expect(proxy.connections()).toBeGreaterThan(2)
     })
 
+  if (ofPage === thisBuild)
+    test('D24 an update is refused with its insert', async () => {
+      const { shopper } = await start(shopRules)
+      const [db, other] = [await shopper('guest'), await shopper('member')]
+      const { document } = await other.collections.lists.insert({ owner: 'bob', text: 'his' })
+      db.draft.lists.insert({ ...document, owner: 'ada' })
+      db.draft.lists.update(document.id, { text: 'hers' })
+      await db.draft.lists.insert({ owner: 'ada', text: 'later' }).committed
+      expect(await refusals(db)).toEqual([expect.stringContaining('insert'), 'draft.lists.update: ABSENT'])
+      expect(await other.collections.lists.get(document.id)).toEqual(document)
+    })
+
   // A host of 0.3 gets one draft at a time.
   if (ofHost !== '0.3')
     test.each(['member', 'guest'])('a %s takes over a batch of this build whose answers were lost', async name => {

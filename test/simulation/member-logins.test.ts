@@ -66,7 +66,8 @@ for (const [name, failure] of Object.entries(failures)) {
     let token: () => Promise<string> = failure
     const startMs = clock.now()
     const db = await enter(() => token())
-    expect(clock.now() - startMs).toBeLessThan(1100)
+    // The host answers, so a pending login gets the time of a handshake.
+    expect(clock.now() - startMs).toBeLessThan(name === 'hangs' ? 10_100 : 1100)
     expect(await db.get('note', local)).toBe('hello')
     token = async () => 'ada'
     await sleep(25_000)

@@ -1,26 +1,32 @@
 /**
  * What a call of `db.draft` stores.
  *
- * D10  The schema runs once for a new document, at the call. Its output is the argument of the
- *      draft, so the caller knows the id, and every run stores the same defaults.
+ * D10  The schema runs at the call, and its output is the argument of the draft. So the caller
+ *      knows the id, and every run stores the same values.
  *
  * The argument is a value: `{ version, document }` for insert and put, `{ version, id, change }`
  * for update, and `{ version, id }` for delete. `version` is that of the caller's schema. Put and
  * update also have `names` (D17), which release 0.3 neither writes nor reads. Among them,
- * `isBlind` says that the page had not seen the document.
+ * `isBlind` says that the page had not seen the document. An update has `input` with the
+ * fields that `change` has as output. `drafts/record/creators.ts` may add `creator`.
  */
+
 import { equalBytes } from '../../base/bytes.ts'
 import { invalid, isArray, shown } from '../../core/options.ts'
 import type { DraftedArgument, DraftedWrite } from '../../database/collection-layer.ts'
 import { encodeId, type Fields } from '../format/layout.ts'
 import { storedFields } from '../format/stored-document.ts'
-import { copyOf, withoutUndefined } from '../format/values.ts'
+import { copyOf, encoded, withoutUndefined } from '../format/values.ts'
 import { type DeclaredNames, declaredNames, namesIn } from '../inference/declared-names.ts'
 import { assertNoRow } from '../query/include.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { invalidDocument, issueOf, resultAtOnce } from '../schema/validation.ts'
 import { insertOf } from '../write/edits.ts'
+import { outputOf } from './output.ts'
 import type { RecentDocuments } from './recent-documents.ts'
+
+/** Only `Draft.args` needs the input, so a draft must not grow too large by it. */
+const inputBytesMax = 4096
 
 /** @throws VALIDATION, INVALID_KEY */
 export function draftedArgument(
@@ -30,11 +36,13 @@ export function draftedArgument(
   recent: RecentDocuments,
 ): DraftedArgument {
   const { name, key, version } = definition
-  const namesOf = (kind: 'put' | 'update', id: unknown, fields: Fields): DeclaredNames => {
+  const seen = (id: unknown): Fields | undefined => {
     const bytes = recent.recall(name, id)
-    const seen = bytes && { bytes, valueFrom: 0, valueTo: bytes.length }
-    if (seen === undefined) return { ...namesOfDraft(definition, kind, fields, () => undefined), isBlind: true }
-    return namesOfDraft(definition, kind, fields, () => storedFields(seen, name))
+    return bytes && storedFields({ bytes, valueFrom: 0, valueTo: bytes.length }, name)
+  }
+  const namesOf = (kind: 'put' | 'update', id: unknown, fields: Fields): DeclaredNames => {
+    const names = namesOfDraft(definition, kind, fields, () => seen(id))
+    return recent.recall(name, id) === undefined ? { ...names, isBlind: true } : names
   }
   if (write === 'insert' || write === 'put') {
     const edit = insertOf(definition, first)
@@ -54,9 +62,15 @@ export function draftedArgument(
   if (typeof second !== 'object' || second === null || isArray(second))
     throw invalid(`update takes an object with the changed fields, not ${shown(second)}`)
   assertNoRow(definition, second)
-  const change: Fields = { ...second }
-  assertChange(definition, first, change)
-  return { version, id: first, change, names: namesOf(write, first, change) }
+  const given: Fields = { ...second }
+  assertChange(definition, first, given)
+  const output = outputOf(definition, first, given, () => seen(first))
+  const change = { ...given, ...output }
+  const argument = { version, id: first, change, names: namesOf(write, first, change) }
+  const inputs = Object.keys(output).map(field => [field, given[field]])
+  const input = Object.fromEntries(inputs)
+  const bytes = inputs.length === 0 ? undefined : encoded(input)
+  return bytes !== undefined && bytes.length <= inputBytesMax ? { ...argument, input } : argument
 }
 
 /** Refuses what is wrong whatever the rest of the document is. The run validates the whole. */

@@ -35,6 +35,12 @@ export class RecentDocuments {
     this.bytes = 0
   }
 
+  /** @param name As `documentName`. */
+  forget(name: string): void {
+    this.newer?.delete(name)
+    this.older?.delete(name)
+  }
+
   recall(collection: string, id: unknown): Uint8Array | undefined {
     const name = documentName(collection, id)
     return this.newer?.get(name) ?? this.older?.get(name)

@@ -7,8 +7,8 @@
  */
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import type { Path } from '../format/values.ts'
-import { digestOf } from './defaults.ts'
 import type { Definition } from './definitions.ts'
+import { digestOf } from './drawn-ids.ts'
 import { fieldsOf, placeOf } from './field-tree.ts'
 
 const checksumOf = ({ name }: Definition, path: Path): number => digestOf([name, ...placeOf(path)])

@@ -4,12 +4,13 @@
  *
  * K9  A write that is repeated gets the values that the schema filled in the first time.
  */
-import { crc32c } from '../../base/checksum.ts'
+
 import { isArray } from '../../core/options.ts'
-import type { FilledDefaults, TransactionDefaults } from '../../database/transaction/defaults.ts'
+import type { DraftWrite, DrawnId, TransactionDefaults, Write } from '../../database/transaction/defaults.ts'
 import type { Fields } from '../format/layout.ts'
-import { copyOf, encoded, fieldOf, isRecord, isSame, type Path, valueAt, withValueAt } from '../format/values.ts'
+import { copyOf, fieldOf, isRecord, isSame, type Path, valueAt, withValueAt } from '../format/values.ts'
 import type { Definition } from './definitions.ts'
+import { digestOf, digestsOf, drawnIds, elementsOf, type Filled, movesOf, pathText } from './drawn-ids.ts'
 import { probed, type Steps, validated } from './validation.ts'
 
 /** The defaults of one run, for the writes to one space. */
@@ -19,8 +20,6 @@ export interface DefaultsIn {
   /** The call has an idempotency key, which another database may have used. */
   readonly mayRepeat?: boolean
 }
-
-type Filled = FilledDefaults['fields']
 
 /**
  * Like `validated`, for the input of a write.
@@ -32,30 +31,82 @@ export function* validatedWithDefaults(
   { defaults, space }: DefaultsIn,
 ): Steps<Fields> {
   const { name: collection, key } = definition
-  const digests = () => ({ input: digestOf(given), id: digestOf(fieldOf(given, key)), parts: partsOf(given) })
+  let digests: Write | undefined
+  const write = (): Write => (digests ??= { space, collection, id: digestOf(fieldOf(given, key)), ...digestsOf(given) })
   // Before any wait, so that the order of the calls decides.
-  const wanted = defaults.earlier.length === 0 ? undefined : { space, collection, ...digests() }
-  const earlier = wanted && defaults.claim(wanted)
+  const draft = defaults.beginInDraft?.(write)
+  const earlier = draft !== undefined || defaults.earlier.length === 0 ? draft?.earlier : defaults.claim(write())
   let fields: Filled = []
-  defaults.note(() => (fields.length === 0 ? earlier : { space, collection, ...digests(), fields }))
+  let ids = earlier?.ids
+  let id: unknown
+  defaults.note(() =>
+    fields.length === 0 ? earlier : { ...write(), fields, elements: elementsOf(given, fields), key: id, ids },
+  )
   let made = yield* validated(definition, given)
   // Inputs without a digest, such as instances of classes, may differ.
-  if (earlier !== undefined && earlier.input !== 0 && earlier.input === wanted?.input)
+  if (earlier !== undefined && earlier.fields.length > 0 && earlier.input !== 0 && earlier.input === write().input)
     made = withAll(made, earlier.fields)
-  else if (earlier !== undefined) made = yield* withRandomDefaults(definition, given, made, earlier.fields)
-  if (defaults.newId !== undefined && fieldOf(given, key) === undefined && earlier === undefined) {
-    const other = (yield* probed(definition, given)).made
-    if (!isSame(other?.[key], made[key])) {
-      const id = defaults.newId(collection, made[key])
-      made = yield* withRandomDefaults(definition, given, made, [[[key], id]])
-    }
+  else if (earlier !== undefined || draft !== undefined) {
+    const drawn = filledIn(made, given)
+    const moved = movesOf(earlier?.elements ?? [], earlier ? elementsOf(given, drawn) : [])
+    const kept: Filled = (earlier?.fields ?? []).flatMap(([path, value]) =>
+      moved(path) ? [[moved(path)!, value]] : [],
+    )
+    if (draft === undefined) made = yield* withRandomDefaults(definition, given, made, kept)
+    else [made, ids] = yield* withIds(definition, draft, { given, made, drawn, kept, moved })
   }
   fields = filledIn(made, given).map(([path, value]) => [path, copyOf(value)])
+  id = made[key]
+  if (draft !== undefined) draft.hasDefaults = fields.length > 0
   return made
+}
+
+interface Drawing {
+  readonly given: unknown
+  readonly made: Fields
+  /** The defaults in `made`, and those that the write inherits. */
+  readonly drawn: Filled
+  readonly kept: Filled
+  moved(earlier: Path): Path | undefined
+}
+
+/** Returns the document of a draft with its inherited and derived ids, and those ids. */
+function* withIds(definition: Definition, draft: DraftWrite, drawing: Drawing): Steps<[Fields, DrawnId[]]> {
+  const { given, made, drawn, kept, moved } = drawing
+  const { key } = definition
+  const former = draft.earlier?.ids ?? []
+  const seeds = new Map(former.map(({ path, seed }) => [pathText(moved(path) ?? []), seed]))
+  const found = yield* drawnIds(definition, given, drawn)
+  const inherited = withAll(made, kept)
+  let wanted = inherited
+  const copies = new Map<unknown, Path>()
+  for (const { path, value } of found) {
+    if (!isSame(valueAt(inherited, path), value)) continue
+    // A transform may copy an id into another field.
+    if (copies.has(value)) {
+      wanted = withValueAt(wanted, path, valueAt(wanted, copies.get(value)!))
+      continue
+    }
+    copies.set(value, path)
+    const steps = path.map((step, i) =>
+      typeof step === 'number' ? digestOf(valueAt(given, path.slice(0, i + 1))) : step,
+    )
+    const place = path[0] === key ? undefined : pathText([digestOf(wanted[key]), ...steps])
+    const derived = draft.derive(value, place, seeds.get(pathText(path)))
+    seeds.set(pathText(path), derived?.seed)
+    if (derived !== undefined) wanted = withValueAt(wanted, path, derived.value)
+  }
+  const replaced = filledIn(wanted, given).filter(([path, value]) => !isSame(value, valueAt(made, path)))
+  const document = yield* withRandomDefaults(definition, given, made, replaced)
+  const ids = found.map(({ path }) => ({ path, value: valueAt(document, path), seed: seeds.get(pathText(path)) }))
+  const values = new Set(ids.map(({ value }) => `${value}`))
+  // A later draft may name an id whose element is gone (D23).
+  return [document, [...ids, ...former.flatMap(one => (values.has(`${one.value}`) ? [] : { ...one, path: [] }))]]
 }
 
 /** For another input than the first time. What follows from the input is computed anew. */
 function* withRandomDefaults(definition: Definition, given: unknown, made: Fields, fields: Filled): Steps<Fields> {
+  if (fields.length === 0) return made
   const other = (yield* probed(definition, given)).made
   const random = fields.filter(
     ([path]) => valueAt(given, path) === undefined && !isSame(valueAt(made, path), valueAt(other, path)),
@@ -84,16 +135,4 @@ export function filledIn(made: unknown, given: unknown, path: Path = [], found: 
     else filledIn(value, input, at, found)
   }
   return found
-}
-
-/** A text counts twice: an equal name says more than an equal count or flag. */
-function partsOf(given: unknown): number[] {
-  const fields = isRecord(given) ? Object.entries(given) : []
-  return fields.flatMap(field => new Array<number>(typeof field[1] === 'string' ? 2 : 1).fill(digestOf(field)))
-}
-
-/** 0 for no value, and for one that cannot be encoded. */
-export function digestOf(value: unknown): number {
-  const bytes = value === undefined ? undefined : encoded(value)
-  return bytes === undefined ? 0 : crc32c(bytes)
 }

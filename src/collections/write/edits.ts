@@ -48,14 +48,18 @@ function* inserting(definition: Definition, input: unknown, defaults: DefaultsIn
     yield* defaults === undefined ? validated(definition, given) : validatedWithDefaults(definition, given, defaults),
   )
   defaults?.defaults.check?.(definition.name, given, document)
-  return insertedOf(definition, document, defaults?.mayRepeat === true && defaults.defaults.made().length > 0)
+  return insertedOf(definition, document, defaults)
 }
 
 /** Like `insertOf`, for a document that has been validated. */
-export function insertedOf(definition: Definition, document: Fields, mayDiffer = false): Edit {
+export function insertedOf(definition: Definition, document: Fields, defaults?: DefaultsIn): Edit {
+  const mayDiffer = defaults?.mayRepeat === true && defaults.defaults.made().length > 0
   const { name, key } = definition
   const decide = (stored: Fields | undefined): Fields => {
-    if (stored === undefined) return document
+    if (stored === undefined) {
+      defaults?.defaults.onCreated?.(name, document[key])
+      return document
+    }
     const message = `"${name}" already has a document with the ${key} ${shown(document[key])}`
     throw new HarmonyError('EXISTS', message, { issues: [{ message: 'is taken', path: [key] }] })
   }
@@ -95,6 +99,7 @@ function* checked(
   const document =
     stored === undefined ? withoutUndefined(made) : yield* revised(definition, { stored, given, made, isPassed })
   defaults?.defaults.check?.(definition.name, given, document)
+  if (stored === undefined) defaults?.defaults.onCreated?.(definition.name, document[definition.key])
   return document
 }
 

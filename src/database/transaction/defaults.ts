@@ -3,34 +3,81 @@
  * the same function gets the same values (`collections/schema/defaults.ts`).
  */
 
-/** The defaults that one write has filled in. A plain value that can be stored. */
-export interface FilledDefaults {
+export type Path = readonly (string | number)[]
+
+export interface Digests {
+  /** The checksum of the input. 0: it cannot be encoded. */
+  readonly input: number
+  /** Checksums of its fields, each with its name. That of a text stands twice. */
+  readonly parts: readonly number[]
+}
+
+export interface Write extends Digests {
   /** As `SpaceRef.name`. */
   readonly space: string
   readonly collection: string
-  /** Checksums of the input, and of its id. 0: there is none. */
-  readonly input: number
+  /** The checksum of the input's id. 0: there is none. */
   readonly id: number
-  /** Checksums of the input's fields, each with its name. */
-  readonly parts: readonly number[]
-  /** Values by their paths in the document. */
-  readonly fields: readonly (readonly [readonly (string | number)[], unknown])[]
 }
 
-type Write = Omit<FilledDefaults, 'fields'>
+/** From this, a page and its host derive the same id. */
+export type Seed = number | string
+
+export interface DrawnId {
+  /** Empty if only an earlier run had it. */
+  readonly path: Path
+  /** A host is told only the seed. */
+  readonly value?: unknown
+  readonly seed?: Seed | undefined
+}
+
+export interface FilledElement extends Digests {
+  readonly path: Path
+}
+
+/**
+ * The defaults that one write has filled in. A plain value that can be stored. Release 0.4 stores
+ * none of the optional fields.
+ */
+export interface FilledDefaults extends Write {
+  /** Values by their paths in the document. */
+  readonly fields: readonly (readonly [Path, unknown])[]
+  /** The list elements on those paths. */
+  readonly elements?: readonly FilledElement[]
+  /** The id of the document. */
+  readonly key?: unknown
+  /** In a draft: the random ids among the values. */
+  readonly ids?: readonly DrawnId[] | undefined
+}
+
+export const idsOf = ({ ids, fields }: FilledDefaults): readonly DrawnId[] =>
+  ids ?? fields.map(([path, value]) => ({ path, value }))
+
+/** One write in a run of a draft (`drafts/record/inheritance.ts`). */
+export interface DraftWrite {
+  readonly earlier: FilledDefaults | undefined
+  hasDefaults: boolean
+  /**
+   * Returns what replaces a random id, if page and host can derive it.
+   * @param place Tells it from the other ids of the draft. Undefined for the id of the document.
+   */
+  derive(drawn: unknown, place: string | undefined, inherited: Seed | undefined): Omit<DrawnId, 'path'> | undefined
+}
 
 export class TransactionDefaults {
   /** The defaults of an earlier run. Set them before the first write. */
   earlier: readonly FilledDefaults[] = []
-  /** Replaces an id that the schema has drawn at random. */
-  newId: ((collection: string, drawn: unknown) => unknown) | undefined
+  /** Set for the run of a draft. It takes the place of `claim`. */
+  beginInDraft: ((write: () => Write) => DraftWrite) | undefined
+  /** Hears of each document that an insert or a put has found absent. */
+  onCreated: ((collection: string, id: unknown) => void) | undefined
   /** Sees each input with the document that it becomes. It may throw to refuse the write. */
   check: ((collection: string, given: unknown, document: unknown) => void) | undefined
   /** Derives the key of a timer from its encoded content (TIME7). Default: a random key. */
   timerKey: ((timer: Uint8Array) => string) | undefined
   private readonly claimed = new Set<FilledDefaults>()
-  private byInput: Map<string, FilledDefaults[]> | undefined
-  private byId: Map<string, FilledDefaults[]> | undefined
+  /** `earlier` by each of `names`. */
+  private groups: Map<string, FilledDefaults[]>[] | undefined
   /** Most transactions run once, so the records are made on demand. */
   private readonly notes: (() => FilledDefaults | undefined)[] = []
 
@@ -43,8 +90,7 @@ export class TransactionDefaults {
   reset(): void {
     this.earlier = []
     this.claimed.clear()
-    this.byInput = undefined
-    this.byId = undefined
+    this.groups = undefined
     this.notes.length = 0
   }
 
@@ -52,40 +98,39 @@ export class TransactionDefaults {
     this.notes.push(record)
   }
 
-  /** The earlier write with this input; or else the most similar of those with the same `id`. */
-  claim(write: Write): FilledDefaults | undefined {
-    this.byInput ??= grouped(this.earlier, inputText)
-    this.byId ??= grouped(this.earlier, idText)
-    const found = this.take(this.byInput.get(inputText(write)))
-    // A run may leave out writes, and the ids of those must not move on to other documents.
-    const likeness = ({ parts }: FilledDefaults): number => parts.filter(part => write.parts.includes(part)).length
-    return found ?? this.take(this.byId.get(idText(write)), likeness)
+  /**
+   * The next earlier write with this input, or else with these texts, or else the only one of its
+   * group. A draft checks that after its run, because its ids have been shown (D22).
+   * @param instead Decides if no input is equal.
+   */
+  claim(write: Write, instead?: () => FilledDefaults | undefined): FilledDefaults | undefined {
+    this.groups ??= names.map(nameOf => grouped(this.earlier, nameOf))
+    const [equal = [], alike = [], all = []] = names.map((nameOf, i) => this.groups![i]!.get(nameOf(write)))
+    const likely = () => this.next(alike) ?? (write.id !== 0 || all.length === 1 ? this.next(all) : undefined)
+    const found = (write.input === 0 ? undefined : this.next(equal)) ?? (instead ?? likely)()
+    if (found === undefined || this.claimed.has(found)) return undefined
+    this.claimed.add(found)
+    return found
   }
 
-  /** Takes the best of the group's next writes; of equally good ones, the first. */
-  private take(group: FilledDefaults[] = [], score = (_: FilledDefaults) => 0): FilledDefaults | undefined {
-    const next: FilledDefaults[] = []
-    while (group.length > 0 && next.length < candidatesMax) {
-      const one = group.pop()!
-      if (!this.claimed.has(one)) next.push(one)
-    }
-    const scores = next.map(score)
-    const [best] = next.splice(scores.indexOf(Math.max(...scores)), 1)
-    group.push(...next.reverse())
-    if (best !== undefined) this.claimed.add(best)
-    return best
+  private next(group: FilledDefaults[]): FilledDefaults | undefined {
+    while (this.claimed.has(group.at(-1)!)) group.pop()
+    return group.at(-1)
   }
 }
 
-/** Bounds the work for a transaction with thousands of writes. */
-const candidatesMax = 64
+/** Equal for the writes of one document, and for those of one collection that have no id. */
+export const groupOf = ({ space, collection, id }: Write): string => JSON.stringify([space, collection, id])
 
-const idText = ({ space, collection, id }: Write): string => JSON.stringify([space, collection, id])
-const inputText = (write: Write): string => `${idText(write)}${write.input}`
+/** Equal for inputs with the same text fields. */
+export const textsOf = ({ parts }: Digests): string => `${parts.filter((part, i) => part === parts[i + 1]).sort()}`
 
-/** Each group has the first write last. */
-function grouped(all: readonly FilledDefaults[], textOf: (write: Write) => string): Map<string, FilledDefaults[]> {
-  const groups = new Map<string, FilledDefaults[]>()
+const byTexts = (write: Write): string => `${groupOf(write)} ${textsOf(write)}`
+const names = [(write: Write) => `${byTexts(write)} ${write.input}`, byTexts, groupOf]
+
+/** Each group has its first member last. */
+export function grouped<T>(all: readonly T[], textOf: (one: T) => string): Map<string, T[]> {
+  const groups = new Map<string, T[]>()
   for (const one of [...all].reverse()) {
     const group = groups.get(textOf(one)) ?? []
     group.push(one)

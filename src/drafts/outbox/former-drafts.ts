@@ -39,7 +39,7 @@ export class FormerDrafts {
       if (isNew) await outbox.refuse(stored, reason, 'ABSENT')
       const dismiss = () => outbox.remove(stored, undefined).then(() => this.forget(stored.id))
       const withdraw = () => Promise.reject(new HarmonyError('CONFLICT', `${stored.mutator} was refused; dismiss it`))
-      const call = new Call({ dismiss, withdraw, keepBase: () => undefined }, stored, undefined)
+      const call = new Call({ dismiss, withdraw, record: () => undefined }, stored, undefined)
       call.refuse(reason, isNew ? 'ABSENT' : stored.code)
       this.listed.set(stored.id, call.shown)
       if (isNew) onRefused(call.shown)

@@ -84,6 +84,12 @@ export class Bases {
     return this.settled
   }
 
+  /** As `CreatorsHost.runBefore`. */
+  runBefore(calls: ReadonlySet<Call>): Promise<unknown> {
+    this.settled = this.settled.then(() => this.previewed(this.host.undecided(), calls)).then(unknown, unknown)
+    return this.settled
+  }
+
   /** For the drafts of release 0.3, and after a crash between a draft and its base. */
   keepMissing(): void {
     for (const run of this.runs(this.host.undecided()))
@@ -243,7 +249,7 @@ export class Bases {
   }
 
   private store(call: Call, document: Fields | undefined, made = call.defaults.base.made): Promise<void> {
-    call.defaults.base = { document, made }
+    call.defaults.base = { ...call.defaults.base, document, made }
     return this.host.saveDefaults(call)
   }
 

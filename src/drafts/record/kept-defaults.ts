@@ -7,12 +7,14 @@
  * The draft's base (`bases.ts`) is stored as one more entry of their list. It is that of no write,
  * so a tab of release 0.3 keeps it as it is.
  */
+
 import { equalBytes } from '../../base/bytes.ts'
 import { decodeValue } from '../../core/encoding/value-decode.ts'
 import { encodeValue } from '../../core/encoding/value-encode.ts'
 import type { Fields } from '../../database/collection-layer.ts'
-import type { FilledDefaults, TransactionDefaults } from '../../database/transaction/defaults.ts'
+import { type FilledDefaults, idsOf, type TransactionDefaults } from '../../database/transaction/defaults.ts'
 import type { StoredDefaults } from '../outbox/outbox.ts'
+import type { Inheritance, SharedIds } from './inheritance.ts'
 
 interface Values {
   readonly list: readonly FilledDefaults[]
@@ -24,6 +26,8 @@ export interface KeptBase {
   readonly document?: Fields | undefined
   /** As `DraftTarget.madeOn`. */
   readonly made?: Fields | undefined
+  /** Corrects the creator in the argument. `null`: the draft has none. */
+  readonly creator?: string | null
 }
 
 const noWrite: FilledDefaults = { space: '', collection: '', input: 0, id: 0, parts: [], fields: [] }
@@ -31,7 +35,7 @@ const noBase: KeptBase = {}
 const none: Values = { list: [], bytes: new Uint8Array() }
 
 export class KeptDefaults {
-  /** Grows when those of another tab replace the ones that runs here have used. */
+  /** Grows when runs here are outdated, as when the defaults of another tab replace theirs. */
   era = 0
   base = noBase
   /** What this tab has last given to the outbox. */
@@ -45,25 +49,35 @@ export class KeptDefaults {
     return this.values === this.stored.values && this.base === this.stored.base
   }
 
+  get writes(): readonly FilledDefaults[] {
+    return this.values.list
+  }
+
+  /** What only the sender has drawn is never stored. */
+  get wereShown(): boolean {
+    return this.saving !== undefined || this.written !== undefined || this.stored.revision > 0
+  }
+
   some(matches: (value: unknown) => boolean): boolean {
-    return this.values.list.some(({ fields }) => fields.some(([, value]) => matches(value)))
+    return this.writes.some(write => idsOf(write).some(({ value }) => matches(value)))
   }
 
   /**
-   * Gives them to a run. The result takes in what the run has drawn so far. It returns false if
-   * another run has drawn something else first: this one then has to be repeated.
+   * Gives them to a run. Call the result if the run succeeds: it takes in what the run has drawn.
+   * It returns false if the run has to be repeated, with the same `inheritance`: it has broken D22,
+   * or another run has drawn something else first.
    */
-  lend(defaults: TransactionDefaults): () => boolean {
-    let lent = this.values
+  lend(defaults: TransactionDefaults, inheritance: Inheritance, shared?: SharedIds): () => boolean {
+    const lent = this.values
     defaults.earlier = lent.list
+    const holds = inheritance.begin(defaults, shared)
     return () => {
+      if (!holds()) return false
       const made = valuesOf(defaults.made())
-      if (made === undefined || equalBytes(made.bytes, lent.bytes)) return true
-      if (!equalBytes(made.bytes, this.values.bytes)) {
-        if (lent !== this.values) return false
-        this.values = made
-      }
-      lent = this.values
+      if (made === undefined || equalBytes(made.bytes, lent.bytes) || equalBytes(made.bytes, this.values.bytes))
+        return true
+      if (lent !== this.values) return false
+      this.values = made
       return true
     }
   }
@@ -108,7 +122,7 @@ export class KeptDefaults {
       this.era++
     }
     // A base that is still to be saved is the newer one.
-    this.base = this.base === this.stored.base ? base : { ...this.base, made: this.base.made ?? base.made }
+    this.base = this.base === this.stored.base ? base : { ...base, ...this.base, made: this.base.made ?? base.made }
     this.stored = { revision, values: isEqual ? this.values : values, base }
   }
 }

@@ -21,21 +21,18 @@ import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { parseBuiltIn } from '../built-in.ts'
 import type { Call } from '../draft.ts'
 import type { NewSerials } from '../outbox/new-serials.ts'
+import { PreviewRun, type RecordingHost } from '../record/preview-run.ts'
 import { codeOf, refusalOf } from '../refusal.ts'
-import type { DraftsElsewhere } from '../send/channel.ts'
 import type { ExecutedWatermark } from '../send/executed-watermark.ts'
 import type { AnyMutator } from '../send/sender.ts'
 import { DraftedState, type TransactionCore } from './drafted-state.ts'
 import { cachedName } from './read-cache.ts'
 import { Trace } from './trace.ts'
 
-export interface PreviewHost {
+export interface PreviewHost extends RecordingHost {
   readonly watermark: ExecutedWatermark
   readonly newSerials: NewSerials
   readonly mutators: ReadonlyMap<string, AnyMutator>
-  readonly elsewhere: DraftsElsewhere | undefined
-  /** `Outbox.id` */
-  readonly outbox: Uint8Array
   /** Another object at each call, because a mutator may change it. */
   argumentOf(call: Call): unknown
   /** Is awaited before a draft runs on this state. */
@@ -171,7 +168,7 @@ export class Preview {
     for (const op of step.ops) this.state.writes.set(op)
   }
 
-  private async run(call: Call, host: PreviewHost, retries = 1): Promise<Step> {
+  private async run(call: Call, host: PreviewHost, retries = 1, record = new PreviewRun(call, host)): Promise<Step> {
     const { mutators, elsewhere } = host
     const mutator = mutators.get(call.mutator)
     const trace = new Trace()
@@ -182,7 +179,6 @@ export class Preview {
     if (hanging.has(call)) trace.reach = 'none'
     if (mutator === undefined || hanging.has(call)) return { call, trace, ops, era }
     let running: Promise<unknown> | undefined
-    let isFirst = (): boolean => true
     let own: CoreTransaction | undefined
     let refusal: DraftRefusal | undefined
     this.state.trace = trace
@@ -194,13 +190,12 @@ export class Preview {
       await this.db.transaction(
         async tx => {
           own = tx as CoreTransaction
-          const { defaults } = own
-          isFirst = call.defaults.lend(defaults)
-          if (call.stored !== undefined) elsewhere?.shareIds?.(defaults, host.outbox, call.stored.serial)
+          record.begin(own.defaults)
           running = Promise.resolve(
             call.inContext(() => mutator(calledBy(tx, elsewhere?.who()), host.argumentOf(call))),
           )
           await running
+          host.dependencies.assertCreated(call)
         },
         // Another attempt would read the same state.
         { retries: 0, timeoutMs: runMs },
@@ -225,7 +220,8 @@ export class Preview {
     // What a mutator makes of other data that this device lacks cannot be known.
     const isGuess = trace.assumed.some(key => !ops.some(op => equalBytes(op.key, key)))
     if (isGuess && parseBuiltIn(call.mutator) === undefined) ops = []
-    if (!isFirst()) return this.run(call, host)
+    if (!record.end(ops.length > 0 ? 'shown' : refusal ? 'refused' : 'unknown'))
+      return this.run(call, host, retries, record)
     if (!call.defaults.isSaved) {
       const saving = host.saveDefaults(call)
       // Another tab may have shown others already. The screen does not wait for a draft made here.

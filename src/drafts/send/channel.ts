@@ -5,14 +5,28 @@
 
 import type { Who } from '../../api/types.ts'
 import { HarmonyError } from '../../base/errors.ts'
-import type { TransactionDefaults } from '../../database/transaction/defaults.ts'
+import type { FilledDefaults } from '../../database/transaction/defaults.ts'
 import type { StoredDraft } from '../outbox/outbox.ts'
+import type { SharedIds } from '../record/inheritance.ts'
 
 /** The version of a draft's commit and its encoded result, or why the draft was refused. */
-export type Outcome =
-  | { readonly version: string; readonly result?: Uint8Array | undefined }
-  /** With `watermark`, the sender first tries to renumber the draft. No later one has left. */
-  | { readonly reason: string; readonly cause: unknown; readonly watermark?: number | undefined }
+export type Outcome = { readonly version: string; readonly result?: Uint8Array | undefined } | Refusal
+
+export interface Refusal {
+  readonly reason: string
+  readonly cause: unknown
+  /** With it, the sender first tries to renumber the draft. No later one has left. */
+  readonly watermark?: number | undefined
+  /** No draft of this outbox can be committed. */
+  readonly isOfOutbox?: boolean
+}
+
+/** What the previews of a draft have written. */
+export interface DraftRecord {
+  /** A preview may still come. */
+  readonly hasMutator: boolean
+  readonly writes: readonly FilledDefaults[]
+}
 
 export interface Delivery {
   readonly draft: StoredDraft
@@ -22,6 +36,8 @@ export interface Delivery {
   readonly isNew?: boolean
   /** Returns the argument with the draft's base. Undefined: drafts of this mutator have none. */
   readonly withBase?: (() => Promise<unknown>) | undefined
+  /** Call it as late as possible. */
+  readonly record?: () => DraftRecord
 }
 
 export interface Batch {
@@ -63,6 +79,11 @@ export interface DraftChannel {
   send(batch: Batch): readonly Promise<Outcome | undefined>[]
   /** Called when `Batch.acknowledged` has risen. */
   acknowledge?(serial: number): void
+  /**
+   * Has all drafts behind this unacknowledged refusal come back without a run. Undefined if the
+   * channel cannot do that now, so a draft has to wait for the outcome of its creator.
+   */
+  readonly recall?: ((serial: number) => void) | undefined
 }
 
 /** The drafts of a guest are executed by its host. */
@@ -71,8 +92,10 @@ export interface DraftsElsewhere {
   readonly who: () => Who
   /** @throws UNAUTHORIZED if the outbox belongs to another user than the present one. */
   assertOwner(): void
+  /** Resolves when the user of this opening is known, with an error if it is not the owner. */
+  confirmOwner?(): Promise<HarmonyError | undefined>
   /** Lets a run for the screen draw the ids that the host will draw. */
-  shareIds?(defaults: TransactionDefaults, outbox: Uint8Array, serial: number): void
+  sharedIds?(outbox: Uint8Array, serial: number): SharedIds
   /** Whether this default may be such an id, which depends on the serial. */
   isSharedId?(value: unknown): boolean
   /**

@@ -16,6 +16,7 @@ import { timerKeys } from '../../database/timers/receipts.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { expectBuiltIn } from '../built-in.ts'
 import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
+import { Inheritance } from '../record/inheritance.ts'
 import type { KeptDefaults } from '../record/kept-defaults.ts'
 import { refusalOf } from '../refusal.ts'
 import { type Batch, type Delivery, type DraftChannel, duringMerge, type Outcome, untraceable } from './channel.ts'
@@ -29,8 +30,8 @@ const batchMax = { drafts: 512, bytes: 512 * 1024, keys: 4000, ms: 200 } as cons
 const ofSeveral = { retries: 2 } as const
 
 /**
- * Ends a run that must be repeated as the first of a transaction: a preview has shown other
- * defaults meanwhile, or the run may have needed the versions of the drafts before it.
+ * Ends a run that must be repeated as the first of a transaction: its defaults are wrong
+ * (`KeptDefaults.lend`), or it may have needed the versions of the drafts before it.
  */
 const rerun = Symbol('rerun')
 
@@ -60,6 +61,9 @@ interface Attempt {
 
 export class PeerChannel implements DraftChannel {
   readonly window = { batches: 1, drafts: batchMax.drafts as number, bytes: batchMax.bytes }
+  /** A batch ends with its refusal (D20), so nothing is left to do. */
+  readonly recall = (): void => {}
+  private readonly inheritances = new WeakMap<StoredDraft, Inheritance>()
   private readonly options: PeerOptions
   private readonly watermark: ExecutedWatermark
   /** The last attempt has failed, perhaps because this peer is far behind its leader. */
@@ -159,7 +163,9 @@ export class PeerChannel implements DraftChannel {
     tx.hasReadVersions = false
     tx.defaults.reset()
     tx.defaults.timerKey = timerKeys(draft.id)
-    const isFirst = events.defaultsOf(draft).lend(tx.defaults)
+    const inheritance = this.inheritances.get(draft) ?? new Inheritance()
+    this.inheritances.set(draft, inheritance)
+    const takeDefaults = events.defaultsOf(draft).lend(tx.defaults, inheritance)
     // Decoded for each attempt, because a mutator may change what it gets.
     const argument = await events.argumentOf(draft, 'here')
     tx.assertOpen()
@@ -169,7 +175,7 @@ export class PeerChannel implements DraftChannel {
     tx.assertOpen()
     tx.writes.assertNotRefused()
     outbox.assertTurn?.()
-    if (!isFirst() || (tx.hasReadVersions && attempt.count > 0)) throw rerun
+    if (!takeDefaults() || (tx.hasReadVersions && attempt.count > 0)) throw rerun
   }
 
   /** After a transaction that has not committed: narrows its error down to one draft. */

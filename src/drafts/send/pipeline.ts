@@ -15,7 +15,14 @@ import { hasBase } from '../built-in.ts'
 import type { NewSerials } from '../outbox/new-serials.ts'
 import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
 import { codeOf } from '../refusal.ts'
-import { type DraftChannel, type Outcome, type SendWindow, windowOfOne } from './channel.ts'
+import {
+  type DraftChannel,
+  type DraftRecord,
+  type Outcome,
+  type Refusal,
+  type SendWindow,
+  windowOfOne,
+} from './channel.ts'
 import type { ExecutedWatermark } from './executed-watermark.ts'
 
 export interface Decision {
@@ -23,7 +30,23 @@ export interface Decision {
   readonly outcome: Outcome
 }
 
+export interface Dependent extends Decision {
+  readonly outcome: Refusal
+}
+
+/** How drafts depend on earlier ones (D23, D24). */
+export interface DraftOrder {
+  /** Why the outcomes so far refuse this draft. */
+  refusalOf(draft: StoredDraft, mayHaveRun: boolean): Refusal | undefined
+  /** The result says of each next draft whether it may leave before earlier ones are decided. */
+  gate(inFlight: readonly StoredDraft[], canRecall: boolean): (draft: StoredDraft) => boolean
+  /** The later drafts that these outcomes refuse. @param sent No draft after it has left. */
+  dependentsOf(decisions: readonly Decision[], sent: number): Promise<readonly Dependent[]>
+}
+
 export interface PipelineEvents {
+  /** These are next. Another tab may not have announced them, or what it has shown of others. */
+  onRead(drafts: readonly StoredDraft[]): Promise<void>
   onSending(drafts: readonly StoredDraft[], isSending: boolean): void
   /** The argument for a run here, or for a host with a newer schema version. */
   argumentOf(draft: StoredDraft, receiver: 'here' | 'newer'): Promise<unknown>
@@ -40,6 +63,8 @@ export interface PipelineHost {
   readonly watermark: ExecutedWatermark
   readonly newSerials: NewSerials
   readonly events: PipelineEvents
+  readonly order: DraftOrder
+  recordOf(draft: StoredDraft): DraftRecord
   maySend(draft: StoredDraft): boolean
   /** The last attempt has failed. One draft finds out whether that is over. */
   isProbing(): boolean
@@ -71,6 +96,8 @@ export class Pipeline {
   private reached = 0
   /** `Outbox.attempted`, once `stored` resolves. */
   private note = { serial: 0, stored: Promise.resolve() }
+  /** Each recall sends a window again, so dependents wait after the first. */
+  private hasRecalled = false
   private resume = (): void => {}
 
   constructor(host: PipelineHost) {
@@ -124,9 +151,14 @@ export class Pipeline {
     while (this.hasRoom(channel.window)) {
       if (queue.length - flights.length < channel.window.drafts && this.isWoken) await this.read()
       if (queue.length === flights.length) return
+      const refusal = flights.length === 0 ? this.refusalOf(queue[0]!) : undefined
+      if (refusal !== undefined)
+        return void flights.push({ draft: queue[0]!, batch: 0, answer: { type: 'decided', outcome: refusal } })
       const isSingle = host.isProbing() || (queue.length > 1 && (await host.outbox.hasOlderUser?.()))
       const window = isSingle ? windowOfOne : channel.window
-      const drafts = this.hasRoom(window) ? this.nextBatch(window) : []
+      const drafts = this.hasRoom(window)
+        ? this.nextBatch(window, channel.recall !== undefined && !this.hasRecalled)
+        : []
       if (drafts.length === 0) return
       this.send(channel, drafts)
     }
@@ -143,15 +175,23 @@ export class Pipeline {
     this.isWoken = false
     const after = this.queue.at(-1)?.serial ?? 0
     const found = await this.host.outbox.drafts(after)
+    const known = this.queue.length
     for (const draft of found) if (draft.reason === undefined && draft.serial > after) this.queue.push(draft)
+    await this.host.events.onRead(this.queue.slice(known))
   }
 
-  private nextBatch(window: SendWindow): StoredDraft[] {
+  private refusalOf(draft: StoredDraft): Refusal | undefined {
+    return this.host.maySend(draft) ? this.host.order.refusalOf(draft, draft.serial <= this.reached) : undefined
+  }
+
+  private nextBatch(window: SendWindow, canRecall: boolean): StoredDraft[] {
+    const mayFollow = this.host.order.gate(this.queue.slice(0, this.flights.length), canRecall)
     const batch: StoredDraft[] = []
     let bytes = 0
     for (const draft of this.queue.slice(this.flights.length, this.flights.length + window.drafts)) {
       bytes += draft.args.length
       if (!this.host.maySend(draft) || (batch.length > 0 && bytes > window.bytes)) break
+      if (this.refusalOf(draft) !== undefined || !mayFollow(draft)) break
       batch.push(draft)
     }
     return batch
@@ -168,6 +208,7 @@ export class Pipeline {
         isRepeated: draft.serial <= this.reached,
         isNew: this.host.newSerials.areUnsent(draft.serial, this.reached),
         withBase: hasBase(draft.mutator) ? () => events.argumentOf(draft, 'newer') : undefined,
+        record: () => this.host.recordOf(draft),
       })),
       predecessor: before?.draft.serial ?? 0,
       acknowledged: this.next!.serial - 1,
@@ -224,7 +265,7 @@ export class Pipeline {
     // If one was executed, its effect has to replace its preview. A member's replica may be behind.
     if (decisions.some(({ outcome }) => 'cause' in outcome && isHarmonyError(outcome.cause, 'COMMIT_UNKNOWN')))
       await watermark.catchUp()
-    outbox.assertTurn?.()
+    const dependents = await this.refuseDependents(channel, decisions)
     const writes = await Promise.allSettled(
       decisions.map(({ draft, outcome }) =>
         'version' in outcome
@@ -232,7 +273,7 @@ export class Pipeline {
           : outbox.refuse(draft, outcome.reason, codeOf(outcome.cause)),
       ),
     )
-    events.onDecided(decisions.filter((_, i) => writes[i]!.status === 'fulfilled'))
+    events.onDecided([...decisions.filter((_, i) => writes[i]!.status === 'fulfilled'), ...dependents])
     const failure = writes.find(write => write.status === 'rejected')
     const count = failure === undefined ? writes.length : writes.indexOf(failure)
     this.flights.splice(0, count)
@@ -244,11 +285,58 @@ export class Pipeline {
     if (this.queue.length === 0) this.isWoken = true
   }
 
+  /** Stores their refusals, and takes them out of the pipeline. No draft runs before that. */
+  private async refuseDependents(channel: DraftChannel, decisions: readonly Decision[]): Promise<Dependent[]> {
+    const { host, flights, queue } = this
+    const sent = flights.at(-1)!.draft.serial
+    const found = await host.order.dependentsOf(decisions, Math.max(sent, this.reached))
+    const dependents = new Map(found.map(one => [one.draft.id, one]))
+    if (flights.some(({ draft, answer }) => dependents.has(draft.id) && answer.type === 'pending')) {
+      this.hasRecalled = true
+      channel.recall?.(decisions.at(-1)!.draft.serial)
+      await this.answered()
+    }
+    for (const { draft, answer } of flights) if (answer.type === 'decided') dependents.delete(draft.id)
+    const refused = [...dependents.values()]
+    await storeRefusals(host.outbox, refused, stored => host.events.onDecided(stored))
+    for (let at = queue.length - 1; dependents.size > 0 && at >= 0; at--) {
+      if (!dependents.delete(queue[at]!.id)) continue
+      queue.splice(at, 1)
+      flights.splice(at, 1)
+    }
+    return refused
+  }
+
+  private async answered(): Promise<void> {
+    for (const flight of this.flights) while (flight.answer.type === 'pending') await this.change()
+  }
+
   /** Waits for all answers, and leaves their drafts in the queue. */
   private async drain(): Promise<void> {
-    for (const flight of this.flights) while (flight.answer.type === 'pending') await this.change()
+    await this.answered()
     const drafts = this.flights.splice(0).map(({ draft }) => draft)
     if (drafts.length > 0) this.host.events.onSending(drafts, false)
+  }
+}
+
+/**
+ * Call it under the outbox lock. It resolves only if this tab still has that.
+ * @param onFailure Gets the refusals that were stored all the same.
+ */
+export async function storeRefusals(
+  outbox: Outbox,
+  refused: readonly Dependent[],
+  onFailure: (stored: readonly Dependent[]) => void,
+): Promise<void> {
+  outbox.assertTurn?.()
+  const writes = refused.map(({ draft, outcome }) => outbox.refuse(draft, outcome.reason, codeOf(outcome.cause)))
+  const results = await Promise.allSettled(writes)
+  try {
+    await Promise.all(writes)
+    outbox.assertTurn?.()
+  } catch (error) {
+    onFailure(refused.filter((_, i) => results[i]!.status === 'fulfilled'))
+    throw error
   }
 }
 

@@ -29,7 +29,7 @@ import { limitOf } from '../refusal.ts'
 import type { DraftChannel, DraftsElsewhere } from './channel.ts'
 import { ExecutedWatermark } from './executed-watermark.ts'
 import { PeerChannel } from './peer-channel.ts'
-import { Pipeline, type PipelineEvents } from './pipeline.ts'
+import { type DraftOrder, Pipeline, type PipelineEvents } from './pipeline.ts'
 
 const backoff = { minMs: 100, maxMs: 30_000 } as const
 /** A peer times out while it catches up with its leader, and nothing wakes it when it has. */
@@ -70,6 +70,7 @@ export interface SenderOptions {
   readonly newSerials: NewSerials
   readonly mutators: ReadonlyMap<string, AnyMutator>
   readonly events: SenderEvents
+  readonly order: DraftOrder
   /** Undefined: here. */
   readonly elsewhere: DraftsElsewhere | undefined
   /** The drafts are for this room. Undefined: for the database, in whichever room it is. */
@@ -203,6 +204,10 @@ export class Sender {
       ...this.options,
       watermark: this.watermark,
       maySend: draft => this.state.type !== 'stopped' && this.waiting === 0 && !this.isCutOff && this.knows(draft),
+      recordOf: draft => ({
+        hasMutator: this.options.mutators.has(draft.mutator),
+        writes: this.options.events.defaultsOf(draft).writes,
+      }),
       isProbing: this.isProbing,
       onProgress: () => {
         this.retries = 0

@@ -21,6 +21,7 @@ import { HostSource } from './host-source.ts'
 import { callMs, HostWrites } from './host-writes.ts'
 import { accessOf, exclusionOf } from './machine.ts'
 import { MemberMerging } from './member-merging.ts'
+import type { Opener } from './opener.ts'
 import { type Device, ReplicaDriver } from './replica-driver.ts'
 import { RoutedSource } from './routed-source.ts'
 import { Subscribers } from './subscribers.ts'
@@ -150,6 +151,10 @@ export class GuestCore implements Backend {
   who(): Who {
     const { id = visitorName(this.visitor), claims = {}, about } = this.link.last ?? {}
     return about?.room === undefined ? { id, claims } : { id, claims, room: about.room }
+  }
+
+  get opener(): Opener {
+    return this.link.opener
   }
 
   asGuest() {

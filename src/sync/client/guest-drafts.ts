@@ -4,7 +4,7 @@
  */
 
 import type { DatabaseEvent } from '../../api/types.ts'
-import { isHarmonyError } from '../../base/errors.ts'
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
 import { FormerDrafts } from '../../drafts/outbox/former-drafts.ts'
 import type { Outbox } from '../../drafts/outbox/outbox.ts'
@@ -27,21 +27,23 @@ function noteHere(): Note {
   }
 }
 
+const unconfirmed = (): HarmonyError =>
+  new HarmonyError('UNAUTHORIZED', 'it was made while the login was pending, and another user has signed in')
+
 export function draftsOf(core: GuestCore, note: Note = noteHere()): DraftsElsewhere {
   const owner = core.who().id
 
   // The outbox is that of one user. Its drafts wait until that one has signed in again.
   const assertOwner = (): void => {
-    if (core.who().id !== owner) throw otherUser()
+    if (core.who().id !== owner || core.opener.named === 'other') throw otherUser()
   }
 
   return {
     who: () => core.who(),
     assertOwner,
-    shareIds(defaults, outbox, serial) {
-      const taken = new Set(defaults.earlier.flatMap(({ fields }) => fields.map(([, value]) => value)))
-      defaults.newId = draftIds(owner, hexEncode(outbox), serial, taken)
-    },
+    confirmOwner: async () => ((await core.opener.first) === 'other' ? unconfirmed() : undefined),
+    sharedIds: (outbox, serial) =>
+      draftIds(owner, hexEncode(outbox), serial, core.writes.takesRecords ? 'content' : 'position'),
     isSharedId: isDerivable,
     open: outbox => new HostChannel(core, note, owner, hexEncode(outbox)),
   }

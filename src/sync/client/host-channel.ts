@@ -11,6 +11,7 @@
  * gets a new one when local storage is cleared. The host would execute again what that visitor has
  * sent, so such a draft is refused.
  */
+
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { baseOnRequest, parseBuiltIn } from '../../drafts/built-in.ts'
 import { decodeArgument, encodeArgument } from '../../drafts/record/arguments.ts'
@@ -26,6 +27,7 @@ import {
   windowOfOne,
 } from '../../drafts/send/channel.ts'
 import { versionOf } from '../../shard/versioned.ts'
+import { draftIds, encodeRecord } from '../protocol/draft-ids.ts'
 import { refusesDraft, windowBytes } from '../protocol/pipelining.ts'
 import { visitorName } from '../protocol/requests.ts'
 import type { GuestCore } from './guest-core.ts'
@@ -49,7 +51,7 @@ interface Pass {
   readonly watermark: Watermark
   /** The text of the note. */
   readonly noted: string
-  isOver: boolean
+  state: 'open' | 'over' | 'recalled'
 }
 
 /** A draft has left, or needs no host. The next one may follow before this one is answered. */
@@ -73,6 +75,7 @@ export class HostChannel implements DraftChannel {
   private readonly migrated = new Set<string>()
   private watermark: Promise<Watermark | undefined> | undefined
   private last: Promise<Departure> | undefined
+  private pass: Pass | undefined
   private acknowledged = 0
   /** The serials of the outcomes whose acknowledgement the host waits for (ORDER1). */
   private awaited: readonly number[] = []
@@ -113,6 +116,14 @@ export class HostChannel implements DraftChannel {
     this.core.writes.acknowledge(this.run, serial)
   }
 
+  get recall(): DraftChannel['recall'] {
+    if (!this.core.writes.takesRecords) return undefined
+    return serial => {
+      if (this.pass !== undefined) this.pass.state = 'recalled'
+      this.core.writes.recall(this.run, serial)
+    }
+  }
+
   private async askWatermark(): Promise<Watermark> {
     return { ...(await this.core.done(this.run)), connection: this.core.connection }
   }
@@ -127,7 +138,8 @@ export class HostChannel implements DraftChannel {
     const former = (await note.read()) ?? ''
     const noted = isRepeated ? former : this.noteFor(watermark)
     if (noted !== former) await note.write(noted)
-    return { pass: { watermark, noted, isOver: false } }
+    this.pass = { watermark, noted, state: 'open' }
+    return { pass: this.pass }
   }
 
   private noteFor({ version }: Watermark): string {
@@ -142,10 +154,10 @@ export class HostChannel implements DraftChannel {
     const isPipelined = core.writes.window !== undefined
     // The note of the repeated drafts must stay until they are decided.
     const needsNote = !isRepeated && pass.noted !== this.noteFor(pass.watermark)
-    pass.isOver ||= needsNote || connection !== core.connection || (predecessor !== 0 && !isPipelined)
-    if (pass.isOver) return { pass, outcome: undefined }
+    if (needsNote || connection !== core.connection || (predecessor !== 0 && !isPipelined)) end(pass)
+    if (pass.state !== 'open') return { pass, outcome: undefined }
     if (delivery.isNew && pass.watermark.serial >= serial) {
-      pass.isOver = true
+      end(pass)
       return { pass, outcome: untraceable(pass.watermark.serial) }
     }
     const startVersion = this.startVersionOf(pass, delivery, batch.attempted)
@@ -155,10 +167,12 @@ export class HostChannel implements DraftChannel {
     }
     if (core.isMerging) throw duringMerge()
     const [{ args, offer }] = await Promise.all([this.argumentOf(delivery), batch.note()])
-    const leave = await this.unanswered.enter(args.length)
-    pass.isOver ||= connection === undefined || connection !== core.connection
-    if (pass.isOver) return { pass, outcome: void leave() }
-    const call = { run, serial, startVersion, name, args, isBuiltIn: parseBuiltIn(name) !== undefined }
+    const isBuiltIn = parseBuiltIn(name) !== undefined
+    const record = isBuiltIn ? undefined : this.recordOf(delivery)
+    const leave = await this.unanswered.enter(args.length + (record?.length ?? 0))
+    if (connection === undefined || connection !== core.connection) end(pass)
+    if (pass.state !== 'open') return { pass, outcome: void leave() }
+    const call = { run, serial, startVersion, name, args, record, isBuiltIn }
     const answer = core.writes.call(call, this.owner, { acknowledged: this.acknowledged, predecessor, isRepeated })
     const onError = (error: unknown): Outcome | undefined => {
       if (!isHarmonyError(error)) throw error
@@ -169,10 +183,11 @@ export class HostChannel implements DraftChannel {
         if (error.code === 'REFUSED') return { reason: error.message, cause: error.cause ?? error }
         return { reason: error.reason ?? error.message, cause: error }
       }
-      pass.isOver = true
+      end(pass)
       // ORDER2. A host of 0.3 answers a plain TIMEOUT if it cannot tell.
       const isVague = !isPipelined && error.code === 'TIMEOUT' && limitOf(error) === undefined
       if (isVague || connection !== core.connection) throw maybeRun(error)
+      if (pass.state === 'recalled') return undefined
       if (offer === undefined || error.code !== 'VERSION_MISMATCH') throw error
       return void this.migrated.add(offer)
     }
@@ -219,11 +234,25 @@ export class HostChannel implements DraftChannel {
     return draft
   }
 
+  /** Without the writes, the host derives the same ids if its run equals the first one here. */
+  private recordOf({ draft, record }: Delivery): Uint8Array | undefined {
+    const { takesRecords, messageBytes } = this.core.writes
+    if (!takesRecords || record === undefined) return undefined
+    const ids = draftIds(this.owner, this.run, draft.serial, 'position')
+    const bytes = encodeRecord(record(), ids)
+    const fits = draft.args.length + bytes.length + headBytesMax <= messageBytes
+    return fits ? bytes : encodeRecord({ ...record(), writes: [] }, ids)
+  }
+
   /** The draft stays in the outbox, and on the screen, until reads see its commit. */
   private async committed(version: number, result?: Uint8Array): Promise<Outcome> {
     await this.core.untilReadable(version).catch(error => Promise.reject(maybeRun(error)))
     return { version: versionOf(version as never), result }
   }
+}
+
+function end(pass: Pass): void {
+  if (pass.state === 'open') pass.state = 'over'
 }
 
 const maybeRun = (cause: HarmonyError): HarmonyError =>
@@ -238,5 +267,5 @@ function merged(): Outcome {
 /** @param mayBeDone It was sent before, and no answer has come. */
 function refusedFor({ code, message }: HarmonyError, mayBeDone: boolean): Outcome {
   const reason = mayBeDone ? `${message}; this may have been done before` : message
-  return { reason, cause: new HarmonyError(code, reason, { maybeCommitted: mayBeDone }) }
+  return { reason, cause: new HarmonyError(code, reason, { maybeCommitted: mayBeDone }), isOfOutbox: true }
 }

@@ -28,6 +28,7 @@ import {
   step,
   type Token,
 } from './machine.ts'
+import { Opener } from './opener.ts'
 import { type Asking, Requests, type RequestsLink } from './pending-requests.ts'
 import { SeenHistory } from './seen-history.ts'
 import { Silence } from './silence.ts'
@@ -72,6 +73,7 @@ const newRun = (random: Random): Run => ({ id: hexEncode(randomBytes(random, 16)
 
 export class HostLink implements RequestsLink {
   state: State = initial
+  readonly opener = new Opener()
   readonly seen = new SeenHistory(request => this.probe(request))
   /** CHUNK3: the clock for everything that waits for the host. */
   readonly timeouts: PausableClock
@@ -163,6 +165,7 @@ export class HostLink implements RequestsLink {
       for (const next of this.inputs) {
         const { state, effects } = step(this.state, next)
         this.state = state
+        this.opener.follow(state)
         for (const effect of effects) this.perform(effect)
       }
     } finally {

@@ -53,6 +53,11 @@ export class HostWrites {
     return this.link.host?.about?.writeWindow
   }
 
+  /** As `About.records`, of the last host. */
+  get takesRecords(): boolean {
+    return this.link.last?.about?.records === true
+  }
+
   get messageBytes(): number {
     return this.link.last?.messageBytes ?? 0
   }
@@ -85,6 +90,10 @@ export class HostWrites {
 
   acknowledge(outbox: string, serial: number): void {
     if (this.window !== undefined) this.link.tell({ type: 'acknowledge', outbox, serial }, this.link.connectionId)
+  }
+
+  recall(outbox: string, serial: number): void {
+    this.link.tell({ type: 'recall', outbox, serial }, this.link.connectionId)
   }
 
   async write(request: CoreWrite): Promise<CoreWritten> {

@@ -422,6 +422,8 @@ function openCached(next: Next): void {
     const hasFailed = 'failures' in connection && connection.failures > 0
     if (typeof answer !== 'string' && answer.hint !== last.hint) return
     if (!replica.isOverdue && (!hasFailed || answer === 'none')) return
+    // The host answers, so only the login is slow. The timer of the handshake ends this wait.
+    if (!hasFailed && answer === 'none' && awaits(next, 'token')) return
     next.identity = { type: 'cached', last }
     if (conflict !== undefined) fail(next, conflict)
   }
@@ -448,7 +450,7 @@ function assertInvariants(state: State): void {
   assert(replica.type !== 'opening' || identity.last === undefined, 'an admission ends the opening')
 }
 
-const isSigned = ({ bytes }: Token): boolean => bytes.length > 0
+export const isSigned = ({ bytes }: Token): boolean => bytes.length > 0
 
 const awaits = ({ connection }: State, what: 'token' | 'check'): boolean =>
   connection.type === 'authenticating' && connection.awaits === what

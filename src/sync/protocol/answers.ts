@@ -139,6 +139,8 @@ export interface About {
   readonly presence?: boolean | undefined
   /** The host takes the request `declare`, which 0.3 lacks. */
   readonly fields?: boolean | undefined
+  /** The host takes the request `recall`, and the record of a `call`. 0.4 lacks both. */
+  readonly records?: boolean | undefined
 }
 
 const typeOfAbout: { readonly [Name in keyof Required<About>]: 'boolean' | 'string' | 'number' } = {
@@ -153,6 +155,7 @@ const typeOfAbout: { readonly [Name in keyof Required<About>]: 'boolean' | 'stri
   chunks: 'boolean',
   presence: 'boolean',
   fields: 'boolean',
+  records: 'boolean',
 }
 
 export interface Welcome {

@@ -6,8 +6,8 @@
  * U5  Keys are decoded and checked here, so that no malformed one comes further.
  *
  * A message is a u8 type and its fields. Every request except `release`, `requestProgress`,
- * `unwatch`, `flush`, `declare`, `acknowledge` and `bye` has a number, and gets one answer with it.
- * Answers may overtake each other.
+ * `unwatch`, `flush`, `declare`, `acknowledge`, `recall` and `bye` has a number, and gets one
+ * answer with it. Answers may overtake each other.
  *
  *   state  = varint state (0: the newest) | varint allowed staleness in ms (0: linearizable)
  *            | varint newest version that the guest has seen
@@ -31,13 +31,13 @@
  *                  | from version 2 on: [additions, if there are any:
  *                  `shard/additions/addition.ts`]
  *   call           number | id128 outbox | varint serial | varint start | text name
- *                  | bytes argument
+ *                  | bytes argument | [bytes record (`draft-ids.ts`)]
  *   done           number | state | id128 outbox
  *   rows           number | bool continues | [bytes key after which it continues]
  *   changes        number | varint since | bool urgent (it does not wait for a commit)
  *   moreChanges    number
  *   pipelined      a head (`pipelining.ts`) | a whole write, invoke or call
- *   acknowledge    id128 outbox | varint serial
+ *   acknowledge, recall   id128 outbox | varint serial
  *   flush          nothing
  *   latest         number
  *   compare        number | an ancestry (`ancestry.ts`)
@@ -61,6 +61,7 @@ import { signatureBytes } from '../../mesh/identity.ts'
 import { type Addition, bigintBitsMax, readAdditions, writeAdditions } from '../../shard/additions/addition.ts'
 import type { RangeCheck, WriteCheck } from '../../shard/state-machine/command.ts'
 import { type Ancestry, readAncestry, writeAncestry } from './ancestry.ts'
+import { decodeRecord } from './draft-ids.ts'
 import { pipelinedType, readSequence, type Sequence, withSequence } from './pipelining.ts'
 import { isCatalog, isRow } from './rows.ts'
 
@@ -104,6 +105,7 @@ export const requests = {
   pipelined: { type: pipelinedType, needs: 'write', cost: 1, since: 2 },
   acknowledge: { type: 42, needs: 'none', cost: 0, since: 2 },
   moreChanges: { type: 43, needs: 'member', cost: 1, since: 2 },
+  recall: { type: 48, needs: 'none', cost: 0, since: 2 },
   presence: { type: 70, needs: 'presence', cost: 0, since: 2 },
   ping: { type: 24, needs: 'none', cost: 0 },
   bye: { type: 25, needs: 'none', cost: 0 },
@@ -202,6 +204,8 @@ type PlainRequest =
       readonly name: string
       /** Encoded as a value. Empty: there is none. */
       readonly args: Uint8Array
+      /** Only for a host with `About.records`. */
+      readonly record?: Uint8Array | undefined
     }
   /** A call that is no draft. It is numbered among the writes of its run. */
   | {
@@ -223,6 +227,8 @@ type PlainRequest =
   | { readonly type: 'flush' }
   /** The outbox has stored the outcomes of its drafts up to this one. */
   | { readonly type: 'acknowledge'; readonly outbox: string; readonly serial: number }
+  /** This draft was refused, and those behind it are to come back without a run (D24). */
+  | { readonly type: 'recall'; readonly outbox: string; readonly serial: number }
   /** Asks for the version of a linearizable read. */
   | { readonly type: 'latest'; readonly number: number }
   /** The same, with the host's ends of these epochs. Only for a host that has sent an ancestry. */
@@ -331,6 +337,7 @@ export function encodeRequest(request: GuestRequest): Uint8Array {
     case 'call': {
       const { run, serial, startVersion, name, args } = request
       writer.id128(run).varint(serial).varint(startVersion).text(name).bytes(args)
+      if (request.record !== undefined) writer.bytes(request.record)
       break
     }
     case 'invoke': {
@@ -369,6 +376,7 @@ export function encodeRequest(request: GuestRequest): Uint8Array {
     case 'declare':
       writer.bytes(request.fields)
       break
+    case 'recall':
     case 'acknowledge':
       writer.id128(request.outbox).varint(request.serial)
       break
@@ -463,6 +471,7 @@ function readRequest(reader: ByteReader, type: PlainRequest['type']): PlainReque
         startVersion: reader.varint(),
         name: reader.text(callNameBytesMax),
         args: readValue(reader),
+        ...(reader.remaining > 0 && { record: readRecord(reader) }),
       }
     case 'invoke':
       return {
@@ -488,6 +497,7 @@ function readRequest(reader: ByteReader, type: PlainRequest['type']): PlainReque
       return { type, number: reader.varint(), token: reader.bytes(tokenBytesMax) }
     case 'presence':
       return { type, number: reader.varint(), key: reader.id128(), request: reader.rest() }
+    case 'recall':
     case 'acknowledge':
       return { type, outbox: reader.id128(), serial: reader.varint() }
     case 'moreChanges':
@@ -545,6 +555,12 @@ function readValue(reader: ByteReader): Uint8Array {
   const value = reader.bytes()
   if (value.length > 0 && !decodeValue(value).ok) reader.fail()
   return value
+}
+
+function readRecord(reader: ByteReader): Uint8Array {
+  const record = reader.bytes()
+  if (decodeRecord(record) === undefined) reader.fail()
+  return record
 }
 
 function writeSelector(writer: ByteWriter, { state, staleMs, seen }: SnapshotSelector): ByteWriter {

@@ -4,6 +4,7 @@
  * read it, and if it replaces no other: a guest can send the number of a draft again once the host
  * has forgotten it. Both are known after the call has run, which is repeated if they do not hold.
  */
+
 import { HarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
 import { encodeId, prefixBytes } from '../../collections/format/layout.ts'
@@ -11,7 +12,9 @@ import { EntryReader } from '../../core/entries.ts'
 import { readDefaults } from '../../core/options.ts'
 import type { Data } from '../../core/ports.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
-import { draftIds } from '../protocol/draft-ids.ts'
+import { Inheritance } from '../../drafts/record/inheritance.ts'
+import type { DraftRecord } from '../../drafts/send/channel.ts'
+import { decodeRecord, draftIds } from '../protocol/draft-ids.ts'
 import type { CallRequest } from '../protocol/requests.ts'
 import { isRow } from '../protocol/rows.ts'
 import type { DocumentRights } from '../rules/document-rights.ts'
@@ -22,8 +25,19 @@ interface Caller {
   readonly core: Pick<Data, 'getMany'>
 }
 
-/** The ids that earlier attempts of a call have ruled out. */
-const closedIds = new WeakMap<CallRequest, Set<unknown>>()
+/** What earlier attempts of a call have found. */
+interface Attempts {
+  readonly inheritance: Inheritance
+  readonly record: DraftRecord | undefined
+  /** The positions of the ids that stay random. The ids themselves may depend on such ones. */
+  readonly closed: Set<number>
+}
+
+const attemptsOf = new WeakMap<CallRequest, Attempts>()
+const uuids = /[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/g
+
+const again = (): HarmonyError =>
+  new HarmonyError('CONFLICT', 'the call runs again with other ids', { retryable: true })
 
 /**
  * Call it before the function runs, and the result after it.
@@ -34,29 +48,43 @@ export function deriveIds(
   request: CallRequest,
   { user, rights, core }: Caller,
 ): () => Promise<void> {
-  const closed = closedIds.get(request) ?? new Set()
-  const derive = draftIds(user, request.run, request.serial)
-  /** By their encoded form. */
-  const unchecked = new Map<string, unknown>()
-  tx.defaults.newId = (collection, drawn) => {
-    const id = rights?.opens(collection) ? derive(collection, drawn) : drawn
-    if (id === drawn || closed.has(id)) return drawn
-    unchecked.set(keyText(encodeId(id, 'id')), id)
-    return id
+  const attempts = attemptsOf.get(request) ?? {
+    inheritance: new Inheritance(),
+    record: request.record && decodeRecord(request.record),
+    closed: new Set(),
   }
+  attemptsOf.set(request, attempts)
+  const { inheritance, record, closed } = attempts
+  /** The positions of the unchecked ids: of documents by their encoded form, and of the others. */
+  const [keys, others] = [new Map<string, number>(), new Map<string, number>()]
+  let position = 0
+  const admits = (collection: string, id: string, isKey: boolean): boolean => {
+    if (!rights?.opens(collection) || closed.has(++position)) return false
+    if (isKey) keys.set(keyText(encodeId(id, 'id')), position)
+    else others.set(id, position)
+    return true
+  }
+  const seeds = record === undefined ? 'position' : record.hasMutator ? 'content' : 'input'
+  tx.defaults.earlier = record?.writes ?? []
+  const holds = inheritance.begin(tx.defaults, { ...draftIds(user, request.run, request.serial, seeds), admits })
   return async () => {
     await tx.documentsWritten()
-    if (unchecked.size === 0) return
+    if (!holds()) throw again()
     const idOf = (key: Uint8Array): string => keyText(key.subarray(prefixBytes))
-    const readable = tx.writes.ops.flatMap(op => {
-      if (op.type !== 'put' || !isRow(op.key) || !unchecked.has(idOf(op.key))) return []
-      return rights?.mayRead(op.key, { bytes: op.value, valueFrom: 0, valueTo: op.value.length }) ? [op.key] : []
-    })
-    // The commit fails if one of them is written meanwhile, so this read need not be the newest.
-    const former = new EntryReader(await core.getMany(readable, { ...readDefaults, consistency: 'local' }))
-    for (const key of readable) if (former.next() && !former.present) unchecked.delete(idOf(key))
-    if (unchecked.size === 0) return
-    closedIds.set(request, new Set([...closed, ...unchecked.values()]))
-    throw new HarmonyError('CONFLICT', 'the call runs again with other ids', { retryable: true })
+    const created: Uint8Array[] = []
+    for (const op of keys.size + others.size === 0 ? [] : tx.writes.ops) {
+      if (op.type !== 'put' || !isRow(op.key) || (others.size === 0 && !keys.has(idOf(op.key)))) continue
+      if (!rights?.mayRead(op.key, { bytes: op.value, valueFrom: 0, valueTo: op.value.length })) continue
+      if (keys.has(idOf(op.key))) created.push(op.key)
+      if (others.size > 0) for (const [id] of keyText(op.value).matchAll(uuids)) others.delete(id)
+    }
+    if (created.length > 0) {
+      // The commit fails if one of them is written meanwhile, so this read need not be the newest.
+      const former = new EntryReader(await core.getMany(created, { ...readDefaults, consistency: 'local' }))
+      for (const key of created) if (former.next() && !former.present) keys.delete(idOf(key))
+    }
+    if (keys.size + others.size === 0) return
+    for (const one of [...keys.values(), ...others.values()]) closed.add(one)
+    throw again()
   }
 }

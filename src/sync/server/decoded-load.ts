@@ -28,7 +28,9 @@ export const isLight = (request: WriteRequest | CallRequest): boolean => objects
 /** At most this many: each object begins with its tag. */
 function objectsIn(request: WriteRequest | CallRequest): number {
   const values =
-    request.type === 'call' ? [request.args] : request.ops.flatMap(op => (op.type === 'put' ? [op.value] : []))
+    request.type === 'call'
+      ? [request.args, request.record ?? []]
+      : request.ops.flatMap(op => (op.type === 'put' ? [op.value] : []))
   let objects = 0
   for (const value of values) for (const byte of value) if (byte >= tagDate && byte <= tagNamedArray) objects++
   return objects

@@ -213,6 +213,7 @@ export class GuestSession implements Inside, Session {
               ...about,
               roomId,
               fields: true,
+              records: true,
               ...(entrant.requested.pipelining && { writeWindow: writeWindowOf(requests.host.limits) }),
               renewal: entrant.requested.renewal,
               ...(entrant.requested.chunks && { chunks: true }),

@@ -247,6 +247,8 @@ export class SessionRequests {
       }
       case 'acknowledge':
         return this.streamOf('drafts', request.outbox)?.acknowledge(request.serial)
+      case 'recall':
+        return this.streamOf('drafts', request.outbox)?.recall(request.serial)
       case 'flush':
         return this.feed?.flush()
       case 'ping':

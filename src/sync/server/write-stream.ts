@@ -89,6 +89,13 @@ export class WriteStream implements Backlog {
     if (this.sleeper?.isDue()) this.sleeper.wake()
   }
 
+  /** The drafts behind this refusal go back, as they do behind an undecided draft. */
+  recall(serial: number): void {
+    if (serial <= this.acknowledged) return
+    this.last = { serial, answer: errorAnswer(unacknowledged(), this.host.report) }
+    if (this.sleeper?.isDue()) this.sleeper.wake()
+  }
+
   /** Drops the writes that wait. Their client sends them again. */
   close(): void {
     this.state = 'closed'
@@ -149,7 +156,7 @@ export class WriteStream implements Backlog {
     const isNext = (): boolean =>
       predecessor <= this.acknowledged || (last?.serial === predecessor && last.answer.type === 'written')
     if (!isNext() && last !== undefined && last.serial <= predecessor && isUndecided(last.answer)) return last.answer
-    if (!isNext()) await this.sleep(acknowledgementMs, isNext)
+    if (!isNext()) await this.sleep(acknowledgementMs, () => isNext() || this.last !== last)
     if (!isNext()) return errorAnswer(unacknowledged(), host.report)
     return undefined
   }

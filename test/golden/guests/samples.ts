@@ -1,8 +1,10 @@
 /** One message of each type that guests and hosts exchange: first those of 0.3, then later ones. */
+
 import { timestamp } from '../../../src/base/ids.ts'
 import { encodeKey } from '../../../src/core/encoding/key.ts'
 import { encodeValue } from '../../../src/core/encoding/value-encode.ts'
 import type { Answer, HostMessage } from '../../../src/sync/protocol/answers.ts'
+import { draftIds, encodeRecord } from '../../../src/sync/protocol/draft-ids.ts'
 import type { HandshakeOptions } from '../../../src/sync/protocol/handshake-options.ts'
 import type { GuestRequest } from '../../../src/sync/protocol/requests.ts'
 
@@ -98,6 +100,13 @@ export const features: HandshakeOptions = {
   chunks: true,
 }
 
+const digests = { input: 7, parts: [8, 8] }
+const drawn = { ids: [{ path: ['id'], seed: 0 }], elements: [{ path: ['steps', 0], ...digests }] }
+const record = encodeRecord(
+  { hasMutator: true, writes: [{ space: '', collection: 'c', id: 0, fields: [], ...digests, ...drawn }] },
+  draftIds('ada', run, 5, 'content'),
+)
+
 export const negotiatedRequests: readonly GuestRequest[] = [
   { type: 'pipelined', sequence, write: { ...write, ops: [{ type: 'put', key, value }] } },
   { type: 'pipelined', sequence, write: { type: 'invoke', ...call, idempotencyKey: 'k' } },
@@ -112,6 +121,8 @@ export const negotiatedRequests: readonly GuestRequest[] = [
   { type: 'compare', number, ancestry },
   { type: 'wasLost', number, registration: 'r' },
   { type: 'declare', fields: Uint8Array.of(7, 8) },
+  { type: 'recall', outbox: run, serial: 5 },
+  { type: 'call', ...call, run, record },
 ]
 
 export const negotiatedHostMessages: readonly HostMessage[] = [

@@ -1,4 +1,5 @@
 /** Drafts that a host executes. */
+
 import { expect, it, vi } from 'vitest'
 import { openGuestDrafts } from '../../../platform/browser/page/guest-drafts.ts'
 import { createMemoryDirectory } from '../../../platform/memory/directory.ts'
@@ -11,6 +12,7 @@ import { openFileOutbox } from '../../../src/drafts/outbox/file-outbox.ts'
 import type { Batch } from '../../../src/drafts/send/channel.ts'
 import type { GuestCore } from '../../../src/sync/client/guest-core.ts'
 import { draftsOf } from '../../../src/sync/client/guest-drafts.ts'
+import { Opener } from '../../../src/sync/client/opener.ts'
 import { MemoryCore } from '../../conformance/memory-core.ts'
 import { holdTimers } from '../held-timers.ts'
 
@@ -27,7 +29,13 @@ const batchOf = (one: typeof draft, isRepeated: boolean): Batch => ({
 
 /** A client at a host of 0.3. */
 const clientWith = ({ call, ...more }: Record<string, unknown>): GuestCore =>
-  ({ connection: 1, writes: { call }, untilReadable: async () => {}, ...more }) as unknown as GuestCore
+  ({
+    connection: 1,
+    opener: new Opener(),
+    writes: { call },
+    untilReadable: async () => {},
+    ...more,
+  }) as unknown as GuestCore
 
 it('a call without an answer may have taken effect, and one that was not made has not', async () => {
   const silent = () => Promise.reject(new HarmonyError('TIMEOUT', 'no answer'))

@@ -1,0 +1,158 @@
+/**
+ * Finds the *creator* of a built-in draft: the waiting draft without which this device would not
+ * have its document.
+ *
+ * The likely creator goes into the argument at the call, so that no crash separates the two. A
+ * device with a copy then reads it, and stores a correction with the draft's base.
+ */
+import type { DraftedArgument } from '../../database/collection-layer.ts'
+import { parseBuiltIn } from '../built-in.ts'
+import type { Call } from '../draft.ts'
+import type { DeviceDocuments, Target } from './device-documents.ts'
+
+export interface CreatorsHost {
+  undecided(): readonly Call[]
+  /** Runs the waiting mutators before these drafts. Never rejects. */
+  runBefore(calls: ReadonlySet<Call>): Promise<unknown>
+  /** Never rejects. */
+  saveDefaults(call: Call): Promise<void>
+}
+
+/** The last built-in draft that deletes a document, or may create it. */
+interface Origin {
+  readonly call: Call
+  readonly write: Target['write']
+  /** A waiting draft deletes the committed document. */
+  readonly isDeleted: boolean
+}
+
+/** A member whose replica is not whole reads from its host, which may be away. */
+const readMs = 1000
+
+export class Creators {
+  private readonly documents: DeviceDocuments
+  private readonly host: CreatorsHost
+  /** By the names of their documents. Undefined after a refusal, until they are needed. */
+  private origins: Map<string, Origin> | undefined
+  /** The waiting drafts of the app's own mutators. */
+  private readonly ofApp = new Set<Call>()
+  /** The inserts and puts of documents that the page had read before. */
+  private readonly onSeen = new WeakSet<Call>()
+  private readonly queued = new Set<Call>()
+  /** The drafts whose creators may still be corrected. */
+  readonly unsettled = new Set<Call>()
+  /** Resolves when the corrections so far are stored. Never rejects. */
+  settled: Promise<void> = Promise.resolve()
+
+  constructor(documents: DeviceDocuments, host: CreatorsHost) {
+    this.documents = documents
+    this.host = host
+  }
+
+  get hasMutators(): boolean {
+    return this.ofApp.size > 0
+  }
+
+  /** Returns the argument of a new draft with the id of its likely creator. */
+  withLikely(mutator: string, argument: DraftedArgument): DraftedArgument {
+    const creator = this.likely(this.documents.targetIn(mutator, argument))
+    return creator === undefined ? argument : { ...argument, creator }
+  }
+
+  private likely(target: Target | undefined): string | undefined {
+    if (target === undefined || target.write === 'insert') return undefined
+    const mutator = this.mutatorOf(target, [...this.ofApp])
+    const origin = this.byDocument.get(target.name)
+    if (origin === undefined || (mutator !== undefined && !origin.isDeleted)) return mutator?.id
+    const { call, write, isDeleted } = origin
+    // The first put would have replaced any document, so the second one means no less.
+    if (write === 'delete' || (write === 'put' && target.write === 'put')) return undefined
+    // A device with a copy reads that instead: the document may have been deleted since.
+    const isKnown = !isDeleted && this.onSeen.has(call) && !this.documents.hasCopy
+    return isKnown || call.wouldBeRefused !== undefined ? undefined : call.id
+  }
+
+  /**
+   * Call it once for each undecided draft, before it is listed.
+   * @param isNew It was just made, here or in another tab.
+   * @returns Resolves when its creator is stored. Undefined: it is.
+   */
+  add(call: Call, isNew: boolean): Promise<void> | undefined {
+    const { documents } = this
+    const target = documents.targetOf(call)
+    if (parseBuiltIn(call.mutator) === undefined) this.ofApp.add(call)
+    if (target === undefined) return undefined
+    const origin = this.byDocument.get(target.name)
+    // After a draft, the page may have seen no more than its preview.
+    if (origin === undefined ? documents.known.wasSeen(target) : this.onSeen.has(origin.call)) this.onSeen.add(call)
+    this.follow(call)
+    const isOpen = target.write !== 'insert' && (call.creator === undefined ? this.hasMutators : !origin?.isDeleted)
+    if (!isNew || !isOpen || !documents.hasCopy) return undefined
+    if (this.queued.size === 0) this.settled = this.settled.then(() => this.correctQueued())
+    this.queued.add(call)
+    this.unsettled.add(call)
+    return this.settled
+  }
+
+  /** Call it when a draft is decided. */
+  delete(call: Call): void {
+    const { documents } = this
+    const target = documents.targetOf(call)
+    const isRefused = call.state === 'refused'
+    if (this.ofApp.delete(call) && isRefused) for (const name of call.created ?? []) documents.known.forget(name)
+    if (target === undefined || this.byDocument.get(target.name)?.call !== call) return
+    if (target.write === 'delete' ? !isRefused : isRefused && !this.onSeen.has(call))
+      documents.known.forget(target.name)
+    if (isRefused) this.origins = undefined
+    else this.byDocument.delete(target.name)
+  }
+
+  private get byDocument(): Map<string, Origin> {
+    if (this.origins !== undefined) return this.origins
+    this.origins = new Map()
+    for (const call of this.host.undecided()) this.follow(call)
+    return this.origins
+  }
+
+  private follow(call: Call): void {
+    const target = this.documents.targetOf(call)
+    if (target === undefined || target.write === 'update') return
+    const { name, write } = target
+    const before = this.byDocument.get(name)
+    const isThere = before !== undefined && before.write !== 'delete' && before.call.wouldBeRefused === undefined
+    if (write === 'insert' ? isThere : write === 'put' && call.creator !== undefined) return
+    this.byDocument.set(name, { call, write, isDeleted: write === 'delete' || before?.isDeleted === true })
+  }
+
+  private mutatorOf({ name }: Target, among: readonly Call[]): Call | undefined {
+    return among.filter(({ created }) => created?.has(name)).at(-1)
+  }
+
+  private async correctQueued(): Promise<void> {
+    const { documents, host } = this
+    const calls = [...this.queued]
+    this.queued.clear()
+    const waiting = this.hasMutators ? host.undecided() : []
+    const mutators = waiting.filter(call => this.ofApp.has(call))
+    const targets = calls.map(call => documents.targetOf(call)!)
+    // If the copy cannot be read, the likely creator stays.
+    const committed = await documents.read(targets, readMs).catch(() => undefined)
+    const lacking = calls.filter((call, i) => call.creator === undefined && !committed?.has(targets[i]!))
+    if (lacking.length > 0) await host.runBefore(new Set(lacking))
+    const positions = new Map(waiting.map((call, at) => [call, at]))
+    const saving = calls.map((call, i) => {
+      const before = mutators.filter(one => positions.get(one)! < (positions.get(call) ?? 0))
+      const creator = committed?.has(targets[i]!)
+        ? undefined
+        : (call.creator ?? this.mutatorOf(targets[i]!, before)?.id)
+      this.unsettled.delete(call)
+      if (creator === call.creator || call.isDecided) return undefined
+      call.defaults.base = { ...call.defaults.base, creator: creator ?? null }
+      const stored = host.saveDefaults(call)
+      // A preview may have hidden the draft because of its likely creator.
+      if (creator === undefined) call.defaults.era++
+      return stored
+    })
+    await Promise.all(saving)
+  }
+}

@@ -1,0 +1,180 @@
+/**
+ * Which drafts are refused because of earlier ones: those that name a lost id (D23), and these.
+ *
+ * D24  A built-in draft is refused if its creator is refused or withdrawn, and is not shown while
+ *      its creator fails. Its id may be that of another user's document by now.
+ *
+ * The outbox stores the refusals of dependents first, so that no crash lets one run.
+ */
+
+import type { DatabaseEvent } from '../../api/types.ts'
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import type { Call } from '../draft.ts'
+import type { StoredDraft } from '../outbox/outbox.ts'
+import type { DraftsElsewhere, Refusal } from '../send/channel.ts'
+import type { Decision, Dependent, DraftOrder } from '../send/pipeline.ts'
+import { Creators, type CreatorsHost } from './creators.ts'
+import type { DeviceDocuments } from './device-documents.ts'
+import { isDistinct, type ShownId, ShownIds } from './shown-ids.ts'
+
+export interface DependenciesHost extends CreatorsHost {
+  /** All listed drafts, by their ids. */
+  readonly calls: ReadonlyMap<string, Call>
+  readonly elsewhere: DraftsElsewhere | undefined
+  readonly onEvent: ((event: DatabaseEvent) => void) | undefined
+}
+
+/** An open form, or another tab, may still use what has left the screen. */
+const rememberedMax = 10_000
+
+const absent = (reason: string): Refusal => ({ reason, cause: new HarmonyError('ABSENT', reason) })
+const withoutCreator = (): Refusal => absent('the draft that creates its document was refused or withdrawn')
+const withLostId = ({ collection }: ShownId): Refusal =>
+  absent(`it names an id in "${collection}" that an earlier draft has shown, and has not stored`)
+
+export class Dependencies implements DraftOrder {
+  readonly creators: Creators
+  readonly documents: DeviceDocuments
+  private readonly ids: ShownIds
+  private readonly host: DependenciesHost
+  /** The ids of drafts that were refused or withdrawn. The oldest come first, as in `lost`. */
+  private readonly failed = new Set<string>()
+  private readonly lost = new Map<unknown, ShownId>()
+  private readonly rejected = new WeakMap<Call, Refusal>()
+  /** The collections of which the app has heard that they lose ids. */
+  private readonly reported = new Set<string>()
+
+  constructor(documents: DeviceDocuments, host: DependenciesHost) {
+    this.documents = documents
+    this.host = host
+    this.creators = new Creators(documents, host)
+    this.ids = new ShownIds(documents)
+  }
+
+  /** Call it while the draft is still among the undecided ones. */
+  onDecided(call: Call): void {
+    this.creators.delete(call)
+    if (call.state === 'refused') trim(this.failed.add(call.id))
+  }
+
+  /** For the commits of another tab, which refuses only the dependents that wait already. */
+  onCommitted(calls: readonly Call[]): void {
+    // Other ids may be absent by now because later drafts have deleted their documents.
+    const shown = calls.flatMap(call => this.ids.of(call)).filter(one => this.isDrawnAgain(one))
+    if (shown.length > 0) this.lostAmong(shown).catch(() => {})
+  }
+
+  /** `refusalOf` returns this from now on. */
+  reject(calls: readonly Call[], refusal: Refusal): void {
+    for (const call of calls) this.rejected.set(call, refusal)
+  }
+
+  /** Call it when a preview has read the draft's document. @throws ABSENT if it is another one. */
+  assertCreated(call: Call): void {
+    const { creator } = call
+    if (creator === undefined || !(this.hasFailed(creator) || this.host.calls.get(creator)?.created === null)) return
+    throw absent('the draft that creates its document fails').cause
+  }
+
+  refusalOf({ id }: Pick<StoredDraft, 'id'>, mayHaveRun: boolean): Refusal | undefined {
+    const call = this.host.calls.get(id)
+    // A tab of 0.4 sends a draft whatever has become of the earlier ones.
+    if (call === undefined || mayHaveRun) return undefined
+    if (call.creator !== undefined && this.hasFailed(call.creator)) return withoutCreator()
+    return this.rejected.get(call) ?? this.refusalFor(call, this.lost)
+  }
+
+  gate(inFlight: readonly StoredDraft[], canRecall: boolean): (draft: StoredDraft) => boolean {
+    const shown = new Map<unknown, ShownId>()
+    const ahead = new Set<string | undefined>()
+    const pass = (call: Call | undefined): true => {
+      if (call === undefined) return true
+      ahead.add(call.id)
+      for (const one of this.ids.of(call)) shown.set(one.name, one)
+      return true
+    }
+    for (const { id } of inFlight) pass(this.host.calls.get(id))
+    return ({ id }) => {
+      const call = this.host.calls.get(id)
+      if (call === undefined || ahead.size === 0) return pass(call)
+      if (!canRecall && (ahead.has(call.creator) || this.creators.unsettled.has(call))) return false
+      const target = this.documents.targetOf(call)
+      // An update fails by itself if its document is absent.
+      const isChecked = ({ collection, value }: ShownId): boolean =>
+        target?.write === 'update' && target.collection === collection && target.id === value && isDistinct(value)
+      return this.namedBy(call, shown).every(isChecked) && pass(call)
+    }
+  }
+
+  async dependentsOf(decisions: readonly Decision[], sent: number): Promise<Dependent[]> {
+    const { calls } = this.host
+    const failed = new Map<string | undefined, Refusal | undefined>()
+    const committed: Call[] = []
+    for (const { draft, outcome } of decisions) {
+      if ('reason' in outcome) failed.set(draft.id, isShared(outcome) ? outcome : undefined)
+      else if (calls.has(draft.id)) committed.push(calls.get(draft.id)!)
+    }
+    const lost = await this.lostBy(committed)
+    if (failed.size === 0 && lost.size === 0) return []
+    await this.creators.settled
+    const last = decisions.at(-1)!.draft.serial
+    return this.host.undecided().flatMap(call => {
+      const { stored: draft, creator } = call
+      if (draft === undefined) return []
+      const named = this.refusalFor(call, lost)
+      const own = draft.serial > sent ? named : undefined
+      const outcome = failed.has(creator) ? (failed.get(creator) ?? withoutCreator()) : own
+      if (outcome === undefined || draft.serial <= last) return []
+      failed.set(call.id, failed.get(creator))
+      return [{ draft, outcome }]
+    })
+  }
+
+  /** Finds and remembers the ids that these commits lack. @throws The errors of the core. */
+  private async lostBy(committed: readonly Call[]): Promise<ReadonlyMap<unknown, ShownId>> {
+    let shown = committed.flatMap(call => this.ids.of(call))
+    if (shown.length > 0 && !this.documents.hasCopy) {
+      // A guest has to ask its host, and derived ids are seldom lost.
+      const byName = new Map(shown.map(one => [one.name, one]))
+      const named = new Set(this.host.undecided().flatMap(call => this.namedBy(call, byName)))
+      shown = shown.filter(one => named.has(one) || this.isDrawnAgain(one))
+    }
+    return this.lostAmong(shown)
+  }
+
+  private async lostAmong(shown: readonly ShownId[]): Promise<ReadonlyMap<unknown, ShownId>> {
+    const lost = shown.length === 0 ? [] : await this.ids.lostAmong(shown)
+    for (const one of lost) if (isDistinct(one.value)) trim(this.lost.set(one.name, one))
+    return new Map(lost.map(one => [one.name, one]))
+  }
+
+  private hasFailed(id: string): boolean {
+    return this.failed.has(id) || this.host.calls.get(id)?.state === 'refused'
+  }
+
+  private isDrawnAgain({ value }: ShownId): boolean {
+    return this.host.elsewhere?.isSharedId?.(value) === false
+  }
+
+  private namedBy(call: Call, ids: ReadonlyMap<unknown, ShownId>): ShownId[] {
+    return ids.size === 0 ? [] : [...this.ids.namesIn(call)].flatMap(name => ids.get(name) ?? [])
+  }
+
+  private refusalFor(call: Call, lost: ReadonlyMap<unknown, ShownId>): Refusal | undefined {
+    const [named] = this.namedBy(call, lost)
+    if (named !== undefined && this.isDrawnAgain(named) && !this.reported.has(named.collection)) {
+      this.reported.add(named.collection)
+      const message = `the host draws the ids in "${named.collection}" again, so later drafts cannot name them; pass such an id to its mutator as an argument`
+      this.host.onEvent?.({ type: 'error', error: new HarmonyError('ABSENT', message) })
+    }
+    return named && withLostId(named)
+  }
+}
+
+/** Whether it is true of the dependents, too. Those may have been committed with their creator. */
+const isShared = ({ cause, isOfOutbox }: Refusal): boolean =>
+  isOfOutbox === true || isHarmonyError(cause, 'COMMIT_UNKNOWN')
+
+function trim<K>(all: Set<K> | Map<K, unknown>): void {
+  if (all.size > rememberedMax) all.delete(all.keys().next().value!)
+}

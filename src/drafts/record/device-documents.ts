@@ -1,0 +1,77 @@
+/** The committed documents as this device reads them, and the ones that drafts write. */
+import { isHarmonyError } from '../../base/errors.ts'
+import { readOptions } from '../../core/options.ts'
+import type { Backend } from '../../core/ports.ts'
+import type {
+  CollectionLayer,
+  DocumentRef,
+  DraftDocuments,
+  DraftedWrite,
+  Fields,
+} from '../../database/collection-layer.ts'
+import { parseBuiltIn } from '../built-in.ts'
+import type { Call } from '../draft.ts'
+
+export interface Target extends DocumentRef {
+  readonly write: DraftedWrite
+  /** As `DraftDocuments.nameOf`. */
+  readonly name: string
+}
+
+type Layer = Pick<CollectionLayer<unknown>, 'declared' | 'draftDocuments'>
+
+export class DeviceDocuments {
+  private readonly core: Backend
+  private readonly layer: Layer | undefined
+  private readonly targets = new WeakMap<Call, Target | undefined>()
+
+  constructor(core: Backend, layer: Layer | undefined) {
+    this.core = core
+    this.layer = layer
+  }
+
+  /** Only for a document of a declared collection. */
+  get known(): DraftDocuments {
+    return this.layer!.draftDocuments
+  }
+
+  get hasCopy(): boolean {
+    return this.core.statusSnapshot().cluster.access !== 'guest'
+  }
+
+  /** Undefined if this code lacks the collection. */
+  keyOf(collection: string): string | undefined {
+    return this.layer?.declared.find(({ name }) => name === collection)?.key
+  }
+
+  /** Undefined unless it is a draft of `db.draft`. */
+  targetOf(call: Call): Target | undefined {
+    if (!this.targets.has(call)) this.targets.set(call, this.targetIn(call.mutator, call.args))
+    return this.targets.get(call)
+  }
+
+  targetIn(mutator: string, argument: unknown): Target | undefined {
+    const builtIn = parseBuiltIn(mutator)
+    const key = builtIn && this.keyOf(builtIn.collection)
+    if (builtIn === undefined || key === undefined) return undefined
+    const { document, id = document?.[key] } = (argument ?? {}) as { id?: unknown; document?: Fields }
+    return { ...builtIn, id, name: this.known.nameOf({ ...builtIn, id }) }
+  }
+
+  /** Leaves out what is absent, or forbidden to a guest. @throws The errors of the core. */
+  async read<T extends DocumentRef>(wanted: readonly T[], timeoutMs: number): Promise<Map<T, Fields>> {
+    const options = readOptions({ consistency: 'local', timeoutMs })
+    const found = new Map<T, Fields>()
+    for (const collection of new Set(wanted.map(one => one.collection))) {
+      const own = wanted.filter(one => one.collection === collection)
+      const ids = own.map(({ id }) => id)
+      try {
+        const documents = await this.known.read(collection, ids, keys => this.core.getMany(keys, options))
+        for (const [i, document] of documents.entries()) if (document !== undefined) found.set(own[i]!, document)
+      } catch (error) {
+        if (!isHarmonyError(error, 'FORBIDDEN') && !isHarmonyError(error, 'INVALID_KEY')) throw error
+      }
+    }
+    return found
+  }
+}

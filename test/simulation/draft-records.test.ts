@@ -1,0 +1,323 @@
+/** A draft reaches the document that its author meant, or is refused (D22 to D25). */
+import { describe, expect, it } from 'vitest'
+import { z } from 'zod'
+import { coreOf, type SimulatedPeer, simulate } from '../../platform/simulation/cluster.ts'
+import type { Database, DatabaseEvent, Draft, Transaction } from '../../src/api/types.ts'
+import { seededRandom } from '../../src/base/random.ts'
+import { collection } from '../../src/collections/define.ts'
+import { collectionLayer } from '../../src/collections/layer.ts'
+import { pause } from '../../src/core/pause.ts'
+import { createDatabase } from '../../src/database/database.ts'
+import { openDrafts } from '../../src/drafts/open-drafts.ts'
+import { openFileOutbox } from '../../src/drafts/outbox/file-outbox.ts'
+import { createLivePage } from '../../src/live/live-page.ts'
+import { type Device, type GuestCoreOptions, openGuestCore } from '../../src/sync/client/guest-core.ts'
+import { draftsOf } from '../../src/sync/client/guest-drafts.ts'
+import { Replica } from '../../src/sync/replica/replica.ts'
+import type { Rules } from '../../src/sync/rules/rules.ts'
+import { GuestWorld } from './guest-world.ts'
+
+const uuid = z.string().default(() => crypto.randomUUID())
+/** Stands for the time zone of the machine that runs the schema. */
+let zone = 'Z'
+const localTime = z.preprocess(given => (typeof given === 'string' ? new Date(given + zone) : given), z.date())
+const item = z.object({
+  id: uuid,
+  link: uuid,
+  name: z.string().default(''),
+  count: z.number().default(0),
+  parent: z.string().optional(),
+  at: localTime.optional(),
+  steps: z.array(z.object({ id: uuid, name: z.string().default('') })).default([]),
+})
+const shortId = z.string().default(() => crypto.randomUUID().slice(-12))
+const collections = {
+  items: collection({ key: 'id', schema: item }),
+  orders: collection({ key: 'id', schema: z.object({ id: shortId }) }),
+}
+type Tx = Transaction<typeof collections>
+type Need = { name?: string; count?: number }
+const needsIn = async (tx: Tx) => (await tx.get<Need[]>(['needs']))!
+const mutators = {
+  async shop(tx: Tx) {
+    for (const need of await needsIn(tx)) await tx.collections.items.insert(need)
+  },
+  async nest(tx: Tx) {
+    for (const need of await needsIn(tx))
+      await tx.collections.items.insert({ parent: (await tx.collections.items.insert(need)).id })
+  },
+  plan: async (tx: Tx) => tx.collections.items.put({ id: 'plan', steps: await needsIn(tx) }),
+  order: (tx: Tx) => tx.collections.orders.insert({}),
+  create: (tx: Tx, id: string) => tx.collections.items.insert({ id }),
+  choose: (tx: Tx, { id }: { id: string }) => tx.put(['chosen'], id),
+}
+type Args = Record<'shop' | 'nest' | 'plan' | 'order', undefined> & { create: string; choose: { id: string } }
+type App = Database<typeof collections, Args>
+type Kind = 'peer' | 'member' | 'guest'
+
+async function scene(kind: Kind) {
+  const cluster = simulate('draft records')
+  const [host] = (await cluster.peers(1, { collections })) as unknown as [SimulatedPeer]
+  const world = new GuestWorld(cluster, 'draft records')
+  world.latencyMs = 50
+  const rules = {
+    version: 1,
+    collections,
+    calls: mutators,
+    guests: { limits: { writesBurst: 100, requestsBurst: 500 } },
+    authenticate: async (sub: string) => ({ sub, expiresMs: 1e15 }),
+    access: ({ id }: { id: string }) => id !== 'token:eve' && (kind === 'guest' ? 'guest' : 'member'),
+    read: () => [['needs'], { items: true, orders: true }],
+    write: Object.fromEntries(Object.keys(collections).map(name => [name, { collection: name, allow: () => true }])),
+  } as unknown as Rules
+  await cluster.run(world.serve(host, rules))
+  const [process, store] = [cluster.world.process('page'), cluster.peer('store')]
+  const { clock } = process.platform
+  const random = seededRandom('page')
+  const sleep = (ms = 2000) => pause(clock, ms)
+  const device: Device = {
+    hasReplica: async () => kind === 'member',
+    noteReplica: async () => {},
+    async open(to) {
+      store.crash()
+      await store.start()
+      return Replica.open(coreOf(store), to)
+    },
+  }
+  const errors: string[] = []
+  const onEvent = (event: DatabaseEvent) => void (event.type === 'error' && errors.push(event.error.message))
+
+  /** Its drafts wait until `send` is called. */
+  async function open(token: GuestCoreOptions['token'] = 'ada') {
+    const openSocket: GuestCoreOptions['openSocket'] = (_, events) => world.connect('page', events)
+    const options = { clock, random, openSocket, device, token }
+    const client = kind === 'peer' ? undefined : await openGuestCore(world.address, new Uint8Array(32), options)
+    const core = client ?? Object.assign(coreOf(host), { close: async () => {} })
+    const layers = { collections: collectionLayer(collections, () => {}, false), live: createLivePage }
+    const db = createDatabase(core, undefined, layers) as unknown as App
+    const outbox = await openFileOutbox(process.directory, random)
+    let release = (): void => {}
+    void outbox.exclusively(() => new Promise(resolve => (release = resolve)))
+    await openDrafts(db, { core, outbox, mutators, random, onEvent, elsewhere: client && draftsOf(client) })
+    const [items, orders] = [db.collections.items.live(), db.collections.orders.live()]
+    for (const list of [items, orders]) list.subscribe(() => {})
+    await sleep()
+    /** Returns the codes of the drafts that were listed. */
+    async function send() {
+      const drafts = db.drafts.current!
+      release()
+      return Promise.all(drafts.map(codeOf))
+    }
+    return { db, items, orders, send }
+  }
+  const room = host.db as unknown as App
+  const need = (needs: readonly Need[]) => room.put(['needs'], needs)
+  const line = { cut: () => world.leave(host), mend: () => world.serve(host, rules) }
+  return { cluster, open, sleep, room, stored: room.collections.items, need, errors, line }
+}
+
+const codeOf = ({ committed }: Draft): Promise<string> =>
+  committed.then(
+    () => 'ok',
+    ({ cause }) => cause.code,
+  )
+
+const storiesOf = (kind: Kind) => (title: string, run: (given: Awaited<ReturnType<typeof scene>>) => Promise<void>) =>
+  it(title, async () => {
+    const made = await scene(kind)
+    await made.cluster.run(() => run(made), 600_000)
+  })
+
+const [eggs, flour, milk] = [{ name: 'eggs' }, { name: 'flour' }, { name: 'milk' }]
+const [one, two, three] = [{ count: 1 }, { count: 2 }, { count: 3 }]
+/** The writes of two runs, and the heir of the first write. */
+const runs: [string, Need[], Need[], Need | undefined][] = [
+  ['an equal write', [flour, milk], [eggs, flour, milk], flour],
+  ['an equal write behind a new one', [flour], [eggs, flour], flour],
+  ['an equal write without texts', [one], [two, one], one],
+  ['the only write with its texts', [flour, milk], [milk, { ...flour, ...two }], { ...flour, ...two }],
+  ['the only insert', [flour], [eggs], eggs],
+  ['no write that replaces it', [flour, milk], [eggs, milk], undefined],
+  ['no write with other numbers', [one, two], [two, three], undefined],
+  ['neither of two writes with its texts', [flour], [one, two].map(count => ({ ...flour, ...count })), undefined],
+]
+
+describe.each(['peer', 'member', 'guest'] as const)('a %s', kind => {
+  const story = storiesOf(kind)
+
+  for (const [title, first, second, heir] of runs)
+    for (const isShown of [false, true])
+      story(`D22 an id goes to ${title}, ${isShown ? 'on the screen' : 'when it is sent'}`, async given => {
+        const { open, need, sleep, stored, room } = given
+        await need(first)
+        const { db, items, send } = await open()
+        db.mutate.shop(undefined)
+        await sleep()
+        const { name = '', count = 0 } = first[0]!
+        const { id, link } = items.current!.find(row => row.name === name && row.count === count)!
+        db.mutate.choose({ id })
+        if (heir === undefined) db.draft.items.delete(id)
+        await sleep()
+        await need(second)
+        if (isShown) await sleep()
+        expect(await send()).toEqual(heir ? ['ok', 'ok'] : ['ok', 'ABSENT', 'ABSENT'])
+        expect(await stored.get(id)).toEqual(heir && expect.objectContaining({ ...heir, link }))
+        expect([await stored.count(), await room.get(['chosen'])]).toEqual([second.length, heir && id])
+      })
+
+  story('D22 the ids of children follow their parents', async ({ open, need, sleep, stored }) => {
+    await need([flour])
+    const { db, items, send } = await open()
+    db.mutate.nest(undefined)
+    await sleep()
+    const shown = items.current!
+    await need([eggs, flour])
+    await send()
+    expect(await stored.getMany(shown.map(({ id }) => id))).toEqual([shown[0], shown[1]])
+  })
+
+  story('D22 the ids in a list stay with their elements', async ({ open, need, sleep, stored }) => {
+    await need([flour, milk])
+    const { db, items, send } = await open()
+    db.mutate.plan(undefined)
+    await sleep()
+    const { steps } = items.current![0]!
+    for (const { id } of steps) await db.mutate.choose({ id }).kept
+    await need([eggs, flour])
+    expect(await send()).toEqual(['ok', 'ok', 'ABSENT'])
+    expect((await stored.get('plan'))!.steps[1]).toEqual(steps[0])
+  })
+
+  story('D22 a draft that is sent at once shows no id of another document', async ({ open, need, stored }) => {
+    await need([flour, milk])
+    const { db, items, send } = await open()
+    await send()
+    const shown = new Set<string>()
+    items.subscribe(rows => rows?.map(({ id, name }) => shown.add(`${id} ${name}`)))
+    await need([eggs, flour, milk])
+    await db.mutate.shop(undefined).committed
+    expect(shown).toEqual(new Set((await stored.find()).map(({ id, name }) => `${id} ${name}`)))
+  })
+
+  story('D23 a short id is stored, or its drafts are refused', async ({ open, sleep, room, errors }) => {
+    const first = await open()
+    for (const _ of [0, 1]) first.db.mutate.order(undefined)
+    await sleep()
+    const [early, late] = first.orders.current!
+    first.db.draft.orders.delete(early!.id)
+    await first.db.close()
+    const { db, send } = await open()
+    const codes = [...(await send()), await codeOf(db.draft.orders.delete(late!.id))]
+    expect([codes, await room.collections.orders.count(), errors]).toEqual(
+      kind === 'peer'
+        ? [['ok', 'ok', 'ok', 'ok'], 0, []]
+        : [['ok', 'ok', 'ABSENT', 'ABSENT'], 2, [expect.stringContaining('as an argument')]],
+    )
+  })
+
+  const creators = {
+    insert: (db: App) => db.draft.items.insert({ id: 'a' }),
+    mutator: (db: App) => db.mutate.create('a'),
+  }
+  for (const [name, create] of Object.entries(creators)) {
+    story(`D24 the drafts on a refused ${name} leave another user's document alone`, async given => {
+      const { open, sleep, stored } = given
+      const first = await open()
+      create(first.db)
+      if (kind === 'guest') await sleep()
+      first.db.draft.items.update('a', milk)
+      first.db.draft.orders.insert({})
+      first.db.draft.items.put({ id: 'a' })
+      first.db.draft.items.delete('a')
+      await first.db.close()
+      const { document } = await stored.insert({ id: 'a', ...eggs })
+      const { items, send } = await open()
+      const frames = new Set<string | undefined>()
+      items.subscribe(rows => frames.add(rows?.[0]?.name))
+      expect(await send()).toEqual(['EXISTS', 'ABSENT', 'ok', 'ABSENT', 'ABSENT'])
+      await sleep()
+      expect([await stored.find(), ...frames]).toEqual([[document], 'eggs'])
+    })
+
+    story(`D24 the drafts on a withdrawn ${name} are refused`, async ({ open, sleep, stored }) => {
+      const { db, send } = await open()
+      const created = create(db)
+      await sleep()
+      await db.draft.items.update('a', milk).kept
+      await stored.insert({ id: 'a', ...eggs })
+      const withdrawn = created.withdraw()
+      await sleep()
+      expect(await send()).toEqual(['ABORTED', 'ABSENT'])
+      await withdrawn
+      expect(await stored.get('a')).toMatchObject(eggs)
+    })
+
+    story(`D24 an update of a known document goes on after a refused ${name}`, async ({ open, stored, sleep }) => {
+      await stored.insert({ id: 'a' })
+      const { db, items, send } = await open()
+      create(db)
+      db.draft.items.update('a', milk)
+      await sleep()
+      expect(items.current).toMatchObject([milk])
+      expect(await send()).toEqual(['EXISTS', 'ok'])
+    })
+  }
+
+  story('D24 a draft does not wait for the answer to its insert', async ({ open }) => {
+    const { db, send } = await open()
+    for (let i = 0; i < 10; i++) await db.draft.items.update(db.draft.items.insert({}).document.id, milk).kept
+    const inFlight: (number | undefined)[] = []
+    db.drafts.subscribe(drafts => inFlight.push(drafts?.filter(({ state }) => state === 'sending').length))
+    expect(await send()).toEqual(Array(20).fill('ok'))
+    expect(inFlight).toContain(20)
+  })
+
+  story('D10 an update stores what the schema has made of it at the call', async ({ open, sleep, stored }) => {
+    await stored.insert({ id: 'a' })
+    const { db, items, send } = await open()
+    zone = '-05:00'
+    const change = { at: '2026-03-01T09:00', steps: [flour] }
+    expect(db.draft.items.update('a', change as never).args).toEqual({ version: 1, id: 'a', change })
+    await sleep()
+    const shown = items.current!
+    zone = 'Z'
+    await send()
+    expect(await stored.find()).toEqual([{ ...shown[0], at: new Date('2026-03-01T14:00Z') }])
+  })
+})
+
+describe('a late token', () => {
+  const story = storiesOf('member')
+
+  story('CLI3 is awaited while the host answers', async ({ open, sleep }) => {
+    await (await open()).db.close()
+    await expect(open(() => sleep(8000).then(() => 'eve'))).rejects.toMatchObject({ code: 'FORBIDDEN' })
+  })
+
+  const jwt = `e30.${Buffer.from('{"sub":"bob"}').toString('base64url')}.x`
+  for (const [user, token, expected] of [
+    ['the same user', 'ada', 'ok'],
+    ['no user', '', 'ok'],
+    ['another member', 'bob', 'UNAUTHORIZED'],
+    ['a user without access', 'eve', 'UNAUTHORIZED'],
+    ['another user while offline', jwt, 'UNAUTHORIZED'],
+  ] as const)
+    story(`D25 that names ${user} decides about the drafts before it`, async ({ open, sleep, line, stored }) => {
+      const first = await open()
+      first.db.draft.items.insert({ id: 'earlier' })
+      await first.db.close()
+      line.cut()
+      const late = sleep(8000).then(() => token)
+      const { db, send } = await open(() => late)
+      const outcome = codeOf(db.draft.items.insert({ id: 'new' })).catch(() => 'ok')
+      send().catch(() => {})
+      if (token !== jwt) await line.mend()
+      await sleep(30_000)
+      if (expected !== 'ok') expect(() => db.draft.items.insert({})).toThrow('another user')
+      await db.close()
+      if (token === jwt) await line.mend()
+      await (await open()).send()
+      expect(await outcome).toBe(expected)
+      expect((await stored.find()).map(({ id }) => id)).toEqual(expected === 'ok' ? ['earlier', 'new'] : ['earlier'])
+    })
+})
