@@ -2,15 +2,19 @@
 import * as current from '../../platform/browser/page/entry.ts'
 import { openSharedOutbox } from '../../platform/browser/page/shared-outbox.ts'
 import { openBoard, type TabOptions } from '../released/board-tab.ts'
+import { openShop } from '../released/shop-tab.ts'
 
 export { burst, close, kept, logOf, run, self, share } from '../released/board-tab.ts'
 export { putBackProfile } from '../released/browser-stores.ts'
+export { sentShopping } from '../released/shop-tab.ts'
 
 export type Build = 'released' | 'current'
 
 export async function start(build: Build, options: TabOptions): Promise<void> {
   await openBoard(build === 'current' ? current : await import(`${location.origin}/released/index.js`), options)
 }
+
+export const startShop = (options: Required<TabOptions>) => openShop(current, options)
 
 export async function hasOlderUser(name: string): Promise<boolean> {
   const outbox = await openSharedOutbox(`harmonydb/${name}/outbox/other`)

@@ -14,6 +14,7 @@ import { hostBuildOf } from '../released/builds.ts'
 import { linesOfBurst, outcomesOfBurst } from '../released/bursts.ts'
 import { putFiles, readFixture, releasesWith } from '../released/fixture.ts'
 import type { StoredTabs } from '../released/make-tabs.ts'
+import { meantRows, shopRules } from '../released/shop.ts'
 import { startProxy } from '../tcp-proxy.ts'
 import { callsTo } from './page-calls.ts'
 import type { PageServer } from './page-server.ts'
@@ -77,6 +78,20 @@ for (const release of releasesWith('opfs-tabs')) {
         expect(await call(page, 'run', 'sentDifferences', 'ada')).toEqual([])
         expect(await call(page, 'run', 'changeBoard')).toEqual([])
       })
+
+      if (release !== '0.3')
+        test(`${storage}: the drafts of a member and a guest keep their generated ids`, async ({ page }) => {
+          const { files, profile, screens } = readFixture<Required<StoredTabs>>(release, `${storage}-tabs`)
+          putFiles(folder.path, files)
+          const listener = await site.listen(storedPorts.browser)
+          await site.host(await built<HostBuild>('host'), 'shop', { rules: shopRules }, listener)
+          await page.goto(server.url)
+          await call(page, 'putBackProfile', profile)
+          for (const name of ['cyd', 'guest']) {
+            await call(page, 'startShop', { name, storage, host: listener.url })
+            expect(await call(page, 'sentShopping')).toEqual({ refused: [], rows: meantRows(screens[name]!, name) })
+          }
+        })
     }
 
     test('an outbox knows whether a tab without batches is open', async ({ context }) => {

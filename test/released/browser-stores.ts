@@ -7,8 +7,9 @@ export type StoredFiles = Readonly<Record<string, string>>
 
 export interface StoredRecord {
   readonly key: string | number | [string, number]
-  /** Bytes as base64, a number, or a plain object. */
+  /** Bytes as base64, a text, a number, or a plain object. */
   readonly value: string | number | object
+  readonly isText?: true
 }
 
 export interface StoredDatabase {
@@ -73,6 +74,7 @@ export async function copyDatabases(): Promise<StoredDatabase[]> {
       stores[store] = keys.map((key, i) => ({
         key: key as StoredRecord['key'],
         value: values[i] instanceof Uint8Array ? base64Of(values[i]) : values[i],
+        ...(typeof values[i] === 'string' && { isText: true }),
       }))
     }
     database.close()
@@ -91,8 +93,8 @@ export async function putBackDatabases(databases: readonly StoredDatabase[]): Pr
     const database = await settled(opening)
     for (const [store, records] of Object.entries(stores)) {
       const transaction = database.transaction(store, 'readwrite')
-      for (const { key, value } of records)
-        transaction.objectStore(store).put(typeof value === 'string' ? bytesOf(value) : value, key)
+      for (const { key, value, isText } of records)
+        transaction.objectStore(store).put(typeof value === 'string' && !isText ? bytesOf(value) : value, key)
       await new Promise((resolve, reject) => {
         transaction.oncomplete = resolve
         transaction.onabort = reject

@@ -4,6 +4,8 @@
  *
  *   own   a database that was shared by a link
  *   ada   a member's copy, with waiting drafts
+ *
+ * From 0.4 on, the member `cyd` and `guest` also have waiting drafts of `shop.ts`.
  */
 import type { Page } from 'playwright-core'
 import { fillBoard } from './board-content.ts'
@@ -12,22 +14,25 @@ import type { TabOptions } from './board-tab.ts'
 import type { StoredProfile } from './browser-stores.ts'
 import type { HostBuild } from './builds.ts'
 import { type Files, filesIn } from './fixture.ts'
+import { type Rows, shopRules } from './shop.ts'
 
 export interface StoredTabs {
   readonly profile: StoredProfile
-  /** Of the member's host. */
+  /** Of the hosts. */
   readonly files: Files
   /** The link and the peer id of `own`. */
   readonly link: string
   readonly self: string
+  /** What the users of the shop have seen last. */
+  readonly screens?: Readonly<Record<string, Rows>>
 }
 
 const call = <T>(page: Page, module: string, name: string, ...args: unknown[]): Promise<T> =>
   page.evaluate(`import('/${module}.js').then(found => found.${name}(...${JSON.stringify(args)}))`)
 
-const open = (page: Page, options: TabOptions): Promise<unknown> =>
+const open = (page: Page, options: TabOptions, module = 'board-tab', name = 'openBoard'): Promise<unknown> =>
   page.evaluate(
-    `import('/board-tab.js').then(async tab => tab.openBoard(await import('/index.js'), ${JSON.stringify(options)}))`,
+    `import('/${module}.js').then(async tab => tab.${name}(await import('/index.js'), ${JSON.stringify(options)}))`,
   )
 
 export async function makeTabs(
@@ -57,6 +62,16 @@ export async function makeTabs(
   // Users close no database: they leave the page.
   await client.close()
   await holder.reload()
+
+  const screens: Record<string, Rows> = {}
+  for (const name of ['cyd', 'guest']) {
+    const ofShop = await site.host(build, 'shop', { rules: shopRules }, listener)
+    if (name === 'cyd') await ofShop.rooms.create('home')
+    await open(holder, { name, storage, host: listener.url }, 'shop-tab', 'openShop')
+    await ofShop.close()
+    screens[name] = await call(holder, 'shop-tab', 'leaveShopping')
+    await holder.reload()
+  }
   await site.close()
-  return { profile: await call(holder, 'browser-stores', 'copyProfile'), files: filesIn(folder), link, self }
+  return { profile: await call(holder, 'browser-stores', 'copyProfile'), files: filesIn(folder), link, self, screens }
 }

@@ -197,7 +197,7 @@ async function makeRoom(folder) {
 
 async function inChromium(run) {
   const own = new Map()
-  for (const name of ['content', 'browser-stores', 'profile', 'board-tab'])
+  for (const name of ['content', 'browser-stores', 'profile', 'board-tab', 'shop-tab'])
     own.set(`/${name}.js`, await bundled(`${name}.ts`))
   const server = http.createServer(({ url }, response) => {
     const isPage = url === '/'
