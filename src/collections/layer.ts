@@ -8,6 +8,7 @@ import { draftedArgument } from './drafted/argument.ts'
 import { draftDocuments } from './drafted/documents.ts'
 import { RecentDocuments } from './drafted/recent-documents.ts'
 import { targetOf, updatedAtOnce } from './drafted/target.ts'
+import { rowLayoutOf } from './format/row-layout.ts'
 import { loadMigratedWrite } from './inference/loaded.ts'
 import { encodeFields } from './schema/declared-fields.ts'
 import { type Definition, definitionsOf } from './schema/definitions.ts'
@@ -43,6 +44,7 @@ export function layerOf<C extends CollectionDefinitions>(
   const recent = new RecentDocuments()
   return {
     declared,
+    layoutOf: catalog => rowLayoutOf(catalog, declared),
     draftedArgument: (collection, ...call) =>
       draftedArgument(declared.find(({ name }) => name === collection)!, ...call, recent),
     fields: () => encodeFields(declared),

@@ -255,6 +255,7 @@ function withoutLockedCatalog(access: TransactionAccess): ReadSource {
   const { source } = access
   return {
     ended: () => source.ended(),
+    isPartial: source.isPartial,
     pageOf: (request, lock) => source.pageOf(request, lock),
     // Only a transaction can lock.
     ...(source.lockOf === undefined ? {} : { lockOf: options => source.lockOf?.(options) }),

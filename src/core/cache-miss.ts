@@ -1,6 +1,4 @@
-/**
- * The error for data that an offline guest has not read before (`drafts/screen/offline-source.ts`).
- */
+/** The error for rows that a guest has not loaded (`drafts/screen/known-reads.ts`). */
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 
 const cause = 'cache miss'

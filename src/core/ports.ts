@@ -52,6 +52,8 @@ export interface CoreSnapshot {
   readonly name: string
   /** Version of the newest commit in it. */
   readonly version: string
+  /** For a guest's live result: whether a read has taken rows for absent that are not known. */
+  readonly isPartial?: (() => boolean) | undefined
 }
 
 /** Asks for a part of a key's changes, the newest first. */

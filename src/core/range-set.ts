@@ -28,6 +28,12 @@ export class RangeSet {
     })
   }
 
+  /** Leaves out the range that has this key. */
+  without(key: Uint8Array): RangeSet {
+    const found = this.has(key) ? this.before(key) : undefined
+    return new RangeSet(this.ranges.filter(range => range !== found))
+  }
+
   /**
    * At most this many ranges, which cover these and as little else as possible: neighbours whose
    * keys begin alike are joined first.

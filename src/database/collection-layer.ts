@@ -4,6 +4,7 @@
  */
 
 import type { CollectionReaders, Collections, TransactionCollections } from '../api/collection-types.ts'
+import type { ByteRange } from '../base/bytes.ts'
 import type { PackedEntries } from '../core/entries.ts'
 import type { Data } from '../core/ports.ts'
 import type { Addition } from '../shard/additions/addition.ts'
@@ -87,7 +88,17 @@ export interface DraftedWriter {
   drafted(write: DraftedWrite, argument: unknown): Promise<unknown>
 }
 
+/** What the keys of collections stand for, by one catalog. */
+export interface RowLayout {
+  isDocument(key: Uint8Array): boolean
+  /** For a document or an index entry: the range of all documents of its collection. */
+  documentsOf(key: Uint8Array): ByteRange | undefined
+  /** The keys of the documents whose ids a range of an index or a total may be selected by. */
+  parentsOf(range: ByteRange): readonly Uint8Array[]
+}
+
 export interface CollectionLayer<C> {
+  readonly layoutOf: (catalog: Uint8Array) => RowLayout | undefined
   readonly declared: readonly DeclaredCollection[]
   /** @throws VALIDATION, INVALID_KEY */
   draftedArgument(collection: string, write: DraftedWrite, given: readonly unknown[]): DraftedArgument

@@ -8,12 +8,12 @@ import { isDeletion } from '../base/deleted.ts'
 import { keyText } from '../base/key-map.ts'
 import { encodeValue } from '../core/encoding/value-encode.ts'
 import { invalid, isArray, shown } from '../core/options.ts'
-import type { CoreWrite, Data, Screen } from '../core/ports.ts'
+import type { CoreSnapshot, CoreWrite, Data, Screen } from '../core/ports.ts'
 import { timeoutClock } from '../core/timeout-clock.ts'
 import { roughOps } from '../shard/additions/addition.ts'
 import { writeInOrder } from './blob-writes.ts'
 import type { SpaceDocuments } from './collection-layer.ts'
-import { type LiveRead, LiveResult, type LiveSource, tellListeners } from './live-result.ts'
+import { type LiveQuery, type LiveRead, LiveResult, type LiveSource, tellListeners } from './live-result.ts'
 import type { ReadSource } from './reader.ts'
 
 /** What keeps the results of one space up to date. */
@@ -24,8 +24,42 @@ export interface LivePage extends Screen {
   end(error: unknown): void
 }
 
+/** What the screen of drafts asks of the page. */
+export interface FramedPage {
+  readSoon(queries: readonly LiveQuery[]): void
+  /** A query that reads like the result's own, but takes in no commits, and shows nothing. */
+  copyOf(result: LiveResult): LiveQuery
+}
+
+/** The screen of drafts (`drafts/screen/`). Its feed never waits for a peer or a host. */
+export interface Frames {
+  /** The page sets it. */
+  page: FramedPage | undefined
+  /** Takes the place of `LiveQuery.read`. */
+  read(query: LiveQuery, snapshot: CoreSnapshot): Promise<boolean>
+  /** Announces a write that waits for the screen, with its serial number. */
+  onWrite(write: number, version: number): void
+  /** The feed has all changes of the writes up to this one. */
+  readonly passed: number
+  /** Only for a guest, whose results may lack rows. */
+  readonly results:
+    | {
+        /** Those to read again after each answer of the feed. */
+        readonly due: readonly LiveQuery[]
+        /** A result that has a value is loading. */
+        readonly isAnyShownLoading: boolean
+        isLoading(query: LiveQuery): boolean
+        /** False: its ranges may be incomplete, or forbidden. */
+        isWhole(query: LiveQuery): boolean
+        forget(query: LiveQuery): void
+      }
+    | undefined
+}
+
 export interface LiveHost extends Pick<ReadSource, 'ended'> {
   readonly core: Data
+  /** Only in a database with drafts. */
+  readonly frames?: Frames
   /** Undefined if the database was opened without collections. */
   readonly documents: SpaceDocuments<unknown> | undefined
   /** Nothing uses this result any more. */

@@ -35,7 +35,7 @@ import {
   signalOf,
 } from '../core/options.ts'
 import { onlyOf } from '../core/own-row.ts'
-import type { CorePage, CoreReadOptions, CoreScan } from '../core/ports.ts'
+import type { CorePage, CoreReadOptions, CoreScan, CoreSnapshot } from '../core/ports.ts'
 import type { LockMode } from '../locks/lock-kinds.ts'
 import { unlessAborted } from './abort.ts'
 import { PagedScan, type ScanRequest } from './scan.ts'
@@ -70,6 +70,7 @@ export const readFrom = <O extends CoreReadOptions, T>(
 export interface ReadSource {
   /** Whether its pages come from this realm, as its core made them. */
   readonly isDirect?: boolean
+  readonly isPartial?: CoreSnapshot['isPartial']
   readonly fallback?: ReadFallback | undefined
   /** The error for all further reads; undefined while reads are possible. */
   ended(): HarmonyError | undefined

@@ -12,6 +12,7 @@ const noConsistency = 'reads of a snapshot take no consistency: they see its sta
 
 export class CoreStateReader extends ReadableSource implements Snapshot {
   readonly version: string
+  readonly isPartial: CoreSnapshot['isPartial']
   private readonly core: Data
   private readonly name: string
   private readonly dbEnded: () => HarmonyError | undefined
@@ -25,7 +26,7 @@ export class CoreStateReader extends ReadableSource implements Snapshot {
    */
   constructor(
     core: Data,
-    { name, version }: CoreSnapshot,
+    { name, version, isPartial }: CoreSnapshot,
     dbEnded: () => HarmonyError | undefined,
     documents?: SpaceDocuments<unknown>,
   ) {
@@ -33,6 +34,7 @@ export class CoreStateReader extends ReadableSource implements Snapshot {
     this.core = core
     this.name = name
     this.version = version
+    this.isPartial = isPartial
     this.dbEnded = dbEnded
     this.documents = documents
   }

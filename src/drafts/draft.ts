@@ -95,11 +95,6 @@ export class Call implements Draft {
     return this.version !== undefined || this.state === 'refused'
   }
 
-  /** Whether it is committed, but later than the state with this version. */
-  isCommittedAfter(version: string): boolean {
-    return this.version !== undefined && this.version > version
-  }
-
   sending(isSending: boolean): void {
     if (!this.isDecided) this.become(isSending ? 'sending' : 'kept')
   }

@@ -19,6 +19,7 @@ import { createDatabase } from '../database/database.ts'
 import type { LayersAbove } from '../database/layers-above.ts'
 import { untilShown } from '../database/live-query-registry.ts'
 import type { Cancel, Random } from '../platform.ts'
+import { parseVersion } from '../shard/versioned.ts'
 import { builtInMutators, draftCollections } from './built-in.ts'
 import { byName } from './by-name.ts'
 import { Call, type CallHost } from './draft.ts'
@@ -34,11 +35,9 @@ import { DeviceDocuments } from './record/device-documents.ts'
 import { KeptDefaults } from './record/kept-defaults.ts'
 import { UnconfirmedDrafts } from './record/unconfirmed.ts'
 import { codeOf, limitOf } from './refusal.ts'
-import { DraftedCore } from './screen/drafted-core.ts'
-import { EarlyPreviews } from './screen/early-previews.ts'
 import { firstEdits } from './screen/first-edits.ts'
-import { OfflineSource } from './screen/offline-source.ts'
 import type { PreviewHost } from './screen/preview.ts'
+import { Screen } from './screen/screen.ts'
 import type { DraftsElsewhere, Refusal } from './send/channel.ts'
 import { type Decision, type Dependent, storeRefusals } from './send/pipeline.ts'
 import { type AnyMutator, Sender, type SenderEvents, type SenderOptions } from './send/sender.ts'
@@ -99,8 +98,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   /** Undefined if it may have changed. It is `former` again if it has not. */
   private list: readonly Draft[] | undefined
   private former: readonly Draft[] = []
-  private drafted: DraftedCore | undefined
-  private offlineSource: OfflineSource | undefined
+  private screen: Screen | undefined
   private readonly previewHost: PreviewHost
   private readonly bases: Bases
   private readonly dependencies: Dependencies
@@ -169,8 +167,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       newSerials,
       mutators,
       elsewhere,
-      undecided: asOf => this.undecided(asOf),
-      checkpoint: () => this.offlineSource?.checkpoint(),
+      undecided: () => this.undecided(),
       outbox: outbox.id,
       dependencies,
       argumentOf: call => (this.bases.isOld(call) ? this.bases.withBase(call) : decodeArgument(call.bytes)),
@@ -232,7 +229,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
    */
   private keepPreviews(): void {
     const isWanted = (): boolean =>
-      this.listeners.size > 0 && !this.isOver && this.drafted !== undefined && this.sender.isCutOff && this.hasDrafts()
+      this.listeners.size > 0 && !this.isOver && this.screen !== undefined && this.sender.isCutOff && this.hasDrafts()
     if (isWanted() === (this.stopPreviews !== undefined)) return
     outsideCore(this.options.core.clock, () => {
       if (isWanted()) this.stopPreviews ??= this.options.db.live(['db.drafts'], () => null).subscribe(() => {})
@@ -251,18 +248,19 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     const layers = offline === true ? { ...given, fallback: new OfflineReads(core) } : given
     const { live } = layers
     if (live === undefined) return layers
-    if (this.options.elsewhere !== undefined) this.offlineSource = new OfflineSource(core, this.hasDrafts)
-    const drafted = this.offlineSource
-      ? new EarlyPreviews(this.offlineSource, this.previewHost)
-      : new DraftedCore(core, this.previewHost)
-    this.drafted = drafted
-    if (this.offlineSource !== undefined) this.offlineSource.onOffline = () => drafted.onOffline()
+    const screen = new Screen(core, this.previewHost, this.options.collections?.layoutOf)
+    this.screen = screen
+    for (const call of this.waiting.all) screen.onDraft(call, 'waiting', true)
     const { hasDrafts } = this
-    return { ...layers, hasDrafts, live: host => live(host.core === core ? { ...host, core: drafted } : host) }
+    return {
+      ...layers,
+      hasDrafts,
+      live: host => live(host.core === core ? { ...host, core: screen, frames: screen } : host),
+    }
   }
 
   draftOf(document: unknown): Draft | undefined {
-    const call = this.drafted?.overlay.authorOf(document) ?? this.drafted?.authorOf(document)
+    const call = this.screen?.overlay.authorOf(document) ?? this.screen?.authorOf(document)
     return call === undefined || call.isDecided ? undefined : call.shown
   }
 
@@ -307,7 +305,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     const { stored } = call
     if (stored !== undefined) await this.options.outbox.remove(stored, undefined)
     this.forget(call)
-    this.changed()
+    this.tell()
   }
 
   /** @throws CONFLICT, and the errors of the outbox. */
@@ -329,7 +327,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       await outbox.remove(stored, undefined)
     })
     this.onWithdrawn(call)
-    this.changed()
+    this.tell()
     await this.bases.readAgainAfter(call)
   }
 
@@ -396,7 +394,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     }
     outbox.assertTurn?.()
     for (const draft of await outbox.renumber(from, after)) this.add(draft)
-    this.changed()
+    this.tell()
     return true
   }
 
@@ -418,7 +416,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
 
   private onRefused(id: string, reason: string, cause?: unknown): void {
     this.refuse(id, reason, codeOf(cause), cause)
-    this.changed()
+    this.tell()
   }
 
   private refuse(id: string, reason: string, code: string | undefined, cause?: unknown): void {
@@ -475,20 +473,13 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     void this.bases.passOn(commits.map(({ call }) => call))
     for (const { call, version, result } of commits) {
       call.commit(version, result)
-      this.stopWaiting(call)
+      this.stopWaiting(call, parseVersion(version))
     }
-    this.offlineSource?.onCommitted(commits.map(({ call }) => call))
     const { version } = commits.reduce((a, b) => (a.version > b.version ? a : b))
-    // Without drafts, a preview costs nothing, so there is no reason to put it off.
-    this.drafted?.renew(this.waiting.size === 0)
     const untilMs = timeoutClock(core.clock).now() + shownMs
     let shown = untilShown(core, version, untilMs)
     if (shown !== undefined && sent === 'by another tab')
-      shown = this.sender.watermark.catchUp(shownMs).then(() => {
-        // A guest's feed lacks the watermark, so nothing else need end the preview of this draft.
-        this.drafted?.renew(true)
-        return untilShown(core, version, untilMs)
-      })
+      shown = this.sender.watermark.catchUp(shownMs).then(() => untilShown(core, version, untilMs))
     if (shown !== undefined) await shown
     if (sent === 'by another tab') this.dependencies.onCommitted(commits.map(({ call }) => call))
     for (const { call } of commits) {
@@ -506,16 +497,20 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
         call.defaults.save(defaults => this.options.outbox.keepDefaults(call.stored as StoredDraft, defaults)),
       )
       .then(
-        () => (call.defaults.era === era ? undefined : this.drafted?.renew(true)),
+        () => this.showDefaults(call, era),
         () => {},
       )
     this.saved = this.saved.then(() => saving)
     return saving
   }
 
-  private undecided(asOf?: string): readonly Call[] {
-    if (asOf === undefined || this.listed.size === this.waiting.size) return this.waiting.all
-    return this.listed.all.filter(call => !call.isDecided || call.isCommittedAfter(asOf))
+  /** Another tab may have stored other defaults than those that the draft had in this era. */
+  private showDefaults(call: Call, era: number): void {
+    if (call.defaults.era !== era && this.waiting.has(call)) this.screen?.onDraft(call, 'waiting', true)
+  }
+
+  private undecided(): readonly Call[] {
+    return this.waiting.all
   }
 
   /** Lists a draft, or moves it to its place when it has got its serial. */
@@ -523,6 +518,9 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     this.calls.set(call.id, call)
     this.listed.add(call)
     if (call.isDecided) return
+    // Its first serial moves a draft only if another tab has added one meanwhile.
+    const isNew = !this.waiting.has(call)
+    if (isNew || this.waiting.size > 1) this.screen?.onDraft(call, 'waiting', isNew)
     this.waiting.add(call)
     this.bases.add(call)
   }
@@ -538,8 +536,11 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     if (this.calls.has(call.id)) this.index(call)
   }
 
-  private stopWaiting(call: Call): void {
+  /** @param version Of its commit. */
+  private stopWaiting(call: Call, version?: number): void {
     this.dependencies.onDecided(call)
+    // Without drafts, a preview costs nothing, so there is no reason to put it off.
+    if (this.waiting.has(call)) this.screen?.onDraft(call, version ?? 'gone', this.waiting.size === 1)
     this.waiting.delete(call)
     this.bases.delete(call)
   }
@@ -562,9 +563,8 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     const added = Promise.all([adding, this.saved]).then(() => {})
     const call = new Call(this, { id, mutator, args: bytes }, added)
     this.index(call)
-    this.changed(true)
     this.unconfirmed.add(call)
-    if (this.drafted instanceof EarlyPreviews) this.drafted.onCall(call)
+    this.tell()
     adding.then(
       stored => {
         this.onStored(call, stored)
@@ -578,7 +578,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     const run = this.previewHost.mutators.get(mutator)
     const declared = this.options.collections?.declared
     if (run && declared)
-      this.drafted?.overlay.add(call, () => firstEdits(run, call.argument(), declared, elsewhere?.who()))
+      this.screen?.overlay.add(call, () => firstEdits(run, call.argument(), declared, elsewhere?.who()))
     return call
   }
 
@@ -615,7 +615,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       if (!this.removed.delete(id) && !isKnown) this.add(change.draft)
       if (reason !== undefined) this.refuse(id, reason, code)
     }
-    this.changed(change.type === 'added')
+    this.tell()
     this.sender.wake()
   }
 
@@ -658,7 +658,9 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     const known = this.calls.get(stored.id)
     if (known !== undefined) {
       this.onStored(known, stored)
-      return known.defaults.read(stored.defaults)
+      const { era } = known.defaults
+      known.defaults.read(stored.defaults)
+      return this.showDefaults(known, era)
     }
     this.newSerials.add(stored.serial)
     const call = this.callOf(stored, true)
@@ -673,12 +675,6 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     if (stored.reason !== undefined) call.refuse(stored.reason, stored.code)
     else void this.dependencies.creators.add(call, isNew)
     return call
-  }
-
-  /** A draft was added (`isNew`) or decided. */
-  private changed(isNew = false): void {
-    this.drafted?.renew(isNew)
-    this.tell()
   }
 
   private tell(): void {

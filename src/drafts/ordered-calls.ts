@@ -1,7 +1,14 @@
 /** A set of drafts in the order of their serials. Those that are not stored yet come last. */
 import type { Call } from './draft.ts'
 
-const serialOf = ({ stored }: Call): number => stored?.serial ?? Number.MAX_SAFE_INTEGER
+export interface Serial {
+  readonly stored: { readonly serial: number } | undefined
+}
+
+const serialOf = ({ stored }: Serial): number => stored?.serial ?? Number.MAX_SAFE_INTEGER
+
+export const inSerialOrder = <D extends Serial>(drafts: Iterable<D>): D[] =>
+  [...drafts].sort((a, b) => serialOf(a) - serialOf(b))
 
 export class OrderedCalls {
   private readonly calls = new Set<Call>()
@@ -13,8 +20,12 @@ export class OrderedCalls {
 
   /** The same array until the set changes. */
   get all(): readonly Call[] {
-    this.list ??= [...this.calls].sort((a, b) => serialOf(a) - serialOf(b))
+    this.list ??= inSerialOrder(this.calls)
     return this.list
+  }
+
+  has(call: Call): boolean {
+    return this.calls.has(call)
   }
 
   /** Call it again when the draft has got its serial. */

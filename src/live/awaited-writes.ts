@@ -35,6 +35,11 @@ export class AwaitedWrites {
     return this.writes.every(({ isReported }) => isReported)
   }
 
+  /** Whether one up to this serial number waits. */
+  hasUpTo(last: number): boolean {
+    return this.writes.some(({ serial }) => serial <= last)
+  }
+
   /** @param at The commit's version. */
   add(at: number, isReported: boolean, untilMs: number): Promise<void> {
     this.wakeAt(untilMs)

@@ -37,11 +37,12 @@ export class FunctionQuery implements LiveQuery {
   }
 
   async read(snapshot: CoreSnapshot): Promise<boolean> {
-    const state = new RecordedState(this.host, snapshot.name)
+    const state = new RecordedState(this.host, snapshot)
     const outcome = await this.outcomeOf(state)
     state.end()
     if (state.isLost) return false
-    this.outcome = state.hasMissed ? undefined : outcome
+    // A function may throw only because a row that it relies on is not known.
+    this.outcome = state.hasMissed || ('error' in outcome && snapshot.isPartial?.()) ? undefined : outcome
     this.ranges = new RangeSet(state.ranges)
     return true
   }

@@ -14,7 +14,7 @@ import type { CoreSnapshot, CoreWrite } from '../core/ports.ts'
 import { RangeSet } from '../core/range-set.ts'
 import { timeoutClock } from '../core/timeout-clock.ts'
 import type { CoreBatch } from '../core/watch-batches.ts'
-import type { LiveHost, LivePage } from '../database/live-query-registry.ts'
+import type { FramedPage, LiveHost, LivePage } from '../database/live-query-registry.ts'
 import {
   isDenial,
   type LiveGroup,
@@ -41,7 +41,7 @@ const numberOf = ({ version }: CoreSnapshot): number => parseVersion(version) ??
 
 export const createLivePage = (host: LiveHost): LivePage => new Page(host)
 
-class Page implements LivePage {
+class Page implements LivePage, FramedPage {
   private readonly host: LiveHost
   private readonly feed: Feed
   private readonly queries = new Map<LiveResult, LiveQuery>()
@@ -64,7 +64,7 @@ class Page implements LivePage {
   private readonly retries: Retries
   private isWorking = false
   private isReading = false
-  /** Results have gone, so the feed may watch more than needed. */
+  /** The feed may watch more than needed, for example because results have gone. */
   private isWide = false
   /** Results without listeners and the times of their last use, the oldest first. */
   private readonly idle = new Map<LiveResult, number>()
@@ -77,6 +77,7 @@ class Page implements LivePage {
     this.feed = new Feed(host.core)
     this.writes = new AwaitedWrites(timeoutClock(host.core.clock))
     this.retries = new Retries(host.core.clock, queries => this.readSoon(queries))
+    if (host.frames !== undefined) host.frames.page = this
     if (host.core.overlay === undefined) return
     host.core.overlay.views = {
       exist: () => [...this.queries.keys()].some(({ views }) => views.size > 0),
@@ -92,17 +93,26 @@ class Page implements LivePage {
     }
     if (this.queries.has(result)) return
     result.overlay = this.host.core.overlay
-    const { source } = result
-    const query =
-      'read' in source
-        ? new FunctionQuery(this.host, this.functions, result, source.read)
-        : source.open(result, this.host.core)
+    const query = this.queryOf(result)
     this.queries.set(result, query)
     this.groups.add(query.group)
     this.readSoon([query])
   }
 
-  private readSoon(queries: readonly LiveQuery[]): void {
+  copyOf(result: LiveResult): LiveQuery {
+    const query = this.queryOf(result)
+    query.end()
+    return query
+  }
+
+  private queryOf(result: LiveResult): LiveQuery {
+    const { source } = result
+    return 'read' in source
+      ? new FunctionQuery(this.host, this.functions, result, source.read)
+      : source.open(result, this.host.core)
+  }
+
+  readSoon(queries: readonly LiveQuery[]): void {
     for (const query of queries) this.due.add(query)
     if (this.isWorking) this.feed.requestProgress()
     else void this.work()
@@ -116,13 +126,24 @@ class Page implements LivePage {
     const at = parseVersion(version) ?? 0
     if (this.queries.size === 0 || at <= this.shown || this.awaitsMerge) return undefined
     // While results are being read, it is not known yet what they depend on.
-    const isKnown = written !== undefined && !this.isReading && this.due.size === 0
+    const { frames } = this.host
+    const isKnown = written !== undefined && !this.isReading && this.due.size === 0 && this.areWhole
     if (isKnown && !written.ops.some(({ key }) => this.feed.ranges.has(key))) return undefined
+    if (frames !== undefined) {
+      const shown = this.writes.add(at, true, untilMs)
+      frames.onWrite(this.writes.newest, at)
+      return shown
+    }
     // A write that repeats an earlier one is no commit.
     const isReported =
       isKnown && written.idempotencyKey === undefined && written.ops.some(({ key }) => this.isReported(key))
     if (!isReported) this.feed.requestProgress()
     return this.writes.add(at, isReported, untilMs)
+  }
+
+  private get areWhole(): boolean {
+    const results = this.host.frames?.results
+    return results === undefined || [...this.queries.values()].every(query => results.isWhole(query))
   }
 
   private isReported(key: Uint8Array): boolean {
@@ -188,11 +209,13 @@ class Page implements LivePage {
 
   /** Waits for commits, and takes them in. */
   private async advance(): Promise<void> {
-    const { newest } = this.writes
-    const commits = this.queue.length > 0 ? this.queue : await this.feed.next(!this.writes.areReported)
+    const { frames } = this.host
+    const newest = frames === undefined ? this.writes.newest : this.isHeld ? 0 : frames.passed
+    const isUrgent = frames === undefined ? !this.writes.areReported : this.writes.hasUpTo(newest)
+    const commits = this.queue.length > 0 ? this.queue : await this.feed.next(isUrgent)
     this.queue = []
     if (this.isReplaced || commits.some(({ resync }) => resync)) return this.renew()
-    for (const commit of commits) this.apply(commit, none)
+    this.applyAll(commits, none)
     if (this.due.size > 0) return
     this.show()
     if (commits.length === 0) this.writes.passed(newest)
@@ -217,7 +240,8 @@ class Page implements LivePage {
     this.isReading = true
     try {
       const reading = new Set<LiveQuery>()
-      const first = this.read(state, reading)
+      // A guest's result that cannot be read goes on with its rows, so it needs the commits, too.
+      const first = this.host.frames === undefined ? this.read(state, reading) : true
       // Reads that are under way must not overtake those of the next round.
       const isSameHistory = await this.catchUp(state, reading).finally(() => first)
       if (!isSameHistory || this.isReplaced) return this.renew()
@@ -230,7 +254,7 @@ class Page implements LivePage {
       this.version = numberOf(state)
       for (const query of reading) this.changed.add(query)
       this.show()
-      if (!this.feed.isOpen || !this.feed.ranges.covers(this.ranges)) await this.openFeed()
+      if (!this.feed.isOpen || this.isWide || !this.feed.ranges.covers(this.ranges)) await this.openFeed()
     } finally {
       this.isReading = false
       core.release(state.name)
@@ -246,7 +270,7 @@ class Page implements LivePage {
     const queries = [...this.due]
     this.due.clear()
     for (const query of queries) reading.add(query)
-    const reads = queries.map(query => query.read(state))
+    const reads = queries.map(query => this.host.frames?.read(query, state) ?? query.read(state))
     for (const [i, read] of reads.entries()) tracing.tracer?.reading(queries[i]!.result, read)
     const outcomes = await Promise.all(reads)
     return !outcomes.includes(false)
@@ -261,7 +285,10 @@ class Page implements LivePage {
     let commits = this.queue
     while (this.feed.isOpen) {
       if (commits.some(({ resync }) => resync)) return false
-      for (const commit of commits) if (commit.version <= to) this.apply(commit, reading)
+      this.applyAll(
+        commits.filter(({ version }) => version <= to),
+        reading,
+      )
       this.queue = commits.filter(({ version }) => version > to)
       if (this.queue.length > 0) break
       commits = await this.feed.next(true)
@@ -270,12 +297,17 @@ class Page implements LivePage {
     return true
   }
 
+  private applyAll(commits: readonly CoreBatch[], except: ReadonlySet<LiveQuery>): void {
+    for (const commit of commits) this.apply(commit, except)
+    if (commits.length > 0) for (const query of this.host.frames?.results?.due ?? []) this.due.add(query)
+  }
+
   private apply({ version, ops }: CoreBatch, except: ReadonlySet<LiveQuery>): void {
     this.version = version
     for (const op of ops) {
       for (const group of this.groups) {
         for (const query of group.concerned(op)) {
-          if (except.has(query) || this.due.has(query)) continue
+          if (except.has(query) || (this.due.has(query) && this.host.frames?.results === undefined)) continue
           const effect = query.apply(op)
           tracing.tracer?.woken(query.result, op, effect)
           if (effect === 'changed') this.changed.add(query)
@@ -288,13 +320,19 @@ class Page implements LivePage {
   /** Changes may be missing: everything has to be read again. */
   private renew(): void {
     this.queue = []
+    if (this.host.frames !== undefined) {
+      // The screen has forgotten the ranges, and the version may be one of another history.
+      this.isWide = true
+      this.shown = -1
+    }
     // They wait for these reads. In another history, their versions may never come.
     this.writes.doubt()
     for (const query of this.queries.values()) this.due.add(query)
   }
 
   private get ranges(): RangeSet {
-    return new RangeSet([...this.queries.values()].flatMap(query => query.ranges.ranges))
+    const whole = [...this.queries.values()].filter(query => this.host.frames?.results?.isWhole(query) ?? true)
+    return new RangeSet(whole.flatMap(query => query.ranges.ranges))
   }
 
   /** Continues after what the results have taken in, with the ranges that they need now. */
@@ -305,13 +343,20 @@ class Page implements LivePage {
     this.queue = []
   }
 
+  /** L4 for a guest: a commit is shown once all results on the screen have their rows for it. */
+  private get isHeld(): boolean {
+    return this.version !== this.shown && this.host.frames?.results?.isAnyShownLoading === true
+  }
+
   private show(): void {
-    const changed = [...this.changed].filter(query => this.queries.get(query.result) === query)
+    if (this.isHeld) return
+    const results = this.host.frames?.results
+    const changed = [...this.changed].filter(one => this.queries.get(one.result) === one && !results?.isLoading(one))
     const shown = changed.filter(query => query.show())
     this.retries.shown(changed)
     this.changed.clear()
     this.shown = this.version
-    const hasRetired = this.host.core.overlay?.retire()
+    const hasRetired = !results?.isAnyShownLoading && this.host.core.overlay?.retire()
     this.tell(shown.map(({ result }) => result))
     if (hasRetired) this.tellViews()
     this.writes.shown(this.awaitsMerge ? Number.POSITIVE_INFINITY : this.version)
@@ -342,6 +387,7 @@ class Page implements LivePage {
   private endQuery(query: LiveQuery): void {
     this.due.delete(query)
     this.retries.forget(query)
+    this.host.frames?.results?.forget(query)
     query.end()
   }
 

@@ -7,7 +7,7 @@ import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { isCacheMiss } from '../core/cache-miss.ts'
 import type { PackedEntries } from '../core/entries.ts'
 import { inState } from '../core/options.ts'
-import type { CorePage, CoreReadOptions, CoreScan, Data } from '../core/ports.ts'
+import type { CorePage, CoreReadOptions, CoreScan, CoreSnapshot, Data } from '../core/ports.ts'
 import type { LiveHost } from '../database/live-query-registry.ts'
 import { ReadableSource } from '../database/reader.ts'
 import { coveredBy } from '../database/transaction/merged-page.ts'
@@ -16,9 +16,10 @@ const noConsistency = 'live functions take no consistency: they read one state'
 
 export class RecordedState extends ReadableSource implements LiveState {
   readonly ranges: ByteRange[] = []
+  readonly isPartial: CoreSnapshot['isPartial']
   /** The state has expired, so what was read is incomplete. */
   isLost = false
-  /** An offline guest lacks something that was read. */
+  /** A guest lacks something that was read. */
   hasMissed = false
   /** Reads that have no answer yet. */
   unanswered = 0
@@ -28,12 +29,12 @@ export class RecordedState extends ReadableSource implements LiveState {
   private isOver = false
   private readers: CollectionReaders<NoNames> | undefined
 
-  /** @param snapshot Its name. */
-  constructor({ core, documents }: Pick<LiveHost, 'core' | 'documents'>, snapshot: string) {
+  constructor({ core, documents }: Pick<LiveHost, 'core' | 'documents'>, snapshot: Omit<CoreSnapshot, 'version'>) {
     super(noConsistency)
     this.core = core
     this.documents = documents
-    this.snapshot = snapshot
+    this.snapshot = snapshot.name
+    this.isPartial = snapshot.isPartial
   }
 
   get collections(): CollectionReaders<NoNames> {

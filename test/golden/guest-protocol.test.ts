@@ -20,7 +20,15 @@ import {
 import { handshakeOptionsIn, withHandshakeOptions } from '../../src/sync/protocol/handshake-options.ts'
 import { decodeRequest, encodeRequest, requests as requestTypes } from '../../src/sync/protocol/requests.ts'
 import { expanded, ValueTable } from '../../src/sync/protocol/value-table.ts'
-import { features, hostMessages, negotiatedHostMessages, negotiatedRequests, requests } from './guests/samples.ts'
+import {
+  features,
+  hostMessages,
+  liveHostMessages,
+  liveRequests,
+  negotiatedHostMessages,
+  negotiatedRequests,
+  requests,
+} from './guests/samples.ts'
 
 const samplesIn = (file: string, side: string): string[] =>
   readFileSync(new URL(`guests/${file}.txt`, import.meta.url), 'utf8')
@@ -31,6 +39,7 @@ const samplesIn = (file: string, side: string): string[] =>
 describe.each([
   ['0.3', {}, requests, hostMessages],
   ['negotiated', features, negotiatedRequests, negotiatedHostMessages],
+  ['live', features, liveRequests, liveHostMessages],
 ])('%s', (file, options, ofGuest, ofHost) => {
   test('requests keep their bytes', () => {
     const samples = samplesIn(file, 'guest')
@@ -46,7 +55,7 @@ describe.each([
 })
 
 test('each type of request has a sample', () => {
-  const sampled = [...requests, ...negotiatedRequests].map(({ type }) => type)
+  const sampled = [...requests, ...negotiatedRequests, ...liveRequests].map(({ type }) => type)
   expect(new Set(sampled)).toEqual(new Set(Object.keys(requestTypes)))
 })
 

@@ -85,6 +85,7 @@ const samples: { readonly [Type in RequestType]: GuestRequest & { readonly type:
   },
   recall: { type: 'recall', outbox: '1'.repeat(32), serial: 1 },
   acknowledge: { type: 'acknowledge', outbox: '1'.repeat(32), serial: 1 },
+  pages: { type: 'pages', number: 1, state: 1, pages: [{ range, reverse: false, keysOnly: false, limit: 1 }] },
   moreChanges: { type: 'moreChanges', number: 1 },
   done: { type: 'done', number: 1, at, run: '1'.repeat(32) },
   presence: { type: 'presence', number: 1, key: '1'.repeat(32), request: Uint8Array.of(2, 1, 0) },
@@ -239,15 +240,20 @@ describe('a hostile guest', () => {
   it('U4 lists a right for each request, which the host checks', async () => {
     const guest = await admitted()
     const phone = { from: closed, to: keySuccessor(closed) }
+    const [openPage, closedPage] = [samples.pages.pages[0]!, { ...samples.pages.pages[0]!, range: phone }]
+    await guest.ask(samples.hold)
+    const mixed = await guest.ask({ ...samples.pages, number: 2, pages: [openPage, closedPage, openPage] })
+    expect(mixed).toMatchObject({ pages: [{ entries: { count: 1 } }] })
     const asking: Partial<Record<RequestType, GuestRequest & { number: number }>> = {
       get: { ...samples.get, keys: [key, closed] },
       page: { ...samples.page, range: phone, after: undefined },
       watch: { ...samples.watch, ranges: [range, phone] },
+      pages: { ...samples.pages, pages: [closedPage] },
     }
     const needRead = Object.entries(requests).filter(([, { needs }]) => needs === 'read')
     expect(Object.keys(asking)).toEqual(needRead.map(([type]) => type))
-    for (const request of Object.values(asking))
-      expect(await guest.ask(request)).toMatchObject({ type: 'error', code: 'FORBIDDEN' })
+    for (const [i, request] of Object.values(asking).entries())
+      expect(await guest.ask({ ...request, number: 10 + i })).toMatchObject({ type: 'error', code: 'FORBIDDEN' })
     // Continuing after a closed key would tell whether it comes before the range.
     expect(await guest.ask({ ...samples.page, number: 7, after: closed })).toMatchObject({ code: 'FORBIDDEN' })
     // The rows of the database itself, and of collections, are no keys.

@@ -204,8 +204,12 @@ it('live results follow what the rules let a guest read', async () => {
   await member.put('board', 'b')
   await host.restart()
   await isOnly(b, a)
-  // A page that asked for a closed watch would ask again and again.
-  await Promise.all(watching.mock.results.map(({ value }) => value))
+  // A change of the rights can overtake a watch. But no closed watch is asked for again and again.
+  await member.collections.notes.insert({ id: 3, board: 'b' })
+  await expect.poll(() => b.current?.length).toBe(2)
+  const watches = await Promise.allSettled(watching.mock.results.map(({ value }) => value))
+  expect(watches.filter(({ status }) => status === 'rejected').length).toBeLessThanOrEqual(3)
+  expect(watches.at(-1)?.status).toBe('fulfilled')
 })
 
 it('a guest that forges rows writes documents at most', async () => {

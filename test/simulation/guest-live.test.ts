@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { z } from 'zod'
 import { arrivalOf, failureOf, viewOf } from '../../integrations/bindings/live-value.ts'
 import { createMemoryDirectory } from '../../platform/memory/directory.ts'
-import { type SimulatedCluster, type SimulatedPeer, simulate } from '../../platform/simulation/cluster.ts'
+import { type SimulatedPeer, simulate } from '../../platform/simulation/cluster.ts'
 import type { Database, Live, Transaction } from '../../src/api/types.ts'
 import { HarmonyError } from '../../src/base/errors.ts'
 import { seededRandom } from '../../src/base/random.ts'
@@ -14,7 +14,7 @@ import type { GuestCore } from '../../src/sync/client/guest-core.ts'
 import { draftsOf } from '../../src/sync/client/guest-drafts.ts'
 import type { GuestLimits } from '../../src/sync/rules/limits.ts'
 import { defineRules } from '../../src/sync/rules/typed-rules.ts'
-import { GuestWorld } from './guest-world.ts'
+import { advance, GuestWorld } from './guest-world.ts'
 
 const tasks = collection({
   schema: z.object({ id: z.string(), text: z.string(), list: z.string().default('open') }),
@@ -29,14 +29,6 @@ const mutators = {
   append: (tx: Tx, id: string) => tx.collections.tasks.update(id, task => ({ ...task, text: `${task.text}+` })),
   copy: async (tx: Tx, id: string) =>
     tx.collections.tasks.update('a', { text: (await tx.collections.tasks.get(id))?.text ?? 'guessed' }),
-}
-
-/** Lets chains of promises end between the steps, as they would on a real event loop. */
-async function advance(cluster: SimulatedCluster, ms: number): Promise<void> {
-  for (let left = ms; left > 0; left -= 20) {
-    await cluster.advance(Math.min(20, left))
-    await new Promise(setImmediate)
-  }
 }
 
 async function scene(limits: Partial<GuestLimits> = {}, ids = ['a', 'b'], seed = 'guest live') {

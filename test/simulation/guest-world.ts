@@ -38,6 +38,14 @@ export interface SimulatedGuest<C = NoNames> {
   readonly db: Database<C>
 }
 
+/** Lets chains of promises end between the steps, as they would on a real event loop. */
+export async function advance(cluster: SimulatedCluster, ms: number): Promise<void> {
+  for (let left = ms; left > 0; left -= 20) {
+    await cluster.advance(Math.min(20, left))
+    await new Promise(setImmediate)
+  }
+}
+
 export class GuestWorld {
   /** What guests are not told. */
   readonly reports: unknown[] = []

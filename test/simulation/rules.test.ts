@@ -18,8 +18,11 @@ const mutations: readonly Mutation[] = [
         'LivePage => new Page(host)',
         `LivePage => ${without('L1')} ? { use: result => new Page(host).use(result), shows: () => undefined } : new Page(host)`,
       ],
-      ['core.snapshot(local)', `core.snapshot(${without('L6')} ? readOptions({}) : local)`],
     ],
+  },
+  {
+    file: 'src/drafts/screen/driver.ts',
+    edits: [['core.snapshot(local)', `core.snapshot(${without('L6')} ? readOptions({}) : local)`]],
   },
   {
     file: 'src/collections/live/selection.ts',

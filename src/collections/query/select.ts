@@ -49,7 +49,10 @@ export async function select(
     const isExact = state.isOne && part.index?.empties === undefined
     for await (const batch of batchesIn(state, part, wanted)) {
       const wantsMore = await filter.take(batch, visit)
-      assert(filter.absent === 0 || !isExact, 'a ready index has entries of existing documents only')
+      assert(
+        filter.absent === 0 || !isExact || state.source.isPartial?.() === true,
+        'a ready index has entries of existing documents only',
+      )
       if (!wantsMore) return
     }
   }

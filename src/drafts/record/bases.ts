@@ -17,7 +17,7 @@ import { hasBase, parseBuiltIn } from '../built-in.ts'
 import type { Call } from '../draft.ts'
 import { OrderedCalls } from '../ordered-calls.ts'
 import type { Outbox } from '../outbox/outbox.ts'
-import { Preview, type PreviewHost } from '../screen/preview.ts'
+import { groundOf, Preview, type PreviewHost } from '../screen/preview.ts'
 import { decodeArgument } from './arguments.ts'
 
 /** A member whose replica is not whole reads from its host, which may be away. */
@@ -239,7 +239,7 @@ export class Bases {
       if (wanted.has(call)) found.set(call, await this.target(call)!.read(keys => state.getMany(keys, local)))
     }
     const state = await core.snapshot(local)
-    const previewing = Preview.of(core, state, { ...host, before, undecided: () => calls }, former)
+    const previewing = Preview.of(groundOf(core, state), calls, { ...host, before }, former)
     this.preview = await previewing.finally(() => core.release(state.name))
     return found
   }

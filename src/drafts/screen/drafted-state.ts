@@ -25,7 +25,6 @@ import { opsOfAdditions } from '../../database/additions.ts'
 import { coveredBy, mergedEntries, mergedPage } from '../../database/transaction/merged-page.ts'
 import { OwnWrites } from '../../database/transaction/own-writes.ts'
 import { byKey } from '../../shard/additions/addition.ts'
-import { cachedName, checkpointName, endOfRow } from './read-cache.ts'
 import { digestOf, type ReadKey, Trace, valueAt } from './trace.ts'
 
 /** What transactions use of a core. */
@@ -45,6 +44,22 @@ export type TransactionCore = Pick<
   | 'statusSnapshot'
 >
 
+/** The drafts over the rows that are read. */
+export type Above = Pick<DraftedState, 'writes' | 'trace'>
+
+/** The committed rows: a core, or what a guest knows. */
+export interface Below {
+  getMany(keys: readonly Uint8Array[], options: CoreReadOptions, above?: Above): ReturnType<Data['getMany']>
+  scan(request: CoreScan, above?: Above): ReturnType<Data['scan']>
+}
+
+export interface CommittedState {
+  readonly core: Pick<Data, 'clock' | 'statusSnapshot'>
+  readonly below: Below
+  /** Has to be retained as long as it is read. */
+  readonly snapshot: CoreSnapshot
+}
+
 const local = readOptions({ consistency: 'local' })
 const keysAtOnce = 500
 
@@ -52,14 +67,13 @@ export class DraftedState implements TransactionCore {
   readonly context: CoreContext = {}
   /** A mutator may lock and schedule, also a guest's: a peer will run it. */
   readonly isPeer = true
-  readonly writes = new OwnWrites(false)
+  readonly writes: OwnWrites
   /** Records the reads of the draft that runs. Those of live results are not recorded. */
   trace: Trace | undefined
   readonly snapshot: () => CoreSnapshot
-  private readonly core: Data
+  private readonly core: CommittedState['core']
+  private readonly below: Below
   private readonly name: string
-  /** The snapshot that drafts read. It differs only for an offline guest. */
-  private readonly baseName: string
   private readonly packer = new EntryPacker()
   /** What comparisons have read below the writes. Most drafts read the same keys and ranges. */
   private readonly storedKeys = new KeyMap<Uint8Array | null>()
@@ -67,12 +81,12 @@ export class DraftedState implements TransactionCore {
   /** Called with the writes of each transaction. */
   onWrite: (ops: readonly CoreOp[]) => void = () => {}
 
-  /** @param state Has to be retained as long as this object is used. */
-  constructor(core: Data, state: CoreSnapshot) {
+  constructor({ core, below, snapshot }: CommittedState, writes = new OwnWrites(false)) {
     this.core = core
-    this.name = state.name
-    this.baseName = state.name === cachedName ? checkpointName : state.name
-    this.snapshot = () => state
+    this.below = below
+    this.name = snapshot.name
+    this.snapshot = () => snapshot
+    this.writes = writes
   }
 
   get clock(): Data['clock'] {
@@ -84,7 +98,7 @@ export class DraftedState implements TransactionCore {
     try {
       return await this.knownEntries(keys, options)
     } catch (error) {
-      if (trace === undefined || !isCacheMiss(error)) throw error
+      if (trace === undefined || !isCacheMiss(error)) throw noted(trace, error)
     }
     if (keys.length > 1) {
       const each = await Promise.all(keys.map(key => this.getMany([key], options)))
@@ -100,10 +114,7 @@ export class DraftedState implements TransactionCore {
     const { trace } = this
     const own = keys.map(key => this.writes.get(key))
     const others = keys.filter((_, i) => own[i] === undefined)
-    const stored =
-      others.length === 0
-        ? undefined
-        : await traced(trace, () => this.core.getMany(others, inState(options, trace ? this.baseName : this.name)))
+    const stored = others.length === 0 ? undefined : await this.below.getMany(others, inState(options, this.name), this)
     const entries = stored && others.length === keys.length ? stored : mergedEntries(this.packer, keys, own, stored)
     if (trace === undefined) return entries
     const reader = new EntryReader(entries)
@@ -123,7 +134,7 @@ export class DraftedState implements TransactionCore {
     const isPlain = follow === undefined && count === undefined && request.with === undefined
     assert(isPlain, 'drafts lie over plain scans only')
     const { trace } = this
-    const page = await traced(trace, () => this.pageOf(request, trace, asked => this.core.scan(asked)))
+    const page = await traced(trace, () => this.pageOf(request, trace, asked => this.below.scan(asked, this)))
     trace?.pages.push({ request, digest: digestOf(page) })
     return page
   }
@@ -142,7 +153,12 @@ export class DraftedState implements TransactionCore {
   async repeat(former: Trace): Promise<Trace | undefined> {
     const trace = new Trace()
     try {
-      for (const read of former.keys) {
+      const absent: ReadKey[] = []
+      for (const key of former.assumed) {
+        if (await this.isUnknown(key, trace)) trace.assumed.push(key)
+        else absent.push({ key, value: undefined, isStored: true })
+      }
+      for (const read of former.keys.concat(absent)) {
         const { key } = read
         const op = this.writes.get(key)
         if (op === undefined && this.storedKeys.get(key) === undefined) await this.fetch([key])
@@ -162,8 +178,18 @@ export class DraftedState implements TransactionCore {
     }
   }
 
+  private async isUnknown(key: Uint8Array, trace: Trace): Promise<boolean> {
+    const { writes } = this
+    try {
+      if (writes.get(key) === undefined) await this.below.getMany([key], local, { writes, trace })
+      return false
+    } catch (error) {
+      return isCacheMiss(error)
+    }
+  }
+
   private async fetch(keys: readonly Uint8Array[]): Promise<void> {
-    const reader = new EntryReader(await this.core.getMany(keys, inState(local, this.baseName)))
+    const reader = new EntryReader(await this.below.getMany(keys, inState(local, this.name)))
     for (const key of keys) {
       reader.next()
       this.storedKeys.set(key, valueAt(reader) ?? null)
@@ -178,17 +204,17 @@ export class DraftedState implements TransactionCore {
       keysOnly,
       limit,
     ])
-    const page = this.storedPages.get(id) ?? (await this.core.scan({ ...request, ...inState(local, this.baseName) }))
+    const page = this.storedPages.get(id) ?? (await this.below.scan({ ...request, ...inState(local, this.name) }))
     this.storedPages.set(id, page)
     return page
   }
 
   private async pageOf(request: CoreScan, trace: Trace | undefined, read: Data['scan']): Promise<CorePage> {
-    const snapshot = trace ? this.baseName : this.name
+    const snapshot = this.name
     let after = request.continuation?.after
     for (;;) {
       const asked = { ...request, snapshot, continuation: after && { snapshot, after }, apart: false }
-      const page = this.isOwnRow(asked) ? { entries: this.packer.finish(), done: true, snapshot } : await read(asked)
+      const page = await read(asked)
       const covered = coveredBy(asked, page)
       trace?.ranges.push(covered)
       const own = this.writes.within(covered.from, covered.to)
@@ -201,19 +227,14 @@ export class DraftedState implements TransactionCore {
     }
   }
 
-  /** An offline guest can show a document of its drafts without knowing what is stored there. */
-  private isOwnRow({ from, to }: CoreScan): boolean {
-    if (this.name !== cachedName || from === undefined || to === undefined) return false
-    return this.writes.get(from) !== undefined && equalBytes(to, endOfRow(from))
-  }
-
   /** The numbers are read as by the draft itself, so it runs again when one of them changes. */
   async write({ ops, additions = [] }: CoreWrite): Promise<{ readonly version: string }> {
-    const { onWrite } = this
+    const { onWrite, trace } = this
+    const read = (keys: readonly Uint8Array[]) => traced(trace, () => this.knownEntries(keys, local))
     const sums: CoreOp[] = []
     for (const ofKey of byKey(additions)) {
       // A guest's call may add to a number that is closed to the guest.
-      const found = await opsOfAdditions(ofKey, keys => this.knownEntries(keys, local)).catch(unlessUnreadable)
+      const found = await opsOfAdditions(ofKey, read).catch(unlessUnreadable)
       sums.push(...(found ?? []))
     }
     onWrite([...sums, ...ops])
@@ -241,9 +262,13 @@ async function traced<T>(trace: Trace | undefined, read: () => T | Promise<T>): 
   try {
     return await read()
   } catch (error) {
-    if (trace !== undefined) trace.reach = isUnreadable(error) && trace.reach !== 'none' ? 'this state' : 'none'
-    throw error
+    throw noted(trace, error)
   }
+}
+
+function noted(trace: Trace | undefined, error: unknown): unknown {
+  if (trace !== undefined) trace.reach = isUnreadable(error) && trace.reach !== 'none' ? 'this state' : 'none'
+  return error
 }
 
 const isUnreadable = (error: unknown): boolean => isHarmonyError(error, 'FORBIDDEN') || isCacheMiss(error)

@@ -25,9 +25,8 @@ import { PreviewRun, type RecordingHost } from '../record/preview-run.ts'
 import { codeOf, refusalOf } from '../refusal.ts'
 import type { ExecutedWatermark } from '../send/executed-watermark.ts'
 import type { AnyMutator } from '../send/sender.ts'
-import { DraftedState, type TransactionCore } from './drafted-state.ts'
-import { cachedName } from './read-cache.ts'
-import { Trace } from './trace.ts'
+import { type CommittedState, DraftedState, type TransactionCore } from './drafted-state.ts'
+import { type Lack, Trace } from './trace.ts'
 
 export interface PreviewHost extends RecordingHost {
   readonly watermark: ExecutedWatermark
@@ -41,13 +40,24 @@ export interface PreviewHost extends RecordingHost {
   saveDefaults(call: Call): Promise<void>
   /** `Draft.wouldBeRefused` of some drafts has changed. */
   onForeseen(): void
-  /** The drafts that are undecided, in order. @param asOf The version of a state. Default: now. */
-  undecided(asOf?: string): readonly Call[]
-  /** `OfflineSource.checkpoint` */
-  checkpoint?(): { readonly version: string; readonly committed: readonly Call[] } | undefined
+  /** The drafts that are undecided, in order. */
+  undecided(): readonly Call[]
   /** A database like the real one, over another core. */
   over(core: TransactionCore): Pick<Database, 'transaction'>
 }
+
+/** The state on which drafts run. */
+export interface Ground extends CommittedState {
+  /** Equal for states with the same rows. */
+  readonly identity: unknown
+}
+
+export const groundOf = (core: Data, snapshot: CoreSnapshot): Ground => ({
+  core,
+  below: { getMany: (keys, options) => core.getMany(keys, options), scan: request => core.scan(request) },
+  snapshot,
+  identity: `${core.timeline?.()} ${snapshot.version}`,
+})
 
 /** The page waits for the drafts, so one that takes longer is not shown. */
 const runMs = 2000
@@ -73,8 +83,9 @@ export class Preview {
   readonly state: DraftedState
   /** What the drafts have read. */
   ranges = new RangeSet([])
-  /** Equal for previews of the same state of the database. */
-  private readonly base: string
+  /** The drafts of a guest that lack rows which its host may have. */
+  readonly lacking: Call[] = []
+  private readonly base: Ground['identity']
   private readonly steps: Step[] = []
   /** The serial of the last draft that is part of that state. Undefined: it was not read. */
   private executed: number | undefined
@@ -84,28 +95,22 @@ export class Preview {
   /** The draft that wrote a value. Made when it is first needed. */
   private byValue: Map<string, Call> | undefined
 
-  private constructor(core: Data, snapshot: CoreSnapshot) {
-    this.state = new DraftedState(core, snapshot)
-    this.base = `${core.timeline?.()} ${snapshot.version} ${snapshot.name === cachedName}`
+  private constructor(ground: Ground) {
+    this.state = new DraftedState(ground)
+    this.base = ground.identity
   }
 
   /**
    * @param former An earlier preview, of any state.
    * @throws SNAPSHOT_TOO_OLD, CLOSED, and other errors of the core.
    */
-  static async of(core: Data, snapshot: CoreSnapshot, host: PreviewHost, former?: Preview): Promise<Preview> {
-    // A connection may end between the answer for a draft and its commit in the feed, in either
-    // order. So an offline guest runs its drafts on the last state whose watermark it knows.
-    const checkpoint = snapshot.name === cachedName ? host.checkpoint?.() : undefined
-    const { version } = checkpoint ?? snapshot
-    const preview = new Preview(core, { ...snapshot, version })
-    let calls = host.undecided(version)
-    if (checkpoint !== undefined) calls = [...new Set([...checkpoint.committed, ...calls])]
-    const keepsFormer = checkpoint !== undefined && former !== undefined && former.state.snapshot().version === version
+  static async of(ground: Ground, calls: readonly Call[], host: PreviewHost, former?: Preview): Promise<Preview> {
+    const { below, snapshot } = ground
+    const preview = new Preview(ground)
     if (calls.length === 0) return preview
-    const isSameBase = keepsFormer || former?.base === preview.base
+    const isSameBase = former !== undefined && former.base === preview.base
     // The state may have drafts already whose sender does not know that yet.
-    let executed = (isSameBase ? former.executed : undefined) ?? (await host.watermark.lastIn(core, snapshot))
+    let executed = (isSameBase ? former.executed : undefined) ?? (await host.watermark.lastIn(below, snapshot))
     preview.executed = executed
     if (host.newSerials.areUnsent(executed)) executed = await host.newSerials.executedUpTo(executed)
     const waiting = calls.filter(({ stored }) => stored === undefined || stored.serial > executed)
@@ -113,7 +118,7 @@ export class Preview {
     const same = isSameBase ? preview.takeSame(waiting, steps) : 0
     await preview.takeOthers(waiting.slice(same), steps.slice(same), host)
     await Promise.all(preview.saving)
-    if (!preview.steps.every(isCurrent)) return Preview.of(core, snapshot, host, preview)
+    if (!preview.steps.every(isCurrent)) return Preview.of(ground, calls, host, preview)
     preview.ranges = new RangeSet([host.watermark.range, ...preview.steps.flatMap(({ trace }) => trace.ranges)])
     const refusals = new Map(preview.steps.map(({ call, refusal }) => [call, refusal]))
     if (calls.filter(call => call.foresee(refusals.get(call))).length > 0) host.onForeseen()
@@ -122,6 +127,18 @@ export class Preview {
 
   get calls(): readonly Call[] {
     return this.steps.map(({ call }) => call)
+  }
+
+  get lacks(): readonly Lack[] {
+    return this.steps.flatMap(({ trace }) => trace.lacks)
+  }
+
+  /** A draft could not read something, so other rows may give it another outcome. */
+  get isBlocked(): boolean {
+    return (
+      this.lacking.length > 0 ||
+      this.steps.some(({ trace }) => trace.reach === 'this state' || trace.assumed.length > 0)
+    )
   }
 
   /** The draft that this value comes from. */
@@ -165,6 +182,7 @@ export class Preview {
 
   private take(step: Step): void {
     this.steps.push(step)
+    if (step.trace.lacks.length > 0) this.lacking.push(step.call)
     for (const op of step.ops) this.state.writes.set(op)
   }
 
@@ -211,6 +229,7 @@ export class Preview {
         Promise.resolve(running).then(end, end)
       }
       if (isHarmonyError(error, 'SNAPSHOT_TOO_OLD') || isHarmonyError(error, 'CLOSED')) throw error
+      if (trace.assumed.length > 0) trace.doubt()
       // A preview has no other spaces, and a guest's host can read what is forbidden to the guest.
       const reason = trace.reach === 'any state' && own?.hasNamedSpace !== true ? refusalOf(error) : undefined
       if (reason !== undefined) refusal = { code: codeOf(error), reason }
@@ -219,6 +238,7 @@ export class Preview {
     }
     // What a mutator makes of other data that this device lacks cannot be known.
     const isGuess = trace.assumed.some(key => !ops.some(op => equalBytes(op.key, key)))
+    if (isGuess) trace.doubt()
     if (isGuess && parseBuiltIn(call.mutator) === undefined) ops = []
     if (!record.end(ops.length > 0 ? 'shown' : refusal ? 'refused' : 'unknown'))
       return this.run(call, host, retries, record)

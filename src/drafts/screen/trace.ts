@@ -21,8 +21,13 @@ export interface ReadPage {
   readonly digest: number
 }
 
+/** A read that the known rows of a guest cannot answer. */
+export type Lack = { readonly keys: readonly Uint8Array[] } | CoreScan
+
 export class Trace {
-  /** Keys that an offline guest does not know, and that the run took for absent. */
+  /** What the host could add. Each names one key, or is a scan. */
+  readonly lacks: Lack[] = []
+  /** Keys that a guest does not know, and that the run took for absent. */
   readonly assumed: Uint8Array[] = []
   readonly keys: ReadKey[] = []
   readonly pages: ReadPage[] = []
@@ -30,6 +35,11 @@ export class Trace {
   readonly ranges: ByteRange[] = []
   /** In which states it can be used again: a read that failed cannot be compared. */
   reach: 'any state' | 'this state' | 'none' = 'any state'
+
+  /** Call it if the outcome may change once an unknown row is known, even as absent. */
+  doubt(): void {
+    if (this.reach === 'any state') this.reach = 'this state'
+  }
 }
 
 /** A digest of keys and values. Versions are left out: they change when a draft is committed. */

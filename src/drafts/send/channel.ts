@@ -94,6 +94,15 @@ export interface DraftsElsewhere {
   assertOwner(): void
   /** Resolves when the user of this opening is known, with an error if it is not the owner. */
   confirmOwner?(): Promise<HarmonyError | undefined>
+  /** What the screen has to know of the way to the host. */
+  feed(): {
+    /** Counts the changes of what the rules let this user read. */
+    readonly rights: number
+    /** Another number for each connection. Undefined while there is none. */
+    readonly connection: number | undefined
+    /** False for a host of 0.4, whose watermarks may come after their commits. */
+    readonly hasWatermarks: boolean
+  }
   /** Lets a run for the screen draw the ids that the host will draw. */
   sharedIds?(outbox: Uint8Array, serial: number): SharedIds
   /** Whether this default may be such an id, which depends on the serial. */

@@ -26,6 +26,12 @@ const locally: CoreReadOptions = { ...readDefaults, consistency: 'local' }
 export const outboxOf = (key: Uint8Array): string | undefined =>
   prefix.every((byte, i) => key[i] === byte) ? hexEncode(key, prefix.length) : undefined
 
+/** The watch of a screen has the watermark of its outbox as its first range. */
+export function splitWatermark(all: readonly ByteRange[]): { key?: Uint8Array; ranges: readonly ByteRange[] } {
+  const key = all[0]?.from
+  return key !== undefined && outboxOf(key) !== undefined ? { key, ranges: all.slice(1) } : { ranges: all }
+}
+
 export class ExecutedWatermark {
   private readonly core: Pick<Backend, 'getMany'>
   private readonly key: Uint8Array

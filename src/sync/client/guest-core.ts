@@ -173,6 +173,12 @@ export class GuestCore implements Backend {
     return this.link.host === undefined ? undefined : this.link.connectionId
   }
 
+  /** As `DraftsElsewhere.feed`. */
+  get feed() {
+    const { connection, host, link } = this
+    return { connection, rights: host.rightsChanges, hasWatermarks: link.last?.about?.live === true }
+  }
+
   readonly getMany: RoutedSource['getMany'] = (...given) => this.source.getMany(...given)
   readonly scan: RoutedSource['scan'] = (...given) => this.source.scan(...given)
   readonly peek: RoutedSource['peek'] = (...given) => this.source.peek(...given)

@@ -44,6 +44,7 @@ export function draftsOf(core: GuestCore, note: Note = noteHere()): DraftsElsewh
     confirmOwner: async () => ((await core.opener.first) === 'other' ? unconfirmed() : undefined),
     sharedIds: (outbox, serial) =>
       draftIds(owner, hexEncode(outbox), serial, core.writes.takesRecords ? 'content' : 'position'),
+    feed: () => core.feed,
     isSharedId: isDerivable,
     open: outbox => new HostChannel(core, note, owner, hexEncode(outbox)),
   }

@@ -272,6 +272,7 @@ export class HostLink implements RequestsLink {
           details: true,
           renewal: true,
           chunks: true,
+          live: true,
         }
         return this.connection?.prove(effect.token.bytes, requested)
       }

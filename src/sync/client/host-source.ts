@@ -18,9 +18,11 @@ import type {
 import { ResumingCursor } from '../../core/resuming-cursor.ts'
 import { unpackBatches } from '../../core/watch-batches.ts'
 import { limitOf } from '../../drafts/refusal.ts'
-import { outboxOf } from '../../drafts/send/executed-watermark.ts'
+import { outboxOf, splitWatermark } from '../../drafts/send/executed-watermark.ts'
 import { parseVersion, versionOf } from '../../shard/versioned.ts'
 import { wrongAnswer } from '../protocol/answers.ts'
+import type { FirstPage } from '../protocol/requests.ts'
+import { withAskedWatermarks } from './asked-watermarks.ts'
 import { watermarkEntry } from './draft-watermark.ts'
 import type { HostLink } from './host-link.ts'
 import { nameOf, selectorOf, staleMsMax, stateOf } from './host-snapshots.ts'
@@ -44,11 +46,14 @@ interface Position {
   rights: number | undefined
 }
 
+const locally: CoreReadOptions = { ...readDefaults, consistency: 'local' }
 const againMs = 500
 /** How long other reads of a snapshot wait for a limit. By default, hosts keep one for 10 s. */
 const patienceMs = 5_000
 
 export class HostSource implements Source {
+  /** How often the rights have changed. */
+  rightsChanges = 0
   private readonly link: HostLink
   private readonly clock: Backend['clock']
   private readonly onRead: () => void
@@ -98,13 +103,20 @@ export class HostSource implements Source {
 
   /** What was read until now may not be what the guest may read. */
   seeRights(fingerprint: number): void {
-    if (this.rights !== undefined && this.rights !== fingerprint) this.rightsAt = this.shown.version
+    if (this.rights !== undefined && this.rights !== fingerprint) {
+      this.rightsAt = this.shown.version
+      this.rightsChanges++
+    }
     this.rights = fingerprint
   }
 
   /** The last draft of this outbox that took effect, and the version of the state that says so. */
-  async done(run: string, options = readDefaults): Promise<{ readonly serial: number; readonly version: number }> {
-    const { at, connectionId } = selectorOf(options, this.seen)
+  async done(
+    run: string,
+    options = readDefaults,
+    connection?: number,
+  ): Promise<{ readonly serial: number; readonly version: number }> {
+    const { at, connectionId = connection } = selectorOf(options, this.seen)
     const { timeoutMs } = options
     const answer = await this.link.ask('done', number => ({ type: 'done', number, at, run }), {
       connectionId,
@@ -194,10 +206,19 @@ export class HostSource implements Source {
     return { ...page, count: count === 'entries' ? entries.count - beside : differentValues(entries, beside) }
   }
 
+  private async askForPages({ name }: CoreSnapshot, pages: readonly FirstPage[], timeoutMs: number) {
+    const { state, connectionId } = stateOf(name)
+    const request = (number: number) => ({ type: 'pages', number, state, pages }) as const
+    const answer = await this.link.ask('pages', request, { connectionId, timeoutMs })
+    return answer.pages.map(page => ({ ...page, snapshot: name }))
+  }
+
   async snapshot(options: CoreReadOptions): Promise<CoreSnapshot> {
     if (options.isLive !== true) return this.hold(options)
     const snapshot = await this.forLive(() => this.hold(options))
-    const reads = new SnapshotReads(snapshot, this.timeline, this.limiter)
+    const askForPages = (pages: readonly FirstPage[]) => this.askForPages(snapshot, pages, options.timeoutMs)
+    const isShared = this.link.last?.about?.live === true
+    const reads = new SnapshotReads(snapshot, this.timeline, this.limiter, isShared ? askForPages : undefined)
     this.snapshots.set(snapshot.name, reads)
     const former = this.unfinished
     this.unfinished = undefined
@@ -225,9 +246,7 @@ export class HostSource implements Source {
     this.link.tell({ type: 'release', state }, connectionId)
   }
 
-  async watch({ ranges: asked, since, timeoutMs, isLive }: CoreWatch): Promise<Cursor> {
-    // Guests may not watch the keys that record the last applied draft. The outbox tells the page.
-    const ranges = asked.filter(({ from }) => from === undefined || outboxOf(from) === undefined)
+  async watch({ ranges, since, timeoutMs, isLive }: CoreWatch): Promise<Cursor> {
     const after = since === undefined ? undefined : parseVersion(since)
     if (since !== undefined && after === undefined)
       throw new HarmonyError('VALIDATION', `since must be a version of this database, not "${since.slice(0, 40)}"`)
@@ -235,7 +254,9 @@ export class HostSource implements Source {
     const position: Position = { since: after, history: link.history, rights: undefined }
     const patiently = (open: () => Promise<Cursor>) => (isLive ? this.forLive(open) : open())
     const first = await patiently(() => this.openWatch(ranges, position, timeoutMs))
-    return new ResumingCursor(after !== undefined && after <= this.rightsAt ? withResync(first) : first, {
+    // A screen knows under which rights it has read its rows.
+    const mayBeStale = after !== undefined && after <= this.rightsAt && splitWatermark(ranges).key === undefined
+    return new ResumingCursor(mayBeStale ? withResync(first) : first, {
       clock: this.clock,
       reopen: () => this.reopenWatch(ranges, position),
       isStale: () => position.history !== link.history,
@@ -258,25 +279,30 @@ export class HostSource implements Source {
   }
 
   /** A watch on the present connection. It advances `position`. */
-  private async openWatch(ranges: CoreWatch['ranges'], position: Position, timeoutMs: number): Promise<Cursor> {
+  private async openWatch(all: CoreWatch['ranges'], position: Position, timeoutMs: number): Promise<Cursor> {
     const { link } = this
     const { since } = position
+    const { key, ranges: others } = splitWatermark(all)
+    // The request depends on the host's release, so it must not wait for the next connection.
+    if (key !== undefined) await link.ready(timeoutMs)
+    const ranges = link.last?.about?.live === true ? all : others
     const { watch, version, rights } = await link.ask(
       'watching',
       number => ({ type: 'watch', number, since, ranges }),
-      { timeoutMs },
+      { timeoutMs, connectionId: key && link.connectionId },
     )
     const { connectionId } = link
     this.seeRights(rights)
     position.since ??= version
     position.rights = rights
-    return {
+    let received = since ?? version
+    const plain: Cursor = {
       version: versionOf(version as never),
       next: async () => {
         const { batches } = await link.ask('commits', number => ({ type: 'next', number, watch }), { connectionId })
-        const last = unpackBatches(batches).at(-1)?.version
+        const last = lastVersionIn(batches)
         if (last !== undefined) {
-          position.since = last
+          received = last
           this.see(last)
         }
         return batches
@@ -284,8 +310,18 @@ export class HostSource implements Source {
       flush: () => link.tell({ type: 'requestProgress', watch }, connectionId),
       close: () => link.tell({ type: 'unwatch', watch }, connectionId),
     }
+    const askDone = () => this.forLive(() => this.done(outboxOf(key!)!, locally, connectionId))
+    const cursor = key === undefined || ranges === all ? plain : withAskedWatermarks(plain, key, askDone)
+    const next = async (): Promise<Uint8Array> => {
+      const batches = await cursor.next()
+      position.since = cursor === plain ? received : (lastVersionIn(batches) ?? position.since)
+      return batches
+    }
+    return { ...cursor, next }
   }
 }
+
+const lastVersionIn = (batches: Uint8Array): number | undefined => unpackBatches(batches).at(-1)?.version
 
 /** @param from How many entries come before those that count. */
 export function differentValues(entries: PackedEntries, from: number): number {

@@ -1,5 +1,5 @@
 /**
- * The reads of live results in one snapshot at the host. Keys that are wanted together share a
+ * The reads of live results in one snapshot at the host. Keys and scans that start together share a
  * request, and nothing is asked for twice. If the snapshot expires first, its successor inherits
  * the answers that still hold. So results arrive however low the limits are.
  */
@@ -13,11 +13,19 @@ import { unpackBatches } from '../../core/watch-batches.ts'
 import { coveredBy } from '../../database/transaction/merged-page.ts'
 import { limitOf } from '../../drafts/refusal.ts'
 import { parseVersion } from '../../shard/versioned.ts'
-import { watchRangesMax } from '../protocol/requests.ts'
+import { type FirstPage, pagesMax, watchRangesMax } from '../protocol/requests.ts'
 import { lost } from './link-errors.ts'
 import type { ReadLimiter } from './read-limiter.ts'
 
 type GetMany = (keys: readonly Uint8Array[]) => Promise<PackedEntries>
+
+/** May return only the first pages. */
+type GetPages = (pages: readonly FirstPage[]) => Promise<readonly CorePage[]>
+
+interface WantedPage extends FirstPage {
+  /** Undefined: it needs a request of its own. */
+  readonly resolve: (page: CorePage | undefined) => void
+}
 
 interface Read {
   /** A page, or the packed entry of a key. */
@@ -43,8 +51,12 @@ export class SnapshotReads {
   private readonly limiter: ReadLimiter
   private readonly reads = new Map<string, Read>()
   private readonly wanted: WantedKey[] = []
+  private readonly wantedPages: WantedPage[] = []
+  private readonly getPages: GetPages | undefined
 
-  constructor(snapshot: CoreSnapshot, timeline: string, limiter: ReadLimiter) {
+  /** @param getPages Undefined for a host of 0.4. */
+  constructor(snapshot: CoreSnapshot, timeline: string, limiter: ReadLimiter, getPages?: GetPages) {
+    this.getPages = getPages
     this.snapshot = snapshot
     this.timeline = timeline
     this.limiter = limiter
@@ -89,7 +101,7 @@ export class SnapshotReads {
     ])
     const page = await this.once(
       name,
-      () => this.paced(ask),
+      async () => (await this.shared(request)) ?? this.paced(ask),
       found => coveredBy(request, found),
     )
     // Decoded values may be views of these bytes.
@@ -150,6 +162,25 @@ export class SnapshotReads {
       () => this.reads.delete(name),
     )
     return answer
+  }
+
+  private shared({ from, to, reverse, keysOnly, limit, continuation }: CoreScan) {
+    if (this.getPages === undefined || continuation !== undefined) return undefined
+    return new Promise<CorePage | undefined>(resolve => {
+      const count = this.wantedPages.push({ range: { from, to }, reverse, keysOnly, limit, resolve })
+      if (count === 1) void Promise.resolve().then(() => this.askForWantedPages(this.getPages!))
+    })
+  }
+
+  /** A page that is missing from the answer is asked for alone, and so gets its own error. */
+  private askForWantedPages(getPages: GetPages): void {
+    while (this.wantedPages.length > 0) {
+      const batch = this.wantedPages.splice(0, pagesMax)
+      const asking = batch.length === 1 ? Promise.resolve([]) : this.paced(() => getPages(batch)).catch(() => [])
+      void asking.then(pages => {
+        for (const [i, { resolve }] of batch.entries()) resolve(pages[i])
+      })
+    }
   }
 
   private askForWanted(ask: GetMany): void {

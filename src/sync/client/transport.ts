@@ -38,6 +38,7 @@ export function streamOf(request: GuestRequest): string | undefined {
       return control
     case 'presence':
       return request.type
+    case 'pages':
     case 'release':
       return `snapshot ${request.state}`
     case 'get':

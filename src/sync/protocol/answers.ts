@@ -26,6 +26,7 @@
  *   35 compared  number | varint version | an ancestry
  *   36 lost      number | bool
  *   40 renewed   number | bytes who.claims, encoded as a value
+ *   44 pages     number | varint count | { bool done | varint count | bytes packed entries }…
  *   70 presence  number | the answer of the hub (`presence/wire.ts`)
  *   22 error     number | text code | bool retryable | text message
  *                | bytes issues (`Issue`), encoded as a value; empty if there are none
@@ -67,6 +68,7 @@ const types = {
   compared: 35,
   lost: 36,
   renewed: 40,
+  pages: 44,
   presence: 70,
   pong: 21,
   error: 22,
@@ -84,6 +86,8 @@ export type Answer =
       readonly last: Uint8Array | undefined
       readonly entries: PackedEntries
     }
+  /** The first pages that were asked for: up to one that fails, or until the answer is large. */
+  | { readonly type: 'pages'; readonly pages: readonly { readonly done: boolean; readonly entries: PackedEntries }[] }
   | { readonly type: 'state'; readonly version: number; readonly state: number }
   | { readonly type: 'watching'; readonly version: number; readonly watch: number; readonly rights: number }
   | { readonly type: 'commits'; readonly batches: Uint8Array }
@@ -141,6 +145,8 @@ export interface About {
   readonly fields?: boolean | undefined
   /** The host takes the request `recall`, and the record of a `call`. 0.4 lacks both. */
   readonly records?: boolean | undefined
+  /** The host takes the request `pages`, and a watch on an outbox's watermark. 0.4 does not. */
+  readonly live?: boolean | undefined
 }
 
 const typeOfAbout: { readonly [Name in keyof Required<About>]: 'boolean' | 'string' | 'number' } = {
@@ -156,6 +162,7 @@ const typeOfAbout: { readonly [Name in keyof Required<About>]: 'boolean' | 'stri
   presence: 'boolean',
   fields: 'boolean',
   records: 'boolean',
+  live: 'boolean',
 }
 
 export interface Welcome {
@@ -235,6 +242,10 @@ function encodeAnswer(number: number, answer: Answer): Uint8Array {
         .bool(answer.last !== undefined)
       if (answer.last !== undefined) writer.bytes(answer.last)
       writer.varint(answer.entries.count).raw(answer.entries.bytes)
+      break
+    case 'pages':
+      writer.varint(answer.pages.length)
+      for (const { done, entries } of answer.pages) writer.bool(done).varint(entries.count).bytes(entries.bytes)
       break
     case 'state':
       writer.varint(answer.version).varint(answer.state)
@@ -331,6 +342,8 @@ function readAnswer(reader: ByteReader, type: Answer['type']): Answer {
         last: reader.bool() ? reader.bytes() : undefined,
         entries: readEntries(reader),
       }
+    case 'pages':
+      return { type, pages: Array.from({ length: reader.count(3) }, () => readPage(reader)) }
     case 'state':
       return { type, version: reader.varint(), state: reader.varint() }
     case 'watching':
@@ -378,6 +391,13 @@ function readAnswer(reader: ByteReader, type: Answer['type']): Answer {
     case 'pong':
       return { type }
   }
+}
+
+function readPage(reader: ByteReader) {
+  const done = reader.bool()
+  const entries = { count: reader.varint(), bytes: reader.bytes() }
+  if (!reader.failed && (!isPacked(entries, false) || (!done && entries.count === 0))) reader.fail()
+  return { done, entries }
 }
 
 function readBatches(reader: ByteReader): Uint8Array {

@@ -26,6 +26,8 @@ export interface HandshakeOptions {
   readonly renewal?: boolean | undefined
   /** Use `chunks.ts` and `value-table.ts` after the welcome. */
   readonly chunks?: boolean | undefined
+  /** Offer `About.live`. */
+  readonly live?: boolean | undefined
 }
 
 const typeOfOption: { readonly [Name in keyof Required<HandshakeOptions>]: 'boolean' | 'string' | 'number' } = {
@@ -36,6 +38,7 @@ const typeOfOption: { readonly [Name in keyof Required<HandshakeOptions>]: 'bool
   ancestry: 'boolean',
   renewal: 'boolean',
   chunks: 'boolean',
+  live: 'boolean',
 }
 
 export const withHandshakeOptions = (requested: HandshakeOptions, token: Uint8Array): Uint8Array =>

@@ -19,9 +19,12 @@
  *                  | bool keep (its cursor may be used) | bool continues
  *                  | [bytes key after which it continues] | bool with the version of the catalog
  *                  | bool documents in place of index entries
+ *   pages          number | varint state | varint count
+ *                  | { range | bool reverse | bool keys only | varint limit }…
  *   hold           number | state
  *   release        varint state
  *   watch          number | bool has since | [varint since] | varint count | range…
+ *                  With `About.live`, the first range may be the watermark of an outbox.
  *   next           number | varint watch
  *   requestProgress, unwatch   varint watch
  *   write          number | varint serial | varint start | bool has key | [text idempotency key]
@@ -106,6 +109,7 @@ export const requests = {
   acknowledge: { type: 42, needs: 'none', cost: 0, since: 2 },
   moreChanges: { type: 43, needs: 'member', cost: 1, since: 2 },
   recall: { type: 48, needs: 'none', cost: 0, since: 2 },
+  pages: { type: 44, needs: 'read', cost: 1, since: 2 },
   presence: { type: 70, needs: 'presence', cost: 0, since: 2 },
   ping: { type: 24, needs: 'none', cost: 0 },
   bye: { type: 25, needs: 'none', cost: 0 },
@@ -124,6 +128,9 @@ export const proofBytesMax = 1 + signatureBytes + signedBytesMax
 export const fieldsBytesMax = 16 * 1024
 export const keysMax = 10_000
 export const pageEntriesMax = 10_000
+export const pagesMax = 50
+/** A page in the request `pages` costs as much as this many keys. */
+const lookupsPerPage = 10
 export const watchRangesMax = 1_000
 /** Ranges that a write depends on. */
 const writeRangesMax = 100
@@ -136,6 +143,14 @@ export interface SnapshotSelector {
   readonly staleMs: number
   /** The newest version that the guest has seen, as a number. */
   readonly seen: number
+}
+
+/** The first page of a scan. */
+export interface FirstPage {
+  readonly range: ByteRange
+  readonly reverse: boolean
+  readonly keysOnly: boolean
+  readonly limit: number
 }
 
 export type GuestRequest =
@@ -169,6 +184,8 @@ type PlainRequest =
       /** The range is one of an index. The page has its documents instead. */
       readonly follow: boolean
     }
+  /** Of one held state. Only for a host with `About.live`. */
+  | { readonly type: 'pages'; readonly number: number; readonly state: number; readonly pages: readonly FirstPage[] }
   | { readonly type: 'hold'; readonly number: number; readonly at: SnapshotSelector }
   | { readonly type: 'release'; readonly state: number }
   | {
@@ -275,6 +292,8 @@ export function lookupsOf(request: GuestRequest): number {
   switch (request.type) {
     case 'get':
       return request.keys.length
+    case 'pages':
+      return request.pages.length * lookupsPerPage
     case 'watch':
       return request.ranges.length
     case 'write':
@@ -307,13 +326,17 @@ export function encodeRequest(request: GuestRequest): Uint8Array {
       for (const key of request.keys) writer.bytes(key)
       break
     case 'page': {
-      const { at, range, reverse, keysOnly, limit, keep, after, catalog, follow } = request
-      writeRange(writeSelector(writer, at), range).bool(reverse).bool(keysOnly).varint(limit)
+      const { at, keep, after, catalog, follow } = request
+      writeFirstPage(writeSelector(writer, at), request)
       writer.bool(keep).bool(after !== undefined)
       if (after !== undefined) writer.bytes(after)
       writer.bool(catalog).bool(follow)
       break
     }
+    case 'pages':
+      writer.varint(request.state).varint(request.pages.length)
+      for (const page of request.pages) writeFirstPage(writer, page)
+      break
     case 'hold':
       writeSelector(writer, request.at)
       break
@@ -421,14 +444,18 @@ function readRequest(reader: ByteReader, type: PlainRequest['type']): PlainReque
         type,
         number: reader.varint(),
         at: readSelector(reader),
-        range: readRange(reader),
-        reverse: reader.bool(),
-        keysOnly: reader.bool(),
-        limit: within(reader, 1, pageEntriesMax),
+        ...readFirstPage(reader),
         keep: reader.bool(),
         after: reader.bool() ? readKey(reader) : undefined,
         catalog: reader.bool(),
         follow: reader.bool(),
+      }
+    case 'pages':
+      return {
+        type,
+        number: reader.varint(),
+        state: within(reader, 1, Number.MAX_SAFE_INTEGER),
+        pages: readMany(reader, pagesMax, readFirstPage),
       }
     case 'hold':
       return { type, number: reader.varint(), at: readSelector(reader) }
@@ -571,6 +598,17 @@ const readSelector = (reader: ByteReader): SnapshotSelector => ({
   state: reader.varint(),
   staleMs: reader.varint(),
   seen: reader.varint(),
+})
+
+function writeFirstPage(writer: ByteWriter, { range, reverse, keysOnly, limit }: FirstPage): void {
+  writeRange(writer, range).bool(reverse).bool(keysOnly).varint(limit)
+}
+
+const readFirstPage = (reader: ByteReader): FirstPage => ({
+  range: readRange(reader),
+  reverse: reader.bool(),
+  keysOnly: reader.bool(),
+  limit: within(reader, 1, pageEntriesMax),
 })
 
 function writeRange(writer: ByteWriter, { from, to }: ByteRange): ByteWriter {

@@ -10,12 +10,16 @@ import { EntryReader } from '../../core/entries.ts'
 import { invalid, shown } from '../../core/options.ts'
 import type { CoreOp, CoreWatch, Cursor } from '../../core/ports.ts'
 import { type CoreBatch, packBatches, unpackBatches } from '../../core/watch-batches.ts'
+import { splitWatermark } from '../../drafts/send/executed-watermark.ts'
 import { parseVersion, versionOf } from '../../shard/versioned.ts'
+import { executedRow } from '../protocol/replicated-rows.ts'
 import { decodeHead, headRow, rowPrefixBytes, type Side, sideOf, versionAt, versionBytes } from './replica-layout.ts'
 import { keysIn, locally, type StoredReplica } from './stored-replica.ts'
 
 interface Watched {
   readonly inner: Cursor
+  /** The key under which a screen watches the watermark of its outbox. */
+  readonly watermark: Uint8Array | undefined
   /** The last version of the host that it has passed. */
   version: number
   isProgressRequested: boolean
@@ -33,7 +37,9 @@ export class ReplicaWatches {
   }
 
   /** @throws VALIDATION, CLOSED if another generation has come, and the errors of the store. */
-  async watch({ ranges, since, timeoutMs }: CoreWatch): Promise<Cursor> {
+  async watch({ ranges: asked, since, timeoutMs }: CoreWatch): Promise<Cursor> {
+    const { key: watermark, ranges: others } = splitWatermark(asked)
+    const ranges = watermark ? [{ from: executedRow, to: keySuccessor(executedRow) }, ...others] : others
     const { stored, side } = this
     const { local } = stored
     const after = since === undefined ? stored.state.version : parseVersion(since)
@@ -47,7 +53,7 @@ export class ReplicaWatches {
       const request = { ranges: [...own, ...ranges.map(side.range)], since: start ?? state.version, timeoutMs }
       const inner = await local.watch(request)
       const from = start === undefined ? version : after
-      const watched: Watched = { inner, version: from, isProgressRequested: false }
+      const watched: Watched = { inner, watermark, version: from, isProgressRequested: false }
       const cursor: Cursor = {
         version: versionOf(from as never),
         next: () => this.next(watched),
@@ -115,7 +121,9 @@ export class ReplicaWatches {
     const ops = stored
       .filter(op => op !== reached)
       .map((op): CoreOp => {
-        const key = op.key.subarray(rowPrefixBytes)
+        const row = op.key.subarray(rowPrefixBytes)
+        // A member's screen reads the value from its snapshot.
+        const key = watched.watermark !== undefined && equalBytes(row, executedRow) ? watched.watermark : row
         return op.type === 'put'
           ? { type: 'put', key, value: op.value.subarray(versionBytes) }
           : { type: 'delete', key }

@@ -30,6 +30,9 @@ const keysAtOnce = 16
 /** The largest value fits, with its key and the catalog. */
 const answerBytesMax = valueBytesMax + 64 * 1024
 
+/** An answer with several pages ends once it has this much. */
+const pagesBytesMax = 256 * 1024
+
 type Request<T extends GuestRequest['type']> = GuestRequest & { readonly type: T }
 
 export class GuestReads {
@@ -56,6 +59,24 @@ export class GuestReads {
       // other collections.
       if (rights.current === current && this.documents?.numbering === numbering) return answer
     }
+  }
+
+  /** Each page is checked like a request of its own. @throws As `read`, for the first page. */
+  async pages({ number, state, pages: asked }: Request<'pages'>, rights: RightsWatch): Promise<Answer> {
+    const plain = { number, at: { state, staleMs: 0, seen: 0 }, after: undefined }
+    const { current } = rights
+    const pages: (Answer & { readonly type: 'page' })[] = []
+    let bytes = 0
+    for (const one of asked) {
+      const reading = this.read({ type: 'page', keep: false, catalog: false, follow: false, ...plain, ...one }, rights)
+      const page = await (pages.length === 0 ? reading : reading.catch(() => undefined))
+      if (page?.type !== 'page') break
+      pages.push(page)
+      bytes += page.entries.bytes.length
+      if (bytes > pagesBytesMax) break
+    }
+    // The guest may have lost the right to the first pages meanwhile.
+    return { type: 'pages', pages: rights.current === current ? pages : [] }
   }
 
   /**

@@ -216,6 +216,7 @@ export class GuestSession implements Inside, Session {
               records: true,
               ...(entrant.requested.pipelining && { writeWindow: writeWindowOf(requests.host.limits) }),
               renewal: entrant.requested.renewal,
+              ...(entrant.requested.live && { live: true }),
               ...(entrant.requested.chunks && { chunks: true }),
               ...(access === 'member' && { access, history: rights.dataHistory, registration }),
             }

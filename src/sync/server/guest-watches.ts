@@ -21,6 +21,7 @@ import { firstOf, type ReadRights } from '../rules/read-rights.ts'
 import type { GuestQueue } from './guest-queue.ts'
 import type { RightsWatch } from './rights-watch.ts'
 import type { SharedWatch, SharedWatches } from './shared-watches.ts'
+import type { WatchedWatermark } from './watched-watermark.ts'
 
 const pauseMsMax = 60_000
 
@@ -48,6 +49,7 @@ interface Watched {
   readonly fingerprint: number
   /** Undefined: the guest watches no collections. */
   readonly documents: DocumentRights | undefined
+  readonly watermark: WatchedWatermark | undefined
   /** Undefined while the guest has not asked. */
   reply: Reply | undefined
   isProgressRequested: boolean
@@ -93,6 +95,7 @@ export class GuestWatches {
     ranges: readonly ByteRange[],
     since: number | undefined,
     rights: Rights,
+    watermark?: WatchedWatermark,
   ): Promise<{ watch: number; version: number; rights: number }> {
     const inUse = [...this.watches.values()].reduce((sum, watched) => sum + watched.ranges.length, this.startingRanges)
     if (inUse + ranges.length > watchRangesMax)
@@ -105,9 +108,10 @@ export class GuestWatches {
       if (refusal !== undefined) throw new ForGuest(refusal)
       const isOfRows = ranges.some(({ from }) => from !== undefined && isRow(from))
       const documents = isOfRows ? allowed.documents : undefined
-      const shared = await this.host.watches.open(documents?.watched(ranges) ?? ranges, since)
+      const all = documents?.watched(ranges) ?? ranges
+      const shared = await this.host.watches.open(watermark ? [watermark.range, ...all] : all, since)
       const watch = this.next++
-      this.watches.set(watch, { ...idle, shared, ranges, rights, allowed, fingerprint, documents })
+      this.watches.set(watch, { ...idle, shared, ranges, rights, allowed, fingerprint, documents, watermark })
       if (this.isOver) this.end(watch)
       this.check(rights)
       return { watch, version: shared.version, rights: fingerprint }
@@ -163,7 +167,7 @@ export class GuestWatches {
     const { shared, end, documents, rights, allowed } = watched
     if (end !== undefined) return watched.reply?.({ error: end })
     const from = shared.version + 1
-    const packed = documents === undefined ? shared.packed() : undefined
+    const packed = documents === undefined && watched.watermark === undefined ? shared.packed() : undefined
     const isAllowed = (): boolean => rights.during(from, shared.version) === allowed
     if (packed !== undefined && isAllowed()) return watched.reply?.(packed)
     if (packed === undefined && watched.isProgressRequested) shared.requestProgress()
@@ -237,7 +241,8 @@ async function readableIn(commits: readonly CoreBatch[], watched: Watched): Prom
   await rights.lookBack(oldest.version)
   await rights.reach(newest.version)
   const found: CoreBatch[] = []
-  for (const commit of cut) {
+  for (const [i, readable] of cut.entries()) {
+    const commit = watched.watermark?.addTo(readable, commits[i]!) ?? readable
     const { version, resync, ops } = commit
     if (!resync && ops.length === 0) continue
     if (ops.length === 0 || couldWatch(rights.during(version, version), watched)) found.push(commit)

@@ -295,7 +295,7 @@ export class RightsWatch {
   private async run(options: CoreReadOptions, isRetry = false): Promise<Run> {
     const { core, readRule } = this.host
     const { name, version } = await core.snapshot(options)
-    const state = new RecordedState({ core, documents: undefined }, name)
+    const state = new RecordedState({ core, documents: undefined }, { name })
     const rights = await readRule.run(this.who, state, isRetry).finally(() => {
       state.end()
       core.release(name)

@@ -6,6 +6,7 @@ import { HarmonyError } from '../../base/errors.ts'
 import { decodeText } from '../../base/text.ts'
 import { latestVersion } from '../../core/latest-version.ts'
 import type { Data } from '../../core/ports.ts'
+import { splitWatermark } from '../../drafts/send/executed-watermark.ts'
 import { ancestryFor } from '../protocol/ancestry.ts'
 import type { About, Answer } from '../protocol/answers.ts'
 import { errorAnswer, ForGuest, overLimit } from '../protocol/errors.ts'
@@ -32,6 +33,7 @@ import { ReplicaFeed } from './replica-feed.ts'
 import type { RightsHost, RightsWatch } from './rights-watch.ts'
 import type { SessionTransport } from './session-transport.ts'
 import type { SharedWatches } from './shared-watches.ts'
+import { WatchedWatermark } from './watched-watermark.ts'
 import type { Entrant, Registration } from './way-in.ts'
 import { turnOfReadRule } from './work-time.ts'
 import { type StreamHost, WriteStream } from './write-stream.ts'
@@ -88,13 +90,15 @@ const crowdedMs = 500
 /** A request for many keys counts as several. */
 const lookupsPerRequest = 100
 const lookupsMax = 10_000
-const withData: ReadonlySet<Answer['type']> = new Set(['entries', 'page', 'commits', 'rows', 'changes', 'presence'])
+const ofReads: readonly Answer['type'][] = ['entries', 'page', 'pages']
+const withData = new Set<Answer['type']>([...ofReads, 'commits', 'rows', 'changes', 'presence'])
 const renewals = { burst: 5, perSecond: 2 } as const
 
 type Executed = GuestRequest & {
   readonly type:
     | 'get'
     | 'page'
+    | 'pages'
     | 'hold'
     | 'watch'
     | 'write'
@@ -330,10 +334,11 @@ export class SessionRequests {
       case 'get':
       case 'page':
         return this.reads.read(request, rights)
+      case 'pages':
+        return this.reads.pages(request, rights)
       case 'hold':
         return this.reads.hold(request)
       case 'watch':
-        await rights.allow(request)
         return this.watch(request, rights)
       case 'write':
       case 'call':
@@ -368,11 +373,15 @@ export class SessionRequests {
   }
 
   /** Nothing may wait between the check of the limit and `start`, which counts the watch. */
-  private async watch({ ranges, since }: Executed & { readonly type: 'watch' }, rights: RightsWatch): Promise<Answer> {
+  private async watch(request: Executed & { readonly type: 'watch' }, rights: RightsWatch): Promise<Answer> {
+    const { requested, visitor } = this.entrant
+    const { key, ranges } = requested.live ? splitWatermark(request.ranges) : { key: undefined, ...request }
+    const watermark = key && new WatchedWatermark(key, visitor)
+    await rights.allow({ ...request, ranges })
     const { watches } = this.host.limits
     if (this.quota.held('watches') >= watches)
       throw overLimit('watches', `a guest has at most ${watches} watches at a time`)
-    return { type: 'watching', ...(await this.watches.start(ranges, since, rights)) }
+    return { type: 'watching', ...(await this.watches.start(ranges, request.since, rights, watermark)) }
   }
 
   private get isCongested(): boolean {
@@ -443,7 +452,7 @@ export class SessionRequests {
     const answer = given.type === 'error' && this.entrant.version < 2 ? { ...given, refusedBy: undefined } : given
     const limited = (): Answer => {
       // Reads that came at once have all passed the limit before the first answer was counted.
-      const refusal = answer.type === 'entries' || answer.type === 'page' ? this.bytesOverload() : undefined
+      const refusal = ofReads.includes(answer.type) ? this.bytesOverload() : undefined
       return refusal === undefined ? answer : errorAnswer(refusal, this.host.report)
     }
     this.session.answer(number, limited, withData.has(answer.type))

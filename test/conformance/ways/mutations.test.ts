@@ -26,8 +26,8 @@ const faults: readonly Fault[] = [
     title: 'a guest loses a document when its preview ends',
     mutations: [
       {
-        file: 'src/drafts/screen/drafted-core.ts',
-        edits: [["return reader.present ? { type: 'put'", "return false ? { type: 'put'"]],
+        file: 'src/drafts/screen/difference.ts',
+        edits: [['known.get(key)?.value', 'undefined']],
       },
     ],
     way: 'guest',

@@ -125,6 +125,25 @@ export const negotiatedRequests: readonly GuestRequest[] = [
   { type: 'call', ...call, run, record },
 ]
 
+/** What `About.live` adds. */
+export const liveRequests: readonly GuestRequest[] = [
+  {
+    type: 'pages',
+    number,
+    state: 3,
+    pages: [{ range: { from: key, to: undefined }, reverse: true, keysOnly: false, limit: 9 }],
+  },
+]
+
+export const liveHostMessages: readonly HostMessage[] = [
+  { ...welcome, about: { live: true } },
+  {
+    type: 'answer',
+    number,
+    answer: { type: 'pages', pages: [{ done: true, entries: { count: 0, bytes: new Uint8Array() } }] },
+  },
+]
+
 export const negotiatedHostMessages: readonly HostMessage[] = [
   { ...welcome, about: { registration: 'r', writeWindow: 500, renewal: true, chunks: true, fields: true } },
   { type: 'refused', ...limit },

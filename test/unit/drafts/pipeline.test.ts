@@ -26,6 +26,7 @@ async function device(hasOlderUser = false) {
   }
   const elsewhere: DraftsElsewhere = {
     who: () => ({ id: 'ada', claims: {} }),
+    feed: () => ({ rights: 0, connection: 1, hasWatermarks: true }),
     assertOwner() {},
     open() {
       counts.opened++

@@ -37,6 +37,7 @@ it.each([
     draft.serial > 50 ? { version: '00000000000001' } : untraceable(isNew ? 50 : undefined)
   const elsewhere: DraftsElsewhere = {
     who: () => ({ id: 'ada', claims: {} }),
+    feed: () => ({ rights: 0, connection: 1, hasWatermarks: true }),
     assertOwner() {},
     isSharedId: isDerivable,
     open: () => ({ window: windowOfOne, send: ({ deliveries }) => deliveries.map(answer) }),

@@ -1,0 +1,32 @@
+/** What changes on the screen when the writes of one preview take the place of another's. */
+import { equalBytes } from '../../base/bytes.ts'
+import { EntryReader } from '../../core/entries.ts'
+import { inState, readOptions } from '../../core/options.ts'
+import type { CoreOp } from '../../core/ports.ts'
+import type { OwnWrites } from '../../database/transaction/own-writes.ts'
+import type { KnownRows } from './known-rows.ts'
+import type { Ground } from './preview.ts'
+import { valueAt } from './trace.ts'
+
+const local = readOptions({ consistency: 'local' })
+
+/** @param known Only for a guest. Its draft may have written a key that is closed to it. */
+export async function difference(
+  before: OwnWrites | undefined,
+  after: OwnWrites,
+  { below, snapshot }: Ground,
+  known: KnownRows | undefined,
+): Promise<readonly CoreOp[]> {
+  const written = after.ops.filter(op => !isSame(before?.get(op.key), op))
+  const uncovered = (before?.ops ?? []).map(({ key }) => key).filter(key => after.get(key) === undefined)
+  if (uncovered.length === 0) return written
+  if (known !== undefined) return [...written, ...uncovered.map(key => opOf(key, known.get(key)?.value))]
+  const reader = new EntryReader(await below.getMany(uncovered, inState(local, snapshot.name)))
+  return [...written, ...uncovered.map(key => opOf(key, reader.next() ? valueAt(reader) : undefined))]
+}
+
+const opOf = (key: Uint8Array, value: Uint8Array | undefined): CoreOp =>
+  value === undefined ? { type: 'delete', key } : { type: 'put', key, value }
+
+const isSame = (a: CoreOp | undefined, b: CoreOp): boolean =>
+  a !== undefined && a.type === b.type && (a.type === 'delete' || b.type === 'delete' || equalBytes(a.value, b.value))

@@ -1,0 +1,305 @@
+/** Performs the effects of `machine.ts`: it reads and watches the core, and runs the drafts. */
+
+import { unreachable } from '../../base/assert.ts'
+import { EntryReader } from '../../core/entries.ts'
+import { inState, readDefaults, readOptions } from '../../core/options.ts'
+import type { Backend, CoreSnapshot, Cursor } from '../../core/ports.ts'
+import { unpackBatches } from '../../core/watch-batches.ts'
+import { parseVersion, versionOf } from '../../shard/versioned.ts'
+import type { Call } from '../draft.ts'
+import { difference } from './difference.ts'
+import type { GuestResults, View } from './guest-results.ts'
+import { DraftReads } from './known-reads.ts'
+import { type KnownOptions, KnownRows } from './known-rows.ts'
+import { Loader } from './loader.ts'
+import {
+  type Answer,
+  type Base,
+  type DraftChange,
+  type Effect,
+  type Frame,
+  headOf,
+  type Input,
+  initial,
+  type Origin,
+  type State,
+  step,
+  type Want,
+} from './machine.ts'
+import type { OptimisticEdits } from './optimistic-edits.ts'
+import { type Ground, groundOf, Preview, type PreviewHost } from './preview.ts'
+import { valueAt } from './trace.ts'
+
+export interface PreviewFrame extends Frame<Call> {
+  readonly preview: Preview
+  /** The newest optimistic edit that it contains. */
+  readonly sequence: number
+}
+
+type EffectOf<T> = Effect<Call> & { readonly type: T }
+export type PageEffect = EffectOf<'cleared' | 'publish' | 'grant' | 'resolve' | 'fail'>
+
+/** The side of the live results (`screen.ts`). */
+export interface PageSide {
+  readonly overlay: OptimisticEdits
+  /** Undefined unless this is a guest with a base. */
+  readonly results: GuestResults | undefined
+  perform(effect: PageEffect): void
+}
+
+const local = { ...readOptions({ consistency: 'local' }), isLive: true }
+const knownBytesMax = 64 * 1024 * 1024
+/** A mutator may read other keys in each run. Results do not wait for more of its loads. */
+const roundsMax = 4
+
+export class Driver {
+  readonly state: State<Call, PreviewFrame>
+  private readonly core: Backend
+  private readonly host: PreviewHost
+  private readonly page: PageSide
+  /** The first one is being handled. Effects may cause more. */
+  private readonly inputs: Input<Call, PreviewFrame>[] = []
+  /** The drafts of one microtask are one input, and so one frame. */
+  private changed: { readonly changes: Map<Call, DraftChange>; isUrgent: boolean } | undefined
+  private cursor: Cursor | undefined
+  private readonly loaders = new Map<CoreSnapshot, Loader>()
+  /** The preview that was made last. The next one builds on it. */
+  private latest: Preview | undefined
+  /** The load of each draft: the ticket of its snapshot, until it is done. */
+  private readonly loads = new WeakMap<Call, number | 'done'>()
+
+  constructor(core: Backend, host: PreviewHost, page: PageSide, layoutOf: KnownOptions['layoutOf']) {
+    this.core = core
+    this.host = host
+    this.page = page
+    const watermark = host.watermark.range
+    const options = { watermark, bytesMax: knownBytesMax, rangesMax: core.liveRangesMax ?? 100, layoutOf }
+    this.state = initial(this.origin, watermark, () => new KnownRows(options))
+  }
+
+  /** The newest version that a guest's app has seen. */
+  get seen(): number {
+    return this.core.statusSnapshot().cluster.appliedIndex
+  }
+
+  /** For the snapshot that the head has reached, if there is one. */
+  get loader(): Loader | undefined {
+    const { core, state } = this
+    const { pin } = state
+    const { known } = headOf(state)
+    if (pin.type !== 'reached' || known === undefined) return undefined
+    const { snapshot, ticket } = pin
+    const loader =
+      this.loaders.get(snapshot) ??
+      new Loader({
+        core,
+        snapshot,
+        known,
+        watermark: state.watermark.from!,
+        onRows: rows => this.dispatch({ type: 'rows', ticket, rows }),
+        whileDrafts() {
+          const drafts = [...state.drafts.keys()]
+          return () => drafts.some(draft => state.drafts.has(draft))
+        },
+      })
+    this.loaders.set(snapshot, loader)
+    return loader
+  }
+
+  onDraft(call: Call, change: DraftChange, isUrgent: boolean): void {
+    if (this.changed === undefined) void Promise.resolve().then(() => this.dispatch())
+    this.changed ??= { changes: new Map(), isUrgent }
+    this.changed.changes.set(call, change)
+    this.changed.isUrgent ||= isUrgent
+  }
+
+  /** The machine hears of the origin and the drafts first, because an answer may depend on them. */
+  dispatch(...given: readonly Input<Call, PreviewFrame>[]): void {
+    const { inputs, changed, origin, state } = this
+    const isHandling = inputs.length > 0
+    if (!isSameOrigin(origin, state.origin)) inputs.push({ type: 'origin', origin })
+    if (changed !== undefined) inputs.push({ type: 'drafts', ...changed })
+    this.changed = undefined
+    inputs.push(...given)
+    if (isHandling) return
+    try {
+      for (const input of inputs) {
+        this.handle(input)
+        if (input.type !== 'rows') this.renewWant()
+      }
+    } finally {
+      inputs.length = 0
+    }
+  }
+
+  private handle(input: Input<Call, PreviewFrame>): void {
+    for (const effect of step(this.state, input)) this.perform(effect)
+  }
+
+  /** Tells the machine if a guest's results and drafts want something else than it knows. */
+  private renewWant(): void {
+    const { state } = this
+    if (state.base.known === undefined || state.page.type === 'reading') return
+    const want = this.want
+    if (want?.seen !== state.want?.seen || want?.isShown !== state.want?.isShown) this.handle({ type: 'want', want })
+  }
+
+  /** Each draft asks for one load, and does not prolong a snapshot that commits wait for. */
+  private get want(): Want | undefined {
+    const { frame, pin, feed } = this.state
+    if (frame === undefined) return undefined
+    const ofResults = this.page.results?.want
+    const held = pin.type === 'reached' ? pin.ticket : 0
+    if (held > 0 && feed.type !== 'closed' && feed.queue.length > 0) return ofResults
+    const isServed = (call: Call): boolean => [held, 'done'].includes(this.loads.get(call)!) || call.isDecided
+    return frame.value.preview.lacking.every(isServed) ? ofResults : { isShown: false, ...ofResults, seen: 0 }
+  }
+
+  private get origin(): Origin {
+    const { core } = this
+    const { elsewhere } = this.host
+    if (elsewhere === undefined) return { epoch: core.timeline?.() ?? '' }
+    const { access, health } = core.statusSnapshot().cluster
+    const epoch = `${access} ${core.timeline?.()} ${elsewhere.who().id}`
+    if (access !== 'guest') return { epoch }
+    const { rights, connection } = elsewhere.feed()
+    return { epoch, guest: { rights, connection: health === 'no-quorum' ? undefined : connection } }
+  }
+
+  private perform(effect: Effect<Call>): void {
+    switch (effect.type) {
+      case 'pin':
+        return this.answer(effect, this.pin())
+      case 'release':
+        if (this.loaders.has(effect.snapshot)) this.page.results?.onRelease()
+        this.loaders.get(effect.snapshot)?.end()
+        this.loaders.delete(effect.snapshot)
+        return this.core.release(effect.snapshot.name)
+      case 'watch':
+        return this.answer(effect, this.watch(effect))
+      case 'pull':
+        return this.answer(effect, this.pull())
+      case 'flush':
+        return this.cursor!.flush()
+      case 'unwatch':
+        return this.setCursor(undefined)
+      case 'load':
+        return this.answer(effect, this.load(effect))
+      case 'run':
+        return this.answer(effect, this.run(effect))
+      case 'timer':
+        return void this.core.clock.after(effect.ms, () => this.dispatch({ type: 'timer', ticket: effect.ticket }))
+      case 'cleared':
+      case 'publish':
+      case 'grant':
+      case 'resolve':
+      case 'fail':
+        return this.page.perform(effect)
+      default:
+        unreachable(effect)
+    }
+  }
+
+  private answer({ ticket }: { readonly ticket: number }, work: Promise<Answer<PreviewFrame>>): void {
+    void work.then(
+      answer => this.dispatch({ ...answer, ticket }),
+      error => this.dispatch({ type: 'failed', ticket, error }),
+    )
+  }
+
+  private async pin(): Promise<Answer<PreviewFrame>> {
+    const { core, state } = this
+    const isGuest = state.base.known !== undefined
+    const seen = isGuest ? this.seen : 0
+    const snapshot = await core.snapshot(local)
+    const version = parseVersion(snapshot.version) ?? 0
+    const pinned = { snapshot, version, seen: Math.max(seen, version), ops: [] }
+    if (!isGuest || state.drafts.size === 0 || this.host.elsewhere!.feed().hasWatermarks)
+      return { type: 'pinned', pinned }
+    try {
+      const key = state.watermark.from!
+      const reader = new EntryReader(await core.getMany([key], inState(local, snapshot.name)))
+      const value = reader.next() ? valueAt(reader) : undefined
+      return { type: 'pinned', pinned: value ? { ...pinned, ops: [{ type: 'put', key, value }] } : pinned }
+    } catch (error) {
+      core.release(snapshot.name)
+      throw error
+    }
+  }
+
+  private async watch({ ticket, ranges, since }: EffectOf<'watch'>): Promise<Answer<PreviewFrame>> {
+    const { core } = this
+    const { watermark } = this.state
+    // Joined with a neighbour, the watermark would not be recognized.
+    const others = ranges.without(watermark.from!).joined((core.liveRangesMax ?? 100) - 1)
+    const request = { since: versionOf(since as never), timeoutMs: readDefaults.timeoutMs, isLive: true }
+    const cursor = await core.watch({ ...request, ranges: [watermark, ...others.ranges] })
+    const { feed } = this.state
+    if (feed.type === 'opening' && feed.ticket === ticket) this.setCursor(cursor)
+    else cursor.close()
+    return { type: 'watching' }
+  }
+
+  private setCursor(cursor: Cursor | undefined): void {
+    this.cursor?.close()
+    this.cursor = cursor
+  }
+
+  private async pull(): Promise<Answer<PreviewFrame>> {
+    return { type: 'commits', commits: unpackBatches(await this.cursor!.next()) }
+  }
+
+  private async run({ drafts }: EffectOf<'run'>): Promise<Answer<PreviewFrame>> {
+    const { clock } = this.core
+    const { base, frame: former } = this.state
+    const { sequence } = this.page.overlay
+    const startMs = clock.now()
+    const ground = this.groundOf(base)
+    // No result has rows before the watermark is known.
+    const isMarked = base.known === undefined || base.known.get(this.state.watermark.from!) !== undefined
+    const preview = await this.preview(ground, isMarked ? drafts : [])
+    const tookMs = clock.now() - startMs
+    const { writes } = preview.state
+    const changes = await difference(former?.value.preview.state.writes, writes, ground, base.known)
+    const isBlocked = isMarked ? preview.isBlocked : drafts.length > 0
+    const frame = { drafts: preview.calls, writes, reads: preview.ranges, isBlocked, preview, sequence }
+    return { type: 'ran', frame, changes, tookMs }
+  }
+
+  private async load({ ticket, drafts, scope }: EffectOf<'load'>): Promise<Answer<PreviewFrame>> {
+    const { pin } = this.state
+    for (const draft of drafts) this.loads.set(draft, ticket)
+    const view = this.loadDrafts(headOf(this.state), this.loader!, drafts)
+    await (this.page.results?.load(scope, 'seen' in pin ? pin.seen : 0, view) ?? view)
+    for (const draft of drafts) this.loads.set(draft, 'done')
+    return { type: 'loaded' }
+  }
+
+  /** The drafts come first, because their writes decide what the results read. */
+  private async loadDrafts(head: Base, loader: Loader, drafts: readonly Call[]): Promise<View> {
+    if (drafts.length > 0) await loader.watermark()
+    for (let round = 0; ; round++) {
+      const preview = await this.preview(this.groundOf(head), drafts)
+      loader.assertHeld()
+      const { lacks, state } = preview
+      if (lacks.length === 0 || round === roundsMax) return { known: head.known!, writes: state.writes, loader }
+      await loader.forDrafts(lacks)
+    }
+  }
+
+  private async preview(ground: Ground, drafts: readonly Call[]): Promise<Preview> {
+    const preview = await Preview.of(ground, drafts, this.host, this.latest)
+    this.latest = preview
+    return preview
+  }
+
+  private groundOf({ known, version }: Base): Ground {
+    const { pin } = this.state
+    if (known === undefined) return groundOf(this.core, (pin as { snapshot: CoreSnapshot }).snapshot)
+    const snapshot = { name: 'known', version: versionOf(version as never) }
+    return { core: this.core, below: new DraftReads(known), snapshot, identity: known.revision }
+  }
+}
+
+const isSameOrigin = (a: Origin, b: Origin): boolean =>
+  a.epoch === b.epoch && a.guest?.rights === b.guest?.rights && a.guest?.connection === b.guest?.connection

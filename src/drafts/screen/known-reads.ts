@@ -1,0 +1,155 @@
+/**
+ * How a guest's drafts and results read the known rows, and what they get for unknown ones:
+ *
+ *   unknown rows                             a draft      a result
+ *   below an id that a draft has created     none         none
+ *   that the host has denied                 fails        fails, once no draft may change that
+ *   others                                   is blocked   is blocked. Offline, one that is on the
+ *                                                         screen goes on with the known rows
+ */
+import { type ByteRange, concatBytes, equalBytes, keySuccessor } from '../../base/bytes.ts'
+import { keyText } from '../../base/key-map.ts'
+import { cacheMiss } from '../../core/cache-miss.ts'
+import { collectionsTag } from '../../core/encoding/range.ts'
+import { EntryPacker, type PackedEntries } from '../../core/entries.ts'
+import type { CorePage, CoreReadOptions, CoreScan } from '../../core/ports.ts'
+import { coveredBy } from '../../database/transaction/merged-page.ts'
+import type { Above, Below } from './drafted-state.ts'
+import type { KnownRows, Row } from './known-rows.ts'
+import type { Lack } from './trace.ts'
+
+const packer = new EntryPacker()
+const noBytes = new Uint8Array()
+const noPage = { entries: { count: 0, bytes: noBytes }, done: true, snapshot: '' }
+
+export const rangeOfKey = (key: Uint8Array): ByteRange => ({ from: key, to: keySuccessor(key) })
+const rangesOf = (lack: Lack): readonly ByteRange[] =>
+  'keys' in lack ? lack.keys.map(rangeOfKey) : [coveredBy(lack, noPage)]
+
+/** The name of its denial. That of one key is the key as text. */
+export const nameOf = (lack: Lack): string =>
+  'keys' in lack
+    ? lack.keys.map(keyText).join('\u0100')
+    : [lack.from, lack.to].map(key => key && keyText(key)).join('\u0101')
+
+abstract class KnownReads implements Below {
+  protected readonly known: KnownRows
+
+  constructor(known: KnownRows) {
+    this.known = known
+  }
+
+  /**
+   * Resolves with true if the rows have been loaded, and with false if they count as absent.
+   * @param isRest They follow known rows of the same scan, or are documents.
+   */
+  protected abstract onUnknown(lack: Lack, above: Above | undefined, isRest: boolean): Promise<boolean>
+
+  async getMany(keys: readonly Uint8Array[], _: CoreReadOptions, above?: Above): Promise<PackedEntries> {
+    const { known } = this
+    const rows = keys.map(key => known.get(key))
+    const unknown = keys.filter((_, i) => rows[i] !== null && rows[i]?.value === undefined)
+    if (unknown.length === 0) return pack(rows, false)
+    const areDocuments = unknown.every(key => known.layout?.isDocument(key))
+    const isLoaded = await this.onUnknown({ keys: unknown }, above, areDocuments)
+    return pack(isLoaded ? keys.map(key => known.get(key)) : rows, false)
+  }
+
+  async scan(request: CoreScan, above?: Above): Promise<CorePage> {
+    const { keysOnly, snapshot = '' } = request
+    const key = this.onlyDocumentOf(request)
+    const range = key === undefined ? coveredBy(request, noPage) : rangeOfKey(key)
+    for (;;) {
+      const page = this.known.page(range, request.reverse, request.limit)
+      const { rows = [], done = false } = page ?? {}
+      const end = keysOnly ? -1 : rows.findIndex(({ value }) => value === undefined)
+      if (end > 0) return { entries: pack(rows.slice(0, end), false), done: false, snapshot }
+      if (end < 0 && (done || rows.length > 0)) return { entries: pack(rows, keysOnly), done, snapshot }
+      const isRest = page !== undefined || request.continuation !== undefined
+      if (!(await this.onUnknown(key === undefined ? request : { keys: [key] }, above, isRest)))
+        return { ...noPage, snapshot }
+    }
+  }
+
+  /** Whether only the drafts can have rows there. An id that is unknown counts as free. */
+  protected isOfDrafts(lack: Lack, above: Above | undefined): boolean {
+    const { known } = this
+    if (above === undefined) return false
+    if ('keys' in lack && lack.keys.every(key => above.writes.get(key) !== undefined)) return true
+    const isCreated = (key: Uint8Array): boolean => above.writes.get(key)?.type === 'put' && !known.get(key)
+    return rangesOf(lack).every(range => known.layout?.parentsOf(range).some(isCreated))
+  }
+
+  /** The range of `liveOne` is one key, which a list may have read, and which shares a request. */
+  private onlyDocumentOf({ from, to, continuation }: CoreScan): Uint8Array | undefined {
+    if (from === undefined || to === undefined || continuation !== undefined) return undefined
+    return equalBytes(to, concatBytes(from, Uint8Array.of(0xff))) && this.known.layout?.isDocument(from)
+      ? from
+      : undefined
+  }
+}
+
+/** Notes in the trace of each draft what it lacks. */
+export class DraftReads extends KnownReads {
+  protected async onUnknown(lack: Lack, above: Above | undefined): Promise<boolean> {
+    const trace = above?.trace
+    if (trace === undefined) throw cacheMiss()
+    for (const one of 'keys' in lack ? lack.keys.map(key => ({ keys: [key] })) : [lack]) {
+      const denial = this.known.denialOf(nameOf(one))
+      if (denial === undefined) trace.lacks.push(one)
+      // A document that is closed to the guest is absent to it, but a closed key has some value.
+      else if (denial.error !== undefined && rangesOf(one)[0]!.from?.[0] !== collectionsTag) throw denial.error
+    }
+    if (!this.isOfDrafts(lack, above)) throw cacheMiss()
+    trace.doubt()
+    return false
+  }
+}
+
+export interface ResultOptions {
+  /** Loads rows from the host. Undefined: the read must not wait. */
+  readonly fetch?: ((lack: Lack) => Promise<void>) | undefined
+  /** It goes on with the known rows. */
+  readonly isLenient?: boolean
+  /** It has no value yet, so it can wait for a right. */
+  readonly isNew?: boolean
+}
+
+/** One read of one result. */
+export class ResultReads extends KnownReads {
+  /** `partial`: it has taken unknown rows for absent. */
+  outcome: 'whole' | 'partial' | 'blocked' = 'whole'
+  /** The host can tell more. */
+  wantsLoad = false
+  private readonly options: ResultOptions
+
+  constructor(known: KnownRows, options: ResultOptions) {
+    super(known)
+    this.options = options
+  }
+
+  protected async onUnknown(lack: Lack, above: Above | undefined, isRest: boolean): Promise<boolean> {
+    const { fetch, isLenient, isNew } = this.options
+    const denied = () => this.known.denialOf(nameOf(lack))
+    if (fetch !== undefined && denied()?.error === undefined) {
+      await fetch(lack)
+      if (denied()?.error === undefined) return true
+    }
+    const { error, mayEnd } = denied() ?? {}
+    const isEmpty = this.isOfDrafts(lack, above) || (error === undefined && isLenient === true && isRest)
+    if (error !== undefined && !isEmpty && !(isNew && mayEnd?.())) throw error
+    this.wantsLoad ||= error === undefined
+    if (this.outcome !== 'blocked') this.outcome = isEmpty ? 'partial' : 'blocked'
+    if (!isEmpty) throw cacheMiss()
+    return false
+  }
+}
+
+function pack(rows: readonly (Row | null | undefined)[], keysOnly: boolean): PackedEntries {
+  for (const row of rows) {
+    const value = row && (keysOnly ? noBytes : row.value)
+    if (row && value) packer.add(row.key, row.key.length, row.version, value, 0, value.length)
+    else packer.absent()
+  }
+  return packer.finish()
+}

@@ -1,0 +1,139 @@
+/** Fetches the rows that a guest lacks, from the snapshot that the screen has pinned. */
+import { copyBytes } from '../../base/bytes.ts'
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { keyText } from '../../base/key-map.ts'
+import { EntryReader, type PackedEntries } from '../../core/entries.ts'
+import { inState, readOptions } from '../../core/options.ts'
+import type { CoreSnapshot, Source } from '../../core/ports.ts'
+import { coveredBy } from '../../database/transaction/merged-page.ts'
+import { nameOf, rangeOfKey } from './known-reads.ts'
+import type { KnownRows, Loaded, Row } from './known-rows.ts'
+import type { Lack } from './trace.ts'
+
+export interface LoaderOptions {
+  readonly core: Source
+  readonly snapshot: CoreSnapshot
+  readonly known: KnownRows
+  /** The key of the outbox's watermark. */
+  readonly watermark: Uint8Array
+  readonly onRows: (rows: Loaded) => void
+  /** Returns the test whether one of the present drafts is still on the screen. */
+  readonly whileDrafts: () => () => boolean
+}
+
+const local = readOptions({ consistency: 'local' })
+
+export const expired = (): HarmonyError =>
+  new HarmonyError('SNAPSHOT_TOO_OLD', 'this state of the host is no longer held; read again')
+
+export class Loader {
+  private readonly options: LoaderOptions
+  /** Rejects the fetches in flight. Undefined once the snapshot is released. */
+  private aborts: Set<(error: unknown) => void> | undefined = new Set()
+  private marking: Promise<void> | undefined
+
+  constructor(options: LoaderOptions) {
+    this.options = options
+  }
+
+  /** @throws SNAPSHOT_TOO_OLD, because the known rows may have moved on. */
+  assertHeld(): void {
+    if (this.aborts === undefined) throw expired()
+  }
+
+  /** On a silent line, no answer and no error would end the fetches. */
+  end(): void {
+    for (const abort of this.aborts ?? []) abort(expired())
+    this.aborts = undefined
+  }
+
+  /** No row becomes known before the watermark, without which no draft could run on it. */
+  watermark(): Promise<void> {
+    const { known, watermark, onRows } = this.options
+    if (known.get(watermark) !== undefined) return Promise.resolve()
+    this.marking ??= this.ask({ keys: [watermark] }).then(onRows, () => Promise.reject(expired()))
+    return this.marking
+  }
+
+  /** Afterwards the rows are known, or denied. @throws The other errors of the host. */
+  readonly forResult = async (lack: Lack): Promise<void> => {
+    const asking = this.ask(lack).catch(error => {
+      if (!isHarmonyError(error, 'FORBIDDEN')) throw error
+      return this.denied([lack], error)
+    })
+    const [rows] = await Promise.all([asking, this.watermark()])
+    this.assertHeld()
+    this.options.onRows(rows)
+  }
+
+  /** Afterwards no draft asks for these rows again. @throws SNAPSHOT_TOO_OLD */
+  async forDrafts(lacks: readonly Lack[]): Promise<void> {
+    const { layout } = this.options.known
+    // The host denies all keys of a collection, or none.
+    const groups = new Map<string, Map<string, Lack>>()
+    for (const lack of lacks) {
+      const documents = 'keys' in lack ? layout?.documentsOf(lack.keys[0]!)?.from : undefined
+      const name = documents === undefined ? nameOf(lack) : keyText(documents)
+      groups.set(name, (groups.get(name) ?? new Map()).set(nameOf(lack), lack))
+    }
+    const answers = await Promise.all([...groups.values()].map(group => this.askTogether([...group.values()])))
+    this.assertHeld()
+    for (const rows of answers) this.options.onRows(rows)
+  }
+
+  private async askTogether(lacks: readonly Lack[]): Promise<Loaded> {
+    const { layout } = this.options.known
+    const keys = lacks.flatMap(lack => ('keys' in lack ? lack.keys : []))
+    try {
+      if (keys.length === 0) return await this.ask(lacks[0]!)
+      const { rows } = await this.ask({ keys })
+      // A unique entry outside the guest's rights looks absent, but cannot be watched.
+      const present = new Set(rows.map(({ key }) => keyText(key)))
+      const isSure = (key: Uint8Array): boolean =>
+        present.has(keyText(key)) || layout?.documentsOf(key) === undefined || layout.isDocument(key)
+      const denials = keys.filter(key => !isSure(key)).map(key => [keyText(key), {}] as const)
+      return { ranges: keys.filter(isSure).map(rangeOfKey), rows, denials }
+    } catch (error) {
+      if (isHarmonyError(error, 'SNAPSHOT_TOO_OLD')) throw error
+      return this.denied(lacks, isHarmonyError(error, 'FORBIDDEN') ? error : undefined)
+    }
+  }
+
+  private denied(lacks: readonly Lack[], error: unknown): Loaded {
+    const denial = { error, mayEnd: this.options.whileDrafts() }
+    return { ranges: [], rows: [], denials: lacks.map(lack => [nameOf(lack), denial]) }
+  }
+
+  private ask(lack: Lack): Promise<Loaded> {
+    return new Promise((resolve, reject) => {
+      this.assertHeld()
+      this.aborts!.add(reject)
+      void this.read(lack)
+        .then(resolve, reject)
+        .then(() => this.aborts?.delete(reject))
+    })
+  }
+
+  private async read(lack: Lack): Promise<Loaded> {
+    const { core } = this.options
+    const snapshot = this.options.snapshot.name
+    if ('keys' in lack) {
+      const entries = await core.getMany(lack.keys, inState(local, snapshot))
+      return { ranges: lack.keys.map(rangeOfKey), rows: rowsIn(entries, false, lack.keys) }
+    }
+    const request = { ...lack, snapshot, continuation: lack.continuation && { ...lack.continuation, snapshot } }
+    const page = await core.scan(request)
+    return { ranges: [coveredBy(request, page)], rows: rowsIn(page.entries, lack.keysOnly) }
+  }
+}
+
+function rowsIn(entries: PackedEntries, keysOnly: boolean, keys?: readonly Uint8Array[]): Row[] {
+  const rows: Row[] = []
+  const reader = new EntryReader(entries)
+  for (let at = 0; reader.next(); at++) {
+    if (!reader.present) continue
+    const value = keysOnly ? undefined : copyBytes(reader.bytes, reader.valueFrom, reader.valueTo)
+    rows.push({ key: copyBytes(keys?.[at] ?? reader.key()), version: reader.timestamp(), value })
+  }
+  return rows
+}

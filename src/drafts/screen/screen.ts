@@ -1,0 +1,259 @@
+/**
+ * The screen as `src/live/` uses it (D5). It looks like a core: a snapshot is the present frame,
+ * and the feed has the difference to the next one, as if that was a commit. Each call of the page
+ * becomes an input of `machine.ts`.
+ */
+
+import { equalBytes } from '../../base/bytes.ts'
+import { watchEnded } from '../../core/cursor.ts'
+import { encodeValue } from '../../core/encoding/value-encode.ts'
+import type {
+  Backend,
+  CoreContext,
+  CoreReadOptions,
+  CoreScan,
+  CoreSnapshot,
+  CoreWatch,
+  CoreWrite,
+  Cursor,
+  Data,
+} from '../../core/ports.ts'
+import { RangeSet } from '../../core/range-set.ts'
+import { type CoreBatch, packBatches } from '../../core/watch-batches.ts'
+import { originOf } from '../../database/equal-results.ts'
+import type { FramedPage, Frames } from '../../database/live-query-registry.ts'
+import type { LiveQuery } from '../../database/live-result.ts'
+import type { OwnWrites } from '../../database/transaction/own-writes.ts'
+import { versionOf } from '../../shard/versioned.ts'
+import type { Call } from '../draft.ts'
+import { type Below, DraftedState } from './drafted-state.ts'
+import { Driver, type PageEffect, type PageSide } from './driver.ts'
+import { GuestResults, type View } from './guest-results.ts'
+import { catalogKey, type KnownOptions } from './known-rows.ts'
+import { expired } from './loader.ts'
+import { OptimisticEdits } from './optimistic-edits.ts'
+import { groundOf, type Preview, type PreviewHost } from './preview.ts'
+
+interface Pending<T> {
+  readonly resolve: (value: T) => void
+  readonly reject: (error: unknown) => void
+}
+
+/** The page's watch. It outlasts a change of its ranges. */
+interface Watch {
+  cursor: Cursor
+  next: Pending<Uint8Array> | undefined
+  failure: { readonly error: unknown } | undefined
+}
+
+export class Screen implements Data, Frames, PageSide {
+  readonly context: CoreContext = {}
+  readonly clock: Data['clock']
+  /** The driver joins them, together with the ranges of the drafts. */
+  readonly liveRangesMax = Number.POSITIVE_INFINITY
+  readonly overlay: OptimisticEdits
+  page: FramedPage | undefined
+  passed = 0
+  results: GuestResults | undefined
+  private readonly core: Backend
+  private readonly driver: Driver
+  /** What each snapshot of the page reads, by its name. */
+  private readonly readers = new Map<string | undefined, Below>()
+  private names = 0
+  private asking: Pending<CoreSnapshot> | undefined
+  private open: Watch | undefined
+  /** Published, and not taken by the page yet. */
+  private commits: readonly CoreBatch[] = []
+  /** That of the last frame that the page has taken. */
+  private shown: Preview | undefined
+
+  constructor(core: Backend, host: PreviewHost, layoutOf: KnownOptions['layoutOf']) {
+    this.core = core
+    this.clock = core.clock
+    this.overlay = new OptimisticEdits(core.clock)
+    this.driver = new Driver(core, host, this, layoutOf)
+    if (host.elsewhere !== undefined) core.subscribe(() => void Promise.resolve().then(() => this.onStatus()))
+  }
+
+  readonly onDraft: Driver['onDraft'] = (...change) => this.driver.onDraft(...change)
+  readonly timeline = () => this.core.timeline?.() ?? ''
+  readonly write = (request: CoreWrite) => this.core.write(request)
+  readonly statusSnapshot = () => this.core.statusSnapshot()
+  readonly isDrafted = (value: object): boolean => this.authorOf(value) !== undefined
+
+  /** The draft whose change a value shows, as it was read from a live result. */
+  authorOf(value: unknown): Call | undefined {
+    if (this.shown === undefined || this.shown.state.writes.size === 0) return undefined
+    try {
+      return this.shown.authorOf(encodeValue(originOf(value)))
+    } catch {
+      return undefined // It cannot have been stored.
+    }
+  }
+
+  peek(key: Uint8Array) {
+    return this.shown?.state.writes.get(key) === undefined ? this.core.peek(key) : undefined
+  }
+
+  snapshot(): Promise<CoreSnapshot> {
+    return new Promise((resolve, reject) => {
+      this.asking = { resolve, reject }
+      this.driver.dispatch({ type: 'page', page: 'asking' })
+    })
+  }
+
+  release(snapshot: string): void {
+    this.readers.delete(snapshot)
+    this.driver.dispatch({ type: 'page', page: this.open === undefined ? 'absent' : 'busy' })
+  }
+
+  getMany(keys: readonly Uint8Array[], options: CoreReadOptions) {
+    return this.readerOf(options).getMany(keys, options)
+  }
+
+  scan(request: CoreScan) {
+    return this.readerOf(request).scan(request)
+  }
+
+  async watch({ ranges, since }: CoreWatch): Promise<Cursor> {
+    const isOpen = (): boolean => this.open?.cursor === cursor
+    const cursor: Cursor = {
+      version: since!,
+      next: () => (isOpen() ? this.next(this.open!) : Promise.reject(watchEnded())),
+      flush: () => void (isOpen() && this.deliver()),
+      close: () => void (isOpen() && this.unwatch()),
+    }
+    this.open = { cursor, next: undefined, failure: this.open?.failure }
+    this.driver.dispatch({ type: 'ranges', ranges: new RangeSet(ranges) })
+    return cursor
+  }
+
+  onWrite(write: number, version: number): void {
+    this.driver.dispatch({ type: 'written', write, version })
+  }
+
+  async read(query: LiveQuery, snapshot: CoreSnapshot): Promise<boolean> {
+    const { base, frame, replacement } = this.driver.state
+    if (frame === undefined) return false
+    if (base.known === undefined) return query.read(snapshot)
+    const loader = replacement === undefined ? this.driver.loader : undefined
+    const view: View = { known: base.known, writes: frame.value.preview.state.writes, loader }
+    this.results ??= new GuestResults({
+      page: this.page!,
+      isOnline: () => this.driver.state.origin.guest?.connection !== undefined,
+      seen: () => this.driver.seen,
+      read: (...given) => this.readKnown(...given),
+    })
+    await this.results.read(query, view)
+    // Another user or history has come meanwhile.
+    return this.driver.state.frame !== undefined
+  }
+
+  perform(effect: PageEffect): void {
+    const { asking, open } = this
+    switch (effect.type) {
+      case 'cleared':
+        this.results = undefined
+        return
+      case 'publish':
+        this.commits = this.commits.concat(withCatalogFirst(effect.commits))
+        return this.deliver()
+      case 'resolve':
+        this.passed = effect.write
+        return this.deliver()
+      case 'grant':
+        this.asking = undefined
+        // Without a watch, the page reads all its results from this frame.
+        if (open === undefined) this.take()
+        return asking!.resolve(this.presentFrame())
+      case 'fail':
+        if (effect.of === 'read' && asking !== undefined) {
+          this.asking = undefined
+          asking.reject(effect.error)
+          if (open === undefined) this.unwatch()
+        } else if (open !== undefined) {
+          open.failure = effect
+          this.deliver()
+        }
+    }
+  }
+
+  /** Results that have waited for a host go on without it. */
+  private onStatus(): void {
+    this.driver.dispatch()
+    const due = this.results?.due ?? []
+    if (due.length > 0) this.page!.readSoon(due)
+  }
+
+  private presentFrame(): CoreSnapshot {
+    const { core } = this
+    const { base, pin, frame } = this.driver.state
+    if (base.known !== undefined || !('snapshot' in pin)) return this.knownSnapshot()
+    const { snapshot } = pin
+    const { writes } = frame!.value.preview.state
+    this.readers.set(snapshot.name, writes.size === 0 ? core : new DraftedState(groundOf(core, snapshot), writes))
+    return snapshot
+  }
+
+  /** Its name begins with the history, as `historyOf` expects. */
+  private knownSnapshot(): CoreSnapshot {
+    const version = versionOf((this.driver.state.base.version ?? 0) as never)
+    return { name: `${this.timeline()}.known${++this.names}`, version }
+  }
+
+  private readKnown(query: LiveQuery, below: Below, writes: OwnWrites, isPartial = () => false): Promise<boolean> {
+    const snapshot = { ...this.knownSnapshot(), isPartial }
+    const { core, readers } = this
+    readers.set(snapshot.name, writes.size === 0 ? below : new DraftedState({ core, below, snapshot }, writes))
+    return query.read(snapshot).finally(() => readers.delete(snapshot.name))
+  }
+
+  private readerOf({ snapshot }: CoreReadOptions): Below {
+    const reader = this.readers.get(snapshot)
+    if (reader === undefined) throw expired()
+    return reader
+  }
+
+  private next(watch: Watch): Promise<Uint8Array> {
+    return new Promise((resolve, reject) => {
+      watch.next = { resolve, reject }
+      if (this.commits.length > 0 || watch.failure !== undefined) this.deliver()
+      else if (this.driver.state.page.type !== 'reading') this.driver.dispatch({ type: 'page', page: 'waiting' })
+    })
+  }
+
+  /** Ends a pending `next` with what has been published, perhaps nothing. */
+  private deliver(): void {
+    const { next, failure } = this.open ?? {}
+    if (next === undefined) return
+    this.open!.next = undefined
+    if (failure !== undefined) next.reject(failure.error)
+    else next.resolve(packBatches(this.take()))
+    if (this.driver.state.page.type === 'waiting') this.driver.dispatch({ type: 'page', page: 'busy' })
+  }
+
+  private take(): readonly CoreBatch[] {
+    const { commits } = this
+    const frame = this.driver.state.frame?.value
+    this.commits = []
+    if (frame === undefined) return commits
+    this.shown = frame.preview
+    this.overlay.previewed = frame.sequence
+    return commits
+  }
+
+  private unwatch(): void {
+    this.open?.next?.reject(watchEnded())
+    this.open = undefined
+    if (this.driver.state.page.type !== 'reading') this.driver.dispatch({ type: 'page', page: 'absent' })
+  }
+}
+
+/**
+ * The room may use the number of a drafted collection for other rows. So results must hear of the
+ * frame's catalog before they decode any of its changes.
+ */
+function withCatalogFirst(commits: readonly CoreBatch[]): readonly CoreBatch[] {
+  const catalog = commits.at(-1)!.ops.find(({ key }) => equalBytes(key, catalogKey))
+  return catalog ? [{ version: commits[0]!.version, resync: false, ops: [catalog] }, ...commits] : commits
+}

@@ -1,0 +1,38 @@
+/**
+ * A guest watches the watermark of its outbox under the key that a peer has for it. A host keeps it
+ * in the row of the visitor, so a guest learns only of its own outboxes.
+ */
+import { type ByteRange, equalBytes, keySuccessor } from '../../base/bytes.ts'
+import { decodeValue } from '../../core/encoding/value-decode.ts'
+import { encodeValue } from '../../core/encoding/value-encode.ts'
+import type { CoreOp } from '../../core/ports.ts'
+import type { CoreBatch } from '../../core/watch-batches.ts'
+import { outboxOf } from '../../drafts/send/executed-watermark.ts'
+import { type VisitorRecord, visitorRow } from './guest-rows.ts'
+
+export class WatchedWatermark {
+  /** What the host watches for it. */
+  readonly range: ByteRange & { readonly from: Uint8Array }
+  private readonly key: Uint8Array
+  private reported: number | undefined
+
+  constructor(key: Uint8Array, visitor: string) {
+    const row = visitorRow(visitor)
+    this.range = { from: row, to: keySuccessor(row) }
+    this.key = key.slice()
+  }
+
+  /** @param cut What the guest may read of this commit. */
+  addTo(cut: CoreBatch, { ops }: CoreBatch): CoreBatch {
+    const isRow = ({ key }: CoreOp): boolean => equalBytes(key, this.range.from)
+    const op = ops.find(isRow)
+    if (op === undefined) return cut
+    const others = cut.ops.filter(one => !isRow(one))
+    const record = op.type === 'put' ? decodeValue(op.value) : undefined
+    const tabs = record?.ok ? (record.value as VisitorRecord).tabs : []
+    const serial = tabs.find(({ run }) => run === outboxOf(this.key))?.serial
+    if (serial === undefined || serial === this.reported) return { ...cut, ops: others }
+    this.reported = serial
+    return { ...cut, ops: [...others, { type: 'put', key: this.key, value: encodeValue(serial) }] }
+  }
+}
