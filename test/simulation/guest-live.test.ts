@@ -96,6 +96,26 @@ it('an offline guest sees its drafts in all results, until they are withdrawn or
   expect([await textsAfter(40_000), total.current, unknown.current, errors]).toEqual(['a,c+,e', 3, null, []])
 })
 
+it('the counts of an offline guest follow drafts of documents that no list shows', async () => {
+  const { cluster, room, db, errors, shown, serve, leave } = await scene()
+  await cluster.run(room.collections.tasks.insertMany(['x', 'y', 'z'].map(id => ({ id, text: id, list: 'done' }))))
+  const { tasks } = db.collections
+  const counts = [shown(tasks.liveCount({ index: 'byList', eq: ['done'] })), shown(tasks.liveCount())]
+  const countsAfter = (ms: number) => advance(cluster, ms).then(() => counts.map(({ current }) => current))
+  expect(await countsAfter(2000)).toEqual([3, 5])
+  leave()
+  await advance(cluster, 100)
+  db.draft.tasks.update('x', { list: 'later' })
+  const deleted = db.draft.tasks.delete('y')
+  db.draft.tasks.update('z', { text: 'still done' })
+  expect(await countsAfter(300)).toEqual([1, 4])
+  await cluster.run(deleted.withdraw())
+  db.draft.tasks.insert({ id: 'n', text: 'n' })
+  expect(await countsAfter(300)).toEqual([2, 6])
+  await serve()
+  expect([await countsAfter(40_000), db.drafts.current, errors]).toEqual([[2, 6], [], []])
+})
+
 it('an offline guest sees the first document of a collection', async () => {
   const { db, textsAfter, leave } = await scene({}, [])
   leave()
