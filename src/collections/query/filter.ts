@@ -57,15 +57,22 @@ export class Filter {
   /** Returns whether the caller wants more. Only a migration makes that a promise. */
   take(batch: Batch, visit: Visit, from = 0): Soon<boolean> {
     const { rows, entries } = batch
+    const { plan, definition, decode } = this
+    const isInOrder = (plan.source === 'ids' || plan.source === 'index') && plan.branches === undefined
+    const mayRepeat = plan.source === 'index' && entries === undefined
     for (let i = from; rows.next(); i++) {
       if (!rows.present) {
         this.absent++
         continue
       }
-      const match = this.matchAt(rows, entries?.[i]?.place)
-      if (match instanceof Promise)
-        return match.then(one => (one === undefined || visit(one)) && this.take(batch, visit, i + 1))
-      if (match !== undefined && !visit(match)) return false
+      const document = decode(rows, definition)
+      if (document instanceof Promise) return this.takeMigrated(document, batch, visit, i)
+      if (isInOrder && !plan.hasSeveral(document)) {
+        if (plan.accepts(document) && !visit({ document, failure: undefined, place: undefined })) return false
+      } else if (!mayRepeat || this.isNew(rows)) {
+        const match = this.withPlace({ document }, rows, entries?.[i]?.place)
+        if (match !== undefined && !visit(match)) return false
+      }
     }
     return true
   }
@@ -75,14 +82,11 @@ export class Filter {
     return this.withPlace(await this.migrated(this.decode(row, this.definition), row), row)
   }
 
-  private matchAt(row: EntryReader, entry: Uint8Array | undefined): Soon<Match | undefined> {
-    const { plan } = this
-    const document = this.decode(row, this.definition)
-    if (document instanceof Promise) return this.migrated(document, row).then(read => this.withPlace(read, row, entry))
-    if (plan.source === 'collection' || plan.source === 'shared index') return this.withPlace({ document }, row, entry)
-    if (plan.branches === undefined && !plan.hasSeveral(document))
-      return plan.accepts(document) ? { document, failure: undefined, place: undefined } : undefined
-    return entry !== undefined || this.isNew(row) ? this.withPlace({ document }, row, entry) : undefined
+  /** Takes the row at this position, and then the rest of its batch. */
+  private async takeMigrated(reading: Promise<Fields>, batch: Batch, visit: Visit, at: number): Promise<boolean> {
+    const { rows, entries } = batch
+    const match = this.withPlace(await this.migrated(reading, rows), rows, entries?.[at]?.place)
+    return (match === undefined || visit(match)) && this.take(batch, visit, at + 1)
   }
 
   /** @param entry The document counts only if this is its first place. */
