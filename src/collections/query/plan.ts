@@ -32,6 +32,7 @@ import {
   type Selection,
   selectionOf,
 } from './ranges.ts'
+import { assertBoundsFit, assertLastFits } from './value-types.ts'
 import { allOf, type Condition, conditionOf } from './where.ts'
 
 /** A query as a caller without types may pass it. */
@@ -114,6 +115,7 @@ export class QueryPlan {
       terms = [],
       branches,
     } = branch ?? selectionOf(query, index?.number ?? collection.number, declared, most)
+    assertBoundsFit(definition, declared?.on, query)
     this.collection = collection
     this.index = index
     this.source = source
@@ -220,6 +222,7 @@ export class QueryPlan {
     const { name, key } = definition
     const document = documentOfLast(definition, after)
     const id = encodeId(document[key], `after.${key}`)
+    assertLastFits(definition, this.index?.on ?? [], document)
     const last = this.firstPlace(this.keysOf(document, id), id)
     if (last !== undefined) return last
     throw invalid(`after must be a document of "${name}" that the same query has returned`)

@@ -106,7 +106,7 @@ export function selectionOf(
   return { ranges }
 }
 
-const boundNames = ['gt', 'gte', 'lt', 'lte', 'startsWith'] as const
+export const boundNames = ['gt', 'gte', 'lt', 'lte', 'startsWith'] as const
 
 function assertSearch(query: GivenRanges, { name, on }: DeclaredIndex, equal: number): void {
   const bound = boundNames.find(one => query[one] !== undefined)

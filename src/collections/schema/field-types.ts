@@ -1,0 +1,107 @@
+/**
+ * The types that a top-level field can have in the output of a schema. Standard Schema does not
+ * tell, and a probe cannot separate a type from a constraint. So this reads the definitions of zod,
+ * valibot and ArkType. A part that it does not know, such as a transform, allows any type.
+ */
+import type { StandardSchemaV1 } from '@standard-schema/spec'
+import { timeOf } from '../format/layout.ts'
+
+/** As an index sorts them: a Date is a number. */
+export type ValueType = 'string' | 'number' | 'bigint' | 'boolean' | 'bytes' | 'object'
+
+/** Undefined for a missing value. */
+export function typeOf(value: unknown): ValueType | undefined {
+  if (value === undefined || value === null) return undefined
+  const type = typeof value
+  if (type === 'string' || type === 'number' || type === 'bigint' || type === 'boolean') return type
+  return ArrayBuffer.isView(value) ? 'bytes' : timeOf(value) === undefined ? 'object' : 'number'
+}
+
+type Node = Readonly<Record<string, unknown>>
+/**
+ * One member of a union. An object has the schemas of its fields. A list counts as its elements.
+ */
+type Choice = ValueType | 'any' | Node
+type ChoicesOf = (schema: unknown) => readonly Choice[]
+
+const named = new Map<unknown, readonly Choice[]>([
+  ...(['string', 'number', 'bigint', 'boolean'] as const).map(type => [type, [type]] as const),
+  ['date', ['number']],
+  ['uint8array', ['bytes']],
+  ['null', []],
+  ['undefined', []],
+])
+const byName = (name: unknown): readonly Choice[] => named.get(`${name}`.toLowerCase()) ?? ['any']
+const byValues = (values: unknown): readonly Choice[] => Object.values(values as Node).flatMap(one => typeOf(one) ?? [])
+
+const ofZod: ChoicesOf = schema => {
+  const { _zod, _def } = schema as { _zod?: { def: Node }; _def: Node }
+  const own = _zod?.def ?? _def
+  const { type, typeName, shape, options, entries, values, value, effect, innerType, element, out } = own
+  const name = typeof typeName === 'string' ? typeName.slice('Zod'.length).toLowerCase() : type
+  if (name === 'object') return [typeof shape === 'function' ? shape() : shape]
+  if (name === 'enum' || name === 'nativeenum' || name === 'literal') return byValues(entries ?? values ?? [value])
+  if (name === 'array' || name === 'branded') return ofZod(element ?? type)
+  if (name === 'effects' && (effect as Node)['type'] !== 'transform') return ofZod(own['schema'])
+  if (Array.isArray(options)) return options.flatMap(ofZod)
+  const inner = name === 'success' ? undefined : (innerType ?? out)
+  return inner === undefined ? byName(name) : ofZod(inner)
+}
+
+const ofValibot: ChoicesOf = schema => {
+  const { type, pipe, entries, options, literal, wrapped, item } = schema as Node
+  // A pipe has the fields of its first step, and the output of its last one that changes anything.
+  const steps = (pipe as readonly Node[] | undefined)?.filter(mayChangeType)
+  if (steps !== undefined) return ofValibot(steps.at(-1))
+  if (entries !== undefined) return [entries as Node]
+  if (type === 'enum' || type === 'picklist' || type === 'literal') return byValues(options ?? [literal])
+  if (type === 'union' || type === 'variant') return (options as unknown[]).flatMap(ofValibot)
+  const inner = wrapped ?? item
+  return inner === undefined ? byName(type) : ofValibot(inner)
+}
+
+const mayChangeType = ({ kind, type }: Node): boolean =>
+  kind === 'schema' || (kind === 'transformation' && !/^(brand|readonly|trim|to_\w+_case)/.test(`${type}`))
+
+const ofArkType: ChoicesOf = json => {
+  if (typeof json !== 'object') return byName(json)
+  if (Array.isArray(json)) return json.flatMap(ofArkType)
+  const { unit, required = [], optional = [], branches, sequence, proto, domain } = json as Node
+  // These two have no JSON, and are written as text.
+  if (unit === 'undefined') return []
+  if (/^-?\d+n$/.test(`${unit}`)) return ['bigint', 'string']
+  if (unit !== undefined) return byValues([unit])
+  const fields = [required, optional].flat() as readonly Node[]
+  if (fields.length > 0) return [Object.fromEntries(fields.map(({ key, value }) => [key, value]))]
+  return ofArkType(branches ?? sequence ?? proto ?? domain)
+}
+
+const vendors = new Map([
+  ['zod', ofZod],
+  ['valibot', ofValibot],
+  ['arktype', ofArkType],
+])
+
+function read(schema: StandardSchemaV1, field: string): readonly ValueType[] {
+  const choicesOf = vendors.get(schema['~standard'].vendor)
+  if (choicesOf === undefined) return []
+  try {
+    const root = choicesOf === ofArkType ? (schema as unknown as { out: Node }).out['json'] : schema
+    const choices = choicesOf(root).flatMap((one): readonly Choice[] =>
+      typeof one === 'string' ? ['any'] : Object.hasOwn(one, field) ? choicesOf(one[field]) : [],
+    )
+    if (choices.includes('any')) return []
+    return [...new Set(choices.map(one => (typeof one === 'string' ? (one as ValueType) : 'object')))]
+  } catch {
+    return [] // Another release of the validator may keep its definitions in another way.
+  }
+}
+
+const known = new WeakMap<StandardSchemaV1, Map<string, readonly ValueType[]>>()
+
+/** Empty if they are not known. */
+export function typesOfField(schema: StandardSchemaV1, field: string): readonly ValueType[] {
+  const fields = known.get(schema) ?? new Map<string, readonly ValueType[]>()
+  if (!fields.has(field)) known.set(schema, fields.set(field, read(schema, field)))
+  return fields.get(field)!
+}
