@@ -3,7 +3,7 @@
  * Each reaches the document that its user saw, whichever build sends it and whichever takes it.
  */
 import { afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
-import { Site, storedPorts } from '../released/board-site.ts'
+import { type Listener, Site, storedPorts } from '../released/board-site.ts'
 import { putFiles, readFixture, releasesWith } from '../released/fixture.ts'
 import { users } from '../released/make-board.ts'
 import type { StoredShop } from '../released/make-shop.ts'
@@ -50,6 +50,9 @@ describe.each(releasesWith('shop'))('the drafts of release %s', release => {
     folder.remove()
   })
 
+  const device = (name: string, listener: Listener) =>
+    name === 'phone' ? site.peer<Shop>(current, name, shop) : site.user<Shop>(current, name, listener, shop)
+
   async function expectSent(db: Shop, name: string, kitchen: Kitchen, shown = stored.screens[name]!): Promise<void> {
     const screen = await openScreen(db, name)
     const meant = meantRows(shown, name, kitchen)
@@ -60,9 +63,7 @@ describe.each(releasesWith('shop'))('the drafts of release %s', release => {
 
   test.each(['phone', 'ada', 'encrypted-bob'])('%s shows the same ids offline', async name => {
     const listener = await site.listen(storedPorts.node)
-    const db = await (name === 'phone'
-      ? site.peer<Shop>(current, name, shop)
-      : site.user<Shop>(current, name, listener, shop))
+    const db = await device(name, listener)
     expect((await openScreen(db, name))()).toEqual(stored.screens[name])
     expect(db.drafts.current).toHaveLength(draftsOfShopping)
   })
@@ -86,6 +87,21 @@ describe.each(releasesWith('shop'))('the drafts of release %s', release => {
         await expectSent(await site.user<Shop>(await load(ofPage), name, listener, shop), name, kitchen)
       expect(site.errors).toEqual([])
     })
+  })
+
+  test.each(['phone', 'ada', 'guest'])('no id of %s moves on if the mutator leaves a document out', async name => {
+    const listener = await site.listen(storedPorts.node)
+    const kitchen: Kitchen = { inStock: ['flour'] }
+    if (name === 'phone') {
+      site.signal(listener)
+      await (await site.peer(current, 'laptop', shop)).put('kitchen', kitchen)
+    } else {
+      const host = await site.host(current, 'host', { rules: shopRules }, listener)
+      await host.use('home', db => db.put('kitchen', kitchen))
+    }
+    const db = await device(name, listener)
+    expect(await refusals(db)).toEqual(['draft.items.delete: ABSENT'])
+    expect(await committedRows(db, name)).toEqual(meantRows(stored.screens[name]!, name))
   })
 
   test.each(['cyd', 'guest'])('after a rollback, the release sends what %s has drafted with this build', async name => {
