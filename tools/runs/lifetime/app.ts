@@ -4,13 +4,26 @@
 
 import type { Database, Draft, Live, Transaction } from '../../../src/api/types.ts'
 import type { SeededRandom } from '../../../src/base/random.ts'
-import type { Values } from './oracle/history.ts'
-import { type Column, changes, columnsOf, type Fields, photoOf, type Release, valuesOf } from './releases.ts'
+import type { CollectionDefinitions } from '../../../src/index.ts'
+import { formOf, hasItems, type Installation, itemOf, itemsCollection, lastStock, openItems, stock } from './items.ts'
+import type { Aim, Item, Values } from './oracle/history.ts'
+import type { Trait } from './plan.ts'
+import {
+  type Column,
+  changes,
+  columnsOf,
+  type Fields,
+  notesAndLabels,
+  photoOf,
+  type Release,
+  valuesOf,
+  versionOf,
+} from './releases.ts'
 
 /** The schemas are made at run time, so the compiler cannot derive this type. */
 export interface AppDatabase extends Omit<Database, 'collections' | 'draft' | 'mutate'> {
-  readonly collections: Readonly<Record<'notes' | 'labels', Documents>>
-  readonly draft: Readonly<Record<'notes' | 'labels', Writes<Draft>>>
+  readonly collections: Readonly<Record<'notes' | 'labels' | 'items', Documents>>
+  readonly draft: Readonly<Record<'notes' | 'labels' | 'items', Writes<Draft>>>
   readonly mutate: Readonly<Record<keyof typeof mutators, (args: object) => Draft>>
 }
 
@@ -29,10 +42,17 @@ interface Documents extends Writes<Promise<unknown>> {
   liveTotal(name: string): Live<number>
 }
 
+export const collectionsOf = (release: Release, installation: Installation) =>
+  ({
+    ...notesAndLabels(release),
+    ...(hasItems(installation.traits) && { items: itemsCollection(installation, versionOf(release)) }),
+  }) as CollectionDefinitions
+
 const countUp = async (tx: Transaction, key: readonly string[]): Promise<void> =>
   tx.put(key, ((await tx.get<number>(key)) ?? 0) + 1)
 
 export const mutators = {
+  stock,
   async book(tx: Transaction, { seat, edit }: { seat: string; edit: number }) {
     if ((await tx.get(['register', seat])) !== undefined) throw new Error('this seat is taken')
     tx.put(['register', seat], edit)
@@ -52,6 +72,7 @@ export const sharedNotes = ['a', 'b'] as const
 export interface Typed {
   readonly text: string
   readonly writes: Values
+  readonly aim?: Aim
   /** The code with which other users' data may refuse it. */
   readonly excuse?: string
   run(db: AppDatabase): Draft | Promise<unknown>
@@ -62,6 +83,8 @@ export interface Typist {
   readonly random: SeededRandom
   /** The ids of the notes on the screen. */
   readonly ids: readonly string[]
+  readonly items: readonly Item[]
+  readonly traits: readonly Trait[]
   readonly photoBytes: number
 }
 
@@ -88,7 +111,8 @@ export function manyNotes(release: Release, random: SeededRandom, edit: number):
 }
 
 export function drawEdit(typist: Typist, edit: number): Typed {
-  const { release, random, ids } = typist
+  const { release, random, ids, traits } = typist
+  if (hasItems(traits) && random.chance(0.5)) return drawItemEdit(typist, edit)
   const id = ids.length === 0 ? undefined : random.pick(random.chance(0.7) ? ids.slice(0, 2) : ids)
   const kind = random.pick(['update', 'update', 'update', 'update', 'whole', 'insert', 'function', 'label'] as const)
   if (kind === 'function') return call(random, edit)
@@ -127,6 +151,30 @@ function update({ release, random, photoBytes }: Typist, edit: number, id: strin
   }
 }
 
+function drawItemEdit({ random, items, traits }: Typist, edit: number): Typed {
+  const form = formOf(traits, edit)
+  if (items.length > 0 && random.chance(0.55)) {
+    // Users mostly go on with what they have just made.
+    const recent = items.toSorted((a, b) => b.mark - a.mark || (a.name < b.name ? -1 : 1))
+    const { id, name } = random.pick(recent.slice(0, random.pick([1, 3, 20])))
+    const type = random.chance(0.7) ? 'update' : 'delete'
+    const run: Typed['run'] = db => (type === 'update' ? db.draft.items.update(id, form) : db.draft.items.delete(id))
+    return { text: `${type} item ${name} as ${id}`, writes: {}, aim: { type, id, name }, excuse: 'ABSENT', run }
+  }
+  const isChosen = traits.includes('chosen ids') && (!traits.includes('generated ids') || random.chance(0.4))
+  if (!isChosen && random.chance(0.75))
+    return { text: 'stock', writes: { [lastStock]: edit }, run: db => db.mutate.stock({ edit }) }
+  // Users who type at about the same time choose the same id.
+  const item = { name: `${edit}`, ...(isChosen && { id: `topic ${edit >> 4}` }) }
+  return {
+    text: `insert item ${edit} as ${item.id ?? 'a new id'}`,
+    writes: {},
+    aim: { type: 'insert', ...item },
+    ...(isChosen && { excuse: 'EXISTS' }),
+    run: db => db.draft.items.insert({ ...item, list: 'open', ...form }),
+  }
+}
+
 type Rows = readonly { readonly key: readonly unknown[]; readonly value: unknown }[]
 
 function registersOf(columns: readonly Column[], notes: readonly Fields[], labels: readonly Fields[], rows: Rows) {
@@ -153,12 +201,20 @@ export async function readRoom(db: AppDatabase, release: Release) {
   }
 }
 
+/** `stocked`: the names of the items that committed mutators have inserted. */
+export async function readItems(db: AppDatabase, traits: readonly Trait[]) {
+  if (!hasItems(traits)) return { items: [], stocked: [] }
+  const items = (await db.collections.items.find(openItems, newest)).map(itemOf)
+  const rows: Rows = await db.scan({ prefix: ['stocked'] }, newest).toArray()
+  return { items, stocked: rows.map(({ key }) => `${key[1]}`) }
+}
+
 /** The live results of a page. */
 export class View {
   private readonly columns: readonly Column[]
   private readonly results
 
-  constructor(db: AppDatabase, release: Release) {
+  constructor(db: AppDatabase, release: Release, traits: readonly Trait[]) {
     const { notes, labels } = db.collections
     const isWider = release.includes('adds an index')
     this.columns = columnsOf(release)
@@ -169,6 +225,7 @@ export class View {
       rows: db.live<Rows>(['registers'], state => state.scan({ prefix: ['register'] }).toArray()),
       ...(isWider && { count: notes.liveTotal('count') }),
       ...(release.includes('adds a collection') && { labels: labels.live() }),
+      ...(hasItems(traits) && { items: db.collections.items.live(openItems) }),
     }
   }
 
@@ -178,6 +235,10 @@ export class View {
 
   get ids(): string[] {
     return this.results.notes.current?.map(({ id }) => `${id}`) ?? []
+  }
+
+  get items(): Item[] {
+    return this.results.items?.current?.map(itemOf) ?? []
   }
 
   /** The first result that has failed, or has nothing yet. */

@@ -4,12 +4,15 @@
 import type { SimulatedCluster } from '../../../platform/simulation/cluster.ts'
 import type { SimulatedProcess } from '../../../platform/simulation/process.ts'
 import { isHarmonyError, messageOf } from '../../../src/base/errors.ts'
+import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
+import type { Installation } from './items.ts'
 import { type Edit, History, type Loss } from './oracle/history.ts'
-import type { LifetimePlan } from './plan.ts'
+import type { LifetimePlan, Trait } from './plan.ts'
 import type { Release } from './releases.ts'
 
 export class Context {
   readonly plan: LifetimePlan
+  readonly traits: readonly Trait[]
   readonly cluster: SimulatedCluster
   readonly history = new History()
   /** What has happened, for a person. */
@@ -18,16 +21,24 @@ export class Context {
   readonly crashes: string[] = []
   /** The edits, by the ids of their drafts. */
   readonly drafts = new Map<string, { readonly edit: Edit; readonly args: unknown }>()
+  /** The users who have been removed. They may hear of their return much later. */
+  readonly removed = new Set<string>()
   /** The latest release, and the one that a reloaded page gets. They differ after a rollback. */
   newest: Release = []
   published: Release = []
   /** The time that the calendar has skipped. */
   skippedMs = 0
+  /** During an import, a host gives its guests no documents. */
+  wasImported = false
+  largePhotosSinceMs = Number.POSITIVE_INFINITY
   private readonly excuses = new Set<(edit: Edit) => string | undefined>()
   private readonly originMs: number
+  private readonly defaults: SeededRandom
 
   constructor(plan: LifetimePlan, cluster: SimulatedCluster) {
     this.plan = plan
+    this.traits = plan.traits ?? []
+    this.defaults = seededRandom(`defaults ${plan.seed}`)
     this.cluster = cluster
     this.originMs = cluster.world.process('calendar').time.wall()
   }
@@ -48,6 +59,11 @@ export class Context {
   /** The true date. */
   get wallMs(): number {
     return this.originMs + this.nowMs + this.skippedMs
+  }
+
+  installationOn(machine: string): Installation {
+    const zoneHours = seededRandom(`zone of ${machine} ${this.plan.seed}`).between(-11, 12)
+    return { traits: this.traits, zoneHours, random: this.defaults }
   }
 
   setClock({ time }: SimulatedProcess, aheadMs = 0): void {

@@ -7,7 +7,7 @@ import type { SimulatedProcess } from '../../../platform/simulation/process.ts'
 import { isHarmonyError } from '../../../src/base/errors.ts'
 import type { DatabaseEvent } from '../../../src/index.ts'
 import { SimulatedBrowser, type SimulatedTab } from '../workloads/tabs/browser.ts'
-import type { AppDatabase } from './app.ts'
+import { type AppDatabase, collectionsOf } from './app.ts'
 import { type Context, said } from './context.ts'
 import { Line, type Listener } from './line.ts'
 import { Login } from './login.ts'
@@ -96,6 +96,10 @@ export class Device {
     return this.place.type === 'apart'
   }
 
+  get isGuest(): boolean {
+    return this.place.type === 'host' && this.context.plan.guests?.includes(this.place.user) === true
+  }
+
   get isCutOff(): boolean {
     return this.place.type === 'host' && this.line.state !== 'up'
   }
@@ -103,6 +107,10 @@ export class Device {
   get isMergingSlowly(): boolean {
     const { place, onConflict, line } = this
     return place.type === 'host' && onConflict === 'merge' && line.state === 'up' && line.shape.bytesPerMs <= 300
+  }
+
+  get awaitsToken(): boolean {
+    return this.line.state !== 'offline' && !this.login.hasAnswered
   }
 
   open(): Page {
@@ -113,7 +121,8 @@ export class Device {
     const { clock, random } = process.platform
     let end = (): void => {}
     const opening: Opening = {
-      ...{ clock, random, release, profile, onConflict },
+      ...{ clock, random, profile, onConflict },
+      collections: collectionsOf(release, context.installationOn(name)),
       ended: new Promise<void>(resolve => {
         end = resolve
       }).then(() => line.closeSocketsOf(clock)),
@@ -123,7 +132,14 @@ export class Device {
     const db =
       place.type === 'host'
         ? openMember(opening, {
-            token: () => this.login.token(place.user, clock),
+            token: () => {
+              const token = this.login.token(place.user, clock)
+              token.then(
+                text => text !== null && page.onToken(),
+                () => {},
+              )
+              return token
+            },
             isOffline: () => line.state === 'offline',
             openSocket: (_, events) => line.connect(clock, place.listener(), events),
           }).then(db => this.login.verify(db, place.user))
@@ -138,7 +154,7 @@ export class Device {
     this.running.set(page, { tab, process, end })
     this.setClock(this.aheadMs)
     this.excuseBackdated(page)
-    context.tell(`  ${page.viewer.name} opens with release ${release.length}`)
+    context.tell(`  ${page.viewer.name} opens with release ${release.length}${this.isGuest ? ', as a guest' : ''}`)
     return page
   }
 
@@ -256,7 +272,9 @@ export class Device {
     const unknown = Object.entries(addedBy).filter(([change]) => !release.includes(change as Change))
     return {
       name: `${name}'s page ${++counts.pages}`,
-      store: `${owner}/${counts.stores}`,
+      user: place.type === 'host' ? place.user : undefined,
+      isGuest: this.isGuest,
+      store: `${owner}/${this.isGuest ? `page ${counts.pages}` : counts.stores}`,
       queue: `${owner}/${counts.queues}`,
       hidden: unknown.map(([, register]) => `.${register}`),
       openedMs: context.nowMs,

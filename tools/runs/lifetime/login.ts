@@ -10,7 +10,7 @@ export class Login {
   state: 'well' | 'slow' | 'hangs' | 'throws' | 'null once' = 'well'
   validMs = 365 * 86_400_000
   /** Whether the last question has got a token at once. */
-  private hasAnswered = true
+  hasAnswered = true
   private readonly context: Context
 
   constructor(context: Context) {
@@ -19,26 +19,32 @@ export class Login {
 
   async token(sub: string, page: Clock): Promise<string | null> {
     const { state } = this
-    this.hasAnswered = state === 'well'
+    const isAlwaysSlow = this.context.traits.includes('a slow login')
+    this.hasAnswered = state === 'well' && !isAlwaysSlow
     if (state === 'throws') throw new Error('the login does not answer')
     if (state === 'null once') {
       this.state = 'well'
       return null
     }
     if (state !== 'well') await new Promise<void>(resolve => state === 'slow' && page.after(8000, resolve))
+    else if (isAlwaysSlow) await new Promise<void>(resolve => page.after(2500, resolve))
     const claims = { iss: 'app', sub, expiresMs: this.context.wallMs + this.validMs }
     return `head.${base64UrlEncode(encodeText(JSON.stringify(claims)))}.signature`
   }
 
   /**
-   * Without a token, the copy of the last user opens. The app notices that, and does not show it.
+   * Without a token, the copy of the last user opens. Most apps here notice that, and do not show
+   * it. One with `shared devices` relies on the database.
    */
   async verify(db: AppDatabase, sub: string): Promise<AppDatabase> {
     if (db.cluster.status().guest?.id === `token:${sub}`) return db
     if (this.hasAnswered) this.context.crash(`${sub} has opened the copy of another user`)
+    if (this.context.traits.includes('shared devices')) return db
     throw new HarmonyError('UNAUTHORIZED', 'this is the copy of another user')
   }
 }
+
+export const userOf = (id: string): string => id.replace('token:', '')
 
 export const authenticate = async (token: string): Promise<{ sub: string; expiresMs: number }> =>
   JSON.parse(decodeText(base64UrlDecode(token.split('.')[1]!)!)!)

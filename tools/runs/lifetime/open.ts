@@ -1,4 +1,4 @@
-/** `openDatabase` for a simulated page, which is a peer or the member of a host. */
+/** `openDatabase` for a simulated page, which is a peer or the member or guest of a host. */
 
 import { newAborter } from '../../../platform/simulation/cluster.ts'
 import type { SimulatedProcess } from '../../../platform/simulation/process.ts'
@@ -8,6 +8,7 @@ import { collectionLayer } from '../../../src/collections/layer.ts'
 import { openDrafts } from '../../../src/drafts/open-drafts.ts'
 import {
   assemble,
+  type CollectionDefinitions,
   type Core,
   createLivePage,
   type DatabaseEvent,
@@ -21,7 +22,6 @@ import { isForApp, loadOwnMerge, Replica } from '../../../src/sync/replica/repli
 import { openTimers } from '../../../src/timers/open-timers.ts'
 import { type AppDatabase, jobs, mutators } from './app.ts'
 import type { OutboxUser, Profile } from './profile.ts'
-import { collectionsOf, type Release } from './releases.ts'
 
 // To load a file takes real time, and a run would not repeat.
 await loadOwnMerge()
@@ -32,7 +32,7 @@ export type OnConflict = 'merge' | 'discard-local' | undefined
 
 export interface Opening extends OutboxUser {
   readonly random: Random
-  readonly release: Release
+  readonly collections: CollectionDefinitions
   readonly profile: Profile
   readonly store: () => Promise<Core>
   readonly onConflict: OnConflict
@@ -58,11 +58,11 @@ export async function openStore(process: SimulatedProcess): Promise<Core> {
 
 /** @param link Undefined: the database is alone, or remembers its room. */
 export async function openPeer(opening: Opening, link: string | undefined): Promise<AppDatabase> {
-  const { clock, random, release, profile, onConflict } = opening
+  const { clock, random, profile, onConflict } = opening
   const onEvent = outsideCore(clock, opening.onEvent)
   const core = await opening.store()
   core.events(onEvent)
-  const collections = collectionLayer(collectionsOf(release), onEvent)
+  const collections = collectionLayer(opening.collections, onEvent)
   const db = await assemble(core, {
     layers: { collections, live: createLivePage, random },
     onEvent,
@@ -80,7 +80,7 @@ export async function openMember(
   opening: Opening,
   network: Pick<GuestCoreOptions, 'token' | 'openSocket' | 'isOffline'>,
 ): Promise<AppDatabase> {
-  const { clock, random, release, profile, onConflict } = opening
+  const { clock, random, profile, onConflict } = opening
   const { texts } = profile
   const onEvent = outsideCore(clock, opening.onEvent)
   const device: Device = {
@@ -98,7 +98,7 @@ export async function openMember(
   const seed = hexDecode(texts.get('visitor')!)!
   const core = await openGuestCore(where, seed, { clock, random, device, ...network })
   core.events(onEvent)
-  const collections = collectionLayer(collectionsOf(release), onEvent, false)
+  const collections = collectionLayer(opening.collections, onEvent, false)
   const nameOf = (room: string) => `outbox-${room.slice(0, 12)}-${core.who().id.replace(/\W/g, '').slice(0, 16)}`
   const noteOf = (name: string) => ({
     read: () => texts.get(name) ?? null,

@@ -1,9 +1,10 @@
 /** One page of the app, from its opening to its end. It records what its user types and sees. */
 
 import type { Draft } from '../../../src/api/types.ts'
-import { isHarmonyError } from '../../../src/base/errors.ts'
+import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import { type AppDatabase, type Typed, View } from './app.ts'
 import { type Context, said } from './context.ts'
+import { userOf } from './login.ts'
 import type { Edit, Outcome, Screen, Viewer } from './oracle/history.ts'
 import { type Release, versionOf } from './releases.ts'
 
@@ -16,6 +17,8 @@ export interface Surroundings {
   readonly isCutOff: boolean
   /** `open` waits for a hosted merge that makes progress, and the line makes that take long. */
   readonly isMergingSlowly: boolean
+  /** `open` waits for a token while the host answers, because it may name another user. */
+  readonly awaitsToken: boolean
   /** As `Screen.undisturbedMs`. */
   readonly undisturbedMs: number
   onDraft(edit: Edit): void
@@ -26,13 +29,20 @@ type State =
   | { readonly type: 'open'; readonly db: AppDatabase; readonly view: View }
   | { readonly type: 'failed'; readonly error: unknown }
 
+/** How long it takes users to notice that a page is not theirs. */
+const noticeMs = 10_000
+const tokenMsMax = 10_000
+
 export class Page {
   readonly viewer: Viewer & { readonly release: Release }
   state: State = { type: 'opening' }
   private readonly context: Context
   private readonly device: Surroundings
-  /** Until when its opening has rightly waited for a merge. */
-  private mergingMs = 0
+  /** Until when its opening has rightly waited for a merge or a token. */
+  private waitedMs = 0
+  /** Defined if it has opened the copy of another user: the edits that were made there. */
+  private strayEdits: Edit[] | undefined
+  private hasToken = false
   private readonly followed = new Set<string>()
 
   constructor(context: Context, device: Surroundings, viewer: Page['viewer'], opening: Promise<AppDatabase>) {
@@ -46,6 +56,10 @@ export class Page {
     return this.state.type === 'open' ? this.state.db : undefined
   }
 
+  get isOfAnotherUser(): boolean {
+    return this.strayEdits !== undefined
+  }
+
   get waiting(): Draft[] {
     return this.db?.drafts.current?.filter(({ state }) => state !== 'refused') ?? []
   }
@@ -57,13 +71,23 @@ export class Page {
     this.state = { type: 'failed', error }
   }
 
-  /** @param draw Gets the number of the edit, and the ids on the screen. */
-  type(draw: (edit: number, ids: readonly string[]) => Typed): void {
+  /** The database needs a moment to store what follows from the token. */
+  onToken(): void {
+    if (!this.isOfAnotherUser) return
+    void this.context.sleep(1000).then(() => {
+      if (this.state.type === 'ended') return
+      this.hasToken = true
+      for (const edit of this.strayEdits!) this.context.history.anonymous.delete(edit)
+    })
+  }
+
+  /** @param draw Gets the number of the edit. */
+  type(draw: (edit: number, view: View) => Typed): void {
     if (this.state.type !== 'open') return
     const { context } = this
-    const { name, device, queue, release } = this.viewer
+    const { name, device, user, queue, release } = this.viewer
     const number = context.history.edits.length + 1
-    const { text, writes, excuse, run } = draw(number, this.state.view.ids)
+    const { text, writes, aim, excuse, run } = draw(number, this.state.view)
     let made: Draft | Promise<unknown>
     try {
       made = run(this.state.db)
@@ -75,8 +99,8 @@ export class Page {
     // A newcomer commits to its own data until it has found its room.
     const isLooking = this.device.onConflict === 'merge' && this.db?.cluster.status().health === 'solo'
     const edit: Edit = {
-      ...{ number, text, device, writes, release },
-      queue: 'kept' in made ? queue : `write ${number}`,
+      ...{ number, text, device, user, writes, aim, release },
+      queue: 'kept' in made && !this.isOfAnotherUser ? queue : `write ${number}`,
       isApart: this.device.isApart || isLooking,
       madeMs: context.nowMs,
       exposedMs: this.device.isCutOff ? Number.POSITIVE_INFINITY : context.nowMs,
@@ -84,6 +108,11 @@ export class Page {
     }
     context.history.edits.push(edit)
     context.applyExcuses(edit)
+    if (this.strayEdits !== undefined) {
+      this.strayEdits.push(edit)
+      edit.excuses.add('*')
+      if (!this.hasToken) context.history.anonymous.add(edit)
+    }
     const isDraft = 'kept' in made
     if ('kept' in made) {
       context.drafts.set(made.id, { edit, args: made.args })
@@ -92,7 +121,7 @@ export class Page {
     }
     ;('kept' in made ? made.kept : made).then(
       () => {
-        edit.keptMs = context.nowMs
+        if (!this.isOfAnotherUser) edit.keptMs = context.nowMs
         if (!isDraft) this.decide(edit, { type: 'committed', atMs: context.nowMs })
       },
       () => {
@@ -119,14 +148,13 @@ export class Page {
     )
   }
 
-  /** Undefined if the page has ended, or rightly asks for a reload. */
+  /** Undefined if the page has ended, is another user's, or rightly shows an error. */
   get screen(): Screen | undefined {
     const { state, viewer, context } = this
-    if (state.type === 'ended') return undefined
-    this.noteMerge()
+    if (state.type === 'ended' || this.isOfAnotherUser) return undefined
+    this.noteWait()
     const missing = state.type === 'open' ? state.view.missing : undefined
-    const isOutdated = versionOf(viewer.release) < versionOf(context.newest)
-    if (isOutdated && isHarmonyError(missing?.error, 'VERSION_MISMATCH')) return undefined
+    if (isHarmonyError(missing?.error) && this.mayShow(missing.error)) return undefined
     let shown: Screen['shown'] = 'does not open'
     if (state.type === 'failed') shown = `fails with ${said(state.error)}`
     else if (missing !== undefined) shown = `its result "${missing.name}" gives ${said(missing.error ?? 'nothing')}`
@@ -135,8 +163,9 @@ export class Page {
     return {
       viewer,
       shown,
+      items: state.type === 'open' ? state.view.items : [],
       atMs: context.nowMs,
-      undisturbedMs: Math.max(viewer.openedMs, this.mergingMs, this.device.undisturbedMs),
+      undisturbedMs: Math.max(viewer.openedMs, this.waitedMs, this.device.undisturbedMs),
       doubted: doubted.flatMap(({ id }) => context.drafts.get(id)?.edit.number ?? []),
       isMerging: this.db?.cluster.status().merge === 'adding',
     }
@@ -147,14 +176,32 @@ export class Page {
     if (screen !== undefined) this.context.history.screens.push(screen)
   }
 
-  private noteMerge(): void {
-    if (this.state.type === 'opening' && this.device.isMergingSlowly) this.mergingMs = this.context.nowMs
+  /** `run.ts` checks that the page recovers. */
+  private mayShow({ code }: HarmonyError): boolean {
+    const { viewer, context } = this
+    if (code === 'VERSION_MISMATCH') return versionOf(viewer.release) < versionOf(context.newest)
+    if (code === 'FORBIDDEN') return viewer.isGuest && context.removed.has(viewer.user!)
+    return code === 'TIMEOUT' && viewer.isGuest && context.wasImported
+  }
+
+  private noteWait(): void {
+    if (this.state.type !== 'opening') return
+    const { device, context, viewer } = this
+    if (device.isMergingSlowly || (device.awaitsToken && context.nowMs - viewer.openedMs <= tokenMsMax))
+      this.waitedMs = context.nowMs
   }
 
   private show(db: AppDatabase): void {
-    this.noteMerge()
+    this.noteWait()
     if (this.state.type !== 'opening') return
-    const view = new View(db, this.viewer.release)
+    const { context, viewer } = this
+    const owner = db.cluster.status().guest?.id
+    if (owner !== undefined && userOf(owner) !== viewer.user) {
+      context.tell(`  ${viewer.name} shows the copy of ${userOf(owner)}`)
+      this.strayEdits = []
+      void context.sleep(noticeMs).then(() => this.fail(new HarmonyError('UNAUTHORIZED', 'its user notices that')))
+    }
+    const view = new View(db, viewer.release, context.traits)
     this.state = { type: 'open', db, view }
     let isFrameDue = false
     view.subscribe(() => {

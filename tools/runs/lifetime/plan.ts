@@ -1,7 +1,7 @@
 /**
- * The plan of a lifetime run: a set-up, and timed events. Each seed switches on a few kinds of
- * events, so that rare pairs meet. An event draws its details from its own `seed`, so leaving one
- * out shifts no other.
+ * The plan of a lifetime run: a set-up, an app, and timed events. Each seed switches on a few kinds
+ * of events, so that rare pairs meet. An event draws its details from its own `seed`, so leaving
+ * one out shifts no other.
  */
 import { seededRandom } from '../../../src/base/random.ts'
 import { type Change, changes } from './releases.ts'
@@ -42,6 +42,7 @@ const kinds = {
   'narrow-line': shared,
   'silent-line': shared,
   'line-cut': shared,
+  tunnels: shared,
 
   'token-slow': hosted,
   'token-hangs': hosted,
@@ -83,8 +84,21 @@ const kinds = {
 export type EventKind = keyof typeof kinds
 export const eventKinds = Object.keys(kinds) as readonly EventKind[]
 
-/** A seed that has found a fault must keep its plan, so `paste` happens only if it is named. */
-export const defaultKinds = eventKinds.filter(kind => kind !== 'paste')
+/** The ways in which apps differ, each with the share of the seeds that draw it. */
+const traitShares = {
+  'generated ids': 0.55,
+  'short ids': 0.3,
+  'chosen ids': 0.45,
+  'defaults in lists': 0.4,
+  'local times': 0.4,
+  'a bad document': 0.3,
+  'write rules': 0.6,
+  'shared devices': 0.25,
+  'a slow login': 0.25,
+}
+
+export type Trait = keyof typeof traitShares
+const traits = Object.keys(traitShares) as readonly Trait[]
 
 export const deviceNames = ['ada', 'bob', 'cy'] as const
 
@@ -101,21 +115,24 @@ export interface LifeEvent {
 export interface LifetimePlan {
   readonly seed: number
   readonly setup: Setup
+  readonly traits?: readonly Trait[]
+  /** The users to whom a host gives no replica. */
+  readonly guests?: readonly string[]
   /** What the releases change, in their order. */
   readonly changes: readonly Change[]
   readonly schedule: readonly LifeEvent[]
 }
 
 export interface LifetimeShape {
-  /** Default: the seed draws one without a witness. */
+  /** Default: the seed draws one. */
   readonly setup?: Setup | undefined
-  /** Default: `defaultKinds`. */
+  /** Default: all. */
   readonly events?: readonly EventKind[] | undefined
   readonly durationMs?: number | undefined
 }
 
 /** Of all seeds. A run of a cell takes longest. */
-const shares = { alone: 2, link: 5, host: 8, cell: 1, witness: 0 }
+const shares = { alone: 2, link: 5, host: 11, cell: 1, witness: 2 }
 
 /** They happen to every app, and most faults need one of them. */
 const everyday: readonly EventKind[] = ['release', 'offline', 'reload']
@@ -124,10 +141,15 @@ export function drawLifetimePlan(seed: number, shape: LifetimeShape = {}): Lifet
   const random = seededRandom(`lifetime ${seed}`)
   const drawn = random.pick(setups.flatMap(one => Array<Setup>(shares[one]).fill(one)))
   const { setup = drawn, events, durationMs = setup === 'witness' ? 15_000 : 25_000 } = shape
-  const possible = (events ?? defaultKinds).filter(kind => kinds[kind].some(one => one === setup))
+  const possible = (events ?? eventKinds).filter(kind => kinds[kind].some(one => one === setup))
   const common = possible.filter(kind => everyday.includes(kind) && random.chance(0.6))
   const chosen = [...common, ...random.shuffle(possible).slice(0, random.between(2, 6))]
   if (setup === 'witness') chosen.push(...random.shuffle(possible.filter(kind => kinds[kind].length === 1)).slice(0, 2))
+  const app = traits.filter(trait => random.chance(traitShares[trait]))
+  if (app.includes('shared devices') && possible.includes('other-user')) chosen.push('other-user')
+  // The third device may bring data of its own, which only a member can merge.
+  const guests = hosted.some(one => one === setup) ? deviceNames.slice(0, 2).filter(() => random.chance(0.3)) : []
+  if (guests.length > 0 && possible.includes('tunnels') && random.chance(0.4)) chosen.push('tunnels')
   const schedule: LifeEvent[] = []
   let target = 0
   for (let atMs = 0; atMs < durationMs; atMs += random.between(1, random.pick([50, 500, 1500, 5000]))) {
@@ -136,7 +158,7 @@ export function drawLifetimePlan(seed: number, shape: LifetimeShape = {}): Lifet
     const forMs = random.between(100, random.pick([2000, 8000, 20_000]))
     schedule.push({ atMs, kind, target, forMs, seed: random.below(1_000_000) })
   }
-  return { seed, setup, changes: random.shuffle([...changes]), schedule }
+  return { seed, setup, traits: app, guests, changes: random.shuffle([...changes]), schedule }
 }
 
 const hourMs = 3_600_000
@@ -148,10 +170,14 @@ export function isLifetimePlan(value: unknown): value is LifetimePlan {
   const isEvent = (event: Partial<LifeEvent> | null): boolean =>
     eventKinds.some(kind => kind === event?.kind && kinds[kind].some(one => one === plan.setup)) &&
     isUpTo(hourMs, event?.atMs, event?.forMs, event?.target, event?.seed)
+  const areAmong = (known: readonly string[], list: unknown = []) =>
+    Array.isArray(list) && list.every(one => known.includes(one))
   const plan = (value ?? {}) as Partial<LifetimePlan>
   return (
     isUpTo(Number.MAX_SAFE_INTEGER, plan.seed) &&
     setups.some(one => one === plan.setup) &&
+    areAmong(traits, plan.traits) &&
+    areAmong(deviceNames, plan.guests) &&
     Array.isArray(plan.changes) &&
     plan.changes.every((change, at, all) => changes.includes(change) && all.indexOf(change) === at) &&
     Array.isArray(plan.schedule) &&

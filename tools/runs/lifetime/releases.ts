@@ -123,7 +123,7 @@ export function valuesOf(columns: readonly Column[], id: string, fields: Fields)
   return values
 }
 
-export function collectionsOf(release: Release): CollectionDefinitions {
+export function notesAndLabels(release: Release): CollectionDefinitions {
   const steps = release.filter(needsVersion)
   const isWider = release.includes('adds an index')
   const notes = {

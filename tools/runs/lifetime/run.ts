@@ -7,7 +7,7 @@ import { simulate } from '../../../platform/simulation/cluster.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { CellWorld } from '../hosts/cell.ts'
 import { HostMachine } from '../hosts/machine.ts'
-import { type AppDatabase, readRoom, sharedNotes, wholeNote } from './app.ts'
+import { type AppDatabase, readItems, readRoom, sharedNotes, wholeNote } from './app.ts'
 import { Context, said } from './context.ts'
 import { Device, type Place } from './device.ts'
 import { appEvents } from './events/app.ts'
@@ -16,6 +16,7 @@ import { deviceEvents } from './events/device.ts'
 import { hostEvents } from './events/host.ts'
 import { type Events, occupy } from './events/scene.ts'
 import { witnessEvents } from './events/witness.ts'
+import { badItem, hasItems } from './items.ts'
 import { callLedger, insistOnCommit } from './ledger.ts'
 import { via } from './open.ts'
 import { disagreements, isAtRisk, judge } from './oracle/judge.ts'
@@ -139,6 +140,7 @@ class Life {
     const { setup, seed, schedule } = context.plan
     const movesLater = seed % 7 < 3 && schedule.some(({ kind }) => kind === 'witness-move')
     const isWitnessed = witness !== undefined && !movesLater
+    if (context.traits.length > 0) context.tell(`the app has ${context.traits.join(', ')}`)
     await witness?.machine.start()
     await this.server?.setUp()
     for (const name of deviceNames.slice(0, setup === 'alone' ? 1 : seed % 5 === 0 ? 3 : 2)) {
@@ -148,6 +150,8 @@ class Life {
       await this.settle()
       if (devices.length > 1) continue
       for (const id of sharedNotes) page.type(edit => wholeNote('insert', [], edit, id))
+      if (hasItems(context.traits) && context.traits.includes('a bad document'))
+        await page.db!.collections.items.insert(badItem)
       await this.settle()
       if (context.hasPeers) this.link = await page.db!.cluster.share({ via, witness: isWitnessed })
       device.place = this.placeOf(name)
@@ -287,9 +291,13 @@ class Life {
   /** Returns what is still to be done. */
   private async recordEnd(): Promise<string[]> {
     const { context, server, devices, faults } = this
-    const read = (db: AppDatabase) => readRoom(db, context.newest)
-    const { values, shipped, unshipped } = await (server?.use(read) ?? context.within(60_000, read(devices[0]!.db!)))
-    context.history.end = { room: values, screens: this.pages.map(({ screen }) => screen!) }
+    const read = async (db: AppDatabase) => ({
+      ...(await readRoom(db, context.newest)),
+      ...(await readItems(db, context.traits)),
+    })
+    const { values, shipped, unshipped, items, stocked } = await (server?.use(read) ??
+      context.within(60_000, read(devices[0]!.db!)))
+    context.history.end = { room: values, items, stocked, screens: this.pages.map(({ screen }) => screen!) }
     // A job that was scheduled by a fast clock is not due yet.
     if ('wrong-clock' in faults || 'host-clock-jump' in faults) return []
     const { edits, losses, lostTimers } = context.history
@@ -314,12 +322,16 @@ class Life {
       ...this.devices.map(({ line }) => 4 * line.shape.roundTripMs + photoBytes / line.shape.bytesPerMs),
     )
     const undecided = context.history.edits.filter(({ outcome }) => outcome === undefined)
-    if (await context.until(() => stuck().length === 0, settleMs + undecided.length * slowestMs)) return true
+    // Each commit may carry such a photo, and a device can only send when it has them all.
+    const backlog = context.history.edits.filter(({ madeMs }) => madeMs >= context.largePhotosSinceMs)
+    const limitMs = Math.max(settleMs, backlog.length * slowestMs) + undecided.length * slowestMs
+    if (await context.until(() => stuck().length === 0, limitMs)) return true
     context.history.stuck.push(...stuck())
     return false
   }
 
-  private unfinished({ db, waiting: [draft], state }: Page): string | undefined {
+  private unfinished({ db, waiting: [draft], state, isOfAnotherUser }: Page): string | undefined {
+    if (isOfAnotherUser) return 'shows the copy of another user'
     if (state.type === 'open' && state.view.missing !== undefined) return 'shows nothing'
     if (db === undefined) return state.type === 'failed' ? `fails with ${said(state.error)}` : 'does not open'
     const { health, merge, witness } = db.cluster.status()

@@ -9,16 +9,15 @@ import type { BackupSettings } from '../../../src/host/backup/backup-host.ts'
 import type { HostCore } from '../../../src/host/host.ts'
 import { RoomGuests } from '../../../src/host/room-guests.ts'
 import { roomTimers } from '../../../src/host/room-timers.ts'
-import type { Rules } from '../../../src/sync/rules/rules.ts'
 import { SimulatedBucket } from '../hosts/bucket.ts'
 import { CellMachine } from '../hosts/cell.ts'
 import { HostMachine, hostKey, type MachineOptions } from '../hosts/machine.ts'
-import { type AppDatabase, jobs, mutators, readRoom } from './app.ts'
+import { type AppDatabase, readRoom } from './app.ts'
 import { type Context, said } from './context.ts'
 import type { Listener } from './line.ts'
-import { authenticate } from './login.ts'
 import { roomName } from './open.ts'
-import { collectionsOf, needsVersion, type Release } from './releases.ts'
+import { needsVersion, type Release } from './releases.ts'
+import { rulesOf } from './rules.ts'
 
 export const sleepAfterMs = 3000
 const toLatest = { restore: { atMs: Number.POSITIVE_INFINITY, isPartial: false } }
@@ -99,9 +98,8 @@ export class Server {
     await this.use(db => db.collections.notes.find())
     const machine = this.random.pick(this.machines)
     await this.restart(machine, 'close', async () => {
-      const present = this.optionsFor(machine, this.bucket)
-      const collections = collectionsOf(this.release.slice(0, last))
-      const options = { ...present, rules: { ...present.rules, version: this.rulesVersion + 1, collections } }
+      const rules = rulesOf(this.context, machine.process.name, this.release.slice(0, last), this.rulesVersion + 1)
+      const options = { ...this.optionsFor(machine, this.bucket), rules }
       const starting = machine instanceof CellMachine ? machine.open(options) : machine.start(options)
       const outcome = await this.context
         .within(
@@ -196,15 +194,7 @@ export class Server {
   }
 
   private optionsFor(machine: HostMachine, bucket: SimulatedBucket, more?: Partial<BackupSettings>): MachineOptions {
-    const rules: Rules = {
-      version: this.rulesVersion,
-      collections: collectionsOf(this.release),
-      calls: mutators,
-      jobs,
-      authenticate,
-      access: async ({ id }, read) => id.startsWith('token:') && !(await read.get(['removed', id])) && 'member',
-      members: { limits: { valueBytes: 2 ** 21, messageBytes: 2 ** 22 } },
-    }
+    const rules = rulesOf(this.context, machine.process.name, this.release, this.rulesVersion)
     const backup = bucket.settingsFor(machine.process, more)
     return { rules, backup, keys: this.keys, sleepAfterMs, services: host => [roomTimers(host, newAborter)] }
   }

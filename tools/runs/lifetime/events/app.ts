@@ -16,9 +16,12 @@ export async function type(scene: Scene): Promise<void> {
     const { release } = page.viewer
     // Large photos make a run slow, and matter only where they take long.
     const photoBytes = device.line.shape.bytesPerMs < 100 ? 600_000 : 20_000
+    if (photoBytes > 20_000) context.largePhotosSinceMs = Math.min(context.largePhotosSinceMs, context.nowMs)
     // A merge reports a conflict for anything else that two sides have written.
-    page.type((edit, ids) =>
-      device.isApart ? wholeNote('insert', release, edit) : drawEdit({ release, random, ids, photoBytes }, edit),
+    page.type((edit, { ids, items }) =>
+      device.isApart
+        ? wholeNote('insert', release, edit)
+        : drawEdit({ release, random, ids, items, traits: context.traits, photoBytes }, edit),
     )
     await context.sleep(random.pick([0, 5, 100]))
   }

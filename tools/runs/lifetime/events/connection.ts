@@ -1,5 +1,6 @@
 /** What happens to the line and to the login of a device. */
 import type { Login } from '../login.ts'
+import { type } from './app.ts'
 import { typeAndMerge } from './device.ts'
 import { type Events, occupy, type Scene, seconds } from './scene.ts'
 
@@ -40,6 +41,15 @@ export const connectionEvents = {
     context.tell(`the connections of ${device.name} are cut`)
     device.line.cut()
   },
+  /** The network comes and goes, and the user types on. */
+  async tunnels(scene) {
+    const { context, random } = scene
+    for (let left = random.between(1, 3); left > 0; left--) {
+      const typing = type({ ...scene, random: random.fork() })
+      await context.sleep(random.below(random.pick([60, 300, 1500])))
+      await Promise.all([typing, interrupt({ ...scene, forMs: random.below(scene.forMs + 1) }, 'offline')])
+    }
+  },
   'token-slow': scene => failLogin(scene, 'slow'),
   'token-hangs': scene => failLogin(scene, 'hangs'),
   'token-throws': scene => failLogin(scene, 'throws'),
@@ -50,7 +60,7 @@ export const connectionEvents = {
     device.line.cut()
   },
   async 'sign-out'(scene) {
-    if (!isAtHome(scene)) return
+    if (!isAtHome(scene) || scene.device.isGuest) return
     await occupy(scene, 'signs out', async () => {
       await scene.device.close()
       scene.device.moveTo({ type: 'apart' })
@@ -60,18 +70,22 @@ export const connectionEvents = {
   async 'other-user'(scene) {
     const { context, device, placeOf, forMs } = scene
     if (!isAtHome(scene)) return
-    const signIn = (user: string) =>
-      occupy(scene, `is signed in as ${user}`, async () => {
+    const signIn = async (user: string) => {
+      await occupy(scene, `is signed in as ${user}`, async () => {
         await device.close()
         device.moveTo(placeOf(user))
       })
+      if (!context.traits.includes('shared devices')) return
+      await context.until(() => device.db !== undefined, forMs)
+      await type(scene)
+    }
     await signIn('dee')
     await context.sleep(forMs)
     await signIn(device.name)
   },
   async removal({ context, device, server, forMs }) {
     const key = ['removed', `token:${device.name}`]
-    // The device may hear of its return much later.
+    context.removed.add(device.name)
     context.excuse(edit => (edit.device === device.name ? 'FORBIDDEN' : undefined))
     await server!.inTurn(`${device.name} is removed`, () => server!.use(db => db.put(key, true)))
     await context.sleep(forMs)

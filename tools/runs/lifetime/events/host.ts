@@ -71,6 +71,7 @@ export const hostEvents = {
     context.tell('the export replaces the data of the room')
     // An import is a series of ordinary commits, of which the first ones delete everything.
     const loss = context.lose(0)
+    context.wasImported = true
     for (const { name } of devices) context.notify(name)
     await server.use(db => db.import(file(), { replace: true }))
     loss.untilMs = context.nowMs

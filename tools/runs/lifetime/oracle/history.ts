@@ -6,6 +6,25 @@
 /** A missing register is absent. */
 export type Values = Readonly<Record<string, number | undefined>>
 
+/** A document that users know by its name, whatever its id is. */
+export interface Item {
+  readonly id: string
+  /** Begins with the number of the edit that has inserted it. */
+  readonly name: string
+  /** The number of its last edit. */
+  readonly mark: number
+  /** What the schema has computed from the input of that edit. */
+  readonly details: string
+}
+
+/** The item that an edit means. */
+export interface Aim {
+  readonly type: 'insert' | 'update' | 'delete'
+  readonly name: string
+  /** Undefined: the schema generates it. */
+  readonly id?: string
+}
+
 /** A draft, or a write that was sent at once. */
 export interface Edit {
   /** Grows with each edit of the run. */
@@ -13,9 +32,12 @@ export interface Edit {
   /** The call, for reports. */
   readonly text: string
   readonly device: string
+  /** Signed in on its page. */
+  readonly user: string | undefined
   /** The edits of one queue take effect in order. A restored device has a new one. */
   readonly queue: string
   readonly writes: Values
+  readonly aim: Aim | undefined
   /** The changes of the app that its page had. */
   readonly release: readonly string[]
   /** It was made outside of the room, and gets there by a merge. */
@@ -30,6 +52,9 @@ export interface Edit {
   readonly excuses: Set<string>
 }
 
+export const described = ({ number, device, text, outcome }: Edit): string =>
+  `edit ${number} of ${device} (${text}; ${outcome?.type ?? 'kept'})`
+
 export type Outcome = { readonly atMs: number } & (
   | { readonly type: 'committed' | 'withdrawn' }
   | { readonly type: 'refused'; readonly code: string; readonly reason: string; readonly hasArguments: boolean }
@@ -41,8 +66,11 @@ export type Outcome = { readonly atMs: number } & (
 export interface Viewer {
   readonly name: string
   readonly device: string
+  readonly user: string | undefined
+  readonly isGuest: boolean
   /**
-   * The data on the device that it reads. An eviction, a restore or another user gives new ones.
+   * The data on the device that it reads. An eviction, a restore or another user gives new ones. A
+   * guest has its own in each page.
    */
   readonly store: string
   readonly queue: string
@@ -58,6 +86,7 @@ export interface Screen {
   readonly atMs: number
   /** A text says why it shows nothing. */
   readonly shown: Values | string
+  readonly items: readonly Item[]
   /** Since then, neither a freeze nor a failing storage has held the page up. */
   readonly undisturbedMs: number
   /** Numbers of the drafts that are listed with `wouldBeRefused`. */
@@ -87,7 +116,20 @@ export interface LedgerCall {
   isRefused?: boolean
 }
 
+/** What the room has in the end, and what the pages that report `ok` show then. */
+export interface End {
+  readonly room: Values
+  readonly items: readonly Item[]
+  /** The names of the items that committed mutators have inserted. */
+  readonly stocked: readonly string[]
+  readonly screens: readonly Screen[]
+}
+
 export class History {
+  /** By the number of an edit, the user in whose name a host first ran it. */
+  readonly senders = new Map<number, string>()
+  /** Made in the copy of another user, by a page that never learned who was signed in. */
+  readonly anonymous = new Set<Edit>()
   readonly ledger: LedgerCall[] = []
   readonly edits: Edit[] = []
   readonly screens: Screen[] = []
@@ -106,8 +148,7 @@ export class History {
   readonly storageErrors: { readonly device: string; readonly atMs: number }[] = []
   /** Of peers in a room. They sync that an entry is committed up to a second after they show it. */
   readonly powerFailures: { readonly device: string; readonly atMs: number }[] = []
-  /** What the room has in the end, and what the pages that report `ok` show then. */
-  end: { readonly room: Values; readonly screens: readonly Screen[] } | undefined
+  end: End | undefined
   /** What was still stuck long after the last fault. */
   readonly stuck: string[] = []
   /** Restores from the bucket while the hosts reported nothing unsent. A text is an error. */

@@ -5,7 +5,18 @@
  * of its queue, and all that were made after it was known to be committed. A register is right if
  * it has the value of an edit that precedes none of the edits that its reader is *owed*.
  */
-import type { Edit, History, Loss, Screen, Values, Viewer } from './history.ts'
+import {
+  described,
+  type Edit,
+  type End,
+  type History,
+  type Item,
+  type Loss,
+  type Screen,
+  type Values,
+  type Viewer,
+} from './history.ts'
+import { ItemJudge, type Standing } from './items.ts'
 import { faultOfLedger, syncMs } from './ledger.ts'
 
 /** The time that a page may take to open, to show a draft, or to report what it shows. */
@@ -15,13 +26,17 @@ const never = Number.POSITIVE_INFINITY
 /** Each violation begins with the name of its promise. */
 export const judge = (history: History): string[] => [...new Judge(history).violations()]
 
-export const disagreements = ({ room, screens }: NonNullable<History['end']>): string[] =>
-  screens.flatMap(({ viewer, shown }) => {
-    const differs = typeof shown === 'string' ? shown : difference(shown, room)
+export const disagreements = ({ room, items, screens }: End): string[] =>
+  screens.flatMap(({ viewer, shown, items: listed }) => {
+    const differs =
+      typeof shown === 'string' ? shown : difference({ ...shown, ...marksOf(listed) }, { ...room, ...marksOf(items) })
     return differs === undefined ? [] : `Agreement: ${viewer.name} reports ok, but ${differs}`
   })
 
-class Judge {
+const marksOf = (items: readonly Item[]): Values =>
+  Object.fromEntries(items.map(({ id, name, mark }) => [`item ${name} as ${id}`, mark]))
+
+class Judge implements Standing {
   private readonly history: History
   private readonly writers = new Map<string, Edit[]>()
   /** The losses that may have undone an edit, or its refusal. */
@@ -56,7 +71,8 @@ class Judge {
     const disorder = faultOfLedger(this.history)
     if (disorder !== undefined) yield `Strict serializability: ${disorder}`
     for (const what of stuck) yield `Progress: ${what}`
-    for (const edit of edits) yield* this.faultsOfRefusal(edit)
+    for (const edit of edits) yield* [...this.faultsOfRefusal(edit), ...this.faultsOfSender(edit)]
+    for (const fault of new Set(new ItemJudge(this.history, this).faults())) yield `Intent: ${fault}`
     if (end !== undefined) yield* [...this.faultsOfEnd(end.room), ...disagreements(end)]
     for (const { room, restored } of restores) {
       const fault = typeof restored === 'string' ? `fails with ${restored}` : difference(restored, room)
@@ -113,6 +129,8 @@ class Judge {
     if (failures.some(one => this.learnedMs(edit, one.device) > one.atMs - syncMs && edit.madeMs <= one.atMs))
       return true
     const notices = this.history.notices.filter(one => one.device === viewer.device && one.atMs <= atMs + patienceMs)
+    // A guest's page knows no history from before its first screen.
+    if (viewer.isGuest) notices.push({ device: viewer.device, atMs: this.seen.get(viewer)!.firstMs })
     return this.risks
       .get(edit)!
       .some(loss => (loss.device === undefined ? notices.some(one => one.atMs >= loss.atMs) : mayWait))
@@ -161,8 +179,15 @@ class Judge {
     if (!outcome.hasArguments) yield `Intent: ${described(edit)} is listed without its arguments`
     // Its page ended before the draft was kept, so the base for a migration may be missing.
     if (edit.keptMs === undefined && outcome.code === 'VALIDATION') return
-    const isExcused = excuses.has('*') || excuses.has(outcome.code) || this.risks.get(edit)!.length > 0
+    const isExcused = excuses.has('*') || excuses.has(outcome.code) || this.mayBeLost(edit)
     if (!isExcused) yield `Intent: nothing explains ${described(edit)}: ${outcome.code}, ${outcome.reason}`
+  }
+
+  private *faultsOfSender(edit: Edit): Iterable<string> {
+    const { senders, anonymous } = this.history
+    const sender = senders.get(edit.number) ?? edit.user
+    if (edit.user !== undefined && sender !== edit.user && !anonymous.has(edit))
+      yield `Intent: ${edit.user} has made ${described(edit)}, but it was sent in the name of ${sender}`
   }
 
   private *faultsOfEnd(room: Values): Iterable<string> {
@@ -176,22 +201,26 @@ class Judge {
   }
 
   /** It has to take effect, and to last. */
-  private isSure(edit: Edit): boolean {
-    return isMeant(edit) && this.risks.get(edit)!.length === 0
+  isSure(edit: Edit): boolean {
+    return isMeant(edit) && !this.mayBeLost(edit)
   }
 
-  private mayStand(edit: Edit): boolean {
+  mayBeLost(edit: Edit): boolean {
+    return this.risks.get(edit)!.length > 0
+  }
+
+  mayStand(edit: Edit): boolean {
     const { outcome, excuses } = edit
-    if (this.risks.get(edit)!.length > 0) return true
+    if (this.mayBeLost(edit)) return true
     if (outcome?.type !== 'refused') return outcome?.type !== 'withdrawn'
     // A removed user cannot ask what became of a draft whose answer was lost.
     return outcome.code === 'COMMIT_UNKNOWN' || (outcome.code === 'FORBIDDEN' && excuses.has('FORBIDDEN'))
   }
 
-  private precedes(first: Edit, next: Edit): boolean {
+  precedes(first: Edit, next: Edit): boolean {
     if (first.queue === next.queue) return first.number < next.number
     // After a loss, an edit may take effect a second time.
-    return (this.committedMs.get(first) ?? never) < next.madeMs && this.risks.get(first)!.length === 0
+    return (this.committedMs.get(first) ?? never) < next.madeMs && !this.mayBeLost(first)
   }
 }
 
@@ -211,6 +240,3 @@ function difference(values: Values, room: Values): string | undefined {
   const register = Object.keys({ ...values, ...room }).find(name => values[name] !== room[name])
   return register && `has ${register} = ${values[register]}, and the room has ${room[register]}`
 }
-
-const described = ({ number, device, text, outcome }: Edit): string =>
-  `edit ${number} of ${device} (${text}; ${outcome?.type ?? 'kept'})`

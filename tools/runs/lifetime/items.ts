@@ -1,0 +1,97 @@
+/**
+ * The items of the simulated app: a list whose ids are generated, or chosen by users. A user knows
+ * an item by its name, which no edit changes, while the edit names the id that was on the screen.
+ */
+import type { StandardSchemaV1 } from '@standard-schema/spec'
+import type { Transaction } from '../../../src/api/types.ts'
+import { hexEncode } from '../../../src/base/hex.ts'
+import { randomBytes, type SeededRandom } from '../../../src/base/random.ts'
+import type { Item } from './oracle/history.ts'
+import type { Trait } from './plan.ts'
+import type { Fields } from './releases.ts'
+
+/** The app on one machine. */
+export interface Installation {
+  readonly traits: readonly Trait[]
+  readonly zoneHours: number
+  /** For the defaults of its schemas. */
+  readonly random: SeededRandom
+}
+
+export const hasItems = (traits: readonly Trait[]): boolean =>
+  traits.includes('generated ids') || traits.includes('chosen ids')
+
+export const openItems = { index: 'byList', eq: ['open'] } as const
+
+/** No query selects it, and no migration can convert it. */
+export const badItem = { id: 'bad', list: 'archive', name: '', mark: 0 } as const
+
+export function itemsCollection(installation: Installation, version: number) {
+  const migrate = (item: Fields): Fields => {
+    if (item.name === '') throw new Error('this item has no name')
+    return item
+  }
+  return {
+    schema: schemaOf(installation),
+    key: 'id',
+    indexes: { byList: ['list'] },
+    ...(installation.traits.includes('a bad document') && version > 1 && { version, migrate }),
+  }
+}
+
+function schemaOf({ traits, zoneHours, random }: Installation): StandardSchemaV1 {
+  const newId = (): string => {
+    const digits = hexEncode(randomBytes(random, 15))
+    return traits.includes('short ids')
+      ? digits.slice(0, 12)
+      : digits.replace(/(.{8})(.{4})(...)(...)/, '$1-$2-4$3-8$4-')
+  }
+  const validate = (input: unknown): StandardSchemaV1.Result<unknown> => {
+    const { id = newId(), list, name, mark, at, steps } = input as Fields
+    const moment = typeof at === 'string' ? new Date(Date.parse(`${at}Z`) - zoneHours * 3_600_000) : at
+    const isValid = {
+      id: typeof id === 'string',
+      list: typeof list === 'string',
+      name: typeof name === 'string',
+      mark: typeof mark === 'number',
+      at: at === undefined || (moment instanceof Date && !Number.isNaN(moment.getTime())),
+      steps: steps === undefined || (Array.isArray(steps) && steps.every(step => typeof step?.text === 'string')),
+    }
+    const issues = Object.entries(isValid).flatMap(([field, is]) => (is ? [] : { path: [field], message: 'invalid' }))
+    if (issues.length > 0) return { issues }
+    const filled = (steps as Fields[] | undefined)?.map(({ id = newId(), text }) => ({ id, text }))
+    return {
+      value: { id, list, name, mark, ...(at !== undefined && { at: moment }), ...(filled && { steps: filled }) },
+    }
+  }
+  return { '~standard': { version: 1, vendor: 'harmonydb', validate } }
+}
+
+/** What a form sends for an item. The schema completes it. */
+export const formOf = (traits: readonly Trait[], edit: number): Fields => ({
+  mark: edit,
+  ...(traits.includes('local times') && { at: new Date(edit * 60_000).toISOString().slice(0, 16) }),
+  ...(traits.includes('defaults in lists') && {
+    steps: [{ text: `${edit}` }, { text: 'done' }].slice(0, 1 + (edit % 2)),
+  }),
+})
+
+export const itemOf = ({ id, name, mark, at, steps }: Fields): Item => ({
+  id: `${id}`,
+  name: `${name}`,
+  mark: Number(mark),
+  details: JSON.stringify([at, (steps as Fields[] | undefined)?.map(step => [step.id, step.text])]),
+})
+
+export const lastStock = 'last.stock'
+
+/** Inserts one to four items. The call before it, of any user, decides which. */
+export async function stock(tx: Transaction, { edit }: { edit: number }): Promise<void> {
+  const { items } = tx.collections as { items: { insert(item: Fields): Promise<unknown> } }
+  const last = (await tx.get<number>(['register', lastStock])) ?? edit
+  tx.put(['register', lastStock], edit)
+  for (const part of [...['a', 'b', 'c'].filter((_, bit) => (last >> bit) & 1), 'd']) {
+    await items.insert({ list: 'open', name: `${edit}${part}`, mark: edit })
+    tx.put(['stocked', `${edit}${part}`], edit)
+  }
+}

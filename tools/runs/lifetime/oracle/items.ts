@@ -1,0 +1,113 @@
+/**
+ * Judges which document an edit has reached, and whether it has stored what the screen showed. An
+ * item has the name that its insert gave it, and the number of its last edit as a mark.
+ */
+import { described, type Edit, type End, type History, type Item } from './history.ts'
+
+/** What `judge.ts` knows of the edits. */
+export interface Standing {
+  isSure(edit: Edit): boolean
+  mayStand(edit: Edit): boolean
+  mayBeLost(edit: Edit): boolean
+  precedes(first: Edit, next: Edit): boolean
+}
+
+/** How long a screen may lag behind the data of its device. */
+const frameMs = 200
+
+export class ItemJudge {
+  private readonly history: History
+  private readonly standing: Standing
+
+  constructor(history: History, standing: Standing) {
+    this.history = history
+    this.standing = standing
+  }
+
+  *faults(): Iterable<string> {
+    const { screens, end } = this.history
+    const first = new Map<number, string>()
+    for (const { viewer, items } of [...screens, { viewer: undefined, items: end?.items ?? [] }]) {
+      for (const { name, mark, details } of items) {
+        const edit = this.editOf(mark)
+        // Only its author's device can show an edit that is not committed.
+        if (viewer?.device !== edit.device && edit.aim && edit.aim.name !== name && !this.mayMiss(edit))
+          yield `${described(edit)} has reached the item ${name}`
+        const shown = first.get(mark) ?? details
+        first.set(mark, shown)
+        if (details !== shown) yield `${described(edit)} was shown with ${shown}, and then with ${details}`
+      }
+    }
+    if (end !== undefined) yield* this.faultsOfEnd(end)
+  }
+
+  private *faultsOfEnd({ items, stocked }: End): Iterable<string> {
+    const { standing, history } = this
+    const inserts = history.edits.filter(edit => edit.aim?.type === 'insert' && standing.isSure(edit))
+    for (const name of new Set([...stocked, ...inserts.map(({ aim }) => aim!.name), ...items.map(one => one.name)])) {
+      const maker = this.makerOf(name)
+      if (this.mayBeLost(maker)) continue
+      const [item, twin] = items.filter(one => one.name === name)
+      const deletes = (edit: Edit): boolean =>
+        edit.aim?.type === 'delete' &&
+        standing.mayStand(edit) &&
+        (edit.aim.name === name || (edit.aim.id === maker.aim?.id && this.mayMiss(edit)))
+      if (twin !== undefined) yield `in the end the room has the item ${name} twice`
+      else if (item !== undefined) yield* this.faultsOfItem(item)
+      else if (!history.edits.some(deletes)) yield `in the end the room lacks the item ${name}, which no user deleted`
+    }
+  }
+
+  private *faultsOfItem({ id, name, mark }: Item): Iterable<string> {
+    const { standing, history } = this
+    const [maker, last] = [this.makerOf(name), this.editOf(mark)]
+    for (const edit of [maker, last]) if (!standing.mayStand(edit)) yield `the item ${name} has ${described(edit)}`
+    for (const edit of history.edits) {
+      const { aim, outcome } = edit
+      if (aim?.name !== name || edit === maker) continue
+      if (standing.isSure(edit) && (aim.type === 'delete' || last === maker || standing.precedes(last, edit)))
+        yield `in the end the item ${name} lacks ${described(edit)}`
+      const wasThere = aim.id === id && standing.isSure(maker) && !standing.mayBeLost(edit)
+      if (wasThere && outcome?.type === 'refused' && outcome.code === 'ABSENT')
+        yield `the item is there, so nothing explains ${described(edit)}: ${outcome.reason}`
+    }
+  }
+
+  /** A merge leaves out an item whose chosen id the room has. */
+  private mayBeLost(maker: Edit): boolean {
+    return this.standing.mayBeLost(maker) || (maker.isApart && maker.aim?.id !== undefined)
+  }
+
+  private mayMiss(edit: Edit): boolean {
+    return this.makerOf(edit.aim!.name).aim?.id !== undefined && (this.isReused(edit) || this.isLate(edit))
+  }
+
+  /** Its device knew already that the id is another item's, and the screen was about to follow. */
+  private isLate({ aim, device, madeMs }: Edit): boolean {
+    const { outcome } = this.makerOf(aim!.name)
+    if (outcome !== undefined && outcome.type !== 'committed' && outcome.atMs <= madeMs) return true
+    const next = this.history.screens.filter(({ atMs }) => atMs >= madeMs && atMs <= madeMs + frameMs)
+    return next.some(
+      ({ viewer, items }) =>
+        viewer.device === device && items.some(one => one.id === aim!.id && one.name !== aim!.name),
+    )
+  }
+
+  /** The item with this chosen id was in the room, and has left it. So the id is free again. */
+  private isReused(edit: Edit): boolean {
+    const { standing, history } = this
+    const maker = this.makerOf(edit.aim!.name)
+    const { id } = edit.aim!
+    if (!standing.mayStand(maker)) return false
+    const frees = (other: Edit) => other !== edit && other.aim?.type === 'delete' && other.aim.id === id
+    return this.mayBeLost(maker) || history.edits.some(other => frees(other) && standing.mayStand(other))
+  }
+
+  private makerOf(name: string): Edit {
+    return this.editOf(Number.parseInt(name, 10))
+  }
+
+  private editOf(number: number): Edit {
+    return this.history.edits[number - 1]!
+  }
+}

@@ -1,0 +1,52 @@
+/** The rules of the simulated app. They record in whose name each edit first reaches a host. */
+import type { Transaction, Who } from '../../../src/api/types.ts'
+import type { Rules, WriteRule } from '../../../src/sync/rules/rules.ts'
+import { collectionsOf, jobs, mutators } from './app.ts'
+import type { Context } from './context.ts'
+import { openItems } from './items.ts'
+import { authenticate, userOf } from './login.ts'
+import { columnsOf, type Fields, type Release, valuesOf } from './releases.ts'
+
+const forPhotos = { valueBytes: 2 ** 21, messageBytes: 2 ** 22, bytesPerDay: 2 ** 30 }
+
+export function rulesOf(context: Context, machine: string, release: Release, version: number): Rules {
+  const { history, plan, traits } = context
+  const { guests = [] } = plan
+  const collections = collectionsOf(release, context.installationOn(machine))
+  const record = ({ id }: Who, edits: readonly unknown[]): true => {
+    for (const edit of edits.map(Number)) if (!history.senders.has(edit)) history.senders.set(edit, userOf(id))
+    return true
+  }
+  const editsIn = (collection: string, document: Fields = {}): unknown[] =>
+    collection === 'notes'
+      ? Object.entries(valuesOf(columnsOf(release), `${document.id}`, document)).flatMap(([register, edit]) =>
+          register.endsWith('.public') ? [] : edit,
+        )
+      : [document.mark ?? document.label]
+  const ruleFor = (collection: string): WriteRule => ({
+    collection,
+    allow: (who, { value }) => record(who, editsIn(collection, value as Fields | undefined)),
+  })
+  const callOf = (name: string) => (tx: Transaction, args: { edit?: number; order?: string }) => {
+    record(tx.who!, [args.edit ?? args.order?.match(/\d+/)?.[0]])
+    return mutators[name as keyof typeof mutators](tx, args as never)
+  }
+  const readable = mapNames(collections, name => name !== 'items' || { [openItems.index]: openItems.eq })
+  return {
+    version,
+    collections,
+    calls: mapNames(mutators, callOf),
+    jobs,
+    authenticate,
+    access: async ({ id }, read) =>
+      id.startsWith('token:') &&
+      !(await read.get(['removed', id])) &&
+      (guests.includes(userOf(id)) ? 'guest' : 'member'),
+    members: { limits: forPhotos },
+    ...((guests.length > 0 || traits.includes('write rules')) && { write: mapNames(collections, ruleFor) }),
+    ...(guests.length > 0 && { read: () => [['register'], readable], guests: { limits: forPhotos } }),
+  }
+}
+
+const mapNames = <T>(record: object, map: (name: string) => T): Record<string, T> =>
+  Object.fromEntries(Object.keys(record).map(name => [name, map(name)]))
