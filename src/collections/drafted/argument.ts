@@ -23,7 +23,7 @@ import type { Definition } from '../schema/definitions.ts'
 import { invalidDocument, issueOf, resultAtOnce } from '../schema/validation.ts'
 import { insertOf } from '../write/edits.ts'
 import { outputOf } from './output.ts'
-import type { RecentDocuments } from './recent-documents.ts'
+import { documentName, type RecentDocuments } from './recent-documents.ts'
 
 /** Only `Draft.args` needs the input, so a draft must not grow too large by it. */
 const inputBytesMax = 4096
@@ -37,7 +37,7 @@ export function draftedArgument(
 ): DraftedArgument {
   const { name, key, version } = definition
   const seen = (id: unknown): Fields | undefined => {
-    const bytes = recent.recall(name, id)
+    const bytes = recent.sample(documentName(name, id))
     return bytes && storedFields({ bytes, valueFrom: 0, valueTo: bytes.length }, name)
   }
   const namesOf = (kind: 'put' | 'update', id: unknown, fields: Fields): DeclaredNames => {

@@ -13,6 +13,7 @@ export class RecentDocuments {
   private newer: Map<string, Uint8Array> | undefined
   private older: Map<string, Uint8Array> | undefined
   private bytes = 0
+  private readonly forgotten = new WeakSet<Uint8Array>()
 
   /** Until then nothing is kept, so that a database without drafts pays nothing. */
   start(): void {
@@ -29,6 +30,7 @@ export class RecentDocuments {
     const [name, document] = [documentName(collection, id), encode()]
     this.bytes += document.length - (this.newer.get(name)?.length ?? -entryBytes)
     this.newer.set(name, document)
+    this.forgotten.delete(document)
     if (this.bytes < bytesMax) return
     this.older = this.newer
     this.newer = new Map()
@@ -37,12 +39,17 @@ export class RecentDocuments {
 
   /** @param name As `documentName`. */
   forget(name: string): void {
-    this.newer?.delete(name)
-    this.older?.delete(name)
+    const document = this.sample(name)
+    if (document !== undefined) this.forgotten.add(document)
   }
 
   recall(collection: string, id: unknown): Uint8Array | undefined {
-    const name = documentName(collection, id)
+    const document = this.sample(documentName(collection, id))
+    return document === undefined || this.forgotten.has(document) ? undefined : document
+  }
+
+  /** Also a forgotten document: it is no base, but it completes a change for the schema. */
+  sample(name: string): Uint8Array | undefined {
     return this.newer?.get(name) ?? this.older?.get(name)
   }
 }
