@@ -27,6 +27,8 @@ export interface LivePage extends Screen {
 /** What the screen of drafts asks of the page. */
 export interface FramedPage {
   readSoon(queries: readonly LiveQuery[]): void
+  /** All results lose their values, and begin again. */
+  restart(): void
   /** A query that reads like the result's own, but takes in no commits, and shows nothing. */
   copyOf(result: LiveResult): LiveQuery
 }

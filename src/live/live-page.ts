@@ -99,6 +99,17 @@ class Page implements LivePage, FramedPage {
     this.readSoon([query])
   }
 
+  restart(): void {
+    const results = [...this.queries.keys()]
+    for (const result of results) {
+      this.endQuery(this.queries.get(result)!)
+      this.queries.delete(result)
+      result.reset()
+      this.use(result)
+    }
+    this.tell(results)
+  }
+
   copyOf(result: LiveResult): LiveQuery {
     const query = this.queryOf(result)
     query.end()

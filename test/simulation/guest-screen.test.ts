@@ -3,7 +3,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { z } from 'zod'
 import { createMemoryDirectory } from '../../platform/memory/directory.ts'
 import { type SimulatedPeer, simulate } from '../../platform/simulation/cluster.ts'
-import type { Database, Live, Transaction } from '../../src/api/types.ts'
+import type { Database, Live, LiveState, Transaction } from '../../src/api/types.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import { collection } from '../../src/collections/define.ts'
 import { openDrafts } from '../../src/drafts/open-drafts.ts'
@@ -40,6 +40,11 @@ const upTo = (count: number) => Array.from({ length: count }, (_, i) => i)
 const ids = (live: Live<readonly { id: unknown }[]>) => live.current?.map(({ id }) => id)
 const of = (project: string) => ({ index: 'byProject', eq: [project] }) as const
 
+async function readOneByOne(state: LiveState<typeof collections>): Promise<boolean> {
+  for (const id of upTo(60)) await state.collections.tasks.get(id)
+  return true
+}
+
 /** @param rights `own`: the guest reads only its projects, and their tasks. */
 async function board({ rights = 'all', count = 8, seed = 0, hasDrafts = true } = {}) {
   const cluster = simulate(`screen ${seed}`)
@@ -49,7 +54,9 @@ async function board({ rights = 'all', count = 8, seed = 0, hasDrafts = true } =
     version: 1,
     collections,
     calls: mutators,
-    async read(_, state) {
+    authenticate: async sub => ({ sub, expiresMs: 1e15, claims: {} }),
+    async read(who, state) {
+      if (who.id !== 'token:ada') return { projects: true }
       if (rights === 'all') return { projects: true, tasks: true }
       const own = await state.collections.projects.find({ index: 'byOwner', eq: ['ada'] })
       return [{ projects: { byOwner: ['ada'] } }, ...own.map(({ id }) => ({ tasks: { byProject: [id] } }))]
@@ -63,7 +70,8 @@ async function board({ rights = 'all', count = 8, seed = 0, hasDrafts = true } =
   const room = (host.db as unknown as App).collections
   await cluster.run(room.projects.putMany([{ id: 'home' }, { id: 'work', owner: 'bob' }]))
   await cluster.run(room.tasks.putMany(upTo(count).map(id => ({ id, project: 'home' }))))
-  const db = (await cluster.run(world.guest(collections))).db as unknown as App
+  const login = { user: 'ada' }
+  const db = (await cluster.run(world.guest(collections, () => login.user))).db as unknown as App
   const { core } = db as unknown as { readonly core: GuestCore }
   const random = seededRandom(seed)
   const outbox = await cluster.run(openFileOutbox(createMemoryDirectory(), random))
@@ -73,14 +81,14 @@ async function board({ rights = 'all', count = 8, seed = 0, hasDrafts = true } =
   const pass = (ms: number) => advance(cluster, ms)
   return {
     ...db.collections,
-    ...{ cluster, world, room, db, errors, pass, random },
+    ...{ cluster, world, room, db, errors, pass, random, login },
     shown<T>(live: Live<T>): Live<T> {
       live.subscribe(() => void (live.error && errors.push(live.error)))
       return live
     },
-    async goOffline() {
+    async goOffline(ms = 200) {
       world.leave(host)
-      await pass(200)
+      await pass(ms)
     },
     async goOnline() {
       await cluster.run(world.serve(host, rules))
@@ -232,12 +240,7 @@ it('SCREEN6 drafts and new results do not wait for a result that loads slowly', 
   const { db, tasks, shown, pass } = await board()
   const task = shown(tasks.liveOne(0))
   await pass(1000)
-  const slow = shown(
-    db.live(['slow'], async state => {
-      for (const id of upTo(60)) await state.collections.tasks.get(id)
-      return true
-    }),
-  )
+  const slow = shown(db.live(['slow'], readOneByOne))
   await pass(500)
   const other = shown(tasks.liveOne(99))
   db.mutate.raise(0)
@@ -289,3 +292,36 @@ describe.each([true, false])('results that start together (drafts: %s)', hasDraf
     expect(all.map(live => live.error ?? ids(live))).toMatchObject([[0], { code: 'FORBIDDEN' }, [0]])
   })
 })
+
+it('SCREEN6 a long load lets commits pass, and the results that need them', async () => {
+  const { cluster, db, tasks, room, shown, pass } = await board()
+  const task = shown(tasks.liveOne(0))
+  await pass(1000)
+  const slow = shown(db.live(['slow'], readOneByOne))
+  await pass(300)
+  await cluster.run(room.tasks.update(0, { n: 5 }))
+  await pass(300)
+  const other = shown(tasks.liveOne(99))
+  await pass(1000)
+  expect([task.current?.n, other.current, slow.current]).toEqual([5, null, undefined])
+  await pass(10_000)
+  expect(slow.current).toBe(true)
+})
+
+it.each([1, 2, 3, 4, 5, 6])(
+  'SCREEN5 the next user keeps no rows of the last, if message %i is its last',
+  async last => {
+    const { world, db, tasks, login, shown, pass, goOffline } = await board({ rights: 'own' })
+    const list = shown(tasks.live(of('home')))
+    await pass(1000)
+    expect(list.current).toHaveLength(8)
+    login.user = 'bob'
+    world.cut()
+    let messages = 0
+    world.onDelivered = () => {
+      if (db.cluster.status().guest?.id === 'token:bob' && ++messages === last) void goOffline(0)
+    }
+    await pass(5000)
+    expect([db.cluster.status().health, list.current]).toEqual(['no-quorum', undefined])
+  },
+)

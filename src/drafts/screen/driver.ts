@@ -96,6 +96,7 @@ export class Driver {
         snapshot,
         known,
         watermark: state.watermark.from!,
+        onRound: () => this.dispatch({ type: 'round', ticket }),
         onRows: rows => this.dispatch({ type: 'rows', ticket, rows }),
         whileDrafts() {
           const drafts = [...state.drafts.keys()]
@@ -266,11 +267,10 @@ export class Driver {
     return { type: 'ran', frame, changes, tookMs }
   }
 
-  private async load({ ticket, drafts, scope }: EffectOf<'load'>): Promise<Answer<PreviewFrame>> {
-    const { pin } = this.state
+  private async load({ ticket, drafts, scope, seen }: EffectOf<'load'>): Promise<Answer<PreviewFrame>> {
     for (const draft of drafts) this.loads.set(draft, ticket)
     const view = this.loadDrafts(headOf(this.state), this.loader!, drafts)
-    await (this.page.results?.load(scope, 'seen' in pin ? pin.seen : 0, view) ?? view)
+    await (this.page.results?.load(scope, seen, view) ?? view)
     for (const draft of drafts) this.loads.set(draft, 'done')
     return { type: 'loaded' }
   }

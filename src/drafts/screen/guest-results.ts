@@ -54,8 +54,8 @@ export class GuestResults {
     let want: Want | undefined
     for (const { outcome, load } of this.lacking.values()) {
       if (load === 'done' || load === 'denied') continue
-      const seen = Math.min(want?.seen ?? Infinity, load === 'running' ? Infinity : load)
-      want = { seen, isShown: want?.isShown === true || outcome !== 'unread' }
+      const seen = load === 'running' ? want?.seen : Math.min(want?.seen ?? load, load)
+      want = { seen, isShown: want?.isShown === true || outcome === 'partial' }
     }
     return want
   }

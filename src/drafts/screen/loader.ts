@@ -16,6 +16,8 @@ export interface LoaderOptions {
   readonly known: KnownRows
   /** The key of the outbox's watermark. */
   readonly watermark: Uint8Array
+  /** Called before a fetch while none is in flight. It may end this loader. */
+  readonly onRound: () => void
   readonly onRows: (rows: Loaded) => void
   /** Returns the test whether one of the present drafts is still on the screen. */
   readonly whileDrafts: () => () => boolean
@@ -66,7 +68,7 @@ export class Loader {
     this.options.onRows(rows)
   }
 
-  /** Afterwards no draft asks for these rows again. @throws SNAPSHOT_TOO_OLD */
+  /** Afterwards no draft asks for these rows again. @throws SNAPSHOT_TOO_OLD, TIMEOUT */
   async forDrafts(lacks: readonly Lack[]): Promise<void> {
     const { layout } = this.options.known
     // The host denies all keys of a collection, or none.
@@ -94,7 +96,9 @@ export class Loader {
       const denials = keys.filter(key => !isSure(key)).map(key => [keyText(key), {}] as const)
       return { ranges: keys.filter(isSure).map(rangeOfKey), rows, denials }
     } catch (error) {
-      if (isHarmonyError(error, 'SNAPSHOT_TOO_OLD')) throw error
+      // A scan also times out for as long as its index is built, which results must not wait for.
+      if (isHarmonyError(error, 'SNAPSHOT_TOO_OLD') || (keys.length > 0 && isHarmonyError(error, 'TIMEOUT')))
+        throw error
       return this.denied(lacks, isHarmonyError(error, 'FORBIDDEN') ? error : undefined)
     }
   }
@@ -106,6 +110,7 @@ export class Loader {
 
   private ask(lack: Lack): Promise<Loaded> {
     return new Promise((resolve, reject) => {
+      if (this.aborts?.size === 0) this.options.onRound()
       this.assertHeld()
       this.aborts!.add(reject)
       void this.read(lack)

@@ -6,7 +6,7 @@
  * A peer or member has all rows, and reads them from a pinned snapshot. A guest has the rows that
  * its results and drafts have read (`known-rows.ts`). It pins a snapshot of its host only to load
  * more. For both, the outbox's watermark is a row of the base, and the feed changes it in the same
- * commit as a draft's own rows.
+ * commit as a draft's own rows. A run (`preview.ts`) reads that row, and skips the drafts up to it.
  *
  * SCREEN1  A frame is the base, plus the applied drafts above its watermark, in order.
  * SCREEN2  Rows, version and watermark advance together, and never while they are read. The known
@@ -15,7 +15,8 @@
  * SCREEN4  A known range stays watched until it is evicted. Ranges in use are never evicted.
  * SCREEN5  A lost connection changes no data. After a gap in the feed, or other rights, the old
  *          base stays until its replacement is whole. Another user or history clears it.
- * SCREEN6  A guest's drafts and results never wait for a load that another one needs.
+ * SCREEN6  A guest's drafts never wait for a load. Results load side by side, and a long load
+ *          yields to newer commits.
  *
  * So a draft shows exactly once, wherever the line drops after its commit:
  *
@@ -82,17 +83,22 @@ export interface Pinned {
 
 /** Results or drafts of a guest lack rows. */
 export interface Want {
-  /** The app had seen this version by then, so an older snapshot will not do. */
-  readonly seen: number
-  /** A result is on the screen without them. */
+  /** No snapshot older than this will do. Undefined: they are all being loaded. */
+  readonly seen: number | undefined
+  /** A result on the screen takes them for absent. */
   readonly isShown: boolean
 }
 
-/** `behind`: the feed has not brought the base up to the snapshot. `reached`: it has. */
-type Pin =
-  | { readonly type: 'none' }
-  | { readonly type: 'asked' | 'backoff'; readonly ticket: number }
-  | (Pinned & { type: 'behind' | 'reached'; readonly ticket: number; loads: number })
+interface HeldPin extends Pinned {
+  /** `behind`: the feed has not brought the base up to the snapshot. `reached`: it has. */
+  type: 'behind' | 'reached'
+  readonly ticket: number
+  /** The loads in flight, and their round trips so far. */
+  loads: number
+  rounds: number
+}
+
+type Pin = { readonly type: 'none' } | { readonly type: 'asked' | 'backoff'; readonly ticket: number } | HeldPin
 
 type Feed =
   | { readonly type: 'closed' }
@@ -147,6 +153,8 @@ export interface State<D, F> {
   /** The same with the reads of the drafts. */
   inUse: RangeSet
   want: Want | undefined
+  /** After so many round trips, a load yields. */
+  roundsMax: number
   /** The page's writes, by its own numbers: the last one, and the last that was resolved. */
   readonly writes: { last: number; version: number; resolved: number }
   pin: Pin
@@ -171,6 +179,8 @@ export type Answer<F> =
   | { readonly type: 'watching' }
   | { readonly type: 'commits'; readonly commits: readonly CoreBatch[] }
   | { readonly type: 'rows'; readonly rows: Loaded }
+  /** A fetch is about to begin, and none is in flight. */
+  | { readonly type: 'round' }
   | { readonly type: 'loaded' }
   /** `changes` lead from the writes of the former frame to those of this one. */
   | { readonly type: 'ran'; readonly frame: F; readonly changes: readonly CoreOp[]; readonly tookMs: number }
@@ -186,7 +196,13 @@ export type Effect<D> =
   /** It takes the place of the former watch. */
   | { readonly type: 'watch'; readonly ticket: number; readonly ranges: RangeSet; readonly since: number }
   | { readonly type: 'flush' | 'unwatch' }
-  | { readonly type: 'load'; readonly ticket: number; readonly drafts: readonly D[]; readonly scope: LoadScope }
+  | {
+      readonly type: 'load'
+      readonly ticket: number
+      readonly drafts: readonly D[]
+      readonly scope: LoadScope
+      readonly seen: number
+    }
   | { readonly type: 'run'; readonly ticket: number; readonly drafts: readonly D[] }
   | { readonly type: 'timer'; readonly ticket: number; readonly ms: number }
   | { readonly type: 'publish'; readonly commits: readonly CoreBatch[] }
@@ -202,6 +218,7 @@ export type Effect<D> =
 const quickMs = 20
 /** The pause between two runs of those, in relation to the time that one takes. */
 const restFactor = 3
+const roundsAtFirst = 8
 const backoffMs = 200
 const undecided = Number.POSITIVE_INFINITY
 
@@ -220,6 +237,7 @@ export function initial<D, F>(origin: Origin, watermark: ByteRange, noRows: () =
     ranges: undefined,
     inUse: new RangeSet([watermark]),
     want: undefined,
+    roundsMax: roundsAtFirst,
     writes: { last: 0, version: 0, resolved: 0 },
     pin: { type: 'none' },
     feed: { type: 'closed' },
@@ -282,16 +300,19 @@ class Turn<D extends Serial, F extends Frame<D>> {
   }
 
   settle(): void {
+    // A page that asks goes first, so that neither commits nor drafts can starve it.
     this.grant()
     this.advance()
     this.load()
     this.replace()
+    // A peer's page has waited for the base to reach the snapshot.
     this.grant()
     if (this.isPinSpent) {
       this.dropPin()
+      // Newer commits have waited for that.
       this.advance()
     }
-    if (this.hasRows && this.isRunDue) this.present([])
+    if (this.isLoadedGuest && this.isRunDue) this.present([])
     this.evict()
     this.watch()
     this.pin()
@@ -320,7 +341,7 @@ class Turn<D extends Serial, F extends Frame<D>> {
     switch (answer.type) {
       case 'pinned':
         if (pin === undefined) this.effects.push({ type: 'release', snapshot: answer.pinned.snapshot })
-        else state.pin = { ...answer.pinned, type: 'behind', ticket, loads: 0 }
+        else state.pin = { ...answer.pinned, type: 'behind', ticket, loads: 0, rounds: 0 }
         return
       case 'watching':
         if (feed !== undefined) feed.type = 'idle'
@@ -339,9 +360,12 @@ class Turn<D extends Serial, F extends Frame<D>> {
         headOf(state).known!.add(answer.rows)
         if (state.frame?.value.isBlocked || state.run.type === 'running') this.rerun('soon')
         return
+      case 'round':
+        if (pin?.type === 'reached' && ++pin.rounds > state.roundsMax && pin.loads > 0) this.yieldPin()
+        return
       case 'loaded':
         if (pin?.type !== 'reached') return
-        pin.loads--
+        if (--pin.loads === 0) state.roundsMax = roundsAtFirst
         if (state.replacement !== undefined) state.replacement.stage = 'whole'
         return
       case 'ran':
@@ -353,7 +377,7 @@ class Turn<D extends Serial, F extends Frame<D>> {
         return
       case 'failed':
         if (feed !== undefined) this.onFeedFailed(answer.error)
-        else if (pin !== undefined && this.hasRows && isTransient(answer.error)) this.backOff()
+        else if (pin !== undefined && this.isLoadedGuest && isTransient(answer.error)) this.backOff()
         else if (pin !== undefined || run !== undefined) this.fail(answer.error, 'read')
         return
       default:
@@ -370,8 +394,17 @@ class Turn<D extends Serial, F extends Frame<D>> {
     this.noteUse()
   }
 
+  /** The load begins again with the rows that it has fetched, and gets twice as long next time. */
+  private yieldPin(): void {
+    const { state } = this
+    const isAwaited = state.want?.seen !== undefined || (state.feed.type !== 'closed' && state.feed.queue.length > 0)
+    if (!isAwaited || state.replacement !== undefined) return
+    state.roundsMax *= 2
+    this.dropPin()
+  }
+
   private onFeedFailed(error: unknown): void {
-    if (!this.hasRows) return this.fail(error, 'feed')
+    if (!this.isLoadedGuest) return this.fail(error, 'feed')
     // If the guest is no longer admitted, the snapshot for the replacement fails, too.
     if (isHarmonyError(error) && error.retryable) this.closeFeed()
     else this.onGap()
@@ -381,7 +414,7 @@ class Turn<D extends Serial, F extends Frame<D>> {
   /** No commits lead from the base to the present. */
   private onGap(): void {
     const { state } = this
-    if (!this.hasRows) return this.clear()
+    if (!this.isLoadedGuest) return this.clear()
     this.dropPin()
     this.closeFeed()
     state.replacement = { base: emptyBase(state), stage: 'wanted' }
@@ -396,17 +429,23 @@ class Turn<D extends Serial, F extends Frame<D>> {
     if (!this.isStill || pin.type === 'asked' || pin.type === 'reached') return
     const queue = feed.type !== 'closed' && this.isWatched ? feed.queue : []
     if (queue.some(({ resync }) => resync)) return this.onGap()
-    if (pin.type !== 'behind') {
-      if (queue.length === 0) return
-      // Commits are shown together with what the drafts make of them, for which a peer needs a pin.
-      if (head === state.base && this.concernDrafts(queue)) this.rerun('soon')
-      if (state.rerun !== 'no' && state.page.type !== 'absent' && (head.known === undefined || !this.isRunDue)) return
-      return this.move(queue, queue.at(-1)!.version)
-    }
+    if (pin.type === 'behind') return this.advanceTo(pin, queue)
+    if (queue.length === 0) return
+    if (head === state.base && this.concernDrafts(queue)) this.rerun('soon')
+    // Commits are shown together with what the drafts make of them, for which a peer needs a pin.
+    const needsRun = state.rerun !== 'no' && state.page.type !== 'absent'
+    if (!needsRun || (this.isLoadedGuest && this.isRunDue)) this.move(queue, queue.at(-1)!.version)
+  }
+
+  private advanceTo(pin: HeldPin, queue: readonly CoreBatch[]): void {
+    const { feed, ranges } = this.state
+    const head = headOf(this.state)
     const { version, ops } = pin
-    if (head.version === undefined || (head.known === undefined && state.ranges === undefined)) this.rerun('now')
+    const hasCommits = feed.type !== 'closed' && this.isWatched && feed.through >= version
+    // A base of which nothing was read can take any version.
+    if (head.version === undefined || (head.known === undefined && ranges === undefined)) this.rerun('now')
     else if (version < head.version) return this.onGap()
-    else if (version > head.version && (feed.type === 'closed' || !this.isWatched || feed.through < version)) return
+    else if (version > head.version && !hasCommits) return
     pin.type = 'reached'
     const commits = queue.filter(commit => commit.version <= version)
     this.move(ops.length === 0 ? commits : [...commits, { version, resync: false, ops }], version)
@@ -416,8 +455,9 @@ class Turn<D extends Serial, F extends Frame<D>> {
     const { state } = this
     const { base, feed, frame } = state
     if (feed.type !== 'closed') feed.queue = feed.queue.filter(commit => commit.version > version)
-    // Such a result would lose a committed draft, because the feed lacks the rows that it wrote.
-    if (state.want?.isShown && state.drafts.size > 0 && this.hasRows && version !== base.version)
+    // A result may show drafts in a range that is not watched yet. It would lose them with their
+    // commits, so the screen stays where it is until that range is loaded.
+    if (state.want?.isShown && state.drafts.size > 0 && this.isLoadedGuest && version !== base.version)
       state.replacement ??= { base: { ...base, known: base.known!.copy() }, stage: 'wanted' }
     const head = headOf(state)
     head.version = version
@@ -465,18 +505,19 @@ class Turn<D extends Serial, F extends Frame<D>> {
     const { state } = this
     const { pin, want, replacement, base } = state
     if (pin.type !== 'reached' || base.known === undefined) return
-    if (replacement === undefined ? want === undefined || want.seen > pin.seen : replacement.stage !== 'wanted') return
+    if (replacement === undefined ? want?.seen === undefined || want.seen > pin.seen : replacement.stage !== 'wanted')
+      return
     if (replacement !== undefined) replacement.stage = 'loading'
     const scope = replacement === undefined ? 'lacking' : replacement.base.rights === base.rights ? 'recent' : 'in use'
-    // It needs no second load, but still keeps the base from moving if this one fails.
-    state.want = want && { ...want, seen: Number.POSITIVE_INFINITY }
+    state.want = want && { ...want, seen: undefined }
     pin.loads++
-    this.effects.push({ type: 'load', ticket: pin.ticket, drafts: this.draftsAbove(headOf(state)), scope })
+    const { ticket, seen } = pin
+    this.effects.push({ type: 'load', ticket, seen, scope, drafts: this.draftsAbove(headOf(state)) })
   }
 
   private pin(): void {
     const { state } = this
-    const isWanted = this.hasRows
+    const isWanted = this.isLoadedGuest
       ? state.want !== undefined || state.replacement?.stage === 'wanted'
       : state.page.type === 'asking' || this.isRunDue
     if (state.pin.type !== 'none' || !isWanted) return
@@ -522,7 +563,7 @@ class Turn<D extends Serial, F extends Frame<D>> {
 
   private resolve(): void {
     const { writes, feed, run, rerun, replacement, origin } = this.state
-    if (run.type === 'running' || rerun !== 'no') return
+    if (writes.resolved === writes.last || run.type === 'running' || rerun !== 'no') return
     const isCutOff = origin.guest !== undefined && origin.guest.connection === undefined
     const isFed = feed.type === 'pulling' && feed.queue.length === 0 && replacement === undefined && this.isWatched
     const write = isCutOff ? writes.last : isFed ? feed.write : 0
@@ -532,7 +573,7 @@ class Turn<D extends Serial, F extends Frame<D>> {
   }
 
   /** A guest that can go on without its host. */
-  private get hasRows(): boolean {
+  private get isLoadedGuest(): boolean {
     return this.state.base.known !== undefined && this.state.base.version !== undefined
   }
 
@@ -552,7 +593,7 @@ class Turn<D extends Serial, F extends Frame<D>> {
   private get isPinSpent(): boolean {
     const { pin, page, run, ranges, replacement } = this.state
     if (pin.type !== 'reached' || pin.loads > 0 || replacement !== undefined) return false
-    return this.hasRows
+    return this.isLoadedGuest
       ? page.type === 'absent' || (page.type === 'waiting' && ranges !== undefined)
       : page.type !== 'reading' && run.type !== 'running'
   }
@@ -680,10 +721,10 @@ function assertInvariants<D, F extends Frame<D>>(state: State<D, F>): void {
   assert(!isCurrent || oldest === undefined || drafts.get(oldest)! > base.version!, 'SCREEN3: the base lacks a draft')
   const mayPause = head.version === undefined || pin.type === 'backoff' || pin.type === 'reached'
   assert(head.known === undefined || mayPause || feed.type !== 'closed', 'SCREEN4: known rows are watched')
-  const hasRows = base.known !== undefined && base.version !== undefined
-  assert(replacement === undefined || hasRows, 'SCREEN5: the old rows stay during a replacement')
+  const isLoadedGuest = base.known !== undefined && base.version !== undefined
+  assert(replacement === undefined || isLoadedGuest, 'SCREEN5: the old rows stay during a replacement')
   const waits = page.type === 'asking' || (page.type === 'waiting' && rerun === 'now')
-  assert(!hasRows || !waits || run.type === 'running', 'SCREEN6: a guest with rows waits only for its own drafts')
+  assert(!isLoadedGuest || !waits || run.type === 'running', 'SCREEN6: a guest with rows waits only for its own drafts')
 }
 
 const emptyBase = ({ origin: { guest }, noRows }: Pick<State<never, never>, 'origin' | 'noRows'>): Base => ({

@@ -66,10 +66,15 @@ export class Screen implements Data, Frames, PageSide {
   private commits: readonly CoreBatch[] = []
   /** That of the last frame that the page has taken. */
   private shown: Preview | undefined
+  /** For a client of a host: the user whose rows the results show. */
+  private shownUser: string | undefined
+  private readonly user: () => string | undefined
 
   constructor(core: Backend, host: PreviewHost, layoutOf: KnownOptions['layoutOf']) {
     this.core = core
     this.clock = core.clock
+    this.user = () => host.elsewhere?.who().id
+    this.shownUser = this.user()
     this.overlay = new OptimisticEdits(core.clock)
     this.driver = new Driver(core, host, this, layoutOf)
     if (host.elsewhere !== undefined) core.subscribe(() => void Promise.resolve().then(() => this.onStatus()))
@@ -105,6 +110,7 @@ export class Screen implements Data, Frames, PageSide {
   release(snapshot: string): void {
     this.readers.delete(snapshot)
     this.driver.dispatch({ type: 'page', page: this.open === undefined ? 'absent' : 'busy' })
+    if (this.driver.state.ranges !== undefined && !this.results?.isAnyShownLoading) this.shownUser = this.user()
   }
 
   getMany(keys: readonly Uint8Array[], options: CoreReadOptions) {
@@ -178,9 +184,14 @@ export class Screen implements Data, Frames, PageSide {
     }
   }
 
-  /** Results that have waited for a host go on without it. */
+  /** Results that have waited for a host go on without it, but not with another user's rows. */
   private onStatus(): void {
     this.driver.dispatch()
+    const { guest } = this.driver.state.origin
+    if (guest !== undefined && guest.connection === undefined && this.shownUser !== this.user()) {
+      this.shownUser = this.user()
+      this.page?.restart()
+    }
     const due = this.results?.due ?? []
     if (due.length > 0) this.page!.readSoon(due)
   }

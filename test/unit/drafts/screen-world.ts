@@ -290,6 +290,8 @@ export class ScreenWorld {
               return { type: 'loaded' }
             }
             next()
+            for (let rounds = this.random.below(5); rounds > 0; rounds--)
+              this.dispatch({ type: 'round', ticket: effect.ticket })
             const present = some.filter(cell => cells[cell] !== 0)
             const rows = present.map(cell => ({ key: keyOf(cell), version: 1, value: Uint8Array.of(cells[cell]!) }))
             return { type: 'rows', rows: { ranges: rangesOf(some).ranges, rows } }
