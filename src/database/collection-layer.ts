@@ -73,6 +73,8 @@ export interface DraftDocuments {
   /** Whether it is among those that the page has seen last, also in a preview. */
   wasSeen(document: DocumentRef): boolean
   forget(name: string): void
+  /** As `Digests.parts`. */
+  partsOf(document: Fields): readonly number[]
   /** Returns them as they are stored, without a migration. @throws INVALID_KEY */
   read(
     collection: string,

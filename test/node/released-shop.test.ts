@@ -104,6 +104,23 @@ describe.each(releasesWith('shop'))('the drafts of release %s', release => {
     expect(await committedRows(db, name)).toEqual(meantRows(stored.screens[name]!, name))
   })
 
+  test.each(['cyd', 'guest'])('D23 %s edits no document to which a host of the release moves an id', async name => {
+    const [listener, released] = [await site.listen(), await load(release)]
+    const options = { ...shop, storage: { dir: folder.in('new device') } }
+    const first = await site.host(released, 'host', { rules: shopRules }, listener)
+    const offline = await site.user<Shop>(current, name, listener, options)
+    const screen = await openScreen(offline, name)
+    await first.close()
+    await goShopping(offline, name, screen)
+    await offline.close()
+    const host = await site.host(released, 'host', { rules: shopRules }, listener)
+    await host.use('home', db => db.put('kitchen', { inStock: ['eggs'] }))
+    const db = await site.user<Shop>(current, name, listener, options)
+    expect(await refusals(db)).toEqual(['draft.items.update: ABSENT', 'buy: ABSENT', 'draft.items.put: ABSENT'])
+    const { flour, milk, sugar } = await committedRows(db, name)
+    expect([flour, milk?.notes, sugar?.isBought]).toEqual([undefined, [], false])
+  })
+
   test.each(['cyd', 'guest'])('after a rollback, the release sends what %s has drafted with this build', async name => {
     const [listener, released] = [await site.listen(), await load(release)]
     const options = { ...shop, storage: { dir: folder.in('new device') } }

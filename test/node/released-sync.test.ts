@@ -115,10 +115,14 @@ describe.each([...pairs, [thisBuild, thisBuild]])('a page of %s, a host of %s', 
       const { shopper } = await start(shopRules)
       const [db, other] = [await shopper('guest'), await shopper('member')]
       const { document } = await other.collections.lists.insert({ owner: 'bob', text: 'his' })
-      db.draft.lists.insert({ ...document, owner: 'ada' })
-      db.draft.lists.update(document.id, { text: 'hers' })
-      await db.draft.lists.insert({ owner: 'ada', text: 'later' }).committed
-      expect(await refusals(db)).toEqual([expect.stringContaining('insert'), 'draft.lists.update: ABSENT'])
+      const refused = [expect.stringContaining('insert'), 'draft.lists.update: ABSENT']
+      // The second time, the page must not take its own drafts for the committed document.
+      for (const expected of [refused, [...refused, ...refused]]) {
+        db.draft.lists.insert({ ...document, owner: 'ada' })
+        db.draft.lists.update(document.id, { text: 'hers' })
+        await db.draft.lists.insert({ owner: 'ada', text: 'later' }).committed
+        expect(await refusals(db)).toEqual(expected)
+      }
       expect(await other.collections.lists.get(document.id)).toEqual(document)
     })
 

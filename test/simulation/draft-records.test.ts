@@ -224,11 +224,12 @@ describe.each(['peer', 'member', 'guest'] as const)('a %s', kind => {
       const { open, sleep, stored } = given
       const first = await open()
       create(first.db)
-      if (kind === 'guest') await sleep()
       first.db.draft.items.update('a', milk)
       first.db.draft.orders.insert({})
       first.db.draft.items.put({ id: 'a' })
       first.db.draft.items.delete('a')
+      // A guest learns only from a preview what a mutator creates.
+      if (kind === 'guest') await sleep()
       await first.db.close()
       const { document } = await stored.insert({ id: 'a', ...eggs })
       const { items, send } = await open()

@@ -1,10 +1,12 @@
 /** What drafts ask about documents, in whichever version those are stored. */
+
 import { EntryReader } from '../../core/entries.ts'
 import { onlyOf } from '../../core/own-row.ts'
 import type { DraftDocuments } from '../../database/collection-layer.ts'
 import { collectionIn, decodeCatalog } from '../format/catalog.ts'
 import { catalogKey, encodeId, type Fields, keyIn } from '../format/layout.ts'
 import { storedFields } from '../format/stored-document.ts'
+import { digestsOf } from '../schema/drawn-ids.ts'
 import { documentName, type RecentDocuments } from './recent-documents.ts'
 
 const keysAtOnce = 100
@@ -13,6 +15,7 @@ export const draftDocuments = (recent: RecentDocuments): DraftDocuments => ({
   nameOf: ({ collection, id }) => documentName(collection, id),
   wasSeen: ({ collection, id }) => recent.recall(collection, id) !== undefined,
   forget: name => recent.forget(name),
+  partsOf: document => digestsOf(document).parts,
   async read(collection, ids, entriesOf) {
     const catalog = onlyOf(await entriesOf([catalogKey]))
     const found = catalog && collectionIn(decodeCatalog(catalog.bytes, catalog.valueFrom, catalog.valueTo), collection)

@@ -39,8 +39,9 @@ export function* validatedWithDefaults(
   let fields: Filled = []
   let ids = earlier?.ids
   let id: unknown
+  let shown: readonly number[] | undefined
   defaults.note(() =>
-    fields.length === 0 ? earlier : { ...write(), fields, elements: elementsOf(given, fields), key: id, ids },
+    fields.length === 0 ? earlier : { ...write(), fields, elements: elementsOf(given, fields), key: id, ids, shown },
   )
   let made = yield* validated(definition, given)
   // Inputs without a digest, such as instances of classes, may differ.
@@ -57,6 +58,8 @@ export function* validatedWithDefaults(
   }
   fields = filledIn(made, given).map(([path, value]) => [path, copyOf(value)])
   id = made[key]
+  if (typeof ids?.[0]?.seed === 'number' && isRecord(given))
+    shown = digestsOf(Object.fromEntries(Object.entries(made).filter(([name]) => given[name] !== undefined))).parts
   if (draft !== undefined) draft.hasDefaults = fields.length > 0
   return made
 }

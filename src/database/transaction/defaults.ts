@@ -48,6 +48,8 @@ export interface FilledDefaults extends Write {
   readonly key?: unknown
   /** In a draft: the random ids among the values. */
   readonly ids?: readonly DrawnId[] | undefined
+  /** If the seed of its key is a position: `parts`, as the schema has put those fields out. */
+  readonly shown?: readonly number[] | undefined
 }
 
 export const idsOf = ({ ids, fields }: FilledDefaults): readonly DrawnId[] =>

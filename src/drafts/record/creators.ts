@@ -32,11 +32,12 @@ const readMs = 1000
 export class Creators {
   private readonly documents: DeviceDocuments
   private readonly host: CreatorsHost
-  /** By the names of their documents. Undefined after a refusal, until they are needed. */
-  private origins: Map<string, Origin> | undefined
+  /** By the names of their documents: the waiting drafts but updates, and the origin among them. */
+  private readonly writers = new Map<string, Set<Call>>()
+  private readonly origins = new Map<string, Origin>()
   /** The waiting drafts of the app's own mutators. */
   private readonly ofApp = new Set<Call>()
-  /** The inserts and puts of documents that the page had read before. */
+  /** The drafts of documents that the page had read before. */
   private readonly onSeen = new WeakSet<Call>()
   private readonly queued = new Set<Call>()
   /** The drafts whose creators may still be corrected. */
@@ -62,11 +63,12 @@ export class Creators {
   private likely(target: Target | undefined): string | undefined {
     if (target === undefined || target.write === 'insert') return undefined
     const mutator = this.mutatorOf(target, [...this.ofApp])
-    const origin = this.byDocument.get(target.name)
-    if (origin === undefined || (mutator !== undefined && !origin.isDeleted)) return mutator?.id
+    const origin = this.origins.get(target.name)
+    if (origin === undefined || origin.write === 'delete' || (mutator !== undefined && !origin.isDeleted))
+      return mutator?.id
     const { call, write, isDeleted } = origin
     // The first put would have replaced any document, so the second one means no less.
-    if (write === 'delete' || (write === 'put' && target.write === 'put')) return undefined
+    if (write === 'put' && target.write === 'put') return undefined
     // A device with a copy reads that instead: the document may have been deleted since.
     const isKnown = !isDeleted && this.onSeen.has(call) && !this.documents.hasCopy
     return isKnown || call.wouldBeRefused !== undefined ? undefined : call.id
@@ -82,7 +84,7 @@ export class Creators {
     const target = documents.targetOf(call)
     if (parseBuiltIn(call.mutator) === undefined) this.ofApp.add(call)
     if (target === undefined) return undefined
-    const origin = this.byDocument.get(target.name)
+    const origin = this.origins.get(target.name)
     // After a draft, the page may have seen no more than its preview.
     if (origin === undefined ? documents.known.wasSeen(target) : this.onSeen.has(origin.call)) this.onSeen.add(call)
     this.follow(call)
@@ -100,28 +102,38 @@ export class Creators {
     const target = documents.targetOf(call)
     const isRefused = call.state === 'refused'
     if (this.ofApp.delete(call) && isRefused) for (const name of call.created ?? []) documents.known.forget(name)
-    if (target === undefined || this.byDocument.get(target.name)?.call !== call) return
-    if (target.write === 'delete' ? !isRefused : isRefused && !this.onSeen.has(call))
-      documents.known.forget(target.name)
-    if (isRefused) this.origins = undefined
-    else this.byDocument.delete(target.name)
+    if (target === undefined) return
+    const { name, write } = target
+    const wasPreview = write === 'update' ? call.creator !== undefined : !this.onSeen.has(call)
+    if (write === 'delete' ? !isRefused : isRefused && wasPreview) documents.known.forget(name)
+    const writers = this.writers.get(name)
+    if (!writers?.delete(call)) return
+    if (writers.size === 0) this.writers.delete(name)
+    if (this.origins.get(name)?.call !== call) return
+    this.origins.delete(name)
+    if (isRefused) for (const other of writers) this.follow(other)
   }
 
-  private get byDocument(): Map<string, Origin> {
-    if (this.origins !== undefined) return this.origins
-    this.origins = new Map()
-    for (const call of this.host.undecided()) this.follow(call)
-    return this.origins
+  /** Without a copy, no mutator has run before the first preview. That then stores the creator. */
+  onPreview(call: Call): void {
+    if (!this.hasMutators || !call.isOwn || call.created !== undefined || call.creator !== undefined) return
+    const target = this.documents.targetOf(call)
+    if (target === undefined || target.write === 'insert' || this.documents.hasCopy) return
+    const waiting = this.host.undecided()
+    const before = waiting.slice(0, waiting.indexOf(call) + 1).filter(one => this.ofApp.has(one))
+    const creator = this.mutatorOf(target, before)?.id
+    if (creator !== undefined) call.defaults.base = { ...call.defaults.base, creator }
   }
 
   private follow(call: Call): void {
     const target = this.documents.targetOf(call)
     if (target === undefined || target.write === 'update') return
     const { name, write } = target
-    const before = this.byDocument.get(name)
+    this.writers.set(name, (this.writers.get(name) ?? new Set<Call>()).add(call))
+    const before = this.origins.get(name)
     const isThere = before !== undefined && before.write !== 'delete' && before.call.wouldBeRefused === undefined
     if (write === 'insert' ? isThere : write === 'put' && call.creator !== undefined) return
-    this.byDocument.set(name, { call, write, isDeleted: write === 'delete' || before?.isDeleted === true })
+    this.origins.set(name, { call, write, isDeleted: write === 'delete' || before?.isDeleted === true })
   }
 
   private mutatorOf({ name }: Target, among: readonly Call[]): Call | undefined {

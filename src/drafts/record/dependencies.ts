@@ -60,7 +60,7 @@ export class Dependencies implements DraftOrder {
   /** For the commits of another tab, which refuses only the dependents that wait already. */
   onCommitted(calls: readonly Call[]): void {
     // Other ids may be absent by now because later drafts have deleted their documents.
-    const shown = calls.flatMap(call => this.ids.of(call)).filter(one => this.isDrawnAgain(one))
+    const shown = calls.flatMap(call => this.shownBy(call)).filter(one => this.isDrawnAgain(one))
     if (shown.length > 0) this.lostAmong(shown).catch(() => {})
   }
 
@@ -90,7 +90,7 @@ export class Dependencies implements DraftOrder {
     const pass = (call: Call | undefined): true => {
       if (call === undefined) return true
       ahead.add(call.id)
-      for (const one of this.ids.of(call)) shown.set(one.name, one)
+      for (const one of this.shownBy(call)) shown.set(one.name, one)
       return true
     }
     for (const { id } of inFlight) pass(this.host.calls.get(id))
@@ -100,8 +100,12 @@ export class Dependencies implements DraftOrder {
       if (!canRecall && (ahead.has(call.creator) || this.creators.unsettled.has(call))) return false
       const target = this.documents.targetOf(call)
       // An update fails by itself if its document is absent.
-      const isChecked = ({ collection, value }: ShownId): boolean =>
-        target?.write === 'update' && target.collection === collection && target.id === value && isDistinct(value)
+      const isChecked = ({ collection, value, parts }: ShownId): boolean =>
+        parts === undefined &&
+        target?.write === 'update' &&
+        target.collection === collection &&
+        target.id === value &&
+        isDistinct(value)
       return this.namedBy(call, shown).every(isChecked) && pass(call)
     }
   }
@@ -132,7 +136,7 @@ export class Dependencies implements DraftOrder {
 
   /** Finds and remembers the ids that these commits lack. @throws The errors of the core. */
   private async lostBy(committed: readonly Call[]): Promise<ReadonlyMap<unknown, ShownId>> {
-    let shown = committed.flatMap(call => this.ids.of(call))
+    let shown = committed.flatMap(call => this.shownBy(call))
     if (shown.length > 0 && !this.documents.hasCopy) {
       // A guest has to ask its host, and derived ids are seldom lost.
       const byName = new Map(shown.map(one => [one.name, one]))
@@ -144,8 +148,13 @@ export class Dependencies implements DraftOrder {
 
   private async lostAmong(shown: readonly ShownId[]): Promise<ReadonlyMap<unknown, ShownId>> {
     const lost = shown.length === 0 ? [] : await this.ids.lostAmong(shown)
-    for (const one of lost) if (isDistinct(one.value)) trim(this.lost.set(one.name, one))
+    // An id that has moved is on the screen again, with its new document.
+    for (const one of lost) if (isDistinct(one.value) && one.parts === undefined) trim(this.lost.set(one.name, one))
     return new Map(lost.map(one => [one.name, one]))
+  }
+
+  private shownBy(call: Call): ShownId[] {
+    return this.ids.of(call, this.host.elsewhere?.assignsByPosition?.() === true)
   }
 
   private hasFailed(id: string): boolean {

@@ -30,6 +30,7 @@ export class PreviewRun {
     const { elsewhere, outbox, dependencies } = this.host
     const { mutator, stored } = this.call
     const shared = parseBuiltIn(mutator) ? undefined : stored && elsewhere?.sharedIds?.(outbox, stored.serial)
+    dependencies.creators.onPreview(this.call)
     const created = new Set<string>()
     this.created = created
     defaults.onCreated = (collection, id) => created.add(dependencies.documents.known.nameOf({ collection, id }))

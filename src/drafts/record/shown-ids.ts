@@ -4,9 +4,11 @@
  * D23  A draft that names an id which the commit of an earlier draft has not stored is refused. The
  *      device reads the documents after that commit, so this holds for hosts of any release.
  */
+
 import { keyText } from '../../base/key-map.ts'
 import type { DocumentRef } from '../../database/collection-layer.ts'
-import { idsOf } from '../../database/transaction/defaults.ts'
+import { groupOf, idsOf } from '../../database/transaction/defaults.ts'
+import { details, detailsIn } from '../../database/transaction/pairing.ts'
 import type { Call } from '../draft.ts'
 import type { DeviceDocuments } from './device-documents.ts'
 
@@ -15,6 +17,8 @@ export interface ShownId extends DocumentRef {
   readonly value: unknown
   /** Among the `namesIn` of a draft that names it. */
   readonly name: unknown
+  /** A host of 0.4 may give it to another document. These checksums of fields tell which it is. */
+  readonly parts: readonly number[] | undefined
 }
 
 const readMs = 15_000
@@ -43,9 +47,15 @@ export class ShownIds {
     this.documents = documents
   }
 
-  of({ defaults }: Call): ShownId[] {
+  /** @param isByPosition The host assigns ids by position. */
+  of({ defaults }: Call, isByPosition: boolean): ShownId[] {
     const { documents } = this
-    return (defaults.wereShown ? defaults.writes : []).flatMap(write => {
+    const writes = defaults.wereShown ? defaults.writes : []
+    const needed = isByPosition ? detailsIn(writes.map(write => ({ ...write, group: groupOf(write) }))) : []
+    return writes.flatMap((write, at) => {
+      const detail = needed[at] ?? details.group
+      const telling = write.shown?.filter((part, i, all) => detail === details.input || part === all[i + 1])
+      const parts = detail === details.group ? undefined : telling
       const { space, collection, fields } = write
       const key = documents.keyOf(collection)
       const id = write.key ?? fields.find(([path]) => path[0] === key)?.[1]
@@ -54,7 +64,7 @@ export class ShownIds {
       const ids = idsOf(write).filter(({ path }) => write.ids !== undefined || path[0] === key)
       return ids.map(({ value }) => {
         const name = isDistinct(value) ? comparable(value) : documents.known.nameOf({ collection, id: value })
-        return { collection, id, value, name }
+        return { collection, id, value, name, parts }
       })
     })
   }
@@ -69,7 +79,12 @@ export class ShownIds {
   async lostAmong(ids: readonly ShownId[]): Promise<ShownId[]> {
     const nameOf = (one: ShownId): string => this.documents.known.nameOf(one)
     const stored = await this.documents.read([...new Map(ids.map(one => [nameOf(one), one])).values()], readMs)
-    const values = new Map([...stored].map(([one, document]) => [nameOf(one), leavesOf(document)]))
-    return ids.filter(one => !values.get(nameOf(one))?.has(comparable(one.value)))
+    const found = new Map([...stored].map(([one, document]) => [nameOf(one), { document, values: leavesOf(document) }]))
+    return ids.filter(one => {
+      const { document, values } = found.get(nameOf(one)) ?? {}
+      if (!values?.has(comparable(one.value))) return true
+      const parts = one.parts && this.documents.known.partsOf(document!)
+      return one.parts?.some(part => !parts!.includes(part))
+    })
   }
 }

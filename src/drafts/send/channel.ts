@@ -105,6 +105,8 @@ export interface DraftsElsewhere {
   }
   /** Lets a run for the screen draw the ids that the host will draw. */
   sharedIds?(outbox: Uint8Array, serial: number): SharedIds
+  /** Whether the host gives those ids to the inserts of a run in their order, as 0.4 does. */
+  assignsByPosition?(): boolean
   /** Whether this default may be such an id, which depends on the serial. */
   isSharedId?(value: unknown): boolean
   /**

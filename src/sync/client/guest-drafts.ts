@@ -45,6 +45,7 @@ export function draftsOf(core: GuestCore, note: Note = noteHere()): DraftsElsewh
     sharedIds: (outbox, serial) =>
       draftIds(owner, hexEncode(outbox), serial, core.writes.takesRecords ? 'content' : 'position'),
     feed: () => core.feed,
+    assignsByPosition: () => !core.writes.takesRecords,
     isSharedId: isDerivable,
     open: outbox => new HostChannel(core, note, owner, hexEncode(outbox)),
   }
