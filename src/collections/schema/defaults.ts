@@ -45,10 +45,14 @@ export function* validatedWithDefaults(
   )
   let made = yield* validated(definition, given)
   // Inputs without a digest, such as instances of classes, may differ.
-  if (earlier !== undefined && earlier.fields.length > 0 && earlier.input !== 0 && earlier.input === write().input)
+  if (earlier !== undefined && earlier.fields.length > 0 && earlier.input !== 0 && earlier.input === write().input) {
     made = withAll(made, earlier.fields)
-  else if (earlier !== undefined || draft !== undefined) {
+    if (draft !== undefined) draft.hasDefaults = true
+    // The earlier record stands, unless it is of 0.4, or the schema has gained a default.
+    if (earlier.elements !== undefined && filledIn(made, given).length === earlier.fields.length) return made
+  } else if (earlier !== undefined || draft !== undefined) {
     const drawn = filledIn(made, given)
+    if (drawn.length === 0) return made
     const moved = movesOf(earlier?.elements ?? [], earlier ? elementsOf(given, drawn) : [])
     const kept: Filled = (earlier?.fields ?? []).flatMap(([path, value]) =>
       moved(path) ? [[moved(path)!, value]] : [],

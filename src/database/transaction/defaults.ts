@@ -79,7 +79,7 @@ export class TransactionDefaults {
   timerKey: ((timer: Uint8Array) => string) | undefined
   private readonly claimed = new Set<FilledDefaults>()
   /** `earlier` by each of `names`. */
-  private groups: Map<string, FilledDefaults[]>[] | undefined
+  private groups: Partial<Record<keyof typeof names, Map<string, FilledDefaults[]>>> = {}
   /** Most transactions run once, so the records are made on demand. */
   private readonly notes: (() => FilledDefaults | undefined)[] = []
 
@@ -92,7 +92,7 @@ export class TransactionDefaults {
   reset(): void {
     this.earlier = []
     this.claimed.clear()
-    this.groups = undefined
+    this.groups = {}
     this.notes.length = 0
   }
 
@@ -106,10 +106,13 @@ export class TransactionDefaults {
    * @param instead Decides if no input is equal.
    */
   claim(write: Write, instead?: () => FilledDefaults | undefined): FilledDefaults | undefined {
-    this.groups ??= names.map(nameOf => grouped(this.earlier, nameOf))
-    const [equal = [], alike = [], all = []] = names.map((nameOf, i) => this.groups![i]!.get(nameOf(write)))
-    const likely = () => this.next(alike) ?? (write.id !== 0 || all.length === 1 ? this.next(all) : undefined)
-    const found = (write.input === 0 ? undefined : this.next(equal)) ?? (instead ?? likely)()
+    const group = (by: keyof typeof names): FilledDefaults[] => {
+      this.groups[by] ??= grouped(this.earlier, names[by])
+      return this.groups[by].get(names[by](write)) ?? []
+    }
+    const likely = () =>
+      this.next(group('texts')) ?? (write.id !== 0 || group('id').length === 1 ? this.next(group('id')) : undefined)
+    const found = (write.input === 0 ? undefined : this.next(group('input'))) ?? (instead ?? likely)()
     if (found === undefined || this.claimed.has(found)) return undefined
     this.claimed.add(found)
     return found
@@ -128,7 +131,7 @@ export const groupOf = ({ space, collection, id }: Write): string => JSON.string
 export const textsOf = ({ parts }: Digests): string => `${parts.filter((part, i) => part === parts[i + 1]).sort()}`
 
 const byTexts = (write: Write): string => `${groupOf(write)} ${textsOf(write)}`
-const names = [(write: Write) => `${byTexts(write)} ${write.input}`, byTexts, groupOf]
+const names = { input: (write: Write) => `${byTexts(write)} ${write.input}`, texts: byTexts, id: groupOf }
 
 /** Each group has its first member last. */
 export function grouped<T>(all: readonly T[], textOf: (one: T) => string): Map<string, T[]> {

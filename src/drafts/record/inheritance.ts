@@ -79,6 +79,8 @@ export class Inheritance {
   }
 
   private check(earlier: readonly FilledDefaults[], writes: readonly Begun[]): boolean {
+    // Most mutators have one write.
+    if (writes.length <= 1 && earlier.length <= 1 && writes[0]?.earlier === earlier[0]) return true
     const now = writes.flatMap((begun, at) => (begun.hasDefaults ? [{ ...pairable(begun.write()), at }] : []))
     const pairs = paired(
       earlier.map(entry => ({ ...pairable(entry), entry })),

@@ -73,7 +73,9 @@ export class KeptDefaults {
     const holds = inheritance.begin(defaults, shared)
     return () => {
       if (!holds()) return false
-      const made = valuesOf(defaults.made())
+      const list = defaults.made()
+      if (list.every((write, i) => write === lent.list[i])) return true
+      const made = valuesOf(list)
       if (made === undefined || equalBytes(made.bytes, lent.bytes) || equalBytes(made.bytes, this.values.bytes))
         return true
       if (lent !== this.values) return false
