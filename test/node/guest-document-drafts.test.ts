@@ -68,8 +68,8 @@ test('a draft can do what the same write could, and tells nothing of closed docu
     'only your own',
     'valueBytes',
     'has no document',
-    'that this guest may read',
-    'that this guest may read',
+    undefined,
+    undefined,
     'with this id already',
     'no collection',
     'schema',
@@ -77,6 +77,14 @@ test('a draft can do what the same write could, and tells nothing of closed docu
   expect(reasons).toEqual(expected.map(text => text && expect.stringContaining(text)))
   const stored = await hosted.host.use('app', db => (db as unknown as App).collections.notes.find())
   expect([stored, hosted.reports]).toEqual([[secret, { id: 'own', owner, text: 'mine' }], []])
+
+  await db.collections.notes.putMany(['moved', 'gone'].map(id => ({ id, owner })))
+  await hosted.host.use('app', async room => {
+    await (room as unknown as App).collections.notes.update('moved', { owner: 'token:bob' })
+    await (room as unknown as App).collections.notes.delete('gone')
+  })
+  const [moved, gone] = await reasonsOf([draft.notes.delete('moved'), draft.notes.delete('gone')])
+  expect([moved, gone]).toEqual([expect.stringContaining('that this guest may read'), moved])
 })
 
 test('an app that began alone goes on as a member, also while its host is away', async () => {

@@ -9,6 +9,7 @@
  * update also have `names` (D17), which release 0.3 neither writes nor reads. Among them,
  * `isBlind` says that the page had not seen the document. An update has `input` with the
  * fields that `change` has as output. `drafts/record/creators.ts` may add `creator`.
+ * A delete has `names` only to say `isBlind`.
  */
 
 import { equalBytes } from '../../base/bytes.ts'
@@ -56,7 +57,8 @@ export function draftedArgument(
     throw invalid(`db.draft.${name}.${write} returns at once, but this schema is asynchronous; write a mutator`)
   }
   encodeId(first, key)
-  if (write === 'delete') return { version, id: first }
+  if (write === 'delete')
+    return { version, id: first, ...(recent.isUnseen(name, first) && { names: { isBlind: true } }) }
   if (typeof second === 'function')
     throw invalid('a draft is stored, and a function cannot be; pass the changed fields, or write a mutator')
   if (typeof second !== 'object' || second === null || isArray(second))

@@ -37,6 +37,11 @@ export class RecentDocuments {
     this.bytes = 0
   }
 
+  /** False also if it may have been dropped. */
+  isUnseen(collection: string, id: unknown): boolean {
+    return this.older === undefined && this.recall(collection, id) === undefined
+  }
+
   /** @param name As `documentName`. */
   forget(name: string): void {
     const document = this.sample(name)

@@ -28,7 +28,7 @@ export interface DependenciesHost extends CreatorsHost {
 const rememberedMax = 10_000
 
 const absent = (reason: string): Refusal => ({ reason, cause: new HarmonyError('ABSENT', reason) })
-const withoutCreator = (): Refusal => absent('the draft that creates its document was refused or withdrawn')
+const withoutCreator = (): Refusal => absent('it has no document: the draft that creates it was refused or withdrawn')
 const withLostId = ({ collection }: ShownId): Refusal =>
   absent(`it names an id in "${collection}" that an earlier draft has shown, and has not stored`)
 

@@ -58,8 +58,9 @@ export async function writeOfDraft(
   const entry = onlyOf(await tx.entriesOf([key], readDefaults, undefined))
   // U12: a document that is forbidden to the guest counts as absent.
   const stored = entry !== undefined && rights.documents?.mayRead(key, entry) === true ? entry : undefined
-  // The delete of such a one would count as committed without its effect.
-  if (write === 'delete' && stored === undefined && rights.documents?.hidesIn({ from: key, to: undefined }))
+  // The delete of one that was on the screen would count as committed without its effect.
+  const deletesSeen = write === 'delete' && fieldOf(fieldOf(argument, 'names'), 'isBlind') !== true
+  if (deletesSeen && stored === undefined && rights.documents?.hidesIn({ from: key, to: undefined }))
     throw new HarmonyError('ABSENT', `"${collection}" has no document with this id that this guest may read`)
   // Another host of the room was updated first. This schema would misjudge what it has migrated.
   if (stored !== undefined && schemaVersionOf(stored) > definition.version) throw olderThan('the room')
