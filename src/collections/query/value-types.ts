@@ -6,7 +6,8 @@ import { invalid, isArray, shown } from '../../core/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { fieldOf } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'
-import { typeOf, typesOfField, type ValueType } from '../schema/field-types.ts'
+import { fieldsOf } from '../schema/field-tree.ts'
+import { typeOf, type ValueType } from '../schema/field-types.ts'
 import { boundNames, type GivenRanges } from './ranges.ts'
 
 const titles: Readonly<Record<ValueType, string>> = {
@@ -42,7 +43,7 @@ export function assertLastFits(definition: Definition, columns: readonly string[
 function assertFits({ name, schema }: Definition, field: string, value: unknown, at: string): void {
   const type = typeOf(value)
   if (type === undefined) return
-  const types = typesOfField(schema, field)
+  const types = fieldsOf({ schema }).typesOf(field)
   if (types.length === 0 || types.includes(type)) return
   const wanted = types.map(one => titles[one]).join(' or ')
   throw invalid(

@@ -6,6 +6,7 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import type { Path } from '../format/values.ts'
 import { jsonNames, jsonSchemaOf, zodNames } from './described-fields.ts'
+import { describedTypes, type ValueType } from './field-types.ts'
 import { type Place, refusedNames, watchedRun } from './watched-fields.ts'
 
 const depthMax = 5
@@ -24,6 +25,7 @@ class FieldTree {
   /** ArkType does by default. Other validators pass only what the app asks for. */
   readonly passesUndeclared: boolean
   private readonly schema: StandardSchemaV1
+  private readonly types = new Map<string, readonly ValueType[]>()
   private json: unknown
   private all: readonly Place[] | undefined
 
@@ -43,6 +45,12 @@ class FieldTree {
   hiddenNames(place: Place): readonly string[] | undefined {
     const { names, isHidden } = zodNames([this.schema], place)
     return isHidden ? names : undefined
+  }
+
+  /** What a top-level field can be in the output. Empty if that is not known. */
+  typesOf(field: string): readonly ValueType[] {
+    if (!this.types.has(field)) this.types.set(field, describedTypes(this.schema, field))
+    return this.types.get(field)!
   }
 
   /** Outer fields first. A host compares these with its page's, so all releases find the same. */

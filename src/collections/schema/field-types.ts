@@ -82,7 +82,8 @@ const vendors = new Map([
   ['arktype', ofArkType],
 ])
 
-function read(schema: StandardSchemaV1, field: string): readonly ValueType[] {
+/** Empty if they are not known. */
+export function describedTypes(schema: StandardSchemaV1, field: string): readonly ValueType[] {
   const choicesOf = vendors.get(schema['~standard'].vendor)
   if (choicesOf === undefined) return []
   try {
@@ -95,13 +96,4 @@ function read(schema: StandardSchemaV1, field: string): readonly ValueType[] {
   } catch {
     return [] // Another release of the validator may keep its definitions in another way.
   }
-}
-
-const known = new WeakMap<StandardSchemaV1, Map<string, readonly ValueType[]>>()
-
-/** Empty if they are not known. */
-export function typesOfField(schema: StandardSchemaV1, field: string): readonly ValueType[] {
-  const fields = known.get(schema) ?? new Map<string, readonly ValueType[]>()
-  if (!fields.has(field)) known.set(schema, fields.set(field, read(schema, field)))
-  return fields.get(field)!
 }
