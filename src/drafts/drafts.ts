@@ -27,18 +27,19 @@ import { OfflineReads } from './offline-reads.ts'
 import { OrderedCalls } from './ordered-calls.ts'
 import type { FormerDrafts } from './outbox/former-drafts.ts'
 import { NewSerials } from './outbox/new-serials.ts'
-import { hiddenName, type NewDraft, type Outbox, type OutboxChange, type StoredDraft } from './outbox/outbox.ts'
+import type { NewDraft, Outbox, OutboxChange, StoredDraft } from './outbox/outbox.ts'
 import { decodeArgument, encodeArgument } from './record/arguments.ts'
 import { Bases } from './record/bases.ts'
 import { Dependencies } from './record/dependencies.ts'
 import { DeviceDocuments } from './record/device-documents.ts'
 import { KeptDefaults } from './record/kept-defaults.ts'
 import { UnconfirmedDrafts } from './record/unconfirmed.ts'
-import { codeOf, limitOf } from './refusal.ts'
+import { codeOf } from './refusal.ts'
 import { firstEdits } from './screen/first-edits.ts'
 import type { PreviewHost } from './screen/preview.ts'
 import { Screen } from './screen/screen.ts'
 import type { DraftsElsewhere, Refusal } from './send/channel.ts'
+import { Holdups } from './send/holdups.ts'
 import { type Decision, type Dependent, storeRefusals } from './send/pipeline.ts'
 import { type AnyMutator, Sender, type SenderEvents, type SenderOptions } from './send/sender.ts'
 
@@ -61,10 +62,6 @@ export interface DraftsOptions {
   readonly onEvent?: ((event: DatabaseEvent) => void) | undefined
 }
 
-/** Another tab that can send a draft has done so long before. */
-const heldMs = 10_000
-/** The tab with the outbox lock must settle a draft, or answer a ping, within this time. */
-const turnMs = 15_000
 /** How long a committed draft waits for live results: one of their functions may never return. */
 const shownMs = 3_000
 /** `close` gives up sending if no draft is decided in this time. */
@@ -81,6 +78,8 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   readonly draft: object
   readonly error = undefined
   readonly ready: Promise<readonly Draft[]>
+  readonly onHeld: SenderEvents['onHeld']
+  readonly onWaiting: SenderEvents['onWaiting']
   private readonly options: DraftsOptions
   private readonly sender: Sender
   private readonly newSerials: NewSerials
@@ -103,8 +102,6 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   private readonly bases: Bases
   private readonly dependencies: Dependencies
   private readonly unconfirmed: UnconfirmedDrafts
-  /** Drafts that this tab could not send when it was their turn: the id, and the code or limit. */
-  private readonly held = new Set<string>()
   /** Resolves when the defaults that previews have drawn so far are stored. */
   private saved: Promise<unknown> = Promise.resolve()
   /** Resolves when the refusals of `refuseUnsent` are stored. */
@@ -147,6 +144,9 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       stored.reduce((last, { serial }) => Math.max(last, serial), 0),
     )
     this.newSerials = newSerials
+    const holdups = new Holdups(options, () => (this.isOver ? undefined : this.undecided()))
+    this.onHeld = holdups.onHeld
+    this.onWaiting = holdups.onWaiting
     this.sender = new Sender({
       db,
       core,
@@ -428,41 +428,8 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     this.options.onEvent?.({ type: 'refused', draft: call.shown })
   }
 
-  onHeld(id: string, why?: HarmonyError, isHeld = () => true): void {
-    const { core, onEvent } = this.options
-    const reason = `${id} ${limitOf(why) ?? why?.code}`
-    if (onEvent === undefined || this.held.has(reason)) return
-    this.held.add(reason)
-    core.clock.after(heldMs, () => {
-      const call = this.calls.get(id)
-      if (call?.isDecided !== false || !isHeld()) return void this.held.delete(reason)
-      if (!this.isOver) onEvent({ type: 'error', error: heldUp(call.mutator, why) })
-    })
-  }
-
   onReach(): void {
     this.keepPreviews()
-  }
-
-  onWaiting(): Cancel {
-    const { core, onEvent, outbox } = this.options
-    let next: string | undefined
-    let hasAnswered = false
-    const look = (): void => {
-      const before = next
-      next = this.undecided()[0]?.id
-      if (this.isOver) return
-      if (next !== undefined && next === before && !hasAnswered)
-        return onEvent?.({ type: 'error', error: new HarmonyError('TIMEOUT', silent) })
-      // One upload may take minutes.
-      hasAnswered = false
-      void outbox.isHolderAlive?.(turnMs).then(isAlive => {
-        hasAnswered ||= isAlive
-      })
-      cancel = core.clock.after(turnMs, look)
-    }
-    let cancel = core.clock.after(turnMs, look)
-    return () => cancel()
   }
 
   /** The drafts stay listed until live results show their commits. The sender does not wait. */
@@ -686,18 +653,3 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
 }
 
 const withdrawn = 'it was withdrawn'
-
-const silent =
-  'drafts cannot be sent yet: another tab of this browser is sending one, and does not answer; show that tab, or close it'
-
-function heldUp(mutator: string, why: HarmonyError | undefined): HarmonyError {
-  const all = 'all later drafts of this device wait for it, unless it is withdrawn (db.drafts)'
-  if (why !== undefined)
-    return new HarmonyError(why.code, `a draft of "${mutator}" cannot be sent: ${why.message}; ${all}`, { cause: why })
-  return mutator === hiddenName
-    ? new HarmonyError(
-        'UNAUTHORIZED',
-        `a draft was encrypted with another key, and waits for a tab with that key; ${all}`,
-      )
-    : new HarmonyError('VERSION_MISMATCH', `a draft calls "${mutator}", which is not in mutators here; ${all}`)
-}

@@ -1,0 +1,83 @@
+/** Tells the app when its drafts have waited too long: for one of them, or for another tab. */
+
+import type { DatabaseEvent } from '../../api/types.ts'
+import { HarmonyError } from '../../base/errors.ts'
+import type { Backend } from '../../core/ports.ts'
+import type { Cancel } from '../../platform.ts'
+import type { Call } from '../draft.ts'
+import { hiddenName, type Outbox } from '../outbox/outbox.ts'
+import { limitOf } from '../refusal.ts'
+
+interface HoldupOptions {
+  readonly core: Pick<Backend, 'clock'>
+  readonly outbox: Pick<Outbox, 'isHolderAlive'>
+  readonly onEvent?: ((event: DatabaseEvent) => void) | undefined
+}
+
+/** Another tab that can send a draft has done so long before. */
+const heldMs = 10_000
+/** The tab with the outbox lock must settle a draft, or answer a ping, within this time. */
+const turnMs = 15_000
+
+export class Holdups {
+  private readonly options: HoldupOptions
+  private readonly undecided: () => readonly Call[] | undefined
+  /** Drafts that this tab could not send when it was their turn: the id, and the code or limit. */
+  private readonly held = new Set<string>()
+
+  /** @param undecided Returns undefined once the database is closed. */
+  constructor(options: HoldupOptions, undecided: () => readonly Call[] | undefined) {
+    this.options = options
+    this.undecided = undecided
+  }
+
+  /** As `SenderEvents.onHeld`. */
+  readonly onHeld = (id: string, why?: HarmonyError, isHeld = () => true): void => {
+    const { core, onEvent } = this.options
+    const reason = `${id} ${limitOf(why) ?? why?.code}`
+    if (onEvent === undefined || this.held.has(reason)) return
+    this.held.add(reason)
+    core.clock.after(heldMs, () => {
+      const call = this.undecided()?.find(one => one.id === id)
+      if (call === undefined || !isHeld()) this.held.delete(reason)
+      else onEvent({ type: 'error', error: heldUp(call.mutator, why) })
+    })
+  }
+
+  /** As `SenderEvents.onWaiting`. */
+  readonly onWaiting = (): Cancel => {
+    const { core, onEvent, outbox } = this.options
+    let next: string | undefined
+    let hasAnswered = false
+    const look = (): void => {
+      const [before, calls] = [next, this.undecided()]
+      if (calls === undefined) return
+      next = calls[0]?.id
+      if (next !== undefined && next === before && !hasAnswered)
+        return onEvent?.({ type: 'error', error: new HarmonyError('TIMEOUT', silent) })
+      // One upload may take minutes.
+      hasAnswered = false
+      void outbox.isHolderAlive?.(turnMs).then(isAlive => {
+        hasAnswered ||= isAlive
+      })
+      cancel = core.clock.after(turnMs, look)
+    }
+    let cancel = core.clock.after(turnMs, look)
+    return () => cancel()
+  }
+}
+
+const silent =
+  'drafts cannot be sent yet: another tab of this browser is sending one, and does not answer; show that tab, or close it'
+
+function heldUp(mutator: string, why: HarmonyError | undefined): HarmonyError {
+  const all = 'all later drafts of this device wait for it, unless it is withdrawn (db.drafts)'
+  if (why !== undefined)
+    return new HarmonyError(why.code, `a draft of "${mutator}" cannot be sent: ${why.message}; ${all}`, { cause: why })
+  return mutator === hiddenName
+    ? new HarmonyError(
+        'UNAUTHORIZED',
+        `a draft was encrypted with another key, and waits for a tab with that key; ${all}`,
+      )
+    : new HarmonyError('VERSION_MISMATCH', `a draft calls "${mutator}", which is not in mutators here; ${all}`)
+}
