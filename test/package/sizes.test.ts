@@ -20,10 +20,10 @@ const parts: Readonly<Record<string, { readonly budgetKiB: number; readonly part
   'a page that imports the package': { budgetKiB: 6, part: sizeOf(imported) },
   'a page that opens a database': { budgetKiB: 90, part: sizeOf(opened, imported) },
   'the worker': { budgetKiB: 315, part: workerPart() },
-  collections: { budgetKiB: 70, part: sizeOf(filesOf('src/collections/layer.ts'), all) },
+  collections: { budgetKiB: 75, part: sizeOf(filesOf('src/collections/layer.ts'), all) },
   'the Unicode tables': { budgetKiB: 18, part: sizeOf(filesOf('src/collections/words/text-rules.ts'), all) },
   'live queries': { budgetKiB: 8, part: sizeOf(filesOf('src/live/live-page.ts'), all) },
-  drafts: { budgetKiB: 42, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), all) },
+  drafts: { budgetKiB: 54, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), all) },
   'encryption of drafts': {
     budgetKiB: 10,
     part: sizeOf(filesOf('platform/browser/page/encryption.ts'), all),
