@@ -26,6 +26,7 @@ class FieldTree {
   readonly passesUndeclared: boolean
   private readonly schema: StandardSchemaV1
   private readonly types = new Map<string, readonly ValueType[]>()
+  private root: ReturnType<typeof zodNames> | undefined
   private json: unknown
   private all: readonly Place[] | undefined
 
@@ -43,7 +44,10 @@ class FieldTree {
 
   /** The names, if a function of the app gets the input first, so that no run shows them. */
   hiddenNames(place: Place): readonly string[] | undefined {
-    const { names, isHidden } = zodNames([this.schema], place)
+    // Each draft asks for the root. Other places may have the keys of a record, so they have no
+    // bound.
+    this.root ??= zodNames([this.schema], [])
+    const { names, isHidden } = place.length === 0 ? this.root : zodNames([this.schema], place)
     return isHidden ? names : undefined
   }
 

@@ -55,7 +55,8 @@ export class DeviceDocuments {
     const key = builtIn && this.keyOf(builtIn.collection)
     if (builtIn === undefined || key === undefined) return undefined
     const { document, id = document?.[key] } = (argument ?? {}) as { id?: unknown; document?: Fields }
-    return { ...builtIn, id, name: this.known.nameOf({ ...builtIn, id }) }
+    const { collection, write } = builtIn
+    return { collection, write, id, name: this.known.nameOf({ collection, id }) }
   }
 
   /** Leaves out what is absent, or forbidden to a guest. @throws The errors of the core. */

@@ -651,7 +651,10 @@ class Turn<D extends Serial, F extends Frame<D>> {
 
   private noteUse(): void {
     const { watermark, ranges, frame } = this.state
-    this.state.inUse = new RangeSet([watermark, ...(ranges?.ranges ?? []), ...(frame?.value.reads.ranges ?? [])])
+    const own = new RangeSet([watermark, ...(ranges?.ranges ?? [])])
+    const reads = frame?.value.reads ?? own
+    // Drafts mostly read what the results watch, and thousands of their ranges are slow to sort.
+    this.state.inUse = own.covers(reads) ? own : new RangeSet([...own.ranges, ...reads.ranges])
   }
 
   private timer(ms: number): number {
