@@ -270,6 +270,10 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   async close(last?: SenderOptions['db']): Promise<void> {
     if (this.isOver) return
     this.isOver = true
+    const { elsewhere } = this.options
+    const settling = this.hasDrafts() ? elsewhere?.settleOwner?.(closingMs) : undefined
+    // The unconfirmed drafts have asked first, so their refusal has begun after this.
+    if (settling !== undefined) await settling.then(elsewhere!.confirmOwner)
     if (last !== undefined && this.options.offline === true && this.sender.isAlone && this.undecided().length > 0)
       await this.finish(last)
     this.sender.stop()

@@ -65,7 +65,7 @@ async function scene(kind: Kind) {
     collections,
     calls: mutators,
     guests: { limits: { writesBurst: 100, requestsBurst: 500 } },
-    authenticate: async (sub: string) => ({ sub, expiresMs: 1e15 }),
+    authenticate: async (token: string) => ({ sub: token.split(' ')[0], expiresMs: 1e15 }),
     access: ({ id }: { id: string }) => id !== 'token:eve' && (kind === 'guest' ? 'guest' : 'member'),
     read: () => [['needs'], { items: true, orders: true }],
     write: Object.fromEntries(Object.keys(collections).map(name => [name, { collection: name, allow: () => true }])),
@@ -293,6 +293,38 @@ describe('a late token', () => {
   story('CLI3 is awaited while the host answers', async ({ open, sleep }) => {
     await (await open()).db.close()
     await expect(open(() => sleep(8000).then(() => 'eve'))).rejects.toMatchObject({ code: 'FORBIDDEN' })
+  })
+
+  for (const [token, isReachable, expected] of [
+    ['eve', false, []],
+    ['ada renewed', true, ['new']],
+  ] as const)
+    story(`D25 that only the host can read, "${token}", is decided at the closing`, async given => {
+      const { open, sleep, line, stored } = given
+      await (await open()).db.close()
+      line.cut()
+      const late = sleep(30_000).then(() => token)
+      const { db, send } = await open(() => late)
+      db.draft.items.insert({ id: 'new' })
+      send().catch(() => {})
+      await sleep(30_000)
+      if (isReachable) await line.mend()
+      await db.close()
+      if (!isReachable) await line.mend()
+      await (await open()).send()
+      expect((await stored.find()).map(({ id }) => id)).toEqual(expected)
+    })
+
+  story("of another user shows none of the first user's drafts", async ({ open, sleep, line }) => {
+    const first = await open()
+    first.db.draft.items.insert({ id: 'unsent' })
+    await first.db.close()
+    line.cut()
+    const late = sleep(8000).then(() => 'bob')
+    const { items } = await open(() => late)
+    await line.mend()
+    await sleep(30_000)
+    expect(items.current).toEqual([])
   })
 
   const jwt = `e30.${Buffer.from('{"sub":"bob"}').toString('base64url')}.x`

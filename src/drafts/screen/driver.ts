@@ -82,6 +82,12 @@ export class Driver {
     return this.core.statusSnapshot().cluster.appliedIndex
   }
 
+  /** For a client of a host: changes as soon as the token names another user. */
+  get user(): string | undefined {
+    const { elsewhere } = this.host
+    return elsewhere && `${elsewhere.who().id} ${elsewhere.isOwner?.()}`
+  }
+
   /** For the snapshot that the head has reached, if there is one. */
   get loader(): Loader | undefined {
     const { core, state } = this
@@ -161,7 +167,7 @@ export class Driver {
     const { elsewhere } = this.host
     if (elsewhere === undefined) return { epoch: core.timeline?.() ?? '' }
     const { access, health } = core.statusSnapshot().cluster
-    const epoch = `${access} ${core.timeline?.()} ${elsewhere.who().id}`
+    const epoch = `${access} ${core.timeline?.()} ${this.user}`
     if (access !== 'guest') return { epoch }
     const { rights, connection } = elsewhere.feed()
     return { epoch, guest: { rights, connection: health === 'no-quorum' ? undefined : connection } }
@@ -288,7 +294,9 @@ export class Driver {
   }
 
   private async preview(ground: Ground, drafts: readonly Call[]): Promise<Preview> {
-    const preview = await Preview.of(ground, drafts, this.host, this.latest)
+    // The next user of an open database must not see what the outbox's owner has drafted.
+    const shown = this.host.elsewhere?.isOwner?.() === false ? [] : drafts
+    const preview = await Preview.of(ground, shown, this.host, this.latest)
     this.latest = preview
     return preview
   }

@@ -68,15 +68,13 @@ export class Screen implements Data, Frames, PageSide {
   private shown: Preview | undefined
   /** For a client of a host: the user whose rows the results show. */
   private shownUser: string | undefined
-  private readonly user: () => string | undefined
 
   constructor(core: Backend, host: PreviewHost, layoutOf: KnownOptions['layoutOf']) {
     this.core = core
     this.clock = core.clock
-    this.user = () => host.elsewhere?.who().id
-    this.shownUser = this.user()
     this.overlay = new OptimisticEdits(core.clock)
     this.driver = new Driver(core, host, this, layoutOf)
+    this.shownUser = this.driver.user
     if (host.elsewhere !== undefined) core.subscribe(() => void Promise.resolve().then(() => this.onStatus()))
   }
 
@@ -110,7 +108,7 @@ export class Screen implements Data, Frames, PageSide {
   release(snapshot: string): void {
     this.readers.delete(snapshot)
     this.driver.dispatch({ type: 'page', page: this.open === undefined ? 'absent' : 'busy' })
-    if (this.driver.state.ranges !== undefined && !this.results?.isAnyShownLoading) this.shownUser = this.user()
+    if (this.driver.state.ranges !== undefined && !this.results?.isAnyShownLoading) this.shownUser = this.driver.user
   }
 
   getMany(keys: readonly Uint8Array[], options: CoreReadOptions) {
@@ -188,8 +186,8 @@ export class Screen implements Data, Frames, PageSide {
   private onStatus(): void {
     this.driver.dispatch()
     const { guest } = this.driver.state.origin
-    if (guest !== undefined && guest.connection === undefined && this.shownUser !== this.user()) {
-      this.shownUser = this.user()
+    if (guest !== undefined && guest.connection === undefined && this.shownUser !== this.driver.user) {
+      this.shownUser = this.driver.user
       this.page?.restart()
     }
     const due = this.results?.due ?? []

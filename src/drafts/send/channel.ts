@@ -94,6 +94,12 @@ export interface DraftsElsewhere {
   assertOwner(): void
   /** Resolves when the user of this opening is known, with an error if it is not the owner. */
   confirmOwner?(): Promise<HarmonyError | undefined>
+  /**
+   * For the closing: ends `confirmOwner` if a token has come. Undefined: there is nothing to do.
+   */
+  settleOwner?(timeoutMs: number): Promise<void> | undefined
+  /** False where `assertOwner` throws. */
+  isOwner?(): boolean
   /** What the screen has to know of the way to the host. */
   feed(): {
     /** Counts the changes of what the rules let this user read. */

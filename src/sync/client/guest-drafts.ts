@@ -6,6 +6,7 @@
 import type { DatabaseEvent } from '../../api/types.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
+import { endsWithin } from '../../core/pause.ts'
 import { FormerDrafts } from '../../drafts/outbox/former-drafts.ts'
 import type { Outbox } from '../../drafts/outbox/outbox.ts'
 import type { DraftsElsewhere } from '../../drafts/send/channel.ts'
@@ -34,13 +35,22 @@ export function draftsOf(core: GuestCore, note: Note = noteHere()): DraftsElsewh
   const owner = core.who().id
 
   // The outbox is that of one user. Its drafts wait until that one has signed in again.
+  const isOwner = (): boolean => core.who().id === owner && core.opener.named !== 'other'
   const assertOwner = (): void => {
-    if (core.who().id !== owner || core.opener.named === 'other') throw otherUser()
+    if (!isOwner()) throw otherUser()
+  }
+
+  async function verify(timeoutMs: number): Promise<void> {
+    core.connectNow().catch(() => {})
+    await endsWithin(core.clock, timeoutMs, core.opener.first)
+    core.opener.giveUp()
   }
 
   return {
     who: () => core.who(),
+    isOwner,
     assertOwner,
+    settleOwner: timeoutMs => (core.opener.named === 'unverified' ? verify(timeoutMs) : undefined),
     confirmOwner: async () => ((await core.opener.first) === 'other' ? unconfirmed() : undefined),
     sharedIds: (outbox, serial) =>
       draftIds(owner, hexEncode(outbox), serial, core.writes.takesRecords ? 'content' : 'position'),

@@ -5,11 +5,14 @@ import { isSigned, type State } from './machine.ts'
 type Named = 'same' | 'other'
 
 export class Opener {
-  /** The user that the token has named last. A failure of the login, or `null`, names none. */
-  named: Named | undefined
+  /**
+   * The user that the token has named last. A failure of the login, or `null`, names none.
+   * `unverified`: the first token is new and opaque, so only the host can tell.
+   */
+  named: Named | 'unverified' | undefined
   private id: string | undefined
   private onNamed: (named: Named) => void = () => {}
-  /** Resolves with the first value of `named`. */
+  /** Resolves with the first user that is named. */
   readonly first = new Promise<Named>(resolve => {
     this.onNamed = resolve
   })
@@ -20,9 +23,18 @@ export class Opener {
     if (last === undefined || typeof answer === 'string') return
     const denied = answer.hint === presented?.hint ? problem && userWithoutAccess(problem) : undefined
     const user = answer.hint === last.hint ? last.host.id : denied
-    // Only the host can tell whom an opaque token names.
-    if (user !== this.id && (!isSigned(answer) || (user === undefined && answer.isOpaque))) return
-    this.named = user === this.id ? 'same' : 'other'
-    this.onNamed(this.named)
+    if (user !== this.id && !isSigned(answer)) return
+    if (user === undefined && answer.isOpaque) this.named ??= 'unverified'
+    else this.name(user === this.id ? 'same' : 'other')
+  }
+
+  /** The opening ends. A token that no host has verified must not pass for the first user's. */
+  giveUp(): void {
+    if (this.named === 'unverified') this.name('other')
+  }
+
+  private name(named: Named): void {
+    this.named = named
+    this.onNamed(named)
   }
 }
