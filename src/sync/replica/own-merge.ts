@@ -10,7 +10,7 @@
  */
 
 import { ByteWriter } from '../../base/byte-codec.ts'
-import { concatBytes } from '../../base/bytes.ts'
+import { concatBytes, keySuccessor } from '../../base/bytes.ts'
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { timestamp } from '../../base/ids.ts'
 import { keyText } from '../../base/key-map.ts'
@@ -69,7 +69,8 @@ export async function mergeOwnData(host: OwnMergeHost): Promise<void> {
   for (;;) {
     const staged = (await stored.refresh()).head?.staged?.[0]
     if (staged === undefined && !(await isMergingIn(local))) return
-    // Receipts keep the room from repeating the effects that follow.
+    // Receipts keep the room from repeating the effects that follow. Each pass returns them,
+    // because the host may have gone back again.
     if (staged !== undefined) await returnSealed(host, staged, sealedReceipts)
     const snapshot = await local.snapshot({ ...readDefaults, isWhole: true })
     const main = { name: new Uint8Array(), core: local, snapshot }
@@ -110,7 +111,8 @@ async function returnSealed(host: OwnMergeHost, generation: number, { from, to }
       const message = `a merge cannot return ${foreign} of its timers, because the room was restored or created anew, or its host is outdated; schedule them again`
       host.onEvent?.({ type: 'error', error: new HarmonyError('REFUSED', message) })
     }
-    await local.write({ ...unconditional, ops })
+    if (from === sealedTimers.from) await local.write({ ...unconditional, ops })
+    range.from = keySuccessor(ops.at(-1)!.key)
     onProgress()
   }
 }
