@@ -1,7 +1,7 @@
-/** Breaks each promise in the product. A seed of `lifetime.test.ts` has to notice. */
+/** Breaks each promise in the product. A plan of `lifetime.test.ts` has to notice. */
 import { setImmediate } from 'node:timers/promises'
 import { afterAll, expect, it } from 'vitest'
-import type { EventKind, Setup } from '../../tools/runs/lifetime/plan.ts'
+import type { EventKind, Setup, Trait } from '../../tools/runs/lifetime/plan.ts'
 import type * as Run from '../../tools/runs/lifetime/run.ts'
 import { bundle, type Mutation, removeBundles } from '../mutated-bundle.ts'
 import { lifetimePlans } from './lifetime-seeds.ts'
@@ -9,8 +9,8 @@ import { lifetimePlans } from './lifetime-seeds.ts'
 interface Breach extends Mutation {
   readonly promise: string
   readonly fault: string
-  /** Other seeds cannot notice it, and are skipped. */
-  readonly needs: readonly (Setup | EventKind)[]
+  /** Other plans cannot notice it, and are skipped. */
+  readonly needs: readonly (Setup | EventKind | Trait)[]
 }
 
 const breaches: readonly Breach[] = [
@@ -20,6 +20,20 @@ const breaches: readonly Breach[] = [
     needs: ['alone'],
     file: 'src/drafts/send/peer-channel.ts',
     edits: [['running = Promise.resolve(', "running = Promise.resolve(draft.mutator.endsWith('update') || "]],
+  },
+  {
+    promise: 'Intent',
+    fault: 'a draft goes on after its insert was refused',
+    needs: ['chosen ids'],
+    file: 'src/drafts/record/creators.ts',
+    edits: [['return creator === undefined ? argument : { ...argument, creator }', 'return argument']],
+  },
+  {
+    promise: 'Intent',
+    fault: 'a draft is sent in the name of the last user',
+    needs: ['shared devices', 'other-user', 'a slow login'],
+    file: 'src/drafts/record/unconfirmed.ts',
+    edits: [['this.calls?.push(call)', '']],
   },
   {
     promise: 'Screen',
@@ -78,7 +92,8 @@ it.each(breaches)('$promise: it is noticed if $fault', async breach => {
   const { runLifetime } = (await import(await bundle('tools/runs/lifetime/run.ts', breach))) as typeof Run
   const broken: string[] = []
   for (const { plan } of lifetimePlans) {
-    if (!breach.needs.every(need => plan.setup === need || plan.schedule.some(({ kind }) => kind === need))) continue
+    const has = [plan.setup, ...(plan.traits ?? []), ...plan.schedule.map(({ kind }) => kind)]
+    if (!breach.needs.every(need => has.includes(need))) continue
     await setImmediate()
     broken.push(...(await runLifetime(plan)).violations.map(violation => violation.split(':')[0]!))
     if (broken.includes(breach.promise)) break

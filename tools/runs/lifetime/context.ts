@@ -23,6 +23,8 @@ export class Context {
   readonly drafts = new Map<string, { readonly edit: Edit; readonly args: unknown }>()
   /** The users who have been removed. They may hear of their return much later. */
   readonly removed = new Set<string>()
+  /** The peers whose app has chosen `discard-local`. */
+  readonly discarding = new Set<string>()
   /** The latest release, and the one that a reloaded page gets. They differ after a rollback. */
   newest: Release = []
   published: Release = []

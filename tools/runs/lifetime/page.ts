@@ -2,7 +2,7 @@
 
 import type { Draft } from '../../../src/api/types.ts'
 import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
-import { type AppDatabase, type Typed, View } from './app.ts'
+import { type AppDatabase, sharedNotes, type Typed, View } from './app.ts'
 import { type Context, said } from './context.ts'
 import { userOf } from './login.ts'
 import type { Edit, Outcome, Screen, Viewer } from './oracle/history.ts'
@@ -172,8 +172,15 @@ export class Page {
   }
 
   look(): void {
-    const { screen } = this
-    if (screen !== undefined) this.context.history.screens.push(screen)
+    const { screen, state, context, viewer } = this
+    if (screen === undefined) return
+    // After `discard-local`, a new page has no data until those of the room have come.
+    const isEmptied =
+      context.discarding.has(viewer.device) &&
+      !(state.type === 'open' && sharedNotes.every(id => state.view.ids.includes(id)))
+    const isOwn = (one: Screen) => one.viewer === viewer && typeof one.shown !== 'string'
+    if (isEmptied && !context.history.screens.some(isOwn)) return
+    context.history.screens.push(screen)
   }
 
   /** `run.ts` checks that the page recovers. */

@@ -205,6 +205,7 @@ class Life {
       if (this.server === undefined) for (const loss of forks) loss.untilMs = Number.POSITIVE_INFINITY
       context.notify(device.name)
       device.hasConflict = false
+      if (context.hasPeers && onConflict === 'discard-local') context.discarding.add(device.name)
       if (this.witness !== undefined && device.db !== undefined) return this.witness.endConflict(device, onConflict)
       if (device === this.survivor || (await this.meetsLostVote(device))) return
       device.onConflict = onConflict

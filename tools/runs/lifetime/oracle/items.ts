@@ -62,6 +62,7 @@ export class ItemJudge {
     const { standing, history } = this
     const [maker, last] = [this.makerOf(name), this.editOf(mark)]
     for (const edit of [maker, last]) if (!standing.mayStand(edit)) yield `the item ${name} has ${described(edit)}`
+    if (this.mayHaveReturned(name)) return
     for (const edit of history.edits) {
       const { aim, outcome } = edit
       if (aim?.name !== name || edit === maker) continue
@@ -71,6 +72,14 @@ export class ItemJudge {
       if (wasThere && outcome?.type === 'refused' && outcome.code === 'ABSENT')
         yield `the item is there, so nothing explains ${described(edit)}: ${outcome.reason}`
     }
+  }
+
+  /** A merge after a fork also adds the items that another device has deleted. */
+  private mayHaveReturned(name: string): boolean {
+    const { edits, losses, merging } = this.history
+    const deletions = edits.filter(({ aim }) => aim?.type === 'delete' && aim.name === name)
+    const isForked = losses.some(({ device }) => device === undefined)
+    return isForked && deletions.some(({ device }) => [...merging].some(other => other !== device))
   }
 
   /** A merge leaves out an item whose chosen id the room has. */
