@@ -16,6 +16,7 @@ const collections = {
     key: 'id',
     indexes: { byOwner: ['owner'] },
   }),
+  notes: collection({ schema: z.object({ id, task: z.string() }), key: 'id', indexes: { byTask: ['task'] } }),
 }
 type Tx = Transaction<typeof collections>
 
@@ -24,6 +25,11 @@ const calls = {
     for (const title of titles) await tx.collections.tasks.insert({ owner: tx.who.id, title })
   },
   tick: (tx: Tx, task: string) => tx.collections.tasks.update(task, { done: true }),
+  async annotate(tx: Tx) {
+    const task = await tx.collections.tasks.insert({ owner: tx.who.id, title: 'with a note' })
+    const own = await tx.collections.notes.insert({ task: task.id })
+    return [own.id, (await tx.collections.notes.insert({ task: 'closed' })).id]
+  },
   give(tx: Tx) {
     for (const owner of ['boss', tx.who.id]) void tx.collections.tasks.insert({ owner, title: `for ${owner}` })
   },
@@ -33,14 +39,22 @@ let host: TestHost
 let letPass = (): void => {}
 beforeEach(async () => {
   const passing = new Promise<void>(resolve => (letPass = resolve))
-  const read = (who: { id: string }) => [{ tasks: { byOwner: [who.id] } }]
-  host = await startHost(defineRules({ version: 1, collections, read, calls: { ...calls, wait: () => passing } }))
+  const rules = defineRules({
+    version: 1,
+    collections,
+    async read(who, state) {
+      const own = await state.collections.tasks.find({ index: 'byOwner', eq: [who.id] })
+      return [{ tasks: { byOwner: [who.id] } }, ...own.map(task => ({ notes: { byTask: [task.id] } }))]
+    },
+    calls: { ...calls, wait: () => passing },
+  })
+  host = await startHost(rules)
 })
 afterEach(() => host.close())
 
 /** Its drafts wait until `letPass` is called. */
 async function openGuest() {
-  /** The ids that the page has computed for `give`. */
+  /** The ids that the page has computed for `give` and `annotate`. */
   const foreseen: string[] = []
   async function give(tx: Tx) {
     for (const owner of ['boss', tx.who.id]) {
@@ -48,10 +62,11 @@ async function openGuest() {
       foreseen.push(id, link)
     }
   }
-  const mutators = { ...calls, give, wait() {} }
+  const annotate = async (tx: Tx) => foreseen.push(...(await calls.annotate(tx)))
+  const mutators = { ...calls, give, annotate, wait() {} }
   const guest = (await host.guest(mutators as never, collections)) as unknown as Database<
     typeof collections,
-    { add: string[]; tick: string; give: undefined; wait: undefined }
+    { add: string[]; tick: string; give: undefined; annotate: undefined; wait: undefined }
   >
   const me = guest.cluster.status().guest?.id ?? ''
   const mine = guest.collections.tasks.live({ index: 'byOwner', eq: [me] })
@@ -86,6 +101,17 @@ it('a guest cannot foresee the id of a document that is closed to it', async () 
   expect(tasks[own!.owner]).toEqual(own)
   expect(foreseen).toContain(own!.id)
   for (const secret of [tasks.boss!.id, tasks.boss!.link]) expect(foreseen).not.toContain(secret)
+})
+
+it('a document keeps its id if its own call gives the right to read it', async () => {
+  const { guest, mine, foreseen } = await openGuest()
+  // Before the first call, the whole collection is closed.
+  const drafts = [0, 1].map(() => guest.mutate.annotate(undefined))
+  await shownBy(mine, ({ length }) => length === 2)
+  letPass()
+  const commits = await Promise.all(drafts.map(({ committed }) => committed))
+  const ids = commits.flatMap(({ result }) => result as string[])
+  expect(ids.map(one => foreseen.includes(one))).toEqual([true, false, true, false])
 })
 
 it('a record has no values, and a malformed one is not decoded', () => {

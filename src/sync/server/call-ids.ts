@@ -1,8 +1,9 @@
 /**
  * The host's side of `draft-ids.ts`. A guest can compute derived ids, and an app may rely on an id
  * being secret, as in a link that resets a password. So a document gets one only if its caller may
- * read it, and if it replaces no other: a guest can send the number of a draft again once the host
- * has forgotten it. Both are known after the call has run, which is repeated if they do not hold.
+ * read it, with the rights before or after the call, and if it replaces no other: a guest can send
+ * the number of a draft again once the host has forgotten it. Both are known after the call has
+ * run, which is repeated if they do not hold.
  */
 
 import { HarmonyError } from '../../base/errors.ts'
@@ -22,6 +23,8 @@ import type { DocumentRights } from '../rules/document-rights.ts'
 interface Caller {
   readonly user: string
   readonly rights: DocumentRights | undefined
+  /** With the writes of the call. Undefined if those cannot change the rights. */
+  rightsAfter(): Promise<DocumentRights | undefined>
   readonly core: Pick<Data, 'getMany'>
 }
 
@@ -31,6 +34,8 @@ interface Attempts {
   readonly record: DraftRecord | undefined
   /** The positions of the ids that stay random. The ids themselves may depend on such ones. */
   readonly closed: Set<number>
+  /** The collections that the call itself opens to its caller. */
+  readonly opened: Set<string>
 }
 
 const attemptsOf = new WeakMap<CallRequest, Attempts>()
@@ -46,20 +51,23 @@ const again = (): HarmonyError =>
 export function deriveIds(
   tx: CoreTransaction,
   request: CallRequest,
-  { user, rights, core }: Caller,
+  { user, rights, rightsAfter, core }: Caller,
 ): () => Promise<void> {
   const attempts = attemptsOf.get(request) ?? {
     inheritance: new Inheritance(),
     record: request.record && decodeRecord(request.record),
     closed: new Set(),
+    opened: new Set(),
   }
   attemptsOf.set(request, attempts)
-  const { inheritance, record, closed } = attempts
+  const { inheritance, record, closed, opened } = attempts
   /** The positions of the unchecked ids: of documents by their encoded form, and of the others. */
   const [keys, others] = [new Map<string, number>(), new Map<string, number>()]
+  const unopened = new Set<string>()
   let position = 0
   const admits = (collection: string, id: string, isKey: boolean): boolean => {
-    if (!rights?.opens(collection) || closed.has(++position)) return false
+    if (!rights?.opens(collection) && !opened.has(collection)) unopened.add(collection)
+    if (closed.has(++position) || unopened.has(collection)) return false
     if (isKey) keys.set(keyText(encodeId(id, 'id')), position)
     else others.set(id, position)
     return true
@@ -69,12 +77,17 @@ export function deriveIds(
   const holds = inheritance.begin(tx.defaults, { ...draftIds(user, request.run, request.serial, seeds), admits })
   return async () => {
     await tx.documentsWritten()
-    if (!holds()) throw again()
+    // Most calls need no further run of the rule.
+    let later: ReturnType<typeof rightsAfter> | undefined
+    const after = () => (later ??= rightsAfter())
+    for (const collection of unopened) if ((await after())?.opens(collection)) opened.add(collection)
+    if (!holds() || [...unopened].some(collection => opened.has(collection))) throw again()
     const idOf = (key: Uint8Array): string => keyText(key.subarray(prefixBytes))
     const created: Uint8Array[] = []
     for (const op of keys.size + others.size === 0 ? [] : tx.writes.ops) {
       if (op.type !== 'put' || !isRow(op.key) || (others.size === 0 && !keys.has(idOf(op.key)))) continue
-      if (!rights?.mayRead(op.key, { bytes: op.value, valueFrom: 0, valueTo: op.value.length })) continue
+      const stored = { bytes: op.value, valueFrom: 0, valueTo: op.value.length }
+      if (!rights?.mayRead(op.key, stored) && !(await after())?.mayRead(op.key, stored)) continue
       if (keys.has(idOf(op.key))) created.push(op.key)
       if (others.size > 0) for (const [id] of keyText(op.value).matchAll(uuids)) others.delete(id)
     }

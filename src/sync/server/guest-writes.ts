@@ -349,9 +349,13 @@ export class GuestWrites {
     }
     if (isDraft(request) && rules.access !== undefined) this.host.sealed.recordDraft(tx, this.writer.visitor, request)
     const readable = async () => this.host.documents && (await rights.in(tx.reads.version!, tx)).documents
+    const rightsAfter = async () => {
+      const isInput = rights.inputsAt(tx.reads.version!)
+      return tx.writes.ops.some(({ key }) => isInput(key)) ? (await readRule.run(who, tx, true)).documents : undefined
+    }
     // Only a draft has been on a screen with ids of its own.
     const settle = isDraft(request)
-      ? deriveIds(tx, request, { user: who.id, rights: await readable(), core: this.host.core })
+      ? deriveIds(tx, request, { user: who.id, rights: await readable(), rightsAfter, core: this.host.core })
       : () => tx.documentsWritten()
     const result = await this.host.calls.run(request, who, tx, this.page)
     await settle()
