@@ -35,7 +35,7 @@ export interface DraftedArgument {
   readonly change?: object
   readonly names?: object
   readonly input?: object
-  readonly creator?: string
+  readonly creators?: readonly string[]
 }
 
 export type Fields = Readonly<Record<string, unknown>>

@@ -46,7 +46,7 @@ export class Call implements Draft {
   readonly committed: Draft['committed']
   /** The documents that the last preview of an app's mutator has created. `null`: a draft fails. */
   created: ReadonlySet<string> | null | undefined
-  private readonly likelyCreator: string | undefined
+  private readonly likelyCreators: readonly string[]
   private readonly host: CallHost
   private copy: Draft | undefined
   /** The version of the draft's commit. The caller gets it only when live results show it. */
@@ -65,7 +65,7 @@ export class Call implements Draft {
     const argument = this.argument()
     const builtIn = parseBuiltIn(mutator) && typeof argument === 'object' && (argument as DraftedArgument | null)
     this.args = builtIn ? asPassed(builtIn) : argument
-    this.likelyCreator = builtIn ? builtIn.creator : undefined
+    this.likelyCreators = builtIn ? (builtIn.creators ?? []) : []
     this.isOwn = added !== undefined
     this.inContext = this.isOwn ? captureContext() : inEmptyContext
     this.added = added ?? Promise.resolve()
@@ -85,10 +85,9 @@ export class Call implements Draft {
     return readable(this.bytes)
   }
 
-  /** The id of the draft that has created its document on this device (`record/creators.ts`). */
-  get creator(): string | undefined {
-    const { creator = this.likelyCreator } = this.defaults.base
-    return creator ?? undefined
+  /** The ids of the drafts that may have created its document (`record/creators.ts`). */
+  get creators(): readonly string[] {
+    return this.defaults.base.creators ?? this.likelyCreators
   }
 
   get isDecided(): boolean {

@@ -51,7 +51,8 @@ const mutators = {
   create: (tx: Tx, id: string) => tx.collections.items.insert({ id }),
   choose: (tx: Tx, { id }: { id: string }) => tx.put(['chosen'], id),
 }
-type Args = Record<'shop' | 'nest' | 'plan' | 'order', undefined> & { create: string; choose: { id: string } }
+type Args = Record<'shop' | 'nest' | 'plan' | 'order', undefined> &
+  Record<'create' | 'createOnHost', string> & { choose: { id: string } }
 type App = Database<typeof collections, Args>
 type Kind = 'peer' | 'member' | 'guest'
 
@@ -63,7 +64,7 @@ async function scene(kind: Kind) {
   const rules = {
     version: 1,
     collections,
-    calls: mutators,
+    calls: { ...mutators, createOnHost: mutators.create },
     guests: { limits: { writesBurst: 100, requestsBurst: 500 } },
     authenticate: async (token: string) => ({ sub: token.split(' ')[0], expiresMs: 1e15 }),
     access: ({ id }: { id: string }) => id !== 'token:eve' && (kind === 'guest' ? 'guest' : 'member'),
@@ -88,7 +89,7 @@ async function scene(kind: Kind) {
   const onEvent = (event: DatabaseEvent) => void (event.type === 'error' && errors.push(event.error.message))
 
   /** Its drafts wait until `send` is called. */
-  async function open(token: GuestCoreOptions['token'] = 'ada') {
+  async function open(token: GuestCoreOptions['token'] = 'ada', hasScreen = true) {
     const openSocket: GuestCoreOptions['openSocket'] = (_, events) => world.connect('page', events)
     const options = { clock, random, openSocket, device, token }
     const client = kind === 'peer' ? undefined : await openGuestCore(world.address, new Uint8Array(32), options)
@@ -99,8 +100,8 @@ async function scene(kind: Kind) {
     let release = (): void => {}
     void outbox.exclusively(() => new Promise(resolve => (release = resolve)))
     await openDrafts(db, { core, outbox, mutators, random, onEvent, elsewhere: client && draftsOf(client) })
-    const [items, orders] = [db.collections.items.live(), db.collections.orders.live()]
-    for (const list of [items, orders]) list.subscribe(() => {})
+    const [items, orders] = hasScreen ? [db.collections.items.live(), db.collections.orders.live()] : []
+    for (const list of [items, orders]) list?.subscribe(() => {})
     await sleep()
     /** Returns the codes of the drafts that were listed. */
     async function send() {
@@ -108,7 +109,7 @@ async function scene(kind: Kind) {
       release()
       return Promise.all(drafts.map(codeOf))
     }
-    return { db, items, orders, send }
+    return { db, items: items!, orders: orders!, send }
   }
   const room = host.db as unknown as App
   const need = (needs: readonly Need[]) => room.put(['needs'], needs)
@@ -228,8 +229,6 @@ describe.each(['peer', 'member', 'guest'] as const)('a %s', kind => {
       first.db.draft.orders.insert({})
       first.db.draft.items.put({ id: 'a' })
       first.db.draft.items.delete('a')
-      // A guest learns only from a preview what a mutator creates.
-      if (kind === 'guest') await sleep()
       await first.db.close()
       const { document } = await stored.insert({ id: 'a', ...eggs })
       const { items, send } = await open()
@@ -263,6 +262,50 @@ describe.each(['peer', 'member', 'guest'] as const)('a %s', kind => {
       expect(await send()).toEqual(['EXISTS', 'ok'])
     })
   }
+
+  for (const name of kind === 'peer' ? (['create'] as const) : (['create', 'createOnHost'] as const))
+    for (const when of ['in one tick', 'without live results', 'after a restart'])
+      story(`D24 ${name} is a creator ${when}`, async ({ open, sleep, stored }) => {
+        let { db, send } = await open('ada', when === 'in one tick')
+        db.mutate.choose({ id: 'a' })
+        db.mutate[name]('a')
+        db.mutate.choose({ id: 'a' })
+        if (when !== 'in one tick') await sleep()
+        if (when === 'after a restart') ({ db, send } = await db.close().then(() => open('ada', false)))
+        db.draft.items.update('a', milk)
+        db.draft.items.delete('a')
+        await db.draft.items.put({ id: 'b' }).kept
+        const { document } = await stored.insert({ id: 'a', ...eggs })
+        expect(await send()).toEqual(['ok', 'EXISTS', 'ok', 'ABSENT', 'ABSENT', 'ok'])
+        expect(await stored.get('a')).toEqual(document)
+      })
+
+  story('D24 an update of a new document spares the deleted one with its id', async ({ open, sleep, stored }) => {
+    const { document } = await stored.insert({ id: 'a', ...eggs })
+    const { db, send } = await open()
+    const deleted = db.draft.items.delete('a')
+    db.draft.items.insert({ id: 'a', ...milk })
+    await db.draft.items.update('a', two).kept
+    const withdrawn = deleted.withdraw()
+    await sleep()
+    expect(await send()).toEqual(['ABORTED', 'EXISTS', 'ABSENT'])
+    await withdrawn
+    expect(await stored.get('a')).toEqual(document)
+  })
+
+  story('D23 a put leaves the screen with its id', async ({ open, need, sleep }) => {
+    await need([flour, milk])
+    const { db, items, send } = await open()
+    db.mutate.shop(undefined)
+    await sleep()
+    db.draft.items.put({ ...items.current!.find(({ name }) => name === 'flour')!, ...two })
+    await sleep()
+    await need([milk])
+    await sleep()
+    const counts = new Set([items.current!.length])
+    items.subscribe(rows => counts.add(rows!.length))
+    expect([await send(), ...counts]).toEqual([['ok', 'ABSENT'], 1])
+  })
 
   story('D24 a draft does not wait for the answer to its insert', async ({ open }) => {
     const { db, send } = await open()

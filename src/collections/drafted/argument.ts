@@ -8,7 +8,7 @@
  * for update, and `{ version, id }` for delete. `version` is that of the caller's schema. Put and
  * update also have `names` (D17), which release 0.3 neither writes nor reads. Among them,
  * `isBlind` says that the page had not seen the document. An update has `input` with the
- * fields that `change` has as output. `drafts/record/creators.ts` may add `creator`.
+ * fields that `change` has as output. `drafts/record/creators.ts` may add `creators`.
  * A delete has `names` only to say `isBlind`.
  */
 

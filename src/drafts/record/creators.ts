@@ -4,11 +4,16 @@
  *
  * The likely creator goes into the argument at the call, so that no crash separates the two. A
  * device with a copy then reads it, and stores a correction with the draft's base.
+ *
+ * Only a run tells what a mutator creates, and this device may not have run it. Then each waiting
+ * mutator whose argument names the id counts as a creator: a needless refusal loses less than a
+ * write to another user's document.
  */
 import type { DraftedArgument } from '../../database/collection-layer.ts'
 import { parseBuiltIn } from '../built-in.ts'
 import type { Call } from '../draft.ts'
 import type { DeviceDocuments, Target } from './device-documents.ts'
+import type { ShownIds } from './shown-ids.ts'
 
 export interface CreatorsHost {
   undecided(): readonly Call[]
@@ -31,12 +36,15 @@ const readMs = 1000
 
 export class Creators {
   private readonly documents: DeviceDocuments
+  private readonly ids: ShownIds
   private readonly host: CreatorsHost
   /** By the names of their documents: the waiting drafts but updates, and the origin among them. */
   private readonly writers = new Map<string, Set<Call>>()
   private readonly origins = new Map<string, Origin>()
   /** The waiting drafts of the app's own mutators. */
   private readonly ofApp = new Set<Call>()
+  /** What the last run of a mutator has created, even if that run has failed or is under way. */
+  private readonly attempted = new WeakMap<Call, ReadonlySet<string>>()
   /** The drafts of documents that the page had read before. */
   private readonly onSeen = new WeakSet<Call>()
   private readonly queued = new Set<Call>()
@@ -45,8 +53,9 @@ export class Creators {
   /** Resolves when the corrections so far are stored. Never rejects. */
   settled: Promise<void> = Promise.resolve()
 
-  constructor(documents: DeviceDocuments, host: CreatorsHost) {
+  constructor(documents: DeviceDocuments, ids: ShownIds, host: CreatorsHost) {
     this.documents = documents
+    this.ids = ids
     this.host = host
   }
 
@@ -54,24 +63,36 @@ export class Creators {
     return this.ofApp.size > 0
   }
 
-  /** Returns the argument of a new draft with the id of its likely creator. */
+  /** Returns the argument of a new draft with the ids of its likely creators. */
   withLikely(mutator: string, argument: DraftedArgument): DraftedArgument {
-    const creator = this.likely(this.documents.targetIn(mutator, argument))
-    return creator === undefined ? argument : { ...argument, creator }
+    const creators = this.likely(this.documents.targetIn(mutator, argument))
+    return creators.length === 0 ? argument : { ...argument, creators: creators.map(({ id }) => id) }
   }
 
-  private likely(target: Target | undefined): string | undefined {
-    if (target === undefined || target.write === 'insert') return undefined
+  private likely(target: Target | undefined): Call[] {
+    if (target === undefined || target.write === 'insert') return []
     const mutator = this.mutatorOf(target, [...this.ofApp])
     const origin = this.origins.get(target.name)
-    if (origin === undefined || origin.write === 'delete' || (mutator !== undefined && !origin.isDeleted))
-      return mutator?.id
+    if (origin === undefined || origin.write === 'delete')
+      return mutator === undefined ? this.possible(target, origin !== undefined) : [mutator]
+    if (mutator !== undefined && !origin.isDeleted) return [mutator]
     const { call, write, isDeleted } = origin
     // The first put would have replaced any document, so the second one means no less.
-    if (write === 'put' && target.write === 'put') return undefined
+    if (write === 'put' && target.write === 'put') return []
     // A device with a copy reads that instead: the document may have been deleted since.
     const isKnown = !isDeleted && this.onSeen.has(call) && !this.documents.hasCopy
-    return isKnown || call.wouldBeRefused !== undefined ? undefined : call.id
+    return isKnown || call.wouldBeRefused !== undefined ? [] : [call]
+  }
+
+  /** The waiting mutators that may create a document, although no preview shows that. */
+  private possible(target: Target, isDeleted: boolean): Call[] {
+    const { documents } = this
+    if (!this.hasMutators || (documents.hasCopy && !isDeleted)) return []
+    const unshown = [...this.ofApp].filter(({ created }) => !created)
+    const hasAttempted = (call: Call) => this.attempted.get(call)?.has(target.name)
+    // What a run writes counts as seen, too.
+    if (!isDeleted && documents.known.wasSeen(target) && !unshown.some(hasAttempted)) return []
+    return unshown.filter(call => hasAttempted(call) || this.ids.isNamedBy(call, target.id))
   }
 
   /**
@@ -88,7 +109,7 @@ export class Creators {
     // After a draft, the page may have seen no more than its preview.
     if (origin === undefined ? documents.known.wasSeen(target) : this.onSeen.has(origin.call)) this.onSeen.add(call)
     this.follow(call)
-    const isOpen = target.write !== 'insert' && (call.creator === undefined ? this.hasMutators : !origin?.isDeleted)
+    const isOpen = target.write !== 'insert' && (call.creators.length === 0 ? this.hasMutators : !origin?.isDeleted)
     if (!isNew || !isOpen || !documents.hasCopy) return undefined
     if (this.queued.size === 0) this.settled = this.settled.then(() => this.correctQueued())
     this.queued.add(call)
@@ -101,10 +122,11 @@ export class Creators {
     const { documents } = this
     const target = documents.targetOf(call)
     const isRefused = call.state === 'refused'
-    if (this.ofApp.delete(call) && isRefused) for (const name of call.created ?? []) documents.known.forget(name)
+    if (this.ofApp.delete(call) && isRefused)
+      for (const name of call.created ?? this.attempted.get(call) ?? []) documents.known.forget(name)
     if (target === undefined) return
     const { name, write } = target
-    const wasPreview = write === 'update' ? call.creator !== undefined : !this.onSeen.has(call)
+    const wasPreview = write === 'update' ? call.creators.length > 0 : !this.onSeen.has(call)
     if (write === 'delete' ? !isRefused : isRefused && wasPreview) documents.known.forget(name)
     const writers = this.writers.get(name)
     if (!writers?.delete(call)) return
@@ -114,15 +136,20 @@ export class Creators {
     if (isRefused) for (const other of writers) this.follow(other)
   }
 
-  /** Without a copy, no mutator has run before the first preview. That then stores the creator. */
-  onPreview(call: Call): void {
-    if (!this.hasMutators || !call.isOwn || call.created !== undefined || call.creator !== undefined) return
+  /**
+   * Without a copy, only a preview finds the mutator that computes an id.
+   * @param created The run fills it.
+   */
+  onPreview(call: Call, created: ReadonlySet<string>): void {
+    if (this.ofApp.has(call)) this.attempted.set(call, created)
+    if (!this.hasMutators || !call.isOwn || call.created !== undefined) return
     const target = this.documents.targetOf(call)
     if (target === undefined || target.write === 'insert' || this.documents.hasCopy) return
     const waiting = this.host.undecided()
     const before = waiting.slice(0, waiting.indexOf(call) + 1).filter(one => this.ofApp.has(one))
     const creator = this.mutatorOf(target, before)?.id
-    if (creator !== undefined) call.defaults.base = { ...call.defaults.base, creator }
+    if (creator === undefined || call.creators.includes(creator)) return
+    call.defaults.base = { ...call.defaults.base, creators: [...call.creators, creator] }
   }
 
   private follow(call: Call): void {
@@ -132,12 +159,21 @@ export class Creators {
     this.writers.set(name, (this.writers.get(name) ?? new Set<Call>()).add(call))
     const before = this.origins.get(name)
     const isThere = before !== undefined && before.write !== 'delete' && before.call.wouldBeRefused === undefined
-    if (write === 'insert' ? isThere : write === 'put' && call.creator !== undefined) return
+    if (write === 'insert' ? isThere : write === 'put' && call.creators.length > 0) return
     this.origins.set(name, { call, write, isDeleted: write === 'delete' || before?.isDeleted === true })
   }
 
   private mutatorOf({ name }: Target, among: readonly Call[]): Call | undefined {
     return among.filter(({ created }) => created?.has(name)).at(-1)
+  }
+
+  /** Call it when they have run. One that only the host has is still without an outcome. */
+  private foundAmong(mutators: readonly Call[], target: Target): string[] {
+    const mutator = this.mutatorOf(target, mutators)
+    if (mutator !== undefined) return [mutator.id]
+    return mutators
+      .filter(call => call.created === undefined && this.ids.isNamedBy(call, target.id))
+      .map(({ id }) => id)
   }
 
   private async correctQueued(): Promise<void> {
@@ -149,20 +185,19 @@ export class Creators {
     const targets = calls.map(call => documents.targetOf(call)!)
     // If the copy cannot be read, the likely creator stays.
     const committed = await documents.read(targets, readMs).catch(() => undefined)
-    const lacking = calls.filter((call, i) => call.creator === undefined && !committed?.has(targets[i]!))
+    const lacking = calls.filter((call, i) => call.creators.length === 0 && !committed?.has(targets[i]!))
     if (lacking.length > 0) await host.runBefore(new Set(lacking))
     const positions = new Map(waiting.map((call, at) => [call, at]))
     const saving = calls.map((call, i) => {
       const before = mutators.filter(one => positions.get(one)! < (positions.get(call) ?? 0))
-      const creator = committed?.has(targets[i]!)
-        ? undefined
-        : (call.creator ?? this.mutatorOf(targets[i]!, before)?.id)
+      const [target, likely] = [targets[i]!, call.creators]
+      const creators = committed?.has(target) ? [] : likely.length > 0 ? likely : this.foundAmong(before, target)
       this.unsettled.delete(call)
-      if (creator === call.creator || call.isDecided) return undefined
-      call.defaults.base = { ...call.defaults.base, creator: creator ?? null }
+      if (creators.length === likely.length || call.isDecided) return undefined
+      call.defaults.base = { ...call.defaults.base, creators }
       const stored = host.saveDefaults(call)
       // A preview may have hidden the draft because of its likely creator.
-      if (creator === undefined) call.defaults.era++
+      if (creators.length === 0) call.defaults.era++
       return stored
     })
     await Promise.all(saving)

@@ -9,6 +9,8 @@
 
 import type { DatabaseEvent } from '../../api/types.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import type { DocumentRef } from '../../database/collection-layer.ts'
+import { parseBuiltIn } from '../built-in.ts'
 import type { Call } from '../draft.ts'
 import type { StoredDraft } from '../outbox/outbox.ts'
 import type { DraftsElsewhere, Refusal } from '../send/channel.ts'
@@ -29,7 +31,7 @@ const rememberedMax = 10_000
 
 const absent = (reason: string): Refusal => ({ reason, cause: new HarmonyError('ABSENT', reason) })
 const withoutCreator = (): Refusal => absent('it has no document: the draft that creates it was refused or withdrawn')
-const withLostId = ({ collection }: ShownId): Refusal =>
+const withLostId = ({ collection }: DocumentRef): Refusal =>
   absent(`it names an id in "${collection}" that an earlier draft has shown, and has not stored`)
 
 export class Dependencies implements DraftOrder {
@@ -47,8 +49,8 @@ export class Dependencies implements DraftOrder {
   constructor(documents: DeviceDocuments, host: DependenciesHost) {
     this.documents = documents
     this.host = host
-    this.creators = new Creators(documents, host)
     this.ids = new ShownIds(documents)
+    this.creators = new Creators(documents, this.ids, host)
   }
 
   /** Call it while the draft is still among the undecided ones. */
@@ -71,22 +73,29 @@ export class Dependencies implements DraftOrder {
 
   /** Call it when a preview has read the draft's document. @throws ABSENT if it is another one. */
   assertCreated(call: Call): void {
-    const { creator } = call
-    if (creator === undefined || !(this.hasFailed(creator) || this.host.calls.get(creator)?.created === null)) return
-    throw absent('the draft that creates its document fails').cause
+    for (const id of call.creators) {
+      const creator = this.host.calls.get(id)
+      if (this.hasFailed(id) || creator?.created === null)
+        throw absent('the draft that creates its document fails').cause
+      const target = this.documents.targetOf(call)
+      if (target === undefined || creator?.created?.has(target.name) !== false) continue
+      // A put would bring back a document whose generated id is lost.
+      if (!parseBuiltIn(creator.mutator) && creator.defaults.some(value => value === target.id))
+        throw withLostId(target).cause
+    }
   }
 
   refusalOf({ id }: Pick<StoredDraft, 'id'>, mayHaveRun: boolean): Refusal | undefined {
     const call = this.host.calls.get(id)
     // A tab of 0.4 sends a draft whatever has become of the earlier ones.
     if (call === undefined || mayHaveRun) return undefined
-    if (call.creator !== undefined && this.hasFailed(call.creator)) return withoutCreator()
+    if (call.creators.some(one => this.hasFailed(one))) return withoutCreator()
     return this.rejected.get(call) ?? this.refusalFor(call, this.lost)
   }
 
   gate(inFlight: readonly StoredDraft[], canRecall: boolean): (draft: StoredDraft) => boolean {
     const shown = new Map<unknown, ShownId>()
-    const ahead = new Set<string | undefined>()
+    const ahead = new Set<string>()
     const pass = (call: Call | undefined): true => {
       if (call === undefined) return true
       ahead.add(call.id)
@@ -97,7 +106,7 @@ export class Dependencies implements DraftOrder {
     return ({ id }) => {
       const call = this.host.calls.get(id)
       if (call === undefined || ahead.size === 0) return pass(call)
-      if (!canRecall && (ahead.has(call.creator) || this.creators.unsettled.has(call))) return false
+      if (!canRecall && (call.creators.some(one => ahead.has(one)) || this.creators.unsettled.has(call))) return false
       const target = this.documents.targetOf(call)
       // An update fails by itself if its document is absent.
       const isChecked = ({ collection, value, parts }: ShownId): boolean =>
@@ -123,8 +132,9 @@ export class Dependencies implements DraftOrder {
     await this.creators.settled
     const last = decisions.at(-1)!.draft.serial
     return this.host.undecided().flatMap(call => {
-      const { stored: draft, creator } = call
+      const { stored: draft } = call
       if (draft === undefined) return []
+      const creator = call.creators.find(id => failed.has(id))
       const named = this.refusalFor(call, lost)
       const own = draft.serial > sent ? named : undefined
       const outcome = failed.has(creator) ? (failed.get(creator) ?? withoutCreator()) : own

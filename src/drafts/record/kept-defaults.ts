@@ -26,8 +26,8 @@ export interface KeptBase {
   readonly document?: Fields | undefined
   /** As `DraftTarget.madeOn`. */
   readonly made?: Fields | undefined
-  /** Corrects the creator in the argument. `null`: the draft has none. */
-  readonly creator?: string | null
+  /** Corrects the creators in the argument. */
+  readonly creators?: readonly string[]
 }
 
 const noWrite: FilledDefaults = { space: '', collection: '', input: 0, id: 0, parts: [], fields: [] }

@@ -30,9 +30,9 @@ export class PreviewRun {
     const { elsewhere, outbox, dependencies } = this.host
     const { mutator, stored } = this.call
     const shared = parseBuiltIn(mutator) ? undefined : stored && elsewhere?.sharedIds?.(outbox, stored.serial)
-    dependencies.creators.onPreview(this.call)
     const created = new Set<string>()
     this.created = created
+    dependencies.creators.onPreview(this.call, created)
     defaults.onCreated = (collection, id) => created.add(dependencies.documents.known.nameOf({ collection, id }))
     this.takeDefaults = this.call.defaults.lend(defaults, this.inheritance, shared)
   }

@@ -75,6 +75,10 @@ export class ShownIds {
     return this.names.get(call)!
   }
 
+  isNamedBy(call: Call, id: unknown): boolean {
+    return this.namesIn(call).has(comparable(id))
+  }
+
   /** Call it when reads see the commit of their drafts. @throws The errors of the core. */
   async lostAmong(ids: readonly ShownId[]): Promise<ShownId[]> {
     const nameOf = (one: ShownId): string => this.documents.known.nameOf(one)
