@@ -99,6 +99,7 @@ export class CollectionSpace {
       () => this.writing(background),
       duplicate => onEvent({ type: 'duplicate', ...duplicate }),
       error => onEvent({ type: 'error', error }),
+      name !== '',
     )
     this.claims = isMember ? new UniqueClaims(core, new UnbuiltUnique(core, this.builder)) : undefined
   }

@@ -1,11 +1,12 @@
 /**
  * Brings the catalog to what this app declares: migrates documents, and adds, fills and repairs
- * indexes, one task at a time. Each call of a collection may start it.
+ * indexes, one task at a time. Each call of a collection may start it, and so does the repair of
+ * the documents that a migration has left.
  *
  *   state    meaning                                         next
  *   idle     nothing to do, or a read or write has failed    working, if a call finds a task
  *   working  it takes the next task from the newest catalog  idle, resting
- *   resting  the tasks that are left would fail again        as idle, after five seconds
+ *   resting  the tasks that are left would fail again        as idle, after five seconds or a repair
  */
 
 import { assert } from '../../base/assert.ts'
@@ -16,6 +17,7 @@ import { decodeKey } from '../../core/encoding/key.ts'
 import { readDefaults } from '../../core/options.ts'
 import { pause } from '../../core/pause.ts'
 import type { SpaceAccess } from '../../database/collection-layer.ts'
+import type { Cancel } from '../../platform.ts'
 import {
   collectionIn,
   indexIn,
@@ -36,7 +38,8 @@ import { heldPauseMs } from '../write/change.ts'
 import type { WriteTarget } from '../write/write.ts'
 import type { Background } from './background.ts'
 import { fill, isAbandoned } from './fill.ts'
-import { isOfDocument, Migration } from './migration.ts'
+import { whenRepaired } from './left-documents.ts'
+import { isOfDocument, type LeftDocument, Migration } from './migration.ts'
 import { IndexRepairs } from './repair.ts'
 
 /** Meanwhile the application may change the document that is in the way. */
@@ -72,7 +75,7 @@ type Stuck = Definition | DeclaredIndex
 type State =
   /** In the catalog `settled`, there was nothing to do. */
   | { readonly type: 'idle'; readonly settled?: KnownCatalog }
-  | { readonly type: 'working' }
+  | { readonly type: 'working'; readonly ended: Promise<void> }
   | { readonly type: 'resting'; readonly untilMs: number }
 
 export class IndexBuilder {
@@ -85,6 +88,8 @@ export class IndexBuilder {
   private readonly newBackground: () => Background
   private readonly repairs: IndexRepairs
   private readonly migrations: ReadonlyMap<Definition, Migration>
+  /** Undefined for a space: a watch would keep it open, and each of its readers has a builder. */
+  private readonly watches: Map<Definition, Cancel> | undefined
   private state: State = { type: 'idle' }
   /**
    * What this handle has done for an index, by its number.
@@ -107,6 +112,7 @@ export class IndexBuilder {
     writing: () => WriteTarget,
     onDuplicate: (duplicate: Duplicate) => void,
     onError: (error: HarmonyError) => void,
+    isOfSpace: boolean,
   ) {
     const background = newBackground()
     this.newBackground = newBackground
@@ -115,6 +121,7 @@ export class IndexBuilder {
     this.definitions = definitions
     this.onDuplicate = onDuplicate
     this.onError = onError
+    this.watches = isOfSpace ? undefined : new Map()
     this.migrations = new Map(
       definitions.map(one => [
         one,
@@ -137,7 +144,7 @@ export class IndexBuilder {
     if (newest === undefined || state.type === 'working' || this.isStuck) return
     if (state.type === 'idle' && state.settled === newest) return
     if (this.nextTask(newest) === undefined) this.state = { type: 'idle', settled: newest }
-    else void inEmptyContext(() => this.work())
+    else void this.start()
   }
 
   /** The declared unique indexes that this handle has yet to make `building`. */
@@ -227,9 +234,15 @@ export class IndexBuilder {
     return undefined
   }
 
-  private async work(): Promise<void> {
+  /** Rejects if the database cannot be read or written now. The next call begins the work again. */
+  private start(): Promise<void> {
     assert(this.state.type !== 'working', 'a builder does one task at a time')
-    this.state = { type: 'working' }
+    const work = inEmptyContext(() => this.work())
+    this.state = { type: 'working', ended: work.catch(() => {}) }
+    return work
+  }
+
+  private async work(): Promise<void> {
     const stuck = new Set<Stuck>()
     try {
       await loadTextRules(...this.definitions)
@@ -245,10 +258,19 @@ export class IndexBuilder {
         })
         if (outcome === 'stuck') stuck.add(task.declared ?? task.definition)
       }
-    } catch {
-      // The database cannot be read or written now. The next call begins the work again.
+    } finally {
+      this.state = stuck.size === 0 ? { type: 'idle' } : { type: 'resting', untilMs: this.core.clock.now() + restMs }
     }
-    this.state = stuck.size === 0 ? { type: 'idle' } : { type: 'resting', untilMs: this.core.clock.now() + restMs }
+  }
+
+  private watch({ definition, collection }: MigrationTask, left: readonly LeftDocument[]): void {
+    const resume = async (): Promise<void> => {
+      // Work that is under way may have passed this migration already.
+      while (this.state.type === 'working') await this.state.ended
+      await this.start()
+    }
+    this.watches?.get(definition)?.()
+    this.watches?.set(definition, whenRepaired(this.core, collection, left, resume))
   }
 
   private async advance(known: KnownCatalog, task: Task): Promise<Outcome> {
@@ -277,6 +299,7 @@ export class IndexBuilder {
     }
     const left = await this.migrations.get(definition)!.run(collection)
     for (const { error } of left) this.report(error)
+    if (left.length > 0) this.watch({ definition, collection }, left)
     const now = await background.readCatalog()
     const migrated = collectionIn(now.catalog, name)
     if (migrated?.version !== version) return 'next'

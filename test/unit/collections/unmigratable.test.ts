@@ -1,7 +1,8 @@
 /** A document that `migrate` refuses fails only the queries that select it. */
-import { afterEach, beforeEach, expect, it } from 'vitest'
+import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { z } from 'zod'
 import type { DatabaseEvent } from '../../../src/api/types.ts'
+import { HarmonyError } from '../../../src/base/errors.ts'
 import { collection } from '../../../src/collections/define.ts'
 import { decodeCatalog } from '../../../src/collections/format/catalog.ts'
 import { catalogKey } from '../../../src/collections/format/layout.ts'
@@ -96,6 +97,24 @@ it('a live result fails only while it would show the document', async () => {
   expect(live.error).toMatchObject(refused)
   await notes.delete(30)
   expect([live.error, ids(live.current)]).toEqual([undefined, [0, 20, 40]])
+})
+
+it.each(['delete', 'put'])('the migration ends after a %s of the document, with no further call', async repair => {
+  const notes = open(failing())
+  await notes.get(0)
+  await passed()
+  await (repair === 'put' ? notes.put({ id: 30, owner: 0, seat: 30 }) : notes.delete(30))
+  await expect.poll(stored).toMatchObject({ isMigrating: false })
+})
+
+it('it ends after more repairs than a pass reports, although a read fails', async () => {
+  const notes = open({ version: 2, migrate: (note: Note) => (note.id < 25 ? {} : note) })
+  await notes.get(100)
+  await passed()
+  const scan = vi.spyOn(core, 'scan').mockRejectedValueOnce(new HarmonyError('NO_QUORUM', 'no leader'))
+  for (let id = 0; id < 25; id++) await notes.delete(id)
+  await expect.poll(stored).toMatchObject({ isMigrating: false })
+  expect(scan.mock.settledResults[0]).toMatchObject({ type: 'rejected' })
 })
 
 it('corrected code finds the document by its new values at once, and ends the migration', async () => {
