@@ -18,7 +18,7 @@ import { versionOf } from '../../shard/versioned.ts'
 import { collectionIn, emptyCatalog } from '../format/catalog.ts'
 import { type CatalogMemory, type KnownCatalog, readWithCatalog } from '../format/known-catalog.ts'
 import { type Fields, keyIn } from '../format/layout.ts'
-import { isOutdated, storedFields } from '../format/stored-document.ts'
+import { isOutdated, type StoredBytes, storedFields } from '../format/stored-document.ts'
 import { documentOf } from '../inference/migrated-document.ts'
 import type { Definition } from '../schema/definitions.ts'
 import type { Soon } from '../schema/validation.ts'
@@ -290,7 +290,7 @@ function merged(plans: readonly Planned[], sendsAll: boolean): Planned {
 
 /** @param isReplaced Nothing is lost with a document that cannot be migrated. */
 export async function formerOf(
-  stored: StoredDocument,
+  stored: StoredBytes,
   definition: Definition,
   isReplaced: boolean,
 ): Promise<Fields | undefined> {

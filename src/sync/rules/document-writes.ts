@@ -44,8 +44,8 @@ interface DocumentOp {
   readonly row: CoreOp
   /** The last one before it on the same document, in the same write. */
   readonly previous: DocumentOp | undefined
-  /** What the database has. Only for the first operation on a document. */
-  readonly stored: Fields | undefined
+  /** What the database has, or why no rule can see it. Only for a document's first operation. */
+  readonly stored: Outcome | undefined
   /** Whether the guest has read that. */
   readonly isSeen: boolean
 }
@@ -64,7 +64,7 @@ export interface DocumentWritesHost {
   readonly report: (error: unknown) => void
 }
 
-/** The result of a validation: the document to store, or why there is none. */
+/** The result of a validation or a migration: the document, or why there is none. */
 type Outcome = Fields | ForGuest
 
 /** Ends a rule that looks at a document which is invalid, or whose schema is async. */
@@ -81,6 +81,8 @@ export class DocumentWrites {
   /** By the text of the row. */
   private readonly last = new Map<string, DocumentOp>()
   private readonly outcomes = new Map<DocumentOp, Soon<Outcome>>()
+  /** The refusal for a stored document that a rule has asked for in vain. */
+  private unmigrated: ForGuest | undefined
 
   /** @param pause Is awaited before each step that runs code of the app. */
   constructor(host: DocumentWritesHost, tx: CoreTransaction, pause: () => Promise<void>) {
@@ -93,7 +95,7 @@ export class DocumentWrites {
    * Takes the operations on documents, with what there is now. Index entries are left out. The
    * rules decide about a new document whose id is taken as if it was not.
    */
-  async take(rows: readonly CoreOp[], { taken, seen }: Found): Promise<void> {
+  async take(rows: readonly CoreOp[], { taken, seen }: Found, isMember: boolean): Promise<void> {
     for (const row of rows) {
       if (!isRow(row.key) || isCatalog(row.key)) continue
       const owner = this.host.documents?.ownerOf(row.key)
@@ -107,6 +109,8 @@ export class DocumentWrites {
       const text = keyText(row.key)
       const previous = this.last.get(text)
       const stored = previous !== undefined || taken.has(text) ? undefined : await this.storedAt(id, definition)
+      // The rights of a guest to read it follow from fields that may have lost their meaning.
+      if (stored instanceof ForGuest && !isMember) throw stored
       const op = { definition, id, row, previous, stored, isSeen: seen.has(text) }
       this.ops.push(op)
       this.last.set(text, op)
@@ -116,6 +120,7 @@ export class DocumentWrites {
   /** For the rules. A look at a sent document validates it, and throws unless that succeeds. */
   get changes(): readonly Omit<Change, 'all'>[] {
     const after = (op: DocumentOp): Fields | undefined => this.after(op)
+    const before = (op: DocumentOp): Fields | undefined => this.before(op)
     return this.ops.map(op => ({
       type: op.row.type,
       key: [op.id],
@@ -123,10 +128,15 @@ export class DocumentWrites {
         return after(op)
       },
       get before() {
-        return op.previous === undefined ? op.stored : after(op.previous)
+        return before(op)
       },
       collection: op.definition.name,
     }))
+  }
+
+  /** Call it after each rule, which may have caught the error. @throws ForGuest */
+  assertMigrated(): void {
+    if (this.unmigrated !== undefined) throw this.unmigrated
   }
 
   /** Validates what no rule has looked at, and waits for async schemas. @throws ForGuest */
@@ -197,7 +207,15 @@ export class DocumentWrites {
   /** U12: a comparison with an unauthorized document would tell what it has. */
   private knownBefore({ previous, stored, isSeen }: DocumentOp): Fields | undefined {
     if (previous !== undefined) return this.after(previous)
-    return isSeen ? stored : undefined
+    return isSeen && !(stored instanceof ForGuest) ? stored : undefined
+  }
+
+  private before({ previous, stored }: DocumentOp): Fields | undefined {
+    if (previous !== undefined) return this.after(previous)
+    if (!(stored instanceof ForGuest)) return stored
+    this.missed++
+    this.unmigrated = stored
+    throw stored.error
   }
 
   private after(op: DocumentOp): Fields | undefined {
@@ -237,8 +255,8 @@ export class DocumentWrites {
     }
   }
 
-  /** @throws VALIDATION if it cannot be migrated: without it, no rule can decide. */
-  private async storedAt(id: KeyPart, definition: Definition): Promise<Fields | undefined> {
+  /** Returns a refusal if it cannot be migrated. */
+  private async storedAt(id: KeyPart, definition: Definition): Promise<Outcome | undefined> {
     await this.pause()
     try {
       return await this.documentsOf(definition).get(id)
@@ -246,8 +264,8 @@ export class DocumentWrites {
       if (isHarmonyError(error, 'INVALID_KEY') || isHarmonyError(error, 'TOO_LARGE')) throw new ForGuest(error)
       if (!isHarmonyError(error, 'VALIDATION')) throw error
       // The message of the error has values of the document, which may be forbidden to the guest.
-      const message = `the document of "${definition.name}" with this id is of an older version that the host cannot migrate; only peers can replace or delete it`
-      throw refusal('VALIDATION', message)
+      const message = `the document of "${definition.name}" with this id is of an older version that the host cannot migrate; peers can replace or delete it, and so can members if no rule reads change.before`
+      return refusal('VALIDATION', message)
     }
   }
 

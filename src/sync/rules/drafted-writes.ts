@@ -9,7 +9,7 @@ import { timestamp } from '../../base/ids.ts'
 import { draftedEdit, needsBase } from '../../collections/drafted/edit.ts'
 import { encodeDocument, schemaVersionOf } from '../../collections/format/stored-document.ts'
 import { fieldOf } from '../../collections/format/values.ts'
-import { documentOf } from '../../collections/inference/migrated-document.ts'
+import { formerOf } from '../../collections/write/write.ts'
 import { readDefaults } from '../../core/options.ts'
 import { onlyOf } from '../../core/own-row.ts'
 import type { CoreOp } from '../../core/ports.ts'
@@ -64,7 +64,7 @@ export async function writeOfDraft(
     throw new HarmonyError('ABSENT', `"${collection}" has no document with this id that this guest may read`)
   // Another host of the room was updated first. This schema would misjudge what it has migrated.
   if (stored !== undefined && schemaVersionOf(stored) > definition.version) throw olderThan('the room')
-  const current = stored && write !== 'delete' ? await documentOf(stored, definition) : undefined
+  const current = stored && write !== 'delete' ? await formerOf(stored, definition, write === 'put') : undefined
   const document = await edit.decide(current, stored)
   const op: CoreOp | undefined =
     document === undefined

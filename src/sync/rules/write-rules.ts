@@ -91,17 +91,22 @@ export class WriteRules {
   async check(write: Write, documents: DocumentWrites, rights: () => Promise<ReadRights>): Promise<void> {
     const all = [...write.ops.map(changeOf), ...documents.changes]
     let reader = this.readerOf(write, all)
-    const again: number[] = []
-    for (const i of all.keys()) {
+    const run = async (i: number) => {
       const { missed } = documents
       const isEarly = (): boolean => documents.missed > missed
       const verdict = await this.verdictOn(write, all, i, reader, isEarly)
-      if (isEarly()) again.push(i)
+      documents.assertMigrated()
+      return { verdict, isEarly: isEarly() }
+    }
+    const again: number[] = []
+    for (const i of all.keys()) {
+      const { verdict, isEarly } = await run(i)
+      if (isEarly) again.push(i)
       else assertAllowed(verdict, write.isMember)
     }
     await documents.validate()
     reader = this.readerOf(write, all)
-    for (const i of again) assertAllowed(await this.verdictOn(write, all, i, reader))
+    for (const i of again) assertAllowed((await run(i)).verdict)
     await this.checkReferences(documents, rights)
   }
 

@@ -389,7 +389,7 @@ export class GuestWrites {
     const rights = hasConditions ? await this.writer.rights.in(tx.reads.version!, tx) : noRights
     const found = await checkConditions(tx, request, rights, documents)
     const changed = new DocumentWrites(this.host, tx, pause)
-    await changed.take(request.ops, found)
+    await changed.take(request.ops, found, isMember)
     // After the conditions: a delta that follows from outdated reads is a conflict, and not BOUND.
     const own = request.ops.filter(({ key }) => !isRow(key))
     const ops = additions === undefined ? own : [...(await this.additions.sums(tx, additions)), ...own]
