@@ -26,7 +26,12 @@ const breaches: readonly Breach[] = [
     fault: 'a draft goes on after its insert was refused',
     needs: ['chosen ids'],
     file: 'src/drafts/record/creators.ts',
-    edits: [['return creator === undefined ? argument : { ...argument, creator }', 'return argument']],
+    edits: [
+      [
+        'return creators.length === 0 ? argument : { ...argument, creators: creators.map(({ id }) => id) }',
+        'return argument',
+      ],
+    ],
   },
   {
     promise: 'Intent',
