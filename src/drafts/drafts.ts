@@ -124,6 +124,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     const documents = new DeviceDocuments(core, collections)
     const dependencies = new Dependencies(documents, {
       calls: this.calls,
+      outbox,
       elsewhere,
       onEvent: options.onEvent,
       undecided: () => this.undecided(),
@@ -131,9 +132,8 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       saveDefaults: call => this.saveDefaults(call),
     })
     this.dependencies = dependencies
-    this.unconfirmed = new UnconfirmedDrafts(elsewhere, (calls, cause) =>
-      this.refuseUnsent(calls, { reason: cause.message, cause }),
-    )
+    // No tab sends these, and the page may be gone before it gets the outbox lock.
+    this.unconfirmed = new UnconfirmedDrafts(outbox, elsewhere, (calls, why) => this.refuseUnsent(calls, why, 'now'))
     this.draft = draftCollections(
       names,
       (...given) => collections!.draftedArgument(...given),
@@ -335,14 +335,14 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     await this.bases.readAgainAfter(call)
   }
 
-  /** Call it under the outbox lock. */
+  /** Call it while no tab can send these drafts. */
   private async refuseAll(refused: readonly Dependent[]): Promise<void> {
     await storeRefusals(this.options.outbox, refused, stored => this.onDecided(stored))
     this.onDecided(refused)
   }
 
   /** If the outbox fails, the sender refuses these drafts when it is their turn. */
-  private refuseUnsent(calls: readonly Call[], outcome: Refusal): void {
+  private refuseUnsent(calls: readonly Call[], outcome: Refusal, when?: 'now'): Promise<void> {
     this.dependencies.reject(calls, outcome)
     const refuse = async (): Promise<void> => {
       await Promise.allSettled(calls.map(({ added }) => added))
@@ -350,7 +350,9 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       const unsent = calls.filter(({ stored, isDecided }) => !isDecided && (stored?.serial ?? 0) > attempted)
       await this.refuseAll(unsent.map(({ stored }) => ({ draft: stored!, outcome })))
     }
-    this.refusing = this.sender.between(refuse).catch(() => {})
+    const stored = when === 'now' ? refuse() : this.sender.between(refuse)
+    this.refusing = Promise.allSettled([this.refusing, stored]).then(() => {})
+    return stored
   }
 
   async onRead(drafts: readonly StoredDraft[]): Promise<void> {
@@ -529,7 +531,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     elsewhere?.assertOwner()
     const bytes = encodeArgument(args)
     const id = hexEncode(randomBytes(random, 16))
-    const adding = this.store({ id, mutator, args: bytes })
+    const adding = this.store(this.unconfirmed.mark({ id, mutator, args: bytes }))
     // Its argument may be an id that an earlier draft has drawn.
     const added = Promise.all([adding, this.saved]).then(() => {})
     const call = new Call(this, { id, mutator, args: bytes }, added)
@@ -540,7 +542,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       stored => {
         this.onStored(call, stored)
         const refusal = this.dependencies.refusalOf(call, false)
-        if (refusal !== undefined) this.refuseUnsent([call], refusal)
+        if (refusal !== undefined) void this.refuseUnsent([call], refusal)
         this.tell()
         this.sender.wake()
       },

@@ -88,6 +88,24 @@ export async function renumbered(): Promise<readonly string[][]> {
   return [returned, heard, await own.drafts()].map(drafts => drafts.map(({ id, serial }) => id + serial))
 }
 
+/** Adds a draft under the lock of an opening. */
+export async function addUnconfirmed(end: 'release' | 'close' | 'none'): Promise<void> {
+  const outbox = await openSharedOutbox('unconfirmed')
+  const lock = outbox.openings!.lock()
+  await outbox.add({ id: end, mutator: 'book', args: new Uint8Array(1), opening: lock.name })
+  if (end === 'release') lock.release()
+  if (end === 'close') await outbox.close()
+}
+
+const released: string[] = []
+export const releasedDrafts = (): string[] => [...released].sort()
+
+export async function awaitOpenings(): Promise<void> {
+  const outbox = await openSharedOutbox('unconfirmed')
+  for (const { id, opening } of await outbox.drafts())
+    void outbox.openings!.released(opening!).then(() => released.push(id))
+}
+
 /** What one user of an outbox learns while another has the lock, and afterwards. */
 export async function pingHolder(): Promise<boolean[]> {
   const [holder, other] = [await openSharedOutbox('pinged'), await openSharedOutbox('pinged')]

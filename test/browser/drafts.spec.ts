@@ -85,6 +85,15 @@ test('the holder of the outbox lock answers pings', async ({ context }) => {
   expect(await call(await tab(context), 'pingHolder')).toEqual([true, false])
 })
 
+test('D25 the lock of an opening ends with its release, its outbox, or its tab', async ({ context }) => {
+  const [a, b] = [await tab(context), await tab(context)] as [Page, Page]
+  for (const end of ['none', 'release', 'close'] as const) await call(a, 'addUnconfirmed', end)
+  await call(b, 'awaitOpenings')
+  await expect.poll(() => call(b, 'releasedDrafts')).toEqual(['close', 'release'])
+  await a.close()
+  await expect.poll(() => call(b, 'releasedDrafts')).toEqual(['close', 'none', 'release'])
+})
+
 test('OUT9 an outbox renumbers its last drafts, and tells its other users', async ({ context }) => {
   expect(await call(await tab(context), 'renumbered')).toEqual([
     ['b51', 'c52'],

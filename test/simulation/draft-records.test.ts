@@ -9,12 +9,15 @@ import { collectionLayer } from '../../src/collections/layer.ts'
 import { pause } from '../../src/core/pause.ts'
 import { createDatabase } from '../../src/database/database.ts'
 import { openDrafts } from '../../src/drafts/open-drafts.ts'
-import { openFileOutbox } from '../../src/drafts/outbox/file-outbox.ts'
+import { EncryptedOutbox } from '../../src/drafts/outbox/encrypted-outbox.ts'
+import type { Outbox, OutboxChange } from '../../src/drafts/outbox/outbox.ts'
 import { createLivePage } from '../../src/live/live-page.ts'
 import { type Device, type GuestCoreOptions, openGuestCore } from '../../src/sync/client/guest-core.ts'
-import { draftsOf } from '../../src/sync/client/guest-drafts.ts'
+import { draftsOf, type Note } from '../../src/sync/client/guest-drafts.ts'
 import { Replica } from '../../src/sync/replica/replica.ts'
 import type { Rules } from '../../src/sync/rules/rules.ts'
+import { Profile } from '../../tools/runs/lifetime/profile.ts'
+import { fixedKey } from '../fixed-key.ts'
 import { GuestWorld } from './guest-world.ts'
 
 const uuid = z.string().default(() => crypto.randomUUID())
@@ -72,11 +75,12 @@ async function scene(kind: Kind) {
     write: Object.fromEntries(Object.keys(collections).map(name => [name, { collection: name, allow: () => true }])),
   } as unknown as Rules
   await cluster.run(world.serve(host, rules))
-  const [process, store] = [cluster.world.process('page'), cluster.peer('store')]
+  const process = cluster.world.process('page')
+  const profile = new Profile(process)
   const { clock } = process.platform
   const random = seededRandom('page')
   const sleep = (ms = 2000) => pause(clock, ms)
-  const device: Device = {
+  const deviceWith = (store: SimulatedPeer): Device => ({
     hasReplica: async () => kind === 'member',
     noteReplica: async () => {},
     async open(to) {
@@ -84,22 +88,37 @@ async function scene(kind: Kind) {
       await store.start()
       return Replica.open(coreOf(store), to)
     },
+  })
+  const devices = [0, 1].map(tab => deviceWith(cluster.peer(`store${tab}`)))
+  let noted: string | null = null
+  const note: Note = {
+    read: () => noted,
+    write(text) {
+      noted = text
+    },
   }
   const errors: string[] = []
   const onEvent = (event: DatabaseEvent) => void (event.type === 'error' && errors.push(event.error.message))
 
-  /** Its drafts wait until `send` is called. */
-  async function open(token: GuestCoreOptions['token'] = 'ada', hasScreen = true) {
+  /** It gets the outbox lock only after `send`. Tabs that are open together need two numbers. */
+  async function open(
+    token: GuestCoreOptions['token'] = 'ada',
+    hasScreen = true,
+    { tab = 0, isEncrypted = false } = {},
+  ) {
     const openSocket: GuestCoreOptions['openSocket'] = (_, events) => world.connect('page', events)
-    const options = { clock, random, openSocket, device, token }
+    const options = { clock, random, openSocket, device: devices[tab]!, token }
     const client = kind === 'peer' ? undefined : await openGuestCore(world.address, new Uint8Array(32), options)
     const core = client ?? Object.assign(coreOf(host), { close: async () => {} })
     const layers = { collections: collectionLayer(collections, () => {}, false), live: createLivePage }
     const db = createDatabase(core, undefined, layers) as unknown as App
-    const outbox = await openFileOutbox(process.directory, random)
+    const shared = await profile.openOutbox('outbox', { clock, ended: new Promise(() => {}) })
+    const { exclusively } = shared
     let release = (): void => {}
-    void outbox.exclusively(() => new Promise(resolve => (release = resolve)))
-    await openDrafts(db, { core, outbox, mutators, random, onEvent, elsewhere: client && draftsOf(client) })
+    const released = new Promise<void>(resolve => (release = resolve))
+    shared.exclusively = work => released.then(() => exclusively(work))
+    const outbox: Outbox = isEncrypted ? new EncryptedOutbox(shared, fixedKey(1)) : shared
+    await openDrafts(db, { core, outbox, mutators, random, onEvent, elsewhere: client && draftsOf(client, note) })
     const [items, orders] = hasScreen ? [db.collections.items.live(), db.collections.orders.live()] : []
     for (const list of [items, orders]) list?.subscribe(() => {})
     await sleep()
@@ -109,7 +128,7 @@ async function scene(kind: Kind) {
       release()
       return Promise.all(drafts.map(codeOf))
     }
-    return { db, items: items!, orders: orders!, send }
+    return { db, items: items!, orders: orders!, send, outbox }
   }
   const room = host.db as unknown as App
   const need = (needs: readonly Need[]) => room.put(['needs'], needs)
@@ -142,6 +161,11 @@ const runs: [string, Need[], Need[], Need | undefined][] = [
   ['no write with other numbers', [one, two], [two, three], undefined],
   ['neither of two writes with its texts', [flour], [one, two].map(count => ({ ...flour, ...count })), undefined],
 ]
+
+const creators = {
+  insert: (db: App) => db.draft.items.insert({ id: 'a' }),
+  mutator: (db: App) => db.mutate.create('a'),
+}
 
 describe.each(['peer', 'member', 'guest'] as const)('a %s', kind => {
   const story = storiesOf(kind)
@@ -216,10 +240,6 @@ describe.each(['peer', 'member', 'guest'] as const)('a %s', kind => {
     )
   })
 
-  const creators = {
-    insert: (db: App) => db.draft.items.insert({ id: 'a' }),
-    mutator: (db: App) => db.mutate.create('a'),
-  }
   for (const [name, create] of Object.entries(creators)) {
     story(`D24 the drafts on a refused ${name} leave another user's document alone`, async given => {
       const { open, sleep, stored } = given
@@ -330,6 +350,98 @@ describe.each(['peer', 'member', 'guest'] as const)('a %s', kind => {
   })
 })
 
+describe.each(['peer', 'member', 'guest'] as const)('the tabs of a %s', kind => {
+  describe.each(['the author', 'the editor', 'a deaf author', 'a frozen author', 'a later one'])('sent by %s', by => {
+    const story = storiesOf(kind)
+
+    /** One tab creates documents, and the other one edits them. */
+    async function tabs({ open, sleep }: Awaited<ReturnType<typeof scene>>) {
+      const [author, editor] = [await open(), await open('ada', true, { tab: 1 })]
+      const { onChange } = author.outbox
+      const unheard: OutboxChange[] = []
+      if (/deaf|frozen/.test(by)) author.outbox.onChange = change => unheard.push(change)
+      /** Returns the codes of the drafts, as the editor hears them. */
+      async function send(first?: 'withdrawn') {
+        await sleep()
+        const codes = Promise.all(editor.db.drafts.current!.map(codeOf))
+        if (by === 'a frozen author') for (const change of unheard) onChange(change)
+        if (by === 'a later one') await author.db.close()
+        const sender = by === 'a later one' ? await open() : by === 'the editor' ? editor : author
+        const withdrawn = first && sender.db.drafts.current![0]!.withdraw()
+        await sleep()
+        await Promise.all([sender.send(), withdrawn])
+        return codes
+      }
+      return { author, editor, send }
+    }
+
+    story('D22 D23 an id stays with its document, or its drafts are refused', async given => {
+      const { need, sleep, stored, room } = given
+      await need([flour, milk])
+      const { author, editor, send } = await tabs(given)
+      author.db.mutate.shop(undefined)
+      await sleep()
+      expect(editor.items.current).toEqual(author.items.current)
+      const shown = [milk, flour].map(({ name }) => editor.items.current!.find(row => row.name === name)!)
+      for (const { id } of shown) {
+        editor.db.mutate.choose({ id })
+        editor.db.draft.items.update(id, one)
+      }
+      await need([eggs, milk])
+      expect(await send()).toEqual(['ok', 'ok', 'ok', 'ABSENT', 'ABSENT'])
+      expect(await stored.find({ where: one })).toEqual([{ ...shown[0], ...one }])
+      expect(await room.get(['chosen'])).toBe(shown[0]!.id)
+    })
+
+    story('D23 a short id is stored, or its drafts are refused, also later ones', async given => {
+      const { author, editor, send } = await tabs(given)
+      for (const _ of [0, 1]) author.db.mutate.order(undefined)
+      await given.sleep()
+      const [early, late] = editor.orders.current!
+      editor.db.draft.orders.delete(early!.id)
+      const codes = await send()
+      await given.sleep()
+      editor.db.draft.orders.delete(late!.id)
+      const code = kind === 'peer' ? 'ok' : 'ABSENT'
+      expect([...codes, (await editor.send()).at(-1)]).toEqual(['ok', 'ok', code, code])
+      expect(await given.room.collections.orders.count()).toBe(kind === 'peer' ? 0 : 2)
+    })
+
+    for (const [name, create] of Object.entries(creators)) {
+      for (const end of [undefined, 'withdrawn'] as const)
+        story(`D24 the drafts on a ${end ?? 'refused'} ${name} leave another user's document alone`, async given => {
+          const { author, editor, send } = await tabs(given)
+          create(author.db)
+          await given.sleep()
+          editor.db.draft.items.update('a', milk)
+          editor.db.draft.orders.insert({})
+          await editor.db.draft.items.delete('a').kept
+          const { document } = await given.stored.insert({ id: 'a', ...eggs })
+          expect(await send(end)).toEqual([end ? 'ABORTED' : 'EXISTS', 'ABSENT', 'ok', 'ABSENT'])
+          await given.sleep()
+          expect([await given.stored.find(), editor.items.current]).toEqual([[document], [document]])
+        })
+
+      story(`D24 an update of a known document goes on after a refused ${name}`, async given => {
+        await given.stored.insert({ id: 'a' })
+        const { author, editor, send } = await tabs(given)
+        await create(author.db).kept
+        editor.db.draft.items.update('a', milk)
+        expect(await send()).toEqual(['EXISTS', 'ok'])
+      })
+    }
+
+    story('D24 a put does not bring back a generated id of a withdrawn mutator', async given => {
+      await given.need([flour])
+      const { author, editor, send } = await tabs(given)
+      author.db.mutate.shop(undefined)
+      await given.sleep()
+      editor.db.draft.items.put({ ...editor.items.current![0]!, ...one })
+      expect([await send('withdrawn'), await given.stored.count()]).toEqual([['ABORTED', 'ABSENT'], 0])
+    })
+  })
+})
+
 describe('a late token', () => {
   const story = storiesOf('member')
 
@@ -369,6 +481,28 @@ describe('a late token', () => {
     await sleep(30_000)
     expect(items.current).toEqual([])
   })
+
+  for (const isEncrypted of [false, true])
+    for (const user of ['ada', 'bob', undefined])
+      story(`D25 of ${user ?? 'no user'} is awaited by other tabs${isEncrypted ? ', with a key' : ''}`, async given => {
+        const { open, sleep, stored, errors } = given
+        const ids = async () => (await stored.find()).map(({ id }) => id)
+        await (await open()).db.close()
+        const other = await open('ada', true, { tab: 1, isEncrypted })
+        let answer = (_: string): void => {}
+        const token = new Promise<string>(resolve => (answer = resolve))
+        const { db } = await open(() => token, true, { isEncrypted })
+        await other.db.draft.items.insert({ id: 'a' }).kept
+        await db.draft.items.insert({ id: 'b' }).kept
+        await other.db.draft.items.insert({ id: 'c' }).kept
+        const codes = other.send()
+        await sleep(12_000)
+        expect([await ids(), errors]).toEqual([['a'], [expect.stringContaining('login is pending')]])
+        if (user === undefined) await db.close()
+        else answer(user)
+        expect(await codes).toEqual(['ok', user === 'bob' ? 'UNAUTHORIZED' : 'ok', 'ok'])
+        expect(await ids()).toEqual(user === 'bob' ? ['a', 'c'] : ['a', 'b', 'c'])
+      })
 
   const jwt = `e30.${Buffer.from('{"sub":"bob"}').toString('base64url')}.x`
   for (const [user, token, expected] of [

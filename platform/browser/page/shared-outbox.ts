@@ -7,8 +7,8 @@
  *            'sent'   number: the one draft that tabs of 0.3 take for attempted, and overwrite
  *            'last'   number: the last draft in flight. `Outbox.attempted` is the greater of the
  *            two
- *   drafts   serial   { id, mutator, args, reason, code, defaults }, as `StoredDraft`; serials come
- *                     from IndexedDB, which never gives one out again
+ *   drafts   serial   { id, mutator, args, reason, code, defaults, opening }, as `StoredDraft`;
+ *                     serials come from IndexedDB, which never gives one out again
  *
  * The Web Lock of the same name makes one tab the sender, and the BroadcastChannel of that name
  * tells the others what it did. A connection can end by itself, for example when the browser's
@@ -32,10 +32,17 @@
 import { type DBSchema, type IDBPDatabase, type IDBPObjectStore, openDB, unwrap } from 'idb'
 import { equalBytes } from '../../../src/base/bytes.ts'
 import { databaseClosed, HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
-import type { NewDraft, Outbox, OutboxChange, StoredDefaults, StoredDraft } from '../../../src/drafts/outbox/outbox.ts'
+import type {
+  NewDraft,
+  Openings,
+  Outbox,
+  OutboxChange,
+  StoredDefaults,
+  StoredDraft,
+} from '../../../src/drafts/outbox/outbox.ts'
 import { endingWithPage, giveUpDatabase, onPageCached } from '../../network/page-cached.ts'
 import { draftsLockName, nameIn } from '../tabs/names.ts'
-import { holdLock } from '../tabs/presence.ts'
+import { type HeldLock, holdLock, randomName } from '../tabs/presence.ts'
 import { awakeLocks, followAwake } from './awake-locks.ts'
 import { pageLocks } from './page-locks.ts'
 
@@ -72,6 +79,8 @@ class SharedOutbox implements Outbox {
   private connection: Connection | undefined
   /** Calls that `close` waits for. */
   private readonly pending = new Set<Promise<unknown>>()
+  /** End the locks of openings that this tab holds or waits for. */
+  private readonly atClose: (() => void)[] = []
   private closed = false
   /** Of the last draft that this tab has added. */
   private lastSerial = 0
@@ -249,6 +258,26 @@ class SharedOutbox implements Outbox {
     await Promise.race([this.turnLocks().request(this.name, { signal: lost }, hold), taken]).finally(() => over.abort())
   }
 
+  readonly openings: Openings = {
+    lock: () => {
+      const name = randomName()
+      const { release } = this.lockOpening(name, 'exclusive')
+      // The user has left a cached page, and could not close it. A frozen tab keeps its lock.
+      this.atClose.push(onPageCached(release))
+      return { name, release }
+    },
+    released: name => {
+      const { held, release } = this.lockOpening(name, 'shared')
+      return held.then(release)
+    },
+  }
+
+  private lockOpening(name: string, mode: LockMode): HeldLock {
+    const lock = holdLock(`harmonydb:opening:${name}`, mode, pageLocks())
+    this.atClose.push(lock.release)
+    return lock
+  }
+
   isHolderAlive(timeoutMs: number): Promise<boolean> {
     const pings = this.pingChannel()
     return new Promise<boolean>(resolve => {
@@ -272,6 +301,7 @@ class SharedOutbox implements Outbox {
     this.stopFollowing()
     await Promise.allSettled(this.pending)
     await this.connection?.end()
+    for (const end of this.atClose) end()
     this.channel.close()
   }
 

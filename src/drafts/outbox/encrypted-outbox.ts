@@ -37,6 +37,10 @@ export class EncryptedOutbox implements Outbox {
     return this.outbox.id
   }
 
+  get openings(): Outbox['openings'] {
+    return this.outbox.openings
+  }
+
   async add(draft: NewDraft, after?: number): Promise<StoredDraft> {
     const { serial } = await this.outbox.add(this.encrypted(draft), after)
     return { ...draft, serial, reason: undefined }
@@ -97,9 +101,9 @@ export class EncryptedOutbox implements Outbox {
     return this.outbox.close()
   }
 
-  private encrypted({ id, mutator, args }: NewDraft): NewDraft {
+  private encrypted({ id, mutator, args, opening }: NewDraft): NewDraft {
     const content = new ByteWriter().text(mutator).raw(args).finish()
-    return { id, mutator: hiddenName, args: sealed(this.cipher, content, encodeText(id)) }
+    return { id, mutator: hiddenName, args: sealed(this.cipher, content, encodeText(id)), ...(opening && { opening }) }
   }
 
   /** What another key has encrypted stays as it is. */

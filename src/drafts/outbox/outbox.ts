@@ -41,6 +41,8 @@ export interface StoredDraft {
   readonly code?: string | undefined
   /** Absent until a preview has drawn some. */
   readonly defaults?: StoredDefaults
+  /** The name of an `OpeningLock`. The draft is not sent while that is held (D25). */
+  readonly opening?: string
 }
 
 /** What schemas have filled into the documents of a draft (`record/kept-defaults.ts`). */
@@ -50,7 +52,20 @@ export interface StoredDefaults {
   readonly bytes: Uint8Array
 }
 
-export type NewDraft = Pick<StoredDraft, 'id' | 'mutator' | 'args'>
+export type NewDraft = Pick<StoredDraft, 'id' | 'mutator' | 'args' | 'opening'>
+
+/** Held by an opening whose token is pending. It also ends with its outbox, or its page. */
+export interface OpeningLock {
+  readonly name: string
+  release(): void
+}
+
+export interface Openings {
+  /** Takes a lock with a new name. */
+  lock(): OpeningLock
+  /** Resolves when that lock is not held, and may when this outbox is closed. Never rejects. */
+  released(name: string): Promise<void>
+}
 
 export type OutboxChange =
   | { readonly type: 'added'; readonly draft: StoredDraft }
@@ -70,6 +85,8 @@ export type OutboxChange =
 export interface Outbox {
   /** 16 random bytes, drawn when the outbox was created. */
   readonly id: Uint8Array
+  /** Undefined if the outbox has one user at a time. */
+  readonly openings?: Openings | undefined
   /** The owner sets it before its first call of `drafts`. */
   onChange: (change: OutboxChange) => void
   add(draft: NewDraft, after?: number): Promise<StoredDraft>

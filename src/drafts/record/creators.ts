@@ -8,14 +8,20 @@
  * Only a run tells what a mutator creates, and this device may not have run it. Then each waiting
  * mutator whose argument names the id counts as a creator: a needless refusal loses less than a
  * write to another user's document.
+ *
+ * Other tabs read the copy too, because they may send the draft first. But one that hears of it
+ * late reads a newer copy. So a shared outbox also stores that a creator was right, and that holds.
  */
 import type { DraftedArgument } from '../../database/collection-layer.ts'
 import { parseBuiltIn } from '../built-in.ts'
 import type { Call } from '../draft.ts'
+import type { Outbox } from '../outbox/outbox.ts'
 import type { DeviceDocuments, Target } from './device-documents.ts'
+import { decodeDefaults, type KeptBase } from './kept-defaults.ts'
 import type { ShownIds } from './shown-ids.ts'
 
 export interface CreatorsHost {
+  readonly outbox: Pick<Outbox, 'drafts' | 'openings'>
   undecided(): readonly Call[]
   /** Runs the waiting mutators before these drafts. Never rejects. */
   runBefore(calls: ReadonlySet<Call>): Promise<unknown>
@@ -187,13 +193,17 @@ export class Creators {
     const committed = await documents.read(targets, readMs).catch(() => undefined)
     const lacking = calls.filter((call, i) => call.creators.length === 0 && !committed?.has(targets[i]!))
     if (lacking.length > 0) await host.runBefore(new Set(lacking))
+    const foreign = calls.filter(({ isOwn }) => !isOwn)
+    const bases = foreign.length > 0 ? await this.storedBases(foreign) : undefined
     const positions = new Map(waiting.map((call, at) => [call, at]))
     const saving = calls.map((call, i) => {
       const before = mutators.filter(one => positions.get(one)! < (positions.get(call) ?? 0))
       const [target, likely] = [targets[i]!, call.creators]
-      const creators = committed?.has(target) ? [] : likely.length > 0 ? likely : this.foundAmong(before, target)
+      const found = committed?.has(target) ? [] : likely.length > 0 ? likely : this.foundAmong(before, target)
+      const creators = bases?.get(call.id)?.creators ?? found
+      const isForOthers = call.isOwn && creators.length > 0 && host.outbox.openings !== undefined
       this.unsettled.delete(call)
-      if (creators.length === likely.length || call.isDecided) return undefined
+      if ((creators.length === likely.length && !isForOthers) || call.isDecided) return undefined
       call.defaults.base = { ...call.defaults.base, creators }
       const stored = host.saveDefaults(call)
       // A preview may have hidden the draft because of its likely creator.
@@ -201,5 +211,12 @@ export class Creators {
       return stored
     })
     await Promise.all(saving)
+  }
+
+  /** Tabs do not announce the creators that they store. */
+  private async storedBases(calls: readonly Call[]): Promise<ReadonlyMap<string, KeptBase | undefined>> {
+    const first = calls.reduce((least, { stored }) => Math.min(least, stored!.serial), Number.POSITIVE_INFINITY)
+    const found = await this.host.outbox.drafts(first - 1).catch(() => [])
+    return new Map(found.map(({ id, defaults }) => [id, defaults && decodeDefaults(defaults.bytes).base]))
   }
 }

@@ -26,7 +26,7 @@ export interface KeptBase {
   readonly document?: Fields | undefined
   /** As `DraftTarget.madeOn`. */
   readonly made?: Fields | undefined
-  /** Corrects the creators in the argument. */
+  /** Confirms or corrects the creators in the argument. */
   readonly creators?: readonly string[]
 }
 
@@ -111,12 +111,7 @@ export class KeptDefaults {
   }
 
   private adopt({ revision, bytes }: StoredDefaults): void {
-    // What cannot be read is drawn again: that must not keep the draft from being sent.
-    const decoded = decodeValue(bytes)
-    const entries: (FilledDefaults & { base?: KeptBase })[] =
-      decoded.ok && Array.isArray(decoded.value) ? decoded.value : []
-    const base = entries.find(entry => entry?.base)?.base ?? noBase
-    const values = valuesOf(entries.filter(entry => !entry?.base)) ?? none
+    const { values, base } = decodeDefaults(bytes)
     const isEqual = equalBytes(values.bytes, this.values.bytes)
     // A tab that has stored only a base has drawn nothing that could replace the values here.
     if (!isEqual && (values !== none || base === noBase)) {
@@ -127,6 +122,16 @@ export class KeptDefaults {
     this.base = this.base === this.stored.base ? base : { ...base, ...this.base, made: this.base.made ?? base.made }
     this.stored = { revision, values: isEqual ? this.values : values, base }
   }
+}
+
+export function decodeDefaults(bytes: Uint8Array): { values: Values; base: KeptBase } {
+  // What cannot be read is drawn again: that must not keep the draft from being sent.
+  const decoded = decodeValue(bytes)
+  const entries: (FilledDefaults & { base?: KeptBase })[] =
+    decoded.ok && Array.isArray(decoded.value) ? decoded.value : []
+  const base = entries.find(entry => entry?.base)?.base ?? noBase
+  const values = valuesOf(entries.filter(entry => !entry?.base)) ?? none
+  return { values, base }
 }
 
 /** Undefined if one cannot be stored. Its document cannot either, so the run fails. */

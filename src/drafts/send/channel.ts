@@ -92,8 +92,11 @@ export interface DraftsElsewhere {
   readonly who: () => Who
   /** @throws UNAUTHORIZED if the outbox belongs to another user than the present one. */
   assertOwner(): void
-  /** Resolves when the user of this opening is known, with an error if it is not the owner. */
-  confirmOwner?(): Promise<HarmonyError | undefined>
+  /**
+   * Resolves when the user of this opening is known, with an error if it is not the owner.
+   * Undefined: it is known to be the owner.
+   */
+  confirmOwner?(): Promise<HarmonyError | undefined> | undefined
   /**
    * For the closing: ends `confirmOwner` if a token has come. Undefined: there is nothing to do.
    */

@@ -320,7 +320,7 @@ export class Pipeline {
 }
 
 /**
- * Call it under the outbox lock. It resolves only if this tab still has that.
+ * Call it while no tab can send these drafts. It rejects if this tab loses the outbox lock.
  * @param onFailure Gets the refusals that were stored all the same.
  */
 export async function storeRefusals(

@@ -91,6 +91,9 @@ type Reach = 'nowhere' | 'away' | 'alone' | 'room'
 const away = (room: string | undefined): HarmonyError =>
   new HarmonyError('NOT_MEMBER', `it waits until this database is a member of the room "${room}"`)
 
+const loginPending = (): HarmonyError =>
+  new HarmonyError('TIMEOUT', 'it was made in a tab whose login is pending; sign in there, or close that tab')
+
 export class Sender {
   private options: SenderOptions
   readonly watermark: ExecutedWatermark
@@ -105,6 +108,8 @@ export class Sender {
   private obstacle: string | undefined
   /** How many calls of `between` wait for the drafts in flight. */
   private waiting = 0
+  /** The locks that unconfirmed drafts have named (D25). */
+  private readonly openings = new Map<string, 'awaited' | 'released'>()
   /** By the clock, when the first draft was made here. */
   private clockSerial: number | undefined
 
@@ -203,7 +208,12 @@ export class Sender {
     return new Pipeline({
       ...this.options,
       watermark: this.watermark,
-      maySend: draft => this.state.type !== 'stopped' && this.waiting === 0 && !this.isCutOff && this.knows(draft),
+      maySend: draft =>
+        this.state.type !== 'stopped' &&
+        this.waiting === 0 &&
+        !this.isCutOff &&
+        this.knows(draft) &&
+        !this.isUnconfirmed(draft),
       recordOf: draft => ({
         hasMutator: this.options.mutators.has(draft.mutator),
         writes: this.options.events.defaultsOf(draft).writes,
@@ -237,6 +247,23 @@ export class Sender {
     if (this.reach === 'away') events.onHeld(next.id, away(room), () => this.reach === 'away')
     // Another tab may run the code that knows this name. A change that it makes wakes this one.
     else if (!this.knows(next)) events.onHeld(next.id)
+    else if (this.isUnconfirmed(next)) {
+      events.onHeld(next.id, loginPending(), () => this.isUnconfirmed(next))
+      if (!this.openings.has(next.opening!)) void this.awaitOpening(next.opening!)
+    }
+  }
+
+  private isUnconfirmed({ opening }: StoredDraft): boolean {
+    return opening !== undefined && this.openings.get(opening) !== 'released'
+  }
+
+  private async awaitOpening(name: string): Promise<void> {
+    const { openings } = this
+    openings.set(name, 'awaited')
+    await this.options.outbox.openings?.released(name)
+    if (this.state.type === 'stopped') return
+    // A pipeline that runs may have read the drafts before their opening refused them.
+    await this.between(async () => void openings.set(name, 'released')).catch(() => openings.delete(name))
   }
 
   private knows({ mutator }: StoredDraft): boolean {

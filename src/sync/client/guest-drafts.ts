@@ -50,8 +50,11 @@ export function draftsOf(core: GuestCore, note: Note = noteHere()): DraftsElsewh
     who: () => core.who(),
     isOwner,
     assertOwner,
+    confirmOwner: () =>
+      core.opener.named === 'same'
+        ? undefined
+        : core.opener.first.then(named => (named === 'other' ? unconfirmed() : undefined)),
     settleOwner: timeoutMs => (core.opener.named === 'unverified' ? verify(timeoutMs) : undefined),
-    confirmOwner: async () => ((await core.opener.first) === 'other' ? unconfirmed() : undefined),
     sharedIds: (outbox, serial) =>
       draftIds(owner, hexEncode(outbox), serial, core.writes.takesRecords ? 'content' : 'position'),
     feed: () => core.feed,

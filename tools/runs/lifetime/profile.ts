@@ -1,6 +1,6 @@
 /**
  * What the pages of a device store beside the database: outboxes, and small texts. It stands in for
- * IndexedDB, local storage and the Web Lock of an outbox. An outbox is the product's file outbox,
+ * IndexedDB, local storage and the Web Locks of an outbox. An outbox is the product's file outbox,
  * in a process that runs while any page does.
  */
 import type { SimulatedProcess } from '../../../platform/simulation/process.ts'
@@ -23,6 +23,8 @@ export class Profile {
   readonly process: SimulatedProcess
   texts = new Map<string, string>()
   private readonly outboxes = new Map<string, Shared>()
+  /** By the names of their locks. Each resolves with the release. */
+  private readonly openings = new Map<string, Promise<void>>()
 
   constructor(process: SimulatedProcess) {
     this.process = process
@@ -48,8 +50,18 @@ export class Profile {
           return result
         })
         .finally(turn)
+    const releases: (() => void)[] = []
     const own: Outbox = {
       id: file.id,
+      openings: {
+        lock: () => {
+          const name = `${this.process.name} ${this.openings.size}`
+          const released = new Promise<void>(resolve => releases.push(resolve))
+          this.openings.set(name, Promise.race([released, ended]))
+          return { name, release: releases.at(-1)! }
+        },
+        released: name => Promise.resolve(this.openings.get(name)).then(turn),
+      },
       onChange() {},
       add: (...given) =>
         call(
@@ -78,7 +90,10 @@ export class Profile {
       // IndexedDB completes the writes of a dead page before it answers the lock's next holder.
       exclusively: work =>
         call(() => file.exclusively(() => Promise.race([turn().then(work), ended.then(() => this.pause())]))),
-      close: async () => void shared.users.delete(own),
+      async close() {
+        shared.users.delete(own)
+        for (const release of releases) release()
+      },
     }
     shared.users.set(own, clock)
     return own
