@@ -79,6 +79,10 @@ export class Creators {
     if (target === undefined || target.write === 'insert') return []
     const mutator = this.mutatorOf(target, [...this.ofApp])
     const origin = this.origins.get(target.name)
+    // As after a double click: it means the document that the delete has meant.
+    const meant = origin?.write === 'delete' && target.write !== 'put' ? origin.call.creators : []
+    if (mutator === undefined && meant.length > 0)
+      return [...this.host.undecided().filter(({ id }) => meant.includes(id)), ...this.possible(target, true)]
     if (origin === undefined || origin.write === 'delete')
       return mutator === undefined ? this.possible(target, origin !== undefined) : [mutator]
     if (mutator !== undefined && !origin.isDeleted) return [mutator]
