@@ -179,6 +179,9 @@ class Judge implements Standing {
     if (!outcome.hasArguments) yield `Intent: ${described(edit)} is listed without its arguments`
     // Its page ended before the draft was kept, so the base for a migration may be missing.
     if (edit.keptMs === undefined && outcome.code === 'VALIDATION') return
+    const insert = this.history.edits.find(({ text }) => text === edit.text.replace(/^delete/, 'insert'))
+    // The delete of a note is refused with its insert.
+    if (outcome.code === 'ABSENT' && insert !== undefined && insert !== edit && !isMeant(insert)) return
     const isExcused = excuses.has('*') || excuses.has(outcome.code) || this.mayBeLost(edit)
     if (!isExcused) yield `Intent: nothing explains ${described(edit)}: ${outcome.code}, ${outcome.reason}`
   }
