@@ -188,6 +188,8 @@ export class Page {
     const { viewer, context } = this
     if (code === 'VERSION_MISMATCH') return versionOf(viewer.release) < versionOf(context.newest)
     if (code === 'FORBIDDEN') return viewer.isGuest && context.removed.has(viewer.user!)
+    if (code === 'UNAUTHORIZED')
+      return viewer.isGuest && context.plan.schedule.some(({ kind }) => kind === 'token-expires')
     return code === 'TIMEOUT' && viewer.isGuest && context.wasImported
   }
 
