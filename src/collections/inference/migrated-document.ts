@@ -16,10 +16,7 @@ import { upgraded } from './revision.ts'
  */
 export function documentOf(stored: StoredBytes, definition: Definition): Fields | Promise<Fields> {
   const fields = storedFields(stored, definition.name)
-  if (definition.recent?.isStarted && schemaVersionOf(stored) <= definition.version)
-    definition.recent.remember(definition.name, fields[definition.key], () =>
-      copyBytes(stored.bytes, stored.valueFrom, stored.valueTo),
-    )
+  noteRead(stored, fields, definition)
   const edited = definition.recent?.isStarted ? definition.edited : undefined
   if (!isOutdated(stored, definition)) return noteCollection(fields, edited)
   const from = schemaVersionOf(stored)
@@ -27,6 +24,12 @@ export function documentOf(stored: StoredBytes, definition: Definition): Fields 
   const found = definition.migrated?.recall(stored, fields, migrate) ?? migrate()
   if (edited === undefined) return found
   return found instanceof Promise ? found.then(one => noteCollection(one, edited)) : noteCollection(found, edited)
+}
+
+/** Drafts ask which documents the page has read. */
+export function noteRead(stored: StoredBytes, fields: Fields, { recent, name, key, version }: Definition): void {
+  if (recent?.isStarted && schemaVersionOf(stored) <= version)
+    recent.remember(name, fields[key], () => copyBytes(stored.bytes, stored.valueFrom, stored.valueTo))
 }
 
 /** The message names the document, because there may be millions. */

@@ -11,7 +11,7 @@ import type { EntryReader } from '../../core/entries.ts'
 import { isRewritten } from '../format/index-state.ts'
 import type { Fields } from '../format/layout.ts'
 import { storedFields } from '../format/stored-document.ts'
-import { documentOf, orStored, type ReadDocument } from '../inference/migrated-document.ts'
+import { documentOf, noteRead, orStored, type ReadDocument } from '../inference/migrated-document.ts'
 import type { Definition } from '../schema/definitions.ts'
 import type { Soon } from '../schema/validation.ts'
 import type { QueryPlan } from './plan.ts'
@@ -35,7 +35,12 @@ export function documentIn({ document, failure }: Match): Fields {
   return document
 }
 
-export const asStored = (row: EntryReader, { name }: Definition): Fields => storedFields(row, name)
+export function asStored(row: EntryReader, definition: Definition): Fields {
+  const fields = storedFields(row, definition.name)
+  // A peer looks into its store instead.
+  if (definition.isOfGuest) noteRead(row, fields, definition)
+  return fields
+}
 
 export class Filter {
   /** How many entries have led to no document. */
