@@ -39,6 +39,8 @@ export interface Frames {
   page: FramedPage | undefined
   /** Takes the place of `LiveQuery.read`. */
   read(query: LiveQuery, snapshot: CoreSnapshot): Promise<boolean>
+  /** The listeners are about to get the last frame. */
+  onShow(): void
   /** Announces a write that waits for the screen, with its serial number. */
   onWrite(write: number, version: number): void
   /** The feed has all changes of the writes up to this one. */

@@ -125,8 +125,9 @@ export class Call implements Draft {
   /**
    * @param given As `StoredDraft.code`.
    * @param thrown What the mutator threw. Undefined if only the reason and the code were stored.
+   * @param after `committed` rejects only after this.
    */
-  refuse(reason: string, given: string | undefined, thrown?: unknown): void {
+  refuse(reason: string, given: string | undefined, thrown?: unknown, after?: Promise<unknown>): void {
     if (this.isDecided) return
     const code = errorCodes.find(known => known === given) ?? 'REFUSED'
     this.reason = reason
@@ -134,9 +135,10 @@ export class Call implements Draft {
     this.wouldBeRefused = undefined
     this.become('refused')
     const cause = thrown ?? (code === 'REFUSED' ? new Error(reason) : new HarmonyError(code, reason))
-    this.reject(
-      withDetails(new HarmonyError('REFUSED', `${this.mutator} was refused: ${reason}`, { cause }), { reason }),
-    )
+    const error = new HarmonyError('REFUSED', `${this.mutator} was refused: ${reason}`, { cause })
+    const reject = (): void => this.reject(withDetails(error, { reason }))
+    if (after === undefined) reject()
+    else void after.then(reject)
   }
 
   /** The database was closed. An undecided draft stays in the outbox. */

@@ -128,6 +128,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       elsewhere,
       onEvent: options.onEvent,
       undecided: () => this.undecided(),
+      shownCreator: document => this.screen?.creatorOf(document),
       runBefore: calls => this.bases.runBefore(calls),
       saveDefaults: call => this.saveDefaults(call),
     })
@@ -429,9 +430,15 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     const call = this.calls.get(id)
     if (call === undefined || call.isDecided) return
     void this.bases.passOn([call])
-    call.refuse(reason, code, cause)
+    // Until then, an edit of its id means the drafted document (D24). An app that answers the
+    // refusal with an edit means the other one.
+    const gone = code === 'EXISTS' ? this.screen?.untilGone(call) : undefined
+    const shown = gone && endsWithin(this.options.core.clock, shownMs, gone)
+    const report = () => this.options.onEvent?.({ type: 'refused', draft: call.shown })
+    call.refuse(reason, code, cause, shown)
     this.stopWaiting(call)
-    this.options.onEvent?.({ type: 'refused', draft: call.shown })
+    if (shown === undefined) report()
+    else void shown.then(report)
   }
 
   onReach(): void {

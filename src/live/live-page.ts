@@ -367,6 +367,7 @@ class Page implements LivePage, FramedPage {
     this.retries.shown(changed)
     this.changed.clear()
     this.shown = this.version
+    this.host.frames?.onShow()
     const hasRetired = !results?.isAnyShownLoading && this.host.core.overlay?.retire()
     this.tell(shown.map(({ result }) => result))
     if (hasRetired) this.tellViews()

@@ -259,6 +259,31 @@ describe.each(['peer', 'member', 'guest'] as const)('a %s', kind => {
       expect([await stored.find(), ...frames]).toEqual([[document], 'eggs'])
     })
 
+    story(`D24 what is typed into a refused ${name} on a slow screen stays there`, async given => {
+      const { open, sleep, stored } = given
+      const { db, items, send } = await open()
+      db.live(['slow'], state => state.collections.items.find().then(() => sleep(700))).subscribe(() => {})
+      // An app that hears of the refusal means the other user's document.
+      const reaction = create(db).committed.catch(() => db.draft.items.update('a', two).committed)
+      await sleep(5000)
+      await stored.insert({ id: 'a', ...eggs })
+      void send()
+      for (; items.current![0]?.name === ''; await sleep(40)) db.draft.items.update('a', { parent: 'typed' })
+      await reaction
+      await sleep(20_000)
+      const { parent, count } = (await stored.get('a'))!
+      expect([parent, count]).toEqual([undefined, 2])
+    })
+
+    story(`D24 a document from find is known after a refused ${name}`, async ({ open, stored }) => {
+      await stored.insert({ id: 'a' })
+      const { db, send } = await open('ada', false)
+      await db.collections.items.find()
+      create(db)
+      await db.draft.items.update('a', milk).kept
+      expect(await send()).toEqual(['EXISTS', 'ok'])
+    })
+
     story(`D24 the drafts on a withdrawn ${name} are refused`, async ({ open, sleep, stored }) => {
       const { db, send } = await open()
       const created = create(db)

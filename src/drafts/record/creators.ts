@@ -23,6 +23,8 @@ import type { ShownIds } from './shown-ids.ts'
 export interface CreatorsHost {
   readonly outbox: Pick<Outbox, 'drafts' | 'openings'>
   undecided(): readonly Call[]
+  /** As `Screen.creatorOf`. */
+  shownCreator(document: string): Call | undefined
   /** Runs the waiting mutators before these drafts. Never rejects. */
   runBefore(calls: ReadonlySet<Call>): Promise<unknown>
   /** Never rejects. */
@@ -53,6 +55,8 @@ export class Creators {
   private readonly attempted = new WeakMap<Call, ReadonlySet<string>>()
   /** The drafts of documents that the page had read before. */
   private readonly onSeen = new WeakSet<Call>()
+  /** The drafts whose creator was on the screen, which the copy cannot correct. */
+  private readonly onShown = new WeakSet<Call>()
   private readonly queued = new Set<Call>()
   /** The drafts whose creators may still be corrected. */
   readonly unsettled = new Set<Call>()
@@ -77,6 +81,8 @@ export class Creators {
 
   private likely(target: Target | undefined): Call[] {
     if (target === undefined || target.write === 'insert') return []
+    const shown = this.shownCreator(target)
+    if (shown !== undefined) return [shown]
     const mutator = this.mutatorOf(target, [...this.ofApp])
     const origin = this.origins.get(target.name)
     // As after a double click: it means the document that the delete has meant.
@@ -92,6 +98,19 @@ export class Creators {
     // A device with a copy reads that instead: the document may have been deleted since.
     const isKnown = !isDeleted && this.onSeen.has(call) && !this.documents.hasCopy
     return isKnown || call.wouldBeRefused !== undefined ? [] : [call]
+  }
+
+  /**
+   * The user means the document on the screen. The copy may have another one under that id already,
+   * and the draft that created the shown one may just have been refused for that.
+   */
+  private shownCreator({ name }: Target): Call | undefined {
+    const call = this.host.shownCreator(name)
+    if (call === undefined || (call.isDecided && call.code !== 'EXISTS')) return undefined
+    const isReplaced = (this.origins.get(name)?.call ?? call) !== call
+    // A guest's screen takes an id for free although the page has read its document in another way.
+    const isKnown = this.onSeen.has(call) && !this.documents.hasCopy
+    return isReplaced || isKnown ? undefined : call
   }
 
   /** The waiting mutators that may create a document, although no preview shows that. */
@@ -118,6 +137,7 @@ export class Creators {
     const origin = this.origins.get(target.name)
     // After a draft, the page may have seen no more than its preview.
     if (origin === undefined ? documents.known.wasSeen(target) : this.onSeen.has(origin.call)) this.onSeen.add(call)
+    if (call.isOwn && this.shownCreator(target) !== undefined) this.onShown.add(call)
     this.follow(call)
     const isOpen = target.write !== 'insert' && (call.creators.length === 0 ? this.hasMutators : !origin?.isDeleted)
     if (!isNew || !isOpen || !documents.hasCopy) return undefined
@@ -203,7 +223,8 @@ export class Creators {
     const saving = calls.map((call, i) => {
       const before = mutators.filter(one => positions.get(one)! < (positions.get(call) ?? 0))
       const [target, likely] = [targets[i]!, call.creators]
-      const found = committed?.has(target) ? [] : likely.length > 0 ? likely : this.foundAmong(before, target)
+      const isCommitted = committed?.has(target) && !this.onShown.has(call)
+      const found = isCommitted ? [] : likely.length > 0 ? likely : this.foundAmong(before, target)
       const creators = bases?.get(call.id)?.creators ?? found
       const isForOthers = call.isOwn && creators.length > 0 && host.outbox.openings !== undefined
       this.unsettled.delete(call)

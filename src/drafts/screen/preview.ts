@@ -73,6 +73,8 @@ interface Step {
   /** None if it has failed. */
   readonly ops: readonly CoreOp[]
   readonly refusal?: DraftRefusal | undefined
+  /** The names of the documents that an insert or a mutator has created. */
+  readonly created?: Iterable<string> | null | undefined
   /** The era of the defaults with which the draft ran. */
   readonly era: number
 }
@@ -94,6 +96,7 @@ export class Preview {
   private db: Pick<Database, 'transaction'> | undefined
   /** The draft that wrote a value. Made when it is first needed. */
   private byValue: Map<string, Call> | undefined
+  private byCreated: Map<string, Call> | undefined
 
   private constructor(ground: Ground) {
     this.state = new DraftedState(ground)
@@ -139,6 +142,14 @@ export class Preview {
       this.lacking.length > 0 ||
       this.steps.some(({ trace }) => trace.reach === 'this state' || trace.assumed.length > 0)
     )
+  }
+
+  /** The drafts that have created documents, by the names of those. */
+  get creators(): ReadonlyMap<string, Call> {
+    this.byCreated ??= new Map(
+      this.steps.flatMap(({ call, created }) => [...(created ?? [])].map(name => [name, call])),
+    )
+    return this.byCreated
   }
 
   /** The draft that this value comes from. */
@@ -247,6 +258,8 @@ export class Preview {
       // Another tab may have shown others already. The screen does not wait for a draft made here.
       if (!call.isOwn) this.saving.push(saving)
     }
-    return { call, trace, ops, refusal, era }
+    const target = host.dependencies.documents.targetOf(call)
+    const created = target === undefined ? call.created : target.write === 'insert' ? [target.name] : undefined
+    return { call, trace, ops, refusal, era, created: ops.length > 0 ? created : undefined }
   }
 }

@@ -66,6 +66,10 @@ export class Screen implements Data, Frames, PageSide {
   private commits: readonly CoreBatch[] = []
   /** That of the last frame that the page has taken. */
   private shown: Preview | undefined
+  /** That of the last frame that the listeners have got. Results may take long to read one. */
+  private displayed: Preview | undefined
+  /** Refused drafts that are still displayed, with what waits for that to end. */
+  private readonly leaving = new Map<Call, () => void>()
   /** For a client of a host: the user whose rows the results show. */
   private shownUser: string | undefined
 
@@ -92,6 +96,21 @@ export class Screen implements Data, Frames, PageSide {
     } catch {
       return undefined // It cannot have been stored.
     }
+  }
+
+  /** The draft without which the user would not see this document. */
+  creatorOf(document: string): Call | undefined {
+    return this.displayed?.creators.get(document)
+  }
+
+  /** Resolves when the user no longer sees this draft. Undefined: that is so. */
+  untilGone(call: Call): Promise<void> | undefined {
+    if (!this.displayed?.calls.includes(call)) return undefined
+    return new Promise(resolve => this.leaving.set(call, resolve))
+  }
+
+  onShow(): void {
+    this.display(this.shown)
   }
 
   peek(key: Uint8Array) {
@@ -251,7 +270,15 @@ export class Screen implements Data, Frames, PageSide {
     return commits
   }
 
+  private display(preview: Preview | undefined): void {
+    this.displayed = preview
+    if (this.leaving.size === 0) return
+    const calls = new Set(preview?.calls)
+    for (const [call, resolve] of this.leaving) if (!calls.has(call) && this.leaving.delete(call)) resolve()
+  }
+
   private unwatch(): void {
+    this.display(undefined)
     this.open?.next?.reject(watchEnded())
     this.open = undefined
     if (this.driver.state.page.type !== 'reading') this.driver.dispatch({ type: 'page', page: 'absent' })
