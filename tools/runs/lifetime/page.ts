@@ -179,8 +179,16 @@ export class Page {
       context.discarding.has(viewer.device) &&
       !(state.type === 'open' && sharedNotes.every(id => state.view.ids.includes(id)))
     const isOwn = (one: Screen) => one.viewer === viewer && typeof one.shown !== 'string'
-    if (isEmptied && !context.history.screens.some(isOwn)) return
+    if ((isEmptied && !context.history.screens.some(isOwn)) || this.isAtFirstDownload(screen)) return
     context.history.screens.push(screen)
+  }
+
+  /** A new peer that has found its leader reads nothing until it has caught up. */
+  private isAtFirstDownload(screen: Screen): boolean {
+    const { health, guest } = this.db?.cluster.status() ?? {}
+    const hasData = ({ viewer, shown }: Screen): boolean =>
+      viewer.store === this.viewer.store && typeof shown !== 'string' && `${sharedNotes[0]}.amount` in shown
+    return health === 'ok' && guest === undefined && !hasData(screen) && !this.context.history.screens.some(hasData)
   }
 
   /** `run.ts` checks that the page recovers. */

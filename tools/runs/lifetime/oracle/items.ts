@@ -12,9 +12,6 @@ export interface Standing {
   precedes(first: Edit, next: Edit): boolean
 }
 
-/** How long a screen may lag behind the data of its device. */
-const frameMs = 200
-
 export class ItemJudge {
   private readonly history: History
   private readonly standing: Standing
@@ -91,15 +88,10 @@ export class ItemJudge {
     return this.makerOf(edit.aim!.name).aim?.id !== undefined && (this.isReused(edit) || this.isLate(edit))
   }
 
-  /** Its device knew already that the id is another item's, and the screen was about to follow. */
-  private isLate({ aim, device, madeMs }: Edit): boolean {
+  /** Its user had heard already that the item was not created. */
+  private isLate({ aim, madeMs }: Edit): boolean {
     const { outcome } = this.makerOf(aim!.name)
-    if (outcome !== undefined && outcome.type !== 'committed' && outcome.atMs <= madeMs) return true
-    const next = this.history.screens.filter(({ atMs }) => atMs >= madeMs && atMs <= madeMs + frameMs)
-    return next.some(
-      ({ viewer, items }) =>
-        viewer.device === device && items.some(one => one.id === aim!.id && one.name !== aim!.name),
-    )
+    return outcome !== undefined && outcome.type !== 'committed' && outcome.atMs <= madeMs
   }
 
   /** The item with this chosen id was in the room, and has left it. So the id is free again. */
