@@ -161,7 +161,8 @@ export class Creators {
     const writers = this.writers.get(name)
     if (!writers?.delete(call)) return
     if (writers.size === 0) this.writers.delete(name)
-    if (this.origins.get(name)?.call !== call) return
+    // Without an earlier delete, an earlier insert is the origin again.
+    if (!isRefused && this.origins.get(name)?.call !== call) return
     this.origins.delete(name)
     if (isRefused) for (const other of writers) this.follow(other)
   }
