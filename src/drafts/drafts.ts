@@ -171,6 +171,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       undecided: () => this.undecided(),
       outbox: outbox.id,
       dependencies,
+      awaitsBase: call => this.bases.isAwaited(call),
       argumentOf: call => (this.bases.isOld(call) ? this.bases.withBase(call) : decodeArgument(call.bytes)),
       saveDefaults: call => this.saveDefaults(call),
       onForeseen: () => this.tell(),
@@ -486,7 +487,11 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
 
   /** Another tab may have stored other defaults than those that the draft had in this era. */
   private showDefaults(call: Call, era: number): void {
-    if (call.defaults.era !== era && this.waiting.has(call)) this.screen?.onDraft(call, 'waiting', true)
+    if (call.defaults.era !== era) this.showAgain(call)
+  }
+
+  private showAgain(call: Call): void {
+    if (this.waiting.has(call)) this.screen?.onDraft(call, 'waiting', true)
   }
 
   private undecided(): readonly Call[] {
@@ -645,7 +650,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     this.newSerials.add(stored.serial)
     const call = this.callOf(stored, true)
     this.index(call)
-    this.bases.expect(call)
+    void this.bases.expect(call, this.options.outbox)?.then(() => this.showAgain(call))
   }
 
   private callOf(stored: StoredDraft, isNew: boolean): Call {

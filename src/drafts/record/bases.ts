@@ -47,6 +47,7 @@ export class Bases {
   private readonly expected = new WeakMap<Call, number>()
   /** The bases of the drafts that have left. Previews of earlier states still run those. */
   private readonly ofDecided = new WeakMap<Call, Fields | undefined>()
+  private completing: Promise<void> = Promise.resolve()
   private preview: Preview | undefined
   /** Resolves when the bases of the drafts so far are stored. Never rejects. */
   settled: Promise<void> = Promise.resolve()
@@ -96,9 +97,24 @@ export class Bases {
       for (const [i, base] of this.basesOf(run).entries()) if (base === undefined) void this.keep(run[i]!)
   }
 
-  /** Call it for a new draft of another tab, which stores the base later and without notice. */
-  expect(call: Call): void {
-    if (hasBase(call.mutator)) this.expected.set(call, this.core.clock.now() + storedMs)
+  /**
+   * Call it for a new draft of another tab, which stores the base later and without notice.
+   * @returns Resolves when `isAwaited` is false. Undefined: previews need no base for this draft.
+   */
+  expect(call: Call, outbox: Pick<Outbox, 'drafts'>): Promise<void> | undefined {
+    if (!hasBase(call.mutator)) return undefined
+    this.expected.set(call, this.core.clock.now() + storedMs)
+    if (!this.isOld(call)) return undefined
+    // In turns, so that one read of the outbox serves all drafts of a burst.
+    this.completing = this.completing
+      .then(() => (call.isDecided ? undefined : this.complete(call, outbox)))
+      .catch(unknown)
+    return this.completing
+  }
+
+  /** A preview would have to guess the base, which is about to come. */
+  isAwaited(call: Call): boolean {
+    return this.expected.has(call) && this.isOld(call) && this.baseOf(call) === undefined
   }
 
   /** Waits until `withBase` has all that the author of the draft stores. @throws As the outbox. */
@@ -124,9 +140,12 @@ export class Bases {
 
   /** The argument of a draft, for a receiver with a newer version. */
   withBase(call: Call): unknown {
+    return { ...(decodeArgument(call.bytes) as object), base: this.baseOf(call), made: call.defaults.base.made }
+  }
+
+  private baseOf(call: Call): Fields | undefined {
     const run = this.runOf(call)
-    const base = this.basesOf(run.slice(0, run.indexOf(call) + 1)).at(-1) ?? this.ofDecided.get(call)
-    return { ...(decodeArgument(call.bytes) as object), base, made: call.defaults.base.made }
+    return this.basesOf(run.slice(0, run.indexOf(call) + 1)).at(-1) ?? this.ofDecided.get(call)
   }
 
   /**

@@ -32,6 +32,8 @@ export interface PreviewHost extends RecordingHost {
   readonly watermark: ExecutedWatermark
   readonly newSerials: NewSerials
   readonly mutators: ReadonlyMap<string, AnyMutator>
+  /** As `Bases.isAwaited`. */
+  awaitsBase(call: Call): boolean
   /** Another object at each call, because a mutator may change it. */
   argumentOf(call: Call): unknown
   /** Is awaited before a draft runs on this state. */
@@ -205,8 +207,8 @@ export class Preview {
     // The ids of a guest follow from the serial.
     if (elsewhere !== undefined) await call.added.catch(() => {})
     const { era } = call.defaults
-    if (hanging.has(call)) trace.reach = 'none'
-    if (mutator === undefined || hanging.has(call)) return { call, trace, ops, era }
+    if (hanging.has(call) || host.awaitsBase(call)) trace.reach = 'none'
+    if (mutator === undefined || trace.reach === 'none') return { call, trace, ops, era }
     let running: Promise<unknown> | undefined
     let own: CoreTransaction | undefined
     let refusal: DraftRefusal | undefined
