@@ -153,7 +153,8 @@ class Judge implements Standing {
       if (hidden.some(name => register.endsWith(name))) continue
       const value = values[register]
       const writers = this.writers.get(register) ?? []
-      const due = writers.filter(edit => owed.has(edit))
+      // All users write this key, and a merge keeps the room's value.
+      const due = writers.filter(edit => owed.has(edit) && !(edit.isApart && register === 'last.stock'))
       if (value === undefined && due.length === 0) continue
       const sources = writers.filter(edit => edit.writes[register] === value)
       if (sources.some(source => isPossible(source) && !due.some(edit => this.precedes(source, edit)))) continue
