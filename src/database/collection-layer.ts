@@ -80,6 +80,7 @@ export interface DraftDocuments {
     collection: string,
     ids: readonly unknown[],
     entriesOf: (keys: readonly Uint8Array[]) => PackedEntries | Promise<PackedEntries>,
+    versionMax?: number,
   ): Promise<readonly (Fields | undefined)[]>
 }
 

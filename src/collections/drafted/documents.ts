@@ -16,11 +16,12 @@ export const draftDocuments = (recent: RecentDocuments): DraftDocuments => ({
   wasSeen: ({ collection, id }) => recent.recall(collection, id) !== undefined,
   forget: name => recent.forget(name),
   partsOf: document => digestsOf(document).parts,
-  async read(collection, ids, entriesOf) {
+  async read(collection, ids, entriesOf, versionMax = Number.POSITIVE_INFINITY) {
     const catalog = onlyOf(await entriesOf([catalogKey]))
     const found = catalog && collectionIn(decodeCatalog(catalog.bytes, catalog.valueFrom, catalog.valueTo), collection)
     const documents: (Fields | undefined)[] = []
-    for (let at = 0; found !== undefined && at < ids.length; at += keysAtOnce) {
+    if (found === undefined || found.version > versionMax) return documents
+    for (let at = 0; at < ids.length; at += keysAtOnce) {
       const keys = ids.slice(at, at + keysAtOnce).map(id => keyIn(found.number, encodeId(id, 'id')))
       for (const reader = new EntryReader(await entriesOf(keys)); reader.next(); )
         documents.push(reader.present ? storedFields(reader, collection) : undefined)

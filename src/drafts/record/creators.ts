@@ -214,8 +214,8 @@ export class Creators {
     const waiting = this.hasMutators ? host.undecided() : []
     const mutators = waiting.filter(call => this.ofApp.has(call))
     const targets = calls.map(call => documents.targetOf(call)!)
-    // If the copy cannot be read, the likely creator stays.
-    const committed = await documents.read(targets, readMs).catch(() => undefined)
+    // If the copy cannot be read, the likely creator stays. An outdated page shows its last rows.
+    const committed = await documents.read(targets, readMs, 'readable').catch(() => undefined)
     const lacking = calls.filter((call, i) => call.creators.length === 0 && !committed?.has(targets[i]!))
     if (lacking.length > 0) await host.runBefore(new Set(lacking))
     const foreign = calls.filter(({ isOwn }) => !isOwn)

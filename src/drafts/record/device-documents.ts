@@ -59,15 +59,24 @@ export class DeviceDocuments {
     return { collection, write, id, name: this.known.nameOf({ collection, id }) }
   }
 
-  /** Leaves out what is absent, or forbidden to a guest. @throws The errors of the core. */
-  async read<T extends DocumentRef>(wanted: readonly T[], timeoutMs: number): Promise<Map<T, Fields>> {
+  /**
+   * Leaves out what is absent, or forbidden to a guest.
+   * @param which `readable`: also the collections that newer code has migrated.
+   * @throws The errors of the core.
+   */
+  async read<T extends DocumentRef>(
+    wanted: readonly T[],
+    timeoutMs: number,
+    which?: 'readable',
+  ): Promise<Map<T, Fields>> {
     const options = readOptions({ consistency: 'local', timeoutMs })
     const found = new Map<T, Fields>()
     for (const collection of new Set(wanted.map(one => one.collection))) {
       const own = wanted.filter(one => one.collection === collection)
       const ids = own.map(({ id }) => id)
+      const version = which && this.layer!.declared.find(({ name }) => name === collection)?.version
       try {
-        const documents = await this.known.read(collection, ids, keys => this.core.getMany(keys, options))
+        const documents = await this.known.read(collection, ids, keys => this.core.getMany(keys, options), version)
         for (const [i, document] of documents.entries()) if (document !== undefined) found.set(own[i]!, document)
       } catch (error) {
         if (!isHarmonyError(error, 'FORBIDDEN') && !isHarmonyError(error, 'INVALID_KEY')) throw error
