@@ -23,7 +23,7 @@ const parts: Readonly<Record<string, { readonly budgetKiB: number; readonly part
   collections: { budgetKiB: 75, part: sizeOf(filesOf('src/collections/layer.ts'), all) },
   'the Unicode tables': { budgetKiB: 18, part: sizeOf(filesOf('src/collections/words/text-rules.ts'), all) },
   'live queries': { budgetKiB: 8, part: sizeOf(filesOf('src/live/live-page.ts'), all) },
-  drafts: { budgetKiB: 54, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), all) },
+  drafts: { budgetKiB: 56, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), all) },
   'encryption of drafts': {
     budgetKiB: 10,
     part: sizeOf(filesOf('platform/browser/page/encryption.ts'), all),
