@@ -34,7 +34,7 @@ const faults: readonly Fault[] = [
     foundBy: ['WAY6 a list'],
   },
   {
-    title: 'a guest may not have one document as a live result',
+    title: 'a guest may not read the range of one document',
     mutations: [
       { file: 'src/sync/rules/document-rights.ts', edits: [['(isWatched || isOneDocument(from, to))', 'isWatched']] },
     ],
