@@ -140,12 +140,15 @@ describe('startSignalingServer', () => {
     ['returns no boolean', () => 'no', 0],
     ['throws', () => JSON.parse('{'), 1],
     ['rejects', () => Promise.reject(new Error('no session')), 1],
-  ])('WIT8: stores nothing if `allow` %s', async (_, allow, errors) => {
+  ])('WIT8: stores nothing if `allow` %s', async (_, decide, errors) => {
+    const allow = vi.fn(decide)
     const onError = vi.fn()
     const { url, stats } = await start({ allow, onError })
     await room(url, 'refused')
     expect(stats().witness).toMatchObject({ rooms: 0, bytes: 0 })
-    expect(onError).toHaveBeenCalledTimes(errors)
+    // The device may have asked again meanwhile.
+    expect(allow).toHaveBeenCalled()
+    expect(onError).toHaveBeenCalledTimes(errors * allow.mock.calls.length)
   })
 
   it('WIT8: a full room refuses with QUOTA, tells the operator, and shrinks', async () => {
