@@ -56,6 +56,7 @@ export class LiveTotal implements LiveQuery {
     const { asked, space } = this
     const source = new CoreStateReader(this.core, snapshot, () => space.source.ended())
     const state = { source, options: local, lock: undefined, catalogs: space.catalogs, isOne: true }
+    // Without a likely catalog: a guest's screen may be older, and would lack the row of its sum.
     const located = await locate(state, asked)
     const { collection, sum } = located
     const watched = sum !== undefined ? [only(sum.key)] : collection !== undefined ? [rowsOf(collection.number)] : []

@@ -12,7 +12,7 @@ import { invalid, shown } from '../../core/options.ts'
 import type { CoreScan } from '../../core/ports.ts'
 import { pageEntries } from '../../database/scan.ts'
 import { decodeInteger, type Integer } from '../../shard/additions/addition.ts'
-import { collectionIn, isComplete, type StoredCollection, totalIn } from '../format/catalog.ts'
+import { type Catalog, collectionIn, isComplete, type StoredCollection, totalIn } from '../format/catalog.ts'
 import { catalogKey, rowsOf } from '../format/layout.ts'
 import type { StoredBytes } from '../format/stored-document.ts'
 import { documentOf, orStored } from '../inference/migrated-document.ts'
@@ -48,13 +48,15 @@ export interface Located {
   readonly sum?: { readonly key: Uint8Array; readonly value: Integer }
 }
 
-export async function locate({ source, options, lock, catalogs }: State, asked: Asked): Promise<Located> {
+/** @param likely The catalog that the state probably has, which saves a request. */
+export async function locate(state: State, asked: Asked, likely?: Catalog): Promise<Located> {
+  const { source, options, lock, catalogs } = state
   const { definition, total, group } = asked
   const keyIn = (collection: StoredCollection | undefined): Uint8Array | undefined => {
     const stored = collection?.version === definition.version ? totalIn(collection, total) : undefined
     return stored && isComplete(collection!, stored) ? sumKeyOf(stored.number, group) : undefined
   }
-  let expected = keyIn(catalogs.newest && collectionIn(catalogs.newest.catalog, definition.name))
+  let expected = keyIn(likely && collectionIn(likely, definition.name))
   for (;;) {
     const row = new EntryReader(await source.entriesOf(expected ? [catalogKey, expected] : [catalogKey], options, lock))
     row.next()
@@ -76,7 +78,7 @@ export function sumIn({ bytes, valueFrom, valueTo }: StoredBytes): Integer {
 
 /** @param located From the same state. */
 export async function totalOf(state: State, asked: Asked, located?: Located): Promise<Integer> {
-  const { collection, sum } = located ?? (await locate(state, asked))
+  const { collection, sum } = located ?? (await locate(state, asked, state.catalogs.newest?.catalog))
   const value = sum?.value ?? (collection === undefined ? 0 : await summed(state, asked, collection))
   return value > 0 || value < 0 ? value : zeroOf(asked)
 }
