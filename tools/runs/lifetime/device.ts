@@ -104,9 +104,13 @@ export class Device {
     return this.place.type === 'host' && this.line.state !== 'up'
   }
 
+  get isMergingIntoHost(): boolean {
+    return this.place.type === 'host' && this.onConflict === 'merge' && this.line.state !== 'offline'
+  }
+
   get isMergingSlowly(): boolean {
-    const { place, onConflict, line } = this
-    return place.type === 'host' && onConflict === 'merge' && line.state === 'up' && line.shape.bytesPerMs <= 300
+    const { line } = this
+    return this.isMergingIntoHost && line.state === 'up' && line.shape.bytesPerMs <= 300
   }
 
   get awaitsToken(): boolean {

@@ -17,6 +17,7 @@ export interface Surroundings {
   readonly isCutOff: boolean
   /** `open` waits for a hosted merge that makes progress, and the line makes that take long. */
   readonly isMergingSlowly: boolean
+  readonly isMergingIntoHost: boolean
   /** `open` waits for a token while the host answers, because it may name another user. */
   readonly awaitsToken: boolean
   /** As `Screen.undisturbedMs`. */
@@ -204,7 +205,9 @@ export class Page {
   private noteWait(): void {
     if (this.state.type !== 'opening') return
     const { device, context, viewer } = this
-    if (device.isMergingSlowly || (device.awaitsToken && context.nowMs - viewer.openedMs <= tokenMsMax))
+    // A merge holds up the opening until the silence of its host is noticed.
+    const mayWait = device.awaitsToken || device.isMergingIntoHost
+    if (device.isMergingSlowly || (mayWait && context.nowMs - viewer.openedMs <= tokenMsMax))
       this.waitedMs = context.nowMs
   }
 
