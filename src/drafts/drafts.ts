@@ -474,9 +474,11 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   private saveDefaults(call: Call): Promise<void> {
     const { era } = call.defaults
     const saving = call.added
-      .then(() =>
-        call.defaults.save(defaults => this.options.outbox.keepDefaults(call.stored as StoredDraft, defaults)),
-      )
+      .then(() => {
+        const stored = call.defaults.save(defaults => this.options.outbox.keepDefaults(call.stored!, defaults))
+        this.dependencies.onDrawn(call)
+        return stored
+      })
       .then(
         () => this.showDefaults(call, era),
         () => {},

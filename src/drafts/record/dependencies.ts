@@ -43,6 +43,7 @@ export class Dependencies implements DraftOrder {
   private readonly failed = new Set<string>()
   private readonly lost = new Map<unknown, ShownId>()
   private readonly rejected = new WeakMap<Call, Refusal>()
+  private readonly committed = new WeakSet<Call>()
   /** The collections of which the app has heard that they lose ids. */
   private readonly reported = new Set<string>()
 
@@ -61,9 +62,15 @@ export class Dependencies implements DraftOrder {
 
   /** For the commits of another tab, which refuses only the dependents that wait already. */
   onCommitted(calls: readonly Call[]): void {
+    for (const call of calls) this.committed.add(call)
     // Other ids may be absent by now because later drafts have deleted their documents.
     const shown = calls.flatMap(call => this.shownBy(call)).filter(one => this.isDrawnAgain(one))
     if (shown.length > 0) this.lostAmong(shown).catch(() => {})
+  }
+
+  /** A screen that lags behind the sender previews a draft after its commit, and draws ids. */
+  onDrawn(call: Call): void {
+    if (this.committed.has(call)) this.onCommitted([call])
   }
 
   /** `refusalOf` returns this from now on. */
@@ -146,6 +153,7 @@ export class Dependencies implements DraftOrder {
 
   /** Finds and remembers the ids that these commits lack. @throws The errors of the core. */
   private async lostBy(committed: readonly Call[]): Promise<ReadonlyMap<unknown, ShownId>> {
+    for (const call of committed) this.committed.add(call)
     let shown = committed.flatMap(call => this.shownBy(call))
     if (shown.length > 0 && !this.documents.hasCopy) {
       // A guest has to ask its host, and derived ids are seldom lost.
