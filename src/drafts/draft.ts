@@ -44,7 +44,7 @@ export class Call implements Draft {
   readonly added: Promise<void>
   readonly kept: Promise<void>
   readonly committed: Draft['committed']
-  /** The documents that the last preview of an app's mutator has created. `null`: a draft fails. */
+  /** What the last preview of an insert or an app's mutator has created. `null`: a draft fails. */
   created: ReadonlySet<string> | null | undefined
   private readonly likelyCreators: readonly string[]
   private readonly host: CallHost

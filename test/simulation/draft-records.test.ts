@@ -52,10 +52,14 @@ const mutators = {
   plan: async (tx: Tx) => tx.collections.items.put({ id: 'plan', steps: await needsIn(tx) }),
   order: (tx: Tx) => tx.collections.orders.insert({}),
   create: (tx: Tx, id: string) => tx.collections.items.insert({ id }),
+  async drop(tx: Tx, id: string) {
+    if ((await tx.collections.items.get(id))?.count !== 0) throw Object.assign(new Error('in use'), { code: 'REFUSED' })
+    await tx.collections.items.delete(id)
+  },
   choose: (tx: Tx, { id }: { id: string }) => tx.put(['chosen'], id),
 }
 type Args = Record<'shop' | 'nest' | 'plan' | 'order', undefined> &
-  Record<'create' | 'createOnHost', string> & { choose: { id: string } }
+  Record<'create' | 'createOnHost' | 'drop', string> & { choose: { id: string } }
 type App = Database<typeof collections, Args>
 type Kind = 'peer' | 'member' | 'guest'
 
@@ -297,6 +301,30 @@ describe.each(['peer', 'member', 'guest'] as const)('a %s', kind => {
       expect(await stored.get('a')).toMatchObject(eggs)
     })
 
+    story(`D24 a put that undoes a delete is refused with its ${name}`, async ({ open, sleep, stored }) => {
+      const { db, send } = await open()
+      create(db)
+      await sleep()
+      db.draft.items.delete('a')
+      await sleep()
+      await db.draft.items.put({ id: 'a' }).kept
+      await stored.insert({ id: 'a', ...eggs })
+      expect(await send()).toEqual(['EXISTS', 'ABSENT', 'ABSENT'])
+    })
+
+    story(`D24 a delete means a withdrawn ${name} that is still shown`, async ({ open, sleep, stored }) => {
+      const { db, items, send } = await open()
+      db.live(['slow'], state => state.collections.items.find().then(() => sleep(700))).subscribe(() => {})
+      const created = create(db)
+      await sleep(5000)
+      const withdrawn = created.withdraw()
+      await sleep(100)
+      await Promise.all([send(), withdrawn])
+      const deleted = db.draft.items.delete(items.current![0]!.id)
+      await stored.insert({ id: 'a', ...eggs })
+      expect([await codeOf(deleted), await stored.count()]).toEqual(['ABSENT', 1])
+    })
+
     story(`D24 an update of a known document goes on after a refused ${name}`, async ({ open, stored, sleep }) => {
       await stored.insert({ id: 'a' })
       const { db, items, send } = await open()
@@ -324,6 +352,21 @@ describe.each(['peer', 'member', 'guest'] as const)('a %s', kind => {
         expect(await send()).toEqual(['ok', 'EXISTS', 'ok', 'ABSENT', 'ABSENT', 'ok'])
         expect(await stored.get('a')).toEqual(document)
       })
+
+  for (const pauseMs of [0, 2000])
+    story(`D24 an update ${pauseMs} ms after its insert spares what a mutator fails to delete`, async given => {
+      const { open, sleep, stored } = given
+      await stored.insert({ id: 'a', ...eggs })
+      const { db, send } = await open()
+      db.mutate.drop('a')
+      await sleep()
+      db.draft.items.insert({ id: 'a' })
+      if (pauseMs > 0) await sleep(pauseMs)
+      db.draft.items.update('a', milk)
+      await sleep()
+      await stored.update('a', one)
+      expect((await send()).slice(1)).toEqual(['EXISTS', 'ABSENT'])
+    })
 
   story('D24 an update of a new document spares the deleted one with its id', async ({ open, sleep, stored }) => {
     const { document } = await stored.insert({ id: 'a', ...eggs })

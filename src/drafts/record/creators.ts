@@ -85,8 +85,8 @@ export class Creators {
     if (shown !== undefined) return [shown]
     const mutator = this.mutatorOf(target, [...this.ofApp])
     const origin = this.origins.get(target.name)
-    // As after a double click: it means the document that the delete has meant.
-    const meant = origin?.write === 'delete' && target.write !== 'put' ? origin.call.creators : []
+    // A double click, or an undo: it means the document that the delete has meant.
+    const meant = origin?.write === 'delete' ? origin.call.creators : []
     if (mutator === undefined && meant.length > 0)
       return [...this.host.undecided().filter(({ id }) => meant.includes(id)), ...this.possible(target, true)]
     if (origin === undefined || origin.write === 'delete')
@@ -104,12 +104,15 @@ export class Creators {
    * The user means the document on the screen. The copy may have another one under that id already,
    * and the draft that created the shown one may just have been refused for that.
    */
-  private shownCreator({ name }: Target): Call | undefined {
+  private shownCreator({ name, write }: Target): Call | undefined {
     const call = this.host.shownCreator(name)
-    if (call === undefined || (call.isDecided && call.code !== 'EXISTS')) return undefined
+    if (call === undefined) return undefined
+    // A put may be the app's second attempt.
+    if (call.isDecided && (write === 'put' ? call.code !== 'EXISTS' : call.state !== 'refused')) return undefined
     const isReplaced = (this.origins.get(name)?.call ?? call) !== call
     // A guest's screen takes an id for free although the page has read its document in another way.
-    const isKnown = this.onSeen.has(call) && !this.documents.hasCopy
+    // But a mutator may have deleted that one.
+    const isKnown = this.onSeen.has(call) && !this.documents.hasCopy && !this.hasMutators
     return isReplaced || isKnown ? undefined : call
   }
 
@@ -168,7 +171,7 @@ export class Creators {
   }
 
   /**
-   * Without a copy, only a preview finds the mutator that computes an id.
+   * Without a copy, only a preview finds the mutator that computes an id, or frees one.
    * @param created The run fills it.
    */
   onPreview(call: Call, created: ReadonlySet<string>): void {
@@ -177,10 +180,14 @@ export class Creators {
     const target = this.documents.targetOf(call)
     if (target === undefined || target.write === 'insert' || this.documents.hasCopy) return
     const waiting = this.host.undecided()
-    const before = waiting.slice(0, waiting.indexOf(call) + 1).filter(one => this.ofApp.has(one))
+    const before = waiting.slice(0, waiting.indexOf(call) + 1).filter(one => this.mayInsert(one))
     const creator = this.mutatorOf(target, before)?.id
     if (creator === undefined || call.creators.includes(creator)) return
     call.defaults.base = { ...call.defaults.base, creators: [...call.creators, creator] }
+  }
+
+  private mayInsert(call: Call): boolean {
+    return this.ofApp.has(call) || this.documents.targetOf(call)?.write === 'insert'
   }
 
   private follow(call: Call): void {
@@ -214,17 +221,20 @@ export class Creators {
     const waiting = this.hasMutators ? host.undecided() : []
     const mutators = waiting.filter(call => this.ofApp.has(call))
     const targets = calls.map(call => documents.targetOf(call)!)
-    // If the copy cannot be read, the likely creator stays. An outdated page shows its last rows.
-    const committed = await documents.read(targets, readMs, 'readable').catch(() => undefined)
-    const lacking = calls.filter((call, i) => call.creators.length === 0 && !committed?.has(targets[i]!))
-    if (lacking.length > 0) await host.runBefore(new Set(lacking))
+    // If the copy cannot be read, the likely creator stays.
+    const committed = await this.committedAmong(calls).catch(() => undefined)
+    // A mutator may create what the copy lacks, or delete what it has.
+    const unclear = calls.filter((call, i) => (call.creators.length === 0) === !committed?.has(targets[i]!))
+    if (unclear.length > 0 && mutators.length > 0) await host.runBefore(new Set(unclear))
     const foreign = calls.filter(({ isOwn }) => !isOwn)
     const bases = foreign.length > 0 ? await this.storedBases(foreign) : undefined
     const positions = new Map(waiting.map((call, at) => [call, at]))
+    const byId = new Map(waiting.map(call => [call.id, call]))
     const saving = calls.map((call, i) => {
       const before = mutators.filter(one => positions.get(one)! < (positions.get(call) ?? 0))
       const [target, likely] = [targets[i]!, call.creators]
-      const isCommitted = committed?.has(target) && !this.onShown.has(call)
+      const isReplaced = before.length > 0 && likely.some(id => byId.get(id)?.created?.has(target.name))
+      const isCommitted = committed?.has(target) && !this.onShown.has(call) && !isReplaced
       const found = isCommitted ? [] : likely.length > 0 ? likely : this.foundAmong(before, target)
       const creators = bases?.get(call.id)?.creators ?? found
       const isForOthers = call.isOwn && creators.length > 0 && host.outbox.openings !== undefined
@@ -237,6 +247,15 @@ export class Creators {
       return stored
     })
     await Promise.all(saving)
+  }
+
+  /** An outdated page shows its last rows, so its user knows only those documents of the copy. */
+  private async committedAmong(calls: readonly Call[]): Promise<ReadonlyMap<Target, unknown>> {
+    const { documents } = this
+    const targets = (isSeen: boolean): Target[] =>
+      calls.filter(call => this.onSeen.has(call) === isSeen).map(call => documents.targetOf(call)!)
+    const reads = [documents.read(targets(true), readMs), documents.read(targets(false), readMs, 'readable')]
+    return new Map((await Promise.all(reads)).flatMap(found => [...found]))
   }
 
   /** Tabs do not announce the creators that they store. */

@@ -30,7 +30,8 @@ export class PreviewRun {
     const { elsewhere, outbox, dependencies } = this.host
     const { mutator, stored } = this.call
     const shared = parseBuiltIn(mutator) ? undefined : stored && elsewhere?.sharedIds?.(outbox, stored.serial)
-    const created = new Set<string>()
+    const target = dependencies.documents.targetOf(this.call)
+    const created = new Set(target?.write === 'insert' ? [target.name] : [])
     this.created = created
     dependencies.creators.onPreview(this.call, created)
     defaults.onCreated = (collection, id) => created.add(dependencies.documents.known.nameOf({ collection, id }))

@@ -260,8 +260,6 @@ export class Preview {
       // Another tab may have shown others already. The screen does not wait for a draft made here.
       if (!call.isOwn) this.saving.push(saving)
     }
-    const target = host.dependencies.documents.targetOf(call)
-    const created = target === undefined ? call.created : target.write === 'insert' ? [target.name] : undefined
-    return { call, trace, ops, refusal, era, created: ops.length > 0 ? created : undefined }
+    return { call, trace, ops, refusal, era, created: ops.length > 0 ? call.created : undefined }
   }
 }
