@@ -86,7 +86,7 @@ export class Creators {
     const mutator = this.mutatorOf(target, [...this.ofApp])
     const origin = this.origins.get(target.name)
     // A double click, or an undo: it means the document that the delete has meant.
-    const meant = origin?.write === 'delete' ? origin.call.creators : []
+    const meant = origin?.write === 'delete' && origin.call.wouldBeRefused === undefined ? origin.call.creators : []
     if (mutator === undefined && meant.length > 0)
       return [...this.host.undecided().filter(({ id }) => meant.includes(id)), ...this.possible(target, true)]
     if (origin === undefined || origin.write === 'delete')
