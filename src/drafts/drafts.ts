@@ -555,8 +555,12 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     adding.then(
       stored => {
         this.onStored(call, stored)
-        const refusal = this.dependencies.refusalOf(call, false)
-        if (refusal !== undefined) void this.refuseUnsent([call], refusal)
+        const { dependencies } = this
+        if (dependencies.refusalOf(call, false) !== undefined)
+          void dependencies.untilSettled().then(() => {
+            const refusal = dependencies.refusalOf(call, false)
+            if (refusal !== undefined) void this.refuseUnsent([call], refusal)
+          })
         this.tell()
         this.sender.wake()
       },

@@ -100,6 +100,11 @@ export class Dependencies implements DraftOrder {
     return this.rejected.get(call) ?? this.refusalFor(call, this.lost)
   }
 
+  async untilSettled(): Promise<void> {
+    do await this.creators.settled
+    while (this.creators.unsettled.size > 0)
+  }
+
   gate(inFlight: readonly StoredDraft[], canRecall: boolean): (draft: StoredDraft) => boolean {
     const shown = new Map<unknown, ShownId>()
     const ahead = new Set<string>()
@@ -136,7 +141,7 @@ export class Dependencies implements DraftOrder {
     }
     const lost = await this.lostBy(committed)
     if (failed.size === 0 && lost.size === 0) return []
-    await this.creators.settled
+    await this.untilSettled()
     const last = decisions.at(-1)!.draft.serial
     return this.host.undecided().flatMap(call => {
       const { stored: draft } = call

@@ -38,6 +38,8 @@ export interface Dependent extends Decision {
 export interface DraftOrder {
   /** Why the outcomes so far refuse this draft. */
   refusalOf(draft: StoredDraft, mayHaveRun: boolean): Refusal | undefined
+  /** Until then, a refusal may follow from a creator that is only likely. */
+  untilSettled(): Promise<void>
   /** The result says of each next draft whether it may leave before earlier ones are decided. */
   gate(inFlight: readonly StoredDraft[], canRecall: boolean): (draft: StoredDraft) => boolean
   /** The later drafts that these outcomes refuse. @param sent No draft after it has left. */
@@ -151,6 +153,7 @@ export class Pipeline {
     while (this.hasRoom(channel.window)) {
       if (queue.length - flights.length < channel.window.drafts && this.isWoken) await this.read()
       if (queue.length === flights.length) return
+      if (flights.length === 0 && this.refusalOf(queue[0]!) !== undefined) await host.order.untilSettled()
       const refusal = flights.length === 0 ? this.refusalOf(queue[0]!) : undefined
       if (refusal !== undefined)
         return void flights.push({ draft: queue[0]!, batch: 0, answer: { type: 'decided', outcome: refusal } })
