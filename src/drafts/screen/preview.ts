@@ -10,7 +10,7 @@
 
 import type { Database, DraftRefusal } from '../../api/types.ts'
 import { equalBytes } from '../../base/bytes.ts'
-import { isHarmonyError } from '../../base/errors.ts'
+import { type ErrorCode, isHarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
 import { headOf } from '../../core/encoding/document-head.ts'
 import { endsWithin } from '../../core/pause.ts'
@@ -63,6 +63,8 @@ export const groundOf = (core: Data, snapshot: CoreSnapshot): Ground => ({
 
 /** The page waits for the drafts, so one that takes longer is not shown. */
 const runMs = 2000
+/** Errors that say nothing of the draft. A frame without it would step back. */
+const ofTheStore: readonly ErrorCode[] = ['SNAPSHOT_TOO_OLD', 'CLOSED', 'STORAGE_LOST']
 /** A mutator that awaits only its transaction ends this soon after it. */
 const endMs = 500
 /** Calls whose mutator has not returned yet. They are not run again before it does. */
@@ -241,7 +243,7 @@ export class Preview {
         const end = () => void hanging.delete(call)
         Promise.resolve(running).then(end, end)
       }
-      if (isHarmonyError(error, 'SNAPSHOT_TOO_OLD') || isHarmonyError(error, 'CLOSED')) throw error
+      if (isHarmonyError(error) && ofTheStore.includes(error.code)) throw error
       if (trace.assumed.length > 0) trace.doubt()
       // A preview has no other spaces, and a guest's host can read what is forbidden to the guest.
       const reason = trace.reach === 'any state' && own?.hasNamedSpace !== true ? refusalOf(error) : undefined
