@@ -183,6 +183,10 @@ class Judge implements Standing {
     const insert = this.history.edits.find(({ text }) => text === edit.text.replace(/^delete/, 'insert'))
     // The delete of a note is refused with its insert.
     if (outcome.code === 'ABSENT' && insert !== undefined && insert !== edit && !isMeant(insert)) return
+    // A draft shares the doubt about its creator, which a restore has brought back.
+    const creator = edit.aim === undefined ? insert : this.history.edits[Number.parseInt(edit.aim.name, 10) - 1]
+    const isDoubted = creator?.device === edit.device && (creator.excuses.has(outcome.code) || this.mayBeLost(creator))
+    if (outcome.code === 'COMMIT_UNKNOWN' && isDoubted) return
     const isExcused = excuses.has('*') || excuses.has(outcome.code) || this.mayBeLost(edit)
     if (!isExcused) yield `Intent: nothing explains ${described(edit)}: ${outcome.code}, ${outcome.reason}`
   }
