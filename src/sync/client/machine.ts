@@ -138,7 +138,7 @@ export type ReplicaEffect =
   | { readonly type: 'useCached' }
   /** Stores the admission. If the replica is `none`, a member claims the store. */
   | { readonly type: 'admit'; readonly admitted: Admitted }
-  /** Stores that the room is gone, so that its replica does not open offline. */
+  /** Stores that the replica must not open offline: its room is gone, or another member is here. */
   | { readonly type: 'revoke' }
 
 export type Effect =
@@ -362,8 +362,11 @@ function onChecked(next: Next, host: Host, isForked: boolean): void {
   // A second answer has come during the handshake, and may name another user.
   if (typeof newer !== 'string' && newer.hint !== next.login.presented?.hint) return reconnectWith(next, newer)
   // The database was opened for the replica's user, whose drafts it has.
-  if (next.connections === 0 && former !== undefined && former.id !== host.id)
+  if (next.connections === 0 && former !== undefined && former.id !== host.id) {
     next.effects.push({ type: 'report', error: otherUser() })
+    // On a slow line, each further opening would show that replica again before the token comes.
+    if (host.about?.access === 'member') next.effects.push({ type: 'revoke' })
+  }
   next.connections++
   next.problem = undefined
   pollLater(next, false, 0)
