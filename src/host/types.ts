@@ -104,6 +104,8 @@ export interface RestoreOptions {
    * left out. `onError` gets each. Default: the restore fails.
    */
   readonly partial?: boolean | undefined
+  /** No restored room runs jobs or actions until `rooms.update` resumes them, as for a drill. */
+  readonly timersPaused?: boolean | undefined
 }
 
 export interface BackupStats {
@@ -188,7 +190,8 @@ export interface CellStats {
 /** Numbers of this host. Counts begin at its start. */
 export interface HostStats {
   /**
-   * What `/ready` says: it has the registry and disk space, and has caught up with the other hosts.
+   * What `/ready` says: it has the registry and disk space, has caught up with the other hosts, and
+   * no room has newer rules.
    */
   readonly ready: boolean
   /** Undefined for a host that is alone. */

@@ -333,6 +333,16 @@ describe('a whole restore', () => {
     await expect(w.start(toLatest)).rejects.toMatchObject(refusal('EXISTS', 'another cell'))
   })
 
+  it('pauses the timers of all rooms if it is asked to, also over the next start', async () => {
+    const w = await world()
+    await w.write(2)
+    w.loseDisks()
+    await w.start({ restore: { ...toLatest.restore, pausesTimers: true } })
+    await w.close()
+    await w.start()
+    expect(await w.cluster.run(w.host.rooms.list())).toMatchObject([{ id: w.id, timersPaused: true }])
+  })
+
   it('goes on in a new generation, and keeps the former moments and the later rooms', async () => {
     const w = await world()
     const chosen = await w.write(2)

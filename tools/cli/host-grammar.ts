@@ -49,13 +49,14 @@ export function addHost(program: Command, output: Output, untilStopped: (endMsMa
     .option('--restore', 'if the cell is empty, fill it from --backup', false)
     .option('--at <time>', 'with --restore: as it was at this time, such as 2026-11-23T14:00:00Z')
     .option('--partial', 'with --restore: a room whose backup has a gap returns as it was before the gap', false)
+    .option('--pause-timers', 'with --restore: no restored room runs jobs or actions, as for a drill', false)
   withMetrics(command).option('--json', 'print events as JSON lines', false)
   command.optionsGroup('Limits (a number, a size such as 50MB or 1GiB, or none):')
   const limitsIn = addLimits(command, hostLimits, '', amount)
   const roomLimitsIn = addLimits(command, roomLimits, 'room-', amount)
   command
     .option('--sleep-after <duration>', 'how long an unused room stays awake (default: 30s)', duration)
-    .action(async ({ restore, at, partial, ...given }) => {
+    .action(async ({ restore, at, partial, pauseTimers, ...given }) => {
       if (restore && given.backup === undefined) throw usage('--restore needs --backup')
       if (
         given.backup === undefined &&
@@ -63,10 +64,12 @@ export function addHost(program: Command, output: Output, untilStopped: (endMsMa
       )
         throw usage('--backup-interval, --backup-addressing and --backup-credentials need --backup')
       if (!restore && (at !== undefined || partial)) throw usage('--at and --partial need --restore')
+      if (!restore && pauseTimers) throw usage('--pause-timers needs --restore')
+      if (pauseTimers) output.note('Restored rooms run no timers until `harmonydb timers resume --room NAME`.')
       const { host } = await import('./host-command.ts')
       const options = {
         ...given,
-        restore: restore ? { at, partial } : undefined,
+        restore: restore ? { at, partial, timersPaused: pauseTimers } : undefined,
         metrics: metricsOptionsOf(given),
         limits: limitsIn(given),
         roomLimits: roomLimitsIn(given),
@@ -97,7 +100,9 @@ export function addRooms(program: Command, output: Output): void {
     command.option('--timeout-ms <number>', 'how long to wait for the host', positive, 30_000)
   const label = ['--label <name=value>', 'a label for your own use; may be repeated', labels] as const
 
-  timed(add('list', 'print the rooms in the order of their names: name, state, creation, labels; wakes none'))
+  timed(
+    add('list', 'print the rooms in the order of their names: name, state, creation, labels, size on disk; wakes none'),
+  )
     .option('--prefix <text>', 'only names that begin with this')
     .option('--limit <number>', 'maximum number of rooms', positive)
     .action(async options => (await loaded()).listRooms(options, output))

@@ -8,6 +8,7 @@ export interface WholeRestore {
   /** `Infinity`: the latest moment. */
   readonly atMs: number
   readonly isPartial: boolean
+  readonly pausesTimers?: boolean
 }
 
 /** Without a zone, the same text would name another moment on each machine. */
@@ -39,6 +40,8 @@ function parsed(text: string): number {
 /** @throws VALIDATION */
 export function wholeRestoreOf(given: boolean | RestoreOptions | undefined, nowMs: number): WholeRestore | undefined {
   if (given === undefined || given === false) return undefined
-  const { at, partial } = optionsOf(given === true ? {} : given, { at: 1, partial: 1 }, 'restore')
-  return { atMs: momentOf(at, nowMs), isPartial: flag(partial, 'restore.partial') }
+  const names = { at: 1, partial: 1, timersPaused: 1 } as const
+  const { at, partial, timersPaused } = optionsOf(given === true ? {} : given, names, 'restore')
+  const pausesTimers = flag(timersPaused, 'restore.timersPaused')
+  return { atMs: momentOf(at, nowMs), isPartial: flag(partial, 'restore.partial'), pausesTimers }
 }

@@ -23,6 +23,8 @@ import { type Replayed, replay } from './replay.ts'
 export const placeKey = ['backup', 'place']
 export const epochKey = ['backup', 'epoch']
 export const restoringKey = ['backup', 'restoring']
+/** Any host of the cell, at any start during the restore, has asked for paused timers. */
+export const pausingKey = ['backup', 'pausing']
 export const restoredKey = ['backup', 'restored']
 export const deletedPrefix = ['backup', 'deleted']
 export const highWaterPrefix = ['backup', 'uploaded']

@@ -22,7 +22,15 @@ import { highWaterOfRegistry, nextEpoch } from './epochs.ts'
 import { fillFrom } from './fill.ts'
 import { type HighWaterMark, newestFirst, registryFolder, roomFolder } from './names.ts'
 import type { WholeRestore } from './options.ts'
-import { epochKey, placeKey, rememberOthers, restoredKey, restoringKey, savedRegistry } from './registry-rows.ts'
+import {
+  epochKey,
+  pausingKey,
+  placeKey,
+  rememberOthers,
+  restoredKey,
+  restoringKey,
+  savedRegistry,
+} from './registry-rows.ts'
 import { assertKeyOfEnd } from './survey.ts'
 import { registryMoment, takeoverBefore, takeoverGap } from './takeover-gap.ts'
 import { forEachOf } from './waits.ts'
@@ -66,6 +74,7 @@ export async function admit(
   return db.transaction(async tx => {
     if ((await tx.get(restoringKey)) !== undefined) {
       if (requested === undefined) throw unfinishedRestore()
+      if (requested.pausesTimers) tx.put(pausingKey, true)
       return true
     }
     const isOwn = (await tx.get(placeKey)) === place
@@ -73,6 +82,7 @@ export async function admit(
     if (isEmpty && !isOwn && requested !== undefined) {
       if (!isForeign) throw new HarmonyError('ABSENT', `${place} has no backup to restore; check its name`)
       tx.put(restoringKey, requested.atMs)
+      if (requested.pausesTimers) tx.put(pausingKey, true)
       return true
     }
     if (isForeign && !isOwn) {
@@ -152,6 +162,7 @@ async function work(host: BackupHost, objectStore: EncryptedObjectStore, request
   })
   if (problems.length > 0) throw withAdvice(problems)
   await (saved.usedVersions === undefined ? db.delete(usedVersionsKey) : db.put(usedVersionsKey, saved.usedVersions))
+  if (await db.get(pausingKey)) await pauseAll(host)
   await rememberOthers(host, [saved, newest])
   // After an earlier moment, the newest objects hold a history that this cell has given up.
   const cause = requested.atMs === latest ? 'restore' : 'takeover'
@@ -160,8 +171,14 @@ async function work(host: BackupHost, objectStore: EncryptedObjectStore, request
     { type: 'put', key: epochKey, value: await nextEpoch(host, objectStore.bucket, cause) },
     { type: 'put', key: restoredKey, value: requested.atMs },
     { type: 'delete', key: restoringKey },
+    { type: 'delete', key: pausingKey },
   ])
 }
+
+const pauseAll = ({ registry }: BackupHost): Promise<void> =>
+  forEachOf(registry.rows(), roomsAtOnce, async ({ name }) => {
+    await registry.change(name, row => ({ ...row, timersPaused: true }))
+  })
 
 /** SAVE15 */
 async function gapAfterTakeover(objectStore: EncryptedObjectStore, atMs: number, nowMs: number) {
