@@ -4,13 +4,15 @@
  *   POST /control/NAME    one of `Operations` (`control/operations.ts`)
  *   /control?room=NAME    WebSocket: the peer of a room, which stays awake (`control/server.ts`)
  */
+
 import http from 'node:http'
 import type { Duplex } from 'node:stream'
+import { setImmediate } from 'node:timers/promises'
 import type { GuestInvitation } from '../../../src/api/types.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import type { HostCore } from '../../../src/host/host.ts'
 import type { RoomService } from '../../../src/host/ports.ts'
-import type { HostStats, VerifyProgress } from '../../../src/host/types.ts'
+import type { HostStats, ListRoomsOptions, RoomInfo, VerifyProgress } from '../../../src/host/types.ts'
 import { hostFile, newToken } from '../control/address-file.ts'
 import { openChannel } from '../control/channel.ts'
 import { answerOperation, type Caller } from '../control/operations.ts'
@@ -18,9 +20,19 @@ import { attachControl, type ControlledPeer, controlPath } from '../control/serv
 import { collectionsOf } from '../guests/server.ts'
 import { pathOf } from '../listener.ts'
 import { refuseUpgrade } from '../signaling/server.ts'
+import { storedBytes } from '../storage/stored-database.ts'
 
 const operationsOf = (host: HostCore, stats: () => HostStats) => ({
   ...host.rooms,
+  async list(options?: ListRoomsOptions) {
+    const listed: (RoomInfo & { readonly diskBytes?: number })[] = []
+    for (const room of await host.rooms.list(options)) {
+      listed.push({ ...room, diskBytes: storedBytes(host.platform.disk.pathOf(room.id)) ?? 0 })
+      // Users must not wait while a whole page of rooms is measured.
+      if (listed.length % 16 === 0) await setImmediate()
+    }
+    return listed
+  },
   ...verificationsOf(host),
   invite: (room: string, invitation: GuestInvitation) => host.use(room, db => db.cluster.invite(invitation)),
   takeOverBackup: () => host.takeOverBackup(),
