@@ -1,8 +1,8 @@
-// Replaces the outdated pods of a cell, each only while the other two are ready. It uses the
-// present context of kubectl, and can be stopped and started again at any time:
+// Replaces the outdated pods of a cell, each only while the other two have caught up. It uses
+// the present context of kubectl, and can be stopped and started again at any time:
 //
 //   node deploy/roll.mjs [name of the StatefulSet]
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { setTimeout } from 'node:timers/promises'
 
 const [name = 'harmonydb'] = process.argv.slice(2)
@@ -12,15 +12,26 @@ const isReady = ({ metadata, status }) =>
   metadata.deletionTimestamp === undefined &&
   status.conditions?.some(condition => condition.type === 'Ready' && condition.status === 'True')
 
+const askReady = "fetch('http://127.0.0.1:8787/ready').then(answer => answer.text()).then(console.log)"
+
+/** Once new rules are in use, a pod with the old ones is not ready for users. It still votes. */
+function hasCaughtUp(pod) {
+  if (isReady(pod)) return true
+  if (pod.metadata.deletionTimestamp !== undefined) return false
+  const asked = spawnSync('kubectl', ['exec', pod.metadata.name, '--', 'node', '-e', askReady], { timeout: 20_000 })
+  return asked.status === 0 && asked.stdout.includes('"outdated":true')
+}
+
 /** Returns what it has done or waits for, or undefined at the end. */
 function step() {
   const { metadata, spec, status } = get(`statefulset/${name}`)
   if (status.observedGeneration !== metadata.generation) return 'waiting for the controller'
   const labels = Object.entries(spec.selector.matchLabels).map(pair => pair.join('='))
   const pods = get('pods', `--selector=${labels}`).items
-  const missing = spec.replicas - pods.filter(isReady).length
   const outdated = pods.filter(pod => pod.metadata.labels['controller-revision-hash'] !== status.updateRevision)
-  const next = outdated.find(pod => missing === (isReady(pod) ? 0 : 1))?.metadata.name
+  const voting = pods.filter(pod => (outdated.includes(pod) ? hasCaughtUp(pod) : isReady(pod)))
+  const missing = spec.replicas - voting.length
+  const next = outdated.find(pod => missing === (voting.includes(pod) ? 0 : 1))?.metadata.name
   if (next !== undefined) return kubectl('delete', 'pod', next).trim()
   if (missing > 1) return `${missing} pods are not ready. If they cannot start, delete them yourself`
   return missing === 0 ? undefined : 'waiting until all pods are ready'

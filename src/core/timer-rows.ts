@@ -22,6 +22,8 @@ export interface TimerRow {
   /** New with each `schedule` (TIME4, TIME7). */
   readonly key: string
   readonly tries: number
+  /** Stands for the user whose call has caused it. A host shares its time by that (FAIR1). */
+  readonly share?: number
   readonly error?: string
   readonly isFailed?: true
   /** A peer runs this action. It counts `beats` up for as long as it does. */

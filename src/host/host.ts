@@ -14,6 +14,7 @@ import { RuleCrash } from '../sync/rules/rule-crash.ts'
 import type { Rules } from '../sync/rules/rules.ts'
 import { FairSemaphore } from '../sync/server/fair/semaphore.ts'
 import type { Tenant } from '../sync/server/fair/shares.ts'
+import { OwnTurns } from '../sync/server/own-turns.ts'
 import { SharedRuns } from '../timers/runner.ts'
 import { FollowedPlace, HostedRoom } from './awake-room.ts'
 import type { BackupSettings } from './backup/backup-host.ts'
@@ -76,6 +77,8 @@ export class HostCore implements RoomsHost {
   readonly space: DiskSpace
   readonly connections = new RoomConnections()
   readonly timers = new SharedRuns()
+  /** For the app's code, whether it runs for a user or a timer. */
+  readonly turns: OwnTurns
   readonly backups: Backups | undefined
   readonly usedVersions: UsedVersions = new UsedVersions(this)
   readonly changes: RoomChanges = new RoomChanges(this)
@@ -140,6 +143,7 @@ export class HostCore implements RoomsHost {
     this.limits = { ...hostLimitsDefault, ...options.limits }
     this.roomLimits = { ...roomLimitsDefault, ...options.roomLimits }
     this.rooms = roomsOf(this)
+    this.turns = new OwnTurns(platform.clock, platform.nextTurn, limitsOf(this.rules.guests?.limits).turnMs)
     this.list = list
     this.space = new DiskSpace(platform.disk, error => this.report(error))
     const busy = () => new HarmonyError('TIMEOUT', 'the host is busy opening other rooms; retry')
@@ -171,16 +175,21 @@ export class HostCore implements RoomsHost {
     const wasWhole = list.isWhole
     this.services = [...(backups === undefined ? [] : [backups.service]), ...(this.options.services?.(this) ?? [])]
     await this.changes.sweep()
+    if (this.cell.hosts.length === 1) await this.reportUnregistered()
     // A cell wakes the rooms of a new list itself.
     if (!this.list.isWhole && this.cell.hosts.length === 1) await this.list.fill(registry.rows())
     const summary = new SummaryWriter(this.platform.disk, registry)
     void registry.watch({
-      onChanges: changes => summary.onChanges(changes),
+      onChanges: changes => {
+        summary.onChanges(changes)
+        this.usedVersions.onChanges(changes)
+      },
       onRow: (name, entry) => this.onRow(name, entry),
       onGone: () => this.changes.sweepLater(0),
       onGap: () => {
         // After a failure the watch fails, too, and reports another gap.
         summary.refresh().catch(() => {})
+        this.usedVersions.refresh().catch(() => {})
         for (const name of this.places.keys()) this.refresh(name).catch(() => {})
         this.changes.sweepLater()
       },
@@ -193,6 +202,8 @@ export class HostCore implements RoomsHost {
     if (isRestoring) {
       await backups?.restoreAll()
       await this.usedVersions.afterRestore()
+      // The watch may lag, and no timer must run in a room that the restore has paused.
+      await Promise.all([...this.places.keys()].map(name => this.refresh(name)))
     }
     await backups?.load()
     const wasAimed = await list.aimAt(backups?.target, wasWhole || isRestoring ? registry.rows() : undefined)
@@ -224,6 +235,16 @@ export class HostCore implements RoomsHost {
     }
   }
 
+  /** Their names would seem free, and the backup would leave them out. */
+  private async reportUnregistered(): Promise<void> {
+    const { disk } = this.platform
+    const ids = new Set(disk.roomIds())
+    if (ids.size <= this.registry.count) return
+    for await (const { id } of this.registry.rows()) ids.delete(id)
+    const message = `the register lacks ${ids.size} of the rooms on this disk, such as ${disk.pathOf([...ids][0]!)}. If it is an older copy, stop the host, and ${howToRebuild}`
+    this.report(new HarmonyError('CORRUPT', message))
+  }
+
   /** All rooms need these two stores, and nothing opens them again. */
   private reportTrouble(store: string, core: HostedRoom['local']): void {
     this.space.stores.push(core)
@@ -252,10 +273,12 @@ export class HostCore implements RoomsHost {
     return this.list.core.isStopped || (this.hasStarted && this.registry.core.isStopped)
   }
 
-  /**
-   * For `/ready`: it has the registry and disk space, and has caught up with the other hosts
-   * (CELL3).
-   */
+  /** For `/ready`. */
+  get servesUsers(): boolean {
+    return this.isReady && !this.usedVersions.isOutdated
+  }
+
+  /** It has the registry and disk space, and has caught up with the other hosts (CELL3). */
   get isReady(): boolean {
     return this.hasStarted && !this.needsRestart && this.isOpen && !this.space.isFull && this.cell.isReady
   }

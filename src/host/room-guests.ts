@@ -46,10 +46,10 @@ export class RoomGuests {
   private readonly sweptMs = new Map<string, number>()
 
   constructor(host: HostCore, tokens?: TokenVerifier) {
-    const { platform, rules } = host
+    const { platform, rules, turns } = host
     this.host = host
     const report = (error: unknown): void => host.report(error)
-    this.gateway = new GuestGateway({ ...platform, rules, rulesHash, tokens, report, defaults: hostDefaults })
+    this.gateway = new GuestGateway({ ...platform, rules, rulesHash, tokens, turns, report, defaults: hostDefaults })
   }
 
   /** It costs nothing until a guest with an accepted token enters it. */

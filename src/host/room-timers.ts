@@ -10,10 +10,13 @@ import { shown } from '../core/options.ts'
 import { nextStops, rowsOf, scanTimers } from '../core/timer-rows.ts'
 import { hasTimerCode } from '../database/options/open-options.ts'
 import type { Rules } from '../sync/rules/rules.ts'
+import { timerShareOf } from '../sync/server/fair/tenants.ts'
 import { newerRules } from '../sync/server/guest-rows.ts'
+import type { OwnTurns } from '../sync/server/own-turns.ts'
 import type { Aborter } from '../timers/action.ts'
 import { locally, ownStops } from '../timers/agenda.ts'
 import { type SharedRuns, TimerRunner } from '../timers/runner.ts'
+import { TimerTurns } from '../timers/turns.ts'
 import type { LocalList } from './local-list.ts'
 import type { AwakeRoom, MakeService, RoomService, SleepNote } from './ports.ts'
 
@@ -21,6 +24,7 @@ export interface TimersHost {
   readonly rules: Rules
   readonly list: Pick<LocalList, 'wakeAtStart'>
   readonly timers: SharedRuns
+  readonly turns: OwnTurns
 }
 
 /** Names of timers may be computed, and so have no bound. */
@@ -38,6 +42,7 @@ export function roomTimers(host: TimersHost, newAborter: () => Aborter): MakeSer
     room.report(new HarmonyError('VALIDATION', message))
   }
   const running = (room: AwakeRoom): RoomService => {
+    const { creator } = room.row
     const runner = new TimerRunner({
       db: room.db,
       core: room.core,
@@ -49,6 +54,8 @@ export function roomTimers(host: TimersHost, newAborter: () => Aborter): MakeSer
       onUnknown: name => reportUnknown(room, name),
       room: room.name,
       shared: host.timers,
+      share: creator === undefined ? undefined : timerShareOf(creator),
+      turnsOf: share => new TimerTurns(host.turns, `${share}`, room.name),
       isPaused: () => room.row.timersPaused === true,
       hold: () => room.hold(),
     })

@@ -4,7 +4,9 @@
  *
  * HOST8  A host does not start with rules that some of its rooms would refuse. In a cell it only
  *       reports them, unless their version is new: a host may restart during a rolling upgrade.
+ *       It then still votes, but `/ready` keeps users away.
  */
+import type { WatchEvent } from '../api/types.ts'
 import { HarmonyError } from '../base/errors.ts'
 import type { Rules } from '../sync/rules/rules.ts'
 import type { Registry } from './registry.ts'
@@ -23,6 +25,7 @@ interface VersionsHost {
   readonly rules: Rules
   readonly registry: Registry
   readonly cell: { readonly hosts: readonly string[] }
+  readonly hasStarted: boolean
   report(error: unknown): void
 }
 
@@ -52,6 +55,8 @@ export const outdatedSchema = (name: string): HarmonyError =>
 export class UsedVersions {
   private readonly host: VersionsHost
   private readonly recorded = new Map<Occasion, Promise<void> | 'done'>()
+  /** As last heard from the registry. */
+  private used: Versions | undefined
 
   constructor(host: VersionsHost) {
     this.host = host
@@ -66,12 +71,45 @@ export class UsedVersions {
     return this.recorded.get('write') === 'done' || this.schemas.every(([, version]) => version === 1)
   }
 
+  /** Some room refuses the users of this host. */
+  get isOutdated(): boolean {
+    return this.mismatch() !== undefined
+  }
+
   /** @throws VERSION_MISMATCH */
   async check(): Promise<void> {
     const { registry, rules, cell } = this.host
     const used = await registry.db.get<Versions>(usedVersionsKey)
+    this.used = registry.count === 0 ? undefined : used
     if (used === undefined) return
     if (registry.count === 0) return void (await registry.db.delete(usedVersionsKey))
+    const error = this.mismatch()
+    if (error === undefined) return
+    if (rules.version > used.recordedBy || cell.hosts.length === 1) throw error
+    this.host.report(error)
+  }
+
+  onChanges(changes: readonly WatchEvent[]): void {
+    for (const { key, value } of changes) if (key[0] === usedVersionsKey[0]) this.learn(value as Versions | undefined)
+  }
+
+  /** After a gap in the registry's watch. @throws The errors of the registry. */
+  async refresh(): Promise<void> {
+    const read = await this.host.registry.db.get<Versions>(usedVersionsKey)
+    // The watch may have overtaken the read.
+    this.learn(mergedVersions(this.used, read))
+  }
+
+  private learn(used: Versions | undefined): void {
+    const wasOutdated = this.isOutdated
+    this.used = used
+    if (!wasOutdated && this.isOutdated && this.host.hasStarted) this.host.report(this.mismatch())
+  }
+
+  private mismatch(): HarmonyError | undefined {
+    const { used } = this
+    const { rules } = this.host
+    if (used === undefined) return undefined
     const found: string[] = []
     const steps: string[] = []
     // A maintenance script starts a host without rules, which serves no user anyway.
@@ -83,13 +121,10 @@ export class UsedVersions {
       found.push(`version ${stored} of "${name}", not ${version}`)
       steps.push(`give "${name}" version ${stored + 1} ${howToConvert}`)
     }
-    if (found.length === 0) return
-    const isNew = rules.version > used.recordedBy
-    if (!isNew) steps.push(`give the rules version ${used.recordedBy + 1}`)
+    if (found.length === 0) return undefined
+    if (rules.version <= used.recordedBy) steps.push(`give the rules version ${used.recordedBy + 1}`)
     const message = `these rules cannot serve the rooms that have ${found.join('; ')}. Start with the newer rules. To go back, ${steps.join('; ')}`
-    const error = new HarmonyError('VERSION_MISMATCH', message)
-    if (isNew || cell.hosts.length === 1) throw error
-    this.host.report(error)
+    return new HarmonyError('VERSION_MISMATCH', message)
   }
 
   /** A whole restore has replaced the row by that of the backup. @throws VERSION_MISMATCH */

@@ -19,6 +19,7 @@ import type { Cancel } from '../platform.ts'
 import { isListed, type Listed } from './agenda.ts'
 import { changeLease, type Lease, leasedToOther, leaseOp } from './lease.ts'
 import { afterFailure, failureOf, type Outcome, triesMax } from './tries.ts'
+import type { TimerTurns } from './turns.ts'
 
 /** A claim that has not changed for this long is abandoned. */
 export const claimMs = 10_000
@@ -50,6 +51,7 @@ type Result = { readonly isDone: true } | { readonly isDone: false; readonly cau
 export class ActionTry {
   private readonly host: ActionHost
   private readonly timer: Listed
+  private readonly turns: TimerTurns | undefined
   private readonly aborter: Aborter
   private readonly tries: number
   private lease: Lease
@@ -57,7 +59,8 @@ export class ActionTry {
   /** Ends the present wait: for the action, or between two writes. */
   private giveUp: Cancel = () => {}
 
-  constructor(host: ActionHost, timer: Listed) {
+  constructor(host: ActionHost, timer: Listed, turns?: TimerTurns) {
+    this.turns = turns
     this.host = host
     this.timer = timer
     this.aborter = host.newAborter()
@@ -84,6 +87,9 @@ export class ActionTry {
     const { timer, tries } = this
     const { core } = this.host
     if (timer.tries >= triesMax) return this.failAbandoned()
+    // Before the claim, because a try counts from there.
+    if (this.turns !== undefined) await this.turns.take()
+    if (this.isStopped) return 'postponed'
     let args: unknown
     let unclaimed: Outcome = 'postponed'
     const claimed = (row: TimerRow): TimerRow | undefined => {
@@ -142,7 +148,12 @@ export class ActionTry {
       }
       cancelBeat = clock.after(beatMs, beat)
       this.giveUp = () => resolve(undefined)
-      inEmptyContext(async () => action(args, context)).then(() => resolve({ isDone: true }), fail)
+      const inTurn = async (): Promise<unknown> => {
+        if (this.turns !== undefined) await this.turns.take()
+        if (context.signal.aborted) throw context.signal.reason
+        return action(args, context)
+      }
+      inEmptyContext(inTurn).then(() => resolve({ isDone: true }), fail)
     })
     cancelBeat()
     return result

@@ -37,6 +37,7 @@ const backoff = { minMs: 100, maxMs: 10_000 } as const
 export interface Listed extends Pick<TimerRow, 'name' | 'atMs' | 'key' | 'tries'> {
   readonly id: string
   readonly claim: TimerRow['claim']
+  readonly share: TimerRow['share']
   /** When this peer saw that version, by its monotonic clock. */
   readonly seenMs: number
 }
@@ -176,8 +177,8 @@ export class Agenda {
     return this.lanes.has(name)
   }
 
-  private listed(id: string, { name, atMs, key, tries, claim }: TimerRow): Listed {
-    return { id, name, atMs, key, tries, claim, seenMs: this.core.clock.now() }
+  private listed(id: string, { name, atMs, key, tries, claim, share }: TimerRow): Listed {
+    return { id, name, atMs, key, tries, claim, share, seenMs: this.core.clock.now() }
   }
 
   private add(timer: Listed): void {

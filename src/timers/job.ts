@@ -19,6 +19,7 @@ import { calledBy } from '../database/transaction/callers.ts'
 import type { CoreTransaction } from '../database/transaction/transaction.ts'
 import { isListed, type Listed } from './agenda.ts'
 import { afterFailure, failureOf, type Outcome } from './tries.ts'
+import type { TimerTurns } from './turns.ts'
 
 /** Only the application knows the type of the arguments. */
 export type AnyJob = (tx: Transaction, args: unknown) => unknown
@@ -37,7 +38,9 @@ export interface JobHost {
 const ofDatabase: readonly ErrorCode[] = ['NO_QUORUM', 'TIMEOUT', 'COMMIT_UNKNOWN', 'CLOSED', 'CONFLICT']
 
 /** @throws What keeps a failure from being recorded. */
-export async function tryJob(host: JobHost, timer: Listed, job: AnyJob): Promise<Outcome> {
+export async function tryJob(host: JobHost, timer: Listed, job: AnyJob, turns?: TimerTurns): Promise<Outcome> {
+  if (turns !== undefined) await turns.take()
+  if (host.isStopped()) return 'postponed'
   const { db, core, stops, who, isStopped } = host
   const stopRows = rowsOf(stops)
   const key = timerRow(timer.id)
@@ -48,7 +51,9 @@ export async function tryJob(host: JobHost, timer: Listed, job: AnyJob): Promise
       attempt = { stage: 'reading' }
       const own = attempt
       const bytes = tx as CoreTransaction
+      bytes.reads.afterWait = turns?.take
       const entry = new EntryReader(await bytes.entriesOf([key, ...stopRows], readDefaults, undefined))
+      if (turns !== undefined) await turns.take()
       entry.next()
       const row = timerAt(entry)
       if (row === undefined || !isListed(row, timer)) return 'changed'
@@ -58,6 +63,7 @@ export async function tryJob(host: JobHost, timer: Listed, job: AnyJob): Promise
       bytes.change({ type: 'delete', key })
       bytes.change(receiptOf(timer, tx.nowMs))
       bytes.defaults.timerKey = timerKeys(row.key)
+      bytes.defaults.timerShare = row.share
       own.stage = 'running'
       try {
         await inEmptyContext(() => job(calledBy(tx, who), row.args))

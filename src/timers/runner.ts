@@ -6,6 +6,7 @@
  * TIME6  None of this needs a host. A runner is a client of its database, and state machines run no
  *       code of the application.
  */
+
 import type { Database, TimerFailure, Who } from '../api/types.ts'
 import { Backoff } from '../base/backoff.ts'
 import type { Backend } from '../core/ports.ts'
@@ -15,6 +16,7 @@ import { type Aborter, type ActionHost, ActionTry, type AnyAction, claimMs } fro
 import { Agenda, type Listed, ownStops } from './agenda.ts'
 import { type AnyJob, type JobHost, tryJob } from './job.ts'
 import type { Outcome } from './tries.ts'
+import type { TimerTurns } from './turns.ts'
 
 type Kind = 'jobs' | 'actions'
 
@@ -45,6 +47,21 @@ export interface TimerCounts {
 export class SharedRuns {
   readonly counts: TimerCounts = { jobs: 0, actions: 0, retries: 0, failed: 0 }
   readonly spare: Record<Kind, number> = { jobs: 64, actions: 256 }
+  /** The timers that run for users, by kind and share. */
+  private readonly running = new Map<string, number>()
+
+  /** As for calls, a user gets more only while it holds less than is free. */
+  hasSpare(kind: Kind, share: number | undefined): boolean {
+    return (this.running.get(`${kind} ${share}`) ?? 0) < this.spare[kind]
+  }
+
+  count(kind: Kind, share: number | undefined, step: 1 | -1): void {
+    if (share === undefined) return
+    const name = `${kind} ${share}`
+    const count = (this.running.get(name) ?? 0) + step
+    if (count === 0) this.running.delete(name)
+    else this.running.set(name, count)
+  }
 }
 
 interface Held {
@@ -67,6 +84,9 @@ export interface RunnerOptions {
   /** For a hosted room. */
   readonly room?: string
   readonly shared?: SharedRuns
+  /** For the timers without a share of their own. */
+  readonly share?: number | undefined
+  readonly turnsOf?: (share: number | undefined) => TimerTurns
   readonly isPaused?: () => boolean
   /** Hears of each timer whose name is neither a job nor an action. */
   readonly onUnknown?: (name: string) => void
@@ -250,9 +270,9 @@ export class TimerRunner {
     let isDue = false
     for (const [name, lane] of this.agenda.lanes) {
       const { kind, othersMs, pausedUntilMs } = this.codes.get(name)!
-      if (!this.hasPlace(kind)) continue
       for (const timer of lane) {
         if (this.running.has(runningKeyOf(timer, kind))) continue
+        if (!this.hasPlace(kind, timer)) break
         const { atMs } = timer
         const lease = kind === 'actions' && atMs <= wallMs ? this.agenda.leases.get(timer.id) : undefined
         const { claim, seenMs } = lease && lease.key !== timer.key ? { claim: lease, seenMs: lease.seenMs } : timer
@@ -273,26 +293,30 @@ export class TimerRunner {
     return this.options.handleRank === undefined && by === this.options.core.statusSnapshot().cluster.self
   }
 
-  private hasPlace(kind: Kind): boolean {
+  private hasPlace(kind: Kind, { share = this.options.share }: Listed): boolean {
     const busy = this.busy[kind]
-    return busy === 0 || (busy < runningMax[kind] && this.shared.spare[kind] > 0)
+    return busy === 0 || (busy < runningMax[kind] && this.shared.hasSpare(kind, share))
   }
 
   private start(timer: Listed): void {
     const code = this.codes.get(timer.name)!
     const { kind } = code
     const { spare } = this.shared
+    const { share = this.options.share } = timer
+    const turns = this.options.turnsOf?.(share)
     this.agenda.take(timer)
+    this.shared.count(kind, share, 1)
     if (this.busy[kind]++ > 0) spare[kind]--
-    const action = kind === 'actions' ? new ActionTry(this.host, timer) : undefined
+    const action = kind === 'actions' ? new ActionTry(this.host, timer, turns) : undefined
     const trying =
       action?.run(code.run as AnyAction, this.agenda.leases.get(timer.id)) ??
-      tryJob(this.host, timer, code.run as AnyJob)
+      tryJob(this.host, timer, code.run as AnyJob, turns)
     const ended = trying
       .catch((): Outcome => 'postponed')
       .then(outcome => {
         this.running.delete(runningKeyOf(timer, kind))
         if (--this.busy[kind] > 0) spare[kind]++
+        this.shared.count(kind, share, -1)
         this.settle(timer, code, outcome)
         this.lookSoon()
       })

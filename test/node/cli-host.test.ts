@@ -55,8 +55,9 @@ test('a host runs TypeScript, has metrics, lets watches outlast SIGTERM, and not
   ]
   expect(lines).toEqual(expect.arrayContaining(wanted))
   const namesIn = (start: RegExp) => [...new Set(lines.flatMap(line => start.exec(line)?.[1] ?? []))]
-  expect(namesIn(/^# HELP (\w+) \S/)).toEqual(namesIn(/^(\w+)/))
-  expect(namesIn(/^# TYPE (\w+) (gauge|counter)$/)).toEqual(namesIn(/^(\w+)/))
+  const sampled = namesIn(/^(\w+_duration_seconds|\w+)/)
+  expect(namesIn(/^# HELP (\w+) \S/)).toEqual(sampled)
+  expect(namesIn(/^# TYPE (\w+) (gauge|counter|histogram)$/)).toEqual(sampled)
   const headers = { 'x-forwarded-host': 'shop.example', 'x-forwarded-proto': 'https' }
   const proxied = await (await fetch(new URL('guest.json', host.url), { headers })).json()
   expect(proxied).toEqual({ guest: `wss://shop.example/guest#${guest.split('#')[1]}` })

@@ -53,7 +53,9 @@ test('rooms are created, listed, changed and deleted', async () => {
   expect(await use('acme.hall', db => db.get('owner'))).toEqual(['login:ada', { team: 'acme' }])
   const limits = { bytes: 1_500_000, links: Number.POSITIVE_INFINITY }
   expect(await rooms.get('acme.hall')).toMatchObject({ limits, labels: { plan: 'a=b' } })
-  expect(await out('rooms', 'list')).toMatch(/^acme.hall\tawake\t\S+Z\tplan=a=b\nbolt.yard\tawake\t\S+Z\n$/)
+  expect(await out('rooms', 'list')).toMatch(
+    /^acme.hall\tawake\t\S+Z\tplan=a=b\t\d{4,} bytes\nbolt.yard\tawake\t\S+Z\t\d{4,} bytes\n$/,
+  )
   expect(await json('rooms', 'list', '--prefix', 'b')).toMatchObject([{ name: 'bolt.yard', state: 'ready' }])
   expect(await json('rooms', 'list', '--limit', '1')).toMatchObject([{ name: 'acme.hall' }])
   expect(await out('rooms', 'get', 'acme.hall')).toContain('bytes 1500000, links none')
@@ -244,8 +246,8 @@ test('metrics are described sums on a port of their own, and name no room', asyn
   expect(linesOf(text)).toEqual(expect.arrayContaining(wanted.map(line => `harmonydb_${line}`)))
   expect(text).not.toContain('private')
   for (const line of linesOf(text).filter(line => !line.startsWith('#'))) {
-    const [, name] = /^(\w+)(?:{.*})? [\d.e-]+$/.exec(line) ?? []
-    expect(text, line).toMatch(new RegExp(`# HELP ${name} .+\n# TYPE ${name} (gauge|counter)\n`))
+    const [, name] = /^(\w+_duration_seconds|\w+)\w*(?:{.*})? [\d.e-]+$/.exec(line) ?? []
+    expect(text, line).toMatch(new RegExp(`# HELP ${name} .+\n# TYPE ${name} (gauge|counter|histogram)\n`))
   }
 
   const second = { dir: folder.in('second'), key }

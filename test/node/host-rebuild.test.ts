@@ -61,6 +61,19 @@ test.each(['lost', 'damaged'])('a %s register returns with all that changed whil
   expect(await host.use('hall', db => db.get('owner'))).toBe('ada')
 })
 
+test('a start with an older copy of the register names a room that it lacks', async () => {
+  await (await start()).close()
+  cpSync(folder.in('host/register'), folder.in('older'), { recursive: true })
+  const host = await start()
+  const { id } = await host.rooms.create('hall')
+  await host.close()
+  lose('register')
+  cpSync(folder.in('older'), folder.in('host/register'), { recursive: true })
+  const errors: string[] = []
+  await start({ onError: (error: Error) => errors.push(error.message) })
+  expect(errors).toContainEqual(expect.stringMatching(`${id}.*rebuild-register`))
+})
+
 test('HOST9: a name that is damaged, or that two rooms have, is left to the operator', async () => {
   const host = await start()
   const [old, shop] = [await host.rooms.create('hall'), await host.rooms.create('shop')]

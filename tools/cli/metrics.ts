@@ -4,6 +4,7 @@
  */
 
 import type { GuestStats } from '../../platform/node/guests/server.ts'
+import { addRequestCounts } from '../../platform/node/metrics/requests.ts'
 import { addSignalingCounts } from '../../platform/node/metrics/signaling.ts'
 import { counter, gauge, type Meaning, MetricsText } from '../../platform/node/metrics/text.ts'
 import { addTimerCounts } from '../../platform/node/metrics/timers.ts'
@@ -116,6 +117,7 @@ export function metricsOf(db: Database, guests?: GuestStats, signaling?: Signali
     add('guests_connections', guests.connections, gauge('Connections of guests.'))
     const refused = counter('Connections of guests that a limit refused.')
     text.addEach('guests_refused_connections_total', 'limit', guests.refused, refused)
+    addRequestCounts(text, guests.requests)
   }
   if (timers !== undefined) addTimerCounts(text, timers)
   return text.finish()

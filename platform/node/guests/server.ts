@@ -2,8 +2,10 @@
  * Serves the guests of one room on an HTTP server: at `/guest` for those with its guest key, and
  * below `/rooms/R` as a host of many rooms does.
  */
+
 import type http from 'node:http'
 import type { Duplex } from 'node:stream'
+import type { RequestCounts } from '../../../src/base/request-counts.ts'
 import type { CollectionLayer, DatabaseEvent, NoNames, Rules } from '../../../src/index.ts'
 import {
   type Destination,
@@ -36,6 +38,7 @@ export interface GuestStats {
   readonly connections: number
   /** Connections, by limit. */
   readonly refused: { readonly links: number; readonly linksPerAddress: number }
+  readonly requests: RequestCounts['series']
 }
 
 export interface GuestServer {
@@ -80,6 +83,7 @@ export function attachGuests(server: http.Server, options: GuestServerOptions): 
       isAdmitting: host.isAdmitting,
       connections: guestListener.connections,
       refused: { ...guestListener.refused },
+      requests: host.gateway.requestCounts.series,
     }),
     request: (request, response) =>
       request.url?.startsWith('/rooms/') === true && routes.request(request, response, ''),

@@ -213,7 +213,8 @@ export async function createHost(options: HostOptions): Promise<Host> {
       requests.abort()
       keepAlive.close()
     })
-  const operator = await openOperator(core, dir, () => host.stats(), forOperator).catch(error =>
+  const { requestCounts } = front.guests.gateway
+  const operator = await openOperator(core, dir, () => host.stats(), requestCounts, forOperator).catch(error =>
     closeCore().then(() => Promise.reject(error)),
   )
   if (operator.metrics.isOnMainPort) front.routes.add({ path: '/metrics', request: operator.metrics.answer })
@@ -231,7 +232,7 @@ export async function createHost(options: HostOptions): Promise<Host> {
       const { links, linksPerAddress } = front.guestListener.refused
       const refusals = { ...counters.refusals, links: counters.refusals['links']! + links, linksPerAddress }
       const backup = core.backups?.stats()
-      return { ready: core.isReady, cell: core.cell.stats(), backup, ...core.gauges(), ...counters, refusals }
+      return { ready: core.servesUsers, cell: core.cell.stats(), backup, ...core.gauges(), ...counters, refusals }
     },
     verifyBackup: options => core.verifyBackup(options),
     metrics: operator.text,

@@ -65,8 +65,8 @@ export class Front {
     })
     this.routes.add(
       ...this.guestListener.routes(room => guests.destination(room)),
-      probe('/health', 'up', () => true),
-      probe('/ready', 'ready', () => core.isReady),
+      probe('/health', 'up', () => ({ up: true })),
+      probe('/ready', 'ready', () => readinessOf(core)),
     )
     const toCell = upgradeOfCell(core)
     if (toCell !== undefined) this.routes.add({ path: cellPath, upgrade: toCell })
@@ -116,11 +116,17 @@ function mountOf({ path }: MountOptions): string | undefined {
 }
 
 /** It is open to the public, so it says no more than yes or no. */
-const probe = (path: string, name: string, holds: () => boolean): Route => ({
+/** `outdated`: only its rules keep it from serving. It votes, so a rolling upgrade can go on. */
+const readinessOf = ({ servesUsers, isReady }: HostCore) => ({
+  ready: servesUsers,
+  ...(isReady && !servesUsers && { outdated: true }),
+})
+
+const probe = (path: string, name: string, state: () => Readonly<Record<string, boolean>>): Route => ({
   path,
   request(_, response) {
-    const isSo = holds()
+    const found = state()
     const headers = { 'content-type': 'application/json', 'cache-control': 'no-store' }
-    response.writeHead(isSo ? 200 : 503, headers).end(`${JSON.stringify({ service: 'harmonydb', [name]: isSo })}\n`)
+    response.writeHead(found[name] ? 200 : 503, headers).end(`${JSON.stringify({ service: 'harmonydb', ...found })}\n`)
   },
 })

@@ -2,17 +2,16 @@
  * The numbers of a host for Prometheus. They are sums: a label for each room would make ten
  * thousand series, and tell the names of the rooms. `docs/operating.md` says what to alert on.
  */
+
+import type { RequestCounts } from '../../../src/base/request-counts.ts'
 import type { HostLimits, HostStats } from '../../../src/host/types.ts'
+import { addRequestCounts } from '../metrics/requests.ts'
 import { counter, gauge, MetricsText } from '../metrics/text.ts'
 import { addTimerCounts } from '../metrics/timers.ts'
 
-export function metricsOfHost(stats: HostStats, limits: HostLimits): string {
+export function metricsOfHost(stats: HostStats, limits: HostLimits, requests: RequestCounts): string {
   const text = new MetricsText()
-  text.add(
-    'ready',
-    stats.ready,
-    gauge('1 if this host has the register and disk space, and has caught up with its cell.'),
-  )
+  text.add('ready', stats.ready, gauge('1 if this host serves users, as /ready says.'))
   text.add('rooms', stats.rooms, gauge('Rooms that exist.'))
   text.add('rooms_max', limits.roomsMax, gauge('The limit roomsMax.'))
   text.add('rooms_awake', stats.awake, gauge('Rooms that are open on this host.'))
@@ -27,6 +26,7 @@ export function metricsOfHost(stats: HostStats, limits: HostLimits): string {
   text.add('rooms_deletions_total', stats.deletions, counter('Rooms that this host has deleted.'))
   text.add('guests_connections', stats.links, gauge('Connections to all rooms.'))
   text.addEach('refusals_total', 'limit', stats.refusals, counter('Requests that a limit has refused.'))
+  addRequestCounts(text, requests.series)
   addTimerCounts(text, stats.timers)
   const { cell, backup } = stats
   if (cell !== undefined) {

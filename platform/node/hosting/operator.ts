@@ -2,6 +2,7 @@
  * What a host offers to its operator, from its start to its end: metrics and the control channel.
  */
 
+import type { RequestCounts } from '../../../src/base/request-counts.ts'
 import { optionsOf } from '../../../src/core/option-names.ts'
 import { invalid, shown } from '../../../src/core/options.ts'
 import type { HostCore } from '../../../src/host/host.ts'
@@ -49,9 +50,10 @@ export async function openOperator(
   host: HostCore,
   dir: string,
   stats: () => HostStats,
+  requests: RequestCounts,
   options: OperatorOptions,
 ): Promise<Operator> {
-  const text = (): string => metricsOfHost(stats(), host.limits)
+  const text = (): string => metricsOfHost(stats(), host.limits, requests)
   const metrics = await offerMetrics(options.metrics, text, 'metrics.port')
   try {
     const closeControl = options.control ? await openControl(host, dir, stats) : async () => {}

@@ -61,7 +61,9 @@ export class Scheduler {
       const message = `the arguments of a timer take at most ${argsBytesMax} bytes; store the data under a key, and pass that`
       throw new HarmonyError('TOO_LARGE', message)
     }
-    if (!this.isPreview) write(op)
+    // It does not count towards the limit.
+    const share = defaults.timerShare
+    if (!this.isPreview) write(share === undefined ? op : { ...op, value: encodeWithGaps({ ...row, share }, 'timer') })
     return id
   }
 

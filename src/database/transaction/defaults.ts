@@ -77,6 +77,8 @@ export class TransactionDefaults {
   check: ((collection: string, given: unknown, document: unknown) => void) | undefined
   /** Derives the key of a timer from its encoded content (TIME7). Default: a random key. */
   timerKey: ((timer: Uint8Array) => string) | undefined
+  /** As `TimerRow.share`. */
+  timerShare: number | undefined
   private readonly claimed = new Set<FilledDefaults>()
   /** `earlier` by each of `names`. */
   private groups: Partial<Record<keyof typeof names, Map<string, FilledDefaults[]>>> = {}

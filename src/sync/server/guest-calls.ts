@@ -19,6 +19,7 @@ import type { CallRequest } from '../protocol/requests.ts'
 import { inTime } from '../rules/in-time.ts'
 import { RuleCrash } from '../rules/rule-crash.ts'
 import type { RulesHost } from '../rules/rules.ts'
+import { timerShareOf } from './fair/tenants.ts'
 import type { PageFields } from './page-fields.ts'
 import { tellsOfSystem } from './system-errors.ts'
 
@@ -58,6 +59,7 @@ export class GuestCalls {
     if (call === undefined)
       throw new ForGuest(new HarmonyError('FORBIDDEN', `the rules of this room have no function "${name}" for guests`))
     if (page !== undefined) tx.defaults.check = page.assertStored
+    tx.defaults.timerShare = timerShareOf(who.id)
     const result = await this.timed(request, tx, async () => {
       const given = decodeArgument(request.args)
       if (typeof call === 'function') return call(calledBy(tx, who), given)

@@ -3,6 +3,8 @@
  * rules, the keys of logins, the queue, and the limits that hold for the process as a whole.
  * `serve --rules` has one room behind its gateway, and a host has many.
  */
+
+import { RequestCounts } from '../../base/request-counts.ts'
 import type { Clock, Random } from '../../platform.ts'
 import { frameHeadBytesMax } from '../protocol/chunks.ts'
 import { overLimit } from '../protocol/errors.ts'
@@ -33,6 +35,8 @@ export interface GuestGatewayOptions {
   readonly importsHash?: string | undefined
   /** For the limits that the rules do not set. */
   readonly defaults?: Partial<GuestLimits>
+  /** Those of a host, whose timers take turns, too. */
+  readonly turns?: OwnTurns
   /** Without it, only `Rules.authenticate` signs users in. */
   readonly tokens?: TokenVerifier | undefined
   /** Receives what guests are not told: errors of rules, and of the database. */
@@ -58,6 +62,7 @@ export class GuestGateway {
   /** Writes of all guests that are being executed, and the objects in their values. */
   readonly writing: { readonly places: FairSemaphore; readonly load: FairSemaphore }
   readonly admissions: Admissions
+  readonly requestCounts: RequestCounts
   readonly tenants = new Tenants()
   /** Calls over HTTP that have no answer yet. */
   readonly singleCalls = new Shares()
@@ -73,6 +78,7 @@ export class GuestGateway {
     rulesHash,
     importsHash,
     defaults,
+    turns,
     tokens,
     report,
   }: GuestGatewayOptions) {
@@ -89,8 +95,9 @@ export class GuestGateway {
     this.frameBytesMax = this.messageBytesMax + frameHeadBytesMax
     const { turnMs, handshakesPerSecond, memoryBytes, writesInFlight } = this.limits
     this.queue = new GuestQueue(clock, nextTurn, turnMs)
-    this.turns = new OwnTurns(clock, nextTurn, turnMs)
+    this.turns = turns ?? new OwnTurns(clock, nextTurn, turnMs)
     this.admissions = new Admissions(clock, handshakesPerSecond)
+    this.requestCounts = new RequestCounts(clock)
     this.memory = new MessageMemory(memoryBytes)
     const busy = () => overLimit('writesInFlight', 'the host is busy with other writes')
     this.writing = {

@@ -149,6 +149,7 @@ export class GuestHost implements OpenRoom {
       watches: new SharedWatches(core, options.commitBudget),
       barrier: new ReadBarrier(core),
       turns,
+      requestCounts: gateway.requestCounts,
       room: { seed },
       sealed: new SealedRows(core, seed),
       registration: options.registration,

@@ -156,6 +156,7 @@ export class GuestSession implements Inside, Session {
     const { type, requests } = this.state
     if (type === 'closed') return
     this.become({ type: 'closed' })
+    this.entrant.endConnect?.('CLOSED')
     this.expiry.stop()
     // A tab sends its last messages as it closes. They still need the rights.
     if (requests === undefined) this.rights.close()
@@ -277,6 +278,8 @@ export class GuestSession implements Inside, Session {
     if (this.state.type === 'closed') return
     if (this.isFormer) return this.end()
     if (message.type === 'welcome' || message.type === 'answer') this.tellAncestry()
+    if (message.type === 'welcome') this.entrant.endConnect?.('ok')
+    else if (message.type === 'refused') this.entrant.endConnect?.(message.code)
     const { requests } = this.state
     const { limits, clock } = requests?.host ?? this.host
     const bytes = this.transport.send(negotiated(message, this.entrant.requested))

@@ -11,10 +11,12 @@
  *
  * Anything that does not belong here and now closes the connection.
  */
+
 import { copyBytes } from '../../base/bytes.ts'
 import type { ErrorCode } from '../../base/errors.ts'
 import { peerId } from '../../base/ids.ts'
 import { randomBytes } from '../../base/random.ts'
+import type { EndRequest, RequestCounts } from '../../base/request-counts.ts'
 import { decodeText } from '../../base/text.ts'
 import {
   checkedGuestProof,
@@ -50,6 +52,7 @@ export interface HandshakeGateway {
   readonly queue: GuestQueue
   readonly memory: MessageMemory
   readonly admissions: Admissions
+  readonly requestCounts: RequestCounts
   identify(
     to: Destination,
     address: string,
@@ -80,6 +83,7 @@ export class ServerHandshake {
   private readonly destination: Destination
   private readonly onLeft: () => void
   private readonly cancelDeadline: () => void
+  private readonly endConnect: EndRequest
   /** Both become those of the user when it is inside. */
   private tenant: Tenant
   private memory: MemoryAccount
@@ -91,6 +95,7 @@ export class ServerHandshake {
     this.link = link
     this.destination = destination
     this.onLeft = onLeft
+    this.endConnect = gateway.requestCounts.begin('connect')
     this.tenant = anonymous(link.address ?? '', 'handshake', destination.room)
     this.memory = gateway.memory.accountOf(this.tenant)
     this.cancelDeadline = gateway.clock.after(handshakeMs, () => this.end())
@@ -114,6 +119,7 @@ export class ServerHandshake {
     const { state } = this
     if (state.type === 'over') return
     if (state.type === 'inside') return state.session.end()
+    this.endConnect('CLOSED')
     this.leave({ type: 'over' })
     this.link.close()
   }
@@ -205,7 +211,7 @@ export class ServerHandshake {
     const check = (text: string | undefined) =>
       gateway.identify(destination, this.link.address ?? '', known.visitor, text)
     const identify = (text: string) => gateway.queue.run(this.tenant, () => check(text))
-    const entrant = { ...known, identify, ...(await check(token)) }
+    const entrant = { ...known, identify, endConnect: this.endConnect, ...(await check(token)) }
     if (this.state.type !== 'entering') return
     const { guests, release } = await destination.enter(entrant)
     if (this.state.type !== 'entering') return release()
@@ -234,6 +240,7 @@ export class ServerHandshake {
   }
 
   private send(message: HostMessage): void {
+    if (message.type === 'refused') this.endConnect(message.code)
     if (this.state.type !== 'over') this.link.send(encodeHostMessage(message), () => {})
   }
 }

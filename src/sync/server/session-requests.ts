@@ -3,6 +3,7 @@
 import type { Database } from '../../api/types.ts'
 import { Budget } from '../../base/budget.ts'
 import { HarmonyError } from '../../base/errors.ts'
+import type { EndRequest, RequestCounts, RequestKind } from '../../base/request-counts.ts'
 import { decodeText } from '../../base/text.ts'
 import { latestVersion } from '../../core/latest-version.ts'
 import type { Data } from '../../core/ports.ts'
@@ -57,6 +58,7 @@ export interface SessionHost
   /** Blocked guests whose rows may not refuse their tokens yet. */
   readonly blockedTokens: Set<Admitted>
   readonly memory: MemoryAccount
+  readonly requestCounts: RequestCounts
 }
 
 /** The connection, as its requests see it. */
@@ -93,6 +95,17 @@ const lookupsMax = 10_000
 const ofReads: readonly Answer['type'][] = ['entries', 'page', 'pages']
 const withData = new Set<Answer['type']>([...ofReads, 'commits', 'rows', 'changes', 'presence'])
 const renewals = { burst: 5, perSecond: 2 } as const
+/** Requests that wait for the next commit have no duration that tells anything. */
+const countedKinds: Partial<Record<GuestRequest['type'], RequestKind>> = {
+  get: 'read',
+  page: 'read',
+  pages: 'read',
+  watch: 'read',
+  rows: 'read',
+  write: 'write',
+  call: 'call',
+  invoke: 'call',
+}
 
 type Executed = GuestRequest & {
   readonly type:
@@ -133,6 +146,8 @@ export class SessionRequests {
   /** Undefined until the guest uses presence. */
   private presenceSession: PresenceSession | undefined
   private inFlight = 0
+  /** The counted requests without an answer, by their numbers. */
+  private readonly unanswered = new Map<number, EndRequest>()
 
   constructor(room: SessionHost, session: Session, { entrant, admitted, access, rights }: Admission) {
     const host = access === 'member' ? { ...room, ...room.members } : room
@@ -182,6 +197,7 @@ export class SessionRequests {
     if (!this.flood.take(nowMs)) return this.session.refuse(overLimit('requestsPerSecond', 'far too many requests'))
     const request = decodeRequest(bytes)
     if (request === undefined || firstVersionOf(request.type) > this.entrant.version) return this.end()
+    this.count(request.type === 'pipelined' ? request.write : request)
     this.onRequest(request, bytes.length, nowMs)
   }
 
@@ -214,11 +230,19 @@ export class SessionRequests {
   /** Releases everything that the connection holds. */
   close(): void {
     for (const stream of this.streams.values()) stream.close()
+    for (const end of this.unanswered.values()) end('CLOSED')
     this.feed?.close()
     this.presenceSession?.end(true)
     this.watches.close()
     this.reads.states.close()
     this.quota.spenders.delete(this)
+  }
+
+  private count(request: GuestRequest): void {
+    const kind = countedKinds[request.type]
+    // A call over HTTP is counted as a whole.
+    if (kind !== undefined && 'number' in request && this.entrant.account === undefined)
+      this.unanswered.set(request.number, this.host.requestCounts.begin(kind))
   }
 
   /** @param beside Requests a second that have limits of their own. */
@@ -453,7 +477,10 @@ export class SessionRequests {
     const limited = (): Answer => {
       // Reads that came at once have all passed the limit before the first answer was counted.
       const refusal = ofReads.includes(answer.type) ? this.bytesOverload() : undefined
-      return refusal === undefined ? answer : errorAnswer(refusal, this.host.report)
+      const sent = refusal === undefined ? answer : errorAnswer(refusal, this.host.report)
+      this.unanswered.get(number)?.(sent.type === 'error' ? sent.code : 'ok')
+      this.unanswered.delete(number)
+      return sent
     }
     this.session.answer(number, limited, withData.has(answer.type))
   }

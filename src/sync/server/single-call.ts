@@ -41,6 +41,13 @@ export type CallOutcome = { readonly type: 'result'; readonly version: string; r
 
 /** Never rejects. */
 export async function singleCall(gateway: GuestGateway, to: Destination, call: SingleCall): Promise<CallOutcome> {
+  const end = gateway.requestCounts.begin('call')
+  const outcome = await attempt(gateway, to, call)
+  end(outcome.type === 'error' ? outcome.code : 'ok')
+  return outcome
+}
+
+async function attempt(gateway: GuestGateway, to: Destination, call: SingleCall): Promise<CallOutcome> {
   try {
     const { name, token, address } = call
     const idempotencyKey = told(() => idempotencyKeyOf(call))

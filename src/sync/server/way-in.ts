@@ -1,6 +1,7 @@
 /** What passes between the gateway (`guest-gateway.ts`) and the rooms behind it. */
 
 import type { Who } from '../../api/types.ts'
+import type { EndRequest } from '../../base/request-counts.ts'
 import type { Identity } from '../../mesh/types.ts'
 import type { HandshakeOptions } from '../protocol/handshake-options.ts'
 import type { Tenant } from './fair/shares.ts'
@@ -51,6 +52,8 @@ export interface Entrant extends Caller {
   readonly account?: string
   /** It is in the host's process (`local-socket.ts`). */
   readonly isLocal?: true
+  /** Counts how its attempt to connect ends. */
+  readonly endConnect?: EndRequest
   /** Checks a later token of this connection. @throws ForGuest */
   readonly identify?: (token: string) => Promise<Omit<Caller, 'requested'>>
 }

@@ -1,4 +1,7 @@
 /** Names the tenant (FAIR1) that a caller counts as, before and after the check of its token. */
+import { crc32c } from '../../../base/checksum.ts'
+import { encodeText } from '../../../base/text.ts'
+import { visitorName } from '../../protocol/requests.ts'
 import type { Tenant } from './shares.ts'
 
 const rememberedMax = 10_000
@@ -12,6 +15,9 @@ export const anonymous = (address: string, kind: 'visitor' | 'handshake' | 'unch
   kind,
   room,
 ]
+
+/** As `TimerRow.share`. It is stored, so it names no user. All visitors have one. */
+export const timerShareOf = (user: string): number => crc32c(encodeText(user.startsWith(visitorName('')) ? '' : user))
 
 export class Tenants {
   /** A user stays with its first address, so further addresses give it no further share. */

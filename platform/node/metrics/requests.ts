@@ -1,0 +1,16 @@
+/** Writes the counts and durations of users' requests, for the metrics of `host` and `serve`. */
+import { durationBounds, type RequestSeries } from '../../../src/base/request-counts.ts'
+import { counter, type MetricsText } from './text.ts'
+
+export function addRequestCounts(text: MetricsText, series: readonly Readonly<RequestSeries>[]): void {
+  text.describe('requests_total', counter('Requests of users, by kind and by outcome: ok, or the code of the error.'))
+  for (const { labels, count } of series) text.sample('requests_total', labels, count)
+  const name = 'request_duration_seconds'
+  text.describe(name, ['histogram', 'Time from reading a request until its answer.'])
+  for (const { labels, buckets, count, sum } of series) {
+    for (const [at, le] of [...durationBounds, '+Inf'].entries())
+      text.sample(`${name}_bucket`, { ...labels, le }, buckets[at] ?? count)
+    text.sample(`${name}_sum`, labels, sum)
+    text.sample(`${name}_count`, labels, count)
+  }
+}

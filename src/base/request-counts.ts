@@ -1,0 +1,54 @@
+/** Counts the requests of users by their outcomes and durations, for `/metrics`. */
+import type { ErrorCode } from './errors.ts'
+
+export type RequestKind = 'connect' | 'read' | 'write' | 'call'
+/** Only its first call counts. */
+export type EndRequest = (outcome: 'ok' | ErrorCode) => void
+
+/** The upper bounds of the buckets, in seconds. */
+export const durationBounds = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10] as const
+
+export interface RequestSeries {
+  readonly labels: { readonly kind: RequestKind; readonly outcome: string }
+  count: number
+  /** In seconds. */
+  sum: number
+  /** For each bound: the requests that took no longer. */
+  readonly buckets: number[]
+}
+
+export class RequestCounts {
+  private readonly clock: { wall(): number }
+  private readonly byLabels = new Map<string, RequestSeries>()
+
+  /** @param clock A monotonic one leaves out long blocks of the event loop, and users wait. */
+  constructor(clock: { wall(): number }) {
+    this.clock = clock
+    // A rate needs its series from before the first request.
+    for (const kind of ['connect', 'read', 'write', 'call'] as const) this.seriesOf(kind, 'ok')
+  }
+
+  get series(): readonly Readonly<RequestSeries>[] {
+    return [...this.byLabels.values()]
+  }
+
+  begin(kind: RequestKind): EndRequest {
+    let beganMs: number | undefined = this.clock.wall()
+    return outcome => {
+      if (beganMs === undefined) return
+      const seconds = Math.max(0, this.clock.wall() - beganMs) / 1000
+      beganMs = undefined
+      const series = this.seriesOf(kind, outcome)
+      series.count++
+      series.sum += seconds
+      for (let at = durationBounds.length - 1; at >= 0 && seconds <= durationBounds[at]!; at--) series.buckets[at]!++
+    }
+  }
+
+  private seriesOf(kind: RequestKind, outcome: string): RequestSeries {
+    const name = `${kind} ${outcome}`
+    if (!this.byLabels.has(name))
+      this.byLabels.set(name, { labels: { kind, outcome }, count: 0, sum: 0, buckets: durationBounds.map(() => 0) })
+    return this.byLabels.get(name)!
+  }
+}
