@@ -26,29 +26,27 @@ async function hostWith(code: Partial<Rules>) {
   return { ask, resume }
 }
 
-it.each(['job', 'action', 'relay'])('FAIR1: a %s of a user with many rooms gets every other turn', async name => {
+it.each(['job', 'action'])('FAIR1: a user with many rooms gets every other turn for its %ss', async name => {
   const ran: string[] = []
   const action = (user: string): void => {
     ran.push(user)
     if (ran.filter(one => one === 'app:ada').length < 4) for (const end = Date.now() + 8; Date.now() < end; );
   }
   const job = (_: Transaction, user: string) => action(user)
-  const relay = (tx: Transaction, user: string) => tx.schedule('job', user)
-  const { ask, resume } = await hostWith({ jobs: { job, relay }, actions: { action } })
+  const { ask, resume } = await hostWith({ jobs: { job }, actions: { action } })
   for (const room of rooms) await ask('app:bob', room, name, 16)
-  await ask('app:ada', 'quiet', 'job', 4)
+  await ask('app:ada', 'quiet', name, 4)
   await resume([...rooms, 'quiet'])
   await until(() => ran.length === 16 * rooms.length + 4, 'all timers')
-  // Without turns, 84 would come first. With turns by room, 60 would come in between.
-  expect(ran.lastIndexOf('app:ada') - ran.indexOf('app:ada')).toBeLessThan(20)
-  expect(ran.indexOf('app:ada')).toBeLessThan(60)
+  expect(ran.lastIndexOf('app:ada')).toBeLessThan(45)
 })
 
-it('FAIR1: the slow actions of one user leave places to the others', async () => {
+it.each(['wait', 'relay'])('FAIR1: the slow actions of one user leave places to the others: %s', async name => {
   const running: string[] = []
   const wait = (user: string) => new Promise(() => running.push(user))
-  const { ask, resume } = await hostWith({ actions: { wait } })
-  for (const room of rooms) await ask('app:bob', room, 'wait', 16)
+  const relay = (tx: Transaction, user: string) => tx.schedule('wait', user)
+  const { ask, resume } = await hostWith({ jobs: { relay }, actions: { wait } })
+  for (const room of rooms) await ask('app:bob', room, name, 16)
   await ask('app:ada', 'quiet', 'wait', 16)
   await resume(rooms)
   await until(() => running.length >= 128, 'the actions of bob')
