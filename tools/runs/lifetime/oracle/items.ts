@@ -66,8 +66,10 @@ export class ItemJudge {
       if (standing.isSure(edit) && (aim.type === 'delete' || last === maker || standing.precedes(last, edit)))
         yield `in the end the item ${name} lacks ${described(edit)}`
       const wasThere = aim.id === id && standing.isSure(maker) && !standing.mayBeLost(edit)
-      // Until a draft is kept, its creator is the likely one.
-      if (wasThere && edit.keptMs !== undefined && outcome?.type === 'refused' && outcome.code === 'ABSENT')
+      // Until a draft is kept, its creator is the likely one. A repeated delete takes that over.
+      const isUnkept = (one: Edit): boolean =>
+        one.keptMs === undefined && (one === edit || (one.aim?.type === 'delete' && one.aim.name === name))
+      if (wasThere && !history.edits.some(isUnkept) && outcome?.type === 'refused' && outcome.code === 'ABSENT')
         yield `the item is there, so nothing explains ${described(edit)}: ${outcome.reason}`
     }
   }
