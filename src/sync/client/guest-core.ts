@@ -199,6 +199,11 @@ export class GuestCore implements Backend {
     await this.replicaDriver.reach(version, timeoutMs)
   }
 
+  /** Changes when the host turns out to have lost commits, or has other data. */
+  get hostTimeline(): string {
+    return this.link.history
+  }
+
   timeline(): string {
     return this.replicaDriver.view?.timeline ?? this.host.timeline
   }

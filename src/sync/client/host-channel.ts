@@ -246,7 +246,11 @@ export class HostChannel implements DraftChannel {
 
   /** The draft stays in the outbox, and on the screen, until reads see its commit. */
   private async committed(version: number, result?: Uint8Array): Promise<Outcome> {
+    const { hostTimeline } = this.core
     await this.core.untilReadable(version).catch(error => Promise.reject(maybeRun(error)))
+    // As after a lost answer, the draft is sent again, and the host's watermark decides.
+    if (hostTimeline !== this.core.hostTimeline)
+      throw maybeRun(new HarmonyError('TIMEOUT', 'the host has gone back to an earlier state; retry'))
     return { version: versionOf(version as never), result }
   }
 }
