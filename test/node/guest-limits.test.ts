@@ -1,4 +1,5 @@
 /** Limits count for each user, whatever its connections, and a refusal names its limit. */
+import { randomBytes } from 'node:crypto'
 import { afterEach, describe, expect, it } from 'vitest'
 import { open } from '../../platform/node/entry.ts'
 import type { Database } from '../../src/api/types.ts'
@@ -34,7 +35,7 @@ describe('a user', () => {
     ['requestsPerSecond', { requestsPerSecond: 0.01, requestsBurst: 1 }, db => db.get('a')],
     ['writesPerSecond', { writesPerSecond: 0.01, writesBurst: 1 }, db => db.put('b', 1)],
     ['bytesPerSecond', { bytesPerSecond: 0.01, bytesBurst: 2_000 }, db => db.get('a')],
-    ['bytesPerDay', { bytesPerDay: 5_000 }, db => db.put('b', text)],
+    ['bytesPerDay', { bytesPerDay: 5_000 }, db => db.put('b', randomBytes(3_000))],
   ])('does not get %s anew with another open', async (name, limits, use) => {
     await start(limits)
     await host.db.put('a', text)
@@ -49,7 +50,7 @@ describe('a user', () => {
     await start({ bytesPerDay: 5_000 })
     await (await user('ada')).put('a', text)
     await host.restart()
-    await expect((await user('ada')).put('a', text)).rejects.toMatchObject(over('bytesPerDay'))
+    await expect((await user('ada')).put('b', text)).rejects.toMatchObject(over('bytesPerDay'))
   })
 
   it('shares its watches among its connections', async () => {
@@ -72,7 +73,7 @@ describe('a user', () => {
     ['watches', { watches: 3 }, (db, i) => db.watch({ prefix: ['w', i] }).next()],
     ['bytesPerSecond', { bytesPerSecond: 0.01, bytesBurst: 8_000 }, (db, i) => db.get(['a', i])],
     ['writesPerSecond', { writesPerSecond: 0.01, writesBurst: 3 }, (db, i) => db.put(['b', i], 1)],
-    ['bytesPerDay', { bytesPerDay: 11_000 }, (db, i) => db.put(['b', i], text)],
+    ['bytesPerDay', { bytesPerDay: 11_000 }, (db, i) => db.put(['b', i], randomBytes(3_000))],
   ])('keeps to %s with requests that come at once', async (name, limits, use) => {
     await start(limits)
     const numbers = [0, 1, 2, 3, 4]

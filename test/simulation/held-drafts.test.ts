@@ -45,7 +45,7 @@ const daily = { code: 'TIMEOUT', message: expect.stringMatching(/"fill" cannot b
 test('a draft above the daily limit is reported once, and can be withdrawn', async () => {
   const { cluster, host, db, errors } = await drafting({ bytesPerDay: 1000 })
   await cluster.run(db.mutate.fill(600).committed)
-  const [held, next] = [db.mutate.fill(601), db.mutate.fill(1)]
+  const [held, next] = [db.mutate.fill(1200), db.mutate.fill(1)]
   await cluster.advance(60_000)
   expect(errors).toMatchObject([daily])
   await cluster.run(held.withdraw())
@@ -61,7 +61,7 @@ test('it cannot be withdrawn if it was also sent over a connection that broke', 
     hooks.onCall = () => {}
     world.cut()
   }
-  const held = db.mutate.fill(601)
+  const held = db.mutate.fill(1200)
   await cluster.advance(60_000)
   expect(errors).toMatchObject([daily])
   await expect(cluster.run(held.withdraw())).rejects.toMatchObject({ code: 'CONFLICT' })
@@ -69,7 +69,7 @@ test('it cannot be withdrawn if it was also sent over a connection that broke', 
 
 test('a limit that passes soon is not reported, and does not hide one that lasts', async () => {
   const { cluster, db, errors } = await drafting({ writesBurst: 1, writesPerSecond: 2, bytesPerDay: 1000 })
-  const drafts = [1, 2, 600, 601].map(length => db.mutate.fill(length))
+  const drafts = [1, 2, 600, 1200].map(length => db.mutate.fill(length))
   await cluster.advance(60_000)
   expect(drafts.map(({ state }) => state)).toEqual(['committed', 'committed', 'committed', 'kept'])
   expect(errors).toMatchObject([daily])

@@ -3,10 +3,10 @@
  * columns of an index (`ReadScope`). Other documents look as if they did not exist, because an
  * error would tell that they do.
  */
-import { type ByteRange, compareBytes, concatBytes, equalBytes, keySuccessor, startsWith } from '../../base/bytes.ts'
+import { type ByteRange, compareBytes, concatBytes, equalBytes, keySuccessor } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
-import { decodeCatalog, indexIn } from '../../collections/format/catalog.ts'
+import { decodeCatalog, indexIn, type StoredIndex } from '../../collections/format/catalog.ts'
 import {
   behindAll,
   catalogKey,
@@ -24,9 +24,11 @@ import { decodeKey } from '../../core/encoding/key.ts'
 import { EntryPacker, EntryReader, type PackedEntries } from '../../core/entries.ts'
 import { invalid, isArray, shown } from '../../core/options.ts'
 import type { CoreOp } from '../../core/ports.ts'
+import { RangeSet } from '../../core/range-set.ts'
 import type { CoreBatch } from '../../core/watch-batches.ts'
 import { isCatalog, isRow } from '../protocol/rows.ts'
 import { catalogFor, type HostDocuments, isPending, type RowOwner, type TotalOwner } from './host-documents.ts'
+import { holds, Prefixes, rangeOfPrefix } from './prefixes.ts'
 import type { ReadScope } from './rules.ts'
 import { mayReadSum, type OpenTotal, openTotalsOf, textOfTotal } from './total-rights.ts'
 
@@ -36,11 +38,22 @@ interface Scope {
   readonly columns: Uint8Array
 }
 
+/** The readable parts of an index. */
+interface OpenIndex {
+  readonly index: StoredIndex
+  readonly prefixes: Prefixes
+}
+
+/** For each index. A watch compares each changed key with all its ranges. */
+const watchedRangesMax = 256
+
 export class DocumentRights {
   private readonly documents: HostDocuments
   /** By the name of the collection. */
-  private readonly scopes = new Map<string, readonly Scope[] | 'all'>()
-  private readonly totals = new Map<string, readonly OpenTotal[]>()
+  private readonly scopes = new Map<string, Scope[] | 'all'>()
+  private readonly totals = new Map<string, OpenTotal[]>()
+  /** Each catalog has its own objects, and may have other numbers. */
+  private readonly indexes = new WeakMap<RowOwner['collection'], readonly OpenIndex[]>()
   /** Equal for equal rights. */
   readonly text: string
 
@@ -61,9 +74,9 @@ export class DocumentRights {
         const { totals, ...indexes } = wanted
         const hasTotals =
           totals !== undefined && !(isArray(totals) && definition.indexes.some(one => one.name === 'totals'))
-        if (hasTotals) this.totals.set(name, [...(this.totals.get(name) ?? []), ...openTotalsOf(definition, totals)])
+        if (hasTotals) this.totals.set(name, appended(this.totals.get(name), openTotalsOf(definition, totals)))
         if (!hasTotals || Object.keys(indexes).length > 0)
-          this.scopes.set(name, [...(known ?? []), ...scopesOf(definition, hasTotals ? indexes : wanted)])
+          this.scopes.set(name, appended(known, scopesOf(definition, hasTotals ? indexes : wanted)))
       }
     const texts = [...this.scopes].map(([name, scopes]) => [
       name,
@@ -101,22 +114,18 @@ export class DocumentRights {
     const owner = this.documents.ownerOf(from)
     const scopes = owner && this.scopes.get(owner.definition.name)
     if (owner === undefined || scopes === undefined) return unauthorized(owner)
-    const within = (prefix: Uint8Array): boolean => {
-      const end = concatBytes(prefix, behindAll)
-      return compareBytes(prefix, from) <= 0 && compareBytes(from, end) <= 0 && compareBytes(to, end) <= 0
-    }
     const { index, collection, definition } = owner
-    if (!within(prefixOf(index?.number ?? collection.number))) return unauthorized(undefined)
+    if (!holds(rangeOfPrefix(prefixOf(index?.number ?? collection.number)), from, to)) return unauthorized(undefined)
     if (scopes === 'all' || (index === undefined && (isWatched || isOneDocument(from, to)))) return undefined
     // The entries of a failed index are outdated, and lead to documents that have left the scope.
-    if ((isWatched || index?.state !== 'failed') && this.prefixesIn(owner).some(within)) return undefined
+    if ((isWatched || index?.state !== 'failed') && this.opensEntries(owner, from, to)) return undefined
     // The guest asks for everything because it cannot use the index either.
     const pending = index === undefined && scopes.find(scope => isPending(collection, scope.index))
     if (pending) {
       const message = `the index "${pending.index.name}" of "${definition.name}" is not complete at the moment; retry later`
       return new HarmonyError('TIMEOUT', message)
     }
-    const allowed = scopes.map(scope => `"${scope.index.name}"`).join(' or ')
+    const allowed = [...new Set(scopes.map(scope => `"${scope.index.name}"`))].join(' or ')
     return forbidden(
       `these documents of "${definition.name}": queries need the index ${allowed}, with the values that the rules allow`,
     )
@@ -177,12 +186,12 @@ export class DocumentRights {
     const scopes = owner && this.scopes.get(owner.definition.name)
     if (owner === undefined || scopes === undefined) return false
     if (scopes === 'all') return true
-    if (owner.index !== undefined) return this.prefixesIn(owner).some(prefix => startsWith(key, prefix))
+    if (owner.index !== undefined) return this.opensEntries(owner, key)
     const fields = storedFields(stored, owner.definition.name)
     const id = key.subarray(prefixBytes)
-    return this.indexesOf(owner).some(({ index, prefix }) =>
+    return this.indexesOf(owner).some(({ index, prefixes }) =>
       // A scope has only columns, so the words do not matter.
-      entryKeys(index.words ? { ...index, words: [] } : index, fields, id).some(entry => startsWith(entry, prefix)),
+      entryKeys(index.words ? { ...index, words: [] } : index, fields, id).some(entry => prefixes.hold(entry)),
     )
   }
 
@@ -199,9 +208,8 @@ export class DocumentRights {
     const owners = ranges.flatMap(({ from }) => (from === undefined ? [] : (this.documents.ownerOf(from) ?? [])))
     const beside = [...new Set(owners)]
       .filter(owner => owner.index === undefined && this.scopes.get(owner.definition.name) !== 'all')
-      .flatMap(owner =>
-        this.indexesOf(owner).map(({ prefix }) => ({ from: prefix, to: concatBytes(prefix, behindAll) })),
-      )
+      .flatMap(owner => this.indexesOf(owner))
+      .flatMap(({ prefixes }) => new RangeSet(prefixes.ranges).joined(watchedRangesMax).ranges)
     return [...ranges, ...beside]
   }
 
@@ -242,7 +250,7 @@ export class DocumentRights {
     for (const { type, key } of ops) {
       const owner = isRow(key) ? this.documents.ownerOf(key) : undefined
       if (owner?.index === undefined || (type === 'put' && !owner.index.unique)) continue
-      if (!this.prefixesIn(owner).some(prefix => startsWith(key, prefix))) continue
+      if (!this.opensEntries(owner, key)) continue
       if (!owner.index.unique) left.add(keyText(keyIn(owner.collection.number, idOfEntry(key, owner.index))))
       // Such a key does not say whose it was, so the guest has to read again.
       else if (type === 'delete') resync = true
@@ -272,24 +280,35 @@ export class DocumentRights {
     const owner = this.documents.ownerOf(key)
     if (owner === undefined) return []
     const isOpen = this.scopes.get(owner.definition.name) === 'all'
-    if (owner.index !== undefined)
-      return isOpen || this.prefixesIn(owner).some(prefix => startsWith(key, prefix)) ? [op] : []
+    if (owner.index !== undefined) return isOpen || this.opensEntries(owner, key) ? [op] : []
     return isOpen || left.has(keyText(key)) ? [{ type: 'delete', key }] : []
   }
 
-  /** The readable parts of the place's index. */
-  private prefixesIn(owner: RowOwner): readonly Uint8Array[] {
-    return this.indexesOf(owner).flatMap(({ index, prefix }) => (index.number === owner.index?.number ? prefix : []))
+  /** Whether an entry of the owner's index is readable, or a range of them. */
+  private opensEntries(owner: RowOwner, from: Uint8Array, to = from): boolean {
+    return this.indexesOf(owner).some(({ prefixes }) => prefixes.hold(from, to))
   }
 
-  private indexesOf({ definition, collection }: RowOwner) {
+  private indexesOf({ definition, collection }: RowOwner): readonly OpenIndex[] {
     const scopes = this.scopes.get(definition.name)
     if (scopes === undefined || scopes === 'all') return []
-    return scopes.flatMap(scope => {
-      const index = indexIn(collection, scope.index)
-      return index === undefined ? [] : [{ index, prefix: keyIn(index.number, scope.columns) }]
+    const known = this.indexes.get(collection)
+    if (known !== undefined) return known
+    const open = definition.indexes.flatMap(declared => {
+      const index = indexIn(collection, declared)
+      const own = scopes.filter(scope => scope.index === declared)
+      if (index === undefined || own.length === 0) return []
+      return { index, prefixes: new Prefixes(own.map(({ columns }) => rangeOfPrefix(keyIn(index.number, columns)))) }
     })
+    this.indexes.set(collection, open)
+    return open
   }
+}
+
+/** In place: a copy for each right would take quadratic time. */
+function appended<T>(list: T[] | undefined, more: readonly T[]): T[] {
+  list?.push(...more)
+  return list ?? [...more]
 }
 
 function scopesOf(definition: Definition, wanted: Exclude<ReadScope[string], true>): readonly Scope[] {

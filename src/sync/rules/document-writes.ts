@@ -80,6 +80,8 @@ export class DocumentWrites {
   private readonly ops: DocumentOp[] = []
   /** By the text of the row. */
   private readonly last = new Map<string, DocumentOp>()
+  /** The position of the first operation, by collection. */
+  private readonly firstIn = new Map<string, number>()
   private readonly outcomes = new Map<DocumentOp, Soon<Outcome>>()
   /** The refusal for a stored document that a rule has asked for in vain. */
   private unmigrated: ForGuest | undefined
@@ -112,6 +114,7 @@ export class DocumentWrites {
       // The rights of a guest to read it follow from fields that may have lost their meaning.
       if (stored instanceof ForGuest && !isMember) throw stored
       const op = { definition, id, row, previous, stored, isSeen: seen.has(text) }
+      if (!this.firstIn.has(definition.name)) this.firstIn.set(definition.name, this.ops.length)
       this.ops.push(op)
       this.last.set(text, op)
     }
@@ -164,16 +167,23 @@ export class DocumentWrites {
 
   /** Call it after `validate`. @throws ForGuest, and the errors of the database. */
   async write(): Promise<void> {
-    for (const op of this.ops) {
-      await this.pause()
-      const documents = this.documentsOf(op.definition)
-      const document = this.after(op)
-      try {
-        await (document === undefined ? documents.delete(op.id) : documents.store(document))
-      } catch (error) {
-        throw isAboutDocument(error) ? this.refusalOf(op, error) : error
-      }
+    for (const position of this.ops.keys()) await this.writeOne(this.tx, position)
+  }
+
+  async writeOne(tx: CoreTransaction, position: number): Promise<void> {
+    await this.pause()
+    const op = this.ops[position]!
+    const documents = documentsOf(tx, op.definition)
+    const document = this.after(op)
+    try {
+      await (document === undefined ? documents.delete(op.id) : documents.store(document))
+    } catch (error) {
+      throw isAboutDocument(error) ? this.refusalOf(op, error) : error
     }
+  }
+
+  changesBefore(position: number, collection: string): boolean {
+    return (this.firstIn.get(collection) ?? position) < position
   }
 
   /** The references that this write adds to the collection. Call it after `validate`. */
@@ -259,7 +269,7 @@ export class DocumentWrites {
   private async storedAt(id: KeyPart, definition: Definition): Promise<Outcome | undefined> {
     await this.pause()
     try {
-      return await this.documentsOf(definition).get(id)
+      return await documentsOf(this.tx, definition).get(id)
     } catch (error) {
       if (isHarmonyError(error, 'INVALID_KEY') || isHarmonyError(error, 'TOO_LARGE')) throw new ForGuest(error)
       if (!isHarmonyError(error, 'VALIDATION')) throw error
@@ -268,11 +278,10 @@ export class DocumentWrites {
       return refusal('VALIDATION', message)
     }
   }
-
-  private documentsOf({ name }: Definition): Documents {
-    return (this.tx.collections as unknown as Readonly<Record<string, Documents>>)[name]!
-  }
 }
+
+const documentsOf = (tx: CoreTransaction, { name }: Definition): Documents =>
+  (tx.collections as unknown as Readonly<Record<string, Documents>>)[name]!
 
 const refusal = (code: HarmonyError['code'], message: string): ForGuest => new ForGuest(new HarmonyError(code, message))
 

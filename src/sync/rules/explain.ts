@@ -2,17 +2,18 @@
  * Runs the rules for a write that is not made: for tests of rules, and to find out why one fails.
  */
 
-import type { AddOp, Key, Op, Reader, Who } from '../../api/types.ts'
+import type { AddOp, Database, Key, Op, Reader, Who } from '../../api/types.ts'
 import { encodeKey, partsOf } from '../../core/encoding/key.ts'
 import { encodeValue, encodeWithGaps } from '../../core/encoding/value-encode.ts'
 import type { CoreOp, Data } from '../../core/ports.ts'
 import { additionOf, opAfter, separated } from '../../database/additions.ts'
+import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { byKey, decodeInteger } from '../../shard/additions/addition.ts'
 import { ForGuest } from '../protocol/errors.ts'
 import { limitsOf } from './limits.ts'
 import { ReadRule } from './read-rule.ts'
 import { checkedRules, type Rules } from './rules.ts'
-import { type Verdict, WriteRules } from './write-rules.ts'
+import { type Verdict, type Write, WriteRules } from './write-rules.ts'
 
 export interface RulesTest {
   /** The id that the rules see, or also the claims of its token and its room (default: `test`). */
@@ -35,7 +36,7 @@ export interface Explained {
   readonly rules: Rules
   readonly who: Who
   readonly write: readonly (Op | AddOp)[]
-  readonly state: Reader
+  readonly state: Reader & Pick<Database, 'begin'>
   readonly clock: Data['clock']
   /** Receives what rules throw. */
   readonly report: (error: unknown) => void
@@ -58,9 +59,13 @@ export async function explainWrite({ rules, who, write, state, clock, report }: 
   }
   ops.push(...plain)
   const host = { rules: checked, limits: limitsOf(checked.guests?.limits), clock, report, documents: undefined }
+  const dryRun: Write['dryRun'] = async work => {
+    const tx = (await state.begin()) as unknown as CoreTransaction
+    await work(tx).finally(() => tx.rollback())
+  }
   try {
     const isMember = (await new ReadRule(host).admits(who, state)) === 'member'
-    return await new WriteRules(host).decide({ who, isMember, ops, state, pause: async () => {} })
+    return await new WriteRules(host).decide({ who, isMember, ops, state, pause: async () => {}, dryRun })
   } catch (error) {
     if (!(error instanceof ForGuest)) throw error
     if (error.error.code !== 'FORBIDDEN') throw error.error

@@ -8,10 +8,9 @@
  */
 
 import type { Access, Key } from '../../api/types.ts'
-import { type ByteRange, compareBytes, concatBytes, keySuccessor } from '../../base/bytes.ts'
+import { type ByteRange, compareBytes, keySuccessor } from '../../base/bytes.ts'
 import type { HarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
-import { partitionPoint } from '../../base/search.ts'
 import { decodeKey, encodeKey } from '../../core/encoding/key.ts'
 import { encodeRange } from '../../core/encoding/range.ts'
 import { invalid, isArray, shown, shownKey } from '../../core/options.ts'
@@ -19,15 +18,8 @@ import type { ReadRequest } from '../protocol/requests.ts'
 import { isRow } from '../protocol/rows.ts'
 import { DocumentRights, forbidden } from './document-rights.ts'
 import type { HostDocuments } from './host-documents.ts'
+import { type Prefix, Prefixes, rangeOfPrefix } from './prefixes.ts'
 import type { ReadScope } from './rules.ts'
-
-export const prefixesMax = 256
-const behindEveryTag = Uint8Array.of(0xff)
-
-interface Prefix {
-  readonly from: Uint8Array
-  readonly to: Uint8Array
-}
 
 /** The empty prefix selects all keys of users. */
 const everything = encodeRange(undefined) as Prefix
@@ -35,7 +27,7 @@ const everything = encodeRange(undefined) as Prefix
 export class ReadRights {
   /** Undefined: the rule `access` has not decided. */
   readonly access: Access | undefined = 'guest'
-  private readonly prefixes: readonly Prefix[]
+  private readonly prefixes: Prefixes
   /** Undefined if the rules have no collections. */
   readonly documents: DocumentRights | undefined
   /** Equal for equal rights. */
@@ -48,7 +40,6 @@ export class ReadRights {
   constructor(read: unknown, documents?: HostDocuments) {
     const given = isScope(read) ? [read] : read
     if (!isArray(given)) throw invalid(`the rule "read" must return a list of key prefixes, not ${shown(given)}`)
-    if (given.length > prefixesMax) throw invalid(`the rule "read" returned more than ${prefixesMax} prefixes`)
     const scopes = given.filter(isScope)
     if (scopes.length > 0 && documents === undefined)
       throw invalid('the rule "read" returned documents, but the rules have no collections')
@@ -56,13 +47,10 @@ export class ReadRights {
     const keys = given.filter(one => !isScope(one)) as readonly Key[]
     const prefixes = keys.map((prefix, i) => {
       if (isArray(prefix) && prefix.length === 0) return everything
-      const from = encodeKey(prefix, `the prefix read[${i}]`)
-      return { from, to: concatBytes(from, behindEveryTag) }
+      return rangeOfPrefix(encodeKey(prefix, `the prefix read[${i}]`))
     })
-    prefixes.sort((a, b) => compareBytes(a.from, b.from))
-    // Without those that lie within another, at most one prefix can hold a key.
-    this.prefixes = prefixes.filter((one, i) => !prefixes.slice(0, i).some(other => holds(other, one.from, one.to)))
-    this.text = JSON.stringify([this.documents?.text ?? '', ...this.prefixes.map(({ from }) => keyText(from))])
+    this.prefixes = new Prefixes(prefixes)
+    this.text = JSON.stringify([this.documents?.text ?? '', ...this.prefixes.ranges.map(({ from }) => keyText(from))])
   }
 
   /** Undefined if all that the request names is readable. */
@@ -79,23 +67,16 @@ export class ReadRights {
   /** Undefined if the guest may read the key. */
   refusesKey(key: Uint8Array): HarmonyError | undefined {
     if (isRow(key)) return this.documents === undefined ? forbidden('this key') : this.documents.refusesKey(key)
-    const prefix = this.last(key)
-    return prefix !== undefined && holds(prefix, key, key) ? undefined : forbidden(shownBytes(key))
+    return this.prefixes.hold(key) ? undefined : forbidden(shownBytes(key))
   }
 
   /** @param isWatched See `DocumentRights`. */
   refusesRange({ from, to }: ByteRange, isWatched = false): HarmonyError | undefined {
     if (from !== undefined && isRow(from) && this.documents !== undefined)
       return this.documents.refusesRange({ from, to }, isWatched)
-    const prefix = from && this.last(from)
-    if (from !== undefined && to !== undefined && prefix !== undefined && holds(prefix, from, to)) return undefined
+    if (from !== undefined && to !== undefined && this.prefixes.hold(from, to)) return undefined
     const isKey = from !== undefined && to !== undefined && compareBytes(keySuccessor(from), to) === 0
     return forbidden(isKey ? shownBytes(from) : 'this range: it must lie within one prefix that the rules allow')
-  }
-
-  /** The last prefix that does not come after the key. */
-  private last(key: Uint8Array): Prefix | undefined {
-    return this.prefixes[partitionPoint(this.prefixes, ({ from }) => compareBytes(from, key) <= 0) - 1]
   }
 }
 
@@ -113,10 +94,6 @@ export function firstOf<T>(
 
 const isScope = (given: unknown): given is ReadScope =>
   typeof given === 'object' && given !== null && !isArray(given) && !ArrayBuffer.isView(given)
-
-/** A guest may send a range that ends before it starts. Both ends have to be in the prefix. */
-const holds = (prefix: Prefix, from: Uint8Array, to: Uint8Array): boolean =>
-  compareBytes(prefix.from, from) <= 0 && compareBytes(from, prefix.to) <= 0 && compareBytes(to, prefix.to) <= 0
 
 function shownBytes(bytes: Uint8Array): string {
   const key = decodeKey(bytes)

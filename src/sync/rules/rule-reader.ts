@@ -12,6 +12,11 @@ const ownCollections: CollectionsIn = state => (state as Partial<RuleState>).col
 /** A rule has no use for the other options of a read. */
 const including = (options: object | undefined): object => ({ include: Object(options).include })
 
+/** A read whose result depends on how many keys or documents there are. */
+export type Count =
+  | { readonly type: 'scan'; readonly range: Range | undefined }
+  | { readonly type: 'query' | 'total'; readonly collection: string; amount: number | bigint }
+
 export class RuleReader implements RuleState {
   private readonly reader: Reader
   private readonly max: number
@@ -21,6 +26,8 @@ export class RuleReader implements RuleState {
   private queries = 0
   /** So far. */
   readonly reads: (Key | Range)[] = []
+  /** In the order of the calls. */
+  readonly counts: Count[] = []
 
   constructor(reader: Reader, max: number, collectionsIn = ownCollections) {
     this.reader = reader
@@ -35,6 +42,17 @@ export class RuleReader implements RuleState {
       this.add()
       return read()
     }
+    const measured = async <T extends number | bigint | readonly unknown[]>(
+      type: 'query' | 'total',
+      collection: string,
+      read: () => Promise<T>,
+    ): Promise<T> => {
+      const count: Count = { type, collection, amount: 0 }
+      this.counts.push(count)
+      const result = await counting(1, read)
+      count.amount = typeof result === 'object' ? result.length : result
+      return result
+    }
     this.counted ??= Object.fromEntries(
       Object.entries(this.collectionsIn(this.reader) as RuleState['collections']).map(([name, of]) => [
         name,
@@ -42,9 +60,9 @@ export class RuleReader implements RuleState {
           get: (id: KeyPart, options?: object) => counting(1, () => of.get(id, including(options))),
           getMany: (ids: readonly KeyPart[], options?: object) =>
             counting(ids.length, () => of.getMany(ids, including(options))),
-          find: (query?: object) => counting(1, () => of.find(query)),
-          count: query => counting(1, () => of.count(query)),
-          total: (total, values) => counting(1, () => of.total(total, values)),
+          find: (query?: object) => measured('query', name, () => of.find(query)),
+          count: query => measured('query', name, () => of.count(query)),
+          total: (total, values) => measured('total', name, () => of.total(total, values)),
         } satisfies typeof of,
       ]),
     )
@@ -68,7 +86,9 @@ export class RuleReader implements RuleState {
 
   scan<V = unknown>(range?: Range, options?: ScanOptions): Scan<V> {
     this.add(range ?? {})
-    return this.reader.scan<V>(range, options)
+    const scan = this.reader.scan<V>(range, options)
+    this.counts.push({ type: 'scan', range })
+    return scan
   }
 
   private add(...reads: readonly (Key | Range)[]): void {

@@ -38,7 +38,7 @@ export interface Change {
   readonly before?: unknown
   /** The name of the document's collection. Only for documents. */
   readonly collection?: string
-  /** All operations of the same write. */
+  /** All operations of the same write. A rule that reads this must add them to what it counts. */
   readonly all: readonly Omit<Change, 'all'>[]
 }
 

@@ -15,12 +15,14 @@ import { encodeKey, partsOf } from '../../core/encoding/key.ts'
 import { decodeValue } from '../../core/encoding/value-decode.ts'
 import { shownKey } from '../../core/options.ts'
 import type { CoreOp } from '../../core/ports.ts'
+import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { ForGuest, isTransient, withReason } from '../protocol/errors.ts'
 import type { DocumentWrites } from './document-writes.ts'
 import { inTime } from './in-time.ts'
 import type { ReadRights } from './read-rights.ts'
+import { Replay } from './replay.ts'
 import { RuleCrash } from './rule-crash.ts'
-import { RuleReader } from './rule-reader.ts'
+import { type Count, RuleReader } from './rule-reader.ts'
 import { type Change, prefixBytes, type RuleRead, type RulesHost, type WriteRule } from './rules.ts'
 
 interface Named {
@@ -44,6 +46,8 @@ export interface Write {
   readonly state: Reader
   /** Peers have their turn between the operations of a large write. */
   readonly pause: () => Promise<void>
+  /** Runs `work` in a transaction over `state` that is rolled back. */
+  readonly dryRun: (work: (tx: CoreTransaction) => Promise<void>) => Promise<void>
 }
 
 export interface Verdict {
@@ -62,6 +66,23 @@ export interface Verdict {
 interface Decision extends Verdict {
   /** What the rule has returned. `reason` may also be a text of the host. */
   readonly returned?: unknown
+  /** Undefined if no rule has run. */
+  readonly seen?: Seen
+}
+
+/** What one run of a rule has looked at. */
+interface Seen {
+  readonly counts: readonly Count[]
+  /** `change.all` */
+  readonly all: boolean
+  /** `read.after` */
+  readonly after: boolean
+}
+
+interface RunOptions {
+  /** Whether the rule has looked at a document that is not validated yet. */
+  readonly isEarly?: () => boolean
+  readonly report?: RulesHost['report']
 }
 
 /** In place of what a rule would have returned. */
@@ -70,6 +91,8 @@ const failed = Symbol('failed')
 export class WriteRules {
   private readonly rules: readonly Named[]
   private readonly host: RulesHost
+  /** The names of rules. */
+  private readonly warned = new Set<string>()
 
   constructor(host: RulesHost) {
     this.host = host
@@ -91,10 +114,12 @@ export class WriteRules {
   async check(write: Write, documents: DocumentWrites, rights: () => Promise<ReadRights>): Promise<void> {
     const all = [...write.ops.map(changeOf), ...documents.changes]
     let reader = this.readerOf(write, all)
+    const decisions: Decision[] = []
     const run = async (i: number) => {
       const { missed } = documents
       const isEarly = (): boolean => documents.missed > missed
-      const verdict = await this.verdictOn(write, all, i, reader, isEarly)
+      const verdict = await this.verdictOn(write, all, i, reader, { isEarly })
+      decisions[i] = verdict
       documents.assertMigrated()
       return { verdict, isEarly: isEarly() }
     }
@@ -108,6 +133,47 @@ export class WriteRules {
     reader = this.readerOf(write, all)
     for (const i of again) assertAllowed((await run(i)).verdict)
     await this.checkReferences(documents, rights)
+    if (all.length > 1) await this.recount(write, all, decisions, documents, refusal => assertAllowed(refusal))
+  }
+
+  /** U16. A rule that looks at `change.all` adds the other operations itself. */
+  private async recount(
+    write: Write,
+    all: Change['all'],
+    decisions: readonly Decision[],
+    documents: DocumentWrites | undefined,
+    refuse: (refusal: Decision, position: number) => void,
+  ): Promise<void> {
+    const replay = new Replay(write.ops, documents)
+    const adding = new Set(decisions.filter(({ seen }) => seen?.all).map(({ rule }) => rule))
+    const outdated = [...decisions.entries()].filter(
+      ([i, { allowed, rule, seen }]) =>
+        allowed && !adding.has(rule) && seen?.counts.some(one => replay.affects(one, i)),
+    )
+    if (outdated.length === 0) return
+    await write.dryRun(async tx => {
+      const reader = this.readerOf({ ...write, state: tx }, all)
+      for (const [i, { rule, seen }] of outdated) {
+        await replay.advance(tx, i)
+        // A rule may rely on the state before the write, so what it throws here is no bug.
+        const again = await this.verdictOn(write, all, i, reader, { report: () => {} })
+        if (again.allowed || again.seen!.all) continue
+        // Otherwise the rule may allow for the rest of the write, as with `count + 1`.
+        const isLimit = !seen!.after && decisions.findIndex(one => one.rule === rule) < i
+        if (isLimit && replay.hasGrown(seen!.counts, again.seen!.counts)) refuse(again, i)
+        else this.warn(rule!)
+      }
+    })
+  }
+
+  private warn(rule: string): void {
+    if (this.warned.has(rule)) return
+    this.warned.add(rule)
+    this.host.report(
+      new Error(
+        `WARNING: the rule "${rule}" counts or searches what the same write changes. It has allowed operations that it would refuse one by one, because it reads the state before the write. If it is a limit, add the operations in change.all. A rule that reads change.all gets no warning.`,
+      ),
+    )
   }
 
   /**
@@ -133,25 +199,24 @@ export class WriteRules {
   async decide(write: Write): Promise<Verdict[]> {
     const all = write.ops.map(changeOf)
     const reader = this.readerOf(write, all)
-    const verdicts: Verdict[] = []
-    for (const i of all.keys()) {
-      const { returned: _, ...verdict } = await this.verdictOn(write, all, i, reader)
-      verdicts.push(verdict)
-    }
-    return verdicts
+    const decisions: Decision[] = []
+    for (const i of all.keys()) decisions.push(await this.verdictOn(write, all, i, reader))
+    await this.recount(write, all, decisions, undefined, (refusal, i) => {
+      decisions[i] = refusal
+    })
+    return decisions.map(({ returned: _, seen: __, ...verdict }) => verdict)
   }
 
   private readerOf(write: Write, all: Change['all']): WriteReader {
     return new WriteReader(write, this.host.limits.ruleReads * all.length)
   }
 
-  /** @param isEarly Whether the rule has looked at a document that is not validated yet. */
   private async verdictOn(
     { who, isMember, ops, pause }: Write,
     all: Change['all'],
     position: number,
     reader: WriteReader,
-    isEarly = () => false,
+    { isEarly, report = this.host.report }: RunOptions = {},
   ): Promise<Decision> {
     const one = all[position]!
     const { key, collection } = one
@@ -166,28 +231,36 @@ export class WriteRules {
       return { ...about, allowed: false, rule: undefined, reason: 'there is no rule for this key', reads: [] }
     const { name, rule } = named
     await pause()
-    const before = reader.reads.length
+    const before = { reads: reader.reads.length, counts: reader.counts.length, afters: reader.afters }
+    let hasSeenAll = false
+    const others = {
+      get all() {
+        hasSeenAll = true
+        return all
+      },
+    }
     // A spread would look at the document.
-    const change = Object.defineProperties({ all }, Object.getOwnPropertyDescriptors(one)) as Change
+    const change = Object.defineProperties(others, Object.getOwnPropertyDescriptors(one)) as Change
     const allow = async (): Promise<unknown> => rule.allow(who, change, reader)
     const verdict = await inTime(this.host.clock, this.host.limits.ruleMs, `the rule "${name}"`, allow).catch(
-      error => !isEarly() && this.failureOf(error, name),
+      error => !isEarly?.() && this.failureOf(error, name, report),
     )
     const allowed = verdict === true
     const fallback = verdict === failed ? 'the rule has failed' : 'not allowed'
     const reason = allowed ? undefined : typeof verdict === 'string' ? verdict : fallback
-    return { ...about, allowed, rule: name, reason, reads: reader.reads.slice(before), returned: verdict }
+    const seen = { counts: reader.counts.slice(before.counts), all: hasSeenAll, after: reader.afters > before.afters }
+    return { ...about, allowed, rule: name, reason, reads: reader.reads.slice(before.reads), returned: verdict, seen }
   }
 
   /** @throws The error, if the rule has not decided. */
-  private failureOf(error: unknown, name: string): typeof failed {
+  private failureOf(error: unknown, name: string, report: RulesHost['report']): typeof failed {
     // The state has expired, or there is no leader.
     if (isTransient(error) || isPermanentDamage(error)) throw error
     if (error instanceof ForGuest) {
       this.host.report(error)
       throw error
     }
-    this.host.report(new RuleCrash(`the rule "${name}" has thrown`, error))
+    report(new RuleCrash(`the rule "${name}" has thrown`, error))
     return failed
   }
 }
@@ -202,6 +275,8 @@ function assertAllowed({ key, collection, allowed, rule, reason, returned }: Dec
 
 class WriteReader extends RuleReader implements RuleRead {
   private readonly written = new Map<string, RuledOp>()
+  /** Calls of `after`. */
+  afters = 0
 
   constructor({ state, ops }: Write, max: number) {
     super(state, max)
@@ -209,6 +284,7 @@ class WriteReader extends RuleReader implements RuleRead {
   }
 
   async after<V = unknown>(key: Key): Promise<V | undefined> {
+    this.afters++
     const op = this.written.get(keyText(encodeKey(key)))
     return op === undefined ? this.get<V>(key) : (changeOf(op).value as V | undefined)
   }

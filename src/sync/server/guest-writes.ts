@@ -33,8 +33,9 @@ import type { GuestLimits } from '../rules/limits.ts'
 import { noRights, type ReadRule } from '../rules/read-rule.ts'
 import type { Rules } from '../rules/rules.ts'
 import { concealed } from '../rules/total-refusals.ts'
-import type { WriteRules } from '../rules/write-rules.ts'
+import type { Write, WriteRules } from '../rules/write-rules.ts'
 import { deriveIds } from './call-ids.ts'
+import { changedBytes } from './changed-bytes.ts'
 import { CommitGroup } from './commit-group.ts'
 import { whileDecoded } from './decoded-load.ts'
 import type { FairSemaphore } from './fair/semaphore.ts'
@@ -73,7 +74,7 @@ export interface Writer extends Author {
   readonly order?: WriteOrder | undefined
   /** The version of the protocol. Guests before version 2 are told no results. */
   readonly protocol?: number
-  readonly rights: Pick<RightsWatch, 'in' | 'reach' | 'latest' | 'inputsAt'>
+  readonly rights: Pick<RightsWatch, 'in' | 'reach' | 'during' | 'latest' | 'inputsAt'>
   /** Milliseconds of the event loop that it has left. */
   readonly busy: Budget
 }
@@ -254,7 +255,7 @@ export class GuestWrites {
     const ledger = await this.ledgerOf(tx, first)
     const earlier = await ledger.earlier(first)
     if (earlier !== undefined) return [earlier]
-    const own = ledger.addWrite(first, tx, await this.run(tx, first, ledger, attempt))
+    const own = ledger.addWrite(first, await this.run(tx, first, ledger, attempt))
     const others = attempt.backlog?.at(1) === undefined ? [] : await this.fillGroup(tx, ledger, attempt, endMs)
     await this.host.turns.together()
     ledger.store(attempt.backlog)
@@ -291,8 +292,8 @@ export class GuestWrites {
         const ran = await this.run(nested, write, ledger, attempt).catch((error: unknown) => ({ error }))
         // After a timeout, the group has gone on without this write.
         if (nested.end?.code === 'TIMEOUT' || !group.accepts(nested, request)) return undefined
-        if (ran instanceof Uint8Array) {
-          const written = ledger.addWrite(write, nested, ran)
+        if ('result' in ran) {
+          const written = ledger.addWrite(write, ran)
           group.add(nested, request)
           return written
         }
@@ -312,7 +313,7 @@ export class GuestWrites {
     return answers
   }
 
-  /** Runs a write with all its checks. Returns the encoded result. */
+  /** Runs a write with all its checks. */
   private async run(tx: CoreTransaction, write: PendingWrite, ledger: WriteLedger, { backlog }: Attempt) {
     const { request } = write
     ledger.assertMayRun(write)
@@ -323,7 +324,7 @@ export class GuestWrites {
     await tx.finishDocuments()
     tx.assertOpen()
     tx.writes.assertNotRefused()
-    return result ?? new Uint8Array(0)
+    return { result: result ?? new Uint8Array(0), changedBytes: await changedBytes(tx, this.writer.rights) }
   }
 
   /** @param fields Those of the page's schemas, for all later calls. */
@@ -393,8 +394,14 @@ export class GuestWrites {
     // After the conditions: a delta that follows from outdated reads is a conflict, and not BOUND.
     const own = request.ops.filter(({ key }) => !isRow(key))
     const ops = additions === undefined ? own : [...(await this.additions.sums(tx, additions)), ...own]
+    const dryRun: Write['dryRun'] = work =>
+      this.inTransaction(tx.leftMs(), nested => {
+        changed.assertNotTaken(found)
+        nested.reads.nestIn(tx.reads)
+        return work(nested)
+      })
     // The rule `read` runs in the transaction, so its result still holds at the commit (U6).
-    await writeRules.check({ who, isMember, ops, state: tx, pause }, changed, () => readRule.decided(who, tx))
+    await writeRules.check({ who, isMember, ops, state: tx, pause, dryRun }, changed, () => readRule.decided(who, tx))
     changed.assertNotTaken(found)
     if (additions !== undefined) await this.additions.add(tx, additions)
     for (const op of own) tx.change(op)

@@ -18,7 +18,6 @@ import { type CallRequest, isDraft, visitorName, type WriteRequest } from '../pr
 import type { GuestLimits } from '../rules/limits.ts'
 import { type Admitted, isBlockedBy } from './blocked-guests.ts'
 import { CallResult, tabResultRow } from './call-results.ts'
-import { sizeOf } from './commit-group.ts'
 import type { VisitorTab } from './guest-rows.ts'
 import {
   afterWrite,
@@ -45,6 +44,12 @@ export interface PendingWrite {
   readonly sequence?: Sequence
   /** A commit with this write has ended with an unknown outcome. */
   mayBeCommitted: boolean
+}
+
+interface Executed {
+  /** Encoded. */
+  readonly result: Uint8Array
+  readonly changedBytes: number
 }
 
 /** What a client of pipelined writes may still ask for. */
@@ -148,17 +153,14 @@ export class WriteLedger {
     if (tab === undefined ? mayBeForgotten : tab.serial > serial) throw forgotten()
   }
 
-  /**
-   * @param part The transaction in which the write has run.
-   * @throws ForGuest above the quota, without a change.
-   */
-  addWrite({ request }: PendingWrite, part: CoreTransaction, result: Uint8Array): WriteAnswer {
+  /** @throws ForGuest above the quota, without a change. */
+  addWrite({ request }: PendingWrite, { result, changedBytes }: Executed): WriteAnswer {
     const { tx, day } = this
     const { limits } = this.host
     const { who, visitor, account } = this.author
     const used = this.usedRow(request)
     const call = request.type === 'call' ? new CallResult(request, who.id, visitor) : undefined
-    const bytes = sizeOf(part) + (used?.length ?? call?.bytesOf(result) ?? 0)
+    const bytes = changedBytes + (used?.length ?? call?.bytesOf(result) ?? 0)
     if (bytes > limits.bytesPerDay) throw tooLarge(limits)
     if (this.bytesBefore + this.bytes + bytes > limits.bytesPerDay) throw usedUp(limits)
     call?.store(tx, result, day, account === undefined)

@@ -244,7 +244,7 @@ it('a write of many operations leaves the event loop to others while the rules d
   const { pause } = new WorkTime({ clock, limits: defaultLimits, turns, tenant: [] }, new Budget(1, 1, 0))
   const rules = { version: 1, write: { all: { prefix: [], allow: () => true } } }
   const ops = Array.from({ length: 100 }, (_, i) => ({ type: 'delete' as const, key: encodeKey(i) }))
-  const write = { who: { id: 'a', claims: {} }, ops, state: {} as Reader, pause }
+  const write = { who: { id: 'a', claims: {} }, ops, state: {} as Reader, pause, dryRun: async () => {} }
   await new WriteRules({ rules, limits: defaultLimits, clock, report: () => {} }).decide(write)
   expect(turnsTaken).toBeGreaterThan(ops.length / (2 * defaultLimits.turnMs))
 })

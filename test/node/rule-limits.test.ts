@@ -1,0 +1,140 @@
+/** Rules that count, many rights, and the daily quota. */
+import { randomBytes } from 'node:crypto'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { z } from 'zod'
+import { collection, testRules } from '../../platform/node/entry.ts'
+import { testHost } from '../../platform/node/hosting/entry.ts'
+import type { Database } from '../../src/api/types.ts'
+import type { RuleRead, Rules, WriteRule } from '../../src/sync/rules/rules.ts'
+
+const collections = {
+  loans: collection({
+    schema: z.object({ id: z.number(), by: z.string() }),
+    key: 'id',
+    indexes: { byUser: ['by'] },
+    totals: { taken: { by: ['by'] } },
+  }),
+  notes: collection({
+    schema: z.object({ id: z.number(), title: z.string(), body: z.any(), at: z.number() }),
+    key: 'id',
+  }),
+}
+type App = Database<typeof collections>
+
+async function start(allow: WriteRule['allow'], more: Partial<Rules> = {}) {
+  const write = {
+    loans: { collection: 'loans', allow },
+    notes: { collection: 'notes', allow },
+    keys: { prefix: [], allow },
+  }
+  const rules: Rules = { version: 1, collections, read: () => [['open'], { loans: true, notes: true }], write, ...more }
+  const errors: string[] = []
+  const host = await testHost(rules, { onError: error => errors.push(String(error)) })
+  onTestFinished(() => host.close())
+  return { rules, errors, room: host.db as unknown as App, db: (await host.as('app:ada')) as unknown as App }
+}
+
+const upTo = (length: number) => Array.from({ length }, (_, i) => i)
+const loansOf = (count: number, by = 'ada') => upTo(count).map(id => ({ id, by }))
+const mine = { index: 'byUser', eq: ['ada'] } as const
+const count = (read: RuleRead) => read.collections.loans!.count(mine)
+const refused = { code: 'FORBIDDEN', reason: 'three at most' }
+
+describe.each(['guest', 'member'] as const)('a limit of three for a %s', access => {
+  test.each<[string, (read: RuleRead) => Promise<number | bigint>]>([
+    ['count', count],
+    ['find', async read => (await read.collections.loans!.find(mine)).length],
+    ['total', read => read.collections.loans!.total('taken', ['ada'])],
+  ])('holds within one write, by %s', async (_, counted) => {
+    const { db, room, errors } = await start(async (_, __, read) => (await counted(read)) < 3 || refused.reason, {
+      access: () => access,
+    })
+    await expect(db.collections.loans.insertMany(loansOf(4))).rejects.toMatchObject(refused)
+    await room.collections.loans.insertMany(loansOf(4, 'bob'))
+    const take = (loans: number) =>
+      db.transaction(async tx => {
+        for (const id of upTo(loans)) await tx.collections.loans.update(id, { by: 'ada' })
+      })
+    await expect(take(4)).rejects.toMatchObject(refused)
+    await take(3)
+    expect([await room.collections.loans.count(mine), errors]).toEqual([3, []])
+  })
+})
+
+test.each([{ type: 'put', value: 1 } as const, { type: 'add', delta: 1 } as const])(
+  'a limit on keys holds for a batch of $type, also in testRules',
+  async op => {
+    const { db, rules } = await start(
+      async (_, __, read) => (await read.scan({ prefix: ['open'] }).toArray()).length < 3 || refused.reason,
+    )
+    const batch = (keys: number) => upTo(keys).map(i => ({ ...op, key: ['open', i] }))
+    await expect(db.batch(batch(4))).rejects.toMatchObject(refused)
+    await db.batch(batch(3))
+    const { verdicts } = await testRules(rules, { who: 'ada', write: batch(4) })
+    expect(verdicts.map(({ allowed }) => allowed)).toEqual([true, true, true, false])
+  },
+)
+
+test('a rule that adds change.all counts nothing twice', async () => {
+  const { db, errors } = await start(
+    async (_, { all }, read) => (await count(read)) + all.length <= 3 || refused.reason,
+  )
+  await expect(db.collections.loans.insertMany(loansOf(4))).rejects.toMatchObject(refused)
+  await db.collections.loans.insertMany(loansOf(3))
+  expect(errors).toEqual([])
+})
+
+test('a write may remove the right that allows it, with one warning', async () => {
+  const { db, room, errors } = await start(async (_, __, read) => (await count(read)) > 0)
+  await room.collections.loans.putMany([...loansOf(3, 'bob'), ...loansOf(1)])
+  await db.transaction(async tx => {
+    for (const id of upTo(3)) await tx.collections.loans.delete(id)
+  })
+  expect(errors).toEqual([expect.stringMatching(/"loans" counts.*change\.all/)])
+})
+
+test('a guest with thousands of rights has each of them, and no other', async () => {
+  const read = () => upTo(2000).flatMap(i => [['open', 2 * i], { loans: { byUser: [`${2 * i}`] } }])
+  const { db, room, errors } = await start(() => true, { read })
+  await room.collections.loans.putMany([0, 1, 3998].map(id => ({ id, by: `${id}` })))
+  expect((await db.collections.loans.getMany([0, 1, 3998])).map(loan => loan?.id)).toEqual([0, undefined, 3998])
+  expect(await db.get(['open', 3998])).toBeUndefined()
+  await expect(db.get(['open', 3997])).rejects.toMatchObject({ code: 'FORBIDDEN' })
+  await expect(db.collections.loans.find({ index: 'byUser', eq: ['1'] })).rejects.toMatchObject({ code: 'FORBIDDEN' })
+  const live = db.collections.loans.liveOne(3998)
+  live.subscribe(() => {})
+  await expect.poll(() => live.current?.id, { timeout: 10_000 }).toBe(3998)
+  await room.collections.loans.update(3998, { by: '3997' })
+  await expect.poll(() => live.current?.id, { timeout: 10_000 }).toBeUndefined()
+  expect(errors).toEqual([])
+})
+
+describe('bytesPerDay', () => {
+  const limited = { guests: { limits: { bytesPerDay: 100_000 } } }
+  const usedUp = { message: expect.stringContaining('limit bytesPerDay') }
+  const text = () => randomBytes(30_000).toString('hex')
+
+  test.each([text(), new Blob([text()])])('does not count what stays between changed fields (%#)', async body => {
+    const { db, room } = await start(() => true, limited)
+    await db.collections.notes.put({ id: 1, title: '', body, at: 0 })
+    await db.collections.notes.update(1, { title: 'direct', at: 1 })
+    await Promise.all(upTo(20).map(at => db.draft.notes.update(1, { title: 'x'.repeat(at), at }).committed))
+    expect(await room.collections.notes.get(1)).toMatchObject({ at: 19 })
+    await expect(db.collections.notes.update(1, { body: text() })).rejects.toMatchObject(usedUp)
+  })
+
+  test('counts an edit within a text, and all growth', async () => {
+    const { db } = await start(() => true, limited)
+    const body = text()
+    for (const i of upTo(5)) await db.put('open', body.slice(0, 30_000) + 'x'.repeat(i) + body.slice(30_000))
+    await db.put('open', body.slice(0, 1000))
+    await expect(db.put('open', body.slice(0, 1000).repeat(60))).rejects.toMatchObject(usedUp)
+  })
+
+  test('does not tell what a closed value has', async () => {
+    const { db } = await start(() => true, limited)
+    const body = text()
+    await db.put('closed', body)
+    await expect(db.put('closed', body)).rejects.toMatchObject(usedUp)
+  })
+})
