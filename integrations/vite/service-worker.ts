@@ -117,7 +117,7 @@ onfetch = event => {
 async function storedFirst(request, file) {
   for (const name of [own, ...(await others())]) {
     const stored = await storedIn(name, file)
-    if (stored !== undefined && !isFallback(file, stored)) return stored
+    if (stored !== undefined && !isFallback(file, stored)) return partOf(stored, request)
   }
   return fetch(request)
 }
@@ -127,6 +127,24 @@ async function networkFirst(request, file) {
   const late = new Promise(resolve => setTimeout(resolve, networkMsMax))
   const fetched = await Promise.race([fetching, late]).catch(() => undefined)
   if (fetched !== undefined && fetched.status < 500 && !(fetched.ok && isFallback(file, fetched))) return fetched
-  return (await storedIn(own, file)) ?? fetching
+  const stored = await storedIn(own, file)
+  return stored === undefined ? fetching : partOf(stored, request)
+}
+
+// Audio and video seek with ranges. HTTP allows the whole file as the answer to several ranges.
+async function partOf(stored, request) {
+  const [, first, last] = /^bytes=(\\d*)-(\\d*)$/i.exec(request.headers.get('range')) ?? []
+  const version = request.headers.get('if-range')
+  const isSame = version === null || ['etag', 'last-modified'].some(name => stored.headers.get(name) === version)
+  if (!(first || last) || !isSame) return stored
+  const body = await stored.blob()
+  const from = first ? Number(first) : Math.max(0, body.size - Number(last))
+  const to = first && last ? Math.min(Number(last) + 1, body.size) : body.size
+  if (from >= to) return new Response(null, { status: 416, headers: { 'content-range': 'bytes */' + body.size } })
+  const headers = new Headers(stored.headers)
+  headers.delete('content-encoding')
+  headers.set('content-length', to - from)
+  headers.set('content-range', 'bytes ' + from + '-' + (to - 1) + '/' + body.size)
+  return new Response(body.slice(from, to), { status: 206, headers })
 }
 `

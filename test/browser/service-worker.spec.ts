@@ -96,3 +96,30 @@ test('a fallback page is not stored as a script, and the next attempt gets the s
   site.close()
   expect(await versionsAfterReload(page)).toEqual(['two', 'two', 'two'])
 })
+
+test('a stored file answers requests for a range', async ({ page }) => {
+  const site = await webHost(await release('0123456789'))
+  await visit(page, site.url)
+  site.close()
+  const part = (url: string, headers: Record<string, string>) =>
+    page.evaluate(
+      async ({ url, headers }) => {
+        const response = await fetch(url, { headers })
+        return [response.status, response.headers.get('content-range'), await response.text()]
+      },
+      { url, headers },
+    )
+  const [menu, whole] = ['/assets/menu-weekdays.txt', [200, null, '0123456789']]
+  for (const [range, expected] of Object.entries({
+    '2-4': [206, 'bytes 2-4/10', '234'],
+    '8-': [206, 'bytes 8-9/10', '89'],
+    '8-99': [206, 'bytes 8-9/10', '89'],
+    '-3': [206, 'bytes 7-9/10', '789'],
+    '10-': [416, 'bytes */10', ''],
+    '0-1,4-5': whole,
+  }))
+    expect(await part(menu, { range: `bytes=${range}` })).toEqual(expected)
+  expect(await part(menu, { range: 'bytes=2-4', 'if-range': '"another"' })).toEqual(whole)
+  const hashed = await page.locator('script[type=module]').getAttribute('src')
+  expect(await part(hashed!, { range: 'bytes=0-1' })).toEqual([206, expect.any(String), expect.stringMatching(/^..$/)])
+})
