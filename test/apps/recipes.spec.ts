@@ -238,18 +238,23 @@ test('Supabase keeps a user with an expired token, until a sign-out @once', asyn
     await shows(page, 'apples', 'bread', 'cheese', 'dates')
   })
 
-  await test.step('a sign-out deletes the copy with its drafts', async () => {
-    line.cut()
-    await addOffline(page, 'eggs')
-    await button(page, 'Sign out').click()
-    await expect(page.getByRole('status')).toHaveText('Signed out')
-    await page.reload()
-    await expect(button(page, 'Sign in')).toBeVisible()
-    line.mend()
-    await signIn(page, ada)
-    await add(page, 'figs')
-    await shows(page, 'apples', 'bread', 'cheese', 'dates', 'figs')
-  })
+  const rows = ['apples', 'bread', 'cheese', 'dates']
+  for (const state of ['up', 'unreachable', 'silent'] as const)
+    await test.step(`a sign-out deletes the copy with its drafts while Supabase is ${state}`, async () => {
+      line.cut()
+      await addOffline(page, 'eggs')
+      supabase.state = state
+      await button(page, 'Sign out').click()
+      await expect(page.getByRole('status')).toHaveText('Signed out')
+      await page.reload()
+      await expect(button(page, 'Sign in')).toBeVisible()
+      supabase.state = 'up'
+      line.mend()
+      await signIn(page, ada)
+      rows.push(`figs ${rows.length}`)
+      await add(page, rows.at(-1)!)
+      await shows(page, ...rows)
+    })
 })
 
 test("a list of one's rooms follows the roles, also over a crash @once", async ({ recipe }) => {

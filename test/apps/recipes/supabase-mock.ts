@@ -51,6 +51,7 @@ export async function startSupabase() {
 
   const server = createServer((request, response) => {
     if (mock.state === 'unreachable') return void response.destroy()
+    if (mock.state === 'silent') return
     const cors = { 'access-control-allow-origin': '*', 'access-control-allow-headers': '*, authorization' }
     answer(request).then(
       ([status, body]) => response.writeHead(status, { ...cors, connection: 'close' }).end(JSON.stringify(body)),
@@ -60,7 +61,7 @@ export async function startSupabase() {
   await once(server.listen(0, '127.0.0.1'), 'listening')
   const mock = {
     url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
-    state: 'up' as 'up' | 'unreachable',
+    state: 'up' as 'up' | 'unreachable' | 'silent',
     /** Its access token has expired, and its refresh token is valid. */
     sessionOfYesterday: (user: string): Promise<unknown> => sessionOf(user, 86_400),
     endSessions: () => sessions.clear(),
