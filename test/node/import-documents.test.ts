@@ -169,9 +169,35 @@ test.each(['serve', 'host'])('standard input reaches a running %s', async kind =
   const ended = await run(cli, ['import', '-', ...where, ...rules], { stdin: 'id;n\r\n1;0,5\r\n2;0,5\r\n3;2\r\n' })
   expect(ended).toMatchObject({ status: 1, err: has('line 3: UNIQUE') })
   expect((await runHere(['scan', ...where])).out).toBe('1\t{"id":1,"n":0.5}\n3\t{"id":3,"n":2}\n')
-  if (kind !== 'host') return
-  const untyped = await run(cli, ['import', '-', ...where], { stdin: 'id,price\n4,12.5\n' })
-  expect(untyped).toMatchObject({ status: 2, err: has('has the field "price"') })
+})
+
+test.each(['serve', 'host'])('a running %s checks rows with its own schema', async kind => {
+  const rules = withRules(
+    "id: z.number(), zip: z.string().length(5), at: z.date(), state: z.string().default('new')",
+    "indexes: { zip: { on: ['zip'], unique: true } }",
+  )
+  const dir = folder.in('db')
+  const where = kind === 'host' ? [...target(), '--room', 'hall'] : target()
+  const { cli } = await bundle()
+  if (kind === 'host') {
+    const host = await createHost({ dir, key: generateSecret(), rules: await importRules(rules[1]) })
+    onTestFinished(() => host.close())
+    await host.rooms.create('hall')
+  } else {
+    const serve = await startServe(cli, ['--dir', dir, '--room', 'hall', `--secret=${generateSecret()}`, ...rules])
+    onTestFinished(async () => void (await serve.stop()))
+  }
+  const reports = async (stdin: string, ...args: string[]) =>
+    (await run(cli, ['import', '-', ...where, ...args], { stdin })).err.match(/^line .*/gm)
+  const rows = ['1,10115,', '2,123,', '3,10117,x', '1,10119,', '4,10115,'].map(row => `${row},2026-02-01\n`)
+  expect(await reports(`id,zip,other,at\n${rows.join('')}`)).toEqual(
+    ['3: zip', '4: the schema has no field "other"', '5: an earlier row', '6: UNIQUE'].map(has),
+  )
+  const short = '{"id":5,"zip":"123","at":"2026-02-01"}'
+  expect(await reports(short)).toEqual([has('1: zip')])
+  expect(await reports(short, ...withRules('id: z.number(), zip: z.string(), at: z.date()'))).toEqual([has('1: zip')])
+  const { out } = await runHere(['scan', '--json', ...where])
+  expect(JSON.parse(out).document).toEqual({ id: 1, zip: '10115', at: day, state: 'new' })
 })
 
 test('a room that the running host has yet to migrate takes rows only with its rules', async () => {

@@ -4,8 +4,8 @@
  * A record that cannot be imported is reported with its line number and skipped; the others go in,
  * and the exit status is 1. A file without any valid record gets one message that names the cause.
  * Of records with the same key the last one stays, with a note. A batch is written once, however
- * often it is retried: it carries an idempotency key. Memory is one batch, one record, and a hash
- * of each key.
+ * often it is retried: it carries an idempotency key. Memory is two batches, and a hash of
+ * each key.
  *
  * With `--collection`, the records are documents (`documents/`), and every problem is shown.
  */
@@ -22,6 +22,7 @@ import {
   type KeySpace,
   keyToText,
   SeenKeys,
+  valueToText,
 } from '../../src/index.ts'
 import { dataOf, withTarget } from './data-commands.ts'
 import { CommandExit, describe, exitStatus, systemFailure, usage } from './exit-status.ts'
@@ -59,10 +60,10 @@ export async function importFile(file: string, options: ImportOptions, output: O
   const { collection, rules, keyFields, prefix } = options
   if (collection !== undefined && prefix.length > 0) throw usage('--prefix is for keys, not for documents')
   const mayCreate = collection === undefined || rules !== undefined || keyFields.length > 0
-  await withTarget(options, mayCreate ? 'create' : 'existing', output, async db => {
+  await withTarget(options, mayCreate ? 'create' : 'existing', output, async (db, target) => {
     if (collection === undefined) return new Import(db, file, source, options, output).run()
     const { destinationIn } = await import('./documents/destination.ts')
-    const destination = await destinationIn(db, { ...options, collection }, text => output.note(text))
+    const destination = await destinationIn(target, { ...options, collection }, text => output.note(text))
     return new Import(db, file, source, options, output, destination).run()
   })
 }
@@ -128,8 +129,10 @@ class Import {
   async run(): Promise<void> {
     try {
       const note = (line: number, text: string): void => this.progress.note(`line ${line}: ${text}`)
-      for await (const input of recordsOf(this.file, this.counted(), this.options, note, this.destination))
-        await this.take(input)
+      const { file, source, options, destination } = this
+      const again = source.bytes === undefined ? undefined : source.stream
+      const inputs = recordsOf(file, this.counted(), again, options, note, destination)
+      for await (const input of destination ? readAhead(inputs, options.batch) : inputs) await this.take(input)
       await this.flush()
     } catch (cause) {
       if (isHarmonyError(cause) || cause instanceof CommandExit) throw this.stopped(cause)
@@ -161,10 +164,14 @@ class Import {
     }
   }
 
-  private async take({ number, bytes, record }: Input): Promise<void> {
+  private async take({ number, bytes, record: pending }: Input): Promise<void> {
+    const record = await pending
     if (!record.ok) return this.problem(number, record.error.message)
     this.release(true)
     const { space, key, value } = record.value
+    const id = this.destination && valueToText((key as readonly KeyPart[])[0])
+    if (id !== undefined && !this.seen.add(new Uint8Array(), Buffer.from(id)))
+      return this.problem(number, `an earlier row has the same id, ${id.slice(0, 200)}`)
     // A record that is too large gets a batch of its own, so that it cannot fail others.
     if (this.batch.bytes + bytes > batchBytesMax) await this.flush()
     if (this.batch.space !== spaceText(space)) {
@@ -267,6 +274,21 @@ class Import {
     const { code, retryable, maybeCommitted } = error
     return new HarmonyError(code, message, { retryable, maybeCommitted, cause: error })
   }
+}
+
+/** Starts the checks of a batch together, so that they share their requests to a server. */
+async function* readAhead(inputs: AsyncIterable<Input>, count: number): AsyncGenerator<Input> {
+  const started: Input[] = []
+  let bytes = 0
+  for await (const input of inputs) {
+    // The first failure ends the import, which then awaits no other.
+    if (input.record instanceof Promise) input.record.catch(() => {})
+    bytes += input.bytes
+    if (started.push(input) < count && bytes < batchBytesMax) continue
+    yield* started.splice(0)
+    bytes = 0
+  }
+  yield* started
 }
 
 const spaceText = (space: Key | undefined): string | undefined =>

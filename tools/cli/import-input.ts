@@ -1,9 +1,11 @@
 /** What the readers of JSON and CSV take from `harmonydb import`, and what they give it. */
 import type { Key, KeyPart, WriteOptions } from '../../src/index.ts'
 import type { Result } from '../../src/platform.ts'
-import type { ColumnReader, DecimalMark } from './csv/cells.ts'
+import type { ColumnReader } from './csv/cells.ts'
+import type { Census } from './csv/census.ts'
 import type { DateOptions } from './csv/dates.ts'
 import type { Quotes } from './csv/layout.ts'
+import type { DecimalMark } from './csv/notation.ts'
 import type { CommonOptions, SpaceOption } from './data-commands.ts'
 
 export interface RecordOptions {
@@ -34,12 +36,11 @@ export interface ImportOptions extends CommonOptions, RecordOptions, SpaceOption
 
 export interface TableColumn {
   readonly name: string
-  /** Its cells at the start of the file. */
-  readonly sample: readonly string[]
+  readonly census: Census
   readonly reader: ColumnReader
 }
 
-export type RowReader = (cells: readonly string[]) => Promise<Result<ImportedRecord>>
+export type RowReader = (cells: readonly string[], line: number) => Promise<Result<ImportedRecord>>
 
 /** A collection. The key of each record is then an id, and its value a document. */
 export interface Destination {
@@ -62,7 +63,8 @@ export interface Input {
   /** The number of the line on which the record begins. */
   readonly number: number
   readonly bytes: number
-  readonly record: Result<ImportedRecord>
+  /** A promise while a schema checks it. */
+  readonly record: Result<ImportedRecord> | Promise<Result<ImportedRecord>>
 }
 
 /** Tells the user what was left out or interpreted, although no record has failed. */

@@ -23,16 +23,21 @@ const plainRecords: RecordOptions = { format: 'auto', keyFields: [], prefix: [],
 const knownFields = ['key', 'value', 'space', 'version']
 const otherFieldsMax = 20
 
+/** @param again Gives the same bytes once more. Undefined for a pipe. */
 export async function* recordsOf(
   file: string,
   chunks: AsyncIterable<Uint8Array>,
+  again: (() => AsyncIterable<Uint8Array>) | undefined,
   options: RecordOptions,
   note: Note,
   destination?: Destination,
 ): AsyncGenerator<Input> {
   const { head, all } = await withHead(asUtf8(chunks, options.encoding), head => /\S\s?\n/.test(head.toString()))
   const format = options.format === 'auto' ? formatOf(file, destination && head) : options.format
-  if (format === 'csv') return yield* (await import('./csv/table.ts')).inputsOfTable(all, options, note, destination)
+  if (format === 'csv') {
+    const { inputsOfTable } = await import('./csv/table.ts')
+    return yield* inputsOfTable(all, again && (() => asUtf8(again(), options.encoding)), options, note, destination)
+  }
   const text = head.includes('\r') && !head.includes('\n') ? withLineFeeds(all) : all
   if (destination !== undefined) return yield* documentsFor(destination, text)
   const others = new Set<string>()
@@ -80,7 +85,7 @@ async function* documentsFor(destination: Destination, chunks: AsyncIterable<Uin
     if ('text' in line && text === '') continue
     const json = 'text' in line ? parseJson(text) : invalidValue(line.problem)
     const value = json.ok ? valueFromJson(json.value) : json
-    yield { number: line.number, bytes: text.length, record: value.ok ? await destination.ofJson(value.value) : value }
+    yield { number: line.number, bytes: text.length, record: value.ok ? destination.ofJson(value.value) : value }
   }
 }
 

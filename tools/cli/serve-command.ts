@@ -16,7 +16,8 @@
 
 import type { SocketLike } from '../../platform/network/socket-rendezvous.ts'
 import { announceControl, newToken, serveFile } from '../../platform/node/control/address-file.ts'
-import { attachControl, controlPath } from '../../platform/node/control/server.ts'
+import { answerOperation } from '../../platform/node/control/operations.ts'
+import { attachControl, controlPath, isOperator } from '../../platform/node/control/server.ts'
 import {
   attachGuests,
   collectionsOf,
@@ -27,6 +28,7 @@ import {
   newerRules,
 } from '../../platform/node/guests/server.ts'
 import { nextTurn, nodeRandom } from '../../platform/node/host.ts'
+import { schemaOperations } from '../../platform/node/hosting/schemas.ts'
 import { answerText, pathOf } from '../../platform/node/listener.ts'
 import { type MetricsEndpoint, offerMetrics } from '../../platform/node/metrics/endpoint.ts'
 import { openNodeCore, runTimers } from '../../platform/node/open.ts'
@@ -162,13 +164,15 @@ export async function serve(given: ServeOptions, output: Output, stopped: Promis
     const onMainPort = guests === undefined || metrics.isOnMainPort ? metrics : undefined
     const route = router(options.web !== undefined, health, onMainPort, guests?.key)
     const secrets = [options.secretFile, options.keyFile, options.witness?.dir]
+    const operations = schemaOperations(rules?.rules.collections ?? {}, (_, work) => work(core))
     daemon.answer(
-      (request, response) =>
-        signaling.answer(request, response) || guests?.request(request, response) || route(request, response),
-      {
-        dir,
-        secrets,
+      (request, response) => {
+        if (!pathOf(request).startsWith(`${controlPath}/`) || !isOperator(request, token))
+          return signaling.answer(request, response) || guests?.request(request, response) || route(request, response)
+        void answerOperation(operations, token, request, response)
+        return true
       },
+      { dir, secrets },
     )
     const url = `http://${address}/`
     const signal = `ws://${address}${signalPath}`

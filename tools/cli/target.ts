@@ -44,6 +44,8 @@ export interface Target {
   readonly core: Core
   readonly through: 'peer' | 'directory'
   readonly dir: string
+  /** Of the running server. */
+  readonly control?: ControlAddress
 }
 
 /**
@@ -80,7 +82,7 @@ export async function openTarget(location: TargetLocation, opening: Opening, not
     if (opening === 'past') throw usage('hosted rooms keep no past versions; see `harmonydb rooms restore --help`')
     const { dir = hostDirDefault, room } = location
     const query = new URLSearchParams({ room })
-    return reachHost(dir, ({ url, token }) => connect({ url: `${url}?${query}`, token }, resolve(dir)))
+    return reachHost(dir, address => connect(address, resolve(dir), `?${query}`))
   }
   const dir = dirOf(location)
   if (isOfHost(dir)) throw usage(`${dir} is the directory of a host; name one of its rooms with --room`)
@@ -121,13 +123,13 @@ export async function reach(dir: string): Promise<Target | undefined> {
   return address && connect(address, dir)
 }
 
-async function connect(address: ControlAddress, dir: string): Promise<Target | undefined> {
+async function connect(address: ControlAddress, dir: string, query = ''): Promise<Target | undefined> {
   const { connectControl } = await import('../../platform/node/control/client.ts')
   const declared: DeclaredCollection[] = []
-  const core = await connectControl(address, told => declared.push(...told))
+  const core = await connectControl({ ...address, url: address.url + query }, told => declared.push(...told))
   if (core === undefined) return undefined
   const db = createDatabase(core, undefined, { live: createLivePage, declared, random: nodeRandom })
-  return { db, core, dir, through: 'peer' }
+  return { db, core, dir, through: 'peer', control: address }
 }
 
 /**

@@ -16,14 +16,7 @@ const headBytesMax = 1024 * 1024
  */
 export async function* asUtf8(chunks: AsyncIterable<Uint8Array>, named?: string): AsyncGenerator<Uint8Array> {
   let head: Uint8Array | undefined = new Uint8Array()
-  let decoder: TextDecoder | undefined
-  const converted = (chunk?: Uint8Array): Uint8Array => {
-    try {
-      return Buffer.from(decoder?.decode(chunk, { stream: chunk !== undefined }) ?? '')
-    } catch {
-      throw usage(`the input is not valid ${decoder?.encoding.replace(/^utf-16.*/, 'UTF-16')}`)
-    }
-  }
+  let convert: ReturnType<typeof converterFrom> | undefined
   for await (const given of chunks) {
     let chunk = given
     if (head !== undefined) {
@@ -32,12 +25,32 @@ export async function* asUtf8(chunks: AsyncIterable<Uint8Array>, named?: string)
       if (head !== undefined) continue
       const encoding =
         utf16Of(chunk) ?? (named === 'utf-8' || (chunk[0] === 0xef && chunk[1] === 0xbb) ? undefined : named)
-      if (encoding !== undefined) decoder = new TextDecoder(encoding, { fatal: true })
+      if (encoding !== undefined) convert = converterFrom(encoding)
     }
-    yield decoder === undefined ? chunk : converted(chunk)
+    yield convert?.(chunk) ?? chunk
   }
   if (head !== undefined && head.length > 0) yield head
-  if (decoder !== undefined) yield converted()
+  if (convert !== undefined) yield convert()
+}
+
+/** The result takes each chunk, and then nothing. */
+function converterFrom(encoding: string): (chunk?: Uint8Array) => Uint8Array {
+  // The strict decoder tells that the text is malformed, and the lenient one where.
+  const [strict, lenient] = [new TextDecoder(encoding, { fatal: true }), new TextDecoder(encoding)]
+  const lineEnds = (text: string): number => text.split('\n').length - 1
+  let line = 1
+  return chunk => {
+    const options = { stream: chunk !== undefined }
+    const text = lenient.decode(chunk, options)
+    try {
+      strict.decode(chunk, options)
+    } catch {
+      line += lineEnds(text.split('\ufffd', 1)[0]!)
+      throw usage(`the input is not valid ${strict.encoding.replace(/^utf-16.*/, 'UTF-16')} in line ${line}`)
+    }
+    line += lineEnds(text)
+    return Buffer.from(text)
+  }
 }
 
 /** The first bytes of a stream, and the whole stream again. */

@@ -21,6 +21,7 @@ import { collectionsOf } from '../guests/server.ts'
 import { pathOf } from '../listener.ts'
 import { refuseUpgrade } from '../signaling/server.ts'
 import { storedBytes } from '../storage/stored-database.ts'
+import { schemaOperations } from './schemas.ts'
 
 const operationsOf = (host: HostCore, stats: () => HostStats) => ({
   ...host.rooms,
@@ -34,6 +35,10 @@ const operationsOf = (host: HostCore, stats: () => HostStats) => ({
     return listed
   },
   ...verificationsOf(host),
+  ...schemaOperations(host.rules.collections ?? {}, async (name, work) => {
+    const { room, release } = await host.enter(name)
+    await work(room.core).finally(release)
+  }),
   invite: (room: string, invitation: GuestInvitation) => host.use(room, db => db.cluster.invite(invitation)),
   takeOverBackup: () => host.takeOverBackup(),
   stats,

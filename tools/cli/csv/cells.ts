@@ -1,39 +1,12 @@
 /**
  * Reads the cells of one column as numbers, booleans and JSON. `1.200` is 1.2 in some countries and
- * 1200 in others, so the decimal mark comes from an option, or from the other cells in the sample.
+ * 1200 in others, so the decimal mark comes from an option, or from the other cells in the file.
  * A cell that stays ambiguous is never guessed silently.
  */
 import { invalidValue, parseJson, parseValue, valueFromJson } from '../../../src/index.ts'
 import type { Result } from '../../../src/platform.ts'
-
-export type DecimalMark = 'point' | 'comma'
-
-const withPoint = /^-?(?:0|[1-9]\d*|[1-9]\d{0,2}([,' \u00a0\u202f’])\d{3}(?:\1\d{3})*)(?:\.\d+)?(?:e[+-]?\d+)?$/i
-const withComma = /^-?(?:0|[1-9]\d*|[1-9]\d{0,2}([.' \u00a0\u202f’])\d{3}(?:\1\d{3})*)(?:,\d+)?(?:e[+-]?\d+)?$/i
-const numberLengthMax = 100
-/** Matches a number that certainly has a thousands separator. */
-const grouped = /\d\D\d{3}[^\de]\d/i
-
-/** `$5` or `5 %`: the user may expect a number. */
-const hasUnit = (cell: string): boolean =>
-  cell.length <= numberLengthMax && /[\p{Sc}%]/u.test(cell) && /^[\d\p{Sc}%\s.,()+-]+$/u.test(cell) && /\d/.test(cell)
-
-/** Without spaces around it, and with the minus sign and the digits of ASCII. */
-const plain = (cell: string): string =>
-  cell.trim().replace(/[−０-９．]/g, character => (character === '−' ? '-' : character.normalize('NFKC')))
-
-/** The number in this cell as JSON, if it is one. */
-function numberWith(mark: DecimalMark, cell: string): string | undefined {
-  if (cell.length > numberLengthMax || !(mark === 'point' ? withPoint : withComma).test(cell)) return undefined
-  return mark === 'point' ? cell.replace(/[^\d.e+-]/gi, '') : cell.replace(/[^\d,e+-]/gi, '').replace(',', '.')
-}
-
-export const isNumber = (text: string): boolean =>
-  (numberWith('point', plain(text)) ?? numberWith('comma', plain(text))) !== undefined
-
-const isAmbiguous = (cell: string): boolean => /^-?[1-9]\d{0,2}[.,]\d{3}$/.test(cell)
-const isOnlyWith = (mark: DecimalMark, cell: string): boolean =>
-  numberWith(mark, cell) !== undefined && numberWith(mark === 'point' ? 'comma' : 'point', cell) === undefined
+import type { Census } from './census.ts'
+import { type DecimalMark, hasUnit, isAmbiguous, numberWith, plain } from './notation.ts'
 
 /** How the numbers of a column are read, and on what grounds. */
 export type Numbers =
@@ -42,44 +15,33 @@ export type Numbers =
   | { readonly mark: 'point'; readonly by: 'file' | 'habit' }
   | { readonly mark: undefined; readonly by?: undefined }
 
-/** @param columns The cells of the sample. */
-export function numbersOf(
-  columns: readonly (readonly string[])[],
-  separator: string,
-  option: DecimalMark | undefined,
-): Numbers[] {
+export function numbersOf(columns: readonly Census[], separator: string, option: DecimalMark | undefined): Numbers[] {
   if (option !== undefined) return columns.map(() => ({ mark: option, by: 'option' }))
-  const withDigits = columns.map(cells => cells.map(plain).filter(cell => /\d/.test(cell)))
-  const marks = withDigits.map(cells =>
-    (['point', 'comma'] as const).find(
-      mark => cells.some(cell => isOnlyWith(mark, cell)) && cells.every(cell => numberWith(mark, cell) !== undefined),
-    ),
+  const marks = columns.map(cells =>
+    (['point', 'comma'] as const).find(mark => cells.onlyWith[mark] > 0 && cells.with[mark] === cells.withDigits),
   )
   const [hasPoint, hasComma] = [marks.includes('point'), marks.includes('comma')]
   // Spreadsheets use semicolons where the comma is the decimal mark. Elsewhere `1,2` may be a list.
   const isCommaCountry = separator === ';'
-  const hasGroups = withDigits.some((cells, at) => marks[at] !== undefined && cells.some(cell => grouped.test(cell)))
-  return withDigits.map((cells, at): Numbers => {
-    const areAll = (mark: DecimalMark): boolean => cells.every(cell => numberWith(mark, cell) !== undefined)
+  const hasGroups = columns.some((cells, at) => marks[at] !== undefined && cells.grouped > 0)
+  return columns.map((cells, at): Numbers => {
+    const areAll = (mark: DecimalMark): boolean => cells.with[mark] === cells.withDigits
     if (marks[at] === 'point') return { mark: 'point', by: 'column' }
     if (hasComma) {
-      const isLikeOthers = !hasPoint && areAll('comma') && (hasGroups || cells.some(isAmbiguous))
+      const isLikeOthers = !hasPoint && areAll('comma') && (hasGroups || cells.ambiguous.all > 0)
       return isCommaCountry && (marks[at] === 'comma' || isLikeOthers)
         ? { mark: 'comma', by: 'column' }
         : { mark: undefined }
     }
     if (hasGroups && areAll('point')) return { mark: 'point', by: 'column' }
-    if (hasPoint || cells.some(cell => isOnlyWith('point', cell))) return { mark: 'point', by: 'file' }
+    if (hasPoint || cells.onlyWith.point > 0) return { mark: 'point', by: 'file' }
     return !isCommaCountry && arePrinted(cells) ? { mark: 'point', by: 'habit' } : { mark: undefined }
   })
 }
 
 /** Programs print fractions without zeros at the end, or all with the same number of digits. */
-function arePrinted(cells: readonly string[]): boolean {
-  const dotted = cells.filter(cell => isAmbiguous(cell) && cell.includes('.'))
-  const round = dotted.filter(cell => cell.endsWith('0'))
-  return round.length === 0 || (dotted.length === cells.length && round.length < dotted.length)
-}
+const arePrinted = ({ ambiguous: { dotted, round }, withDigits }: Census): boolean =>
+  round === 0 || (dotted === withDigits && round < dotted)
 
 /** A long integer is a bigint, and a number out of range an error. */
 function exactNumber(json: string): Result<unknown> {
@@ -93,21 +55,20 @@ export class ColumnReader {
   private readonly name: string
   private readonly numbers: Numbers
   readonly hasNumbers: boolean
-  private readonly note: (text: string) => void
+  private readonly note: (line: number, text: string) => void
   private readonly noted = new Set<string>()
 
   /** @param note Called once for each kind of doubt, at the first cell that raises it. */
-  constructor(name: string, numbers: Numbers, sample: readonly string[], note: (text: string) => void) {
+  constructor(name: string, numbers: Numbers, census: Census, note: (line: number, text: string) => void) {
     this.name = JSON.stringify(name)
     this.numbers = numbers
     this.note = note
-    const filled = sample.map(plain).filter(cell => cell !== '')
-    const count = filled.filter(cell => numberWith(numbers.mark ?? 'point', cell) !== undefined).length
-    this.hasNumbers = count > 0 && 2 * count >= filled.length
+    const count = census.with[numbers.mark ?? 'point']
+    this.hasNumbers = count > 0 && 2 * count >= census.filled
   }
 
   /** Undefined if the cell has no number, in any notation. */
-  number(text: string): Result<unknown> | undefined {
+  number(text: string, line: number): Result<unknown> | undefined {
     const cell = plain(text)
     const { mark, by } = this.numbers
     const point = numberWith('point', cell)
@@ -121,22 +82,24 @@ export class ColumnReader {
         return invalidValue(`${cell} in ${this.name} can be ${Number(point)} or ${comma}; ${advice}`)
       if (by === 'habit')
         this.once(
+          line,
           'habit',
           `${cell} in ${this.name} is read with a decimal point; if it is ${comma}, add --decimal comma`,
         )
       return parseValue(cell)
     }
     if (meant !== undefined && (by === 'option' || by === 'column')) {
-      if (by === 'column') this.once('read', `${cell} in ${this.name} is read as ${meant}; if that is wrong, ${advice}`)
+      if (by === 'column')
+        this.once(line, 'read', `${cell} in ${this.name} is read as ${meant}; if that is wrong, ${advice}`)
       return parseValue(meant)
     }
     const fix = by === 'option' ? `it is no number with a decimal ${mark}` : `if it is a number, ${advice}`
-    this.once('kept', `${cell} in ${this.name} is stored as text; ${fix}`)
+    this.once(line, 'kept', `${cell} in ${this.name} is stored as text; ${fix}`)
     return { ok: true, value: text }
   }
 
   /** As `number`, for a cell that cannot be text: so `+5`, `007`, `.5` and `12,5` are numbers. */
-  requiredNumber(text: string): Result<unknown> | undefined {
+  requiredNumber(text: string, line: number): Result<unknown> | undefined {
     const cell = plain(text)
       .replace(/^\+(?!-)/, '')
       .replace(/^(-?)0+(?=\d)/, '$1')
@@ -150,26 +113,30 @@ export class ColumnReader {
       return meant === undefined ? invalidValue(`${cell} is no number with a decimal ${mark}`) : exactNumber(meant)
     }
     if (!isAmbiguous(cell)) return exactNumber(any)
-    if (mark === 'point' && cell.includes('.')) return this.number(cell)
+    if (mark === 'point' && cell.includes('.')) return this.number(cell, line)
     return invalidValue(`${cell} can be ${Number(readings.point)} or ${Number(readings.comma)}; ${advice}`)
   }
 
   /** What is no number, boolean or JSON stays text. */
-  typed(text: string): Result<unknown> {
-    const number = this.number(text)
+  typed(text: string, line: number): Result<unknown> {
+    const number = this.number(text, line)
     if (number !== undefined) return number
     if (/^\s*(?:true|false)\s*$/i.test(text)) return parseValue(text.trim().toLowerCase())
     // A failed attempt at JSON costs more than all the rest of a cell.
     const parsed = /^\s*(?:[[{"]|null\s*$|-?\d[\d.e+-]{99})/i.test(text) ? parseValue(text) : undefined
     const value = parsed?.ok ? parsed.value : text
     if (typeof value === 'string' && value.trim() !== '' && (this.hasNumbers || hasUnit(value)))
-      this.once('text', `${JSON.stringify(value.slice(0, 40))} in ${this.name} is stored as text, not as a number`)
+      this.once(
+        line,
+        'text',
+        `${JSON.stringify(value.slice(0, 40))} in ${this.name} is stored as text, not as a number`,
+      )
     return { ok: true, value }
   }
 
-  private once(kind: string, text: string): void {
+  private once(line: number, kind: string, text: string): void {
     if (this.noted.has(kind)) return
     this.noted.add(kind)
-    this.note(text)
+    this.note(line, text)
   }
 }

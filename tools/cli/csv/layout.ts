@@ -1,7 +1,4 @@
-/**
- * Finds out from the start of a CSV file how it is written: its separator, which line is the
- * header, and whether quotation marks enclose cells.
- */
+/** Finds the header of a CSV file, and from it the separator. */
 import { type Cells, type CsvRecord, type Dialect, RecordReader } from './records.ts'
 
 export type Quotes = 'auto' | 'on' | 'off'
@@ -15,8 +12,8 @@ export interface Layout {
   readonly dialect: Dialect
   /** The line of the header. */
   readonly header: number
-  /** The records of the sample below the header. */
-  readonly rows: readonly CsvRecord[]
+  readonly names: readonly string[]
+  readonly isHeaderQuoted: boolean
 }
 
 const separators = [',', ';', '\t', '|']
@@ -45,25 +42,15 @@ export function layoutOf(sample: Sample, wanted: readonly string[], quotes: Quot
     guessWith(sample, { separator, quotes: quotes !== 'off', isSpaced: false }, wanted),
   )
   const { dialect, header } = guesses.reduce((best, guess) => (isBetter(guess, best) ? guess : best))
-  const layoutIn = (dialect: Dialect): Layout => ({
-    dialect,
-    header: header?.number ?? 0,
-    rows: recordsIn(sample, dialect).filter(({ number }) => number > (header?.number ?? 0)),
-  })
-  const quoted = layoutIn(dialect)
-  // Spreadsheets quote cells between tabs as they do between commas. Databases never do.
-  if (quotes !== 'auto' || dialect.separator !== '\t' || header === undefined || header.source.includes('"'))
-    return quoted
-  const plain = layoutIn({ ...dialect, quotes: false })
-  const width = header.cells.length
-  const misfits = ({ rows }: Layout): number =>
-    rows.filter(row => !('cells' in row) || row.cells.length !== width).length
-  const oddQuotes = quoted.rows.filter(
-    row => 'cells' in row && row.cells.length === width && (hasBareQuote(row) || mayBeRows(row, '\t')),
-  )
-  const doubled = quoted.rows.filter(row => 'cells' in row && hasQuote(row) && !hasBareQuote(row))
-  return misfits(plain) + doubled.length < misfits(quoted) + oddQuotes.length ? plain : quoted
+  if (header === undefined) return { dialect, header: 0, names: [], isHeaderQuoted: false }
+  const [parsed] = recordsIn({ bytes: header.source, isWhole: true }, dialect)
+  const names = namesOf(parsed !== undefined && 'cells' in parsed ? parsed : header)
+  return { dialect, header: header.number, names, isHeaderQuoted: header.source.includes('"') }
 }
+
+/** Files that were joined have their header several times. */
+export const repeatsHeader = ({ cells }: Cells, names: readonly string[]): boolean =>
+  cells.length > 1 && names.every((name, at) => cells[at]?.trim() === name)
 
 /** Whether each line of a record with several would be a row of the same width by itself. */
 export function mayBeRows({ cells, source }: Cells, separator: string): boolean {
@@ -71,12 +58,6 @@ export function mayBeRows({ cells, source }: Cells, separator: string): boolean 
   const lines = source.toString().split(/[\r\n]+/)
   return lines.every(line => line === '' || line.split(separator).length === cells.length)
 }
-
-const hasQuote = ({ cells }: Cells): boolean => cells.some(cell => cell.includes('"'))
-
-/** A program that quotes cells would have doubled this mark. */
-const hasBareQuote = ({ cells, source }: Cells): boolean =>
-  cells.some(cell => cell.includes('"') && !source.includes(`"${cell.replaceAll('"', '""')}"`))
 
 interface Guess {
   readonly dialect: Dialect

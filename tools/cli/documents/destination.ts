@@ -6,46 +6,46 @@
  */
 import type { Fields } from '../../../src/collections/format/layout.ts'
 import { fieldOf, isRecord } from '../../../src/collections/format/values.ts'
-import { type Database, invalidKey, invalidValue, type KeyPart, SeenKeys, valueToText } from '../../../src/index.ts'
+import { invalidKey, invalidValue, type KeyPart, valueToText } from '../../../src/index.ts'
 import type { Result } from '../../../src/platform.ts'
-import { dateOf } from '../csv/dates.ts'
+import { isCode } from '../csv/census.ts'
 import { columnOf } from '../csv/layout.ts'
 import { type CollectionOption, chosenIn } from '../document-commands.ts'
 import { usage } from '../exit-status.ts'
 import type { Destination, FieldType, ImportedRecord, ImportOptions, TableColumn } from '../import-input.ts'
 import { serverVersionOf } from '../stored-collections.ts'
-import { type Field, fieldOfCell, fieldOfJson, typeOf, typeOfCells } from './fields.ts'
+import type { Target } from '../target.ts'
+import { type Field, fieldOfCell, fieldOfJson, typeOf } from './fields.ts'
 import { fitToSchema } from './fit.ts'
+import { validatorAt, validatorOf } from './validator.ts'
 
 /** From each end of the collection. */
 const sampleDocuments = 50
-const noSpace = new Uint8Array()
 
 /** @throws CommandExit, HarmonyError */
 export async function destinationIn(
-  db: Database,
+  { db, control }: Target,
   options: ImportOptions & CollectionOption,
   note: (text: string) => void,
 ): Promise<Destination> {
   const { keyFields, timeoutMs, typed, type: named = new Map<string, FieldType | 'skip'>() } = options
-  const { documents, key, version, schema } = await chosenIn(db, options, { timeoutMs }, keyFields[0])
+  const serverVersion = serverVersionOf(db, options.collection)
+  const server = control && serverVersion !== undefined ? await validatorAt(control, options) : undefined
+  const { documents, key, version, schema: own } = await chosenIn(db, options, { timeoutMs }, keyFields[0])
   if (keyFields.some(name => name !== key))
     throw usage(`the id of a document in ${options.collection} is its field "${key}" alone; leave out --key`)
-  /** Of a schema that the running server has, and this command lacks. */
-  const unseenVersion = schema === undefined ? serverVersionOf(db, options.collection) : undefined
-  if (unseenVersion !== undefined && unseenVersion > version)
-    throw usage(`the server has yet to migrate ${options.collection} to version ${unseenVersion}; give its --rules`)
+  if (own === undefined && serverVersion !== undefined && serverVersion > version)
+    throw usage(`the server has yet to migrate ${options.collection} to version ${serverVersion}; give its --rules`)
+  const current = serverVersion === version ? server : undefined
+  const schema = own === undefined ? current : validatorOf(own, current)
   if (schema === undefined) note('no schema checks these documents; --rules FILE would')
   const ends = [false, true].map(reverse => documents.find({ reverse, limit: sampleDocuments }, { timeoutMs }))
   const stored = typesIn((await Promise.all(ends)).flat())
-  // Zod and Valibot tell the names of their fields.
-  const { shape, entries } = Object(schema) as { readonly shape?: object; readonly entries?: object }
-  const known = [...new Set([key, ...Object.keys(shape ?? entries ?? {}), ...stored.keys()])]
-  const seen = new SeenKeys()
+  const known = [...new Set([key, ...(schema?.fields ?? []), ...stored.keys()])]
 
-  /** That schema would refuse each later change of a document with a wrong field or type. */
+  /** A server before 0.5 checks no row, but would refuse each later change of a wrong one. */
   const needsRules = (field: string, mayBeNoText: boolean): boolean =>
-    unseenVersion !== undefined && !stored.has(field) && (stored.size > 0 || mayBeNoText)
+    schema === undefined && serverVersion !== undefined && !stored.has(field) && (stored.size > 0 || mayBeNoText)
 
   async function recordOf(fields: readonly Field[]): Promise<Result<ImportedRecord>> {
     const fitted = await fitToSchema(fields, schema)
@@ -56,27 +56,23 @@ export async function destinationIn(
       return invalidKey(
         `a spreadsheet has rounded the id to ${id}; save that column as text, or pass --type "${key}=string"`,
       )
-    const text = valueToText(id)
-    if (!seen.add(noSpace, Buffer.from(text)))
-      return invalidKey(`an earlier row has the same id, ${text.slice(0, 200)}`)
-    return { ok: true, value: { key: [id as KeyPart], value: fitted.value.input } }
+    // The write runs the schema of `--rules` again.
+    return { ok: true, value: { key: [id as KeyPart], value: own ? fitted.value.input : fitted.value.output } }
   }
 
   /** Undefined if the column is left out. */
-  function readerOf({ name: header, sample, reader }: TableColumn, name: string) {
+  function readerOf({ name: header, census, reader }: TableColumn, name: string) {
     const given = named.get(header) ?? named.get(name)
     if (given === 'skip' || header === '') return undefined
     const isFixed = given !== undefined || schema === undefined
-    const apparent = typeOfCells(sample)
-    const mayBeNoText = !typed && (apparent !== 'string' || sample.some(cell => dateOf(cell, options) !== undefined))
+    const apparent = census.type
+    const mayBeNoText = !typed && (apparent !== 'string' || census.hasDates)
     if (given === undefined && needsRules(name, mayBeNoText)) throw usage(unknownField(header))
-    let type = given ?? stored.get(name) ?? (typed || apparent === 'string' ? apparent : undefined)
+    const type = given ?? stored.get(name) ?? (typed || apparent === 'string' ? apparent : undefined)
     if (isFixed && type === undefined && apparent !== undefined)
       note(`the column "${header}" is stored as text; --typed or --type "${header}=${apparent}" would convert it`)
-    return (text: string): Field => {
-      if (typed) type ??= typeOfCells([text])
-      return fieldOfCell(text, { name, reader, type, isFixed }, options)
-    }
+    const column = { name, reader, type, isFixed, isInferred: given === undefined }
+    return (text: string, line: number): Field => fieldOfCell({ text, line }, column, options)
   }
 
   return {
@@ -93,7 +89,10 @@ export async function destinationIn(
         return invalidValue(`there is no column "${missing}"; the header has: ${headers.join(', ')}`)
       if (!names.includes(key)) note(`there is no column "${key}", so importing this file again may add its rows again`)
       const readers = columns.map((column, at) => readerOf(column, names[at]!))
-      return { ok: true, value: cells => recordOf(readers.flatMap((read, at) => read?.(cells[at]!) ?? [])) }
+      return {
+        ok: true,
+        value: (cells, line) => recordOf(readers.flatMap((read, at) => read?.(cells[at]!, line) ?? [])),
+      }
     },
     async ofJson(value) {
       if (!isRecord(value)) return invalidValue('the record is not a JSON object')
@@ -102,7 +101,9 @@ export async function destinationIn(
       if (unknown !== undefined) return invalidValue(unknownField(unknown[0]))
       return recordOf(
         fields.flatMap(([name, one]) => {
-          const type = named.get(name) ?? (schema === undefined ? stored.get(name) : undefined)
+          const mayInfer =
+            schema === undefined && !(typeof one === 'string' && stored.get(name) === 'bigint' && isCode(one))
+          const type = named.get(name) ?? (mayInfer ? stored.get(name) : undefined)
           return type === 'skip' ? [] : fieldOfJson(name, one, type, options)
         }),
       )

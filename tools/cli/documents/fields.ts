@@ -1,7 +1,8 @@
 /** What a cell of CSV, or a value of JSON, can mean as the field of a document. */
 import { invalidValue, parseValue } from '../../../src/index.ts'
 import type { Result } from '../../../src/platform.ts'
-import { type ColumnReader, isNumber } from '../csv/cells.ts'
+import type { ColumnReader } from '../csv/cells.ts'
+import { isCode, isJson, isNull } from '../csv/census.ts'
 import { type DateOptions, dateOf } from '../csv/dates.ts'
 import { type FieldType, fieldTypes } from '../import-input.ts'
 
@@ -23,26 +24,18 @@ export function typeOf(value: unknown): FieldType | undefined {
   return value instanceof Date ? 'date' : 'json'
 }
 
-const isBoolean = (text: string): boolean => /^\s*(?:true|false)\s*$/i.test(text)
-const isJson = (text: string): boolean => /^\s*[[{]/.test(text)
-const isNull = (text: string): boolean => /^\s*(?:null|NULL|\\N)\s*$/.test(text)
-
-/** The type that at least half of these cells have. Undefined if all are empty. */
-export function typeOfCells(cells: readonly string[]): FieldType | undefined {
-  const filled = cells.filter(cell => cell.trim() !== '' && !isNull(cell))
-  if (filled.length === 0) return undefined
-  // One postal code with a leading zero shows that the others are no numbers either.
-  if (filled.some(cell => /^\s*0\d+\s*$/.test(cell))) return 'string'
-  const most = (test: (cell: string) => boolean): boolean => 2 * filled.filter(test).length >= filled.length
-  if (most(isNumber)) return filled.some(isLongInteger) ? 'bigint' : 'number'
-  if (most(isBoolean)) return 'boolean'
-  return most(cell => isJson(cell) && parseValue(cell).ok) ? 'json' : 'string'
+interface Cell {
+  readonly text: string
+  readonly line: number
 }
 
-const isLongInteger = (cell: string): boolean => /^\s*-?\d+\s*$/.test(cell) && !Number.isSafeInteger(Number(cell))
-
 /** Undefined if the text does not look like this type. */
-function read(text: string, type: FieldType, column: ColumnReader, options: DateOptions): Result<unknown> | undefined {
+function read(
+  { text, line }: Cell,
+  type: FieldType,
+  column: ColumnReader,
+  options: DateOptions,
+): Result<unknown> | undefined {
   if (type === 'string') return is(text)
   if (type === 'date') return dateOf(text, options)
   if (type === 'json') {
@@ -54,7 +47,7 @@ function read(text: string, type: FieldType, column: ColumnReader, options: Date
     if (/^(?:true|t|yes|y|1|wahr|vrai|verdadero|vero)$/i.test(text.trim())) return is(true)
     return /^(?:false|f|no|n|0|falsch|faux|falso)$/i.test(text.trim()) ? is(false) : undefined
   }
-  const number = column.requiredNumber(text)
+  const number = column.requiredNumber(text, line)
   if (!number?.ok || typeof number.value === type) return number
   if (type === 'bigint') return Number.isSafeInteger(number.value) ? is(BigInt(number.value as number)) : undefined
   return invalidValue(`${text} would lose digits as a number`)
@@ -70,12 +63,26 @@ export interface Column {
   readonly type: FieldType | undefined
   /** No other type is tried. */
   readonly isFixed: boolean
+  /** The type is that of other cells or documents, and not from `--type`. */
+  readonly isInferred: boolean
 }
 
-export function fieldOfCell(text: string, { name, reader, type, isFixed }: Column, options: DateOptions): Field {
-  const as = (type: FieldType) => read(text, type, reader, options) ?? isNo(type, text)
+export function fieldOfCell(
+  cell: Cell,
+  { name, reader, type, isFixed, isInferred }: Column,
+  options: DateOptions,
+): Field {
+  const { text } = cell
+  const as = (type: FieldType) => read(cell, type, reader, options) ?? isNo(type, text)
   function* meanings(): Field['meanings'] {
-    const first = type ?? 'string'
+    const wouldChange = isInferred && (type === 'number' || type === 'bigint') && isCode(text)
+    if (wouldChange && isFixed) {
+      yield invalidValue(
+        `${text} would lose its beginning as a ${type}, which the stored documents have; add --type "${name}=string" or "${name}=${type}"`,
+      )
+      return
+    }
+    const first = wouldChange ? 'string' : (type ?? 'string')
     if (text.trim() === '') {
       if (isFixed && type === 'string') yield is(text)
       yield* [undefined, null, text].map(is)
@@ -83,7 +90,7 @@ export function fieldOfCell(text: string, { name, reader, type, isFixed }: Colum
     }
     if (isFixed && (first === 'string' || !isNull(text))) yield as(first)
     for (const one of isFixed ? [] : new Set([first, ...fieldTypes])) {
-      const meaning = read(text, one, reader, options)
+      const meaning = read(cell, one, reader, options)
       if (meaning !== undefined) yield meaning
     }
     if (isNull(text)) yield* [null, undefined].map(is)

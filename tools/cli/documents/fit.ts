@@ -2,15 +2,14 @@
  * Chooses the meanings of a row's fields that its schema accepts. Standard Schema does not tell the
  * type of a field, so each field that the schema refuses moves on to its next meaning.
  */
-import { type Issue, messageOf } from '../../../src/base/errors.ts'
+import type { Issue } from '../../../src/base/errors.ts'
 import type { Fields } from '../../../src/collections/format/layout.ts'
-import { copyOf, fieldOf } from '../../../src/collections/format/values.ts'
-import { issueOf, listed } from '../../../src/collections/schema/validation.ts'
-import { type CollectionDefinition, invalidValue } from '../../../src/index.ts'
+import { fieldOf } from '../../../src/collections/format/values.ts'
+import { listed } from '../../../src/collections/schema/validation.ts'
+import { invalidValue } from '../../../src/index.ts'
 import type { Result } from '../../../src/platform.ts'
 import { type Field, typeOf } from './fields.ts'
-
-type Schema = CollectionDefinition['schema']
+import type { Validator } from './validator.ts'
 
 export interface Fitted {
   readonly input: Fields
@@ -54,24 +53,15 @@ class Choice {
 const inputOf = (choices: readonly Choice[]): Fields =>
   Object.fromEntries(choices.filter(({ value }) => value !== undefined).map(({ field, value }) => [field.name, value]))
 
-async function validate(schema: Schema, input: Fields): Promise<{ output?: Fields; issues: readonly Issue[] }> {
-  try {
-    const result = await schema['~standard'].validate(copyOf(input))
-    return result.issues ? { issues: Array.from(result.issues, issueOf) } : { output: Object(result.value), issues: [] }
-  } catch (error) {
-    return { issues: [{ message: `the schema has thrown: ${messageOf(error)}`, path: [] }] }
-  }
-}
-
 /** @param schema Undefined: each field has its first meaning. */
-export async function fitToSchema(fields: readonly Field[], schema: Schema | undefined): Promise<Result<Fitted>> {
+export async function fitToSchema(fields: readonly Field[], schema: Validator | undefined): Promise<Result<Fitted>> {
   const choices = fields.map(field => new Choice(field))
   const unread = choices.find(choice => !choice.advance())
   if (unread !== undefined) return invalidValue(unread.failure)
   for (;;) {
     const input = inputOf(choices)
     if (schema === undefined) return { ok: true, value: { input, output: input } }
-    const { output, issues } = await validate(schema, input)
+    const { output, issues } = await schema.validate({ input })
     if (output !== undefined) return withoutLoss(choices, schema, { input, output })
     const issuesOf = ({ field }: Choice) => issues.filter(({ path }) => path[0] === field.name)
     const refused = choices.filter(choice => issuesOf(choice).length > 0)
@@ -84,7 +74,7 @@ export async function fitToSchema(fields: readonly Field[], schema: Schema | und
 /**
  * A schema may accept a field and drop it, or coerce it: "false" to true, and an empty cell to 0.
  */
-async function withoutLoss(choices: readonly Choice[], schema: Schema, fitted: Fitted): Promise<Result<Fitted>> {
+async function withoutLoss(choices: readonly Choice[], schema: Validator, fitted: Fitted): Promise<Result<Fitted>> {
   let { input } = fitted
   const { output } = fitted
   for (const { field, value } of choices) {
@@ -94,17 +84,18 @@ async function withoutLoss(choices: readonly Choice[], schema: Schema, fitted: F
     if (value === undefined || type === typeOf(value)) continue
     if (!Object.hasOwn(output, name)) {
       // A transform that renames the field would notice this value.
-      const other = (await validate(schema, { ...input, [name]: Symbol() })).output
+      const other = (await schema.validate({ input, probed: name })).output
       if (other === undefined) continue
       return invalidValue(`the schema has no field "${name}"; to leave it out, add --type "${name}=skip"`)
     }
     // A schema that does not take its own output parses the text on purpose.
-    if (type === undefined || type === 'json' || !(await validate(schema, { ...input, [name]: made })).output) continue
+    if (type === undefined || type === 'json' || !(await schema.validate({ input: { ...input, [name]: made } })).output)
+      continue
     const meant = field.as(type)
     if (!meant.ok) return invalidValue(`${name}: ${meant.error.message}`)
     input = { ...input, [name]: meant.value }
   }
   if (input === fitted.input) return { ok: true, value: fitted }
-  const last = await validate(schema, input)
+  const last = await schema.validate({ input })
   return last.output ? { ok: true, value: { input, output: last.output } } : invalidValue(listed(last.issues))
 }

@@ -1,0 +1,68 @@
+/** Lends the schemas of a running server to `harmonydb import`, as operations of its channel. */
+import { type Issue, messageOf } from '../../../src/base/errors.ts'
+import type { Fields } from '../../../src/collections/format/layout.ts'
+import { copyOf } from '../../../src/collections/format/values.ts'
+import { definitionsOf } from '../../../src/collections/schema/definitions.ts'
+import { issueOf } from '../../../src/collections/schema/validation.ts'
+import { createCollections } from '../../../src/collections/write/create.ts'
+import type { Data } from '../../../src/core/ports.ts'
+import { type CollectionDefinition, type CollectionDefinitions, encodeValue } from '../../../src/index.ts'
+
+type Schema = CollectionDefinition['schema']
+
+export interface Candidate {
+  readonly input: Fields
+  /** This field gets a value that no type accepts, which shows whether the schema looks at it. */
+  readonly probed?: string
+}
+
+export interface Validated {
+  readonly output?: Fields
+  readonly issues: readonly Issue[]
+}
+
+const failure = (message: string): Validated => ({ issues: [{ message, path: [] }] })
+
+/** Never rejects. */
+export async function validateWith(schema: Schema, { input, probed }: Candidate): Promise<Validated> {
+  try {
+    const copy = copyOf(probed === undefined ? input : { ...input, [probed]: Symbol() })
+    const result = await schema['~standard'].validate(copy)
+    if (result.issues) return { issues: Array.from(result.issues, issueOf) }
+    return { output: probed === undefined ? Object(result.value) : {}, issues: [] }
+  } catch (error) {
+    return failure(`the schema has thrown: ${messageOf(error)}`)
+  }
+}
+
+/** Zod and Valibot tell the names of their fields. */
+export function fieldNamesOf(schema: Schema): readonly string[] {
+  const { shape, entries } = schema as { readonly shape?: object; readonly entries?: object }
+  return Object.keys(shape ?? entries ?? {})
+}
+
+/** A value that cannot be stored must not fail the others in its message. */
+export function encodingFailure(document: Fields): Validated | undefined {
+  try {
+    return void encodeValue(document, 'document')
+  } catch (error) {
+    return failure(messageOf(error))
+  }
+}
+
+type InRoom = (room: string, work: (core: Data) => Promise<unknown>) => Promise<unknown>
+
+export const schemaOperations = (collections: CollectionDefinitions, inRoom: InRoom) => ({
+  /** Returns the names of the fields. A room that no user has entered gets its collections here. */
+  async prepareImport(collection: string, room: string): Promise<readonly string[]> {
+    await inRoom(room, core => createCollections(core, definitionsOf(collections)))
+    return fieldNamesOf(collections[collection]!.schema)
+  },
+  validate: (collection: string, candidates: readonly Candidate[]): Promise<Validated[]> =>
+    Promise.all(
+      candidates.map(async candidate => {
+        const result = await validateWith(collections[collection]!.schema, candidate)
+        return (result.output && encodingFailure(result.output)) ?? result
+      }),
+    ),
+})

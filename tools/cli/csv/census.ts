@@ -1,0 +1,66 @@
+/** Counts the kinds of cells in a column. All that is inferred follows from these counts. */
+import { parseValue } from '../../../src/index.ts'
+import { dateOf } from './dates.ts'
+import { isAmbiguous, isGrouped, numberWith, plain } from './notation.ts'
+
+export const isJson = (text: string): boolean => /^\s*[[{]/.test(text)
+export const isNull = (text: string): boolean => /^\s*(?:null|NULL|\\N)\s*$/.test(text)
+/** A postal code or a telephone number, whose beginning a number would lose. */
+export const isCode = (text: string): boolean => /^(?:0\d[\d\s]*|\+[\d\s]{7,})$/.test(plain(text))
+
+export class Census {
+  filled = 0
+  withDigits = 0
+  /** Numbers if this is the decimal mark. */
+  readonly with = { point: 0, comma: 0 }
+  readonly onlyWith = { point: 0, comma: 0 }
+  grouped = 0
+  /** `1.200` and `1,200`; of these, those with a point; of these, those that end in a zero. */
+  readonly ambiguous = { all: 0, dotted: 0, round: 0 }
+  hasDates = false
+  private nulls = 0
+  private codes = 0
+  private longIntegers = 0
+  private booleans = 0
+  private json = 0
+
+  add(text: string): void {
+    const cell = plain(text)
+    if (cell === '') return
+    this.filled++
+    if (isNull(cell)) this.nulls++
+    else if (/^(?:true|false)$/i.test(cell)) this.booleans++
+    else if (isJson(cell) && parseValue(text).ok) this.json++
+    if (/\d/.test(cell)) this.addDigits(cell)
+  }
+
+  private addDigits(cell: string): void {
+    this.withDigits++
+    const marks = (['point', 'comma'] as const).filter(mark => numberWith(mark, cell) !== undefined)
+    if (marks.length === 0) {
+      if (isCode(cell)) this.codes++
+      this.hasDates ||= dateOf(cell, {}) !== undefined
+      return
+    }
+    for (const mark of marks) this.with[mark]++
+    if (marks.length === 1) this.onlyWith[marks[0]!]++
+    if (isGrouped(cell)) this.grouped++
+    if (/^-?\d{16,}$/.test(cell) && !Number.isSafeInteger(Number(cell))) this.longIntegers++
+    if (!isAmbiguous(cell)) return
+    this.ambiguous.all++
+    if (!cell.includes('.')) return
+    this.ambiguous.dotted++
+    if (cell.endsWith('0')) this.ambiguous.round++
+  }
+
+  /** The type that at least half of the cells have. Undefined if all are empty. */
+  get type() {
+    const values = this.filled - this.nulls
+    if (values === 0) return undefined
+    // One postal code with a leading zero shows that the others are no numbers either.
+    if (this.codes > 0) return 'string'
+    if (2 * (this.with.point + this.onlyWith.comma) >= values) return this.longIntegers > 0 ? 'bigint' : 'number'
+    if (2 * this.booleans >= values) return 'boolean'
+    return 2 * this.json >= values ? 'json' : 'string'
+  }
+}

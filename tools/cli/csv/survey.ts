@@ -1,0 +1,59 @@
+/**
+ * Reads a whole CSV file before any row is stored, so that the place of a row changes nothing. It
+ * finds out what the columns have, and whether quotation marks enclose cells.
+ */
+import { textBytesMax } from '../text-input.ts'
+import { Census } from './census.ts'
+import { isBlank, type Layout, mayBeRows, type Quotes, repeatsHeader } from './layout.ts'
+import { type Cells, type CsvRecord, type Dialect, RecordReader } from './records.ts'
+
+export interface Survey {
+  readonly dialect: Dialect
+  readonly columns: readonly Census[]
+}
+
+/** Spreadsheets quote cells between tabs as they do between commas. Databases never do. */
+export const mayBeUnquoted = ({ dialect, isHeaderQuoted }: Layout, quotes: Quotes): boolean =>
+  quotes === 'auto' && dialect.separator === '\t' && !isHeaderQuoted
+
+export async function surveyOf(text: () => AsyncIterable<Uint8Array>, layout: Layout, quotes: Quotes): Promise<Survey> {
+  const given = await surveyWith(text(), layout)
+  const doubts = given.misfits + given.oddQuotes
+  if (doubts === 0 || !mayBeUnquoted(layout, quotes)) return given
+  const plain = await surveyWith(text(), { ...layout, dialect: { ...layout.dialect, quotes: false } })
+  return plain.misfits + given.doubledQuotes < doubts ? plain : given
+}
+
+async function surveyWith(text: AsyncIterable<Uint8Array>, { dialect, header, names }: Layout) {
+  const survey = { dialect, columns: names.map(() => new Census()), misfits: 0, oddQuotes: 0, doubledQuotes: 0 }
+  const width = names.findLastIndex(name => name !== '') + 1
+  for await (const records of blocksOf(text, dialect))
+    for (const row of records) {
+      if (row.number <= header || isBlank(row)) continue
+      if ('problem' in row || row.cells.length !== names.length) survey.misfits++
+      else if (hasBareQuote(row) || mayBeRows(row, dialect.separator)) survey.oddQuotes++
+      if ('problem' in row || repeatsHeader(row, names)) continue
+      const { cells } = row
+      if (cells.some(cell => cell.includes('"')) && !hasBareQuote(row)) survey.doubledQuotes++
+      // The cells of a row that is too short or too long may be in the wrong columns.
+      if (cells.length < width || cells.some((cell, at) => at >= width && cell.trim() !== '')) continue
+      for (let at = 0; at < width; at++) survey.columns[at]!.add(cells[at]!)
+    }
+  return survey
+}
+
+/** A program that quotes cells would have doubled this mark. */
+const hasBareQuote = ({ cells, source }: Cells): boolean =>
+  cells.some(cell => cell.includes('"') && !source.includes(`"${cell.replaceAll('"', '""')}"`))
+
+/** The records of a file, some at a time. Without a final Ctrl-Z. */
+export async function* blocksOf(text: AsyncIterable<Uint8Array>, dialect: Dialect): AsyncGenerator<CsvRecord[]> {
+  const reader = new RecordReader(dialect, textBytesMax)
+  let held: Uint8Array = new Uint8Array()
+  for await (const chunk of text) {
+    if (chunk.length === 0) continue
+    yield reader.add(held, false)
+    held = chunk
+  }
+  yield reader.add(held.at(-1) === 0x1a ? held.subarray(0, -1) : held, true)
+}
