@@ -96,6 +96,19 @@ describe('startSignalingServer', () => {
     expect(await phone.getMany(['note', 'list', 'done'])).toEqual(['before the link', 'oat milk and lemons', true])
   })
 
+  it.skipIf(process.platform === 'win32')('confirms no write once its directory is gone', async () => {
+    const errors: unknown[] = []
+    const server = await startSignalingServer({ port: 0, witness: { dir, onError: error => void errors.push(error) } })
+    toClose.push(() => server.close().catch(() => {}))
+    const { db } = await room(server.url)
+    await db.put('list', 'lemons')
+    rmSync(dir, { recursive: true })
+    await expect(db.put('list', 'limes', { timeoutMs: 1_000 })).rejects.toThrow()
+    await vi.waitFor(() => expect(errors[0]).toMatchObject({ code: 'STORAGE_LOST' }), 10_000)
+    await expect(server.close()).rejects.toMatchObject({ code: 'STORAGE_LOST' })
+    await start({}, { port: server.port })
+  })
+
   it('locks its directory, and releases it when it fails to start', async () => {
     const { port } = await start({}, { witness: undefined })
     await expect(start({}, { port })).rejects.toMatchObject({ code: 'LOCKED' })

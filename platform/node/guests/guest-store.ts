@@ -21,7 +21,7 @@ import { HarmonyError } from '../../../src/index.ts'
 import type { Directory } from '../../../src/platform.ts'
 import type { Note } from '../../../src/sync/client/guest-drafts.ts'
 import { nextTurn, nodeClock, nodeRandom } from '../host.ts'
-import { openDirectory } from '../storage/directory.ts'
+import { assertInPlace, openDirectory } from '../storage/directory.ts'
 import { exists, systemCode, systemFiles } from '../storage/files.ts'
 import { guestFolder } from '../storage/stored-database.ts'
 import { unusable } from '../storage/unusable.ts'
@@ -72,10 +72,10 @@ export async function openGuestStore(
       seed,
       close,
       noteReplica: async () => (hasReplicaNote(dir) ? undefined : replace(replicaNoteIn(dir), '')),
-      roomsNote: (address, user) => noteIn(join(path, `${nameOf(address, user)}.sent`)),
+      roomsNote: (address, user) => noteIn(directory, join(path, `${nameOf(address, user)}.sent`)),
       async openOutbox(room, user) {
         const name = nameOf(room, user)
-        const note = await noteIn(join(path, `${name}.sent`))
+        const note = await noteIn(directory, join(path, `${name}.sent`))
         const file = await openFileOutbox(directory, nodeRandom, { clock: nodeClock, nextTurn }, name)
         const { encryption } = directory
         return { outbox: encryption ? new EncryptedOutbox(file, encryption) : file, note }
@@ -99,11 +99,12 @@ async function seedIn(file: string, seed: Uint8Array): Promise<Uint8Array> {
   return seed
 }
 
-async function noteIn(file: string): Promise<Note> {
+async function noteIn(directory: Directory, file: string): Promise<Note> {
   let noted = (await contentOf(file))?.toString() ?? null
   return {
     read: () => noted,
     async write(text) {
+      await assertInPlace(directory)
       await replace(file, text)
       noted = text
     },

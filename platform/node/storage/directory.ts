@@ -22,6 +22,7 @@ import { dirname, join, resolve } from 'node:path'
 import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import { alreadyOpen, assertFileName, openWhenRemoved, wrongKind } from '../../../src/base/storage-errors.ts'
 import type { Completion, Directory, Done, LogFile, PageFile } from '../../../src/platform.ts'
+import { checkedFiles } from './checked-files.ts'
 import { exists, type Files, storageError, systemCode, systemFiles } from './files.ts'
 import { type Lock, lockName, takeLock } from './lock.ts'
 import { openLogFile } from './log-file.ts'
@@ -55,6 +56,12 @@ export function openDirectory(
   done({ ok: true, value: opened })
 }
 
+/** For what is written beside its files. @throws STORAGE_LOST, QUOTA */
+export const assertInPlace = (directory: Directory): Promise<void> =>
+  new Promise((done, fail) =>
+    directory.list(names => (names.ok || names.error.code === 'CLOSED' ? done() : fail(names.error))),
+  )
+
 function open(path: string, files: Files, segmentBytesMax: number | undefined): Directory {
   const lock = createLocked(path, files)
   try {
@@ -68,7 +75,7 @@ function open(path: string, files: Files, segmentBytesMax: number | undefined): 
     // Not before the mark: other files in the directory could then make it look foreign.
     if (names.includes(deletedName)) files.remove(join(path, deletedName))
     for (const name of files.list(path)) if (isUnfinished(name)) files.remove(join(path, name))
-    return new NodeDirectory(path, files, lock, segmentBytesMax)
+    return new NodeDirectory(path, checkedFiles(files, path, join(path, markName), lock), lock, segmentBytesMax)
   } catch (error) {
     lock.release()
     throw error

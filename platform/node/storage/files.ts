@@ -9,7 +9,7 @@
 import fs from 'node:fs'
 import { AssertionError } from '../../../src/base/assert.ts'
 import { backoffMs } from '../../../src/base/backoff.ts'
-import { HarmonyError, messageOf } from '../../../src/base/errors.ts'
+import { HarmonyError, isHarmonyError, messageOf } from '../../../src/base/errors.ts'
 import { nowMs, setImmediate, soon } from '../timers.ts'
 import { SyncPace } from './sync-pace.ts'
 
@@ -143,21 +143,29 @@ export const systemCode = (cause: unknown): unknown =>
   typeof cause === 'object' && cause !== null && 'code' in cause ? cause.code : undefined
 
 /** Unlike `fs.existsSync`, it takes no failure for absence. @throws The system's errors. */
-export function exists(path: string): boolean {
+export const exists = (path: string): boolean => statOf(path) !== undefined
+
+/** Whether the path leads to this open file. @throws The system's errors. */
+export const isAt = (file: number, path: string): boolean => statOf(path)?.ino === fs.fstatSync(file).ino
+
+/** Undefined if nothing is there. @throws The system's errors. */
+export function statOf(path: string): fs.Stats | undefined {
   try {
-    return fs.statSync(path, { throwIfNoEntry: false }) !== undefined
+    return fs.statSync(path, { throwIfNoEntry: false })
   } catch (cause) {
-    if (systemCode(cause) === 'ENOTDIR') return false
+    if (systemCode(cause) === 'ENOTDIR') return undefined
     throw cause
   }
 }
 
 /**
- * QUOTA if the device is full, otherwise STORAGE_LOST. `doing` completes the phrase "while …".
+ * QUOTA if space or descriptors have run out, otherwise STORAGE_LOST. `doing` completes the
+ * phrase "while …".
  * @throws AssertionError if that is the cause: a bug is not a failure of the file system.
  */
 export function storageError(cause: unknown, doing: string): HarmonyError {
   if (cause instanceof AssertionError) throw cause
+  if (isHarmonyError(cause, 'STORAGE_LOST')) return cause
   const reason = messageOf(cause)
   if (outOfSpace.has(systemCode(cause))) {
     return new HarmonyError(
@@ -166,9 +174,9 @@ export function storageError(cause: unknown, doing: string): HarmonyError {
       { cause },
     )
   }
-  if (systemCode(cause) === 'EMFILE') {
-    const message = `the limit of open files was reached while ${doing}: raise it (ulimit -n), and open the database again (${reason})`
-    return new HarmonyError('STORAGE_LOST', message, { cause })
+  if (systemCode(cause) === 'EMFILE' || systemCode(cause) === 'ENFILE') {
+    const message = `the limit of open files was reached while ${doing}: close some, or raise it (ulimit -n); a database that is open then continues by itself (${reason})`
+    return new HarmonyError('QUOTA', message, { cause })
   }
   const isDenied = denied.has(systemCode(cause))
   return new HarmonyError(

@@ -19,11 +19,13 @@ import { join } from 'node:path'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { loadPackage } from '../native-package.ts'
 import { isEarlyBun } from '../runtime.ts'
-import { outOfSpace, systemCode } from './files.ts'
+import { isAt, outOfSpace, systemCode } from './files.ts'
 
 export const lockName = 'lock'
 
 export interface Lock {
+  readonly path: string
+  readonly file: number
   release(): void
 }
 
@@ -59,8 +61,7 @@ export function takeLock(directory: string, retries = 3): Lock {
       release()
     }
     // A deletion removes the file while it holds the lock. A lock on a removed file is void.
-    if (fs.statSync(path, { throwIfNoEntry: false })?.ino === fs.fstatSync(file).ino)
-      return { release: emptyAndRelease }
+    if (isAt(file, path)) return { path, file, release: emptyAndRelease }
   } catch (error) {
     release()
     throw error

@@ -272,8 +272,8 @@ class NodeLogFile implements LogFile {
     const fields = this.nextFields()
     const { prepared } = this
     if (prepared?.number === fields.number && prepared.base === fields.base) {
-      this.prepared = undefined
       this.segments.push(usePrepared(files, directory, prepared))
+      this.prepared = undefined
       return
     }
     this.discard()
@@ -366,8 +366,8 @@ class NodeLogFile implements LogFile {
   private removeDropped(segments: readonly Segment[]): HarmonyError | undefined {
     const { files, directory } = this.place
     try {
-      for (const { file, path } of segments) {
-        files.close(file)
+      for (const { file } of segments) files.close(file)
+      for (const { path } of segments) {
         files.remove(path)
         files.syncDirectory(directory)
       }
