@@ -24,7 +24,7 @@ export const split = {
       witness-heap bench cell cli-bench cli-host* cli-input cli-output cli-past cli-rooms cli-simulate cli-workloads
       damage deploy event-loop full-disk guest-attack guest-memory held-states host-backup* hosted-fairness hosted-heap
       cli-documents drafts-over-releases failing-calls host-resources member-limits new-collections
-      released-app released-board released-shop rtc-conformance witness-server
+      released-app released-board released-shop rtc-conformance witness-server hot-reload
       log-* *memory open-cost pool-writers released-mixed released-peers released-upgrade routers/* rtc
       rtc-adoption rtc-own-stack runtimes serve-app-errors signaling-attack threads vite writers
       cli-serve host-rebuild operating member-histories readers released-sync released-words import-documents`,

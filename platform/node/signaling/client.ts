@@ -32,7 +32,9 @@ export function createNodeRendezvous({ url, clock, random, openOwnSocket }: Node
 /** Ends the socket when the device loses its address. The system would let it wait for minutes. */
 export function openSocket(url: string, maxPayload = relayedBytesMax): WebSocket {
   const socket = new WebSocket(url, { ...socketOptions, maxPayload })
-  socket.once('upgrade', ({ socket: { localAddress = '' } }) => {
+  socket.once('upgrade', response => {
+    // In Bun, the response has no socket.
+    const localAddress = response.socket?.localAddress ?? ''
     if (!hasAddress(localAddress)) return
     const stopWatching = nodeNetwork.watch(() => {
       if (!hasAddress(localAddress)) socket.terminate()

@@ -82,21 +82,30 @@ function writeHolder(file: number): void {
   }
 }
 
-const inUse = (directory: string): HarmonyError =>
-  new HarmonyError(
-    'LOCKED',
-    `${directory} is in use by ${holderOf(join(directory, lockName))}: close the database there, or choose another directory`,
-  )
+/** A reload cannot be told from a second opening by mistake, which may have other options. */
+const reloadAdvice = `. If a development server has run this module again (hot reload), open it only once, and do the same with createHost:
 
-function holderOf(path: string): string {
-  let holder = ''
+  globalThis.harmony ??= openDatabase(options)
+  export const db = await globalThis.harmony
+
+Then restart the server.`
+
+function inUse(directory: string): HarmonyError {
+  const pid = holderOf(join(directory, lockName))
+  const holder = pid === undefined ? 'another process' : `process ${pid}${pid === process.pid ? ' (this one)' : ''}`
+  const mayBeOwn = pid === process.pid || (pid === undefined && process.platform === 'win32')
+  const message = `${directory} is in use by ${holder}: close the database there, or choose another directory`
+  return new HarmonyError('LOCKED', mayBeOwn ? message + reloadAdvice : message)
+}
+
+function holderOf(path: string): number | undefined {
   try {
-    holder = fs.readFileSync(path, 'latin1').trim()
+    const holder = fs.readFileSync(path, 'latin1').trim()
+    return /^\d+$/.test(holder) ? Number(holder) : undefined
   } catch {
-    // Windows lets no other process read a locked file.
+    // On Windows, only the descriptor that holds the lock can read the file.
+    return undefined
   }
-  if (!/^\d+$/.test(holder)) return 'another process'
-  return `process ${holder}${holder === String(process.pid) ? ' (this one)' : ''}`
 }
 
 interface DenoFile {
