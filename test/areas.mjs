@@ -19,7 +19,7 @@ export const areas = {
   examples: 'apps/ examples guide manual booking',
   guests: 'guest rules call- pipelined',
   hosts: 'host(?!ile) cell room-changes operating rules-rollback deploy key-server',
-  integrations: 'bindings devtools vite node/level keyv hot-update',
+  integrations: 'bindings devtools vite node/level keyv hot-update hot-reload',
   live: 'live\\b watch bindings first-results conformance/queries',
   members: 'members\\b member- engines/device database-names simulation/copies golden/copy households',
   network: 'mesh rtc webrtc signaling nostr tcp relay routers endpoint meeting frames messages slow-lines slow-clients',
@@ -35,5 +35,5 @@ export const areas = {
   tabs: 'tab\\b tabs slots adopt reloads',
   threads: 'threads readers writers shared-reader shared-writer parallel-batch',
   timers: 'timers',
-  transactions: 'transaction locks commit\\b prepared bank across-spaces additions contended checkers',
+  transactions: 'transaction locks commit\\b prepared bank across-spaces additions contended checkers inner-writes',
 }

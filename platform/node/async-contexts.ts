@@ -1,6 +1,6 @@
 /** The port for async contexts in Node, where apps keep their values in `AsyncLocalStorage`. */
-import { AsyncResource } from 'node:async_hooks'
-import type { AsyncContexts, InContext } from '../../src/base/async-context.ts'
+import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
+import type { AsyncContexts, InContext, Scopes } from '../../src/base/async-context.ts'
 
 function capture(): InContext {
   const resource = new AsyncResource('HarmonyDB')
@@ -14,7 +14,24 @@ for (const symbol of Object.getOwnPropertySymbols(root))
   if (symbol.description === 'kResourceStore' || symbol.description === 'context_frame')
     Reflect.deleteProperty(root, symbol)
 
+const storage = new AsyncLocalStorage<object | undefined>()
+/** Before Node 24, an enabled storage runs a hook for each promise of the process. */
+const hasHooks = !process.versions.bun && !process.versions.deno && Number.parseInt(process.versions.node, 10) < 24
+let retained = 0
+
+const scopes: Scopes = {
+  current: () => (retained === 0 ? undefined : storage.getStore()),
+  run: (scope, work) => (retained === 0 ? work() : storage.run(scope, work)),
+  retain() {
+    retained++
+    return () => {
+      if (--retained === 0 && hasHooks) storage.disable()
+    }
+  },
+}
+
 export const nodeContexts: AsyncContexts = {
+  scopes,
   capture,
   // A resource for each run, because `enterWith` changes the one in which it is called.
   empty: work => root.runInAsyncScope(capture)(work),

@@ -151,6 +151,8 @@ export async function runTimers(
   return openTimers(db, { core, watching: core.background, jobs, actions, stop, newAborter, onFailure })
 }
 
+const warn = (message: string): void => console.warn(`HarmonyDB: ${message}`)
+
 /** Assembles the database, and lets `deleteDatabase` end it. */
 function assembleIn(
   use: DirectoryUse,
@@ -165,14 +167,14 @@ function assembleIn(
       const message = `the database ${inspect(name)} was deleted by deleteDatabase`
       // A listener hears of it from the peer.
       const warning = assembly.onEvent === undefined ? deletionWarning(db) : undefined
-      if (warning !== undefined) console.warn(`HarmonyDB: ${warning.message}`)
+      if (warning !== undefined) warn(warning.message)
       assembly.onEvent?.({ type: 'deleted', message })
       return closeDeleted(db, message)
     })
     // Makes `console.log(db)` a short line. The fields of a database are internals, and fill pages.
     Object.defineProperty(db, inspect.custom, { value: () => `Database ${inspect(name)}` })
   }
-  return assemble(core, { ...assembly, onCreated, onClosed })
+  return assemble(core, { ...assembly, layers: { ...assembly.layers, warn }, onCreated, onClosed })
 }
 
 async function openEncryptedSpool(encryption: Encryption) {

@@ -12,11 +12,37 @@ export interface AsyncContexts {
   capture(): InContext
   /** Has nothing of any caller. */
   readonly empty: InContext
+  readonly scopes: Scopes
+}
+
+/** HarmonyDB's own value in the context: the running function of a transaction. */
+export interface Scopes {
+  current(): object | undefined
+  run<T>(scope: object | undefined, work: () => T): T
+  /** Scopes may be forgotten while they are not retained. Returns the release. */
+  retain(): () => void
+}
+
+let running: object | undefined
+
+/** Without contexts, a scope ends at the first `await`. */
+const synchronousScopes: Scopes = {
+  current: () => running,
+  run(scope, work) {
+    const outer = running
+    running = scope
+    try {
+      return work()
+    } finally {
+      running = outer
+    }
+  },
+  retain: () => () => {},
 }
 
 const directly: InContext = work => work()
 
-let contexts: AsyncContexts = { capture: () => directly, empty: directly }
+let contexts: AsyncContexts = { capture: () => directly, empty: directly, scopes: synchronousScopes }
 
 export function provideAsyncContexts(port: AsyncContexts): void {
   contexts = port
@@ -27,8 +53,18 @@ export const captureContext = (): InContext => contexts.capture()
 /** For work that no call has asked for. */
 export const inEmptyContext: InContext = work => contexts.empty(work)
 
-/** Returns a function that runs `run` in the present context. */
+export const currentScope = (): object | undefined => contexts.scopes.current()
+
+export const retainScopes = (): (() => void) => contexts.scopes.retain()
+
+export const inScope = <T>(scope: object | undefined, work: () => T): T =>
+  scope === currentScope() ? work() : contexts.scopes.run(scope, work)
+
+/** For work that the function of a transaction may have set off, but that is no part of it. */
+export const outsideScope: InContext = work => inScope(undefined, work)
+
+/** Returns a function that runs `run` in the present context, but outside its scope. */
 export function bindContext<A extends readonly unknown[], T>(run: (...values: A) => T): (...values: A) => T {
-  const inContext = captureContext()
+  const inContext = outsideScope(captureContext)
   return (...values) => inContext(() => run(...values))
 }

@@ -11,6 +11,7 @@ import { timeoutClock } from '../core/timeout-clock.ts'
 import { unlessAborted } from '../database/abort.ts'
 import { EntriesReader, readFrom } from '../database/reader.ts'
 import { CoreStateReader } from '../database/snapshot.ts'
+import { innerCall } from '../database/transaction/inner-writes.ts'
 import { encodeId, type Fields } from './format/layout.ts'
 import { storedFields } from './format/stored-document.ts'
 import { LiveCount } from './live/count.ts'
@@ -286,6 +287,7 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
       timeoutMs: timeoutOf(given),
       allowsForSize: given.timeoutMs === undefined,
       signal: signalOf(given),
+      inner: innerCall(space.core)?.report(),
     }
     const add = (defaults?: DefaultsIn) => space.order.add(space, definition, editOf(defaults), limits)
     const writing = limits.idempotencyKey === undefined ? add() : space.withDefaults(limits.idempotencyKey, add)

@@ -8,6 +8,7 @@ import { readOptions, timeoutMsDefault, transferMs } from '../core/options.ts'
 import { timeoutClock } from '../core/timeout-clock.ts'
 import type { SpaceAccess } from '../database/collection-layer.ts'
 import { writeVisibly } from '../database/live-query-registry.ts'
+import type { InnerCall } from '../database/transaction/inner-writes.ts'
 import type { RangeCheck } from '../shard/state-machine/command.ts'
 import { hasFound } from '../shard/versioned.ts'
 import { emptyCatalog } from './format/catalog.ts'
@@ -161,7 +162,10 @@ export class CollectionSpace {
   }
 
   /** The way of one write, within its time. */
-  writing({ idempotencyKey, timeoutMs, allowsForSize = false }: Writing): WriteTarget {
+  writing(
+    { idempotencyKey, timeoutMs, allowsForSize = false }: Writing,
+    inner: readonly (InnerCall | undefined)[] = [],
+  ): WriteTarget {
     const { core, catalogs } = this
     const beganMs = timeoutClock(core.clock).now()
     let untilMs = beganMs + timeoutMs
@@ -180,7 +184,9 @@ export class CollectionSpace {
       try {
         if (allowsForSize) untilMs = Math.max(untilMs, beganMs + timeoutMs + transferMs(ops))
         const request = { ops, checks, ranges, lineage: bound, idempotencyKey, timeoutMs: leftMs() }
-        return (await writeVisibly(core, additions.length === 0 ? request : { ...request, additions })).version
+        const { version } = await writeVisibly(core, additions.length === 0 ? request : { ...request, additions })
+        for (const call of inner) call?.onCommitted(this.name, { ops: all, additions }, version)
+        return version
       } catch (error) {
         if (!isHarmonyError(error, 'CONFLICT')) throw error
         const isLate = timeoutClock(core.clock).now() >= untilMs

@@ -15,6 +15,7 @@ import type {
   Recovered,
   ShareOptions,
 } from '../api/types.ts'
+import { outsideScope } from '../base/async-context.ts'
 import { isHarmonyError } from '../base/errors.ts'
 import { isId128 } from '../base/ids.ts'
 import { partsOf } from '../core/encoding/key.ts'
@@ -147,7 +148,8 @@ export class ClusterFacade implements Cluster {
   subscribe(listener: (status: ClusterStatus, members: Member[]) => void): () => void {
     this.assertOpen()
     if (typeof listener !== 'function') throw invalid(`subscribe takes a function, not ${shown(listener)}`)
-    listener(this.status(), this.members()) // first, so that a listener that throws is not subscribed
+    // First, so that a listener that throws is not subscribed.
+    outsideScope(() => listener(this.status(), this.members()))
     let last = fingerprint(this.core.statusSnapshot())
     let ended = false
     const tell = outsideCore(this.core.clock, ({ cluster, members }: StatusSnapshot) => {

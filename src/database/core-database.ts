@@ -38,6 +38,7 @@ import { CoreSpace, encodeSpaceName } from './space.ts'
 import { rememberSpaceRef } from './space-ref.ts'
 import { TimersFacade } from './timers/facade.ts'
 import { Scheduler } from './timers/schedule.ts'
+import { watchInnerWrites } from './transaction/inner-writes.ts'
 import { TransactionNumbers, Transactions } from './transaction/transactions.ts'
 import { Watch } from './watch/watch.ts'
 import { watchAllOf } from './watch/watch-all.ts'
@@ -110,6 +111,7 @@ export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
     const numbers = new TransactionNumbers()
     super(core, numbers, layers, new Set())
     this.numbers = numbers
+    if (layers.warn !== undefined) watchInnerWrites(core, layers.warn)
     const scheduler = new Scheduler(core, layers.random, layers.isPreview === true)
     rememberSpaceRef(this, { name: '', core, database: core, documents: () => this.documents, scheduler })
     this.timers = new TimersFacade(core, () => this.assertOpen())

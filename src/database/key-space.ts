@@ -82,6 +82,7 @@ import { decodeEntry, ReadableSource, type ReadFallback, readFrom, tooMany } fro
 import { type RequireLevel, requireLevelIn } from './require-level.ts'
 import { CoreStateReader } from './snapshot.ts'
 import { spaceRefOf } from './space-ref.ts'
+import { innerCall } from './transaction/inner-writes.ts'
 import { type TransactionNumbers, Transactions } from './transaction/transactions.ts'
 import { Watch, watchOf } from './watch/watch.ts'
 
@@ -404,6 +405,9 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
     const signal = signalOf(given)
     const request = { ops, additions, checks, idempotencyKey, timeoutMs }
     const writing = writeVisibly(this.core, request, additions === undefined ? this.adding?.before(ops) : undefined)
+    const inner = innerCall(this.core)?.report()
+    if (inner !== undefined)
+      writing.then(({ version }) => inner.onCommitted(spaceRefOf(this).name, request, version)).catch(() => {})
     if (additions !== undefined) {
       this.adding ??= new AdditionOrder()
       this.adding.note(request, writing)

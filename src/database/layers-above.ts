@@ -22,6 +22,8 @@ export interface LayersAbove<C = unknown> {
   readonly merges?: { readonly onEvent: ((event: DatabaseEvent) => void) | undefined }
   /** Turns a path into the WebSocket address on the page's origin. Only in browsers. */
   readonly addressOf?: (path: string) => string
+  /** Tells the developer of a likely mistake in the app. */
+  readonly warn?: (message: string) => void
   /** For the keys of timers. */
   readonly random?: Random
   /** Its transactions only show what drafts would write, so they schedule nothing. */

@@ -102,8 +102,8 @@ export class LiveResult implements Live<unknown> {
   /** An own field, because stores pass it on without the object. */
   readonly subscribe = (listener: (value: unknown) => void): (() => void) => {
     if (typeof listener !== 'function') throw invalid(`subscribe takes a function, not ${shown(listener)}`)
-    listener(this.value) // first, so that a listener that throws is not subscribed
     const call = bindContext(() => listener(this.value))
+    call() // first, so that a listener that throws is not subscribed
     this.listeners.add(call)
     this.use(this)
     return () => {

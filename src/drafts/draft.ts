@@ -5,11 +5,12 @@
  */
 
 import type { Draft, DraftRefusal } from '../api/types.ts'
-import { captureContext, type InContext, inEmptyContext } from '../base/async-context.ts'
+import { captureContext, type InContext, inEmptyContext, outsideScope } from '../base/async-context.ts'
 import { withDetails } from '../base/error-details.ts'
 import { type ErrorCode, errorCodes, HarmonyError } from '../base/errors.ts'
 import { invalid } from '../core/options.ts'
 import type { DraftedArgument } from '../database/collection-layer.ts'
+import type { InnerCall } from '../database/transaction/inner-writes.ts'
 import { asPassed, parseBuiltIn } from './built-in.ts'
 import type { NewDraft, StoredDraft } from './outbox/outbox.ts'
 import { decodeArgument } from './record/arguments.ts'
@@ -36,6 +37,8 @@ export class Call implements Draft {
   readonly isOwn: boolean
   /** Its mutator runs there. */
   readonly inContext: InContext
+  /** If the function of a transaction has made it. */
+  inner: InnerCall | undefined
   state: Draft['state'] = 'kept'
   reason: string | undefined
   code: ErrorCode | undefined
@@ -67,7 +70,7 @@ export class Call implements Draft {
     this.args = builtIn ? asPassed(builtIn) : argument
     this.likelyCreators = builtIn ? (builtIn.creators ?? []) : []
     this.isOwn = added !== undefined
-    this.inContext = this.isOwn ? captureContext() : inEmptyContext
+    this.inContext = this.isOwn ? outsideScope(captureContext) : inEmptyContext
     this.added = added ?? Promise.resolve()
     const base = added && host.record(this)
     this.kept = base === undefined ? this.added : this.added.then(() => base)

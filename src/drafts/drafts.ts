@@ -4,7 +4,7 @@
  */
 
 import type { Database, DatabaseEvent, Draft, Live } from '../api/types.ts'
-import { type InContext, inEmptyContext } from '../base/async-context.ts'
+import { type InContext, inEmptyContext, outsideScope } from '../base/async-context.ts'
 import { databaseClosed, HarmonyError } from '../base/errors.ts'
 import { hexEncode } from '../base/hex.ts'
 import { randomBytes } from '../base/random.ts'
@@ -18,6 +18,7 @@ import type { SpaceAccess } from '../database/collection-layer.ts'
 import { createDatabase } from '../database/database.ts'
 import type { LayersAbove } from '../database/layers-above.ts'
 import { untilShown } from '../database/live-query-registry.ts'
+import { type InnerCall, innerCall } from '../database/transaction/inner-writes.ts'
 import type { Cancel, Random } from '../platform.ts'
 import { parseVersion } from '../shard/versioned.ts'
 import { builtInMutators, draftCollections } from './built-in.ts'
@@ -211,7 +212,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   readonly subscribe = (listener: (drafts: readonly Draft[]) => void): (() => void) => {
     if (typeof listener !== 'function') throw invalid(`subscribe takes a function, not ${shown(listener)}`)
     let last = this.current
-    listener(last) // first, so that a listener that throws is not subscribed
+    outsideScope(() => listener(last)) // first, so that a listener that throws is not subscribed
     const tell = outsideCore(this.options.core.clock, () => {
       if (!this.listeners.has(tell) || last === this.current) return
       last = this.current
@@ -377,6 +378,10 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
 
   contextOf({ id }: StoredDraft): InContext {
     return this.calls.get(id)?.inContext ?? inEmptyContext
+  }
+
+  innerCallOf({ id }: StoredDraft): InnerCall | undefined {
+    return this.calls.get(id)?.inner
   }
 
   record(call: Call): Promise<void> | undefined {
@@ -549,6 +554,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     // Its argument may be an id that an earlier draft has drawn.
     const added = Promise.all([adding, this.saved]).then(() => {})
     const call = new Call(this, { id, mutator, args: bytes }, added)
+    call.inner = innerCall(this.options.core)?.report()
     this.index(call)
     this.unconfirmed.add(call)
     this.tell()

@@ -108,6 +108,7 @@ export class HostedRoom implements AwakeRoom {
   limits: RoomLimits
   links = 0
   private readonly host: RoomHost
+  private hasWarned = false
   private readonly database: RoomDatabase
   private readonly writes: WriteLimits
   private readonly services = new Map<MakeService, RoomService>()
@@ -130,6 +131,7 @@ export class HostedRoom implements AwakeRoom {
     this.database = new RoomDatabase(this.core, undefined, {
       collections: collections && collectionLayer(collections, onEvent),
       live: createLivePage,
+      warn: message => this.warn(message),
       random: host.platform.random,
       ...(host.platform.spool && { spool: host.platform.spool }),
     })
@@ -282,6 +284,12 @@ export class HostedRoom implements AwakeRoom {
     } catch (error) {
       this.report(error)
     }
+  }
+
+  /** Once for each wake, although each `use` as a user has a database of its own. */
+  warn(message: string): void {
+    if (!this.hasWarned) this.report(new HarmonyError('VALIDATION', message))
+    this.hasWarned = true
   }
 
   private onPaused(why: HarmonyError): void {

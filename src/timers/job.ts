@@ -8,7 +8,7 @@
  */
 
 import type { Database, Transaction, Who } from '../api/types.ts'
-import { inEmptyContext } from '../base/async-context.ts'
+import { inEmptyContext, inScope } from '../base/async-context.ts'
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { EntryReader } from '../core/entries.ts'
 import { readDefaults, timeoutMsDefault } from '../core/options.ts'
@@ -52,6 +52,8 @@ export async function tryJob(host: JobHost, timer: Listed, job: AnyJob, turns?: 
       const own = attempt
       const bytes = tx as CoreTransaction
       bytes.reads.afterWait = turns?.take
+      // Whatever has woken the runner, it has not called this job.
+      bytes.inner = undefined
       const entry = new EntryReader(await bytes.entriesOf([key, ...stopRows], readDefaults, undefined))
       if (turns !== undefined) await turns.take()
       entry.next()
@@ -66,7 +68,7 @@ export async function tryJob(host: JobHost, timer: Listed, job: AnyJob, turns?: 
       bytes.defaults.timerShare = row.share
       own.stage = 'running'
       try {
-        await inEmptyContext(() => job(calledBy(tx, who), row.args))
+        await inEmptyContext(() => inScope(bytes.body, () => job(calledBy(tx, who), row.args)))
       } catch (error) {
         // After the end of the transaction, each of its calls throws.
         if (!isHarmonyError(bytes.end, 'TIMEOUT')) own.stage = 'thrown'

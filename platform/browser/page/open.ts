@@ -254,12 +254,15 @@ interface PageAssembly extends Omit<Assembly, 'layers' | 'onEvent' | 'onFailed'>
   readonly runsPeer: () => boolean
 }
 
+const warn = (message: string): void => console.warn(`HarmonyDB: ${message}`)
+
 /** The database and the opening end together. */
 function assembleInPage(call: OpenCall, core: Backend, { runsPeer, ...assembly }: PageAssembly): Promise<CoreDatabase> {
   const { options, opening, collections, tell } = call
   // A spool may end up on the disk, where it would not be encrypted.
   const layers = {
     live: startLive,
+    warn,
     random: pageRandom,
     addressOf: (path: string) => new URL(path, location.origin).href.replace(/^http/, 'ws'),
     collections,
@@ -327,7 +330,7 @@ function endDeleted({ options, opening, opened, tell }: OpenCall): void {
   const error = deletedError(options.name)
   const warning = opened && deletionWarning(opened.db)
   if (warning !== undefined) {
-    console.warn(`HarmonyDB: ${warning.message}`)
+    warn(warning.message)
     // Only the tab that runs the peer is still open when the peer has left, and reports this.
     if (!opened?.runsPeer()) tell?.(warning)
   }

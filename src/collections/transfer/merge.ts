@@ -7,6 +7,7 @@
  */
 
 import type { Database, MergeConflict, Transaction } from '../../api/types.ts'
+import { outsideScope } from '../../base/async-context.ts'
 import { equalBytes, isInRange } from '../../base/bytes.ts'
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { isLevelRefusal } from '../../base/levels.ts'
@@ -72,7 +73,7 @@ interface Outcome {
  * @throws The errors of a transaction.
  */
 export async function addBatch({ db, core, id, declared }: Adding): Promise<void> {
-  const tx = await db.begin({ timeoutMs })
+  const tx = await outsideScope(() => db.begin({ timeoutMs }))
   try {
     const home = tx as unknown as Part
     const watermark = watermarkIn(await home.entriesOf([watermarkRow(id)], readDefaults, undefined))

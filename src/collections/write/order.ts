@@ -18,6 +18,7 @@ import { keyText } from '../../base/key-map.ts'
 import { aborted } from '../../core/options.ts'
 import type { Data } from '../../core/ports.ts'
 import { timeoutClock } from '../../core/timeout-clock.ts'
+import type { InnerCall } from '../../database/transaction/inner-writes.ts'
 import type { Fields } from '../format/layout.ts'
 import type { Definition } from '../schema/definitions.ts'
 import type { Soon } from '../schema/validation.ts'
@@ -30,7 +31,7 @@ import { applyEdits, type Batch, type Outcome, type WriteTarget } from './write.
 interface Handle {
   readonly name: string
   readonly core: Pick<Data, 'clock'>
-  writing(limits: Omit<Limits, 'signal'>): WriteTarget
+  writing(limits: Omit<Limits, 'signal'>, inner: readonly (InnerCall | undefined)[]): WriteTarget
 }
 
 interface Limits {
@@ -39,6 +40,7 @@ interface Limits {
   /** The caller has set no `timeoutMs`, so a large write gets more time. */
   readonly allowsForSize: boolean
   readonly signal: AbortSignalLike | undefined
+  readonly inner?: InnerCall | undefined
 }
 
 type Written = WrittenDocument<Fields> | WrittenDocument<Fields>[]
@@ -249,11 +251,14 @@ async function written(definition: Definition, calls: readonly Call[]): Promise<
   const batch = new CallBatch(calls, untilMs)
   let settled = 0
   try {
-    const target = handle.writing({
-      idempotencyKey: limits.idempotencyKey,
-      timeoutMs: untilMs - timeoutClock(handle.core.clock).now(),
-      allowsForSize: calls.some(call => call.limits.allowsForSize),
-    })
+    const target = handle.writing(
+      {
+        idempotencyKey: limits.idempotencyKey,
+        timeoutMs: untilMs - timeoutClock(handle.core.clock).now(),
+        allowsForSize: calls.some(call => call.limits.allowsForSize),
+      },
+      calls.map(call => call.limits.inner),
+    )
     const { version, outcomes } = await inContext(() => applyEdits(target, definition, batch))
     for (const outcome of outcomes) {
       const call = calls[settled++]!
@@ -294,7 +299,9 @@ async function manyWritten(definition: Definition, call: Call, many: ManyEdits):
   }
   try {
     call.stopTimer()
-    const target = handle.writing({ ...limits, timeoutMs: untilMs - timeoutClock(handle.core.clock).now() })
+    const target = handle.writing({ ...limits, timeoutMs: untilMs - timeoutClock(handle.core.clock).now() }, [
+      limits.inner,
+    ])
     const { version, documents } = await new ManyWrite(target, definition, many, steps).run()
     call.succeed(documents.map(document => ({ document, version })))
   } catch (error) {

@@ -16,6 +16,7 @@ import { inState, invalid } from '../../core/options.ts'
 import type { CoreOp, CorePage, CorePart, CoreReadOptions, CoreScan, CoreSnapshot, Data } from '../../core/ports.ts'
 import { parseVersion } from '../../shard/versioned.ts'
 import type { AttemptOptions } from './attempt.ts'
+import { type InnerChange, outdatedReads } from './inner-writes.ts'
 import { coveredBy, mergedEntries, mergedPage } from './merged-page.ts'
 import { sumsIn, withSums } from './own-additions.ts'
 import { withOwnBlobs } from './own-blobs.ts'
@@ -193,11 +194,20 @@ export class TransactionReads {
    * @param isAcross The transaction has touched other spaces, too.
    */
   conditions(ops: readonly CoreOp[], isAcross = false): Pick<CorePart, 'checks' | 'ranges' | 'state'> {
+    if (this.state === undefined && this.options.isolation !== 'read-committed') return { checks: [], ranges: [] }
+    return this.protectedReads(ops, isAcross)
+  }
+
+  /** Names the reads that these changes make fail the commit. It also works after `release`. */
+  outdatedBy(changes: ReadonlyMap<string, InnerChange>, isAcross: boolean): ReadonlySet<string> {
+    return outdatedReads(this.protectedReads(this.writes.ops, isAcross), changes)
+  }
+
+  private protectedReads(ops: readonly CoreOp[], isAcross: boolean): Pick<CorePart, 'checks' | 'ranges' | 'state'> {
     const { seen } = this
     const state = this.state instanceof Promise ? undefined : this.state?.name
     const { isolation } = this.options
     if (isolation === 'read-committed') return { checks: seen.checks, ranges: seen.required }
-    if (this.state === undefined) return { checks: [], ranges: [] }
     if (isolation === 'serializable' || isAcross) return { state, checks: seen.checks, ranges: seen.ranges }
     const changed = [...ops, ...(this.writes.additions ?? [])]
     return { state, checks: seen.checksOf(changed.map(({ key }) => key)), ranges: seen.required }

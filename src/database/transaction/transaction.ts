@@ -51,6 +51,7 @@ import type { Attempt, AttemptHost, AttemptOptions, SpaceSnapshot } from './atte
 import type { Touched } from './contended-keys.ts'
 import type { Expiring } from './deadlines.ts'
 import { TransactionDefaults } from './defaults.ts'
+import type { Body, InnerCall } from './inner-writes.ts'
 import { OwnLocks } from './own-locks.ts'
 import { SpacePart, TransactionPart, type WholeTransaction } from './space-part.ts'
 import { TransactionReads } from './transaction-reads.ts'
@@ -79,6 +80,10 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
   readBeforeAbort: readonly CorePart[] | undefined
   /** Why the transaction ended. Undefined while it is open or committing. */
   end: HarmonyError | undefined
+  /** The run of its function, if that is watched for inner writes. */
+  body: Body | undefined
+  /** If the function of another transaction has started it. */
+  inner: InnerCall | undefined
   private committing = false
   /** Its parts in other spaces. */
   private others: Map<string, SpacePart> | undefined
@@ -241,6 +246,7 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
     if (this.documents !== undefined || this.others !== undefined) await this.finishAllDocuments()
     this.committing = true
     try {
+      if (this.hasWritten) this.inner?.report()
       const waiting = this.ready()
       if (waiting !== undefined) await waiting
       const write = this.awaitsLiveResults ? writeVisibly : writeInOrder
@@ -250,6 +256,8 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
           ? { version: this.reads.version ?? versionOf(timestamp(0)) }
           : unlessAborted(write(this.core, this.written()), this.options.signal, true))
       this.isCommitted = true
+      // Other spaces have versions of their own, which are not known here.
+      if (this.writes.size > 0) this.inner?.onCommitted(this.ref.name, this.writes, committed.version)
       this.sum = committed.value
       return this.sum === undefined ? committed : { version: committed.version }
     } catch (error) {
@@ -281,6 +289,7 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
     if (this.documents !== undefined || this.others !== undefined) await this.finishAllDocuments()
     this.committing = true
     try {
+      this.inner?.report()
       await this.ready()
       const { signal } = this.options
       const preparing =

@@ -18,11 +18,16 @@ import { assertOneMoment, momentOf, readIn } from './across-spaces.ts'
 import type { AttemptHost, AttemptOptions, SpaceSnapshot } from './attempt.ts'
 import { ContendedKeys, type Turn } from './contended-keys.ts'
 import { Deadlines } from './deadlines.ts'
+import { beginBody, type InnerCall, innerCall, ownConflict } from './inner-writes.ts'
 import { CoreTransaction } from './transaction.ts'
 
 const lockings = ['optimistic', 'pessimistic'] as const
 const isolations: readonly Isolation[] = ['serializable', 'snapshot', 'read-committed']
 const retriesDefault = 30
+/** A function may write what it finds missing, and succeed at the next attempt. */
+const ownConflictsMax = 3
+/** From this retry on, each run is watched for inner writes. */
+const suspectAfter = 3
 const pauseMsMax = 100
 /** After it has failed to read several spaces that often in a row, a transaction reads a moment. */
 const momentAfter = 3
@@ -59,6 +64,10 @@ interface Call<T> {
   isSlow: boolean
   /** An attempt has ended with an unknown outcome. */
   mayBeCommitted: boolean
+  /** If the function of another transaction has made this call. */
+  readonly inner: InnerCall | undefined
+  /** For each read: in how many attempts the function's own inner write has outdated it. */
+  ownConflicts: Map<string, number> | undefined
   /** The present attempt. Undefined once that has failed. */
   tx: CoreTransaction | undefined
   readonly resolve: (result: T) => void
@@ -106,7 +115,9 @@ export class Transactions {
   begin(options: TransactionOptions | undefined): CoreTransaction {
     // Without another attempt, reads must be recorded from the start.
     const run = { ...runOptions(options), isTracked: true }
-    return this.attempt(run, 0, this.deadlineMs(run), undefined)
+    const tx = this.attempt(run, 0, this.deadlineMs(run), undefined)
+    tx.inner = innerCall(this.core)
+    return tx
   }
 
   run<T>(fn: (tx: Transaction) => T | Promise<T>, options: TransactionOptions | undefined): Promise<T> {
@@ -126,6 +137,8 @@ export class Transactions {
         hasWaited: false,
         isSlow: false,
         mayBeCommitted: false,
+        inner: innerCall(this.core),
+        ownConflicts: undefined,
         tx: undefined,
         resolve,
         reject,
@@ -142,10 +155,14 @@ export class Transactions {
     const tx = this.attempt(call.run, previous?.startOrder ?? 0, call.deadlineMs, moment)
     if (previous !== undefined) tx.defaults.earlier = previous.defaults.made()
     call.tx = tx
+    tx.inner = call.inner
+    const body = beginBody(this.core, call.fn, call.retries >= suspectAfter || call.ownConflicts !== undefined)
+    tx.body = body
     // A timeout, a signal or another call may end the transaction while `fn` is still running.
     tx.whenEnded(error => void this.failed(call, tx, error))
     try {
-      const result = await call.fn(tx)
+      const result = await (body === undefined ? call.fn(tx) : body.run(() => call.fn(tx)))
+      body?.end()
       if (call.turn !== undefined || this.conflicts > rareConflicts) this.takeTurn(call, tx)
       await tx.commitOnce()
       this.leaveTurn(call)
@@ -156,6 +173,7 @@ export class Transactions {
   }
 
   private async failed<T>(call: Call<T>, tx: CoreTransaction, error: unknown): Promise<void> {
+    tx.body?.end()
     if (call.tx !== tx) return
     call.tx = undefined
     this.leaveTurn(call)
@@ -208,6 +226,7 @@ export class Transactions {
     const leftMs = deadlineMs - timeoutClock(this.core.clock).now()
     if (call.retries >= run.retries || leftMs <= 0 || !(hadConflict || mayRetry(error, run)))
       throw hadConflict ? retryableConflict(error) : error
+    if (isHarmonyError(error, 'CONFLICT') && countOwnConflicts(call, tx) >= ownConflictsMax) throw ownConflict(error)
     const waits = !call.isSlow || call.retries % slowTurnEvery === 0
     if (hadConflict && this.conflicts > rareConflicts && !tx.isAcross && waits) {
       // One that lost during its turn lost against another peer, or one that had waited in vain.
@@ -250,6 +269,23 @@ export class Transactions {
     const ms = Math.min(leftMs, fraction * backoffMs({ minMs: 1, maxMs: pauseMsMax }, attempt))
     return new Promise(resolve => void this.core.clock.after(ms, resolve))
   }
+}
+
+/** INNER2. Returns the highest count among the reads that this attempt has outdated itself. */
+function countOwnConflicts<T>(call: Call<T>, tx: CoreTransaction): number {
+  // A caller that has lowered `retries` gets the attempts that it has asked for.
+  if (!tx.body?.changes.size || call.run.retries < retriesDefault) return 0
+  call.ownConflicts ??= new Map()
+  let most = 0
+  for (const { ref, reads } of tx.parts) {
+    for (const read of reads.outdatedBy(tx.body.changes.get(ref.name) ?? new Map(), tx.isAcross)) {
+      const name = JSON.stringify([ref.name, read])
+      const count = (call.ownConflicts.get(name) ?? 0) + 1
+      call.ownConflicts.set(name, count)
+      most = Math.max(most, count)
+    }
+  }
+  return most
 }
 
 function checkedOptions(options: TransactionOptions): RunOptions {

@@ -9,10 +9,11 @@
  */
 
 import type { Database, Transaction } from '../../api/types.ts'
-import type { InContext } from '../../base/async-context.ts'
+import { type InContext, inScope } from '../../base/async-context.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import type { Backend } from '../../core/ports.ts'
 import { timerKeys } from '../../database/timers/receipts.ts'
+import type { InnerCall } from '../../database/transaction/inner-writes.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { expectBuiltIn } from '../built-in.ts'
 import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
@@ -43,6 +44,7 @@ interface PeerOptions {
   readonly events: {
     defaultsOf(draft: StoredDraft): KeptDefaults
     contextOf(draft: StoredDraft): InContext
+    innerCallOf(draft: StoredDraft): InnerCall | undefined
     argumentOf(draft: StoredDraft, receiver: 'here'): Promise<unknown>
   }
 }
@@ -133,6 +135,8 @@ export class PeerChannel implements DraftChannel {
   private async fill(attempt: Attempt, deliveries: readonly Delivery[]): Promise<boolean[]> {
     const { core } = this.options
     const { tx } = attempt
+    // It writes for the caller of its draft, not for whatever has woken the sender.
+    tx.inner = deliveries.length === 1 ? this.options.events.innerCallOf(deliveries[0]!.draft) : undefined
     const first = deliveries[0]!.draft.serial
     const { last, isCommitted } = await this.watermark.readIn(tx, attempt.isLocal)
     // The merge has begun after these drafts were taken up.
@@ -146,7 +150,7 @@ export class PeerChannel implements DraftChannel {
     const totals = new TotalSteps(tx)
     const endMs = core.clock.now() + batchMax.ms
     for (const { draft } of deliveries) {
-      await this.options.events.contextOf(draft)(() => this.run(attempt, draft))
+      await this.options.events.contextOf(draft)(() => inScope(tx.body, () => this.run(attempt, draft)))
       totals.endStep()
       attempt.count++
       if (tx.isAcross || tx.writes.size > batchMax.keys || core.clock.now() > endMs) break

@@ -21,6 +21,7 @@ import type { InContext } from '../../base/async-context.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import type { Backend } from '../../core/ports.ts'
+import type { InnerCall } from '../../database/transaction/inner-writes.ts'
 import type { Cancel } from '../../platform.ts'
 import type { NewSerials } from '../outbox/new-serials.ts'
 import { hiddenName, type Outbox, type StoredDraft } from '../outbox/outbox.ts'
@@ -51,6 +52,7 @@ export interface SenderEvents extends PipelineEvents {
   /** Called after `onSending`. */
   defaultsOf(draft: StoredDraft): KeptDefaults
   contextOf(draft: StoredDraft): InContext
+  innerCallOf(draft: StoredDraft): InnerCall | undefined
   /**
    * This draft is next, and all others wait until it can be sent, perhaps by another tab.
    * @param why Undefined: its mutator is not known here.

@@ -9,6 +9,7 @@
  *       tells whether it took effect. So what a member deletes in between stays deleted.
  */
 
+import { outsideScope } from '../../base/async-context.ts'
 import { ByteWriter } from '../../base/byte-codec.ts'
 import { concatBytes, keySuccessor } from '../../base/bytes.ts'
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
@@ -211,7 +212,7 @@ class Pass {
     // The version of a write of the store: no other attempt has it, in any tab.
     const ticket = await local.write({ ops: [{ type: 'delete', key: sendingRow }], ...unconditional })
     const idempotencyKey = `merge ${local.statusSnapshot().cluster.self} ${ticket.version}`
-    const tx = await db.begin({ timeoutMs, idempotencyKey })
+    const tx = await outsideScope(() => db.begin({ timeoutMs, idempotencyKey }))
     try {
       const outcomes = await addItems(tx as unknown as Part, batch, declared)
       const keys = batch.items.filter((_, at) => outcomes[at]!.isAdded).map(item => this.keyOf(batch, item))

@@ -9,6 +9,7 @@
  */
 
 import type { Database } from '../../api/types.ts'
+import { outsideScope } from '../../base/async-context.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import type { Budget } from '../../base/budget.ts'
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
@@ -231,7 +232,7 @@ export class GuestWrites {
   }
 
   private async inTransaction<T>(timeoutMs: number, work: (tx: CoreTransaction) => Promise<T>): Promise<T> {
-    const tx = (await this.host.db.begin({ timeoutMs })) as unknown as CoreTransaction
+    const tx = (await outsideScope(() => this.host.db.begin({ timeoutMs }))) as unknown as CoreTransaction
     try {
       // A schema that never returns must not keep its place among the writes of all guests.
       const late = new Promise<never>((_, reject) => tx.whenEnded(why => why.code === 'TIMEOUT' && reject(why)))
