@@ -2,7 +2,7 @@
  * The program of `runtimes.test.ts`, which other runtimes run: `child-runtime.mjs STEP ARGUMENT…`.
  * It prints the result of the step as JSON.
  */
-import { createReadStream, createWriteStream } from 'node:fs'
+import { createReadStream, createWriteStream, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import process from 'node:process'
 import { Writable } from 'node:stream'
@@ -46,6 +46,23 @@ const steps: Readonly<Record<string, (...args: string[]) => Promise<unknown>>> =
     const found = [...(await pastDifferences(db)), ...(await appDifferences(copy)), ...(await changeDocuments(db))]
     await Promise.all([db.close(), copy.close()])
     return found
+  },
+
+  async mistakes(dir) {
+    let warnings = 0
+    console.warn = () => warnings++
+    const db = await open(at(dir))
+    await Promise.all([db.transaction(tx => tx.get('runs')), db.put('runs', 0)])
+    const atFirst = warnings
+    const slip = await db
+      .transaction(async tx => {
+        tx.put('copy', await tx.get('runs'))
+        await db.add('runs', 1)
+      })
+      .catch(error => error.code)
+    const runs = await db.get('runs')
+    rmSync(dir, { recursive: true })
+    return [atFirst, slip, runs, warnings, await db.put('runs', 0).catch(error => error.code)]
   },
 
   async member(dir, signaling) {

@@ -1,4 +1,4 @@
-/** Finds the other runtimes for `runtimes.test.ts`, or installs them from conda-forge. */
+/** Finds the other runtimes for `runtimes.test.ts`, or installs them below `node_modules`. */
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 
@@ -8,37 +8,63 @@ export interface Runtime {
   readonly program: string
   /** What `--version` begins with. */
   readonly version: RegExp
-  readonly condaPackage: string
+  readonly source: Source
   /** Before the script. */
   readonly args: readonly string[]
 }
 
+interface Source {
+  readonly installer: string
+  /** The directory follows them. */
+  readonly args: readonly string[]
+  /** Where the program is in that directory. */
+  readonly bin: string
+}
+
+const fromNpm = (name: string): Source => ({
+  installer: 'npm',
+  args: ['install', name, '--no-audit', '--no-fund', '--prefix'],
+  bin: 'node_modules/.bin',
+})
+
+/** Node's makers publish no package on npm. */
+const node = (major: number): Runtime => ({
+  variable: `NODE${major}`,
+  program: 'node',
+  version: new RegExp(`^v${major}\\.`),
+  source: {
+    installer: 'micromamba',
+    args: ['create', '-y', '-q', `nodejs=${major}`, '--override-channels', '-c', 'conda-forge', '-p'],
+    bin: 'bin',
+  },
+  args: [],
+})
+
 export const runtimes: Readonly<Record<string, Runtime>> = {
-  'Node 22': { variable: 'NODE22', program: 'node', version: /^v22\./, condaPackage: 'nodejs=22', args: [] },
-  'Node 24': { variable: 'NODE24', program: 'node', version: /^v24\./, condaPackage: 'nodejs=24', args: [] },
-  Bun: { variable: 'BUN', program: 'bun', version: /^\d/, condaPackage: 'bun', args: ['--no-install'] },
+  'Node 22': node(22),
+  'Node 24': node(24),
+  Bun: { variable: 'BUN', program: 'bun', version: /^\d/, source: fromNpm('bun'), args: ['--no-install'] },
   Deno: {
     variable: 'DENO',
     program: 'deno',
     version: /^deno /,
-    condaPackage: 'deno',
+    source: fromNpm('deno'),
     args: ['run', '--allow-all', '--cached-only'],
   },
 }
 
-/** Undefined if the runtime is not installed, and neither is `micromamba`. */
-export function findRuntime({ variable, program, version, condaPackage }: Runtime): string | undefined {
+export type Found = { readonly path: string } | { readonly missing: string }
+
+export function findRuntime({ variable, program, version, source }: Runtime): Found {
   const named = process.env[variable]
-  if (named !== undefined) return named
+  if (named !== undefined) return { path: named }
   const prefix = join(import.meta.dirname, '../../node_modules/.cache/harmonydb-runtimes', variable)
-  const installed = join(prefix, 'bin', program)
+  const installed = join(prefix, source.bin, program)
   const works = (path: string) => version.test(spawnSync(path, ['--version'], { encoding: 'utf8' }).stdout ?? '')
-  const found = [program, installed].find(works)
-  if (found !== undefined) return found
-  const args = ['create', '-y', '-q', '-p', prefix, '-c', 'conda-forge', condaPackage]
-  const { error, status, stderr } = spawnSync('micromamba', args, { encoding: 'utf8' })
-  if (error !== undefined) return undefined
-  if (status !== 0)
-    throw new Error(`micromamba cannot install ${condaPackage}; set ${variable} to its program\n${stderr}`)
-  return installed
+  const path = [program, installed].find(works)
+  if (path !== undefined) return { path }
+  const { error, stderr } = spawnSync(source.installer, [...source.args, prefix], { encoding: 'utf8' })
+  if (works(installed)) return { path: installed }
+  const why = error?.message ?? stderr.trim().split('\n')[0]
+  return { missing: `${source.installer} could not install it (${why}); set ${variable} to its program` }
 }

@@ -2,6 +2,7 @@
  * With `--deep`: the package in Node 22, Node 24, Bun and Deno. Each shares its files, its lock and
  * a room with the Node that runs the tests.
  */
+
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -10,6 +11,7 @@ import { createInterface } from 'node:readline'
 import { build, type Plugin } from 'esbuild'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { open } from '../../platform/node/entry.ts'
+import { asJavaScript, promised, readExamples } from '../examples/markdown.ts'
 import { room } from '../released/app.ts'
 import { differences } from '../released/content.ts'
 import { isDeep } from '../seeds.ts'
@@ -17,6 +19,9 @@ import { eventOf, run, type TemporaryFolder, temporaryFolder } from './cli-kit.t
 import { findRuntime, runtimes } from './find-runtime.ts'
 
 const root = join(import.meta.dirname, '../..')
+
+const inReadme = (kind: string) => readExamples(kind).find(({ place }) => place.startsWith('README.md'))!.text
+const samples = readExamples('ts').filter(({ place }) => /^(README|docs\/node)\.md/.test(place))
 
 let project: TemporaryFolder
 let cli: string
@@ -62,19 +67,28 @@ describe.runIf(isDeep)('other runtimes', () => {
 
   afterEach(() => folder.remove())
 
-  describe.each(Object.entries(runtimes))('%s', (_, runtime) => {
+  describe.each(Object.entries(runtimes))('%s', (name, runtime) => {
     let program: string | undefined
 
     beforeAll(() => {
-      program = findRuntime(runtime)
-    })
+      const found = findRuntime(runtime)
+      if ('path' in found) program = found.path
+      else process.stderr.write(`The tests in ${name} are skipped: ${found.missing}\n`)
+    }, 600_000)
 
     beforeEach(({ skip }) => skip(program === undefined, `set ${runtime.variable} to its program`))
 
     function start(script: string, ...args: string[]) {
-      const env = { ...process.env, HARMONYDB_SECRET: room.secret, DENO_NO_UPDATE_CHECK: '1', DO_NOT_TRACK: '1' }
+      const env = {
+        ...process.env,
+        HARMONYDB_SECRET: room.secret,
+        DENO_NO_UPDATE_CHECK: '1',
+        DO_NOT_TRACK: '1',
+        NO_COLOR: '1',
+        FORCE_COLOR: undefined,
+      }
       const started = spawn(program!, [...runtime.args, script, ...args], {
-        cwd: project.path,
+        cwd: folder.path,
         env,
         stdio: ['ignore', 'pipe', 'pipe'],
       })
@@ -101,6 +115,35 @@ describe.runIf(isDeep)('other runtimes', () => {
       expect(await ended).toEqual([0, null])
       return result
     }
+
+    async function expectPrinted(text: string, lines: readonly string[]): Promise<void> {
+      writeFileSync(project.in('sample.mjs'), asJavaScript(text))
+      const { line, ended } = start(project.in('sample.mjs'))
+      // Bun prints an object on several lines, with a comma after each.
+      const bare = (printed: string): string => printed.replace(/[\s,]/g, '')
+      const expected = bare(lines.join(''))
+      let printed = ''
+      while (printed.length < expected.length) printed += bare(await line())
+      expect(printed).toBe(expected)
+      expect(await ended).toEqual([0, null])
+    }
+
+    test.each(samples)('$place prints what it says, and ends', ({ text }) => expectPrinted(text, promised(text)))
+
+    test("the README's seat is sold once, in the room of its serve", async () => {
+      const args = /npx harmonydb (.*)/.exec(inReadme('sh serves'))![1]!.split(' ')
+      const host = start(cli, ...args, '--json', '--port', '0')
+      const { signal } = JSON.parse(await host.line())
+      while (eventOf(await host.line(), 'joined') === undefined);
+      const text = inReadme('ts tabs').replace(/secret: '\w+'/, `secret: '${room.secret}', signaling: '${signal}'`)
+      for (const seat of ['yours', 'taken'])
+        await expectPrinted(`${text.replace("'shop'", `'${seat}'`)}\nawait db.close()`, [`the seat is ${seat}`])
+      expect(await host.stop('SIGTERM')).toEqual([0, null])
+    })
+
+    test('notices an inner write, and a removed directory', async () => {
+      expect(await resultOf(child, 'mistakes', folder.in('data'))).toEqual([0, 'CONFLICT', 3, 1, 'STORAGE_LOST'])
+    })
 
     test('writes survive a kill, and the lock holds against Node in both directions', async () => {
       const dir = folder.in('data')
