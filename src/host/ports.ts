@@ -108,6 +108,8 @@ export interface AwakeRoom extends RoomPlace {
   sleep(): boolean
   /** Tells the operator, with the room's name. */
   report(error: unknown): void
+  /** As `LayersAbove.warn`. */
+  warn(message: string): void
 }
 
 /** Keeps a room awake. Only a deletion and the end of the host close a room that is held. */

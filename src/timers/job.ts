@@ -16,6 +16,7 @@ import type { Data } from '../core/ports.ts'
 import { changeTimer, nextStops, rowsOf, type Stop, timerAt, timerRow } from '../core/timer-rows.ts'
 import { receiptOf, timerKeys } from '../database/timers/receipts.ts'
 import { calledBy } from '../database/transaction/callers.ts'
+import { isOwnConflict } from '../database/transaction/inner-writes.ts'
 import type { CoreTransaction } from '../database/transaction/transaction.ts'
 import { isListed, type Listed } from './agenda.ts'
 import { afterFailure, failureOf, type Outcome } from './tries.ts'
@@ -79,7 +80,7 @@ export async function tryJob(host: JobHost, timer: Listed, job: AnyJob, turns?: 
     })
   } catch (error) {
     const { stage } = attempt
-    const isOfDatabase = isHarmonyError(error) && ofDatabase.includes(error.code)
+    const isOfDatabase = isHarmonyError(error) && ofDatabase.includes(error.code) && !isOwnConflict(error)
     if (isStopped() || stage === 'reading' || (stage === 'committing' && isOfDatabase)) return 'postponed'
     const cause = stage === 'running' && isHarmonyError(error, 'TIMEOUT') ? tooSlow() : error
     // Without a quorum this fails, too. So an outage uses up no tries.

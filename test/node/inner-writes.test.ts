@@ -15,12 +15,15 @@ async function opened() {
   const warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
   const code = {
     right: (tx: Transaction) => tx.put('done', 1),
+    circular: async (tx: Transaction): Promise<void> => void (await tx.get('n').then(() => db.add('n', 1))),
     wrong: async (): Promise<void> => void (await db.put('done', 1)),
   }
-  const db = await open({ name: 'db', storage: 'memory', collections, mutators: code, jobs: code })
+  const events: unknown[] = []
+  const onEvent = (event: unknown): void => void events.push(event)
+  const db = await open({ name: 'db', storage: 'memory', collections, mutators: code, jobs: code, onEvent })
   onTestFinished(() => db.close())
   await db.collections.lamps.put({ id: 'a', price: 0 })
-  return { db, warn }
+  return { db, warn, events }
 }
 
 type Db = Awaited<ReturnType<typeof opened>>['db']
@@ -125,6 +128,13 @@ describe('an inner write', () => {
       ? db.transaction(tx => tx.schedule('wrong', null, { afterMs: 0 }))
       : db.mutate.wrong().committed)
     await vi.waitFor(() => expect(warn).toHaveBeenCalledOnce(), 10_000)
+  })
+
+  test('refuses a draft, and fails a job, that it keeps from committing', async () => {
+    const { db, events } = await opened()
+    await expect(db.mutate.circular().committed).rejects.toMatchObject({ code: 'REFUSED', cause: { code: 'CONFLICT' } })
+    await db.transaction(tx => tx.schedule('circular', null))
+    await vi.waitFor(() => expect(events).toContainEqual(expect.objectContaining({ tries: 1 })), 10_000)
   })
 
   test('in a hosted room goes to onError', async () => {

@@ -154,9 +154,17 @@ export function outdatedReads(
   return names
 }
 
-export const ownConflict = (cause: unknown): HarmonyError =>
-  new HarmonyError(
+const ownConflicts = new WeakSet<object>()
+
+/** Unlike other conflicts, a job or a draft would meet this one again. */
+export const isOwnConflict = (error: unknown): error is HarmonyError => ownConflicts.has(error as object)
+
+export function ownConflict(cause: unknown): HarmonyError {
+  const error = new HarmonyError(
     'CONFLICT',
     `this transaction keeps conflicting with what its own function writes through db, or in another transaction. Those writes were committed at each attempt. ${remedy}`,
     { retryable: false, cause },
   )
+  ownConflicts.add(error)
+  return error
+}

@@ -13,7 +13,7 @@ import { type InContext, inScope } from '../../base/async-context.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import type { Backend } from '../../core/ports.ts'
 import { timerKeys } from '../../database/timers/receipts.ts'
-import type { InnerCall } from '../../database/transaction/inner-writes.ts'
+import { type InnerCall, isOwnConflict } from '../../database/transaction/inner-writes.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { expectBuiltIn } from '../built-in.ts'
 import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
@@ -194,6 +194,7 @@ export class PeerChannel implements DraftChannel {
     const reason = refusalOf(cause)
     const isOfContent = reason !== undefined || isHarmonyError(cause, 'CONFLICT') || isHarmonyError(cause, 'QUOTA')
     if (isOfContent && count > 1) return this.execute(deliveries.slice(0, count >> 1), isLocal)
+    if (isOwnConflict(cause)) return [{ reason: cause.message, cause }]
     if (reason !== undefined) return isLocal ? this.execute(deliveries.slice(0, 1)) : [{ reason, cause }]
     const { clock } = this.options.core
     if (running === undefined || !isHarmonyError(cause, 'TIMEOUT') || !(await hangs(clock, running))) throw cause
