@@ -66,7 +66,7 @@ export const transactionMutations: readonly TransactionMutation[] = [
   {
     name: 'scans do not see own writes',
     file: 'src/database/transaction/own-writes.ts',
-    edits: [['    for (const op of this.sorted) {', '    for (const op of [] as CoreOp[]) {']],
+    edits: [['return this.sorted.slice(', 'return ([] as CoreOp[]).slice(']],
     workload: 'range-insert',
     isolation: 'serializable',
   },

@@ -2,6 +2,7 @@
 
 import { compareBytes } from '../../base/bytes.ts'
 import { KeyMap } from '../../base/key-map.ts'
+import { partitionPoint } from '../../base/search.ts'
 import { AdditionError } from '../../core/addition-error.ts'
 import { hasBlob } from '../../core/encoding/blobs.ts'
 import { batchBytesMax, batchOpsMax } from '../../core/limits.ts'
@@ -44,13 +45,8 @@ export class WritesThen {
 
   /** The writes with from ≤ key < to, in key order. */
   within(from: Uint8Array | undefined, to: Uint8Array | undefined): CoreOp[] {
-    const found: CoreOp[] = []
-    for (const op of this.sorted) {
-      if (from !== undefined && compareBytes(op.key, from) < 0) continue
-      if (to !== undefined && compareBytes(op.key, to) >= 0) break
-      found.push(op)
-    }
-    return found
+    const placeOf = (end: Uint8Array): number => partitionPoint(this.sorted, ({ key }) => compareBytes(key, end) < 0)
+    return this.sorted.slice(from && placeOf(from), to && placeOf(to))
   }
 }
 
@@ -70,6 +66,8 @@ export class OwnWrites {
   hasBlobs = false
   /** Undefined until needed, and after each change. */
   private present: WritesThen | undefined
+  /** Positions in `byKey`, in the order of their keys. Undefined until needed. */
+  private order: number[] | undefined
   private readonly isLimited: boolean
 
   /** @param isLimited False for those of many transactions, which are never committed together. */
@@ -180,10 +178,23 @@ export class OwnWrites {
   get now(): WritesThen {
     if (this.size === 0) return noWrites
     this.present ??= new WritesThen(
-      [...this.byKey.values].sort((a, b) => compareBytes(a.key, b.key)),
+      this.sorted(),
       this.added?.values.flatMap(([{ key }]) => (this.get(key) === undefined ? [this.addedTo(key)!] : [])),
     )
     return this.present
+  }
+
+  /** Sorts only the new keys, because a transaction may scan after each of its writes. */
+  private sorted(): CoreOp[] {
+    const ops = this.byKey.values
+    const compare = (a: number, b: number): number => compareBytes(ops[a]!.key, ops[b]!.key)
+    this.order ??= [...ops.keys()].sort(compare)
+    const { order } = this
+    for (let next = order.length; next < ops.length; next++) {
+      const place = partitionPoint(order, one => compare(one, next) < 0)
+      order.splice(place, 0, next)
+    }
+    return order.map(at => ops[at]!)
   }
 
   /** As `WritesThen.within`. */
