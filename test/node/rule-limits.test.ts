@@ -84,6 +84,16 @@ test('a rule that adds change.all counts nothing twice', async () => {
   expect(errors).toEqual([])
 })
 
+test('a limit holds when the transaction has no room for the reads of the second run', async () => {
+  const allow: WriteRule['allow'] = async (_, { key }, read) => {
+    const isBelow = (await count(read)) < 150
+    if (key[0] === 0) await read.getMany(upTo(9500))
+    return isBelow
+  }
+  const { db } = await start(allow, { guests: { limits: { ruleMs: 10_000 } } })
+  await expect(db.collections.loans.insertMany(loansOf(200))).rejects.toMatchObject({ code: 'TOO_LARGE' })
+})
+
 test('a write may remove the right that allows it, with one warning', async () => {
   const { db, room, errors } = await start(async (_, __, read) => (await count(read)) > 0)
   await room.collections.loans.putMany([...loansOf(3, 'bob'), ...loansOf(1)])

@@ -157,6 +157,9 @@ export class WriteRules {
         await replay.advance(tx, i)
         // A rule may rely on the state before the write, so what it throws here is no bug.
         const again = await this.verdictOn(write, all, i, reader, { report: () => {} })
+        // A count that has failed looks like one that has not grown.
+        tx.assertOpen()
+        if (tx.reads.hasOuterFailed) throw tooManyReads(rule!)
         if (again.allowed || again.seen!.all) continue
         // Otherwise the rule may allow for the rest of the write, as with `count + 1`.
         const isLimit = !seen!.after && decisions.findIndex(one => one.rule === rule) < i
@@ -272,6 +275,9 @@ function assertAllowed({ key, collection, allowed, rule, reason, returned }: Dec
   const message = rule === undefined ? `no rule lets ${users} write ${shown}` : `rule "${rule}": ${reason} (${shown})`
   throw new ForGuest(withReason(new HarmonyError('FORBIDDEN', message), returned))
 }
+
+const tooManyReads = (rule: string): ForGuest =>
+  new ForGuest(new HarmonyError('TOO_LARGE', `the rule "${rule}" cannot read all that this write needs; split it`))
 
 class WriteReader extends RuleReader implements RuleRead {
   private readonly written = new Map<string, RuledOp>()
