@@ -112,6 +112,13 @@ test('--typed gives a whole column one type', async () => {
   })
 })
 
+test('--type finds a header in another case, and prices that stay text get a note', async () => {
+  const { stored } = await imported('ID,Born,price\n1,2026-02-01,$5', ...withoutRules, '--type', 'born=date')
+  expect(stored).toEqual([{ id: 1, Born: day, price: '$5' }])
+  const { err } = await runHere(['import', folder.in('input'), ...target(), ...withoutRules])
+  expect(err).toContain('"price" is stored as text')
+})
+
 test('an empty cell among numbers is also left out of the value of a key', async () => {
   writeFileSync(folder.in('a.csv'), 'id,n,text\na,1,x\nb,,\n')
   await runHere(['import', folder.in('a.csv'), ...withoutRules, '--dir', folder.in('db')])

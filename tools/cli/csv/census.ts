@@ -1,7 +1,7 @@
 /** Counts the kinds of cells in a column. All that is inferred follows from these counts. */
 import { parseValue } from '../../../src/index.ts'
 import { dateOf } from './dates.ts'
-import { isAmbiguous, isGrouped, numberWith, plain } from './notation.ts'
+import { hasUnit, isAmbiguous, isGrouped, numberWith, plain } from './notation.ts'
 
 export const isJson = (text: string): boolean => /^\s*[[{]/.test(text)
 export const isNull = (text: string): boolean => /^\s*(?:null|NULL|\\N)\s*$/.test(text)
@@ -18,6 +18,7 @@ export class Census {
   /** `1.200` and `1,200`; of these, those with a point; of these, those that end in a zero. */
   readonly ambiguous = { all: 0, dotted: 0, round: 0 }
   hasDates = false
+  hasUnits = false
   private nulls = 0
   private codes = 0
   private longIntegers = 0
@@ -39,6 +40,7 @@ export class Census {
     const marks = (['point', 'comma'] as const).filter(mark => numberWith(mark, cell) !== undefined)
     if (marks.length === 0) {
       if (isCode(cell)) this.codes++
+      this.hasUnits ||= hasUnit(cell)
       this.hasDates ||= dateOf(cell, {}) !== undefined
       return
     }

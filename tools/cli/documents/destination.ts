@@ -61,8 +61,11 @@ export async function destinationIn(
   }
 
   /** Undefined if the column is left out. */
-  function readerOf({ name: header, census, reader }: TableColumn, name: string) {
-    const given = named.get(header) ?? named.get(name)
+  function readerOf(
+    { name: header, census, reader }: TableColumn,
+    name: string,
+    given: FieldType | 'skip' | undefined,
+  ) {
     if (given === 'skip' || header === '') return undefined
     const isFixed = given !== undefined || schema === undefined
     const apparent = census.type
@@ -71,6 +74,8 @@ export async function destinationIn(
     const type = given ?? stored.get(name) ?? (typed || apparent === 'string' ? apparent : undefined)
     if (isFixed && type === undefined && apparent !== undefined)
       note(`the column "${header}" is stored as text; --typed or --type "${header}=${apparent}" would convert it`)
+    if (typed && isFixed && given === undefined && type === 'string' && census.hasUnits)
+      note(`the column "${header}" is stored as text; a cell with a currency or percent sign is no number`)
     const column = { name, reader, type, isFixed, isInferred: given === undefined }
     return (text: string, line: number): Field => fieldOfCell({ text, line }, column, options)
   }
@@ -84,11 +89,12 @@ export async function destinationIn(
       if (twice !== undefined) return invalidValue(`the header has two columns for the field "${twice}"`)
       // A schema may have a default for the id.
       const needed = [...named.keys(), ...(schema === undefined ? [key] : [])]
-      const missing = needed.find(name => !names.includes(name) && !headers.includes(name))
+      const missing = needed.find(name => !names.includes(name) && columnOf(headers, name) === undefined)
       if (missing !== undefined)
         return invalidValue(`there is no column "${missing}"; the header has: ${headers.join(', ')}`)
       if (!names.includes(key)) note(`there is no column "${key}", so importing this file again may add its rows again`)
-      const readers = columns.map((column, at) => readerOf(column, names[at]!))
+      const types = new Map([...named].map(([name, type]) => [columnOf(headers, name), type]))
+      const readers = columns.map((column, at) => readerOf(column, names[at]!, types.get(at)))
       return {
         ok: true,
         value: (cells, line) => recordOf(readers.flatMap((read, at) => read?.(cells[at]!, line) ?? [])),
