@@ -233,6 +233,7 @@ describe('the command line', () => {
     expect((await witness('list')).out).toContain(`${name}\tdeleted\t0\t`)
     if (state === 'stopped') await start({}, { port: server.port })
     await reaches(db, 'lost')
+    await reaches(other.db, 'ok')
     await other.db.put('a', 1)
   })
 
