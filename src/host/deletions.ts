@@ -7,6 +7,7 @@
 import { HarmonyError } from '../base/errors.ts'
 import { pause } from '../core/pause.ts'
 import { isTransient } from '../sync/protocol/errors.ts'
+import { noteDeletion, placeKey } from './backup/registry-rows.ts'
 import { hostClosed } from './hibernation.ts'
 import type { Listed } from './local-list.ts'
 import { isUnsure } from './registry.ts'
@@ -51,8 +52,14 @@ export class Deletions {
   }
 
   private async record(name: string): Promise<boolean> {
-    await this.host.backups?.beforeDelete(name)
-    return this.host.changes.delete(name)
+    const { backups, registry, changes } = this.host
+    if (backups !== undefined) await backups.beforeDelete(name)
+    else if ((await registry.db.get(placeKey)) !== undefined) {
+      // Another host, or a later start, has the backup.
+      const row = await registry.get(name)
+      if (row?.state === 'ready') await noteDeletion(registry, row)
+    }
+    return changes.delete(name)
   }
 
   private async removeFilesFirst(room: Listed): Promise<void> {

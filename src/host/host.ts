@@ -19,7 +19,7 @@ import { SharedRuns } from '../timers/runner.ts'
 import { FollowedPlace, HostedRoom } from './awake-room.ts'
 import type { BackupSettings } from './backup/backup-host.ts'
 import { Backups, keepingLogs } from './backup/backups.ts'
-import { assertNoRestore } from './backup/whole-restore.ts'
+import { admitWithoutBackup } from './backup/whole-restore.ts'
 import { Deletions } from './deletions.ts'
 import { DiskSpace } from './disk-space.ts'
 import { type Held, Hibernation, hostClosed } from './hibernation.ts'
@@ -222,7 +222,7 @@ export class HostCore implements RoomsHost {
         const message = `there are directories of rooms, but the register in ${disk.pathOf('register')} is missing or empty. Put it back, start in an empty directory, or ${howToRebuild}`
         throw new HarmonyError('CORRUPT', message)
       }
-      const isRestoring = await (this.backups?.admit() ?? assertNoRestore(this.registry))
+      const isRestoring = await (this.backups?.admit() ?? admitWithoutBackup(this))
       await this.registry.adopt(this.keys)
       if (!isRestoring) await this.usedVersions.check()
       return isRestoring

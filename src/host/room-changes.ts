@@ -247,7 +247,9 @@ export class RoomChanges {
       const message = `the room "${name}" was not created, because a write got no answer; try again`
       throw new HarmonyError('TIMEOUT', message, { cause, retryable: true })
     }
-    const claim = (): Promise<boolean> => registry.claim(row, limits, origin && cell.hosts)
+    // Rooms from before a limit was lowered must still come back from a backup.
+    const lifted = origin && { roomsMax: Infinity, creationsPerUser: Infinity }
+    const claim = (): Promise<boolean> => registry.claim(row, { ...limits, ...lifted }, origin && cell.hosts)
     if (!(await registry.surely(claim).catch(notCreated))) return undefined
     const stopTouching = this.keepTouching(row)
     let hold: Hold | undefined

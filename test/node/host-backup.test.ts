@@ -135,7 +135,7 @@ describe('createHost with a backup', () => {
     await expect.poll(() => [...s3.objects.keys()].some(name => name.endsWith('-1.base'))).toBe(true)
     await first.use('hall', db => db.delete(['large', 0]))
     await first.close()
-    const objects = [...s3.objects.keys()].filter(name => !name.startsWith('app/owner/')).length
+    const objects = [...s3.objects.keys()].filter(name => !name.startsWith('app/owner')).length
     expect(first.stats().backup).toMatchObject({ lagSeconds: 0, failures: 0, objects })
     expect(Buffer.concat([...s3.objects.values()]).includes('hall')).toBe(false)
 

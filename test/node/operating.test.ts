@@ -311,6 +311,8 @@ test('each section of the pages has a procedure here, or has no steps', () => {
   // `deploy.test.ts` runs the files of the first.
   const others = [
     'Deploy',
+    'Retention',
+    'Settings that differ',
     'Costs',
     'What is saved',
     'When the clock was wrong',

@@ -164,6 +164,23 @@ describe.each(pairs)('first %s, then %s', (firstName, secondName) => {
     expect(await hosts[0].use('home', continueBoard)).toEqual([])
   })
 
+  test('SAVE16: a cell in which only this build has the backup saves every commit', async () => {
+    const { start } = await site.cell()
+    const { backup } = await site.bucket()
+    const builds = [first, first, second]
+    const hosts = await Promise.all(builds.map((build, at) => start(build, at, build === current ? { backup } : {})))
+    await untilCaughtUp(hosts)
+    const saver = hosts[builds.indexOf(current)]!
+    const other = hosts[builds.findIndex(build => build !== current)]!
+    // Its founder leads a new room.
+    await other.rooms.create('home')
+    await other.use('home', db => db.put('orders', 2))
+    expect(await saver.verifyBackup()).toEqual({ rooms: 1, problems: [] })
+    await Promise.all(hosts.map(host => host.close()))
+    const restored = await site.host(second, 'restored', { backup, restore: true })
+    expect(await restored.use('home', db => db.get('orders'))).toBe(2)
+  })
+
   test('a peer merges into the room of a link, and both swap their builds', async () => {
     const via = site.signal(await site.listen())
     const laptop = await site.peer(first, 'laptop')

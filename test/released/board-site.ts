@@ -99,7 +99,8 @@ export class Site {
     const cell = listeners.map(({ url }) => url)
     return {
       listeners,
-      start: (build: HostBuild, at: number) => this.host(build, `cell/${at}`, { cell }, listeners[at]),
+      start: (build: HostBuild, at: number, options?: Partial<HostOptions>) =>
+        this.host(build, `cell/${at}`, { cell, ...options }, listeners[at]),
     }
   }
 

@@ -32,13 +32,14 @@ async function secondHostWrites(w: World): Promise<void> {
 }
 
 function dropClaims({ bucket }: World): void {
-  for (const name of bucket.namesOf('owner/')) bucket.objects.delete(name)
+  for (const name of bucket.namesOf('owner')) bucket.objects.delete(name)
 }
 
 /** Leaves the directory and the bucket without epochs, as release 0.3 does. */
 async function closeAsReleased(w: World): Promise<void> {
   await w.close()
   await w.start({}, { backup: undefined })
+  expect(w.machine.reports.pop()?.error).toMatchObject(refusal('VALIDATION', '--backup'))
   await w.cluster.run(Promise.all([w.host.registry.db.delete(epochKey), w.host.list.db.delete(['claim'])]))
   await w.close()
   dropClaims(w)
@@ -78,6 +79,24 @@ describe('a fence', () => {
     },
     'an old directory in which the room sleeps': oldDirectory(async () => {}),
     'an old directory in which the room is awake': oldDirectory(w => w.write(1)),
+    async 'an old directory whose next claim has failed'(w) {
+      const putBack = w.machine.copyDirectories()
+      const { objects } = w.bucket
+      const before = new Map(objects)
+      const requests = w.bucket.requests.length
+      await w.use(db => db.put('by', 'newer'))
+      // The list passes, and the put of the claim fails.
+      while (!w.bucket.requests.slice(requests).some(({ name }) => name === 'owner/')) await w.cluster.advance(1)
+      w.bucket.state = 'down'
+      await w.cluster.advance(200)
+      expect(w.machine.reports.splice(0)).toHaveLength(1)
+      expect([w.bucket.requests.at(-1)!.verb, objects]).toEqual(['put', before])
+      w.bucket.state = 'up'
+      await w.cluster.advance(5000)
+      w.machine.crash()
+      putBack()
+      await w.start()
+    },
     async 'the old directory of one room, when that is read'(w) {
       const copy = w.cluster.world.process('copy').disk
       copy.copyFrom(w.machine.diskOf(w.id))
@@ -135,16 +154,25 @@ describe('a fence', () => {
     expect(await restored(w)).toBe('host 0')
   })
 
-  it('costs an idle host two lists a minute, and leaves two claims', async () => {
+  it('OWNER4: deletes no claim, however often rooms wake', async () => {
+    const w = await world()
+    await w.write(40, 3000)
+    expect(w.host.counters.wakes).toBeGreaterThanOrEqual(40)
+    expect(w.bucket.requests.filter(({ verb }) => verb === 'delete')).toEqual([])
+    expect(w.bucket.namesOf('owner')).toHaveLength(17)
+  })
+
+  it('costs an idle host two lists and two gets a minute, and leaves two claims', async () => {
     const w = await world()
     await w.write(4, 40_000)
     // The high-water marks follow the last upload.
     await w.cluster.advance(30_000)
     const before = w.bucket.requests.length
     await w.cluster.advance(dayMs / 24)
-    const requests = w.bucket.requests.slice(before).map(({ verb, name }) => `${verb} ${name}`)
-    expect(new Set(requests)).toEqual(new Set(['list owner/']))
-    expect(requests.length).toBeLessThanOrEqual(120)
+    const requests = w.bucket.requests.slice(before).map(({ verb, name }) => `${verb} ${name.split('/')[0]}`)
+    expect(new Set(requests)).toEqual(new Set(['list owner', 'get owner-renewals']))
+    expect(requests.length).toBeLessThanOrEqual(240)
+    await w.close()
     expect(w.bucket.namesOf('owner/')).toHaveLength(2)
   })
 })

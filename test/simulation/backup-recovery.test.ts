@@ -50,9 +50,9 @@ describe('a bucket that was emptied', () => {
     },
     async 'a restore that fails'(w, empty) {
       // With the claims in place, only the replay can notice the loss.
-      const claims = w.bucket.namesOf('owner/')
+      const claims = [...w.bucket.objects].filter(([name]) => name.startsWith('owner'))
       empty()
-      for (const name of claims) w.bucket.objects.set(name, new Uint8Array())
+      for (const [name, bytes] of claims) w.bucket.objects.set(name, bytes)
       await expect(w.restore(Math.floor(w.wall()), 'copy')).rejects.toMatchObject({ code: 'ABSENT' })
     },
   }

@@ -59,7 +59,14 @@ describe('a backup under faults', () => {
     }
     const quiet = { ownership, what: 'hall', hold: () => undefined, onBase() {}, async onLost() {}, onError() {} }
     // Each takes itself for the leader, all the time.
-    const shared = { ...quiet, objectStore, random, folder: roomFolder(source.id), wasSaved: false, isAlone: true }
+    const shared = {
+      ...quiet,
+      objectStore,
+      random,
+      folder: roomFolder(source.id),
+      wasSaved: false,
+      isAlone: () => true,
+    }
     for (const peer of peers) new Uploader({ ...shared, limiter: new UploadLimiter(clock), core: coreOf(peer) })
     const steps = new Steps(() => clock.wall(), 8000)
     const moments: number[] = []

@@ -7,6 +7,7 @@
  *       rooms, before that chain is saved again and hides the loss.
  * SAVE14  A room is deleted or replaced only after the bucket has its commits. On a full disk, and
  *       for a room that cannot be read, the host reports the loss instead.
+ * SAVE19  A host that closes with unsent commits reports that.
  */
 
 import { backoffMs } from '../../base/backoff.ts'
@@ -30,6 +31,9 @@ import type { OnReplaced } from '../registry.ts'
 import type { BackupStats, VerifiedBackup, VerifyBackupOptions } from '../types.ts'
 import type { BackupHost, BackupSettings } from './backup-host.ts'
 import { addressOf } from './bucket.ts'
+import { CellSettings } from './cell-settings.ts'
+import { CommitLog } from './commit-log.ts'
+import { shownTime } from './commit-times.ts'
 import { DamagedChains, isDamage } from './damage.ts'
 import { EncryptedObjectStore, MissingKey } from './encrypted-object-store.ts'
 import { highWaterOfRegistry } from './epochs.ts'
@@ -38,11 +42,21 @@ import { HighWaterMarks } from './high-water-marks.ts'
 import { endOf, isBefore, registryFolder, roomFolder } from './names.ts'
 import { Ownership } from './ownership.ts'
 import { erase, prune } from './prune.ts'
-import { type Deleted, deletedKey, deletedOf, deletedPrefix, rememberOthers, savedRegistry } from './registry-rows.ts'
+import {
+  type Deleted,
+  deletedKey,
+  deletedOf,
+  deletedPrefix,
+  noteDeletion,
+  rememberOthers,
+  savedRegistry,
+} from './registry-rows.ts'
 import { replay } from './replay.ts'
-import { afterExpiry, Retention } from './retention.ts'
+import { afterExpiry, dayMs, Retention } from './retention.ts'
+import { type Retry, retryFor, withRetriedReads } from './retries.ts'
 import { roomAt } from './room-lookup.ts'
 import { survey } from './survey.ts'
+import { Sweep } from './sweep.ts'
 import { registryMoment, takeoverBefore, takeoverGap } from './takeover-gap.ts'
 import { UploadLimiter } from './upload-limiter.ts'
 import { Uploader } from './uploader.ts'
@@ -54,6 +68,8 @@ import { admit, restoreAll } from './whole-restore.ts'
 const tailMs = { sleep: 1000, delete: 5000, close: 5000, marks: 500, registry: 2000, restore: 30_000 } as const
 /** A deletion is refused after so long without a completed upload. */
 const stalledMs = 20_000
+/** How long a restore repeats a request. If the first one fails, the endpoint may be wrong. */
+const retryMs = { first: 60_000, cell: 300_000, room: 30_000 } as const
 const retryPolicy = { minMs: 1000, maxMs: 8000 }
 /**
  * Differs from 0.3, which took a room with a former key for saved. So each room is checked once.
@@ -66,7 +82,6 @@ const reportEveryMs = 60_000
 /** A lag of this length is stored, for a start after a kill. */
 const noteEveryMs = 2000
 const hourMs = 60 * 60 * 1000
-const dayMs = 24 * hourMs
 
 /** In the local list of a lone host. In a cell, the other hosts correct an old copy of a room. */
 const sentKey = (id: string): string[] => ['sent', id]
@@ -91,7 +106,11 @@ export const keepingLogs = (platform: HostPlatform): HostPlatform => ({
   openCore: (name, directory, options) => platform.openCore(name, directory, { ...options, keepsLog: true }),
 })
 
+/** SAVE19. A failed upload has the same codes. */
+export class UnsentAtStop extends HarmonyError {}
+
 export class Backups {
+  readonly inCell: CellSettings
   private readonly host: BackupHost
   private readonly settings: BackupSettings
   private readonly clock: Clock
@@ -111,6 +130,9 @@ export class Backups {
   private readonly damaged: DamagedChains
   private readonly highWaterMarks: HighWaterMarks
   private readonly retention: Retention
+  private readonly sweep: Sweep
+  /** Ids of the rooms whose upload at the close has ended. Later commits are other hosts' work. */
+  private readonly handedOver = new Set<string>()
   private readonly deleting = new Places(2)
   /** Present from when the next try of the waiting rooms is planned until it has ended. */
   private cancelRetry: Cancel | undefined
@@ -138,7 +160,24 @@ export class Backups {
     this.limiter = new UploadLimiter(this.clock)
     this.damaged = new DamagedChains(host)
     this.highWaterMarks = new HighWaterMarks(host)
-    this.retention = new Retention(this.clock, settings.keepMs)
+    const shared = { address: addressOf(settings.bucket), key: this.objectStore.key, keepMs: settings.keepMs }
+    this.inCell = new CellSettings(shared, {
+      clock: this.clock,
+      claimants: () => this.ownership.claimants,
+      onChange: () => {
+        for (const uploader of [this.ofRegistry, ...this.uploaders.values()]) uploader?.look()
+      },
+      report: error => host.report(error),
+    })
+    this.retention = new Retention(this.clock, this.inCell)
+    this.sweep = new Sweep(host, {
+      objectStore: this.objectStore,
+      retention: this.retention,
+      checkSleeping: room => this.checkSleeping(room),
+      isResponsible: () => this.expiresObjects && !this.ownership.isFenced,
+      addBase: room => this.addBase(room),
+      onError: (error, room) => this.report('old objects of the backup were not deleted', error, room),
+    })
   }
 
   /** Changes with the bucket and with the first key. Then every room needs a new base. */
@@ -148,7 +187,9 @@ export class Backups {
 
   /** SAVE7. Resolves with whether `restoreAll` must follow. */
   admit(): Promise<boolean> {
-    return admit(this.host, this.objectStore, this.settings.restore).catch(error => {
+    const { host, settings } = this
+    const retry = retryFor(host, settings.restore === undefined ? 0 : retryMs.first, error => this.waits(error))
+    return admit(host, this.storeWith(retry), settings.restore).catch(error => {
       // A host of a cell tries again.
       if (this.host.cell.hosts.length > 1) this.waits(error)
       throw error
@@ -156,13 +197,16 @@ export class Backups {
   }
 
   restoreAll(): Promise<void> {
-    return restoreAll(this.host, this.objectStore, this.settings.restore!, error => this.waits(error))
+    const { host, settings } = this
+    const onRetry = (error: unknown): void => this.waits(error)
+    return restoreAll(host, this.storeWith(retryFor(host, retryMs.cell, onRetry)), settings.restore!, onRetry)
   }
 
-  /** Reads what the last run has left in the local list. */
+  /** Reads what the last run has left. */
   async load(): Promise<void> {
     await this.damaged.load()
     await this.highWaterMarks.load()
+    await this.retention.load(this.host)
   }
 
   /** Begins to save the registry. @param wasAimed This host has run with the target before. */
@@ -173,6 +217,7 @@ export class Backups {
     this.ownership.start()
     this.noteLater()
     this.expireLater()
+    void this.sweep.run()
   }
 
   /** OWNER1: the operator's overrule. */
@@ -248,7 +293,7 @@ export class Backups {
     const row = await registry.get(name)
     if (row?.state !== 'ready') return
     const unsent = await this.sendLast(row)
-    await registry.surely(() => registry.db.put(deletedKey(row), deletedOf(row, Math.floor(this.clock.wall()))))
+    await noteDeletion(registry, row)
     if (unsent !== undefined) this.reportLoss(unsent)
   }
 
@@ -259,7 +304,9 @@ export class Backups {
     as: string,
     replaces: boolean,
   ): Promise<{ row: RoomRow; momentMs: number }> {
-    const { host, objectStore, ownership } = this
+    const { host, ownership } = this
+    const retry = retryFor(host, retryMs.room)
+    const objectStore = this.storeWith(retry)
     const present = await host.registry.get(as)
     if (!replaces && present?.state === 'ready') {
       const remedy = 'restore under another name, with as (--as), or in its place, with replace (--replace)'
@@ -268,8 +315,8 @@ export class Backups {
     const { bucket } = objectStore
     const takeover = await takeoverBefore(bucket, atMs)
     const namedMs = await registryMoment(bucket, takeover, atMs)
-    const { source, isLive } = await roomAt({ host, objectStore, ownership, name, atMs: namedMs })
-    const isSaved = isLive && (await this.flushUpTo(source, atMs))
+    const { source, isLive } = await retry(() => roomAt({ host, objectStore, ownership, name, atMs: namedMs }))
+    const isSaved = isLive && (await retry(() => this.flushUpTo(source, atMs)))
     if (takeover !== undefined) {
       // SAVE15. The local registry has the latest names, and the new owner saves no deleted room.
       const folders = Number.isFinite(atMs) ? [registryFolder] : []
@@ -283,7 +330,7 @@ export class Backups {
       const replayed = await fillFrom(objectStore, source, atMs, room.local, await this.highWaterMarks.of(source.id))
       if (replayed.gap !== undefined) throw replayed.gap
       momentMs = replayed.momentMs
-      if (replaces) unsent = await this.sendLast(await host.registry.get(as))
+      if (replaces) unsent = await retry(async () => this.sendLast(await host.registry.get(as)))
     }
     const onReplaced: OnReplaced = (tx, old) => tx.put(deletedKey(old), deletedOf(old, Math.floor(this.clock.wall())))
     const { limits, labels } = source
@@ -321,14 +368,56 @@ export class Backups {
     this.cancelRetry?.()
     this.cancelExpiry?.()
     this.cancelNote?.()
+    this.sweep.stop()
     // Hosts that close together may have no quorum. The next start publishes the marks then.
     await within(this.clock, tailMs.marks, this.highWaterMarks.publish(), 'not saved').catch(() => {})
     if (this.ofRegistry === undefined) return
-    const flushing = this.ofRegistry.flush().then(() => this.ownership.flush())
+    let hasRegistry = false
+    const flushing = this.ofRegistry.flush().then(() => {
+      hasRegistry = true
+      return this.ownership.flush()
+    })
     await within(this.clock, tailMs.registry, flushing, 'not saved').catch(() => {})
     this.ofRegistry.stop()
     this.ownership.stop()
+    this.reportUnsent(hasRegistry)
     await this.noteLag(0)
+  }
+
+  /** SAVE19. A follower counts its rooms, too, because their leaders may be gone. */
+  private reportUnsent(hasRegistry: boolean): void {
+    const { isFenced } = this.ownership
+    const all = this.unsent()
+    for (const { id, sinceMs } of this.waiting.values()) all.push([id, sinceMs])
+    for (const { room, sinceMs } of this.damaged.all) all.push([room?.id, sinceMs])
+    const rooms = new Set(all.flatMap(([id]) => (id === undefined || this.handedOver.has(id) ? [] : id))).size
+    if (rooms === 0 && hasRegistry && !isFenced && this.damaged.of(undefined) === undefined) return
+    const what = rooms === 0 ? 'the register' : rooms === 1 ? '1 room' : `${rooms} rooms`
+    const since = shownTime(Math.min(oldestOf(all), this.clock.wall()))
+    const message = `this host stops with unsent commits: the backup in ${this.objectStore.bucket.place} may lack those of ${what} since ${since}. Keep its directory. Before you restore elsewhere, start it again, and wait until backup_unsent_rooms is 0`
+    this.host.report(new UnsentAtStop(isFenced ? 'LOCKED' : 'TIMEOUT', message))
+  }
+
+  private get expiresObjects(): boolean {
+    return this.host.cell.hosts.length === 1 || new CommitLog(this.host.registry.core).leads
+  }
+
+  private storeWith(retry: Retry): EncryptedObjectStore {
+    return new EncryptedObjectStore(withRetriedReads(this.objectStore.bucket, retry), this.host.keys.derive('backup'))
+  }
+
+  /** @param listed Undefined: the registry. */
+  private async addBase(listed: Listed | undefined): Promise<void> {
+    if (listed === undefined) return this.ofRegistry?.addBase()
+    const { room, release } = await this.host.attend(listed)
+    // In a cell, only a use keeps the room awake on the other hosts.
+    const use = room.hold()
+    try {
+      await this.uploaders.get(room.id)?.addBase()
+    } finally {
+      use?.release()
+      release()
+    }
   }
 
   /** What this host has to upload. A store may appear twice. */
@@ -363,7 +452,7 @@ export class Backups {
       random: host.platform.random,
       // A restore finds a new room only through the registry, so that keeps the default.
       intervalMs: room && this.settings.intervalMs,
-      isAlone: host.cell.hosts.length === 1,
+      isAlone: () => host.cell.hosts.length === 1 || this.inCell.uploadsAll,
       hold: () => room?.hold()?.release,
       damage: () => this.damaged.of(room),
       onStored: end => room && this.highWaterMarks.set(room.id, end),
@@ -380,8 +469,14 @@ export class Backups {
     const isOwnWork = uploader.leads || (why === 'sleep' && this.host.list.isUnchecked(room.id))
     // Hosts that close together may have no leader.
     const sends = why === 'close' || (isOwnWork && !(why === 'sleep' && this.limiter.isFailing))
-    if (sends && !uploader.isSaved && !room.local.isStopped)
-      await within(this.clock, tailMs[why], uploader.flush(), 'not saved').catch(() => {})
+    let isSent = uploader.isSaved
+    if (sends && !isSent && !room.local.isStopped)
+      isSent = await within(this.clock, tailMs[why], uploader.flush(), 'not saved').then(
+        () => true,
+        () => false,
+      )
+    const { isOpen, cell } = this.host
+    if (isSent && !isOpen && cell.hosts.length > 1 && this.damaged.of(room) === undefined) this.handedOver.add(room.id)
     uploader.stop()
     return { isUnsent: !uploader.isSaved }
   }
@@ -442,6 +537,19 @@ export class Backups {
     const found = await survey(this.objectStore.bucket, roomFolder(id))
     if (found === undefined || isBefore(endOf(found.newest), highWater))
       await this.saveAllAgain(`the backup of the room "${name}"`)
+  }
+
+  /** SAVE8. Marks all rooms if the chain of a saved one is no longer whole. */
+  private async checkSleeping({ id, name }: Listed): Promise<void> {
+    const { hibernation, list } = this.host
+    const isSaved = (): boolean => hibernation.stateOf(id) === 'asleep' && !list.isUnsent(id)
+    const highWater = await this.highWaterMarks.of(id)
+    // Without a mark, another host may have yet to upload a new room.
+    if (highWater === undefined || !isSaved()) return
+    const found = await survey(this.objectStore.bucket, roomFolder(id))
+    if (found?.base !== undefined && !isBefore(endOf(found.newest), highWater)) return
+    await this.ownership.check()
+    if (isSaved()) await this.saveAllAgain(`the backup of the room "${name}"`)
   }
 
   /** SAVE14. Returns the name of the room if it may go although commits are unsent. */
@@ -558,12 +666,11 @@ export class Backups {
   /** A busy room has many bases a day and a long list, so only the first base of a day prunes. */
   private prune(folder: string, formerMs: number | undefined, room: string | undefined): void {
     const { keepMs } = this.settings
-    const { bucket } = this.objectStore
     const nowMs = this.clock.wall()
     const periodMs = Math.min(dayMs, keepMs)
     if (formerMs !== undefined && Math.floor(formerMs / periodMs) === Math.floor(nowMs / periodMs)) return
     this.deleting
-      .run(async () => (this.host.isOpen ? prune(bucket, folder, this.retention.horizon()) : undefined))
+      .run(async () => (this.host.isOpen ? prune(this.objectStore, folder, this.retention.horizon()) : undefined))
       .catch(error => this.report('old objects of the backup were not deleted', error, room))
   }
 
@@ -581,7 +688,7 @@ export class Backups {
   private async expire(): Promise<void> {
     const { registry } = this.host
     const { bucket } = this.objectStore
-    if (this.ofRegistry?.leads !== true) return
+    if (!this.expiresObjects) return
     const horizon = this.retention.horizon()
     const changing: Deleted[] = []
     for await (const { value } of registry.db.scan<Deleted>({ prefix: deletedPrefix }))

@@ -6,6 +6,11 @@
  *
  * `epoch`, `sequence` and the time are decimal. The other parts are 16 random hexadecimal digits.
  * The content is the name of the last changes of the registry that the host has uploaded, or empty.
+ *
+ * In a bucket with versions, each deleted claim leaves a marker that all lists have to pass. So
+ * most claims are renewals, which overwrite a few objects in turn:
+ *
+ *   owner-renewals/<host id>-<sequence modulo 16>    the claim's name, a space, and its content
  */
 import { hexEncode } from '../../base/hex.ts'
 import { randomBytes } from '../../base/random.ts'
@@ -44,11 +49,43 @@ export interface Claim {
 const claimsFolder = 'owner/'
 const form = /^owner\/(\d{1,5})-([0-9a-f]{16})-([0-9a-f]{16})-(\d{1,15})-([0-9a-f]{16})(?:-(\d{1,15}))?$/
 const listsAtOnce = 16
+const renewalsFolder = 'owner-renewals/'
+/** Some services limit the writes to one name, and a late put must not undo the next. */
+const renewalNames = 16
 
 export const newId = (random: Random): string => hexEncode(randomBytes(random, 8))
 
 export const nameOfClaim = ({ epoch, epochId, hostId, sequence, nonce, takenOverMs }: Claim): string =>
   `${claimsFolder}${epoch}-${epochId}-${hostId}-${sequence}-${nonce}${takenOverMs === undefined ? '' : `-${takenOverMs}`}`
+
+export const nameOfRenewal = (hostId: string, sequence: number): string =>
+  `${renewalsFolder}${hostId}-${sequence % renewalNames}`
+
+function parseClaim(name: string): Claim | undefined {
+  const [found, epoch, epochId = '', hostId = '', sequence, nonce = '', time] = form.exec(name) ?? []
+  if (found === undefined) return undefined
+  const takeover = time !== undefined && { takenOverMs: Number(time) }
+  return { epoch: Number(epoch), epochId, hostId, sequence: Number(sequence), nonce, ...takeover }
+}
+
+async function textOf(bucket: Bucket, name: string): Promise<string> {
+  const bytes = await bucket.get(name)
+  return (bytes && decodeText(bytes)) ?? ''
+}
+
+/** What the objects for these sequence numbers hold now. That may be earlier or later renewals. */
+export async function renewalsAt(
+  bucket: Bucket,
+  hostId: string,
+  sequences: readonly number[],
+): Promise<(Claim & { readonly content: string })[]> {
+  const texts = await Promise.all(sequences.map(sequence => textOf(bucket, nameOfRenewal(hostId, sequence))))
+  return texts.flatMap(text => {
+    const [name = '', content = ''] = text.split(' ')
+    const claim = parseClaim(name)
+    return claim === undefined ? [] : { ...claim, content }
+  })
+}
 
 /** The lowest sequence number first. Other names are left out. */
 export async function claimsIn(bucket: Bucket): Promise<Claim[]> {
@@ -56,12 +93,7 @@ export async function claimsIn(bucket: Bucket): Promise<Claim[]> {
   let next: string | undefined
   do {
     const page = await bucket.list(claimsFolder, next, 1000)
-    for (const { name } of page.objects) {
-      const [found, epoch, epochId = '', hostId = '', sequence, nonce = '', time] = form.exec(name) ?? []
-      const takeover = time !== undefined && { takenOverMs: Number(time) }
-      if (found !== undefined)
-        claims.push({ epoch: Number(epoch), epochId, hostId, sequence: Number(sequence), nonce, ...takeover })
-    }
+    claims.push(...page.objects.flatMap(({ name }) => parseClaim(name) ?? []))
     next = page.next
   } while (next !== undefined)
   return claims.sort((a, b) => a.sequence - b.sequence)
@@ -70,10 +102,16 @@ export async function claimsIn(bucket: Bucket): Promise<Claim[]> {
 /** SAVE12 */
 export async function highWaterOfRegistry(bucket: Bucket): Promise<HighWaterMark> {
   let highest: HighWaterMark = [0, 0]
-  await forEachOf(await claimsIn(bucket), listsAtOnce, async claim => {
-    const content = await bucket.get(nameOfClaim(claim))
-    const saved = content && parseName(registryFolder, decodeText(content) ?? '')
+  const consider = (content: string): void => {
+    const saved = parseName(registryFolder, content)
     if (saved !== undefined && isBefore(highest, endOf(saved))) highest = endOf(saved)
+  }
+  const claims = await claimsIn(bucket)
+  await forEachOf(claims, listsAtOnce, async claim => consider(await textOf(bucket, nameOfClaim(claim))))
+  const lastClaims = new Map(claims.map(claim => [claim.epochId + claim.hostId, claim]))
+  await forEachOf(lastClaims.values(), 3, async ({ epochId, hostId, sequence }) => {
+    for (const renewal of await renewalsAt(bucket, hostId, [...Array(renewalNames).keys()]))
+      if (renewal.epochId === epochId && renewal.sequence > sequence) consider(renewal.content)
   })
   return highest
 }

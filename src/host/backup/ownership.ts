@@ -9,6 +9,8 @@
  * OWNER3  A host makes a new claim between marking a room and uploading it. So an older copy of its
  *       directory has that room marked, or lacks a claim of the bucket. Likewise, an older copy of
  *       the bucket lacks a claim of the directory.
+ * OWNER4  A claim is a renewal only if this process has seen the one before it acknowledged. So if
+ *       the bucket is ahead of a directory, the list shows that, or the very next renewal does.
  */
 import { HarmonyError } from '../../base/errors.ts'
 import { encodeText } from '../../base/text.ts'
@@ -17,7 +19,7 @@ import { hostClosed } from '../hibernation.ts'
 import type { BackupHost } from './backup-host.ts'
 import { addressOf, type Bucket } from './bucket.ts'
 import { CommitLog } from './commit-log.ts'
-import { type Claim, claimsIn, type Epoch, nameOfClaim, newId, nextEpoch } from './epochs.ts'
+import { type Claim, claimsIn, type Epoch, nameOfClaim, nameOfRenewal, newId, nextEpoch, renewalsAt } from './epochs.ts'
 import { newestFirst, parseName, registryFolder } from './names.ts'
 import { epochKey } from './registry-rows.ts'
 import { Places } from './waits.ts'
@@ -36,14 +38,22 @@ interface Claimed {
   readonly claim: Claim
   /** The claims that a bucket has acknowledged since all rooms were last marked. */
   readonly stored:
-    | { readonly address: string; readonly first: number; readonly last: number; readonly content: string }
+    | {
+        readonly address: string
+        readonly first: number
+        /** Of those that a list shows. */
+        readonly last: number
+        /** The last renewal after it. */
+        readonly renewed?: number
+        readonly content: string
+      }
     | undefined
 }
 
 /** `sinceMs` is by the wall clock, and `listedMs` by `Clock.now`. */
 type State =
   | { readonly is: 'unconfirmed'; readonly sinceMs: number }
-  | { readonly is: 'owner'; readonly listedMs: number }
+  | { readonly is: 'owner'; readonly listedMs: number; readonly claimants: number }
   | { readonly is: 'fenced'; readonly sinceMs: number; readonly epochId: string; readonly reason: string }
 
 /** One comparison with the bucket, for all callers that wait for it. */
@@ -74,6 +84,8 @@ export class Ownership {
   private state: State
   private queued: Round | undefined
   private uploadsSinceClaim = 0
+  /** OWNER4: the sequence number of the claim that a renewal may follow. */
+  private renewable: number | undefined
   /** SAVE12: the name of the last ones that this process has uploaded. */
   private registryChanges: string | undefined
   private poll: { readonly atMs: number; readonly cancel: Cancel } | 'stopped' | undefined
@@ -100,6 +112,12 @@ export class Ownership {
 
   get isFenced(): boolean {
     return this.state.is === 'fenced'
+  }
+
+  /** How many directories had a claim of this epoch in the last list, if that is recent. */
+  get claimants(): number | undefined {
+    const { state } = this
+    return state.is === 'owner' && this.clock.now() - state.listedMs < 2 * pollMs.owner ? state.claimants : undefined
   }
 
   /** Since when this host cannot tell that the backup has its state. */
@@ -132,7 +150,12 @@ export class Ownership {
 
   /** Lets the next start notice a copy of the bucket that lacks the last uploads. */
   async flush(): Promise<void> {
-    if (this.uploadsSinceClaim > 0) await this.renew()
+    if (this.uploadsSinceClaim === 0 && this.renewable === undefined) return
+    await this.turns.run(() => {
+      // Release 0.4 may start next, and reads no renewals.
+      this.renewable = undefined
+      return this.compare(true)
+    })
   }
 
   /** For a chain that contradicts this host. @throws LOCKED, unless that epoch has ended. */
@@ -201,20 +224,35 @@ export class Ownership {
     if (epoch.fenced?.address === address) return refuseUnlessEnded(epoch.fenced.reason)
     const { claim, stored } = (await this.host.list.db.get<Claimed>(claimedKey)) ?? {}
     const listedMs = this.clock.now()
-    const claims = await claimsIn(bucket)
+    const sequences = stored?.renewed === undefined ? [] : [stored.renewed]
+    const isIdle = state.is === 'owner' && !renews && this.uploadsSinceClaim === 0
+    const [claims, renewals] = await Promise.all([
+      claimsIn(bucket),
+      claim === undefined
+        ? []
+        : renewalsAt(bucket, claim.hostId, isIdle ? sequences : [...sequences, claim.sequence + 1]),
+    ])
     if (hasRival(epoch, claims)) return refuseUnlessEnded(superseded)
     if (claims.length === 0 && (await this.isForeign(epoch))) return refuseUnlessEnded(superseded)
-    const own = claims.filter(({ epochId, hostId }) => epochId === epoch.id && hostId === claim?.hostId)
+    const isOwn = ({ epochId, hostId }: Claim): boolean => epochId === epoch.id && hostId === claim?.hostId
+    const listed = claims.filter(isOwn)
+    const own = [...listed, ...renewals.filter(isOwn)]
     if (own.some(({ sequence, nonce }) => sequence >= claim!.sequence && nonce !== claim!.nonce))
       return refuseUnlessEnded('it is ahead of the directory of this host, which is an older copy')
 
     this.epoch = epoch.number
     const isNewEpoch = claim === undefined ? state.is === 'fenced' : claim.epochId !== epoch.id
     const expected = !isNewEpoch && stored?.address === address ? stored : undefined
-    const others = own.filter(({ sequence }) => sequence !== expected?.first)
+    const others = listed.filter(({ sequence }) => sequence !== expected?.first)
+    const hasLast =
+      expected !== undefined && own.some(({ sequence }) => sequence >= (expected.renewed ?? expected.last))
     // The first claim stays. It reveals a bucket that was exchanged between a list and a claim.
-    if (expected !== undefined && others.length < own.length && own.at(-1)!.sequence >= expected.last) {
-      if (renews) await this.putClaim(epoch, claim, expected)
+    if (hasLast && others.length < listed.length) {
+      if (renews) {
+        const last = await this.putClaim(epoch, claim, expected)
+        const replaced = others.filter(({ sequence }) => sequence < last)
+        for (const old of replaced.slice(-deletesMax)) bucket.delete(nameOfClaim(old)).catch(() => {})
+      }
     } else {
       this.state = { is: 'unconfirmed', sinceMs: this.inDoubtSinceMs ?? this.clock.wall() }
       if (isNewEpoch) await events.onEpoch()
@@ -223,11 +261,12 @@ export class Ownership {
       // Of two cells that claim at once, at least one sees the other here.
       if (hasRival(epoch, await claimsIn(bucket))) return refuseUnlessEnded(superseded)
     }
-    this.state = { is: 'owner', listedMs }
-    for (const old of renews ? others.slice(-deletesMax) : []) bucket.delete(nameOfClaim(old)).catch(() => {})
+    const claimants = new Set(claims.filter(({ epochId }) => epochId === epoch.id).map(({ hostId }) => hostId)).size
+    this.state = { is: 'owner', listedMs, claimants }
   }
 
-  private async putClaim(epoch: Epoch, former: Claim | undefined, stored: Claimed['stored']): Promise<void> {
+  /** Returns the sequence number of the last claim that a list shows. */
+  private async putClaim(epoch: Epoch, former: Claim | undefined, stored: Claimed['stored']): Promise<number> {
     const { list, platform } = this.host
     const sequence = (former?.sequence ?? 0) + 1
     const hostId = former?.hostId ?? newId(platform.random)
@@ -245,10 +284,17 @@ export class Ownership {
     const uploads = this.uploadsSinceClaim
     await list.db.put(claimedKey, { claim, stored } satisfies Claimed)
     this.assertRuns()
-    await this.bucket.put(nameOfClaim(claim), encodeText(content))
-    const acknowledged = { address: addressOf(this.bucket), first: stored?.first ?? sequence, last: sequence, content }
+    const isRenewal = stored !== undefined && this.renewable === sequence - 1
+    if (isRenewal)
+      await this.bucket.put(nameOfRenewal(hostId, sequence), encodeText(`${nameOfClaim(claim)} ${content}`))
+    else await this.bucket.put(nameOfClaim(claim), encodeText(content))
+    const acknowledged = isRenewal
+      ? { ...stored, renewed: sequence, content }
+      : { address: addressOf(this.bucket), first: stored?.first ?? sequence, last: sequence, content }
     await list.db.put(claimedKey, { claim, stored: acknowledged } satisfies Claimed)
     this.uploadsSinceClaim -= uploads
+    this.renewable = sequence
+    return acknowledged.last
   }
 
   /** A backup of release 0.3 has no claims. Its owner is the cell that has saved the registry. */

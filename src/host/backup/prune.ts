@@ -1,30 +1,61 @@
 /** Deletes the objects that no moment within the retention needs (SAVE6). */
 import type { Bucket } from './bucket.ts'
+import type { EncryptedObjectStore } from './encrypted-object-store.ts'
 import { isSameGeneration, nameOf, newestFirst, type Saved } from './names.ts'
 import { type Horizon, keptFrom } from './retention.ts'
 import { forEachOf } from './waits.ts'
 
 const deletesAtOnce = 4
 
-/** Keeps the newest base from before the retention, and all after it. */
-export async function prune(bucket: Bucket, folder: string, horizon: Horizon): Promise<void> {
-  let keptFromMs: number | undefined
+const isSameState = (a: Saved, b: Saved): boolean => isSameGeneration(a.generation, b.generation) && a.last === b.last
+
+/**
+ * Keeps the newest base from before the retention, and all after it.
+ * @param storedMs An earlier reading of the clock. The objects of an idle room prove no age.
+ * @returns The time of the oldest changes that no base includes, or `Infinity`.
+ */
+export async function prune(
+  { bucket, key }: EncryptedObjectStore,
+  folder: string,
+  horizon: Horizon,
+  storedMs = 0,
+): Promise<number> {
+  const provenMs = keptFrom(horizon, storedMs) ?? 0
+  let provenByObjectMs: number | undefined
+  let changedMs = Number.POSITIVE_INFINITY
+  // Only a base with the present key counts, because that key alone must restore the end.
+  let hasBase = false
   let kept: Saved | undefined
   const needless: Saved[] = []
-  for await (const saved of newestFirst(bucket, folder)) {
-    keptFromMs ??= keptFrom(horizon, saved.timeMs)
-    if (keptFromMs === undefined) continue
-    if (kept === undefined) {
-      if (saved.kind === 'base' && saved.timeMs < keptFromMs) kept = saved
-    } else if (!isSameGeneration(saved.generation, kept.generation) || saved.last < kept.last) {
-      needless.push(saved)
-      if (saved.timeMs < keptFromMs || saved.timeMs > horizon.wallMs) continue
-      // The base follows a recent object, so a slow clock may have dated it.
-      kept = undefined
-      needless.length = 0
+  for await (const objects of byState(newestFirst(bucket, folder))) {
+    for (const { timeMs } of objects) provenByObjectMs ??= keptFrom(horizon, timeMs)
+    const keptFromMs = Math.max(provenMs, provenByObjectMs ?? 0)
+    const changes = objects.filter(({ kind }) => kind === 'changes')
+    hasBase ||= objects.some(saved => saved.kind === 'base' && saved.key === key)
+    if (!hasBase) {
+      changedMs = Math.min(changedMs, ...changes.map(({ timeMs }) => timeMs))
+      continue
     }
+    // The changes that lead to the kept base may have a record that it lacks.
+    const older = kept === undefined ? changes : objects
+    kept ??= objects.find(({ kind, timeMs }) => kind === 'base' && timeMs < keptFromMs)
+    // If the base follows a recent object, a slow clock may have dated it.
+    if (older.some(({ timeMs }) => timeMs >= keptFromMs && timeMs <= horizon.wallMs)) kept = undefined
+    if (kept === undefined) needless.length = 0
+    else needless.push(...older)
   }
   await deleteAll(bucket, needless)
+  return changedMs
+}
+
+/** Groups the objects that end at the same version. */
+async function* byState(objects: AsyncIterable<Saved>): AsyncGenerator<Saved[]> {
+  const group: Saved[] = []
+  for await (const saved of objects) {
+    if (group.length > 0 && !isSameState(group[0]!, saved)) yield group.splice(0)
+    group.push(saved)
+  }
+  if (group.length > 0) yield group
 }
 
 /** Deletes the whole backup of a room. */

@@ -5,6 +5,9 @@
  *   ['backup', 'epoch']              an `Epoch`: this cell's title to the backup
  *   ['backup', 'restoring']          the moment of a whole restore that has not ended
  *   ['backup', 'restored']           that of the one that this cell came from
+ *   ['backup', 'moments']            those of the whole restores before it
+ *   ['backup', 'retention']          a `RetentionRow`
+ *   ['backup', 'swept']              when the last complete sweep began (`sweep.ts`)
  *   ['backup', 'deleted', name, id]  a `Deleted`: it leads from a name to the objects of its room
  *   ['backup', 'uploaded', id]       the `HighWaterMark` of a room
  */
@@ -26,9 +29,18 @@ export const restoringKey = ['backup', 'restoring']
 /** Any host of the cell, at any start during the restore, has asked for paused timers. */
 export const pausingKey = ['backup', 'pausing']
 export const restoredKey = ['backup', 'restored']
+export const momentsKey = ['backup', 'moments']
+export const retentionKey = ['backup', 'retention']
+export const sweptKey = ['backup', 'swept']
 export const deletedPrefix = ['backup', 'deleted']
 export const highWaterPrefix = ['backup', 'uploaded']
 export const highWaterKey = (id: string): string[] => [...highWaterPrefix, id]
+
+export interface RetentionRow {
+  readonly keepMs: number
+  /** A longer one, which still counts until that time. */
+  readonly former?: { readonly keepMs: number; readonly untilMs: number }
+}
 
 export interface Deleted extends Pick<RoomRow, 'name' | 'id' | 'continues' | 'limits' | 'labels' | 'createdMs'> {
   readonly deletedMs: number
@@ -44,6 +56,11 @@ export const deletedOf = (
 ) =>
   ({ name, id, limits, labels, createdMs, deletedMs, ...(continues !== undefined && { continues }) }) satisfies Deleted
 
+/** Lets a restore find the objects of a room after its deletion, and lets them expire. */
+export async function noteDeletion(registry: BackupHost['registry'], row: RoomRow): Promise<void> {
+  await registry.surely(() => registry.db.put(deletedKey(row), deletedOf(row, Math.floor(registry.core.clock.wall()))))
+}
+
 export interface SavedRegistry extends Replayed {
   readonly rooms: readonly RoomRow[]
   readonly deleted: readonly Deleted[]
@@ -51,6 +68,9 @@ export interface SavedRegistry extends Replayed {
   readonly highWaterMarks: ReadonlyMap<string, HighWaterMark>
   /** The row of `used-versions.ts`, if there is one. */
   readonly usedVersions: unknown
+  readonly retention: RetentionRow | undefined
+  /** The moments that whole restores have gone back to. */
+  readonly restoredMoments: readonly number[]
 }
 
 /** @throws As `replay`. */
@@ -63,11 +83,14 @@ export async function savedRegistry(
   const rooms = new Map<unknown, unknown>()
   const deleted = new Map<unknown, unknown>()
   const marks = new Map<unknown, unknown>()
+  const singles = new Map<unknown, unknown>()
   let usedVersions: unknown
   const apply = (op: CoreOp): void => {
     const key = decodeKey(op.key)
     const [first, second, third, id] = key.ok ? key.value : []
     if (first === usedVersionsKey[0]) usedVersions = op.type === 'put' ? unwrap(decodeValue(op.value)) : undefined
+    if (first === 'backup' && third === undefined)
+      singles.set(second, op.type === 'put' ? unwrap(decodeValue(op.value)) : undefined)
     const [rows, name] = first === 'room' ? [rooms, second] : second === 'deleted' ? [deleted, id] : [marks, third]
     if (first !== 'room' && !(first === 'backup' && (second === 'deleted' || second === 'uploaded'))) return
     if (op.type === 'put') rows.set(name, unwrap(decodeValue(op.value)))
@@ -79,6 +102,7 @@ export async function savedRegistry(
       rooms.clear()
       deleted.clear()
       marks.clear()
+      singles.clear()
     },
     write: async (ops: readonly CoreOp[]) => ops.forEach(apply),
   }
@@ -94,6 +118,10 @@ export async function savedRegistry(
   return {
     ...replayed,
     usedVersions,
+    retention: singles.get(retentionKey[1]) as RetentionRow | undefined,
+    restoredMoments: [singles.get(momentsKey[1]), singles.get(restoredKey[1])]
+      .flat()
+      .filter(Number.isFinite) as number[],
     highWaterMarks: marks as Map<string, HighWaterMark>,
     rooms: [...rooms.values()] as RoomRow[],
     deleted: [...deleted.values()] as Deleted[],

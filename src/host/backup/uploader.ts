@@ -59,8 +59,8 @@ export interface UploaderHost {
   readonly core: LocalCore
   /** The bucket is known to have all that the room had when it was opened. */
   readonly wasSaved: boolean
-  /** No other host has the room. */
-  readonly isAlone: boolean
+  /** No other host can be relied on to save the room (SAVE16). */
+  isAlone(): boolean
   /** Keeps the room awake until the result is called. */
   hold(): (() => void) | undefined
   /** SAVE11 */
@@ -143,9 +143,9 @@ export class Uploader {
     return typeof this.known === 'object' && this.known.phase === 'claimed' ? this.known.last : undefined
   }
 
-  /** After `stop`: whether it led then. */
+  /** The uploads are this host's work. After `stop`: whether they were then. */
   get leads(): boolean {
-    return this.stopped?.led ?? (this.host.isAlone || this.log.leads)
+    return this.stopped?.led ?? (this.host.isAlone() || this.log.leads)
   }
 
   /** Uploads all that is applied now, without pauses. Rejects at the first failure. */
@@ -156,6 +156,12 @@ export class Uploader {
       if (this.place >= applied) await this.base
     }
     this.look()
+  }
+
+  /** SAVE18. Uploads a base, however few changes follow the last one. */
+  async addBase(): Promise<void> {
+    await this.steps.run(() => this.step(true))
+    await this.base
   }
 
   /** An earlier run has saved to this place, although perhaps not everything. */
@@ -205,7 +211,8 @@ export class Uploader {
     return typeof this.known === 'object' && this.base === undefined && isBaseDue(this.known, this.host.objectStore.key)
   }
 
-  private look(): void {
+  /** Plans the next step, if one is due. */
+  look(): void {
     if (this.stopped !== undefined) return
     const { clock } = this.host.core
     this.unsentSinceMs = this.waitsSinceMs
@@ -232,15 +239,15 @@ export class Uploader {
     this.look()
   }
 
-  private async step(): Promise<void> {
+  private async step(addsBase = false): Promise<void> {
     try {
       this.assertRuns()
-      if (await this.skipsAll()) return
+      if (!addsBase && (await this.skipsAll())) return
       await this.host.limiter.run(async reserve => {
         this.assertRuns()
         await this.host.ownership.confirmed()
         await this.check()
-        await this.send(typeof this.known === 'object' ? this.known : await this.resume(), reserve)
+        await this.send(typeof this.known === 'object' ? this.known : await this.resume(), reserve, addsBase)
       })
     } catch (error) {
       this.failed(error)
@@ -378,12 +385,13 @@ export class Uploader {
   }
 
   /** Uploads the next changes, and then starts a base if one is due. */
-  private async send(chain: Chain, reserve: Reserve): Promise<void> {
+  private async send(chain: Chain, reserve: Reserve, addsBase = false): Promise<void> {
     const { core, objectStore } = this.host
     const begunMs = core.clock.wall()
     const damage = this.host.damage?.()
     if (damage !== undefined && this.base === undefined) chain.base = undefined
-    let snapshot = this.needsBase ? await core.snapshot({ ...locally, isWhole: true }) : undefined
+    const isExtra = addsBase && !this.needsBase && this.base === undefined && chain.objects > 0
+    let snapshot = this.needsBase || isExtra ? await core.snapshot({ ...locally, isWhole: true }) : undefined
     try {
       const found = await this.log.gather(this.place, chain.last, changesBytesMax, reserve)
       if (found === undefined) return await this.send(await this.afterGap(chain), reserve)
@@ -415,21 +423,28 @@ export class Uploader {
       if (this.isRestorable(chain)) this.unsentSinceMs = this.isSaved ? undefined : isFull ? chain.timeMs : begunMs
       const version = snapshot && parseVersion(snapshot.version)
       if (snapshot === undefined || version === undefined || (isFull && chain.last < version)) return
+      // An idle room has had this state since its last commit, so the retention counts from there.
+      const timeMs = Math.max(isExtra && newest === undefined ? 0 : Math.floor(core.clock.wall()), chain.timeMs)
       // Entries that change nothing have versions, too. The name has that of the last commit, so
       // that a restore sees no gap between the changes and this base.
-      this.startBase(chain, snapshot, commits.findLast(({ at }) => at <= version)?.at ?? after, damage)
+      this.startBase(chain, snapshot, commits.findLast(({ at }) => at <= version)?.at ?? after, timeMs, damage)
       snapshot = undefined
     } finally {
       if (snapshot !== undefined) core.release(snapshot.name)
     }
   }
 
-  private startBase(chain: Chain, snapshot: CoreSnapshot, last: Timestamp, damage: Damage | undefined): void {
+  private startBase(
+    chain: Chain,
+    snapshot: CoreSnapshot,
+    last: Timestamp,
+    timeMs: number,
+    damage: Damage | undefined,
+  ): void {
     const { host } = this
     const { objectStore, limiter, core } = host
     const id = new Uint8Array(4)
     host.random.fill(id)
-    const timeMs = Math.max(Math.floor(core.clock.wall()), chain.timeMs)
     const named = { generation: chain.generation, last, timeMs, key: objectStore.key, id: hexEncode(id) }
     const { base: former, bytes, objects } = chain
     let release: (() => void) | undefined

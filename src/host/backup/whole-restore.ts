@@ -9,6 +9,7 @@
  * a restore that fails or is killed can go on, or begin again with another moment.
  */
 import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
+import { invalid } from '../../core/options.ts'
 import { pause } from '../../core/pause.ts'
 import { isTransient } from '../../sync/protocol/errors.ts'
 import { hostClosed } from '../hibernation.ts'
@@ -24,13 +25,17 @@ import { type HighWaterMark, newestFirst, registryFolder, roomFolder } from './n
 import type { WholeRestore } from './options.ts'
 import {
   epochKey,
+  momentsKey,
   pausingKey,
   placeKey,
   rememberOthers,
   restoredKey,
   restoringKey,
+  retentionKey,
   savedRegistry,
+  sweptKey,
 } from './registry-rows.ts'
+import { checkRepetition } from './repeated-restore.ts'
 import { assertKeyOfEnd } from './survey.ts'
 import { registryMoment, takeoverBefore, takeoverGap } from './takeover-gap.ts'
 import { forEachOf } from './waits.ts'
@@ -48,8 +53,13 @@ const unfinishedRestore = (): HarmonyError =>
   new HarmonyError('EXISTS', `the restore of this cell has not ended; start again with --backup and ${howToRestore}`)
 
 /** In place of `admit`, for a host without a backup. @throws EXISTS */
-export async function assertNoRestore({ db }: BackupHost['registry']): Promise<false> {
-  if ((await db.get(restoringKey)) !== undefined) throw unfinishedRestore()
+export async function admitWithoutBackup(host: BackupHost): Promise<false> {
+  const [restoring, place] = await host.registry.db.getMany([restoringKey, placeKey])
+  if (restoring !== undefined) throw unfinishedRestore()
+  if (place !== undefined) {
+    const message = `these rooms have a backup in ${place}, but this host saves no commit there. Start it with the option backup (--backup)`
+    host.report(invalid(message))
+  }
   return false
 }
 
@@ -64,14 +74,15 @@ export async function admit(
 ): Promise<boolean> {
   const { db, core } = host.registry
   const { place } = objectStore.bucket
-  const isKnown = (await db.get(placeKey)) === place
+  const former = await db.get<string>(placeKey)
+  const isKnown = former === place
   const { value: newest } = isKnown
     ? { value: undefined }
     : await newestFirst(objectStore.bucket, registryFolder).next()
   const isForeign = newest !== undefined && newest.generation.cluster !== new CommitLog(core).cluster
   // A wrong key must be refused before the registry is sealed with it.
   if (isForeign && requested !== undefined) await assertKeyOfEnd(objectStore, newest)
-  return db.transaction(async tx => {
+  const mustRestore = await db.transaction(async tx => {
     if ((await tx.get(restoringKey)) !== undefined) {
       if (requested === undefined) throw unfinishedRestore()
       if (requested.pausesTimers) tx.put(pausingKey, true)
@@ -96,13 +107,19 @@ export async function admit(
       throw new HarmonyError('EXISTS', message)
     }
     if (!isOwn) tx.put(placeKey, place)
+    if (former === undefined) tx.put(sweptKey, Math.floor(core.clock.wall()))
     return false
   })
+  if (former !== undefined && !isKnown) {
+    const message = `the backup has moved from ${former} to ${place}. This host neither updates nor expires the former one. If that is a mistake, start it with the former backup (--backup)`
+    host.report(invalid(message))
+  }
+  return mustRestore
 }
 
 /**
  * The leader of the registry does the work. Other hosts wait for it, and take its place.
- * @throws CORRUPT (a gap), ABSENT, UNAUTHORIZED, CLOSED, and the errors of the bucket.
+ * @throws CORRUPT (a gap), EXISTS, ABSENT, UNAUTHORIZED, CLOSED, and the errors of the bucket.
  */
 export async function restoreAll(
   host: BackupHost,
@@ -148,6 +165,7 @@ async function work(host: BackupHost, objectStore: EncryptedObjectStore, request
   }
   const newest =
     requested.atMs === latest ? saved : await savedRegistry(objectStore, latest).catch(unlessDamaged(saved))
+  await checkRepetition(host, objectStore.bucket, newest, requested.atMs)
   const problems: HarmonyError[] = []
   const rooms = saved.rooms.filter(({ state }) => state === 'ready')
   await forEachOf(rooms, roomsAtOnce, async row => {
@@ -163,6 +181,7 @@ async function work(host: BackupHost, objectStore: EncryptedObjectStore, request
   if (problems.length > 0) throw withAdvice(problems)
   await (saved.usedVersions === undefined ? db.delete(usedVersionsKey) : db.put(usedVersionsKey, saved.usedVersions))
   if (await db.get(pausingKey)) await pauseAll(host)
+  if (newest.retention !== undefined) await db.put(retentionKey, newest.retention)
   await rememberOthers(host, [saved, newest])
   // After an earlier moment, the newest objects hold a history that this cell has given up.
   const cause = requested.atMs === latest ? 'restore' : 'takeover'
@@ -170,6 +189,8 @@ async function work(host: BackupHost, objectStore: EncryptedObjectStore, request
     { type: 'put', key: placeKey, value: objectStore.bucket.place },
     { type: 'put', key: epochKey, value: await nextEpoch(host, objectStore.bucket, cause) },
     { type: 'put', key: restoredKey, value: requested.atMs },
+    { type: 'put', key: momentsKey, value: newest.restoredMoments },
+    { type: 'put', key: sweptKey, value: Math.floor(host.platform.clock.wall()) },
     { type: 'delete', key: restoringKey },
     { type: 'delete', key: pausingKey },
   ])

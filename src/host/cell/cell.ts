@@ -203,11 +203,12 @@ export class CellOfThree implements Cell {
     this.catchUp.stop()
     this.rooms.stop()
     this.muxes.close()
+    this.host.backups?.inCell.stop()
   }
 
   private onLinked(mux: MuxConnection): void {
     this.others.set(mux, { hasRooms: undefined, stage: 'listing', versions: new Map() })
-    mux.send({ type: 'disk', hasRooms: this.mayHaveRooms() })
+    mux.send({ type: 'disk', hasRooms: this.mayHaveRooms(), backup: this.host.backups?.inCell.own ?? 'none' })
     this.channels.onLinked(mux)
     this.rooms.onLinked(mux)
     this.catchUp.tryAgain()
@@ -227,6 +228,7 @@ export class CellOfThree implements Cell {
 
   private onEnd(mux: MuxConnection, reason: string): void {
     this.others.delete(mux)
+    this.host.backups?.inCell.set(mux.host, undefined)
     if (this.state === 'ready' && this.others.size === 0) this.state = 'behind'
     this.channels.onEnd(mux, reason)
     this.rooms.onEnd(mux)
@@ -255,6 +257,7 @@ export class CellOfThree implements Cell {
         return void this.compare(mux)
       case 'disk':
         other.hasRooms = news.hasRooms
+        this.host.backups?.inCell.set(mux.host, news.backup ?? 'unknown')
     }
   }
 
@@ -265,7 +268,7 @@ export class CellOfThree implements Cell {
     const own = this.versions.get(id) ?? 0
     if (version > own) this.catchUp.add(id, name, false)
     else if (isSleep && version === own && !list.isMarked(id) && !list.isUnchecked(id)) {
-      list.noteUnsent(id, isUnsent)
+      if (!this.host.backups?.inCell.uploadsAll) list.noteUnsent(id, isUnsent)
       list.rest({ id, name }, finite(wakeAtMs)).catch(error => this.host.report(error, name))
     }
   }

@@ -20,11 +20,13 @@
  *     9 closed      id128 room | text name | varint version | bool isSleep | f64 wakeAtMs
  *                   | bool isUnsent
  *    10 versions    bool isLast | varint count | count × (id128 room | varint version)
- *    11 disk        bool hasRooms
+ *    11 disk        bool hasRooms | after 0.4: bool hasBackup
+ *                   | [text address | text key | f64 keepMs]
  */
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { clusterId, type PeerId, peerId } from '../../base/ids.ts'
 import type { Advert } from '../../mesh/types.ts'
+import type { SharedSettings } from '../backup/cell-settings.ts'
 import type { Use } from '../ports.ts'
 
 export const muxVersion = 1
@@ -81,7 +83,7 @@ export type News =
   | { readonly type: 'noPeer'; readonly room: string }
   | Closed
   | { readonly type: 'versions'; readonly isLast: boolean; readonly rooms: readonly (readonly [string, number])[] }
-  | { readonly type: 'disk'; readonly hasRooms: boolean }
+  | { readonly type: 'disk'; readonly hasRooms: boolean; readonly backup?: SharedSettings | 'none' }
 
 export type Frame =
   | News
@@ -165,8 +167,12 @@ function writeHead(writer: ByteWriter, frame: Frame): ByteWriter {
       writer.bool(frame.isLast).varint(frame.rooms.length)
       for (const [room, version] of frame.rooms) writer.id128(room).varint(version)
       return writer
-    case 'disk':
-      return writer.bool(frame.hasRooms)
+    case 'disk': {
+      const { hasRooms, backup } = frame
+      writer.bool(hasRooms)
+      if (backup !== undefined) writer.bool(backup !== 'none')
+      return typeof backup === 'object' ? writer.text(backup.address).text(backup.key).f64(backup.keepMs) : writer
+    }
   }
 }
 
@@ -220,6 +226,11 @@ function readFrame(type: Frame['type'], reader: ByteReader): Frame {
         rooms: Array.from({ length: reader.count(17) }, () => [reader.id128(), reader.varint()] as const),
       }
     case 'disk':
-      return { type, hasRooms: reader.bool() }
+      return { type, hasRooms: reader.bool(), ...(reader.remaining > 0 && { backup: readBackup(reader) }) }
   }
 }
+
+const readBackup = (reader: ByteReader): SharedSettings | 'none' =>
+  reader.bool()
+    ? { address: reader.text(reader.remaining), key: reader.text(textBytesMax), keepMs: reader.f64() }
+    : 'none'

@@ -12,7 +12,7 @@ export const dayMs = 24 * 60 * 60 * 1000
 export class SimulatedBucket {
   readonly objects = new Map<string, Uint8Array>()
   readonly requests: { readonly verb: string; readonly name: string; readonly atMs: number }[] = []
-  /** Names that were written again with other bytes. */
+  /** Names that were written again with other bytes. Only the renewals of claims may be. */
   readonly changed: string[] = []
   /** `shaky`: some requests fail, some puts take effect after their failure, some take seconds. */
   state: 'up' | 'down' | 'shaky' | 'hanging' = 'up'
@@ -40,7 +40,7 @@ export class SimulatedBucket {
 
   /** Without those for the claims, which even an idle host lists. */
   get chainRequests(): SimulatedBucket['requests'] {
-    return this.requests.filter(({ name }) => !name.startsWith('owner/'))
+    return this.requests.filter(({ name }) => !name.startsWith('owner'))
   }
 
   /** The oldest first. */
@@ -73,7 +73,8 @@ export class SimulatedBucket {
       endpoint: this.endpoint,
       put: (name, bytes) =>
         request('put', name, () => {
-          if (objects.has(name) && !equalBytes(objects.get(name)!, bytes)) this.changed.push(name)
+          const isRenewal = name.startsWith('owner-renewals/')
+          if (!isRenewal && objects.has(name) && !equalBytes(objects.get(name)!, bytes)) this.changed.push(name)
           objects.set(name, bytes)
         }),
       get: name => request('get', name, () => objects.get(name)),
