@@ -71,6 +71,13 @@ const kinds = {
   'bucket-moved': hosted,
   'restore-rehearsed': hosted,
 
+  'backup-left-out': hosted,
+  'backup-changed': hosted,
+  'key-changed-on-one': ['cell'],
+  'limits-lowered': hosted,
+  'restore-left-over': hosted,
+  'stopped-early': ['host'],
+
   'witness-move': ['witness'],
   'witness-kill': ['witness'],
   'witness-put-back': ['witness'],

@@ -14,6 +14,7 @@ import { appEvents } from './events/app.ts'
 import { connectionEvents } from './events/connection.ts'
 import { deviceEvents } from './events/device.ts'
 import { hostEvents } from './events/host.ts'
+import { mistakeEvents } from './events/mistakes.ts'
 import { type Events, occupy } from './events/scene.ts'
 import { witnessEvents } from './events/witness.ts'
 import { badItem, hasItems } from './items.ts'
@@ -41,7 +42,14 @@ export interface LifetimeRun {
   readonly hash: string
 }
 
-const events: Required<Events> = { ...appEvents, ...deviceEvents, ...connectionEvents, ...hostEvents, ...witnessEvents }
+const events: Required<Events> = {
+  ...appEvents,
+  ...deviceEvents,
+  ...connectionEvents,
+  ...hostEvents,
+  ...mistakeEvents,
+  ...witnessEvents,
+}
 
 const lookEveryMs = 1500
 /** How long users bear a page that has failed, or that reports a conflict. */

@@ -22,12 +22,20 @@ import { rulesOf } from './rules.ts'
 export const sleepAfterMs = 3000
 const toLatest = { restore: { atMs: Number.POSITIVE_INFINITY, isPartial: false } }
 
+/** How the settings of one host differ from the right ones. */
+export interface Deviation {
+  readonly bucket?: SimulatedBucket | 'none'
+  readonly backup?: Partial<BackupSettings>
+  readonly options?: MachineOptions
+}
+
 export class Server {
   readonly machines: readonly HostMachine[]
-  /** These three count from the next start of a host. */
+  /** These four count from the next start of a host. */
   bucket: SimulatedBucket
   keys = [hostKey]
   release: Release = []
+  readonly deviations = new Map<HostMachine, Deviation>()
   /** The operator has given the hosts a reason to be fenced. Any other fence is a fault. */
   expectsFence = false
   private rulesVersion = 1
@@ -50,8 +58,13 @@ export class Server {
     return ready.length === 0 ? undefined : this.random.pick(ready)[1]
   }
 
+  /** The hosts that have the right bucket. */
+  get savers(): HostMachine[] {
+    return this.machines.filter(machine => this.deviations.get(machine)?.bucket === undefined)
+  }
+
   private get isSaved(): boolean {
-    return this.machines.every(({ running }) => running?.backups?.stats().unsentRooms === 0)
+    return this.savers.every(({ running }) => running?.backups?.stats().unsentRooms === 0)
   }
 
   async setUp(): Promise<void> {
@@ -99,7 +112,7 @@ export class Server {
     const machine = this.random.pick(this.machines)
     await this.restart(machine, 'close', async () => {
       const rules = rulesOf(this.context, machine.process.name, this.release.slice(0, last), this.rulesVersion + 1)
-      const options = { ...this.optionsFor(machine, this.bucket), rules }
+      const options = { ...this.optionsFor(machine), rules }
       const starting = machine instanceof CellMachine ? machine.open(options) : machine.start(options)
       const outcome = await this.context
         .within(
@@ -129,12 +142,16 @@ export class Server {
   }
 
   /** Runs a host with empty disks, which restores from this bucket with the present key alone. */
-  async withSpare<T>(bucket: SimulatedBucket, run: (db: AppDatabase) => Promise<T>): Promise<T> {
+  async withSpare<T>(
+    bucket: SimulatedBucket,
+    run: (db: AppDatabase, host: HostCore) => Promise<T>,
+    deviation?: Deviation,
+  ): Promise<T> {
     const spare = new HostMachine(this.context.cluster, `spare ${++this.spares}`)
     this.context.setClock(spare.process)
     const using = spare
-      .start({ ...this.optionsFor(spare, bucket, toLatest), keys: this.keys.slice(0, 1) })
-      .then(host => host.use(roomName, db => run(db as unknown as AppDatabase)))
+      .start({ ...this.optionsFor(spare, { bucket, backup: toLatest, ...deviation }), keys: this.keys.slice(0, 1) })
+      .then(host => host.use(roomName, db => run(db as unknown as AppDatabase, host)))
     return this.context.within(120_000, using).finally(() => spare.crash())
   }
 
@@ -183,8 +200,14 @@ export class Server {
   }
 
   private async start(machine: HostMachine): Promise<void> {
-    const options = this.optionsFor(machine, this.bucket)
-    const host = await (machine instanceof CellMachine ? machine.open(options) : machine.start(options))
+    const options = this.optionsFor(machine, this.deviations.get(machine))
+    const host = await (machine instanceof CellMachine ? machine.open(options) : machine.start(options)).catch(
+      error => {
+        // The first start with a bucket fails while that does not answer.
+        if (!isHarmonyError(error, 'TIMEOUT')) throw error
+      },
+    )
+    if (host === undefined) return this.context.sleep(3000).then(() => this.start(machine))
     const guests = new RoomGuests(host)
     this.listeners.set(machine, {
       clock: host.platform.clock,
@@ -193,9 +216,17 @@ export class Server {
     })
   }
 
-  private optionsFor(machine: HostMachine, bucket: SimulatedBucket, more?: Partial<BackupSettings>): MachineOptions {
+  private optionsFor(machine: HostMachine, deviation: Deviation = {}): MachineOptions {
+    const { bucket = this.bucket, backup: more, options } = deviation
     const rules = rulesOf(this.context, machine.process.name, this.release, this.rulesVersion)
-    const backup = bucket.settingsFor(machine.process, more)
-    return { rules, backup, keys: this.keys, sleepAfterMs, services: host => [roomTimers(host, newAborter)] }
+    const backup = bucket === 'none' ? undefined : bucket.settingsFor(machine.process, more)
+    return {
+      rules,
+      backup,
+      keys: this.keys,
+      sleepAfterMs,
+      services: host => [roomTimers(host, newAborter)],
+      ...options,
+    }
   }
 }

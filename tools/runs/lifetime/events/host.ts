@@ -7,13 +7,13 @@ import { type Server, sleepAfterMs } from '../server.ts'
 import { interrupt } from './connection.ts'
 import { type Events, type Scene, seconds } from './scene.ts'
 
-type HostScene = Scene & { readonly server: Server; readonly machine: HostMachine }
+export type HostScene = Scene & { readonly server: Server; readonly machine: HostMachine }
 
 const hosted = (event: (scene: HostScene) => unknown) => (scene: Scene) =>
   event({ ...scene, server: scene.server!, machine: scene.random.pick(scene.server!.machines) })
 
 /** An event that keeps the operator busy until it is over. */
-const task = (text: string, work: (scene: HostScene) => Promise<unknown>) =>
+export const task = (text: string, work: (scene: HostScene) => Promise<unknown>) =>
   hosted(scene => scene.server.inTurn(text, () => work(scene)))
 
 export const hostEvents = {

@@ -151,6 +151,8 @@ export class History {
   end: End | undefined
   /** What was still stuck long after the last fault. */
   readonly stuck: string[] = []
+  /** Mistakes of the operator that went unreported, or have cost a commit. */
+  readonly silences: string[] = []
   /** Restores from the bucket while the hosts reported nothing unsent. A text is an error. */
   readonly restores: { readonly room: Values; readonly restored: Values | string }[] = []
 }

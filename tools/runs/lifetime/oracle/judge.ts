@@ -74,6 +74,7 @@ class Judge implements Standing {
     for (const edit of edits) yield* [...this.faultsOfRefusal(edit), ...this.faultsOfSender(edit)]
     for (const fault of new Set(new ItemJudge(this.history, this).faults())) yield `Intent: ${fault}`
     if (end !== undefined) yield* [...this.faultsOfEnd(end.room), ...disagreements(end)]
+    for (const what of this.history.silences) yield `Restore: ${what}`
     for (const { room, restored } of restores) {
       const fault = typeof restored === 'string' ? `fails with ${restored}` : difference(restored, room)
       if (fault !== undefined) yield `Restore: nothing was unsent, but the restored room ${fault}`
