@@ -47,11 +47,7 @@ function replace(): void {
   fs.cpSync(copy, dir, recursive)
 }
 
-/** The pause makes the next write one that is read back. */
-async function takeCopy(): Promise<void> {
-  fs.cpSync(dir, copy, recursive)
-  await sleep(3)
-}
+const takeCopy = (): void => fs.cpSync(dir, copy, recursive)
 
 const mishaps = Object.entries<() => unknown>({
   'is removed': () => fs.rmSync(dir, recursive),
@@ -63,7 +59,8 @@ const mishaps = Object.entries<() => unknown>({
   },
   'is overwritten in place': () => {
     for (const name of filesIn(copy)) fs.writeFileSync(join(dir, name), fs.readFileSync(join(copy, name)))
-    return sleep(3)
+    // A log is read back after a pause.
+    return sleep(10)
   },
   'loses its logs': removing(/\.log$/),
   'loses its mark': removing(/harmonydb$/),
@@ -76,7 +73,7 @@ describe.skipIf(process.platform === 'win32')('an open directory', () => {
     'that %s acknowledges no put',
     async (_, happen) => {
       const { db, events } = await opened()
-      await takeCopy()
+      takeCopy()
       await db.put('before', 1)
       await happen()
       await expect(db.put('after', 1)).rejects.toMatchObject({ ...lost, message: expect.stringContaining(dir) })
@@ -87,7 +84,7 @@ describe.skipIf(process.platform === 'win32')('an open directory', () => {
 
   test.each(mishaps)('that %s stores no draft, also at the second attempt', async (_, happen) => {
     const { db } = await opened()
-    await takeCopy()
+    takeCopy()
     await db.mutate.note('before').committed
     await happen()
     for (const key of ['after', 'later']) await expect(db.mutate.note(key).kept).rejects.toMatchObject(lost)
@@ -97,7 +94,7 @@ describe.skipIf(process.platform === 'win32')('an open directory', () => {
     const store = await openGuestStore(dir, directory => directory)
     onTestFinished(store.close)
     const { outbox, note } = await store.openOutbox('hall', 'ada')
-    await takeCopy()
+    takeCopy()
     await outbox.noteAttempt(1)
     await happen()
     for (const serial of [2, 3]) await expect(outbox.noteAttempt(serial)).rejects.toMatchObject(lost)
@@ -109,7 +106,7 @@ describe.skipIf(process.platform === 'win32')('an open directory', () => {
     onTestFinished(() => host.close().catch(() => {}))
     const put = () => host.use('hall', db => db.put('key', 1))
     await host.rooms.create('hall')
-    await takeCopy()
+    takeCopy()
     await host.rooms.create('porch')
     await put()
     await happen()
@@ -120,7 +117,7 @@ describe.skipIf(process.platform === 'win32')('an open directory', () => {
 
   test('leaves the copy that has replaced it as it is', async () => {
     const { db } = await opened()
-    await takeCopy()
+    takeCopy()
     await db.put('before', 1)
     replace()
     await db.close().catch(() => {})

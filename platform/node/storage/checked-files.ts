@@ -23,7 +23,9 @@ import { parseSegmentName } from './segment.ts'
 const tickMsOf = ({ ctimeMs }: fs.Stats): number => (ctimeMs % 1_000 === 0 ? 2_000 : 20)
 /** Some file systems keep no times for directories. */
 const trustMs = 1_000
-const sampleEveryMs = 1
+/** A log is read back after a pause, and at this interval. Each millisecond would cost 4 %. */
+const sampleEveryMs = 50
+const pauseMs = 2
 /** Covers the checksum of a record. */
 const sampleBytes = 32
 
@@ -46,7 +48,8 @@ const fileAt = (path: string): OpenFile => ({ path, log: parseSegmentName(basena
 /** @param mark The path of the file that marks the directory. */
 export function checkedFiles(files: Files, directory: string, mark: string, lock: Lock): Files {
   const opened = new Map([[lock.file, fileAt(lock.path)]])
-  const samples = new Map<string, Sample>()
+  /** For each log: the first and the last write since it was read back. */
+  const samples = new Map<string, readonly Sample[]>()
   let seen = { stats: fs.statSync(directory), sinceMs: nowMs(), trustedUntilMs: 0 }
   let loss: HarmonyError | undefined
 
@@ -70,15 +73,17 @@ export function checkedFiles(files: Files, directory: string, mark: string, lock
   }
 
   /** `cp` writes into existing files, so it changes no name. An older log lacks the sample. */
-  function checkSample({ file, position, bytes }: Sample): void {
-    const found = new Uint8Array(bytes.length)
-    files.read(file, found, position)
-    if (!equalBytes(found, bytes)) lose(`a log in ${directory}`, 'overwritten')
+  function checkSamples(some: readonly Sample[]): void {
+    for (const { file, position, bytes } of new Set(some)) {
+      const found = new Uint8Array(bytes.length)
+      files.read(file, found, position)
+      if (!equalBytes(found, bytes)) lose(`a log in ${directory}`, 'overwritten')
+    }
   }
 
   function checkAll(): void {
     checkNames()
-    for (const sample of samples.values()) checkSample(sample)
+    for (const some of samples.values()) checkSamples(some)
   }
 
   return {
@@ -92,17 +97,19 @@ export function checkedFiles(files: Files, directory: string, mark: string, lock
       if (loss !== undefined) throw loss
       const log = opened.get(file)?.log
       if (log === undefined) return files.write(file, bytes, position)
-      const last = samples.get(log)
+      const [first, last] = samples.get(log) ?? []
       const atMs = nowMs()
-      if (last !== undefined) {
-        const isAfter = position >= last.position + last.bytes.length
-        if (isAfter && atMs < last.atMs + sampleEveryMs) return files.write(file, bytes, position)
-        checkSample(last)
-      }
+      const isSteady =
+        first !== undefined &&
+        last !== undefined &&
+        position >= last.position + last.bytes.length &&
+        atMs < Math.min(last.atMs + pauseMs, first.atMs + sampleEveryMs)
+      if (!isSteady) checkSamples(samples.get(log) ?? [])
       // A write that fails may have changed those bytes.
       samples.delete(log)
       files.write(file, bytes, position)
-      samples.set(log, { file, position, bytes: new Uint8Array(bytes.subarray(0, sampleBytes)), atMs })
+      const sample = { file, position, bytes: new Uint8Array(bytes.subarray(0, sampleBytes)), atMs }
+      samples.set(log, [isSteady ? first : sample, sample])
     },
     datasync(file, done, bytes) {
       const synced = (error: unknown): void => {
@@ -118,7 +125,7 @@ export function checkedFiles(files: Files, directory: string, mark: string, lock
       files.datasync(file, synced, bytes)
     },
     close(file) {
-      for (const [log, sample] of samples) if (sample.file === file) samples.delete(log)
+      for (const [log, some] of samples) if (some.some(one => one.file === file)) samples.delete(log)
       opened.delete(file)
       files.close(file)
     },
