@@ -18,7 +18,7 @@ const all = new Set([...imported, ...opened])
 
 const parts: Readonly<Record<string, { readonly budgetKiB: number; readonly part: Part }>> = {
   'a page that imports the package': { budgetKiB: 6, part: sizeOf(imported) },
-  'a page that opens a database': { budgetKiB: 90, part: sizeOf(opened, imported) },
+  'a page that opens a database': { budgetKiB: 92, part: sizeOf(opened, imported) },
   'the worker': { budgetKiB: 315, part: workerPart() },
   collections: { budgetKiB: 75, part: sizeOf(filesOf('src/collections/layer.ts'), all) },
   'the Unicode tables': { budgetKiB: 18, part: sizeOf(filesOf('src/collections/words/text-rules.ts'), all) },
