@@ -109,7 +109,7 @@ for (const count of [1, 3] as const) {
     publish(1, 2)
     if (count === 1) await expect(operator.start()).rejects.toThrow('give the rules version 3')
     else {
-      await operator.start()
+      await operator.start([0], {}, 'outdated')
       expect(operator.site.errors.join()).toContain('give the rules version 3')
       await operator.stop([0])
     }

@@ -73,15 +73,16 @@ export class Operator {
     await this.untilSaved()
   }
 
-  /** Resolves when `/ready` of each answers 200. */
-  async start(numbers = [0], more: Partial<HostOptions> = {}): Promise<void> {
+  /** Resolves when `/ready` of each answers with this state. */
+  async start(numbers = [0], more: Partial<HostOptions> = {}, state: 'ready' | 'outdated' = 'ready'): Promise<void> {
     const options = { key: this.keys, backup: this.backup, control: this.build === current, ...this.options, ...more }
     for (const at of numbers) this.hosts.set(at, await this.site.host(this.build, `${at}`, options, this.listeners[at]))
     await Promise.all(numbers.map(at => this.hosts.get(at)!.started))
-    for (const at of numbers)
-      await eventually(async () => (await fetch(`${this.listeners[at]!.url}/ready`, { method: 'HEAD' })).status).toBe(
-        200,
-      )
+    const ask = async (at: number): Promise<string> => {
+      const answer = await fetch(`${this.listeners[at]!.url}/ready`, { headers: { connection: 'close' } })
+      return `${answer.status} ${(await answer.text()).includes(`"${state}":true`)}`
+    }
+    for (const at of numbers) await eventually(() => ask(at)).toBe(`${state === 'ready' ? 200 : 503} true`)
   }
 
   async stop(numbers = [...this.hosts.keys()]): Promise<void> {
