@@ -350,6 +350,19 @@ describe('a whole restore', () => {
     expect(await w.cluster.run(w.host.rooms.list())).toMatchObject([{ id: w.id, timersPaused: true }])
   })
 
+  it('reports a pause that a drill has saved, and refuses one that would do nothing', async () => {
+    const w = await world()
+    const drill = { restore: { ...toLatest.restore, pausesTimers: true } }
+    await w.write(2)
+    w.loseDisks()
+    for (const _ of ['restore', 'restart']) await w.start(drill).then(() => w.close())
+    w.loseDisks()
+    await w.start(toLatest)
+    expect(w.machine.reports.splice(0)).toMatchObject([{ error: refusal('VALIDATION', 'run no timers') }])
+    await w.close()
+    await expect(w.start(drill)).rejects.toMatchObject(refusal('EXISTS', 'timers would run'))
+  })
+
   it('goes on in a new generation, and keeps the former moments and the later rooms', async () => {
     const w = await world()
     const chosen = await w.write(2)

@@ -26,7 +26,7 @@ import { type Replayed, replay } from './replay.ts'
 export const placeKey = ['backup', 'place']
 export const epochKey = ['backup', 'epoch']
 export const restoringKey = ['backup', 'restoring']
-/** Any host of the cell, at any start during the restore, has asked for paused timers. */
+/** Any host of the cell, at any start during its restore, has asked for paused timers. */
 export const pausingKey = ['backup', 'pausing']
 export const restoredKey = ['backup', 'restored']
 export const momentsKey = ['backup', 'moments']
@@ -68,6 +68,8 @@ export interface SavedRegistry extends Replayed {
   readonly highWaterMarks: ReadonlyMap<string, HighWaterMark>
   /** The row of `used-versions.ts`, if there is one. */
   readonly usedVersions: unknown
+  /** Its cell was restored with paused timers. */
+  readonly wasPaused: boolean
   readonly retention: RetentionRow | undefined
   /** The moments that whole restores have gone back to. */
   readonly restoredMoments: readonly number[]
@@ -118,6 +120,7 @@ export async function savedRegistry(
   return {
     ...replayed,
     usedVersions,
+    wasPaused: singles.get(pausingKey[1]) === true,
     retention: singles.get(retentionKey[1]) as RetentionRow | undefined,
     restoredMoments: [singles.get(momentsKey[1]), singles.get(restoredKey[1])]
       .flat()

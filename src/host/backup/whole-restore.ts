@@ -52,6 +52,17 @@ const howToRestore = 'with --restore (the option restore of createHost)'
 const unfinishedRestore = (): HarmonyError =>
   new HarmonyError('EXISTS', `the restore of this cell has not ended; start again with --backup and ${howToRestore}`)
 
+const notPaused = (): HarmonyError =>
+  new HarmonyError(
+    'EXISTS',
+    'this cell has data, so nothing is restored, and its timers would run despite --pause-timers (restore.timersPaused). Start in empty directories, or leave that out',
+  )
+
+const stillPaused = (): HarmonyError =>
+  invalid(
+    'some rooms run no timers, because this backup was last saved by a cell that was restored with --pause-timers. `harmonydb rooms list --json` names them, and `harmonydb timers resume --room NAME` resumes one',
+  )
+
 /** In place of `admit`, for a host without a backup. @throws EXISTS */
 export async function admitWithoutBackup(host: BackupHost): Promise<false> {
   const [restoring, place] = await host.registry.db.getMany([restoringKey, placeKey])
@@ -102,6 +113,7 @@ export async function admit(
         : `${place} has the backup of another cell. Give each cell a prefix of its own, or restore into empty directories`
       throw new HarmonyError('EXISTS', message)
     }
+    if (requested?.pausesTimers && !(await tx.get(pausingKey))) throw notPaused()
     if (requested !== undefined && requested.atMs !== latest && (await tx.get(restoredKey)) !== requested.atMs) {
       const message = `this cell has data, so it is not restored to ${shownTime(requested.atMs)}. Start in empty directories, or restore single rooms`
       throw new HarmonyError('EXISTS', message)
@@ -181,6 +193,7 @@ async function work(host: BackupHost, objectStore: EncryptedObjectStore, request
   if (problems.length > 0) throw withAdvice(problems)
   await (saved.usedVersions === undefined ? db.delete(usedVersionsKey) : db.put(usedVersionsKey, saved.usedVersions))
   if (await db.get(pausingKey)) await pauseAll(host)
+  else if (saved.wasPaused && rooms.some(row => row.timersPaused)) host.report(stillPaused())
   if (newest.retention !== undefined) await db.put(retentionKey, newest.retention)
   await rememberOthers(host, [saved, newest])
   // After an earlier moment, the newest objects hold a history that this cell has given up.
@@ -192,7 +205,6 @@ async function work(host: BackupHost, objectStore: EncryptedObjectStore, request
     { type: 'put', key: momentsKey, value: newest.restoredMoments },
     { type: 'put', key: sweptKey, value: Math.floor(host.platform.clock.wall()) },
     { type: 'delete', key: restoringKey },
-    { type: 'delete', key: pausingKey },
   ])
 }
 
