@@ -275,7 +275,22 @@ export class HostCore implements RoomsHost {
 
   /** For `/ready`. */
   get servesUsers(): boolean {
-    return this.isReady && !this.usedVersions.isOutdated
+    return this.readiness === 'ready'
+  }
+
+  /** `outdated`: only its rules keep it from serving. It votes, so a rolling upgrade can go on. */
+  get readiness(): 'ready' | 'outdated' | 'not ready' {
+    if (!this.isReady || !this.hasDirectory) return 'not ready'
+    return this.usedVersions.isOutdated ? 'outdated' : 'ready'
+  }
+
+  /** The stores of an idle host notice a removal only at their next write. */
+  private get hasDirectory(): boolean {
+    try {
+      return this.platform.disk.has('register')
+    } catch {
+      return false
+    }
   }
 
   /** It has the registry and disk space, and has caught up with the other hosts (CELL3). */

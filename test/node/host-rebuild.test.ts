@@ -61,6 +61,13 @@ test.each(['lost', 'damaged'])('a %s register returns with all that changed whil
   expect(await host.use('hall', db => db.get('owner'))).toBe('ada')
 })
 
+test('an idle host is not ready once its register is gone', async () => {
+  const host = await start()
+  lose('register')
+  expect(host.stats().ready).toBe(false)
+  await host.close().catch(() => {})
+})
+
 test('a start with an older copy of the register names a room that it lacks', async () => {
   await (await start()).close()
   cpSync(folder.in('host/register'), folder.in('older'), { recursive: true })

@@ -116,10 +116,9 @@ function mountOf({ path }: MountOptions): string | undefined {
 }
 
 /** It is open to the public, so it says no more than yes or no. */
-/** `outdated`: only its rules keep it from serving. It votes, so a rolling upgrade can go on. */
-const readinessOf = ({ servesUsers, isReady }: HostCore) => ({
-  ready: servesUsers,
-  ...(isReady && !servesUsers && { outdated: true }),
+const readinessOf = ({ readiness }: HostCore) => ({
+  ready: readiness === 'ready',
+  ...(readiness === 'outdated' && { outdated: true }),
 })
 
 const probe = (path: string, name: string, state: () => Readonly<Record<string, boolean>>): Route => ({
