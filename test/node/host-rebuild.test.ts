@@ -62,7 +62,7 @@ test.each(['lost', 'damaged'])('a %s register returns with all that changed whil
 })
 
 test('an idle host is not ready once its register is gone', async () => {
-  const host = await start()
+  const host = await createHost({ dir: folder.in('host'), key: hostKey, onError: () => {} })
   lose('register')
   expect(host.stats().ready).toBe(false)
   await host.close().catch(() => {})
