@@ -196,7 +196,9 @@ export class Page {
   private mayShow({ code }: HarmonyError): boolean {
     const { viewer, context } = this
     if (code === 'VERSION_MISMATCH') return versionOf(viewer.release) < versionOf(context.newest)
-    if (code === 'FORBIDDEN') return viewer.isGuest && context.removed.has(viewer.user!)
+    // After a rollback, the rules may lack a collection that the page still has.
+    const isWithdrawn = viewer.release.includes('adds a collection') && !context.published.includes('adds a collection')
+    if (code === 'FORBIDDEN') return viewer.isGuest && (isWithdrawn || context.removed.has(viewer.user!))
     if (code === 'UNAUTHORIZED')
       return viewer.isGuest && context.plan.schedule.some(({ kind }) => kind === 'token-expires')
     return code === 'TIMEOUT' && viewer.isGuest && context.wasImported
