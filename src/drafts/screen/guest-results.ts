@@ -39,12 +39,15 @@ interface Lacking {
 
 /** So many results that have ended are loaded again after a gap in the feed. */
 const recentMax = 32
+/** An import may never end. After so many refused loads, the results get the host's error. */
+const refusedLoadsMax = 10
 
 export class GuestResults {
   private readonly host: ResultsHost
   private readonly lacking = new Map<LiveQuery, Lacking>()
   private readonly whole = new Set<LiveQuery>()
   private readonly recent = new Map<string, LiveResult>()
+  private refusedLoads = 0
 
   constructor(host: ResultsHost) {
     this.host = host
@@ -113,13 +116,18 @@ export class GuestResults {
   /**
    * Prefetches the results in this scope.
    * @param seen As `Pinned.seen`.
-   * @throws SNAPSHOT_TOO_OLD
+   * @throws SNAPSHOT_TOO_OLD, TIMEOUT
    */
   async load(scope: LoadScope, seen: number, view: Promise<View>): Promise<void> {
     if (scope !== 'lacking') {
       if (scope === 'in use') this.recent.clear()
       const results = [...this.whole, ...this.lacking.keys()].map(({ result }) => result)
-      await Promise.all([view, ...[...results, ...this.recent.values()].map(result => this.prefetch(result, view))])
+      const loading = [...results, ...this.recent.values()].map(result => this.prefetch(result, view))
+      const [{ loader }] = await Promise.all([view, ...loading])
+      // SCREEN5: without these rows, a guest that goes offline could show no draft.
+      if (scope === 'recent' && loader!.refusal !== undefined && this.refusedLoads++ < refusedLoadsMax)
+        throw loader!.refusal
+      this.refusedLoads = 0
       return
     }
     const wanting = [...this.lacking].filter(([, { load }]) => typeof load === 'number' && load <= seen)

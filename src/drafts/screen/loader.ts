@@ -29,6 +29,8 @@ export const expired = (): HarmonyError =>
   new HarmonyError('SNAPSHOT_TOO_OLD', 'this state of the host is no longer held; read again')
 
 export class Loader {
+  /** The host has asked a result to read keys later, as it does during an import. */
+  refusal: HarmonyError | undefined
   private readonly options: LoaderOptions
   /** Rejects the fetches in flight. Undefined once the snapshot is released. */
   private aborts: Set<(error: unknown) => void> | undefined = new Set()
@@ -60,6 +62,7 @@ export class Loader {
   /** Afterwards the rows are known, or denied. @throws The other errors of the host. */
   readonly forResult = async (lack: Lack): Promise<void> => {
     const asking = this.ask(lack).catch(error => {
+      if ('keys' in lack && isHarmonyError(error, 'TIMEOUT')) this.refusal = error
       if (!isHarmonyError(error, 'FORBIDDEN')) throw error
       return this.denied([lack], error)
     })
