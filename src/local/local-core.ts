@@ -5,6 +5,7 @@ import type { Diagnosis } from '../base/diagnosis.ts'
 import { HarmonyError } from '../base/errors.ts'
 import { isId128, peerId } from '../base/ids.ts'
 import { keyText } from '../base/key-map.ts'
+import { VanishedStorage } from '../base/vanished-storage.ts'
 import { Adoption } from '../cluster/adoption.ts'
 import type { Clients } from '../cluster/clients/clients.ts'
 import type { Life } from '../cluster/life/driver.ts'
@@ -520,7 +521,7 @@ export class LocalCore extends LocalSpace implements Core {
         this.statusFeed.cancel()
         this.staging.stopTiming()
         releasePackerSource()
-        done(error)
+        done(error instanceof VanishedStorage ? undefined : error)
       })
     })
     return this.closed

@@ -65,7 +65,7 @@ test('an idle host is not ready once its register is gone', async () => {
   const host = await createHost({ dir: folder.in('host'), key: hostKey, onError: () => {} })
   lose('register')
   expect(host.stats().ready).toBe(false)
-  await host.close().catch(() => {})
+  await host.close()
 })
 
 test('a start with an older copy of the register names a room that it lacks', async () => {

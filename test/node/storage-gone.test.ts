@@ -31,7 +31,7 @@ const mutators = { note: (tx: Transaction, key: string) => tx.put(key, 1) }
 async function opened() {
   const events: string[] = []
   const db = await open({ name: 'db', storage: { dir }, mutators, onEvent: ({ type }) => void events.push(type) })
-  onTestFinished(() => db.close().catch(() => {}))
+  onTestFinished(() => db.close())
   return { db, events }
 }
 
@@ -103,7 +103,7 @@ describe.skipIf(process.platform === 'win32')('an open directory', () => {
 
   test.each(mishaps)('of a host that %s acknowledges nothing', async (_, happen) => {
     const host = await createHost({ dir, key: hostKey, control: false, onError() {} })
-    onTestFinished(() => host.close().catch(() => {}))
+    onTestFinished(() => host.close())
     const put = () => host.use('hall', db => db.put('key', 1))
     await host.rooms.create('hall')
     takeCopy()
@@ -120,7 +120,7 @@ describe.skipIf(process.platform === 'win32')('an open directory', () => {
     takeCopy()
     await db.put('before', 1)
     replace()
-    await db.close().catch(() => {})
+    await db.close()
     const contentOf = (path: string) => filesIn(path).map(name => [name, fs.readFileSync(join(path, name), 'hex')])
     expect(contentOf(dir)).toEqual(contentOf(copy))
   })

@@ -105,7 +105,7 @@ describe('startSignalingServer', () => {
     rmSync(dir, { recursive: true })
     await expect(db.put('list', 'limes', { timeoutMs: 1_000 })).rejects.toThrow()
     await vi.waitFor(() => expect(errors[0]).toMatchObject({ code: 'STORAGE_LOST' }), 10_000)
-    await expect(server.close()).rejects.toMatchObject({ code: 'STORAGE_LOST' })
+    await server.close()
     await start({}, { port: server.port })
   })
 

@@ -13,7 +13,7 @@
 import fs from 'node:fs'
 import { basename } from 'node:path'
 import { equalBytes } from '../../../src/base/bytes.ts'
-import { HarmonyError } from '../../../src/base/errors.ts'
+import { VanishedStorage } from '../../../src/base/vanished-storage.ts'
 import { nowMs } from '../timers.ts'
 import { exists, type Files, isAt, statOf } from './files.ts'
 import type { Lock } from './lock.ts'
@@ -51,11 +51,11 @@ export function checkedFiles(files: Files, directory: string, mark: string, lock
   /** For each log: the first and the last write since it was read back. */
   const samples = new Map<string, readonly Sample[]>()
   let seen = { stats: fs.statSync(directory), sinceMs: nowMs(), trustedUntilMs: 0 }
-  let loss: HarmonyError | undefined
+  let loss: VanishedStorage | undefined
 
   function lose(path: string, how = 'removed, moved or replaced'): never {
     const advice = 'Open it again, and close it before you change its files'
-    loss = new HarmonyError('STORAGE_LOST', `${path} was ${how} while the database was open. ${advice}`)
+    loss = new VanishedStorage('STORAGE_LOST', `${path} was ${how} while the database was open. ${advice}`)
     throw loss
   }
 
