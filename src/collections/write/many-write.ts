@@ -9,6 +9,7 @@ import { isHarmonyError } from '../../base/errors.ts'
 import { KeyMap } from '../../base/key-map.ts'
 import { importRow } from '../../core/backup-rows.ts'
 import { filled } from '../../core/encoding/blobs.ts'
+import { EntryPacker, EntryReader, type PackedEntries } from '../../core/entries.ts'
 import { batchOpsMax } from '../../core/limits.ts'
 import { versionOf } from '../../shard/versioned.ts'
 import { collectionIn, type StoredIndex } from '../format/catalog.ts'
@@ -133,8 +134,7 @@ export class ManyWrite {
     let collection = collectionIn(state.known.catalog, definition.name)
     // Other code may have added an index that needs the tables.
     await loadTextRules(definition, collection)
-    const lookAtOthers = (keys: readonly Uint8Array[]) => target.look(keys.filter(key => plan.own(key) === undefined))
-    const writer = { look: lookAtOthers, hasWaited: target.hasWaited }
+    const writer = { look: (keys: readonly Uint8Array[]) => this.lookThrough(plan, keys), hasWaited: target.hasWaited }
     const documents: Fields[] = []
     let awaited: string | undefined
     for (const { id, kind, decide } of this.many.edits) {
@@ -164,6 +164,19 @@ export class ManyWrite {
       collection = planned.collection
     }
     return { state, plan, documents, awaited }
+  }
+
+  /** The present rows, as the plan leaves them. A document that keeps a value adds no entry. */
+  private async lookThrough(plan: ManyPlan, keys: readonly Uint8Array[]): Promise<PackedEntries> {
+    const row = new EntryReader(await this.target.look(keys.filter(key => plan.own(key) === undefined)))
+    const packer = new EntryPacker()
+    for (const key of keys) {
+      const own = plan.own(key)
+      if (own?.owner) packer.add(key, key.length, own.at, own.owner, 0, own.owner.length)
+      else if (own === undefined && row.next() && row.present)
+        packer.add(key, key.length, row.timestamp(), row.bytes, row.valueFrom, row.valueTo)
+    }
+    return packer.finish()
   }
 
   /** Reads the catalog, these keys, and those that the plan is sure to need, from one state. */

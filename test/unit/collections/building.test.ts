@@ -303,3 +303,11 @@ it('a collection that only a draft has created is created by the first write', a
   expect(await open().find()).toEqual([{ id: 2, mail: '2' }])
   expect(count.current).toBe(2)
 })
+
+it('K18 an owner that keeps its value in the same putMany counts, however far the build is', async () => {
+  await insertWithoutIndex()
+  const layers = { collections: collectionLayer(today) }
+  const stalled = withoutBuild(() => {})
+  const { people } = createDatabase(stalled, undefined, layers).collections
+  await expect(people.putMany([449, -1].map(id => ({ id, mail: '449' })))).rejects.toMatchObject({ code: 'UNIQUE' })
+})
