@@ -39,7 +39,7 @@ export async function startServing({ place, text }: Example, project: string, cw
   const anyPort = text.includes('--port') ? '' : ' --port 0'
   const child = spawn('bash', ['-euc', running + anyPort], { cwd, env: environmentIn(project) })
   const ended = once(child, 'close')
-  const awaited = /serve .*--room/.test(text) ? /joined room/ : /(address|^HarmonyDB signalling) .*\n/
+  const awaited = /serve .*--room/.test(text) ? /joined room/ : /(address|^HarmonyDB signalling) .*\n/m
   let said = ''
   await new Promise<void>((resolve, reject) => {
     const hear = (data: Buffer): void => {
