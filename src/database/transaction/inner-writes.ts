@@ -8,7 +8,7 @@
  */
 
 import { currentScope, inScope, retainScopes } from '../../base/async-context.ts'
-import { compareBytes } from '../../base/bytes.ts'
+import { isInRange } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import type { Timestamp } from '../../base/ids.ts'
 import { keyText } from '../../base/key-map.ts'
@@ -148,7 +148,7 @@ export function outdatedReads(
   }
   const all = [...changes.values()]
   for (const { from, to, at, count } of ranges) {
-    const has = (key: Uint8Array) => (!from || compareBytes(from, key) <= 0) && (!to || compareBytes(key, to) < 0)
+    const has = (key: Uint8Array) => isInRange(key, { from, to })
     if (all.some(change => change.at > at && (count > 0 || !change.isDelete) && has(change.key))) names.add('range')
   }
   return names
