@@ -259,6 +259,11 @@ export interface ClusterStatus {
    * put aside until it is a member.
    */
   merge?: 'waiting' | 'adding'
+  /**
+   * The bytes of a large write or of a first sync that is under way, for a progress bar. `total`
+   * may be an estimate. Undefined while there is none.
+   */
+  transfers?: { up?: { done: number; total: number }; down?: { done: number; total: number } }
   /** Only for guests. */
   guest?: GuestStatus
 }

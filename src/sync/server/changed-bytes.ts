@@ -2,6 +2,7 @@
  * What a write counts against `bytesPerDay`: its keys, and the bytes of its values that are new.
  * So a keystroke in a long document is cheap, while stored data never grow by more than is counted.
  */
+import { commonBytes } from '../../base/compression/matches.ts'
 import { EntryReader } from '../../core/entries.ts'
 import { readDefaults } from '../../core/options.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
@@ -14,8 +15,6 @@ import type { RightsWatch } from './rights-watch.ts'
 const comparedBytesMin = 256
 /** The log and the backup take each value whole, so this share of it always counts. */
 const shareMin = 1 / 256
-/** With a shift of one bit for each byte, a 32-bit hash depends on just so many bytes. */
-const blockBytes = 32
 
 /** @throws The errors of reads. */
 export async function changedBytes(tx: CoreTransaction, watch: Pick<RightsWatch, 'reach' | 'during'>): Promise<number> {
@@ -36,30 +35,4 @@ export async function changedBytes(tx: CoreTransaction, watch: Pick<RightsWatch,
     bytes -= Math.min(commonBytes(before, value), before.length, Math.floor(value.length * (1 - shareMin)))
   }
   return bytes
-}
-
-const rolled = (hash: number, byte: number): number =>
-  ((hash << 1) + Math.imul(byte + 1, 0x9e3779b1 ^ (byte << 11))) | 0
-
-/** How much of `after` is in runs that `before` has, too. Matches blocks by a rolling hash. */
-function commonBytes(before: Uint8Array, after: Uint8Array): number {
-  const ends = new Map<number, number>()
-  for (let end = 1, hash = 0; end <= before.length; end++) {
-    hash = rolled(hash, before[end - 1]!)
-    if (end % blockBytes === 0 && !ends.has(hash)) ends.set(hash, end)
-  }
-  let common = 0
-  for (let end = 1, matched = 0, hash = 0; end <= after.length; end++) {
-    hash = rolled(hash, after[end - 1]!)
-    const found = end - matched < blockBytes ? undefined : ends.get(hash)
-    if (found === undefined) continue
-    const shift = found - end
-    let start = end
-    while (start > matched && after[start - 1] === before[start - 1 + shift]) start--
-    if (end - start < blockBytes) continue
-    while (end < after.length && after[end] === before[end + shift]) end++
-    common += end - start
-    matched = end
-  }
-  return common
 }
