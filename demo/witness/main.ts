@@ -20,14 +20,16 @@ let watched: string | undefined
 
 const openInMemory = (device: OpenOptions) => openHall({ ...device, storage: 'memory' })
 
+const hasLink = (): boolean => location.hash.includes('#hl1_')
+
 const room: Room = {
   name: 'witness',
   isGuest: false,
   async join(hall: Hall) {
-    const link = location.hash || (await share(hall))
+    const link = hasLink() ? location.hash : await share(hall)
     if (watched === undefined) watchStoredLog(link, showStoredLog)
     watched = link
-    if (location.hash !== '') return join(hall, link)
+    if (hasLink()) return join(hall, link)
     // Until the witness has the hall, the link would lead nowhere without this till.
     await hall.cluster.setWitness(true)
     history.replaceState(null, '', `#${link}`)
@@ -54,7 +56,7 @@ function openTill(): void {
 }
 
 function showButtons(): void {
-  const isShared = location.hash !== ''
+  const isShared = hasLink()
   setAvailable(button('open-till'), isShared && idle.length > 0)
   setAvailable(button('close-all'), isShared && peers.size > 0 && [...peers].every(({ db }) => db !== undefined))
 }

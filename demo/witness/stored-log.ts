@@ -34,6 +34,7 @@ export function watchStoredLog(link: string, show: (log: StoredLog) => void): vo
   const connection: WitnessConnection = new WitnessConnection({
     ...{ clock, self, keys: () => keys, isCut: () => false, isLeading: () => false, voter: () => undefined },
     isNeeded: () => true,
+    ...{ isReturning: () => false, onRemoved() {}, onSealed: () => show({ type: 'down' }) },
     onChange() {
       const { type } = connection.state
       if (type === 'none' || type === 'down') show({ type })

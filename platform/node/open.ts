@@ -511,6 +511,7 @@ function hosted(core: Core, keepAlive: KeepAlive, load: () => Promise<void>): Co
     background: core,
     space: name => hostedSpace(core.space(name), keepAlive),
     join: options => entering(() => core.join(options)),
+    move: options => entering(() => core.move(options)),
     share: options => entering(() => core.share(options)),
     subscribe: (listener, isPatient) => core.subscribe(listener, isPatient),
     events: listener => core.events(listener),

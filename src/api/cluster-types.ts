@@ -102,6 +102,16 @@ export interface ShareOptions extends Pick<JoinOptions, 'rtc' | 'tcp' | 'role'> 
   witness?: boolean | undefined
 }
 
+export interface MoveOptions {
+  /** As `ShareOptions.via`. Default: the addresses of the old link. */
+  via?: ShareOptions['via']
+  /**
+   * Moves also if this device cannot seal the old room, with the data that it has. The other
+   * devices may then go on there with the lost one, until they get the new link.
+   */
+  force?: boolean | undefined
+}
+
 /** An entry or a document of this peer that a merge has not added to the room. */
 export interface MergeConflict {
   /** The name of its space. Undefined: the database itself. */
@@ -244,9 +254,9 @@ export interface ClusterStatus {
   level?: number
   /**
    * Only in a room with a witness. `ok`: it has all data, so this device may go. `lost`: it lacks
-   * commits that this device has.
+   * commits that this device has. `moved`, also without a witness: the room has a new link.
    */
-  witness?: 'joining' | 'ok' | 'unreachable' | 'full' | 'refused' | 'lost'
+  witness?: 'joining' | 'ok' | 'unreachable' | 'full' | 'refused' | 'lost' | 'moved'
   leader: string | undefined
   term: number
   commitIndex: number
@@ -304,6 +314,11 @@ export interface Cluster {
    * with the data that are here. The link contains the secret: its holder may read and write all.
    */
   share(options?: ShareOptions): Promise<string>
+  /**
+   * Gives the room a new link, and returns it. The old link then reads nothing new and writes
+   * nothing. Other devices `join` the new one, and keep their data and drafts.
+   */
+  move(options?: MoveOptions): Promise<string>
   /** Joins, adds this peer's data to those of the room, and returns what could not be added. */
   join(link: string, options: LinkOptions & { onConflict: 'merge' }): Promise<Merged>
   join(options: (JoinOptions | LinkJoinOptions) & { onConflict: 'merge' }): Promise<Merged>

@@ -164,6 +164,8 @@ export type DatabaseEvent =
    * The others take no writes until it joins again, or one of them calls `Cluster.recover`.
    */
   | { type: 'quorumLost'; message: string }
+  /** Another device has called `Cluster.move`. Drafts wait: ask the user for the new link. */
+  | { type: 'roomMoved'; message: string }
   /** The rule `access` says something else of this user now. With `false`, drafts are refused. */
   | { type: 'access'; access: Access }
   | { type: 'member'; id: string; change: 'joined' | 'left' | 'promoted' | 'demoted' | 'connected' | 'disconnected' }

@@ -60,6 +60,7 @@ export type {
   Member,
   MergeConflict,
   Merged,
+  MoveOptions,
   NostrRelays,
   Recovered,
   ShareOptions,

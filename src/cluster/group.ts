@@ -67,6 +67,8 @@ export interface GroupHost {
   unusable(): HarmonyError | undefined
   /** Why operations that need a quorum are refused. */
   refusal(): HarmonyError | undefined
+  /** Asked on the leader. False: the log of the room has ended (SEAL2). */
+  admits(command: Command, group: Group): boolean
   /** This replica belongs to no room yet: nothing is written or confirmed here. */
   seeks(): boolean
   /** Writes in any group, for a transaction across spaces. */
@@ -180,7 +182,7 @@ export class Group {
       links,
       replica: () => this.replica,
       witnessProgress: () => host.witness?.deliveredFragments ?? 0,
-      refusalOf: command => host.witness?.refusalOf(command),
+      refusalOf: command => host.witness?.refusalOf(command) ?? (host.admits(command, this) ? undefined : 'not-leader'),
       returned: (session, serial, reason) => this.clients.writes.of(session).returned(session, serial, reason),
     })
     this.comparison = new Comparison(error => host.diverged(error))

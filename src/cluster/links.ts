@@ -34,6 +34,7 @@ export interface LinksHost {
   readonly identity: OwnKey
   /** The cluster that this peer belongs to now. */
   cluster(): ClusterId
+  isSealed?(): boolean
   /** See `MeshOptions`. */
   levelFor(peer: PeerId): number
   onMessage(from: PeerId, message: PeerMessage): void
@@ -96,7 +97,13 @@ export class Links {
     this.hub?.close()
   }
 
+  /** SEAL1. Call it once `isSealed` holds. */
+  unlinkPresence(): void {
+    for (const peer of this.known.keys()) this.hub?.unlinked(peer)
+  }
+
   private linkPresence(peer: PeerId): void {
+    if (this.host.isSealed?.()) return
     if (((this.mesh?.featuresOf(peer) ?? 0) & linkFeatures.presence) !== 0) this.hub?.linked(peer)
   }
 

@@ -85,6 +85,8 @@ export interface PeerJoin {
   readonly server?: boolean | undefined
   /** A link names the room. A server that may not found it then has no claim to it (ROOM5). */
   readonly isByLink?: boolean | undefined
+  /** The room has moved away from these clusters, so their peers must not meet as members here. */
+  readonly formerClusters?: readonly string[] | undefined
   /** Sets the room's rule for voters once this peer has joined. Default: the rule stays. */
   readonly voting?: Voting | undefined
   /** Counts during this stay in the room, if it is lower than `PeerOptions.levelMax`. */

@@ -15,6 +15,7 @@ interface Seen
     View,
     'cluster' | 'failure' | 'health' | 'isRestored' | 'isForked' | 'hasStagedData' | 'dissolvedInto' | 'hasFoundingLock'
   > {
+  readonly isSealed: boolean
   readonly store: Store
   /** The Raft group of space 0. */
   readonly group: Group
@@ -68,6 +69,7 @@ export function peerView(seen: Seen): View {
     health: seen.health,
     isRestored: seen.isRestored,
     isForked: seen.isForked,
+    isSealed: seen.isSealed,
     hasData: group.isKept,
     hasStagedData: seen.hasStagedData,
     // Files that have replaced damaged ones wait for data which this peer once had.

@@ -18,13 +18,16 @@ import type { Replica } from '../shard/replica.ts'
 import { group0, noMembers } from '../store/group-replay.ts'
 import { writeBirth } from '../store/groups.ts'
 import { closeStore, randomId, type Store, sole } from '../store/store.ts'
+import { movedMessage } from '../witness/wire.ts'
 import type { Clients } from './clients/clients.ts'
 import { ClusterNote } from './cluster-note.ts'
 import { Group, type SharedHost } from './group.ts'
 import { absence, buildIn, healthOf, holdsRequests, isArriving, isAtRest, type Vitals } from './life/health.ts'
+import { decodeHome, roomHash } from './life/home.ts'
 import { fullDiskIn, isUnattended, roomOf } from './life/machine.ts'
 import type { Failure, View } from './life/view.ts'
 import { Links } from './links.ts'
+import { Lockout, movedError } from './lockout.ts'
 import { VoteCheck } from './lost-vote.ts'
 import type { PeerHost } from './peer-host.ts'
 import { counts } from './peer-status.ts'
@@ -64,6 +67,7 @@ export class Peer {
   readonly links: Links
   readonly voteCheck: VoteCheck
   readonly witness: WitnessClient
+  readonly lockout: Lockout
   /** The cluster whose history the peer has; a join may change it, and so does a fork. */
   cluster: ClusterId
   private readonly options: PeerOptions
@@ -105,7 +109,13 @@ export class Peer {
       spaces: () => this.spaces.groups,
       failed: error => this.fail(error),
     })
+    this.lockout = new Lockout({
+      engine: store.engine,
+      cluster: () => this.cluster,
+      onChange: () => clock.soon(() => this.end === undefined && this.guarded(() => this.onLockout())),
+    })
     this.links = new Links({
+      isSealed: () => this.lockout.isSealed,
       platform,
       identity: store.identity,
       cluster: () => this.cluster,
@@ -207,6 +217,7 @@ export class Peer {
 
   health(): PeerHealth {
     const health = healthOf(this.host.state(), this.vitals)
+    if (this.lockout.isSealed && health !== 'left') return 'no-quorum'
     // FORK7. No election will come, and `recover` must work as soon as it is advised.
     if (health === 'electing' && this.voteCheck.verdict !== undefined) return 'no-quorum'
     if ((health !== 'electing' && health !== 'no-quorum') || this.paused !== undefined) return health
@@ -217,7 +228,7 @@ export class Peer {
 
   private missingVoters(): readonly PeerId[] | undefined {
     if (this.health() !== 'no-quorum') return undefined
-    if (this.paused !== undefined || this.holdsRequests) return []
+    if (this.paused !== undefined || this.holdsRequests || this.lockout.isSealed) return []
     const { configuration = noMembers } = this.replica?.status() ?? {}
     // This peer has slept through the move, and any of the devices may vote now.
     const isRemoved = isWitnessed(configuration) && this.witness.finding.type === 'removed'
@@ -268,7 +279,15 @@ export class Peer {
       isHeldNearby,
       hasStagedData: this.host.hasStagedData(),
     }
-    const facts = { cluster, failure, isRestored, isForked, dissolvedInto, hasFoundingLock }
+    const facts = {
+      cluster,
+      failure,
+      isRestored,
+      isForked,
+      dissolvedInto,
+      hasFoundingLock,
+      isSealed: this.lockout.isSealed,
+    }
     return peerView({ health: this.health(), ...facts, ...parts })
   }
 
@@ -281,7 +300,9 @@ export class Peer {
 
   /** Why requests that need a quorum are refused in all spaces. */
   private inactive(): HarmonyError | undefined {
-    return this.unusable() ?? this.paused ?? absence(this.host.state(), this.vitals)
+    return (
+      this.unusable() ?? this.paused ?? (this.lockout.isSealed ? movedError() : absence(this.host.state(), this.vitals))
+    )
   }
 
   /** Why requests that need a quorum are refused in space 0. */
@@ -293,6 +314,7 @@ export class Peer {
   }
 
   private noQuorum({ replica }: Group, maybeCommitted: boolean): HarmonyError {
+    if (this.lockout.isSealed) return movedError(maybeCommitted)
     const configuration = (this.holdsRequests ? undefined : replica?.status().configuration) ?? noMembers
     const standing = hasWitnessVote(configuration) ? this.witness.standing : undefined
     if (standing !== undefined && (standing.outlook !== undefined || isWitnessed(configuration)))
@@ -328,7 +350,7 @@ export class Peer {
 
   /** For demonstrations and tests. */
   partition(cut: boolean): void {
-    this.links.partition(cut)
+    this.links.partition(cut || this.isInAbandonedRoom)
     this.witness.partition(cut)
     for (const { replica } of this.groups) replica?.wake()
     this.changed()
@@ -347,6 +369,8 @@ export class Peer {
         ...buildIn(this.host.state(), this.options.levelMax),
       },
     )
+    if (this.isInAbandonedRoom) this.links.partition(true)
+    if (join.mesh === undefined) this.lockout.reload()
   }
 
   closeLinks(): void {
@@ -377,6 +401,8 @@ export class Peer {
 
   /** Hands over this peer's duties, as far as that is possible within a few seconds. */
   depart(kind: DepartureKind | undefined, done: () => void): void {
+    // A vote that is handed over would let the old room go on.
+    if (this.lockout.isSealed) return done()
     const { id, cluster, links, platform } = this
     const own = { id, cluster, ...this.vitals.membership() }
     const isServer = links.about(id)?.server === true
@@ -504,6 +530,48 @@ export class Peer {
     this.options.onDamaged?.(error)
   }
 
+  // Seals and removals
+
+  /** The links are those of the room from which the data of this peer are. */
+  private get isInOwnRoom(): boolean {
+    const room = roomOf(this.host.state())
+    return room !== undefined && decodeHome(this.store.superblock.home).room === roomHash(room)
+  }
+
+  private get isInAbandonedRoom(): boolean {
+    return this.lockout.isAbandoned && this.isInOwnRoom
+  }
+
+  /** SEAL1. After a seal by commit the links stay, so that all members learn of it. */
+  private onLockout(): void {
+    if (!this.lockout.isSealed) return
+    for (const { clients } of this.groups) clients.failAll(movedError)
+    this.links.unlinkPresence()
+    if (this.isInAbandonedRoom) this.links.partition(true)
+    if (this.isInOwnRoom) this.refuseOldLink()
+    this.changed()
+  }
+
+  private refuseOldLink(): void {
+    const { desired } = this.host.state()
+    if (desired.type !== 'room') return
+    const error = new HarmonyError('FORBIDDEN', movedMessage)
+    if (desired.options.background !== true) this.host.onRefused(error)
+    else if (!this.isInOwnRoom) this.options.onEvent({ type: 'error', error })
+  }
+
+  /** SEAL3. A device that is told of its removal while it returns says that it has left since. */
+  private isAboutLockout(from: PeerId, { type }: PeerMessage): boolean {
+    const { lockout, links } = this
+    if (type === 'admit' && lockout.keepsOut(from)) {
+      // A follower may not know yet that the device has returned.
+      if (this.group.leader === this.id) links.send(from, { type: 'dismissed' })
+    } else if (type === 'dismissed' && lockout.returning.has(this.id)) links.send(from, { type: 'departed' })
+    else if (type === 'departed' && lockout.keepsOut(from)) lockout.returning.add(from)
+    else return false
+    return true
+  }
+
   // Groups and links
 
   private makeWitness(): WitnessClient {
@@ -523,7 +591,10 @@ export class Peer {
         this.ticker.rouse()
         this.changed()
       },
-      report: error => soon(() => options.onEvent({ type: 'error', error })),
+      report: error => soon(() => this.lockout.isSealed || options.onEvent({ type: 'error', error })),
+      isReturning: () => this.lockout.returning.has(self),
+      onRemoved: () => soon(() => this.isInOwnRoom && this.host.onDismissed()),
+      onSealed: () => (this.isInOwnRoom ? this.lockout.setAbandoned(true) : soon(() => this.refuseOldLink())),
     })
   }
 
@@ -541,6 +612,7 @@ export class Peer {
       },
       onWrites: writes => {
         if (changesSpaces(writes)) this.directory.reload()
+        this.lockout.onWrites(writes)
       },
       // The machine may drop the history, which must not happen in the middle of an entry.
       onFirstData: () => this.platform.clock.soon(() => host.onView()),
@@ -549,6 +621,7 @@ export class Peer {
         host.onView()
       },
       onInstalled: index => {
+        this.lockout.reload()
         this.directory.reload()
         options.onEvent({ type: 'snapshot', index })
       },
@@ -568,6 +641,8 @@ export class Peer {
       trace: options.trace,
       traceReceived: options.traceReceived,
       unusable: () => this.unusable(),
+      admits: (command, of) =>
+        !this.lockout.isSealed && (of !== this.group || this.lockout.admits(command, of.replica!)),
       seeks: () => this.holdsRequests,
       writeIn: (...write) => this.spaces.writeIn(...write),
       obstacleIn: home => this.spaces.obstacleIn(home),
@@ -617,7 +692,7 @@ export class Peer {
 
   private onMessage(from: PeerId, message: PeerMessage): void {
     const { group, administration } = this
-    if (this.replica === undefined) return
+    if (this.replica === undefined || this.isAboutLockout(from, message)) return
     this.ticker.rouse()
     administration.heard(from)
     if (message.type === 'committed' || message.type === 'forgotten') return this.voteCheck.received(from, message)
@@ -635,7 +710,10 @@ export class Peer {
     if (wasHealth !== 'left' && isWritable) this.replica?.tick()
     if (this.replica?.leader !== undefined && !this.holdsRequests) this.group.leaderSeenMs = this.platform.clock.now()
     this.advanceWitness()
-    this.administration.tick()
+    if (this.lockout.isSealed) this.administration.stop(movedError())
+    else this.administration.tick()
+    // For a witness of 0.4. Before its catch-up, a device may see a removal that has been undone.
+    if (this.host.state().phase.type === 'member' && this.lockout.keepsOut(this.id)) this.host.onDismissed()
     if (this.end !== undefined) return
     if (this.links.open) this.group.compare()
     this.voteCheck.tick()

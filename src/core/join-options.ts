@@ -4,6 +4,7 @@ import type {
   IceConfiguration,
   JoinOptions,
   LinkJoinOptions,
+  MoveOptions,
   NostrRelays,
   ShareOptions,
   Signaling,
@@ -12,7 +13,7 @@ import { anyLevel } from '../base/levels.ts'
 import { decodeLink, encodeLink } from './link.ts'
 import { joinNames, linkNames, optionsOf, shareNames } from './option-names.ts'
 import { flag, invalid, oneOf, record, shown } from './options.ts'
-import type { CoreJoin, CoreShare } from './ports.ts'
+import type { CoreJoin, CoreMove, CoreShare } from './ports.ts'
 
 const roomLengthMax = 128
 const secretLengthMin = 8
@@ -33,7 +34,8 @@ export function coreJoin(given: GivenJoin): CoreJoin {
   const { link, ...options } = typeof given === 'string' ? { link: given } : given
   if (typeof link !== 'string') throw invalid('link must be the text that cluster.share() has returned')
   const linked = decodeLink(link)
-  const join = { ...optionsOf(options, linkNames), ...linked, signaling: [...linked.signaling], bootstrap: false }
+  const { room, secret } = linked
+  const join = { ...optionsOf(options, linkNames), room, secret, signaling: [...linked.signaling], bootstrap: false }
   // Without the URL that may be around it.
   return { ...roomJoin(join), link: encodeLink(linked) }
 }
@@ -48,6 +50,13 @@ export function coreShare(given: ShareOptions | undefined, addressOf?: (path: st
   )
   if (ownSignaling !== undefined) throw invalid('via takes addresses: a link cannot carry an object with connect()')
   return { signaling, rtc: rtcOf(rtc), tcp, role: oneOf(role, roles, 'role') }
+}
+
+/** As `coreShare`. */
+export function coreMove(given: MoveOptions | undefined, addressOf?: (path: string) => string): CoreMove {
+  const { via, force } = optionsOf(given, { via: 1, force: 1 }, 'the argument of move')
+  flag(force, 'force')
+  return { signaling: coreShare({ via }, addressOf).signaling, force: force === true }
 }
 
 function roomJoin(given: JoinOptions): CoreJoin {

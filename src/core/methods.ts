@@ -166,6 +166,7 @@ export const peerMethods: MethodTable<PeerMethod> = {
   dropSpace: { ifHolderEnds: 'repeat', mayCommit: true, limitAt: 1, pack: (name, ...rest) => [name.slice(), ...rest] },
   join: { ifHolderEnds: 'repeat' },
   share: { ifHolderEnds: 'repeat' },
+  move: { ifHolderEnds: 'fail' },
   leave: { ifHolderEnds: 'repeat' },
   merge: { ifHolderEnds: 'repeat' },
   mergePiece: { ifHolderEnds: 'repeat' },

@@ -261,6 +261,8 @@ export interface CoreJoin {
 
 export type CoreShare = Pick<CoreJoin, 'signaling' | 'rtc' | 'tcp' | 'role'>
 
+export type CoreMove = Pick<CoreJoin, 'signaling'> & { readonly force: boolean }
+
 /** A merge that is not complete. */
 export interface CoreMerge {
   /** Names its data. Undefined while the peer is not ready to add them. */
@@ -499,6 +501,8 @@ export interface Admin {
   join(options: CoreJoin): Promise<void>
   /** Returns the link of the room, which it founds if the peer is in none. */
   share(options: CoreShare): Promise<string>
+  /** Returns the new link. */
+  move(options: CoreMove): Promise<string>
   leave(): Promise<void>
   /**
    * `connection` is the platform's own kind of object. Across a worker boundary it is what the

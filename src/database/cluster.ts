@@ -12,6 +12,7 @@ import type {
   Member,
   MergeConflict,
   Merged,
+  MoveOptions,
   Recovered,
   ShareOptions,
 } from '../api/types.ts'
@@ -19,7 +20,8 @@ import { outsideScope } from '../base/async-context.ts'
 import { isHarmonyError } from '../base/errors.ts'
 import { isId128 } from '../base/ids.ts'
 import { partsOf } from '../core/encoding/key.ts'
-import { coreShare, type GivenJoin } from '../core/join-options.ts'
+import { coreJoin, coreMove, coreShare, type GivenJoin } from '../core/join-options.ts'
+import { formerOf } from '../core/link.ts'
 import { linkNames, optionsOf } from '../core/option-names.ts'
 import { invalid, oneOf, shown } from '../core/options.ts'
 import { asPeer, forbiddenToGuests } from '../core/peers-only.ts'
@@ -63,6 +65,12 @@ export class ClusterFacade implements Cluster {
     return link
   }
 
+  /** @throws As `share`. Without `force` also NO_QUORUM, ROOM_CONFLICT and VERSION_MISMATCH. */
+  async move(options?: MoveOptions): Promise<string> {
+    this.assertOpen()
+    return asPeer(this.core, 'move the room').move(coreMove(options, this.addressOf))
+  }
+
   /** @throws VALIDATION, FORBIDDEN, QUOTA, VERSION_MISMATCH, TIMEOUT, NO_QUORUM, CLOSED. */
   async setWitness(witness: boolean): Promise<void> {
     this.assertOpen()
@@ -84,7 +92,11 @@ export class ClusterFacade implements Cluster {
     asPeer(this.core, 'join a room')
     const given = typeof first === 'string' ? { ...optionsOf(second, linkNames), link: first } : first
     await this.joins.join(given, false)
-    return given.onConflict === 'merge' ? this.merges?.finished() : undefined
+    if (given.onConflict === 'merge') return this.merges?.finished()
+    // SEAL7. Until that merge ends, the screen has the former data.
+    const isFollowing = formerOf(coreJoin(given).link).length > 0 && this.core.statusSnapshot().cluster.health === 'ok'
+    if (isFollowing) await this.merges?.finished()
+    return undefined
   }
 
   /** @throws CLOSED, and the errors of the storage, in the iteration. */
@@ -181,8 +193,8 @@ export class ClusterFacade implements Cluster {
 
   /**
    * Removes a member from the cluster. A connected member leaves the room, as if it had called
-   * `leave`. An unreachable one asks for admission again if it returns: change the room's secret to
-   * keep it out. A leader transfers leadership first. A peer can remove itself.
+   * `leave`. In a room with a link, an unreachable one does so when it returns. In any other, it is
+   * admitted again. A leader transfers leadership first. A peer can remove itself.
    * @param id From `members()`.
    * @throws VALIDATION (no such member), TIMEOUT (after 10 s), NO_QUORUM, NOT_MEMBER (this peer has
    *   left), CLOSED.

@@ -162,6 +162,9 @@ export class RoomCore implements Core {
   share() {
     return Promise.reject(keptByHost('be shared'))
   }
+  move() {
+    return Promise.reject(keptByHost('be moved'))
+  }
   leave() {
     return Promise.reject(keptByHost('be left'))
   }

@@ -11,7 +11,12 @@ import type { Directory } from '../platform.ts'
 import { linkFile } from '../store/files.ts'
 import { RecordFile, removeFile, TaskQueue } from './record-file.ts'
 
-export type Remembered = Pick<LinkJoinOptions, 'link' | 'rtc' | 'tcp' | 'role' | 'onConflict'>
+export interface Remembered extends Pick<LinkJoinOptions, 'link' | 'rtc' | 'tcp' | 'role' | 'onConflict'> {
+  /** See `move/moves.ts`. `moved`: another device has sealed the room. */
+  readonly move?:
+    | { readonly stage: 'sealing'; readonly to: string; readonly force: boolean }
+    | { readonly stage: 'founding' | 'moved' }
+}
 
 export class LinkFile {
   /** As of the last call, which may not be durable yet. */

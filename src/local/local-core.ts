@@ -11,6 +11,7 @@ import type { Clients } from '../cluster/clients/clients.ts'
 import type { Life } from '../cluster/life/driver.ts'
 import { fullDiskIn } from '../cluster/life/machine.ts'
 import { closed } from '../cluster/life/messages.ts'
+import { roomHasMoved } from '../cluster/lockout.ts'
 import type { Peer } from '../cluster/peer.ts'
 import { membershipOf, type PeerJoin, type PeerStatus, votersOf } from '../cluster/peer-types.ts'
 import { fatalError, withOutages } from '../cluster/refusals.ts'
@@ -20,6 +21,7 @@ import { decodeKey } from '../core/encoding/key.ts'
 import { encodeValue } from '../core/encoding/value-encode.ts'
 import { releasePackerSource } from '../core/entries.ts'
 import { isDirectOnly } from '../core/join-options.ts'
+import { formerOf } from '../core/link.ts'
 import type { PlacedBatch, RejectedItem } from '../core/merge-batch.ts'
 import { shownKey } from '../core/options.ts'
 import type {
@@ -28,6 +30,7 @@ import type {
   CoreConflicts,
   CoreJoin,
   CoreMerge,
+  CoreMove,
   CoreOrder,
   CorePart,
   CoreShare,
@@ -48,11 +51,13 @@ import { diagnose } from './diagnosis/diagnose.ts'
 import { discarded, LocalSpace } from './local-space.ts'
 import { Staging } from './merge/staging.ts'
 import { type MomentHost, takeMoment } from './moment.ts'
+import { Moves } from './move/moves.ts'
+import { recordRemoval } from './move/removal.ts'
 import { NamedSpace } from './named-space.ts'
 import { assertMemory, type LocalCoreOptions } from './options.ts'
 import { later, outcome } from './outcome.ts'
 import { ReplicaGuard } from './replica-guard.ts'
-import { Room } from './room.ts'
+import { Room, type RoomHost } from './room.ts'
 import { underAllNames } from './room-names.ts'
 import { coreStatus } from './status.ts'
 import { EventFeed, StatusFeed } from './status-feed.ts'
@@ -117,6 +122,7 @@ export class LocalCore extends LocalSpace implements Core {
   protected readonly life: Life
   private readonly adoption: Adoption
   private readonly room: Room
+  private readonly moves: Moves
   protected readonly staging: Staging
   private readonly options: LocalCoreOptions
   private readonly spacesByName = new Map<string, NamedSpace>()
@@ -181,12 +187,15 @@ export class LocalCore extends LocalSpace implements Core {
     this.life = this.adoption.life
     const report = (error: HarmonyError): void => this.eventFeed.emit({ type: 'error', error })
     const host = { life: this.life, directory: options.directory, report }
-    this.room = new Room({
+    const roomHost: RoomHost = {
       ...host,
       platform,
       join: join => this.enter(join),
       leave: () => this.settle(done => this.adoption.leave(done)),
-    })
+    }
+    this.room = new Room(roomHost)
+    const onMoved = (): void => this.eventFeed.emit({ type: 'roomMoved', message: roomHasMoved })
+    this.moves = new Moves({ ...roomHost, rows: this, onMoved, onChange: () => this.peer.changed() }, this.room)
     const onChange = (): void => this.statusFeed.onChange()
     this.staging = new Staging({ ...host, core: this, gate: this.gate, random: platform.random, onChange })
     this.startThreads()
@@ -198,6 +207,7 @@ export class LocalCore extends LocalSpace implements Core {
       peerSummary: () => this.peer.summary(),
       peerStatus: () => this.peer.status(),
       merge: () => this.staging.state,
+      hasMoved: () => this.moves.hasMoved,
       coreStatus: status => this.coreStatus(status),
       onPush: () => {
         this.expire()
@@ -233,7 +243,7 @@ export class LocalCore extends LocalSpace implements Core {
 
   /** For `open`, and not for tools: joins the room of the remembered link in the background. */
   rejoin(): void {
-    this.room.rejoin()
+    this.moves.rejoin()
   }
 
   /** For tests and tools. The peer is replaced after a recovery or a full disk. */
@@ -363,7 +373,7 @@ export class LocalCore extends LocalSpace implements Core {
   }
 
   join(options: CoreJoin): Promise<void> {
-    return this.replicaGuard.unlessReplica(() => this.room.join(options))
+    return this.replicaGuard.unlessReplica(() => this.moves.join(options))
   }
 
   /** For the hosts of a cell, which have links of their own. */
@@ -372,7 +382,11 @@ export class LocalCore extends LocalSpace implements Core {
   }
 
   share(options: CoreShare): Promise<string> {
-    return this.replicaGuard.unlessReplica(() => this.room.share(options))
+    return this.replicaGuard.unlessReplica(() => this.moves.share(options))
+  }
+
+  move(options: CoreMove): Promise<string> {
+    return this.replicaGuard.inOrder(() => this.moves.move(options))
   }
 
   private enter(options: CoreJoin): Promise<void> {
@@ -390,6 +404,7 @@ export class LocalCore extends LocalSpace implements Core {
           requestedRole: server ? 'auto' : role,
           server,
           isByLink: options.link !== undefined || this.options.joinsByLink,
+          formerClusters: formerOf(options.link).map(({ cluster }) => cluster),
           voting,
           bootstrap,
           onConflict,
@@ -403,7 +418,7 @@ export class LocalCore extends LocalSpace implements Core {
 
   async leave(): Promise<void> {
     const before = membershipOf(this.peer.id, this.peer.progress().raft)
-    await this.replicaGuard.inOrder(() => this.room.leave())
+    await this.replicaGuard.inOrder(() => this.moves.leave())
     const { id, raft } = this.peer.progress()
     const voters = votersOf(raft.configuration)
     // A hand-over may have stopped halfway. After a complete one, this peer has voted for its heir.
@@ -449,8 +464,11 @@ export class LocalCore extends LocalSpace implements Core {
     })
   }
 
-  order(order: CoreOrder, id: string): Promise<void> {
-    return this.settle(done => this.peer.order(order, peerId(id), done))
+  async order(order: CoreOrder, id: string): Promise<void> {
+    await this.settle(done => this.peer.order(order, peerId(id), done))
+    if (order !== 'remove' || id === this.peer.id || this.rememberedLink === undefined) return
+    const error = await recordRemoval(this.life, this, peerId(id))
+    if (error !== undefined) this.eventFeed.emit({ type: 'error', error })
   }
 
   setWitness(isWanted: boolean, waits: boolean): Promise<void> {
@@ -466,6 +484,8 @@ export class LocalCore extends LocalSpace implements Core {
   }
 
   async recover(): Promise<readonly Uint8Array[]> {
+    // The new cluster would be open to the old link.
+    if (this.peer.lockout.isSealed && this.room.stay !== undefined) throw new HarmonyError('VALIDATION', roomHasMoved)
     return outcome<readonly Uint8Array[]>(done => {
       this.life.recover(result => done(result instanceof HarmonyError ? result : result.lostSpaces))
     })
@@ -562,6 +582,7 @@ export class LocalCore extends LocalSpace implements Core {
   private onChange(): void {
     this.showState()
     this.room.onChange()
+    this.moves.onChange()
     this.staging.refresh()
     this.statusFeed.onChange()
   }

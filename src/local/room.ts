@@ -22,7 +22,7 @@ import { admissionMsMax, linkingMsMax, waitMs } from '../cluster/life/timing.ts'
 import { membershipOf } from '../cluster/peer-types.ts'
 import { lostVoteError } from '../cluster/refusals.ts'
 import { coreJoin } from '../core/join-options.ts'
-import { decodeLink, encodeLink, type LinkedRoom } from '../core/link.ts'
+import { decodeLink, encodeLink, formerOf, type LinkedRoom } from '../core/link.ts'
 import { invalid } from '../core/options.ts'
 import type { CoreJoin, CoreShare } from '../core/ports.ts'
 import type { Directory, Platform } from '../platform.ts'
@@ -65,7 +65,7 @@ export class Room {
     this.file = new LinkFile(host.directory)
   }
 
-  private get stay(): Stay | undefined {
+  get stay(): Stay | undefined {
     return this.host.life.current.desired.type === 'room' ? this.last : undefined
   }
 
@@ -74,7 +74,8 @@ export class Room {
     const { remembered } = this.file
     if (remembered === undefined) return
     try {
-      const join = coreJoin(remembered)
+      const { move: _, ...given } = remembered
+      const join = coreJoin(given)
       const standing = this.standingIn(join.room)
       // A crash came between the leave and the removal of the link.
       if (standing === 'left') return this.forget()
@@ -268,18 +269,14 @@ export class Room {
       return link ?? encodeLink({ ...stay.join, signaling: signaling ?? stay.join.signaling ?? [] })
     }
     const { platform } = this.host
-    if (this.hasOtherMembers) {
+    if (this.hasOtherMembers && decodeHome(this.host.life.store.superblock.home).standing !== 'left') {
       throw invalid(
-        'these data belong to a room with other peers, so they cannot start another one. Join that room and share it, or call cluster.recover() to go on without it',
+        'these data belong to a room with other peers, so they cannot start another one. Join that room and share it, or call cluster.leave() to go on without it',
       )
     }
     if (signaling === undefined)
       throw invalid("share needs via: where the devices find each other, such as { via: 'wss://app.example/signal' }")
-    const room = {
-      room: randomId(platform.random).slice(0, roomDigits),
-      secret: generateSecret(platform.random),
-      signaling,
-    }
+    const room = newRoom(platform.random, signaling)
     const link = encodeLink(room)
     const join: CoreJoin = { ...options, ...room, link, ownSignaling: undefined, bootstrap: true, onConflict: 'fail' }
     // The room comes first: a remembered link whose room was never founded would lead nowhere.
@@ -313,11 +310,13 @@ export class Room {
     if (this.file.remembered === undefined) return
     const { desired, phase } = this.host.life.current
     // Another member has removed this peer.
-    if (desired.type === 'left' && phase.type === 'outside' && desired.room === roomHash(this.last?.join.room ?? ''))
-      this.forget()
+    if (desired.type !== 'left' || phase.type !== 'outside' || desired.room !== roomHash(this.last?.join.room ?? ''))
+      return
+    // Or it is on its way to the link of a move.
+    if (!formerOf(this.file.remembered.link).some(({ room }) => room === desired.room)) this.forget()
   }
 
-  private enter(join: CoreJoin, around = (joined: Promise<void>) => joined): Stay {
+  enter(join: CoreJoin, around = (joined: Promise<void>) => joined): Stay {
     this.last = { join, sinceMs: this.host.platform.clock.now(), joined: around(this.host.join(join)) }
     return this.last
   }
@@ -331,16 +330,22 @@ export class Room {
     return home.standing !== 'none' && home.room === roomHash(room) ? home.standing : undefined
   }
 
-  private readonly report = (error: unknown): void => {
+  readonly report = (error: unknown): void => {
     if (!isHarmonyError(error)) throw error
     if (error.code !== 'CLOSED' && error.code !== 'ABORTED') this.host.report(error)
   }
 }
 
+export const newRoom = (random: Platform['random'], signaling: readonly string[]): LinkedRoom => ({
+  room: randomId(random).slice(0, roomDigits),
+  secret: generateSecret(random),
+  signaling,
+})
+
 const isSameRoom = (a: Omit<LinkedRoom, 'signaling'>, b: CoreJoin): boolean =>
   a.room === b.room && a.secret === b.secret
 
-const rememberedOf = ({ rtc, tcp, role, onConflict }: CoreJoin, link: string): Remembered => ({
+export const rememberedOf = ({ rtc, tcp, role, onConflict }: CoreJoin, link: string): Remembered => ({
   link,
   rtc,
   tcp,

@@ -60,6 +60,7 @@ export interface StatusSource {
   peerSummary(): PeerSummary
   peerStatus(): PeerStatus
   merge(): ClusterStatus['merge']
+  hasMoved(): boolean
   coreStatus(status: PeerStatus): CoreStatus
   /** Called with each new status snapshot, before its listeners. */
   onPush(): void
@@ -140,7 +141,11 @@ export class StatusFeed {
     return lazily({
       cluster: () => {
         const merge = source.merge()
-        return { ...clusterStatus(source.peerSummary()), ...(merge && { merge }) }
+        return {
+          ...clusterStatus(source.peerSummary()),
+          ...(merge && { merge }),
+          ...(source.hasMoved() && { witness: 'moved' }),
+        }
       },
       members: () => members(source.peerStatus(), source.platform.kind),
       status: () => this.status(),

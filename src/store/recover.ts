@@ -69,6 +69,8 @@ interface RecoveryOptions {
   readonly random: Random
   /** Another cluster whose log on the witness the new one may replace. */
   readonly replaces?: ClusterId | undefined
+  /** A room that moves needs a new cluster also if it has one member, or no data. */
+  readonly isMove?: boolean
 }
 
 export interface Recovery extends RecoveryPlan {
@@ -78,11 +80,11 @@ export interface Recovery extends RecoveryPlan {
 /**
  * The old cluster; undefined if this peer is its only member, so that there is nothing to recover.
  */
-function recoverable({ restored, identity, superblock }: Store): RecoveryPlan['from'] | undefined {
+function recoverable({ restored, identity, superblock }: Store, isMove: boolean): RecoveryPlan['from'] | undefined {
   const { configurations, base } = restored.log
   const { configuration } = configurations[configurations.length - 1] ?? base
   const isAlone = membersOf(configuration).every(id => id === identity.id)
-  if (isAlone && superblock.current?.isForked !== true) return undefined
+  if (isAlone && !isMove && superblock.current?.isForked !== true) return undefined
   return { cluster: restored.cluster, peer: identity.id, voters: configuration.voters }
 }
 
@@ -91,7 +93,7 @@ function recoverable({ restored, identity, superblock }: Store): RecoveryPlan['f
  * with `recoverStore`, close the store afterwards.
  */
 export function planRecovery(store: Store, done: Completion<RecoveryPlan>): void {
-  surviving(store, found => done(found.ok ? { ok: true, value: found.value.plan } : found))
+  surviving(store, false, found => done(found.ok ? { ok: true, value: found.value.plan } : found))
 }
 
 /**
@@ -101,7 +103,7 @@ export function planRecovery(store: Store, done: Completion<RecoveryPlan>): void
 export function recoverStore(store: Store, options: RecoveryOptions, done: Completion<Recovery>): void {
   const { random } = options
   const { engine, wal } = store
-  surviving(store, found => {
+  surviving(store, options.isMove === true, found => {
     if (!found.ok) return done(found)
     const { own, others, plan } = found.value
     separate(found.value, random, failure => {
@@ -139,8 +141,8 @@ interface Survivor {
   readonly plan: RecoveryPlan
 }
 
-function surviving(store: Store, done: Completion<Survivor>): void {
-  const from = recoverable(store)
+function surviving(store: Store, isMove: boolean, done: Completion<Survivor>): void {
+  const from = recoverable(store, isMove)
   if (from === undefined) {
     const { configurations, base } = store.restored.log
     const isEmpty = configurations.length === 0 && membersOf(base.configuration).length === 0
@@ -151,7 +153,8 @@ function surviving(store: Store, done: Completion<Survivor>): void {
   applyAllGroups(store, machines => {
     if (machines instanceof HarmonyError) return done({ ok: false, error: machines })
     const [own, ...others] = machines
-    if (own === undefined || !(own.machine.hasData || configurationOf(own.restored).witness)) return done(noData())
+    if (own === undefined || !(isMove || own.machine.hasData || configurationOf(own.restored).witness))
+      return done(noData())
     own.engine.read(readSpaces, read => {
       if (!read.ok) return done(read)
       const { kept, lost } = spacesOf(read.value, others)

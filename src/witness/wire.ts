@@ -32,6 +32,16 @@ const appendEntriesMax = 16_384
  */
 export const reserveOf = (roomBytes: number): number => Math.floor(Math.max(64 * 1024, roomBytes / 4))
 
+/** A room forgets the earliest removal beyond these. */
+export const removedDevicesMax = 64
+
+/**
+ * Two refusals after which the witness still takes `seal` and `dismiss`. Their texts are part of
+ * the protocol: release 0.4 shows them, and could not decode a new answer.
+ */
+export const movedMessage = 'the room has moved to a new link: get it from the device that has moved the room'
+export const removedMessage = 'this device was removed from the room'
+
 export const point = struct({ index: varint<Index>(), term: varint<Term>() })
 const manifest = bytes(32 * 1024)
 const chunk = struct({ snapshot: id(), number: varint(), data: bytes(chunkBytes) })
@@ -67,6 +77,9 @@ const requests = {
   remove: struct({ log: id<PeerId>() }),
   /** The leader refuses writes, or takes them again. */
   full: struct({ isFull: bool }),
+  /** Ends the log for good. Whether or not it is the first, the sender may read the rest. */
+  seal: struct({}),
+  dismiss: struct({ device: id<PeerId>(), isRemoved: bool }),
 }
 
 const log = struct({
@@ -109,6 +122,8 @@ const answers = {
   chunk,
   /** The witness takes nothing more on this pipe. */
   refused: struct({ code: oneOf('FORBIDDEN', 'UNAUTHORIZED', 'VERSION_MISMATCH', 'QUOTA'), message: text }),
+  /** Answers `seal` and `dismiss`. */
+  lockout: struct({ sealedBy: optional(id<PeerId>()), removed: list(id<PeerId>(), removedDevicesMax) }),
 }
 
 type MessageOf<Table> = { [T in keyof Table]: { readonly type: T } & ValueOf<Table[T]> }[keyof Table]

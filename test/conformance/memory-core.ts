@@ -353,6 +353,10 @@ export class MemoryCore implements Core {
     throw new HarmonyError('VALIDATION', 'this core has no room to share')
   }
 
+  async move(): Promise<string> {
+    throw new HarmonyError('VALIDATION', 'this core has no room to move')
+  }
+
   async merge(): Promise<undefined> {}
   async mergePiece(): Promise<undefined> {}
   async mergeSetBack(): Promise<void> {}

@@ -3,9 +3,9 @@
  * the arguments of then, and returns what the program expects. Add the imports and an entry for
  * each release.
  *
- * New versions may add error codes, events and kinds of links. What takes them as arguments, or
- * tells them apart, is checked without them: programs import those types from the package, and get
- * the longer lists.
+ * New versions may add error codes, events, kinds of links and states of a witness. What takes them
+ * as arguments, or tells them apart, is checked without them: programs import those types from the
+ * package, and get the longer lists.
  */
 import * as react from '../../integrations/bindings/react.ts'
 import * as vue from '../../integrations/bindings/vue.ts'
@@ -65,13 +65,13 @@ export const released = {
     vue satisfies typeof vue03,
   ],
   '0.4': [
-    node satisfies Omit<Functions<typeof node04>, 'openDatabase' | 'collection' | 'defineRules'> &
+    node satisfies Omit<Functions<typeof node04>, 'openDatabase' | 'testRules' | 'collection' | 'defineRules'> &
       Record<keyof typeof node04, unknown>,
     host satisfies Record<keyof typeof host04, unknown>,
     simulation satisfies Record<keyof typeof simulation04, unknown>,
     level satisfies Record<keyof typeof level04, unknown>,
-    react satisfies typeof react04,
-    vue satisfies typeof vue04,
+    react satisfies Omit<typeof react04, 'useCluster'>,
+    vue satisfies Omit<typeof vue04, 'useCluster'>,
   ],
 } as const
 
@@ -87,6 +87,7 @@ export type Known = [
   Expect<node02.Member['link'], node.Member['link']>,
   Expect<node03.ErrorCode, node.ErrorCode>,
   Expect<node03.DatabaseEvent['type'], node.DatabaseEvent['type']>,
+  Expect<node04.ClusterStatus['witness'], node.ClusterStatus['witness']>,
   Expect<node04.ErrorCode, node.ErrorCode>,
   Expect<node04.DatabaseEvent['type'], node.DatabaseEvent['type']>,
 ]
@@ -113,11 +114,11 @@ export type Taken = [
   Expect<host03.HostOptions, host.HostOptions>,
   Expect<Parameters<typeof node03.collection>, Parameters<typeof node.collection>>,
   Expect<level03.HarmonyLevelOptions<string, string>, level.HarmonyLevelOptions<string, string>>,
-  Expect<Omit<node04.OpenOptions, 'onEvent'>, node.OpenOptions>,
-  Expect<Omit<browser04.OpenOptions, 'onEvent'>, browser.OpenOptions>,
-  Expect<Omit<simulation04.PeerOptions, 'onEvent'>, simulation.PeerOptions>,
-  Expect<node04.Rules, node.Rules>,
-  Expect<host04.HostOptions, host.HostOptions>,
+  Expect<Omit<node04.OpenOptions, 'onEvent' | 'actions'>, node.OpenOptions>,
+  Expect<Omit<browser04.OpenOptions, 'onEvent' | 'actions'>, browser.OpenOptions>,
+  Expect<Omit<simulation04.PeerOptions, 'onEvent' | 'actions'>, simulation.PeerOptions>,
+  Expect<Omit<node04.Rules, 'actions'>, node.Rules>,
+  Expect<Omit<host04.HostOptions, 'rules'>, Omit<host.HostOptions, 'rules'>>,
   Expect<Parameters<typeof node04.collection>, Parameters<typeof node.collection>>,
   Expect<level04.HarmonyLevelOptions<string, string>, level.HarmonyLevelOptions<string, string>>,
 ]
@@ -150,9 +151,11 @@ export type Returned = [
   Expect<typeof vite, typeof vite03>,
   Expect<Methods<simulation.SimulatedCluster>, Omit<Methods<simulation03.SimulatedCluster>, 'peer' | 'peers'>>,
   Expect<Methods<simulation.SimulatedPeer>, Methods<simulation03.SimulatedPeer>>,
-  Expect<node.Database, node04.Database>,
-  Expect<node.Database<Collections, Arguments>, node04.Database<Collections, Arguments>>,
-  Expect<host.Host<Collections>, host04.Host<Collections>>,
+  Expect<node.Database, Omit<node04.Database, 'cluster'>>,
+  Expect<node.Database['cluster'], Omit<node04.Database['cluster'], 'status' | 'subscribe'>>,
+  Expect<node.ClusterStatus, Omit<node04.ClusterStatus, 'witness'>>,
+  Expect<node.Database<Collections, Arguments>, Omit<node04.Database<Collections, Arguments>, 'cluster'>>,
+  Expect<host.Host<Collections>, Omit<host04.Host<Collections>, 'use'>>,
   Expect<keyof typeof browser04, keyof typeof browser>,
   Expect<typeof devtools, typeof devtools04>,
   Expect<typeof vite, typeof vite04>,

@@ -104,7 +104,7 @@ test.each(['leaves', 'is removed'])('INVITE3 a device that %s forgets the link, 
   await cluster.run(how === 'leaves' ? phone.db.cluster.leave() : laptop.db.cluster.remove(self))
   await cluster.advance(6000)
   expect(phone.filesWith(link)).toEqual([])
-  await expect(cluster.run(phone.db.cluster.share({ via }))).rejects.toThrow(/belong to a room with other peers/)
+  await expect(cluster.run(phone.db.cluster.share())).rejects.toThrow(/share needs via/)
   await phone.close()
   expect((await phone.open()).cluster.status().room).toBeUndefined()
   await cluster.run(phone.db.cluster.join(link))

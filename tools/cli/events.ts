@@ -32,6 +32,7 @@ export function tellEvent(event: DatabaseEvent, tell: Tell): void {
       ])
     }
     case 'quorumMissing':
+    case 'roomMoved':
     case 'quorumLost': {
       const { type, ...fields } = event
       return tell(type, fields, [`no quorum: ${event.message}`])

@@ -17,6 +17,7 @@ const witnessMeanings = {
   full: 'delete data, or raise its limits',
   refused: 'the server has none, or does not admit this peer or room',
   lost: 'it lacks commits that this peer has',
+  moved: 'the room has a new link, which this peer needs',
 }
 
 export async function status(options: CommonOptions, output: Output): Promise<void> {

@@ -100,6 +100,6 @@ function closeWhenDead(socket: WebSocket, idleMs: number): void {
 
 /** The room belongs to the running process. */
 const refused = {
-  methods: ['join', 'adopt', 'recover'],
+  methods: ['join', 'adopt', 'move', 'recover'],
   message: 'commands cannot do this through a running peer: stop the peer first, or join its room with a program',
 } as const

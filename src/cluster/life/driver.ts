@@ -332,11 +332,15 @@ export class Life {
     const { platform, storeOptions } = this.options
     openStore(storeOptions, old => {
       if (!old.ok) return done(old.error)
-      recoverStore(old.value, { random: platform.random, replaces: job.replaces }, recovered => {
-        if (recovered.ok) this.recovery = recovered.value
-        const end: Done = error => done(error ?? (recovered.ok ? undefined : recovered.error))
-        closeFiles(old.value, () => openStore(storeOptions, this.restart(job, this.peer.acknowledged, end)))
-      })
+      recoverStore(
+        old.value,
+        { random: platform.random, replaces: job.replaces, isMove: this.peer.lockout.isSealed },
+        recovered => {
+          if (recovered.ok) this.recovery = recovered.value
+          const end: Done = error => done(error ?? (recovered.ok ? undefined : recovered.error))
+          closeFiles(old.value, () => openStore(storeOptions, this.restart(job, this.peer.acknowledged, end)))
+        },
+      )
     })
   }
 

@@ -381,6 +381,8 @@ function handle(machine: Machine, event: Event): void {
         machine.phase = { ...phase, stage: 'seating', stageMs: now }
       return
     case 'refused':
+      // The room has moved.
+      if (event.error.code === 'FORBIDDEN') return refuseJoin(machine, event.error)
       // A member, or a peer with a link, has proved its secret. Any other most likely has a wrong
       // one. A link to another old peer is no way into a room above this build's level.
       if (
@@ -618,12 +620,12 @@ function close(machine: Machine): void {
 }
 
 function recover(machine: Machine): void {
-  const { health, membership, isForked, witness } = machine.view
+  const { health, membership, isForked, isSealed, witness } = machine.view
   const caller = machine.callers.find(({ type }) => type === 'recover')
   assert(caller !== undefined, 'a recovery without a caller')
   if (
     health === 'ok' ||
-    (membership.isLeader && !isForked) ||
+    (membership.isLeader && !isForked && !isSealed) ||
     (roomOf(machine) !== undefined && health !== 'no-quorum')
   )
     return answer(machine, 'recover', messages.nothingToRecover())
@@ -767,6 +769,9 @@ function advanceLooking(machine: Machine, earlier: Looking): void {
     reachableSinceMs: earlier.reachableSinceMs ?? (view.isReachable ? now : undefined),
   }
   machine.phase = phase
+  const followsMove = options.formerClusters?.includes(view.cluster) === true
+  const successor = followsMove ? successorOnWitness(view) : undefined
+  if (successor !== undefined) return follow(machine, phase, successor)
   const other = otherCluster(view)
   // REACH1
   const heard = origin !== 'alone' || (view.hasData && isAtHome(view.home, desired.room)) ? [] : view.heard
@@ -779,7 +784,7 @@ function advanceLooking(machine: Machine, earlier: Looking): void {
     isServer: claimsRoom(visit),
     isSoleVoter: view.membership.isSoleVoter,
     hasLeader: view.membership.hasLeader,
-    kin: kinOf(view),
+    kin: followsMove ? 'none' : kinOf(view),
     other,
     hearsMember: members.length > 0,
     isAwaited: isWaiting(machine, 'join'),

@@ -41,6 +41,8 @@ export interface View {
   readonly failure: Failure | undefined
   /** FORK5 */
   readonly isForked: boolean
+  /** SEAL1. Its cluster is over, even if it has a leader. */
+  readonly isSealed?: boolean
   readonly health: PeerHealth
   /** The log that was found on disk is applied. Only then is `hasData` known. */
   readonly isRestored: boolean

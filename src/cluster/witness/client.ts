@@ -18,7 +18,7 @@ import type { Answer } from '../../witness/wire.ts'
 import type { WitnessView } from '../life/view.ts'
 import type { PeerJoin } from '../peer-types.ts'
 import type { ReturnReason } from '../wire.ts'
-import { WitnessConnection } from './connection.ts'
+import { type ConnectionHost, WitnessConnection } from './connection.ts'
 import { chooseServer, type Finding, findingOf, manifestIn, pending, succeeds } from './finding.ts'
 import { WitnessKeys } from './keys.ts'
 import { admission, costOf, entryCostBytes, freeBytes, isSnapshotDue, type Usage } from './quota.ts'
@@ -26,7 +26,7 @@ import { WitnessSession } from './session.ts'
 import { type Standing, standingOf } from './standing.ts'
 import { type StartTransfer, type Transfer, type TransferKind, WitnessError } from './transfer.ts'
 
-export interface WitnessClientHost {
+export interface WitnessClientHost extends Pick<ConnectionHost, 'isReturning' | 'onRemoved' | 'onSealed'> {
   readonly platform: Platform
   readonly directory: Directory
   readonly self: PeerId
@@ -86,9 +86,12 @@ export class WitnessClient {
     this.stay = { connections, keys }
     return rendezvous.map(way => {
       if (way.isPublic || way.isLocal) return way
-      const connection = new WitnessConnection({
+      const connection: WitnessConnection = new WitnessConnection({
         ...{ clock: platform.clock, self, keys },
         isCut: () => this.isCut,
+        isReturning: this.host.isReturning,
+        onRemoved: () => connection === this.server && this.host.onRemoved(),
+        onSealed: () => connection === this.server && this.host.onSealed(),
         voter: () => this.voter,
         isNeeded: () => replica()?.witness !== undefined || !this.host.isWorking(),
         isLeading: () => (replica()?.status().role ?? 'follower') !== 'follower',
@@ -156,6 +159,11 @@ export class WitnessClient {
   /** The witness has a log of this cluster, without commits that this replica has. */
   get isDiverged(): boolean {
     return isHarmonyError(this.session?.stage, 'ROOM_CONFLICT')
+  }
+
+  /** The witness has all that this replica knows as committed. */
+  get isChecked(): boolean {
+    return this.session?.isChecked === true
   }
 
   /** The log is that of a cluster, as the life machine sees a linked member. */

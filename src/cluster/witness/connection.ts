@@ -2,6 +2,7 @@
  * A device's connection to the witness of one signalling server. Connecting creates nothing there.
  *
  *   unknown → opening → open      after the server's offer, and then the witness's first `state`
+ *   any → sealed → open           the room has moved; a device that sends `seal` may still read
  *   any → none                    the server has no witness
  *   any → down → opening          while the offer stands, with backoff
  */
@@ -11,7 +12,14 @@ import type { PeerId } from '../../base/ids.ts'
 import type { Cancel, Clock, Rendezvous, RendezvousSession, WitnessOffer } from '../../platform.ts'
 import { helloOf } from '../../witness/access.ts'
 import { Channel } from '../../witness/channel.ts'
-import { type Answer, answerCodec, type Request, requestCodec } from '../../witness/wire.ts'
+import {
+  type Answer,
+  answerCodec,
+  movedMessage,
+  type Request,
+  removedMessage,
+  requestCodec,
+} from '../../witness/wire.ts'
 import type { WitnessKeys } from './keys.ts'
 import { decryptManifest, type Manifest, notAuthentic } from './manifest.ts'
 
@@ -29,7 +37,7 @@ export interface Report {
 }
 
 export type ConnectionState =
-  | { readonly type: 'unknown' | 'none' }
+  | { readonly type: 'unknown' | 'none' | 'sealed' }
   | { readonly type: 'down' | 'opening'; readonly problem: HarmonyError | undefined }
   | { readonly type: 'open'; readonly report: Report }
 
@@ -44,6 +52,10 @@ export interface ConnectionHost {
   voter(): PeerId | undefined
   /** False in a room that works without a witness. */
   isNeeded(): boolean
+  /** The application joins again, after this device has left or was removed. */
+  isReturning(): boolean
+  onRemoved(): void
+  onSealed(): void
   onChange(): void
   onAnswer(from: WitnessConnection, answer: Answer): void
 }
@@ -51,6 +63,8 @@ export interface ConnectionHost {
 export class WitnessConnection {
   state: ConnectionState = { type: 'unknown' }
   url: string | undefined
+  /** The answer to the last `seal` or `dismiss` on this pipe. */
+  lockout: Answer<'lockout'> | undefined
   /** Counts messages and their fragments. */
   arrivals = 0
   /** By the wall clock. */
@@ -71,6 +85,10 @@ export class WitnessConnection {
 
   get report(): Report | undefined {
     return this.state.type === 'open' ? this.state.report : undefined
+  }
+
+  get isSealed(): boolean {
+    return this.state.type === 'sealed' || this.lockout?.sealedBy !== undefined
   }
 
   /** The pipe is older than the news that a log votes, so its report may be older than that log. */
@@ -105,6 +123,7 @@ export class WitnessConnection {
 
   send(request: Request): void {
     if (this.channel === undefined) return
+    if (request.type === 'seal' || request.type === 'dismiss') this.lockout = undefined
     this.channel.send(request)
     if (!unanswered.includes(request.type)) this.awaitAnswer()
   }
@@ -170,6 +189,7 @@ export class WitnessConnection {
   private enter(state: ConnectionState): void {
     const { channel } = this
     this.channel = undefined
+    this.lockout = undefined
     channel?.close('the device has closed the pipe')
     this.cancelTimer?.()
     this.cancelTimer = undefined
@@ -187,9 +207,25 @@ export class WitnessConnection {
   private receive(answer: Answer): void {
     this.hear()
     if (answer.type === 'ping') return this.send({ type: 'pong', isLeading: this.host.isLeading() })
-    if (answer.type === 'refused') this.lose(answer.message, answer.code)
+    if (answer.type === 'refused') this.onRefused(answer)
+    if (answer.type === 'lockout') this.lockout = answer
+    if (answer.type === 'lockout' && this.isSealed) this.host.onSealed()
     if (answer.type === 'state') this.note(answer)
     this.host.onAnswer(this, answer)
+  }
+
+  private onRefused({ code, message }: Answer<'refused'>): void {
+    const { host } = this
+    if (message === movedMessage) {
+      if (this.state.type === 'sealed') return
+      this.state = { type: 'sealed' }
+      return host.onSealed()
+    }
+    if (message === removedMessage) {
+      if (host.isReturning()) return this.send({ type: 'dismiss', device: host.self, isRemoved: false })
+      host.onRemoved()
+    }
+    this.lose(message, code)
   }
 
   private note(state: Answer<'state'>): void {

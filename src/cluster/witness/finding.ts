@@ -121,7 +121,7 @@ export function chooseServer<C extends Pick<WitnessConnection, 'url' | 'state' |
   const rank = ({ url, state, report }: C): number => {
     const manifest = manifestIn(report)
     if (manifest !== undefined) return 4 + 2 * manifest.generation + Number(manifest.address === url)
-    return { none: 0, down: 1, unknown: 2, opening: 2, open: 3 }[state.type]
+    return { none: 0, down: 1, unknown: 2, opening: 2, open: 3, sealed: Number.POSITIVE_INFINITY }[state.type]
   }
   return all.reduce<C | undefined>((best, next) => (best && rank(best) >= rank(next) ? best : next), undefined)
 }

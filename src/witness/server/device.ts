@@ -38,6 +38,8 @@ export class Device {
   heldBytes = 0
   /** An upload was begun or resumed on this connection. */
   hasUploaded = false
+  /** It has sent `seal` on this connection. */
+  isMoving = false
   /** The snapshot whose manifest it was sent last. */
   knownSnapshot: string | undefined
   private state: 'new' | 'checking' | 'over' | DeviceRoom = 'new'

@@ -5,7 +5,15 @@
 import type { Database, Op } from '../../api/types.ts'
 import type { Clock } from '../../platform.ts'
 import type { Entry, Message } from '../../raft/types.ts'
-import { chunkBytes, type Request, reserveOf, type Tombstone } from '../wire.ts'
+import {
+  chunkBytes,
+  movedMessage,
+  type Request,
+  removedDevicesMax,
+  removedMessage,
+  reserveOf,
+  type Tombstone,
+} from '../wire.ts'
 import type { Device, DeviceRoom } from './device.ts'
 import { Leadership } from './leadership.ts'
 import { dayMs, smallEntryBytes, termsMax } from './limits.ts'
@@ -207,7 +215,8 @@ export class Room implements DeviceRoom {
   private async touch(): Promise<void> {
     const usedMs = this.host.clock.wall()
     const isDue = Math.abs(usedMs - this.head.usedMs) > Math.min(hourMs, this.host.expireAfterMs / 100)
-    if (isDue && this.head.log !== undefined) await this.save({ usedMs })
+    // Devices that still knock must not keep a sealed log from expiring.
+    if (isDue && this.head.log !== undefined && this.head.sealedBy === undefined) await this.save({ usedMs })
   }
 
   private async erase(why: Tombstone['why']): Promise<boolean> {
@@ -224,7 +233,28 @@ export class Room implements DeviceRoom {
     if (this.stored !== undefined) for (const device of this.devices) this.tell(device)
   }
 
+  private refusalOf({ id, isMoving }: Device): string | undefined {
+    const { sealedBy, removed } = this.head
+    if (removed?.includes(id)) return removedMessage
+    return sealedBy === undefined || isMoving ? undefined : movedMessage
+  }
+
+  /** SEAL3, SEAL4. A name under which no log ever was takes no space, so it keeps nothing. */
+  private async lockOut(device: Device, change: Pick<Head, 'sealedBy' | 'removed'>): Promise<void> {
+    if (this.head.log ?? this.head.tombstone) await this.save(change)
+    const { sealedBy, removed = [] } = this.head
+    const { holder } = this.leadership
+    device.send({ type: 'lockout', sealedBy, removed })
+    if (holder && (sealedBy !== undefined || removed.includes(holder.id))) this.leadership.giveTo(undefined)
+    this.tellAll()
+  }
+
   private tell(device: Device): void {
+    const message = this.refusalOf(device)
+    if (message !== undefined) {
+      device.knownSnapshot = undefined
+      return device.send({ type: 'refused', code: 'FORBIDDEN', message })
+    }
     const { log, tombstone } = this.head
     const allowedBytes = this.host.allowedBytes(this.stored?.head)
     const granted = grantedBytesOf(log, allowedBytes)
@@ -250,6 +280,19 @@ export class Room implements DeviceRoom {
   private async handle(device: Device, requests: readonly Request[]): Promise<unknown> {
     const [request] = requests
     const { leadership } = this
+    const { sealedBy, removed = [] } = this.head
+    if (request?.type === 'seal' && !removed.includes(device.id)) {
+      device.isMoving = true
+      return this.lockOut(device, { sealedBy: sealedBy ?? device.id })
+    }
+    if (request?.type === 'dismiss' && sealedBy === undefined) {
+      const others = removed.filter(id => id !== request.device)
+      return this.lockOut(device, {
+        removed: request.isRemoved ? [...others, request.device].slice(-removedDevicesMax) : others,
+      })
+    }
+    const isRead = request?.type === 'pull' || request?.type === 'download'
+    if (this.refusalOf(device) !== undefined || (sealedBy !== undefined && !isRead)) return this.tell(device)
     switch (request?.type) {
       case 'raft':
         return this.step(device, requests as readonly Request<'raft'>[])
@@ -270,6 +313,8 @@ export class Room implements DeviceRoom {
         if (this.isFull) this.host.onFull(this.stored?.head)
         return this.tellAll()
       case 'hello':
+      case 'seal':
+      case 'dismiss':
       case undefined:
         return undefined
     }
@@ -329,7 +374,8 @@ export class Room implements DeviceRoom {
     const found = prev && wantsEntries ? await this.store.entriesAfter(prev.index, log.lastIndex) : []
     const isComplete = prev !== undefined && prev.index + found.length === log?.lastIndex
     // The device will have the whole log, so this answer is its pre-vote.
-    if (wantsEntries && this.leadership.isOpenTo(device) && isComplete && log.votes) this.leadership.giveTo(device)
+    const mayLead = wantsEntries && this.head.sealedBy === undefined && this.leadership.isOpenTo(device)
+    if (mayLead && isComplete && log.votes) this.leadership.giveTo(device)
     this.tell(device)
     const entries = found.map((data, at) => ({ term: termAt(log!, prev!.index + 1 + at), data }))
     device.send({ type: 'pulled', serial, prev, entries })

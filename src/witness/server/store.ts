@@ -43,6 +43,9 @@ export interface Head {
   readonly tombstone?: Tombstone | undefined
   readonly upload?: Upload | undefined
   readonly download?: Transfer | undefined
+  /** The device that has moved the room. The seal outlasts the log. */
+  readonly sealedBy?: PeerId
+  readonly removed?: readonly PeerId[]
   readonly usedMs: number
   /** Rows that no longer count may be left. */
   readonly hasGarbage?: boolean
