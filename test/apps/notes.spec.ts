@@ -216,6 +216,39 @@ test('one device refills a witness that has lost the notes @once', async ({ app,
   await titles(mobile, 'Lisbon')
 })
 
+test('a lost phone is locked out, and the tablet follows with its draft @once', async ({ app, newDevice, newTab }) => {
+  await app.start()
+  const [laptop, tablet, phone] = [await newDevice(), await newDevice(), await newDevice()]
+  const holder = await newTab(`${laptop.url}#/a/route`)
+  await write(holder, 'Lisbon')
+  const link = await linkOf(holder)
+  const [kept, lost] = [await newTab(tablet.url), await newTab(phone.url + link)]
+  const open = async (hash: string) => {
+    await kept.run(hash => void Object.assign(window, { confirm: () => true }).location.assign(hash), hash)
+    await kept.press('Sync both')
+    await shows(kept, 'dialog')
+  }
+  // The tablet has made a room of its own before.
+  await linkOf(kept)
+  await open(link)
+  await lost.press('Sync both')
+  await shows(lost, 'dialog')
+
+  const second = await newTab(laptop.url)
+  await second.run(() => void Object.assign(window, { confirm: () => true }))
+  await second.press('Sync to my phone')
+  await second.press('I have lost a device')
+  await shows(second, 'dialog h2', expect.stringContaining('Open this new address'))
+  await write(holder, 'Secret')
+  for (const tab of [kept, lost]) await shows(tab, '.trouble p', expect.stringContaining('new address'))
+  await write(lost, 'Thief')
+  await write(kept, 'Eggs')
+  await open(await linkOf(holder))
+  for (const tab of [holder, kept]) await titles(tab, 'Eggs', 'Secret', 'Lisbon')
+  await titles(lost, 'Thief', 'Lisbon')
+  expectNothingUncaught(holder, second, kept, lost)
+})
+
 test('it compiles against the packed types @once', ({ app }) => {
   expect(app.npm('run', 'build')).toContain('built in')
 })

@@ -6,7 +6,7 @@ import { StrictMode, useEffect, useState } from 'react'
 import { createRoot } from 'react-dom/client'
 import { Notes } from './notes.tsx'
 import { openNotes } from './schema.ts'
-import { Invitation, Refusals, Share, Status } from './sync.tsx'
+import { Invitation, Progress, Refusals, Share, Status } from './sync.tsx'
 import { Trouble } from './trouble.tsx'
 
 function App() {
@@ -46,6 +46,7 @@ function App() {
           Log out
         </button>
       </header>
+      <Progress db={db} />
       <Invitation db={db} />
       <Trouble db={db} isSplit={isSplit} onSettled={() => setSplit(false)} />
       <Refusals db={db} />

@@ -1,6 +1,7 @@
 /** Syncing with other devices. The notes themselves need no change for it. */
+import type { HarmonyError } from 'harmonydb'
 import { useCluster, useLive } from 'harmonydb/react'
-import { useState } from 'react'
+import { useEffect, useState } from 'react'
 import { renderSVG } from 'uqr'
 import { Dialog } from './dialog.tsx'
 import type { Db } from './schema.ts'
@@ -22,51 +23,110 @@ export function Status({ db }: { db: Db }) {
   )
 }
 
+/** A large photo, or the first sync. Both go on after a reload. */
+export function Progress({ db }: { db: Db }) {
+  const { up, down } = useCluster(db).transfers ?? {}
+  const transfer = up ?? down
+  if (transfer === undefined) return null
+  return (
+    <label className="row transfer">
+      <small>
+        {up ? 'Sending' : 'Receiving'} {megabytes(transfer.done)} of {megabytes(transfer.total)} MB
+      </small>
+      <progress className="grow" value={transfer.done} max={transfer.total} />
+    </label>
+  )
+}
+
+const megabytes = (bytes: number) => (bytes / 1e6).toFixed(1)
+
+const headings = {
+  sharing: 'Open this on your phone',
+  moving: 'Making a new address…',
+  moved: 'Open this new address on each device that you still have',
+}
+
+/** The lost device may have the vote, or its finder may have moved the notes first. */
+const lockOut = (db: Db) =>
+  db.cluster.move().catch(error => {
+    if (!confirm('The old address could not be closed. Make a new one with the notes of this device?')) throw error
+    return db.cluster.move({ force: true })
+  })
+
 export function Share({ db }: { db: Db }) {
   const [address, setAddress] = useState('')
+  const [stage, setStage] = useState<'sharing' | 'moving' | 'moved'>('sharing')
+  const show = (link: string) => setAddress(new URL(`#${link}`, location.href).href)
   // The witness keeps the notes, encrypted, so the devices need not be on together.
-  const share = () =>
-    db.cluster.share({ via: '/signal', witness: true }).then(
-      link => setAddress(new URL(`#${link}`, location.href).href),
-      error => alert(error.message),
-    )
+  const share = () => db.cluster.share({ via: '/signal', witness: true }).then(show, error => alert(error.message))
+  const move = async () => {
+    if (!confirm('Lock the lost device out? Your other devices will need the new address.')) return
+    setStage('moving')
+    try {
+      show(await lockOut(db))
+      setStage('moved')
+    } catch (error) {
+      alert((error as Error).message)
+      setStage('sharing')
+    }
+  }
+  const close = () => {
+    setAddress('')
+    setStage('sharing')
+  }
   return (
     <>
       <button type="button" onClick={share}>
         Sync to my phone
       </button>
       {address && (
-        <Dialog onClose={() => setAddress('')}>
-          <h2>Open this on your phone</h2>
+        <Dialog onClose={close}>
+          <h2>{headings[stage]}</h2>
           <img src={`data:image/svg+xml,${encodeURIComponent(renderSVG(address))}`} alt="The address as a QR code" />
           <input name="address" aria-label="Address" readOnly value={address} onFocus={e => e.target.select()} />
           <small>Anybody with this address can read and change your notes. Treat it as a password.</small>
-          <button type="button" className="primary" onClick={() => setAddress('')}>
-            Done
-          </button>
+          <div className="row">
+            <button type="button" disabled={stage !== 'sharing'} onClick={move}>
+              I have lost a device
+            </button>
+            <span className="grow" />
+            <button type="button" className="primary" onClick={close}>
+              Done
+            </button>
+          </div>
         </Dialog>
       )}
     </>
   )
 }
 
+const linkInAddress = () => (location.hash.includes('#hl1_') ? location.hash : '')
+
 /** It asks first, because the sender of a link gets the notes of this device, too. */
 export function Invitation({ db }: { db: Db }) {
-  const [link, setLink] = useState(location.hash)
+  const [link, setLink] = useState(linkInAddress)
   const [news, setNews] = useState('')
+  // A link that is opened in this tab loads no new page.
+  useEffect(() => {
+    const look = () => setLink(linkInAddress())
+    addEventListener('hashchange', look)
+    return () => removeEventListener('hashchange', look)
+  }, [])
   const close = () => {
     history.replaceState(null, '', location.pathname)
     setLink('')
+    setNews('')
   }
   const join = () => {
     setNews('Looking for your notes…')
-    db.cluster.join(link, { onConflict: 'merge' }).then(close, error => setNews(error.message))
+    joinWithNotes(db, link).then(close, error => setNews(error.message))
   }
   if (link === '') return null
   return (
     <Dialog onClose={close}>
       <h2>Sync with the device that made this link?</h2>
       <p>{news || 'Both will have the notes of both.'}</p>
+      <Progress db={db} />
       <div className="row">
         <button type="button" className="primary" onClick={join}>
           Sync both
@@ -77,6 +137,22 @@ export function Invitation({ db }: { db: Db }) {
       </div>
     </Dialog>
   )
+}
+
+async function joinWithNotes({ cluster }: Db, link: string) {
+  const isShared = cluster.status().room !== undefined
+  try {
+    await cluster.join(link, { onConflict: isShared ? 'fail' : 'merge' })
+  } catch (error) {
+    const { code, message } = error as HarmonyError
+    if (isShared && code === 'ROOM_CONFLICT') {
+      if (!confirm('Some changes here may be from the lost device. Bring them along?')) throw error
+    } else if (message.includes('leave') && code === 'VALIDATION') {
+      if (!confirm('This device syncs under another address. Switch to the new one?')) throw error
+      await cluster.leave()
+    } else throw error
+    await cluster.join(link, { onConflict: 'merge' })
+  }
 }
 
 /** Such as an offline change to a note that another device has deleted. */

@@ -17,6 +17,12 @@ export function Trouble({ db, isSplit, onSettled }: { db: Db; isSplit: boolean; 
     if (confirm('Changes that only your other devices have will be missing here. Continue?'))
       run(db.cluster.recover({ confirmDataLoss: true }))
   }
+  if (witness === 'moved')
+    return (
+      <aside className="panel row trouble">
+        <p>Your notes have a new address. Get it from your other device, and open it here.</p>
+      </aside>
+    )
   if (!isLost && !isSplit && !lacksDevice) return null
   return (
     <aside className="panel row trouble">
