@@ -28,6 +28,10 @@ export class Context {
   /** The latest release, and the one that a reloaded page gets. They differ after a rollback. */
   newest: Release = []
   published: Release = []
+  /** The latest link of a room of peers. */
+  link: string | undefined
+  /** From a call of `move` until all devices have its link. */
+  isMoving = false
   /** The time that the calendar has skipped. */
   skippedMs = 0
   /** During an import, a host gives its guests no documents. */

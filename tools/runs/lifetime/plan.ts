@@ -36,6 +36,7 @@ const kinds = {
   'wrong-clock': setups,
   'new-device': shared,
   recover: ['link', 'witness'],
+  'new-link': ['link', 'witness'],
 
   offline: shared,
   'slow-line': shared,
@@ -148,7 +149,7 @@ export function drawLifetimePlan(seed: number, shape: LifetimeShape = {}): Lifet
   const random = seededRandom(`lifetime ${seed}`)
   const drawn = random.pick(setups.flatMap(one => Array<Setup>(shares[one]).fill(one)))
   const { setup = drawn, events, durationMs = setup === 'witness' ? 15_000 : 25_000 } = shape
-  const possible = (events ?? eventKinds).filter(kind => kinds[kind].some(one => one === setup))
+  const possible = (events ?? eventKinds).filter(kind => kind !== 'new-link' && kinds[kind].some(one => one === setup))
   const common = possible.filter(kind => everyday.includes(kind) && random.chance(0.6))
   const chosen = [...common, ...random.shuffle(possible).slice(0, random.between(2, 6))]
   if (setup === 'witness') chosen.push(...random.shuffle(possible.filter(kind => kinds[kind].length === 1)).slice(0, 2))
@@ -165,7 +166,20 @@ export function drawLifetimePlan(seed: number, shape: LifetimeShape = {}): Lifet
     const forMs = random.between(100, random.pick([2000, 8000, 20_000]))
     schedule.push({ atMs, kind, target, forMs, seed: random.below(1_000_000) })
   }
+  if (events?.includes('new-link') ?? seededRandom(`moves ${seed}`).chance(0.3)) addMoves(seed, setup, schedule)
   return { seed, setup, traits: app, guests, changes: random.shuffle([...changes]), schedule }
+}
+
+/** A move needs one history. The other events of a seed are the same with and without it. */
+function addMoves(seed: number, setup: Setup, schedule: LifeEvent[]): void {
+  const forks: readonly EventKind[] = ['recover', 'witness-put-back', 'witness-wiped']
+  const mayFork = schedule.some(({ kind }) => forks.includes(kind) || (setup === 'link' && kind === 'device-restored'))
+  if (mayFork || !kinds['new-link'].some(one => one === setup)) return
+  const random = seededRandom(`new links ${seed}`)
+  for (const beside of random.shuffle([...schedule]).slice(0, 2)) {
+    const details = { target: random.below(6), forMs: random.between(100, 8000), seed: random.below(1_000_000) }
+    schedule.splice(schedule.indexOf(beside) + 1, 0, { atMs: beside.atMs, kind: 'new-link', ...details })
+  }
 }
 
 const hourMs = 3_600_000

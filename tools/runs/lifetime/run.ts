@@ -14,6 +14,7 @@ import { appEvents } from './events/app.ts'
 import { connectionEvents } from './events/connection.ts'
 import { deviceEvents } from './events/device.ts'
 import { hostEvents } from './events/host.ts'
+import { linkEvents } from './events/link.ts'
 import { mistakeEvents } from './events/mistakes.ts'
 import { type Events, occupy } from './events/scene.ts'
 import { witnessEvents } from './events/witness.ts'
@@ -47,6 +48,7 @@ const events: Required<Events> = {
   ...deviceEvents,
   ...connectionEvents,
   ...hostEvents,
+  ...linkEvents,
   ...mistakeEvents,
   ...witnessEvents,
 }
@@ -72,7 +74,6 @@ class Life {
   private readonly witness: Witness | undefined
   private readonly devices: Device[] = []
   private readonly faults: Record<string, number> = {}
-  private link: string | undefined
   /** Has recovered from a lost vote. It keeps its data, and the others call `join`. */
   private survivor: Device | undefined
 
@@ -128,7 +129,8 @@ class Life {
 
   private readonly placeOf = (user: string): Place => {
     if (this.server !== undefined) return { type: 'host', user, listener: this.server.listener }
-    return this.link === undefined ? { type: 'alone' } : { type: 'link', link: this.link }
+    const { link } = this.context
+    return link === undefined ? { type: 'alone' } : { type: 'link', link }
   }
 
   private get pages(): Page[] {
@@ -161,7 +163,7 @@ class Life {
       if (hasItems(context.traits) && context.traits.includes('a bad document'))
         await page.db!.collections.items.insert(badItem)
       await this.settle()
-      if (context.hasPeers) this.link = await page.db!.cluster.share({ via, witness: isWitnessed })
+      if (context.hasPeers) context.link = await page.db!.cluster.share({ via, witness: isWitnessed })
       device.place = this.placeOf(name)
     }
     if (isWitnessed) witness.votesSinceMs = context.nowMs
