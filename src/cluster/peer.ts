@@ -557,7 +557,7 @@ export class Peer {
     if (desired.type !== 'room') return
     const error = new HarmonyError('FORBIDDEN', movedMessage)
     if (desired.options.background !== true) this.host.onRefused(error)
-    else if (!this.isInOwnRoom) this.options.onEvent({ type: 'error', error })
+    else if (!this.lockout.isSealed) this.options.onEvent({ type: 'error', error })
   }
 
   /** SEAL3. A device that is told of its removal while it returns says that it has left since. */
@@ -577,6 +577,8 @@ export class Peer {
   private makeWitness(): WitnessClient {
     const { platform, id: self, store, options } = this
     const soon = (run: () => void): void => platform.clock.soon(() => this.end === undefined && this.guarded(run))
+    // A server that only introduces the peers has no say in their room.
+    const isTrusted = (): boolean => this.isInOwnRoom && this.replica?.witness !== undefined
     return new WitnessClient({
       ...{ platform, self, directory: store.directory, startTransfer: options.startTransfer },
       cluster: () => this.cluster,
@@ -593,8 +595,8 @@ export class Peer {
       },
       report: error => soon(() => this.lockout.isSealed || options.onEvent({ type: 'error', error })),
       isReturning: () => this.lockout.returning.has(self),
-      onRemoved: () => soon(() => this.isInOwnRoom && this.host.onDismissed()),
-      onSealed: () => (this.isInOwnRoom ? this.lockout.setAbandoned(true) : soon(() => this.refuseOldLink())),
+      onRemoved: () => soon(() => isTrusted() && this.host.onDismissed()),
+      onSealed: () => (isTrusted() ? this.lockout.setAbandoned(true) : soon(() => this.refuseOldLink())),
     })
   }
 

@@ -193,6 +193,9 @@ export class Moves {
     const { remembered } = room.file
     // SEAL8
     if (formerOf(remembered?.link).some(former => former.room === roomHash(join.room))) return Promise.resolve()
+    // The database has to open, also if a full disk holds up its move.
+    if (remembered?.move !== undefined && remembered.link === join.link && join.background === true)
+      return Promise.resolve()
     const isOldRoom = this.home.room === roomHash(join.room)
     if (remembered?.move !== undefined && isOldRoom && room.stay !== undefined) return Promise.resolve()
     const earlier = this.founding ?? this.leaving
