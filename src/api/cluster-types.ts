@@ -123,7 +123,7 @@ export interface MergeConflict {
   id?: unknown
   /** Only for a timer, which a member with a login cannot bring along: its id. */
   timer?: string
-  /** The value or the document, as this peer had it. */
+  /** The value or the document, as this peer had it. Undefined: this peer had deleted it. */
   value: unknown
   /**
    * `EXISTS`: the room has another one under this key or id. Otherwise the code with which the room

@@ -5,8 +5,10 @@
  *   batch   bytes space | bytes collection | varint source | varint count | item …
  *   item    varint index | bytes key | bytes value | bool refused | if so: text name, code, message
  */
+
 import type { ByteReader, ByteWriter } from '../base/byte-codec.ts'
 import type { ErrorCode } from '../base/errors.ts'
+import type { Divergence, Provenance } from './merge-branch.ts'
 
 /** Why the room has not taken an item. */
 export interface Refusal {
@@ -14,11 +16,8 @@ export interface Refusal {
   readonly message: string
 }
 
-/** The commit that wrote a row (`provenance.ts`). */
-export interface Provenance {
-  readonly at: number
-  readonly epoch: string
-}
+/** Begins the name of a conflict about a deletion. Its item has the room's value. */
+export const deletionMark = 'deleted.'
 
 export interface Item {
   /** Its position in the batch from which it was copied, or else in its own. */
@@ -26,8 +25,10 @@ export interface Item {
   /** Of a document: its encoded id. */
   readonly key: Uint8Array
   readonly value: Uint8Array
-  /** Only for the rows of a forked peer. */
+  /** The commit that wrote it. Only after a fork. */
   readonly written?: Provenance | undefined
+  /** That of its last edit, if a migration or a merge wrote it. */
+  readonly edited?: Provenance | undefined
   /** Undefined: it is still to be added. `name` tells it from all other conflicts. */
   readonly refusal?: (Refusal & { readonly name: string }) | undefined
 }
@@ -47,6 +48,8 @@ export interface PlacedBatch extends MergeBatch {
   readonly at: number
   /** Where the search for the following batch begins. */
   readonly next: number
+  /** That of its space. The last batch has no items, and those of all spaces. */
+  readonly forks?: readonly Divergence[]
 }
 
 /** What became of the item at this position. Without a refusal, it is to be tried again later. */

@@ -16,6 +16,8 @@ export interface Watermark {
   readonly next: number
   /** The offset of the last batch of which something was added. */
   readonly addedAt: number
+  /** The offset of the last batch for which the deletions were repeated early. */
+  readonly sweptFor: number
 }
 
 /**
@@ -26,10 +28,11 @@ export const formerAt = timestamp(1)
 
 export const watermarkRow = (id: string): Uint8Array => Uint8Array.of(0x60, 0, 0x0a, ...hexDecode(id)!)
 
-export const encodeWatermark = ({ next, addedAt }: Watermark): Uint8Array => encodeValue([next, addedAt])
+export const encodeWatermark = ({ next, addedAt, sweptFor }: Watermark): Uint8Array =>
+  encodeValue([next, addedAt, sweptFor])
 
 /** @param entries The answer to a read of `watermarkRow`. */
 export function watermarkIn(entries: PackedEntries): Watermark {
-  const [next, addedAt] = (nextRow(new EntryReader(entries)).value ?? [0, 0]) as [number, number]
-  return { next, addedAt }
+  const [next, addedAt, sweptFor = 0] = (nextRow(new EntryReader(entries)).value ?? [0, 0]) as [number, number, number?]
+  return { next, addedAt, sweptFor }
 }

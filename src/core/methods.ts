@@ -170,6 +170,8 @@ export const peerMethods: MethodTable<PeerMethod> = {
   leave: { ifHolderEnds: 'repeat' },
   merge: { ifHolderEnds: 'repeat' },
   mergePiece: { ifHolderEnds: 'repeat' },
+  mergeLacking: { ifHolderEnds: 'repeat' },
+  mergeConflict: { ifHolderEnds: 'repeat' },
   mergeSetBack: { ifHolderEnds: 'repeat' },
   conflicts: { ifHolderEnds: 'repeat' },
   dismissConflict: { ifHolderEnds: 'repeat' },

@@ -9,6 +9,18 @@ export function onlyOf(entries: PackedEntries): EntryReader | undefined {
   return reader.next() && reader.present ? reader : undefined
 }
 
+export interface RawRow {
+  readonly at: number
+  readonly value: Uint8Array
+}
+
+export function rawRows(entries: PackedEntries): (RawRow | undefined)[] {
+  const rows: (RawRow | undefined)[] = []
+  for (const row = new EntryReader(entries); row.next(); )
+    rows.push(row.present ? { at: row.timestamp(), value: row.bytes.slice(row.valueFrom, row.valueTo) } : undefined)
+  return rows
+}
+
 /** One of the database's own rows, such as those about guests. */
 export interface OwnRow {
   /** 0 if the row is absent. */

@@ -26,7 +26,7 @@ import type { Addition, Integer } from '../shard/additions/addition.ts'
 import type { RangeCheck, WriteCheck } from '../shard/state-machine/command.ts'
 import type { Row } from '../storage/engine.ts'
 import type { PackedEntries } from './entries.ts'
-import type { PlacedBatch, RejectedItem } from './merge-batch.ts'
+import type { MergeBatch, PlacedBatch, RejectedItem } from './merge-batch.ts'
 
 export interface CoreReadOptions {
   /** It is for live results, which wait for the limits of a host. */
@@ -540,6 +540,15 @@ export interface Merging {
   mergePiece(id: string, from: number): Promise<PlacedBatch | undefined>
   /** Stores that these items of the batch at this offset were refused, or are deferred. */
   mergeSetBack(id: string, at: number, rejectedItems: readonly RejectedItem[]): Promise<void>
+  /** Those of the keys that the peer lacked. @param collection Its name; empty for entries. */
+  mergeLacking(
+    id: string,
+    space: Uint8Array,
+    collection: string,
+    keys: readonly Uint8Array[],
+  ): Promise<readonly Uint8Array[]>
+  /** Stores a deletion that the room has refused. */
+  mergeConflict(id: string, conflict: MergeBatch): Promise<void>
   /** The next conflicts that are not dismissed. Undefined: there are no more. */
   conflicts(after: Pick<CoreConflicts, 'id' | 'next'> | undefined): Promise<CoreConflicts | undefined>
   dismissConflict(name: string): Promise<void>

@@ -108,6 +108,12 @@ export class RoomCore implements Core {
   mergePiece(...args: Of<'mergePiece'>) {
     return this.local.mergePiece(...args)
   }
+  mergeLacking(...args: Of<'mergeLacking'>) {
+    return this.local.mergeLacking(...args)
+  }
+  mergeConflict(...args: Of<'mergeConflict'>) {
+    return this.local.mergeConflict(...args)
+  }
   mergeSetBack(...args: Of<'mergeSetBack'>) {
     return this.local.mergeSetBack(...args)
   }

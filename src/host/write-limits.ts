@@ -11,6 +11,7 @@ import { HarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
 import { collectionsTag } from '../core/encoding/range.ts'
 import { EntryReader } from '../core/entries.ts'
+import { isNote } from '../core/merge-notes.ts'
 import { readDefaults } from '../core/options.ts'
 import type { CoreOp } from '../core/ports.ts'
 import type { LocalCore } from '../local/local-core.ts'
@@ -31,10 +32,11 @@ export interface WriteLimitsHost {
 
 /**
  * The catalog, and rows about guests, drafts and timers (60 0000 to 60 000f). A guest's delete
- * needs some of them, also in a full room. A new timer is data, because of its arguments.
+ * needs some of them, also in a full room. A new timer is data, because of its arguments. So are
+ * the notes of merges, because members write them.
  */
 const isBookkeeping = (op: CoreOp): boolean =>
-  op.key[0] === collectionsTag && op.key[1] === 0 && op.key[2]! < 0x10 && !isScheduling(op)
+  op.key[0] === collectionsTag && op.key[1] === 0 && op.key[2]! < 0x10 && !isScheduling(op) && !isNote(op.key)
 
 /** Results under idempotency keys pile up, so they are data, unless their call deletes some. */
 function dataOf(ops: readonly CoreOp[]): readonly CoreOp[] {

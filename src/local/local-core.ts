@@ -22,7 +22,7 @@ import { encodeValue } from '../core/encoding/value-encode.ts'
 import { releasePackerSource } from '../core/entries.ts'
 import { isDirectOnly } from '../core/join-options.ts'
 import { formerOf } from '../core/link.ts'
-import type { PlacedBatch, RejectedItem } from '../core/merge-batch.ts'
+import type { MergeBatch, PlacedBatch, RejectedItem } from '../core/merge-batch.ts'
 import { shownKey } from '../core/options.ts'
 import type {
   Core,
@@ -432,6 +432,14 @@ export class LocalCore extends LocalSpace implements Core {
 
   async mergePiece(id: string, from: number): Promise<PlacedBatch | undefined> {
     return this.whileOpen(() => this.staging.batch(id, from))
+  }
+
+  async mergeLacking(id: string, space: Uint8Array, collection: string, keys: readonly Uint8Array[]) {
+    return this.whileOpen(() => this.staging.lacking(id, space, collection, keys))
+  }
+
+  async mergeConflict(id: string, conflict: MergeBatch): Promise<void> {
+    return this.whileOpen(() => this.staging.addConflict(id, conflict))
   }
 
   async mergeSetBack(id: string, at: number, rejectedItems: readonly RejectedItem[]): Promise<void> {

@@ -359,6 +359,12 @@ export class MemoryCore implements Core {
 
   async merge(): Promise<undefined> {}
   async mergePiece(): Promise<undefined> {}
+  async mergeLacking(): Promise<never[]> {
+    return []
+  }
+
+  async mergeConflict(): Promise<void> {}
+
   async mergeSetBack(): Promise<void> {}
   async conflicts(): Promise<undefined> {}
   async dismissConflict(): Promise<void> {}

@@ -130,7 +130,7 @@ export class GuestWorld {
   }
 
   /**
-   * A tab of the one device that members have here. Does not advance time.
+   * A tab of a member's device. Does not advance time.
    * @param isDead Its process was killed, so it hears nothing more.
    */
   async member(
@@ -138,6 +138,7 @@ export class GuestWorld {
     clock: GuestCoreOptions['clock'],
     isDead: () => boolean,
     token?: GuestCoreOptions['token'],
+    { seed = new Uint8Array(32), collections }: { seed?: Uint8Array; collections?: CollectionDefinitions } = {},
   ): Promise<Database> {
     const openSocket = (_url: string, events: SocketEvents): GuestSocket => {
       const socket = this.connect('member', {
@@ -149,8 +150,9 @@ export class GuestWorld {
     }
     const options = { clock, random: this.random.fork(), openSocket }
     const address = `ws://localhost/guest#${this.key}`
-    const core = await openGuestCore(address, new Uint8Array(32), { ...options, device, token })
-    return createDatabase(core, undefined, { live: createLivePage, merges: { onEvent: undefined } })
+    const core = await openGuestCore(address, seed, { ...options, device, token })
+    const layer = collections && collectionLayer<NoNames>(collections as never, () => {}, false)
+    return createDatabase(core, undefined, { collections: layer, live: createLivePage, merges: { onEvent: undefined } })
   }
 
   /** A guest that no code of ours controls can use it, too. */

@@ -11,6 +11,7 @@ import { concatBytes, equalBytes } from '../../base/bytes.ts'
 import { KeyMap, keyText } from '../../base/key-map.ts'
 import { importRow, underImport } from '../../core/backup-rows.ts'
 import { EntryReader, type PackedEntries } from '../../core/entries.ts'
+import { decodeOrigin, encodeOrigin, originOf, originRow } from '../../core/merge-notes.ts'
 import { onlyOf } from '../../core/own-row.ts'
 import type { CoreOp } from '../../core/ports.ts'
 import type { RangeCheck } from '../../shard/state-machine/command.ts'
@@ -98,13 +99,20 @@ export function resultOf({ outcomes }: Applied): Fields | undefined {
 
 /**
  * Stores a document of an older version as this code knows it. Does nothing if it is gone or
- * newer.
+ * newer. A note tells a later merge that this was no edit.
  * @throws UNIQUE, VALIDATION, and the errors of the target.
  */
 export async function rewriteIn(target: WriteTarget, definition: Definition, id: Uint8Array): Promise<void> {
-  const seen = await look(target, definition, id, [])
+  const key = originRow(definition.name, id)
+  const seen = await look(target, definition, id, [key])
   if (seen.stored === undefined || !isOutdated(seen.stored, definition)) return
-  resultOf(await applyEdits(target, definition, { edits: [rewriteOf(id)] }))
+  const { owner, at } = seen.entries.get(key)!
+  const write: WriteTarget['write'] = (planned, ranges) => {
+    // The second condition is the version of the document.
+    const value = encodeOrigin(originOf(planned.checks[1]!.at, decodeOrigin(owner, at)))
+    return target.write({ ...planned, ops: [...planned.ops, { type: 'put', key, value }] }, ranges)
+  }
+  resultOf(await applyEdits({ ...target, write }, definition, { edits: [rewriteOf(id)] }))
   definition.migrated?.forget(seen.stored)
 }
 

@@ -111,5 +111,16 @@ function viewOf(pages: readonly FormerPage[], loaded: Loaded): View {
   return { scan, find, get: key => find(key)?.value }
 }
 
+/** Returns a function that finds a row. For keys in their order, it loads each page once. */
+export function finderIn(pages: readonly FormerPage[], load: (at: number) => Promise<readonly Item[]>) {
+  let loaded: { readonly page: FormerPage; readonly items: readonly Item[] } | undefined
+  return async (key: Uint8Array): Promise<Item | undefined> => {
+    const page = pages[partitionPoint(pages, ({ last }) => compareBytes(last, key) < 0)]
+    if (page === undefined) return undefined
+    if (loaded?.page !== page) loaded = { page, items: await load(page.at) }
+    return loaded.items.find(item => compareBytes(item.key, key) === 0)
+  }
+}
+
 const firstKeyOf = ({ first }: FormerPage): Uint8Array => first
 const lastKeyOf = ({ last }: FormerPage): Uint8Array => last

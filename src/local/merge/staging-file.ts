@@ -6,10 +6,13 @@
  *   2 batch       `merge-batch.ts`
  *   3 seal        all batches of the copy are before it
  *   4 dismissal   text name of a conflict
- *   5 provenance  for each item of the next batch: varint timestamp | text epoch. 0.3 skips it
+ *   5 provenance  for each item of the next batch: varint timestamp | text epoch. 0.3 skips it.
+ *                 Then the same for their last edits, which 0.4 skips
  *   6 page        rows of the former state (STAGE7), in the format of a batch. 0.3 skips it
  *   7 expiry      the former state is no longer shown. 0.3 skips it
  *   8 redundant   the room has all of the former state, so nothing is added (STAGE8)
+ *   9 branch      bytes space | bool is forked | the history of its pages (`merge-branch.ts`).
+ *                 0.4 skips it
  *
  * Behind the seal, the file is a queue: items that were refused or deferred are appended as new
  * batches. So memory holds one batch, and the names of dismissed conflicts.
@@ -19,22 +22,41 @@ import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
 import {
+  deletionMark,
   type Item,
   type MergeBatch,
   type PlacedBatch,
-  type Provenance,
   type RejectedItem,
   readMergeBatch,
   writeMergeBatch,
 } from '../../core/merge-batch.ts'
+import { readBranches, writeBranches } from '../../core/merge-branch.ts'
 import type { Directory } from '../../platform.ts'
 import { mergeFile } from '../../store/files.ts'
 import { RecordFile, removeFile, type StoredRecord } from '../record-file.ts'
 import type { FormerPage } from './former-state.ts'
+import type { SpaceBranch } from './provenance.ts'
 
-const types = { head: 1, batch: 2, seal: 3, dismissal: 4, provenance: 5, page: 6, expiry: 7, redundant: 8 } as const
+const types = {
+  head: 1,
+  batch: 2,
+  seal: 3,
+  dismissal: 4,
+  provenance: 5,
+  page: 6,
+  expiry: 7,
+  redundant: 8,
+  branch: 9,
+} as const
 /** Bounds what the platform buffers. */
 const syncEveryBytes = 4 * 1024 * 1024
+
+export interface Contents {
+  readonly batches: AsyncIterable<MergeBatch>
+  readonly pages?: AsyncIterable<MergeBatch>
+  readonly branches?: readonly SpaceBranch[]
+  readonly isRedundant?: boolean
+}
 
 export class StagingFile {
   readonly number: number
@@ -44,8 +66,16 @@ export class StagingFile {
   origin = ''
   isSealed = false
   isRedundant = false
+  /** The pages are no longer shown. */
+  isExpired = false
   /** By the text of their space's name. */
   readonly pages = new Map<string, FormerPage[]>()
+  /** Likewise. Empty in a file of 0.4. */
+  readonly branches = new Map<string, SpaceBranch>()
+  /** By the offset of a batch, that of its provenance. */
+  private readonly provenances = new Map<number, number>()
+  /** The names of the conflicts about deletions. */
+  private readonly deletions = new Set<string>()
   private readonly directory: Directory
   /** Undefined after a failure, until the next call reads the file anew. */
   private file: RecordFile | undefined
@@ -70,16 +100,15 @@ export class StagingFile {
   }
 
   /** Fills a new file. */
-  write(
-    id: string,
-    origin: string,
-    batches: AsyncIterable<MergeBatch>,
-    pages?: AsyncIterable<MergeBatch>,
-    isRedundant = false,
-  ): Promise<void> {
+  write(id: string, origin: string, { batches, pages, branches = [], isRedundant = false }: Contents): Promise<void> {
     return this.using(async file => {
       file.append(new ByteWriter().u8(types.head).id128(id).text(origin).finish())
       if (isRedundant) file.append(Uint8Array.of(types.redundant))
+      for (const branch of branches) {
+        const head = new ByteWriter().u8(types.branch).bytes(branch.space).bool(branch.isForked)
+        file.append(writeBranches(head, [branch]).finish())
+        this.branches.set(keyText(branch.space), branch)
+      }
       let synced = 0
       const append = async (record: Uint8Array): Promise<void> => {
         file.append(record)
@@ -88,7 +117,7 @@ export class StagingFile {
         synced = file.end
       }
       for await (const batch of batches) {
-        if (batch.items.some(({ written }) => written !== undefined)) file.append(provenanceRecordOf(batch))
+        this.appendProvenance(file, batch)
         await append(recordOf(batch))
       }
       for await (const page of pages ?? []) {
@@ -121,7 +150,7 @@ export class StagingFile {
     return this.using(async file => {
       // Another tab has added that batch, and gone on.
       if (at < this.setBackAt) return
-      const batch = batchIn(await this.recordAt(file, at))
+      const batch = await this.batchOf(file, await this.recordAt(file, at))
       const items = rejectedItems.flatMap(({ index, refusal }): Item | [] => {
         const item = batch?.items[index]
         if (item === undefined || this.isSetBack(at, index)) return []
@@ -129,9 +158,20 @@ export class StagingFile {
       })
       if (batch === undefined || items.length === 0) return
       const moved = { ...batch, source: at, items }
+      this.appendProvenance(file, moved)
       file.append(recordOf(moved))
       await file.sync()
       this.noteRejectedItems(moved)
+    })
+  }
+
+  /** For a deletion that the room has refused. Durable when it resolves. */
+  addConflict(conflict: MergeBatch): Promise<void> {
+    return this.using(async file => {
+      if (conflict.items.every(({ refusal }) => this.deletions.has(refusal!.name))) return
+      file.append(recordOf(conflict))
+      await file.sync()
+      this.noteRejectedItems(conflict)
     })
   }
 
@@ -156,7 +196,7 @@ export class StagingFile {
     return this.using(async file => {
       file.append(Uint8Array.of(types.expiry))
       await file.sync()
-      this.pages.clear()
+      this.isExpired = true
     })
   }
 
@@ -181,19 +221,27 @@ export class StagingFile {
     isWanted: (item: Item, position: number, at: number) => boolean,
   ): Promise<PlacedBatch | undefined> {
     return this.using(async file => {
-      let provenance: readonly Provenance[] | undefined
       for (let at = Math.max(from, file.first); at < file.end; ) {
         const record = await this.recordAt(file, at)
-        const batch = batchIn(record)
-        const items = batch?.items.flatMap((item, index) =>
-          isWanted(item, index, at) ? { ...item, index, ...(provenance && { written: provenance[index] }) } : [],
-        )
+        const batch = await this.batchOf(file, record)
+        const items = batch?.items.flatMap((item, index) => (isWanted(item, index, at) ? { ...item, index } : []))
         if (batch !== undefined && items?.length) return { ...batch, items, at, next: record.next }
-        provenance = provenanceOf(record)
         at = record.next
       }
       return undefined
     })
+  }
+
+  private appendProvenance(file: RecordFile, batch: MergeBatch): void {
+    if (batch.items.every(({ written }) => written === undefined)) return
+    const at = file.end
+    file.append(provenanceRecordOf(batch))
+    this.provenances.set(file.end, at)
+  }
+
+  private async batchOf(file: RecordFile, record: StoredRecord): Promise<MergeBatch | undefined> {
+    const [batch, at] = [batchIn(record), this.provenances.get(record.at)]
+    return batch === undefined || at === undefined ? batch : withProvenance(batch, await this.recordAt(file, at))
   }
 
   private isSetBack(at: number, index: number): boolean {
@@ -201,6 +249,7 @@ export class StagingFile {
   }
 
   private noteRejectedItems({ source, items }: MergeBatch): void {
+    for (const { refusal } of items) if (refusal?.name.startsWith(deletionMark)) this.deletions.add(refusal.name)
     if (source === 0) return
     this.setBackAt = source
     this.setBack.set(source, new Set([...(this.setBack.get(source) ?? []), ...items.map(({ index }) => index)]))
@@ -220,6 +269,7 @@ export class StagingFile {
     } catch (error) {
       await this.file.close()
       this.file = undefined
+      this.provenances.clear()
       throw error
     }
   }
@@ -232,8 +282,12 @@ export class StagingFile {
     else if (type === types.redundant) this.isRedundant = true
     else if (type === types.dismissal) this.dismissed.add(reader.text())
     else if (type === types.page) this.notePage(record.at, batchIn(record, type))
-    else if (type === types.expiry) this.pages.clear()
-    else if (this.isSealed) {
+    else if (type === types.expiry) this.isExpired = true
+    else if (type === types.provenance) this.provenances.set(record.next, record.at)
+    else if (type === types.branch) {
+      const [space, isForked] = [reader.bytes().slice(), reader.bool()]
+      for (const branch of readBranches(reader)) this.branches.set(keyText(space), { ...branch, space, isForked })
+    } else if (this.isSealed) {
       const batch = batchIn(record)
       if (batch !== undefined) this.noteRejectedItems(batch)
     }
@@ -245,17 +299,20 @@ const recordOf = (batch: MergeBatch, type: number = types.batch): Uint8Array =>
 
 function provenanceRecordOf({ items }: MergeBatch): Uint8Array {
   const writer = new ByteWriter().u8(types.provenance)
-  for (const { written } of items) writer.varint(written?.at ?? 0).text(written?.epoch ?? '')
+  for (const commit of [...items.map(({ written }) => written), ...items.map(({ edited }) => edited)])
+    writer.varint(commit?.at ?? 0).text(commit?.epoch ?? '')
   return writer.finish()
 }
 
 /** Total. */
-function provenanceOf({ content }: StoredRecord): readonly Provenance[] | undefined {
-  if (content[0] !== types.provenance) return undefined
+function withProvenance(batch: MergeBatch, { content }: StoredRecord): MergeBatch {
   const reader = new ByteReader(content, 1)
-  const all: Provenance[] = []
-  while (reader.remaining > 0 && !reader.failed) all.push({ at: reader.varint(), epoch: reader.text() })
-  return reader.failed ? undefined : all
+  const next = () => {
+    const commit = { at: reader.varint(), epoch: reader.text() }
+    return reader.failed || commit.at === 0 ? undefined : commit
+  }
+  const written = batch.items.map(next)
+  return { ...batch, items: batch.items.map((item, n) => ({ ...item, written: written[n], edited: next() })) }
 }
 
 const batchIn = ({ content }: StoredRecord, type: number = types.batch): MergeBatch | undefined =>

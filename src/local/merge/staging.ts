@@ -19,25 +19,29 @@
  */
 
 import type { ClusterStatus } from '../../api/types.ts'
+import { concatBytes } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
 import type { Life } from '../../cluster/life/driver.ts'
 import { roomPhaseIn } from '../../cluster/life/machine.ts'
 import { membershipOf } from '../../cluster/peer-types.ts'
+import { catalogRow } from '../../core/backup-rows.ts'
+import { latestVersion } from '../../core/latest-version.ts'
 import type { MergeBatch, PlacedBatch, RejectedItem } from '../../core/merge-batch.ts'
+import { type Divergence, isShared } from '../../core/merge-branch.ts'
 import { watermarkIn, watermarkRow } from '../../core/merge-watermark.ts'
 import { readDefaults } from '../../core/options.ts'
-import { formerPages, type OwnState, ownBatches } from '../../core/own-batches.ts'
-import type { Core, CoreMerge, CoreReadOptions, SpaceCore } from '../../core/ports.ts'
+import { formerPages, type OwnState, ownBatches, prefixIn } from '../../core/own-batches.ts'
+import type { Core, CoreMerge, CoreReadOptions } from '../../core/ports.ts'
 import { releaseStates, takeStates } from '../../core/space-snapshots.ts'
 import type { Cancel, Directory, Random } from '../../platform.ts'
 import { mergeNumberOf } from '../../store/files.ts'
 import { randomId } from '../../store/store.ts'
 import { TaskQueue } from '../record-file.ts'
 import type { WriteGate } from '../write-gate.ts'
-import { FormerState } from './former-state.ts'
-import { provenanceIn, sharesHistory, unknownTo } from './provenance.ts'
-import { StagingFile } from './staging-file.ts'
+import { FormerState, finderIn } from './former-state.ts'
+import { branchOf, divergenceOf, unknownTo } from './provenance.ts'
+import { type Contents, StagingFile } from './staging-file.ts'
 
 export interface StagingHost {
   readonly core: Core
@@ -51,6 +55,8 @@ export interface StagingHost {
 
 /** A merge may wait for weeks, for a level or a newer page. The screen must not stop that long. */
 const stalledMs = 30_000
+/** The watermark after the deletions of a three-way merge. */
+const endOffset = Number.MAX_SAFE_INTEGER
 
 export class Staging {
   private readonly host: StagingHost
@@ -94,14 +100,18 @@ export class Staging {
     return roomPhaseIn(this.host.life.current.phase)?.visit.desired.options.onConflict === 'discard-local'
   }
 
+  private get isAlone(): boolean {
+    const { peer } = this.host.life
+    const { isSoleVoter, hasOtherMembers } = membershipOf(peer.id, peer.progress().raft)
+    return isSoleVoter && !hasOtherMembers
+  }
+
   /** A newcomer adds items only to a cluster of its own: it may drop any other without a copy. */
   get state(): ClusterStatus['merge'] {
     if (this.host.gate.isShut) return 'waiting'
     if (!this.isUnfinished) return this.isSetBack ? 'waiting' : undefined
-    const { peer, current } = this.host.life
-    const { desired, phase } = current
-    const { isSoleVoter, hasOtherMembers } = membershipOf(peer.id, peer.progress().raft)
-    if (isSoleVoter && !hasOtherMembers && !this.isDiscarding && this.hasItems) return 'adding'
+    const { desired, phase } = this.host.life.current
+    if (this.isAlone && !this.isDiscarding && this.hasItems) return 'adding'
     return phase.type === 'member' || (phase.type === 'outside' && desired.type !== 'room') ? 'adding' : 'waiting'
   }
 
@@ -112,7 +122,7 @@ export class Staging {
 
   private get fileToShow(): StagingFile | undefined {
     const file = this.files.length === 0 ? undefined : this.current
-    return file?.isSealed && file.pages.size > 0 ? file : undefined
+    return file?.isSealed && !file.isExpired && file.pages.size > 0 ? file : undefined
   }
 
   private get canAdd(): boolean {
@@ -222,14 +232,18 @@ export class Staging {
     const snapshot = await core.snapshot({ ...read, isWhole: true })
     const states = await takeStates({ name: new Uint8Array(), core, snapshot }, core, read)
     try {
-      const { peer } = life
-      const own = sharesHistory(peer)
-        ? states.map(one => ({ ...one, provenance: provenanceIn(peer, one.name) }))
-        : states
+      const found = await Promise.all(states.map(one => branchOf(life.peer, randomId(this.host.random), one, read)))
+      const own = states.map((one, n) => ({ ...one, history: found[n]!.histories[0]! }))
       // The store has only a part of the data if an earlier merge is unfinished.
-      const pages = this.fileToShow?.allPages() ?? formerPages(states, read)
+      const earlier =
+        this.fileToShow ?? (this.hasItems && before!.isSealed && before!.branches.size > 0 ? before : undefined)
+      const pages = earlier?.allPages() ?? formerPages(states, read)
+      // An import notes its progress in one space, and may concern all.
+      const isWhole = earlier === undefined && !this.hasItems && found.every(one => one.isWhole)
+      const isContinued = earlier !== undefined && earlier.branches.size > 0
+      const branches = isContinued ? [...earlier.branches.values()] : found.map(one => ({ ...one, isWhole }))
       const batches = isRedundant ? all(async at => before?.conflicts(at), 0) : withRestOf(before, own, read)
-      return await this.write(origin, batches, pages, isRedundant)
+      return await this.write(origin, { batches, pages, branches: isRedundant ? [] : branches, isRedundant })
     } finally {
       releaseStates(states)
     }
@@ -241,19 +255,14 @@ export class Staging {
       const { current } = this
       if (current?.id !== id || current.origin === '') return undefined
       this.refresh(from)
-      const batch = await this.nextUnknown(current, from)
+      const batch = (await this.nextUnknown(current, from)) ?? (await this.lastBatch(current, from))
       if (batch !== undefined) return batch
       this.addedTo = this.host.life.peer.cluster
       // An older file would count again without this one.
       await this.keepOnly(current)
       const hasConflicts = (await current.conflicts(0)) !== undefined
       await this.keepOnly(
-        hasConflicts
-          ? await this.write(
-              '',
-              all(at => current.conflicts(at), 0),
-            )
-          : undefined,
+        hasConflicts ? await this.write('', { batches: all(at => current.conflicts(at), 0) }) : undefined,
       )
       this.host.onChange()
       return undefined
@@ -262,18 +271,73 @@ export class Staging {
 
   /** FORK6 */
   private async nextUnknown(file: StagingFile, from: number): Promise<PlacedBatch | undefined> {
-    const { core, life } = this.host
-    const caughtUp = new Set<SpaceCore>()
+    const compared = new Map<string, Divergence | undefined>()
     for (let batch = await file.open(from); batch !== undefined; batch = await file.open(batch.next)) {
       if (batch.items[0]?.written === undefined) return batch
-      const space = batch.space.length === 0 ? core : core.space(batch.space)
-      // A replica that is behind lacks the epochs.
-      if (!caughtUp.has(space)) space.release((await space.snapshot(readDefaults)).name)
-      caughtUp.add(space)
-      const items = unknownTo(life.peer, batch.space, batch.items)
-      if (items.length > 0) return { ...batch, items }
+      const name = keyText(batch.space)
+      const branch = file.branches.get(name)
+      if (!compared.has(name)) compared.set(name, await this.compare(file, batch.space))
+      const fork = compared.get(name)
+      if (branch?.isForked === false && fork === undefined)
+        return { ...batch, items: batch.items.map(item => ({ ...item, written: undefined })) }
+      const items = unknownTo(this.host.life.peer, batch.space, batch.items).filter(
+        ({ written }) => !fork || !isShared(fork, written),
+      )
+      if (items.length > 0) return { ...batch, items, forks: fork ? [fork] : [] }
     }
     return undefined
+  }
+
+  /** It stands for the deletions. A tab of 0.4 passes over it. */
+  private async lastBatch(file: StagingFile, from: number): Promise<PlacedBatch | undefined> {
+    if (from === endOffset) return undefined
+    const compared = await Promise.all([...file.branches.values()].map(({ space }) => this.compare(file, space)))
+    const forks = compared.filter(fork => fork !== undefined)
+    const none = new Uint8Array()
+    if (forks.length === 0) return undefined
+    return { space: none, collection: none, source: 0, items: [], at: from, next: endOffset, forks }
+  }
+
+  /** Undefined: the two have no common past. */
+  private async compare(file: StagingFile, space: Uint8Array): Promise<Divergence | undefined> {
+    const { core, life } = this.host
+    const { peer } = life
+    // A replica that is behind lacks the epochs.
+    const latest = await latestVersion(space.length === 0 ? core : core.space(space), readDefaults)
+    if (peer !== life.peer)
+      throw new HarmonyError('CONFLICT', 'the peer has restarted during a merge', { retryable: true })
+    const branch = file.branches.get(keyText(space))
+    if (branch === undefined) return undefined
+    const fork = divergenceOf(peer, { ...branch, isWhole: branch.isWhole && file.isSealed }, latest)
+    // Data that the peer gets back (STAGE6) keep their provenance for the next attempt.
+    const isRelated = this.isAlone || (branch.isForked && space.length === 0) || fork.shared.some(at => at > 0)
+    return isRelated ? fork : undefined
+  }
+
+  /** As `Merging.mergeLacking`. */
+  lacking(
+    id: string,
+    space: Uint8Array,
+    collection: string,
+    keys: readonly Uint8Array[],
+  ): Promise<readonly Uint8Array[]> {
+    return this.queue.run(async () => {
+      const { current } = this
+      if (current?.id !== id) return []
+      const find = finderIn(current.pages.get(keyText(space)) ?? [], async at => (await current.page(at)).items)
+      const prefix = prefixIn((await find(catalogRow))?.value, collection)
+      if (prefix === undefined) return keys
+      const lacking: Uint8Array[] = []
+      for (const key of keys) if ((await find(concatBytes(prefix, key))) === undefined) lacking.push(key)
+      return lacking
+    })
+  }
+
+  addConflict(id: string, conflict: MergeBatch): Promise<void> {
+    return this.queue.run(async () => {
+      const { current } = this
+      if (current?.id === id) await current.addConflict(conflict)
+    })
   }
 
   /** STAGE4 */
@@ -303,15 +367,10 @@ export class Staging {
     })
   }
 
-  private async write(
-    origin: string,
-    batches: AsyncIterable<MergeBatch>,
-    pages?: AsyncIterable<MergeBatch>,
-    isRedundant = false,
-  ): Promise<StagingFile> {
+  private async write(origin: string, contents: Contents): Promise<StagingFile> {
     const file = new StagingFile(this.host.directory, ++this.lastNumber)
     try {
-      await file.write(randomId(this.host.random), origin, batches, pages, isRedundant)
+      await file.write(randomId(this.host.random), origin, contents)
     } catch (error) {
       await file.remove().catch(() => {})
       throw error

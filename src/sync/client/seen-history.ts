@@ -52,6 +52,14 @@ export class SeenHistory {
     return answer.isLost
   }
 
+  /** The host's ends of these epochs, and its newest version. @throws As `HostLink.ask`. */
+  async endsOf(ancestry: Ancestry): Promise<{ readonly ancestry: Ancestry; readonly version: number }> {
+    if (this.ancestry === undefined) return { ancestry: [], version: 0 }
+    const answer = await this.probe(number => ({ type: 'compare', number, ancestry }))
+    if (answer.type !== 'compared') throw wrongAnswer()
+    return answer
+  }
+
   /**
    * Asks the host only if its ancestry does not prove the position.
    * @param version One that the host has reached.

@@ -135,6 +135,8 @@ export interface About {
   readonly registration?: string | undefined
   /** How many writes may be unanswered (`pipelining.ts`). Such a host also takes `moreChanges`. */
   readonly writeWindow?: number | undefined
+  /** A member gets and writes the notes of merges (`core/merge-notes.ts`). */
+  readonly notes?: boolean | undefined
   /** The host takes the request `renew`. */
   readonly renewal?: boolean | undefined
   /** Both ends use `chunks.ts` and `value-table.ts` from now on. */
@@ -157,6 +159,7 @@ const typeOfAbout: { readonly [Name in keyof Required<About>]: 'boolean' | 'stri
   history: 'string',
   writeWindow: 'number',
   registration: 'string',
+  notes: 'boolean',
   renewal: 'boolean',
   chunks: 'boolean',
   presence: 'boolean',

@@ -58,6 +58,7 @@ import { timestamp } from '../../base/ids.ts'
 import { decodeKey } from '../../core/encoding/key.ts'
 import { decodeValue } from '../../core/encoding/value-decode.ts'
 import { keyBytesMax } from '../../core/limits.ts'
+import { isNote } from '../../core/merge-notes.ts'
 import type { CoreOp } from '../../core/ports.ts'
 import { signedBytesMax, tokenBytesMax } from '../../mesh/guest-handshake.ts'
 import { signatureBytes } from '../../mesh/identity.ts'
@@ -634,7 +635,7 @@ function readRange(reader: ByteReader): ByteRange {
 function readKey(reader: ByteReader): Uint8Array {
   const key = reader.bytes(keyBytesMax)
   const isOfCollections = isRow(key) && (isCatalog(key) || (key.length > 3 && (key[1]! > 0 || key[2]! >= 16)))
-  if (!reader.failed && !isOfCollections && !decodeKey(key).ok) reader.fail()
+  if (!reader.failed && !isOfCollections && !isNote(key) && !decodeKey(key).ok) reader.fail()
   return key
 }
 

@@ -6,11 +6,15 @@
  * REPL6  A replica with commits that its host lacks is neither changed nor replaced until the app
  *        has decided, or a host proves that it has them.
  */
+
 import { concatBytes, equalBytes, keySuccessor } from '../../base/bytes.ts'
 import { HarmonyError, unwrap } from '../../base/errors.ts'
-import { isCatalog } from '../../core/backup-rows.ts'
+import { isCatalog, isUsers } from '../../core/backup-rows.ts'
 import { decodeValue } from '../../core/encoding/value-decode.ts'
 import { EntryReader } from '../../core/entries.ts'
+import { historyUpTo } from '../../core/merge-branch.ts'
+import { isNote } from '../../core/merge-notes.ts'
+import { listedIn } from '../../core/own-batches.ts'
 import type { CoreOp } from '../../core/ports.ts'
 import type { Verdict } from '../protocol/ancestry.ts'
 import { type Executed, executedRow } from '../protocol/replicated-rows.ts'
@@ -26,6 +30,7 @@ import {
   versionAt,
   versionBytes,
 } from './replica-layout.ts'
+import { StagedState } from './staged-branch.ts'
 import { keysIn, type Owned, type StoredReplica } from './stored-replica.ts'
 
 const rowsAtOnce = 500
@@ -64,20 +69,28 @@ export async function noteVerdict(
 }
 
 /**
- * Stages the rows that were written after the fork, with the catalog that explains them. Older rows
- * would undo what the room has deleted since. Returns false if the head has changed meanwhile.
+ * Stages the rows that were written after the fork, with the catalog that explains them. Of the
+ * others, a merge needs only the keys. Returns false if the head has changed meanwhile.
  */
 export async function stage(stored: StoredReplica, state: Owned, fork: Fork): Promise<boolean> {
   const { head } = state
   const prefix = stagedPrefix(head.generation)
   let { from, to } = sideOf(head.generation).range({ from: undefined, to: undefined })
   let mergedDrafts: Executed | undefined
+  const former = new StagedState(stored.local, head.generation)
+  // The catalog comes before the documents.
+  let collections: readonly number[] = []
   for (let done = false; !done; ) {
     const page = await stored.local.scan({ ...keysIn({ from, to }, rowsAtOnce), keysOnly: false })
     const ops: CoreOp[] = []
     for (const row = new EntryReader(page.entries); row.next(); ) {
       const key = row.key().subarray(rowPrefixBytes)
       const value = row.bytes.slice(row.valueFrom + versionBytes, row.valueTo)
+      if (isCatalog({ key })) collections = listedIn(value).map(({ number }) => number)
+      if (isUsers(key) || isNote(key) || collections.includes(key[1]! * 256 + key[2]!)) {
+        const kept = row.bytes.slice(row.valueFrom, isNote(key) ? row.valueTo : row.valueFrom + versionBytes)
+        ops.push({ type: 'put', key: former.versionRow(key), value: kept })
+      }
       if (equalBytes(key, executedRow)) mergedDrafts = unwrap(decodeValue(value)) as Executed
       else if (isCatalog({ key }) || versionAt(row.bytes, row.valueFrom) > fork.shared)
         ops.push({ type: 'put', key: concatBytes(prefix, key), value })
@@ -87,7 +100,13 @@ export async function stage(stored: StoredReplica, state: Owned, fork: Fork): Pr
     done = page.done
   }
   const staged = [...(head.staged ?? []), head.generation]
-  return stored.change(state, [headOp({ ...head, staged, mergedDrafts, fork: { ...fork, state: 'replacing' } })])
+  const id = `${head.owner.visitor.slice(0, 12)}.${head.generation}.${state.ancestry?.at(-1)?.id}.${state.version}`
+  const histories = [historyUpTo(state.ancestry ?? [], state.version)]
+  const branch = former.branchOp({ id, histories, isWhole: true, shared: fork.shared, hasNotes: true })
+  return stored.change(state, [
+    branch,
+    headOp({ ...head, staged, mergedDrafts, fork: { ...fork, state: 'replacing' } }),
+  ])
 }
 
 export async function dropStaged(stored: StoredReplica, generation: number): Promise<void> {

@@ -12,15 +12,19 @@
 import { outsideScope } from '../../base/async-context.ts'
 import { ByteWriter } from '../../base/byte-codec.ts'
 import { concatBytes, keySuccessor } from '../../base/bytes.ts'
-import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { timestamp } from '../../base/ids.ts'
 import { keyText } from '../../base/key-map.ts'
-import { addItems, deferring, isRefusal, type Part } from '../../collections/transfer/merge.ts'
+import { finishBranch, repeatDeletions, withSpace } from '../../collections/transfer/deletions.ts'
+import { assertSameRoom, type ForkedMerge, inRoom, noteRefusals } from '../../collections/transfer/forked-merge.ts'
+import { addItems, isRefusal, mayPassLater, type Part, timeoutMs } from '../../collections/transfer/items.ts'
+import { noteBranch } from '../../collections/transfer/three-way.ts'
 import { isUsers } from '../../core/backup-rows.ts'
 import { encodeKey } from '../../core/encoding/key.ts'
 import { encodeValue } from '../../core/encoding/value-encode.ts'
 import { EntryReader } from '../../core/entries.ts'
 import { type Item, type MergeBatch, type Refusal, writeMergeBatch } from '../../core/merge-batch.ts'
+import { forkPoint, historyUpTo } from '../../core/merge-branch.ts'
 import { readDefaults, timeoutMsDefault } from '../../core/options.ts'
 import { type OwnState, ownBatches, prefixOfRows } from '../../core/own-batches.ts'
 import { nextRow } from '../../core/own-row.ts'
@@ -31,20 +35,19 @@ import { timerIdOf } from '../../core/timer-rows.ts'
 import type { MergeWork } from '../../database/merge/hosted.ts'
 import { limitOf } from '../../drafts/refusal.ts'
 import { parseVersion } from '../../shard/versioned.ts'
+import type { HostLink } from '../client/host-link.ts'
 import { returnCall, returnedRowsMax, sealedReceipts, sealedTimers } from '../protocol/replicated-rows.ts'
 import { dropStaged } from './forks.ts'
 import { discardOwnData } from './own-data.ts'
 import { deletionOf, unchangedIn } from './own-deletion.ts'
-import { conflictRow, isMergingIn, type Sending, sendingRow, stagedPrefix } from './own-rows.ts'
+import { conflictRow, isMergingIn, type Sending, sendingRow, stagedPrefix, writeRow } from './own-rows.ts'
+import { forkOf } from './replica-layout.ts'
+import { StagedState } from './staged-branch.ts'
 import { keysIn, type StoredReplica } from './stored-replica.ts'
 
-/** A batch of large values takes long on a narrow connection. */
-const timeoutMs = 120_000
 /** A call takes no further row beyond this size. */
 const returnedBytes = 16 * 1024
 const limitedMs = 100
-/** A rule may ask for a document that comes later, as a reference does. */
-const mayPassLater: readonly ErrorCode[] = [...deferring, 'FORBIDDEN']
 const noSpaces: Refusal = { code: 'FORBIDDEN', message: 'members with a login cannot write to spaces' }
 const noTimers: Refusal = { code: 'FORBIDDEN', message: 'members with a login schedule timers only through calls' }
 
@@ -54,6 +57,11 @@ export interface OwnMergeHost extends MergeWork {
   readonly stored: StoredReplica
   /** Below `db`. */
   readonly core: Backend
+  readonly link: Pick<HostLink, 'seen' | 'last'>
+}
+
+interface MemberMerge extends ForkedMerge {
+  readonly former: StagedState
 }
 
 /** An item, and why the room has not taken it. Undefined: the room has it, or has no use for it. */
@@ -73,20 +81,72 @@ export async function mergeOwnData(host: OwnMergeHost): Promise<void> {
     // Receipts keep the room from repeating the effects that follow. Each pass returns them,
     // because the host may have gone back again.
     if (staged !== undefined) await returnSealed(host, staged, sealedReceipts)
-    const snapshot = await local.snapshot({ ...readDefaults, isWhole: true })
-    const main = { name: new Uint8Array(), core: local, snapshot }
-    const states =
-      staged === undefined ? await takeStates(main, local, readDefaults) : [{ ...main, prefix: stagedPrefix(staged) }]
-    const pass = new Pass(host, states, final)
-    await pass.run().finally(() => releaseStates(states))
-    // What was deferred has had its chance once a pass adds nothing.
-    final = pass.hasAdded ? new Map() : pass.deferred
-    if (pass.hasSeenItems) continue
-    if (staged !== undefined) await returnSealed(host, staged, sealedTimers)
-    // Only the catalog and empty spaces are left.
-    await (staged === undefined ? discardOwnData(local) : dropStaged(stored, staged))
+    const merge = staged === undefined ? undefined : await compare(host, staged)
+    await withSpace(merge, async () => {
+      const snapshot = await local.snapshot({ ...readDefaults, isWhole: true })
+      const main = { name: new Uint8Array(), core: local, snapshot }
+      const states =
+        staged === undefined ? await takeStates(main, local, readDefaults) : [{ ...main, prefix: stagedPrefix(staged) }]
+      const pass = new Pass(host, states, final, merge)
+      await pass.run().finally(() => releaseStates(states))
+      const hasDeleted = merge !== undefined && pass.deferred.size > 0 && (await repeatDeletions(merge))
+      // What was deferred has had its chance once a pass changes nothing.
+      final = pass.hasAdded || hasDeleted ? new Map() : pass.deferred
+      if (pass.hasSeenItems) return
+      // Only the catalog and empty spaces are left.
+      await (staged === undefined ? discardOwnData(local) : finish(host, staged, merge))
+    })
   }
 }
+
+/** Finds the fork point anew, because the host may have gone back again. */
+async function compare(host: OwnMergeHost, generation: number): Promise<MemberMerge | undefined> {
+  const { local, core, link, stored } = host
+  const former = new StagedState(local, generation)
+  const branch = await former.branch()
+  if (branch === undefined) return undefined
+  const timeline = core.timeline?.()
+  if (forkOf(stored.state.head) !== undefined) throw overtaken()
+  const hasNotes = branch.hasNotes && link.last?.about?.notes === true
+  if (hasNotes !== branch.hasNotes) await former.amend({ ...branch, hasNotes })
+  const from = (shared: number): MemberMerge => ({
+    ...{ ...host, former, timeline, lacking: former.lacking },
+    fork: { ...branch, hasNotes, space: new Uint8Array(), shared: [shared] },
+    isRefusal: error => isAboutItems(host, error),
+  })
+  const history = branch.histories[0]!
+  // After this commit, the epoch of the fork has ended, unless the host has resumed with its old
+  // memory. It has then written the same versions twice, and the epoch proves nothing.
+  const hasCommitted = await inRoom(from(branch.shared), part =>
+    noteBranch(part, from(branch.shared).fork, 'begun'),
+  ).then(
+    () => hasNotes,
+    error => (isHarmonyError(error, 'QUOTA') ? false : Promise.reject(error)),
+  )
+  const { ancestry, version } = await link.seen.endsOf(history)
+  const ended = ancestry.filter(({ last }) => !hasCommitted || Number.isFinite(last))
+  return from(Math.min(branch.shared, forkPoint(history, historyUpTo(ended, version))))
+}
+
+async function finish(host: OwnMergeHost, generation: number, merge: MemberMerge | undefined): Promise<void> {
+  const { local, stored } = host
+  const report = (conflict: MergeBatch) => writeRow(local, conflictOp(conflict))
+  // After another fork, the room may have lost rows that this merge had added.
+  const isComplete = (await stored.refresh()).head?.generation === generation + 1
+  if (merge !== undefined) await (isComplete ? finishBranch : repeatDeletions)(merge, report)
+  await returnSealed(host, generation, sealedTimers)
+  await dropStaged(stored, generation)
+}
+
+/** A user who has lost the right to write keeps the data for a later merge. */
+const isAboutItems = ({ core }: OwnMergeHost, error: unknown): error is HarmonyError =>
+  core.statusSnapshot().cluster.access === 'member' && (isRefusal(error) || isHarmonyError(error, 'FORBIDDEN'))
+
+const conflictOp = (conflict: MergeBatch): CoreOp => ({
+  type: 'put',
+  key: conflictRow(conflict.items[0]!.refusal!.name),
+  value: writeMergeBatch(new ByteWriter(256), conflict).finish(),
+})
 
 /** REPL7. The host ignores a row that it has taken before. */
 async function returnSealed(host: OwnMergeHost, generation: number, { from, to }: typeof sealedTimers): Promise<void> {
@@ -147,17 +207,26 @@ class Pass {
   private readonly host: OwnMergeHost
   private readonly states: readonly OwnState[]
   private readonly final: ReadonlyMap<string, Refusal>
+  private readonly merge: MemberMerge | undefined
   private named = 0
 
   /** @param final Refusals that become conflicts without another attempt. */
-  constructor(host: OwnMergeHost, states: readonly OwnState[], final: ReadonlyMap<string, Refusal>) {
+  constructor(
+    host: OwnMergeHost,
+    states: readonly OwnState[],
+    final: ReadonlyMap<string, Refusal>,
+    merge: MemberMerge | undefined,
+  ) {
+    this.merge = merge
     this.host = host
     this.states = states
     this.final = final
   }
 
   async run(): Promise<void> {
-    for await (const batch of ownBatches(this.states, readDefaults)) {
+    const { merge } = this
+    for await (const plain of ownBatches(this.states, readDefaults)) {
+      const batch = (await merge?.former.withProvenance(plain, merge.fork)) ?? plain
       this.hasSeenItems = true
       const known = batch.items.flatMap((item): Verdict[] => {
         const isEntry = batch.collection.length === 0
@@ -183,7 +252,7 @@ class Pass {
         verdicts = await this.send(batch)
       } catch (error) {
         if (limitOf(error) === 'writesPerSecond') await pause(core.clock, limitedMs)
-        else if (!this.isAboutItems(error)) throw error
+        else if (!isAboutItems(this.host, error)) throw error
         else if (items.length === 1) verdicts = [[items[0]!, error]]
         else {
           await this.add({ ...batch, items: items.slice(0, items.length >> 1) })
@@ -192,18 +261,14 @@ class Pass {
       }
     }
     const settled = verdicts.filter(([item, refusal]) => {
-      if (refusal === undefined || !mayPassLater.includes(refusal.code)) return true
+      // A rule may ask for a document that comes later, as a reference does.
+      if (refusal === undefined || !(refusal.code === 'FORBIDDEN' || mayPassLater(refusal.code, this.merge?.fork)))
+        return true
       this.deferred.set(keyText(this.keyOf(batch, item)), { code: refusal.code, message: refusal.message })
       return false
     })
     await this.settle(batch, settled)
     onProgress()
-  }
-
-  /** A user who has lost the right to write keeps the data for a later merge. */
-  private isAboutItems(error: unknown): error is HarmonyError {
-    const isMember = this.host.core.statusSnapshot().cluster.access === 'member'
-    return isMember && (isRefusal(error) || isHarmonyError(error, 'FORBIDDEN'))
   }
 
   private async send(batch: MergeBatch): Promise<readonly Verdict[]> {
@@ -214,7 +279,8 @@ class Pass {
     const idempotencyKey = `merge ${local.statusSnapshot().cluster.self} ${ticket.version}`
     const tx = await outsideScope(() => db.begin({ timeoutMs, idempotencyKey }))
     try {
-      const outcomes = await addItems(tx as unknown as Part, batch, declared)
+      const outcomes = await addItems(tx as unknown as Part, batch, declared, this.merge?.fork)
+      if (this.merge !== undefined) assertSameRoom(this.merge)
       const keys = batch.items.filter((_, at) => outcomes[at]!.isAdded).map(item => this.keyOf(batch, item))
       if (keys.length > 0) {
         const checks = await unchangedIn(local, keys, version)
@@ -233,6 +299,8 @@ class Pass {
   /** OWN1 */
   private async settle(batch: MergeBatch, verdicts: readonly Verdict[]): Promise<void> {
     const { local } = this.host
+    const refused = verdicts.flatMap(([item, refusal]) => (refusal === undefined ? [] : item))
+    if (this.merge !== undefined) await noteRefusals(this.merge, { ...batch, items: refused })
     const state = this.states.find(({ name }) => name === batch.space)!
     const keys = verdicts.map(([item]) => this.keyOf(batch, item))
     const unchanged = await unchangedIn(state.core, keys, this.versionOf(state))
@@ -264,12 +332,7 @@ class Pass {
 
   private conflictOf(batch: MergeBatch, item: Item, { code, message }: Refusal): CoreOp {
     const name = `${this.states[0]!.snapshot.version}-${`${this.named++}`.padStart(9, '0')}`
-    const items = [{ ...item, refusal: { name, code, message } }]
-    return {
-      type: 'put',
-      key: conflictRow(name),
-      value: writeMergeBatch(new ByteWriter(256), { ...batch, items }).finish(),
-    }
+    return conflictOp({ ...batch, items: [{ ...item, refusal: { name, code, message } }] })
   }
 
   private keyOf({ collection }: MergeBatch, { key }: Item): Uint8Array {

@@ -140,7 +140,7 @@ export class Replica {
   /** @throws As `mergeOwnData`. */
   async merge(core: Backend, work: MergeWork): Promise<void> {
     const { mergeOwnData } = await loadOwnMerge()
-    await mergeOwnData({ ...work, core, local: this.local, stored: this.stored })
+    await mergeOwnData({ ...work, core, local: this.local, stored: this.stored, link: this.host.link })
     await this.lookAtMerge(this.ownData === 'unchecked' ? 'unchecked' : 'settled')
     this.host.onChange()
   }

@@ -2,9 +2,11 @@
  * The conditions of a guest's write. They are read in its transaction, so they still hold when that
  * commits. A condition tells what there is, so it needs the right to read (U12).
  */
+
 import { timestamp } from '../../base/ids.ts'
 import { keyText } from '../../base/key-map.ts'
 import { EntryReader, lastKey } from '../../core/entries.ts'
+import { isNote } from '../../core/merge-notes.ts'
 import { readDefaults } from '../../core/options.ts'
 import { refusalOf } from '../../core/refusals.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
@@ -51,7 +53,7 @@ export async function checkConditions(
     for (const [i, check] of checks.entries()) {
       entries.next()
       const { key, at } = check
-      const isDocument = isRow(key) && entries.present
+      const isDocument = isRow(key) && !isNote(key) && entries.present
       const isUnauthorized = isDocument && rights.documents?.mayRead(key, entries) !== true
       // What the guest may not read has no version for it.
       const found = isUnauthorized ? timestamp(0) : entries.timestamp()

@@ -3,9 +3,11 @@
  *        themselves. It reads from the host only until it has a replica, but the conditions of its
  *        writes always need these rights.
  */
+
 import { type ByteRange, compareBytes, isInRange } from '../../base/bytes.ts'
 import type { HarmonyError } from '../../base/errors.ts'
 import { dataRanges } from '../../core/backup-rows.ts'
+import { isNote } from '../../core/merge-notes.ts'
 import { isRow } from '../protocol/rows.ts'
 import { DocumentRights, forbidden, restoring } from './document-rights.ts'
 import type { HostDocuments } from './host-documents.ts'
@@ -30,6 +32,7 @@ export class MemberRights extends ReadRights {
   }
 
   override refusesKey(key: Uint8Array): HarmonyError | undefined {
+    if (isNote(key)) return undefined
     return dataRanges.some(range => isInRange(key, range)) ? this.refusesRows(key) : forbidden('this key')
   }
 

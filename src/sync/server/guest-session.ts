@@ -219,7 +219,7 @@ export class GuestSession implements Inside, Session {
               renewal: entrant.requested.renewal,
               ...(entrant.requested.live && { live: true }),
               ...(entrant.requested.chunks && { chunks: true }),
-              ...(access === 'member' && { access, history: rights.dataHistory, registration }),
+              ...(access === 'member' && { access, history: rights.dataHistory, registration, notes: true }),
             }
           : undefined,
     })

@@ -13,6 +13,7 @@ import { outsideScope } from '../../base/async-context.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import type { Budget } from '../../base/budget.ts'
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { isNote } from '../../core/merge-notes.ts'
 import { readDefaults } from '../../core/options.ts'
 import { pause } from '../../core/pause.ts'
 import type { Data } from '../../core/ports.ts'
@@ -386,12 +387,18 @@ export class GuestWrites {
     const { pause } = this.time
     const { additions } = request
     if (additions !== undefined) await this.additions.admit(tx, additions, await readRule.decided(who, tx))
+    const notes = request.ops.filter(({ key }) => isNote(key))
+    if (notes.length > 0 && !isMember) throw new ForGuest(new HarmonyError('FORBIDDEN', 'only members merge data'))
     const hasConditions = request.checks.length + request.ranges.length > 0
     // U13: conditions tell of the state of this transaction.
     const rights = hasConditions ? await this.writer.rights.in(tx.reads.version!, tx) : noRights
     const found = await checkConditions(tx, request, rights, documents)
     const changed = new DocumentWrites(this.host, tx, pause)
-    await changed.take(request.ops, found, isMember)
+    await changed.take(
+      request.ops.filter(({ key }) => !isNote(key)),
+      found,
+      isMember,
+    )
     // After the conditions: a delta that follows from outdated reads is a conflict, and not BOUND.
     const own = request.ops.filter(({ key }) => !isRow(key))
     const ops = additions === undefined ? own : [...(await this.additions.sums(tx, additions)), ...own]
@@ -405,7 +412,7 @@ export class GuestWrites {
     await writeRules.check({ who, isMember, ops, state: tx, pause, dryRun }, changed, () => readRule.decided(who, tx))
     changed.assertNotTaken(found)
     if (additions !== undefined) await this.additions.add(tx, additions)
-    for (const op of own) tx.change(op)
+    for (const op of [...own, ...notes]) tx.change(op)
     await changed.write()
   }
 }

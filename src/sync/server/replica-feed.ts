@@ -12,6 +12,7 @@ import { decodeValue } from '../../core/encoding/value-decode.ts'
 import { encodeValue } from '../../core/encoding/value-encode.ts'
 import { EntryPacker, EntryReader } from '../../core/entries.ts'
 import { latestVersion } from '../../core/latest-version.ts'
+import { noteRows } from '../../core/merge-notes.ts'
 import { inState } from '../../core/options.ts'
 import type { CoreOp, CoreReadOptions, Cursor, Data } from '../../core/ports.ts'
 import { receiptRows, scheduledRows, timerRows } from '../../core/timer-rows.ts'
@@ -79,8 +80,8 @@ export class ReplicaFeed {
     this.rights = rights
     this.deviceRow = visitorRow(visitor)
     const device = { from: this.deviceRow, to: keySuccessor(this.deviceRow) }
-    this.ranges = [...replicatedRanges, device, ...(sealed ? [scheduledRows, receiptRows] : [])].sort((a, b) =>
-      compareBytes(a.from!, b.from!),
+    this.ranges = [...replicatedRanges, device, ...(sealed ? [scheduledRows, receiptRows, noteRows] : [])].sort(
+      (a, b) => compareBytes(a.from!, b.from!),
     )
   }
 

@@ -1,4 +1,5 @@
 /** References between documents, and schemas that change. */
+
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { z } from 'zod'
 import type { CollectionDefinitions } from '../../../src/api/collection-types.ts'
@@ -8,7 +9,8 @@ import { collection } from '../../../src/collections/define.ts'
 import { decodeCatalog } from '../../../src/collections/format/catalog.ts'
 import { catalogKey, encodeId, prefixOf } from '../../../src/collections/format/layout.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
-import { EntryReader } from '../../../src/core/entries.ts'
+import { EntryReader, keysOf } from '../../../src/core/entries.ts'
+import { isNote } from '../../../src/core/merge-notes.ts'
 import { readDefaults } from '../../../src/core/options.ts'
 import type { CoreOp } from '../../../src/core/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
@@ -185,7 +187,7 @@ it('newer code gives up values that were unique, and references', async () => {
   // A row and two entries for each document, and the catalog. Nothing is left of the old indexes.
   const rest = { ...readDefaults, from: catalogKey, to: Uint8Array.of(0x61), reverse: false, keysOnly: true }
   const rows = await core.scan({ ...rest, limit: 10_000, continuation: undefined })
-  expect(rows.entries.count).toBe(3 * 101 + 1)
+  expect(keysOf(rows.entries).filter(key => !isNote(key))).toHaveLength(3 * 101 + 1)
 })
 
 async function indexes(): Promise<readonly string[]> {

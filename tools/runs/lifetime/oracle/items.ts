@@ -59,7 +59,7 @@ export class ItemJudge {
     const { standing, history } = this
     const [maker, last] = [this.makerOf(name), this.editOf(mark)]
     for (const edit of [maker, last]) if (!standing.mayStand(edit)) yield `the item ${name} has ${described(edit)}`
-    if (this.mayHaveReturned(name)) return
+    if (this.isEditedAndDeleted(name)) return
     for (const edit of history.edits) {
       const { aim, outcome } = edit
       if (aim?.name !== name || edit === maker) continue
@@ -74,12 +74,12 @@ export class ItemJudge {
     }
   }
 
-  /** A merge after a fork also adds the items that another device has deleted. */
-  private mayHaveReturned(name: string): boolean {
+  /** In a merge, an edit of a lost history beats a deletion in the room. */
+  private isEditedAndDeleted(name: string): boolean {
     const { edits, losses, merging } = this.history
-    const deletions = edits.filter(({ aim }) => aim?.type === 'delete' && aim.name === name)
-    const isForked = losses.some(({ device }) => device === undefined)
-    return isForked && deletions.some(({ device }) => [...merging].some(other => other !== device))
+    const of = (type: string): Edit[] => edits.filter(({ aim }) => aim?.type === type && aim.name === name)
+    const isMerged = merging.size > 0 && losses.some(({ device }) => device === undefined)
+    return isMerged && of('delete').length > 0 && of('update').some(edit => this.standing.mayBeLost(edit))
   }
 
   /** A merge leaves out an item whose chosen id the room has. */

@@ -159,20 +159,11 @@ class Judge implements Standing {
       if (value === undefined && due.length === 0) continue
       const sources = writers.filter(edit => edit.writes[register] === value)
       if (sources.some(source => isPossible(source) && !due.some(edit => this.precedes(source, edit)))) continue
-      if (sources.some(source => isPossible(source) && this.mayReturn(source, register))) continue
       const has = `has ${register} = ${value}`
       if (value === undefined || sources.some(isPossible)) return `${has}, and so lacks ${described(due.at(-1)!)}`
       return sources[0] === undefined ? `${has}, which no edit has written` : `${has} of ${described(sources[0])}`
     }
     return undefined
-  }
-
-  /** A merge adds the lost rows that the room lacks, also those that another device has deleted. */
-  private mayReturn(edit: Edit, register: string): boolean {
-    if (edit.writes[register] === undefined || this.risks.get(edit)!.every(loss => loss.device !== undefined))
-      return false
-    const deletions = this.writers.get(register)!.filter(({ writes }) => writes[register] === undefined)
-    return deletions.some(({ device }) => [...this.history.merging].some(other => other !== device))
   }
 
   private *faultsOfRefusal(edit: Edit): Iterable<string> {
