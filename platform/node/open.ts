@@ -243,6 +243,8 @@ export interface NodeOpenOptions
   readonly onLink?: (link: string) => void
   /** As in `LocalCoreOptions`. */
   readonly joinsByLink?: boolean | undefined
+  /** See `PeerOptions.feedsReplicas`. */
+  readonly feedsReplicas?: boolean | undefined
   /** As `StoreOptions.historyBytes`. */
   readonly historyBytes?: number | undefined
   readonly encryptionKey?: EncryptionKey | undefined
@@ -294,6 +296,7 @@ export async function openNodeCore(options: NodeOpenOptions, opened?: Directory)
       leaseDriftMax: leaseDriftMaxOf(leaseReads),
       levelMax: options.levelMax,
       joinsByLink: options.joinsByLink,
+      feedsReplicas: options.feedsReplicas,
       nextTurn,
       refuseDamaged,
       mayHaveReplica: dir !== undefined,

@@ -43,6 +43,8 @@ export interface PeerOptions {
   readonly checkpointBytes?: number
   /** Keeps the tail of the log from the start on, until a backup sets `History.keptAfter`. */
   readonly keepsLog?: boolean | undefined
+  /** Keeps a tail of the log also while it is alone, for members with a login that return. */
+  readonly feedsReplicas?: boolean | undefined
   /** A limit that the caches of recent commits share with those of other peers. */
   readonly commitBudget?: CommitBudget | undefined
   readonly limits?: Partial<RaftLimits>

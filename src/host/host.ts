@@ -158,7 +158,7 @@ export class HostCore implements RoomsHost {
       onUse: (room, use) => this.cell.onUse(room, use),
       stop: (room, why) => this.stopRoom(room, why),
     })
-    this.cell = options.cell?.(this) ?? loneCell(platform)
+    this.cell = options.cell?.(this) ?? loneCell(platform, options.rules.access !== undefined)
     this.backups = options.backup && new Backups(this, options.backup)
     this.started = this.begin()
     // Calls report it, if the caller of `open` does not.

@@ -15,11 +15,12 @@ import { howToRebuild } from './registry.ts'
 
 const self = 'self'
 
-export function loneCell(platform: HostPlatform): Cell {
+/** @param hasMembers The rules may give users a replica. */
+export function loneCell(platform: HostPlatform, hasMembers: boolean): Cell {
   const { disk } = platform
   // No other host has the data, so a damaged store must not be replaced by an empty one.
   const start = (name: string, directory: Directory): Promise<LocalCore> =>
-    platform.openCore(name, directory, { refuseDamaged: true })
+    platform.openCore(name, directory, { refuseDamaged: true, feedsReplicas: hasMembers && name !== 'register' })
 
   async function openRegistry(): Promise<LocalCore> {
     const core = await disk

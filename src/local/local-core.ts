@@ -149,6 +149,7 @@ export class LocalCore extends LocalSpace implements Core {
         storeOptions,
         ...(checkpointBytes === undefined ? {} : { checkpointBytes }),
         keepsLog: options.keepsLog,
+        feedsReplicas: options.feedsReplicas,
         commitBudget: options.commitBudget,
         leaseDriftMax,
         startTransfer,

@@ -76,6 +76,8 @@ export interface LocalCoreOptions {
   readonly checkpointBytes?: number
   /** See `PeerOptions.keepsLog`. */
   readonly keepsLog?: boolean | undefined
+  /** See `PeerOptions.feedsReplicas`. */
+  readonly feedsReplicas?: boolean | undefined
   /** Retained snapshots may take at least this much disk space. */
   readonly heldBytesMin?: number
   /** Undefined: no lease reads. */

@@ -45,6 +45,11 @@ const atOnceMsMax = 400
  */
 const loneTabShare = 1 / 128
 /**
+ * A lone host keeps a tail for members that return. Opening the store reads it, and a small room is
+ * cheaper to download again. So it is a multiple of the data, from 1 MiB up to a whole tail.
+ */
+const memberTail = { shareMin: 1 / 32, timesData: 4 } as const
+/**
  * The log keeps this many tails for a follower that is alive, before that follower has to get a
  * snapshot.
  */
@@ -126,6 +131,8 @@ export interface CheckpointsHost {
   readonly checkpointBytes?: number
   /** See `PeerOptions.keepsLog`. */
   readonly keepsLog?: boolean | undefined
+  /** See `PeerOptions.feedsReplicas`. */
+  readonly feedsReplicas?: boolean | undefined
   readonly platform?: Pick<Platform, 'kind'>
   /** The storage accepts writes. */
   mayWrite(): boolean
@@ -137,8 +144,6 @@ export class Checkpoints {
   /** Log between two checkpoints. About as much is kept for followers. */
   readonly bytesBetween: number
   readonly keepsLog: boolean
-  /** See `LogView.loneTailBytes`. */
-  readonly loneTailBytes: number
   private readonly host: CheckpointsHost
   private readonly isTab: boolean
   private readonly members = new Map<GroupId, CheckpointMember>()
@@ -162,7 +167,14 @@ export class Checkpoints {
     this.use = new PageUse(host.clock.now())
     this.bytesBetween = host.checkpointBytes ?? checkpointBytesDefault
     this.keepsLog = host.keepsLog === true
-    this.loneTailBytes = this.isTab ? Math.floor(loneTabShare * this.bytesBetween) : 0
+  }
+
+  /** See `LogView.loneTailBytes`. */
+  get loneTailBytes(): number {
+    const { bytesBetween, host } = this
+    if (!host.feedsReplicas) return this.isTab ? Math.floor(loneTabShare * bytesBetween) : 0
+    const least = Math.floor(memberTail.shareMin * bytesBetween)
+    return Math.min(bytesBetween, Math.max(least, memberTail.timesData * host.engine.status().bytes))
   }
 
   /**

@@ -124,6 +124,7 @@ export async function serve(given: ServeOptions, output: Output, stopped: Promis
     onEvent,
     udp,
     openOwnSocket,
+    feedsReplicas: rules?.rules.access !== undefined,
     onLink: link => {
       if (given.room === undefined) options = { ...given, ...roomOfLink(link, given.signaling) }
     },
