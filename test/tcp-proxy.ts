@@ -9,6 +9,7 @@ export async function startProxy(port: number, roundTripMs = 0) {
   const answering = new Set<Socket>()
   let held: (() => void)[] | undefined
   let connections = 0
+  let carried = 0
   /** Until the cut. */
   let answersLeft = Infinity
 
@@ -25,6 +26,9 @@ export async function startProxy(port: number, roundTripMs = 0) {
     sockets.add(from)
     if (isAnswer) answering.add(from)
     from.on('data', bytes => (isAnswer && answersLeft-- === 0 ? cut() : pass(() => to.write(bytes))))
+    from.on('data', ({ length }) => {
+      carried += length
+    })
     from.on('error', () => {})
     from.on('close', () => {
       sockets.delete(from)
@@ -43,6 +47,8 @@ export async function startProxy(port: number, roundTripMs = 0) {
     address: `127.0.0.1:${(server.address() as AddressInfo).port}`,
     /** How many it has accepted so far. */
     connections: () => connections,
+    /** In both directions. */
+    bytes: () => carried,
     nextConnection: () => once(server, 'connection'),
     /** Lets so many packets of the server pass. It drops the next one, and all connections. */
     cutAfter(answers: number): void {

@@ -16,7 +16,7 @@ export const split = {
       room-changes rules servers shared-tabs-writes slow-* snapshot-* spaces successors survivors
       suspended tab-* tabs timers totals trace unreachable upgrades watches witness-cases witness-moves
       witness-forgeries witness-limits
-      guest-live guest-screen lifetime meeting member-forks pipelined-writes plans screen verify-backup watch-all
+      guest-live guest-screen lifetime meeting member-forks member-traffic pipelined-writes plans screen verify-backup watch-all
       discarded-data dropped-spaces faults members merge-waits pitfalls prepared rooms transactions`,
   },
   node: {

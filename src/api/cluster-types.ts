@@ -156,6 +156,8 @@ export interface GuestOptions {
    * name.
    */
   token?: (() => string | null | undefined | Promise<string | null | undefined>) | null | undefined
+  /** As `HostedOptions.compress`. */
+  compress?: boolean | undefined
   /** As `HostedOptions.onConflict`. */
   onConflict?: 'fail' | 'discard-local' | 'merge' | undefined
 }
@@ -173,6 +175,11 @@ export interface HostedOptions {
   token?: string | GuestOptions['token']
   /** Creates the room if it does not exist, and if the rule `create` allows it. */
   create?: boolean | undefined
+  /**
+   * `false`: a member sends and gets its data without compression and deltas, whose lengths depend
+   * on the content. Default: `true`.
+   */
+  compress?: boolean | undefined
   /**
    * For a member whose device has data of its own under this name. `fail` (the default) refuses
    * with `ROOM_CONFLICT`. `discard-local` deletes them. `merge` adds them to the room as far as the

@@ -140,6 +140,7 @@ export class RoomGuests {
       room: name,
       roomId: idForDevices(room.row),
       registration,
+      freeBytes: () => room.limits.bytes - room.local.dataBytes,
       mayShareCommits: () => room.limits.writesPerSecond === Number.POSITIVE_INFINITY,
       secret,
       report,

@@ -21,6 +21,8 @@ import { handshakeOptionsIn, withHandshakeOptions } from '../../src/sync/protoco
 import { decodeRequest, encodeRequest, requests as requestTypes } from '../../src/sync/protocol/requests.ts'
 import { expanded, ValueTable } from '../../src/sync/protocol/value-table.ts'
 import {
+  compactHostMessages,
+  compactRequests,
   features,
   hostMessages,
   liveHostMessages,
@@ -40,6 +42,7 @@ describe.each([
   ['0.3', {}, requests, hostMessages],
   ['negotiated', features, negotiatedRequests, negotiatedHostMessages],
   ['live', features, liveRequests, liveHostMessages],
+  ['compact', features, compactRequests, compactHostMessages],
 ])('%s', (file, options, ofGuest, ofHost) => {
   test('requests keep their bytes', () => {
     const samples = samplesIn(file, 'guest')
@@ -55,7 +58,7 @@ describe.each([
 })
 
 test('each type of request has a sample', () => {
-  const sampled = [...requests, ...negotiatedRequests, ...liveRequests].map(({ type }) => type)
+  const sampled = [...requests, ...negotiatedRequests, ...liveRequests, ...compactRequests].map(({ type }) => type)
   expect(new Set(sampled)).toEqual(new Set(Object.keys(requestTypes)))
 })
 

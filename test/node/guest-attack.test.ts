@@ -97,6 +97,11 @@ const samples: { readonly [Type in RequestType]: GuestRequest & { readonly type:
   changes: { type: 'changes', number: 1, since: 1, isUrgent: true },
   flush: { type: 'flush' },
   latest: { type: 'latest', number: 1 },
+  fetch: { type: 'fetch', number: 1, from: 0, length: 1024 },
+  packed: { type: 'packed', isDraft: false, isDelta: false, isBase: true, payload: Uint8Array.of(0, 41) },
+  upload: { type: 'upload', number: 1, isDraft: true, isBase: false, manifest: new Uint8Array(17).fill(1) },
+  part: { type: 'part', number: 1, isDraft: true, payload: Uint8Array.of(0, 1) },
+  uploaded: { type: 'uploaded', isDraft: true },
   ping: { type: 'ping', number: 1 },
   bye: { type: 'bye' },
 }

@@ -195,6 +195,17 @@ describe.each([...pairs, [thisBuild, thisBuild]])('a page of %s, a host of %s', 
     expect(proxy.connections()).toBeGreaterThan(3)
   })
 
+  test('edits of a long text reach another member, as deltas if both ends have them', async () => {
+    const { user } = await start()
+    const [ada, bob] = [await user('ada'), await user('bob')]
+    const text = randomBytes(10_000).toString('hex')
+    for (let at = 0; at < 10; at++) {
+      await ada.put('text', text.slice(at))
+      expect(await bob.get('text')).toBe(text.slice(at))
+    }
+    expect(proxy.bytes() < 5 * text.length).toBe(ofPage === thisBuild && ofHost === thisBuild)
+  })
+
   test('drafts go on while a token is renewed', async () => {
     const accepted = new Set<string>()
     const { user } = await start({

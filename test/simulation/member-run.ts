@@ -10,10 +10,11 @@ import { coreOf, simulate } from '../../platform/simulation/cluster.ts'
 import type { Database, Op } from '../../src/api/types.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import type { Core } from '../../src/core/ports.ts'
-import { unpackBatches } from '../../src/core/watch-batches.ts'
 import { parseVersion } from '../../src/shard/versioned.ts'
 import type { Device } from '../../src/sync/client/guest-core.ts'
 import { decodeHostMessage } from '../../src/sync/protocol/answers.ts'
+import { bodyBytesMax, decodeCommits } from '../../src/sync/protocol/compact-commits.ts'
+import { fromPayload } from '../../src/sync/protocol/payload.ts'
 import { Replica } from '../../src/sync/replica/replica.ts'
 import type { Rules } from '../../src/sync/rules/rules.ts'
 import { GuestWorld } from './guest-world.ts'
@@ -76,12 +77,15 @@ export async function runMembers(seed: number) {
   world.onBytes = (_, bytes) => {
     const message = decodeHostMessage(bytes)
     const answer = message?.type === 'answer' ? message.answer : undefined
-    if (answer?.type === 'rows') {
+    if (answer?.type !== 'compact') return
+    if (answer.dataBytes > 0) {
       pages++
       sent.push(answer.version)
+    } else {
+      // The ballast compresses well, so no answer is an offer.
+      const commits = decodeCommits(fromPayload(answer.bytes, bodyBytesMax)!, answer.version)!
+      sent.push(...commits.map(({ version }) => version))
     }
-    if (answer?.type === 'changes')
-      for (const { version, resync } of unpackBatches(answer.batches)) if (!resync) sent.push(version)
   }
 
   const seen: { version: number; rows: Rows }[] = []

@@ -21,6 +21,7 @@ export function openNodeGuest(cluster: GuestOptions | HostedOptions, device?: No
     openSocket: openNodeSocket,
     isOffline: url => nodeNetwork.isOffline() && !isLoopback(url),
     token: cluster.token,
+    compress: cluster.compress,
     device,
   }
   return openGuestCore('guest' in cluster ? cluster.guest : cluster, device?.seed ?? newSeed(), options)

@@ -161,6 +161,7 @@ export function isGuest(cluster: OpenOptions['cluster']): cluster is GuestOption
 
 function assertGuest(cluster: GuestOptions | HostedOptions): void {
   oneOf(cluster.onConflict ?? 'fail', ['fail', 'discard-local', 'merge'], 'onConflict')
+  flag(cluster.compress, 'compress')
   if (!('guest' in cluster)) return assertHosted(cluster)
   const { token } = optionsOf(cluster, guestNames, 'cluster')
   if (token !== undefined && token !== null && typeof token !== 'function')

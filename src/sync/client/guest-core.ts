@@ -83,6 +83,7 @@ export class GuestCore implements Backend {
       onError,
       onProgress: () => device?.onProgress?.(),
       onReplica: effect => this.replicaDriver.perform(effect),
+      transfers: () => this.replicaDriver.replica?.transfers,
       check: host => this.replicaDriver.check(host),
     })
     this.link = link
@@ -213,9 +214,12 @@ export class GuestCore implements Backend {
     const { own, view } = this.replicaDriver
     if (own === undefined) return statusSnapshot
     const merge = view !== undefined && this.replicaDriver.has(0) ? 'adding' : 'waiting'
-    const cluster: StatusSnapshot['cluster'] = own.isMerging
-      ? { ...statusSnapshot.cluster, merge }
-      : statusSnapshot.cluster
+    const transfers = own.transfers.status
+    const cluster: StatusSnapshot['cluster'] = {
+      ...statusSnapshot.cluster,
+      ...(own.isMerging && { merge }),
+      ...(transfers && { transfers }),
+    }
     if (view === undefined) return { ...statusSnapshot, cluster }
     // An export names the history of its versions.
     return {

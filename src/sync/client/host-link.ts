@@ -29,11 +29,11 @@ import {
   type Token,
 } from './machine.ts'
 import { Opener } from './opener.ts'
-import { type Asking, Requests, type RequestsLink } from './pending-requests.ts'
+import { type Asking, type OutgoingWrite, Requests, type RequestsLink } from './pending-requests.ts'
 import { SeenHistory } from './seen-history.ts'
 import { Silence } from './silence.ts'
 import { tokenSource } from './token.ts'
-import { ChunkedTransport, streamOf } from './transport.ts'
+import { ChunkedTransport, streamOf, streamOfWrites } from './transport.ts'
 import { Waiters } from './waiters.ts'
 import { FailedUploads, WholeMessages } from './whole-messages.ts'
 
@@ -41,6 +41,7 @@ export interface HostLinkOptions extends ConnectionOptions {
   readonly clock: Pick<Clock, 'now' | 'after'>
   /** For users who have signed in. */
   readonly token?: HostedOptions['token']
+  readonly compress?: HostedOptions['compress']
   /** The id of the hosted room that this device has been in. No other room is entered. */
   readonly roomId?: string | undefined
   /** True only if the device certainly has no network that leads to this address. */
@@ -58,6 +59,8 @@ export interface LinkEvents {
   onProgress?(): void
   onError(error: HarmonyError): void
   onReplica(effect: ReplicaEffect): void
+  /** Undefined until the code of replicas is loaded. */
+  transfers?(): { send(write: OutgoingWrite): void } | undefined
   /** Compares the replica with the history of this host. */
   check(host: Host): Promise<Conflict | undefined>
 }
@@ -134,6 +137,10 @@ export class HostLink implements RequestsLink {
     return this.connection?.transport?.isSending === true
   }
 
+  get compresses(): boolean {
+    return this.options.compress !== false
+  }
+
   get isClosed(): boolean {
     return this.state.connection.type === 'closed'
   }
@@ -192,10 +199,11 @@ export class HostLink implements RequestsLink {
 
   /**
    * Sends the request, or keeps it for the next connection.
+   * @param type Of the answer. Undefined: any.
    * @throws TIMEOUT, TOO_LARGE, CLOSED, and the errors of the host.
    */
   ask<T extends Answer['type']>(
-    type: T,
+    type: T | undefined,
     request: (number: number) => GuestRequest,
     asking: Asking,
   ): Promise<Answer & { readonly type: T }> {
@@ -213,6 +221,13 @@ export class HostLink implements RequestsLink {
   send(bytes: Uint8Array, stream: string | undefined, isPrompt: boolean): void {
     if (isPrompt) this.silence.expect()
     this.connection?.transport?.send(bytes, stream)
+  }
+
+  sendWrite(write: OutgoingWrite): void {
+    const transfers = this.host?.about?.compact ? this.events.transfers?.() : undefined
+    if (transfers === undefined) return this.send(write.bytes, streamOfWrites(write.isDraft), true)
+    this.silence.expect()
+    transfers.send(write)
   }
 
   /** Ends the connection. The next one is checked anew. */
@@ -273,6 +288,8 @@ export class HostLink implements RequestsLink {
           renewal: true,
           chunks: true,
           live: true,
+          compact: true,
+          compress: this.compresses,
         }
         return this.connection?.prove(effect.token.bytes, requested)
       }
@@ -368,7 +385,7 @@ export class HostLink implements RequestsLink {
     if (answer.type === 'state') this.tell({ type: 'release', state: answer.state }, this.connectionId)
   }
 
-  private isOnline(connectionId: number): boolean {
+  isOnline(connectionId: number): boolean {
     return this.host !== undefined && connectionId === this.connectionId
   }
 

@@ -6,7 +6,7 @@
 import { HarmonyError } from '../../base/errors.ts'
 import type { Cancel, Clock } from '../../platform.ts'
 import { type Answer, wrongAnswer } from '../protocol/answers.ts'
-import { type Sequence, withSequence } from '../protocol/pipelining.ts'
+import { refusesDraft, type Sequence, withSequence } from '../protocol/pipelining.ts'
 import { encodeRequest, type GuestRequest, versionFor } from '../protocol/requests.ts'
 import { errorOf, lost, type Outgoing, refusalOf, unknown } from './link-errors.ts'
 import type { Host } from './machine.ts'
@@ -27,6 +27,14 @@ export interface Asking {
   readonly user?: string | undefined
 }
 
+export interface OutgoingWrite {
+  /** With the head of a pipelined write. */
+  readonly bytes: Uint8Array
+  readonly isDraft: boolean
+  /** Resolves when the request is settled, with false if its caller is likely to repeat it. */
+  decided(): Promise<boolean>
+}
+
 interface Pending extends Outgoing {
   readonly stream: string | undefined
   /** It ends with its connection. */
@@ -37,6 +45,7 @@ interface Pending extends Outgoing {
   readonly isPrompt: boolean
   /** How many connections have got it. */
   sent: number
+  readonly decided: OutgoingWrite['decided']
   readonly settle: (result: Answer | HarmonyError) => void
 }
 
@@ -47,6 +56,7 @@ export interface RequestsLink {
   readonly isSending: boolean
   readonly failedUploads: FailedUploads
   send(bytes: Uint8Array, stream: string | undefined, isPrompt: boolean): void
+  sendWrite(write: OutgoingWrite): void
   /** The error for a request that has got no answer in this time. */
   late(timeoutMs: number): HarmonyError
   /** Called when the host no longer knows the writes of this tab. */
@@ -80,7 +90,15 @@ export class Requests {
     const number = this.nextNumber++
     const asked = request(number)
     const isDraft = user !== undefined && !isWrite
-    return new Promise((resolve, reject) => {
+    // It may be called before `answer` is assigned.
+    const decided = () =>
+      Promise.resolve()
+        .then(() => answer)
+        .then(
+          () => true,
+          (error: HarmonyError) => (isDraft ? refusesDraft(error) : !error.retryable),
+        )
+    const answer: Promise<Answer> = new Promise((resolve, reject) => {
       const expireIn = (ms: number): Cancel =>
         this.clock.after(ms, () => {
           // The outbox would send the draft again, behind the upload that has only stalled.
@@ -113,11 +131,13 @@ export class Requests {
         sequence,
         isPrompt: timeoutMs !== undefined || type === 'pong' || type === 'written',
         sent: 0,
+        decided,
         settle,
       }
       this.pending.set(number, pending)
       if (link.host !== undefined || pending.isBound) this.submit(pending)
     })
+    return answer
   }
 
   /** Returns false if no caller waits for this answer. */
@@ -184,6 +204,7 @@ export class Requests {
     const refusal = refusalOf({ ...pending, bytes }, this.link) ?? this.link.failedUploads.refusalOf(bytes.length)
     if (refusal !== undefined) return pending.settle(mayCommit(pending) ? unknown(refusal.message) : refusal)
     pending.sent++
-    this.link.send(bytes, pending.stream, pending.isPrompt)
+    if (head) this.link.sendWrite({ bytes, isDraft: !pending.isWrite, decided: pending.decided })
+    else this.link.send(bytes, pending.stream, pending.isPrompt)
   }
 }

@@ -29,6 +29,8 @@ export class ChunkedTransport extends Chunks implements Transport {
   }
 }
 
+export const streamOfWrites = (isDraft: boolean): string => (isDraft ? 'drafts' : 'writes')
+
 /** CHUNK1: the requests whose order matters share a stream. */
 export function streamOf(request: GuestRequest): string | undefined {
   switch (request.type) {
@@ -47,8 +49,9 @@ export function streamOf(request: GuestRequest): string | undefined {
       return request.at.state === 0 ? undefined : `snapshot ${request.at.state}`
     case 'write':
     case 'invoke':
-      return 'writes'
+    case 'call':
+      return streamOfWrites(request.type === 'call')
     default:
-      return 'run' in request ? `writes ${request.run}` : undefined
+      return 'isDraft' in request ? streamOfWrites(request.isDraft) : undefined
   }
 }

@@ -27,6 +27,10 @@
  *   36 lost      number | bool
  *   40 renewed   number | bytes who.claims, encoded as a value
  *   44 pages     number | varint count | { bool done | varint count | bytes packed entries }…
+ *   50 compact   number | varint version | bool has last | [bytes last] | varint size of the room
+ *                | bool offer | [varint window | varint count | bytes key…] | payload or manifest
+ *   51 fetched   number | payload (`payload.ts`)
+ *   52 missing   number | u8 for each part: 1 if the host lacks it
  *   70 presence  number | the answer of the hub (`presence/wire.ts`)
  *   22 error     number | text code | bool retryable | text message
  *                | bytes issues (`Issue`), encoded as a value; empty if there are none
@@ -69,12 +73,32 @@ const types = {
   lost: 36,
   renewed: 40,
   pages: 44,
+  compact: 50,
+  fetched: 51,
+  missing: 52,
   presence: 70,
   pong: 21,
   error: 22,
 } as const
 
+/** With `About.compact`, it takes the place of `rows`, and of `changes` without a gap. */
+export interface Compact {
+  readonly type: 'compact'
+  readonly version: number
+  /** As in `rows`. */
+  readonly last: Uint8Array | undefined
+  /** For a page, about the size of all pages. Otherwise 0. */
+  readonly dataBytes: number
+  /** The member fetches the body, `window` requests at a time. `keys` have its large values. */
+  readonly offer: { readonly window: number; readonly keys: readonly Uint8Array[] } | undefined
+  /** The body (`compact-commits.ts`) as a payload, or with an offer its manifest (`payload.ts`). */
+  readonly bytes: Uint8Array
+}
+
 export type Answer =
+  | Compact
+  | { readonly type: 'fetched'; readonly payload: Uint8Array }
+  | { readonly type: 'missing'; readonly flags: Uint8Array }
   | { readonly type: 'entries'; readonly version: number; readonly entries: PackedEntries }
   | {
       readonly type: 'page'
@@ -149,6 +173,8 @@ export interface About {
   readonly records?: boolean | undefined
   /** The host takes the request `pages`, and a watch on an outbox's watermark. 0.4 does not. */
   readonly live?: boolean | undefined
+  /** The host answers with `compact`, and takes `fetch` and each `UploadRequest`. 0.4 does not. */
+  readonly compact?: boolean | undefined
 }
 
 const typeOfAbout: { readonly [Name in keyof Required<About>]: 'boolean' | 'string' | 'number' } = {
@@ -166,6 +192,7 @@ const typeOfAbout: { readonly [Name in keyof Required<About>]: 'boolean' | 'stri
   fields: 'boolean',
   records: 'boolean',
   live: 'boolean',
+  compact: 'boolean',
 }
 
 export interface Welcome {
@@ -268,6 +295,15 @@ function encodeAnswer(number: number, answer: Answer): Uint8Array {
       break
     case 'changes':
       writer.varint(answer.version).raw(answer.batches)
+      break
+    case 'compact':
+      writeCompact(writer, answer)
+      break
+    case 'fetched':
+      writer.raw(answer.payload)
+      break
+    case 'missing':
+      writer.raw(answer.flags)
       break
     case 'compared':
       writeAncestry(writer.varint(answer.version), answer.ancestry)
@@ -372,6 +408,12 @@ function readAnswer(reader: ByteReader, type: Answer['type']): Answer {
         ...readRefusedBy(reader),
         ...readDetails(reader),
       }
+    case 'compact':
+      return readCompact(reader)
+    case 'fetched':
+      return { type, payload: reader.rest() }
+    case 'missing':
+      return { type, flags: reader.rest() }
     case 'compared':
       return { type, version: reader.varint(), ancestry: readAncestry(reader) }
     case 'lost':
@@ -395,6 +437,26 @@ function readAnswer(reader: ByteReader, type: Answer['type']): Answer {
       return { type }
   }
 }
+
+function writeCompact(writer: ByteWriter, { version, last, dataBytes, offer, bytes }: Compact): void {
+  writer.varint(version).bool(last !== undefined)
+  if (last !== undefined) writer.bytes(last)
+  writer.varint(dataBytes).bool(offer !== undefined)
+  if (offer !== undefined) writer.varint(offer.window).varint(offer.keys.length)
+  for (const key of offer?.keys ?? []) writer.bytes(key)
+  writer.raw(bytes)
+}
+
+const readCompact = (reader: ByteReader): Compact => ({
+  type: 'compact',
+  version: reader.varint(),
+  last: reader.bool() ? reader.bytes() : undefined,
+  dataBytes: reader.varint(),
+  offer: reader.bool()
+    ? { window: reader.varint(), keys: Array.from({ length: reader.count(1) }, () => reader.bytes()) }
+    : undefined,
+  bytes: reader.rest(),
+})
 
 function readPage(reader: ByteReader) {
   const done = reader.bool()

@@ -28,6 +28,10 @@ export interface HandshakeOptions {
   readonly chunks?: boolean | undefined
   /** Offer `About.live`. */
   readonly live?: boolean | undefined
+  /** Offer `About.compact` to a member. */
+  readonly compact?: boolean | undefined
+  /** Use compression and deltas in the answer `compact`. */
+  readonly compress?: boolean | undefined
 }
 
 const typeOfOption: { readonly [Name in keyof Required<HandshakeOptions>]: 'boolean' | 'string' | 'number' } = {
@@ -39,6 +43,8 @@ const typeOfOption: { readonly [Name in keyof Required<HandshakeOptions>]: 'bool
   renewal: 'boolean',
   chunks: 'boolean',
   live: 'boolean',
+  compact: 'boolean',
+  compress: 'boolean',
 }
 
 export const withHandshakeOptions = (requested: HandshakeOptions, token: Uint8Array): Uint8Array =>

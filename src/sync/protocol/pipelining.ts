@@ -7,6 +7,7 @@
  */
 import { type ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import type { ErrorCode } from '../../base/errors.ts'
+import type { Answer } from './answers.ts'
 
 export interface Sequence {
   /** The client needs no outcome up to this serial any more. */
@@ -55,7 +56,10 @@ export const readSequence = (reader: ByteReader): Sequence => ({
 export const refusesDraft = ({ code }: { readonly code: ErrorCode }): boolean =>
   code === 'REFUSED' || code === 'FORBIDDEN' || code === 'TOO_LARGE' || code === 'COMMIT_UNKNOWN'
 
-/**
- * An answer with this many bytes of commits ends the requests `moreChanges` that wait behind it.
- */
-export const prefetchBytesMax = 128 * 1024
+const prefetchBytesMax = 128 * 1024
+
+/** A large answer ends the requests `moreChanges` that wait behind it. */
+export const endsPrefetch = (answer: Answer & { readonly type: 'changes' | 'compact' }): boolean =>
+  answer.type === 'changes'
+    ? answer.batches.length >= prefetchBytesMax
+    : answer.offer !== undefined || answer.bytes.length >= prefetchBytesMax

@@ -6,8 +6,8 @@
  * U5  Keys are decoded and checked here, so that no malformed one comes further.
  *
  * A message is a u8 type and its fields. Every request except `release`, `requestProgress`,
- * `unwatch`, `flush`, `declare`, `acknowledge`, `recall` and `bye` has a number, and gets one
- * answer with it. Answers may overtake each other.
+ * `unwatch`, `flush`, `declare`, `acknowledge`, `recall`, `packed`, `uploaded` and `bye` has a
+ * number, and gets one answer with it. Answers may overtake each other.
  *
  *   state  = varint state (0: the newest) | varint allowed staleness in ms (0: linearizable)
  *            | varint newest version that the guest has seen
@@ -41,6 +41,11 @@
  *   moreChanges    number
  *   pipelined      a head (`pipelining.ts`) | a whole write, invoke or call
  *   acknowledge, recall   id128 outbox | varint serial
+ *   fetch          number | varint from | varint length
+ *   packed         bool draft | bool delta | bool base | payload (`payload.ts`)
+ *   upload         number | bool draft | bool base | manifest
+ *   part           number | bool draft | payload
+ *   uploaded       bool draft
  *   flush          nothing
  *   latest         number
  *   compare        number | an ancestry (`ancestry.ts`)
@@ -111,6 +116,11 @@ export const requests = {
   moreChanges: { type: 43, needs: 'member', cost: 1, since: 2 },
   recall: { type: 48, needs: 'none', cost: 0, since: 2 },
   pages: { type: 44, needs: 'read', cost: 1, since: 2 },
+  fetch: { type: 56, needs: 'member', cost: 0, since: 2 },
+  packed: { type: 57, needs: 'member', cost: 0, since: 2 },
+  upload: { type: 58, needs: 'member', cost: 0, since: 2 },
+  part: { type: 59, needs: 'member', cost: 0, since: 2 },
+  uploaded: { type: 60, needs: 'member', cost: 0, since: 2 },
   presence: { type: 70, needs: 'presence', cost: 0, since: 2 },
   ping: { type: 24, needs: 'none', cost: 0 },
   bye: { type: 25, needs: 'none', cost: 0 },
@@ -162,7 +172,23 @@ export type GuestRequest =
       readonly write: PlainRequest & { readonly type: 'write' | 'invoke' | 'call' }
     }
 
+/**
+ * They carry a pipelined write. `isDraft` names its stream. With `isBase`, the next `packed` of
+ * that stream may be a delta against it.
+ */
+export type UploadRequest = { readonly isDraft: boolean } & (
+  | { readonly type: 'packed'; readonly isDelta: boolean; readonly isBase: boolean; readonly payload: Uint8Array }
+  | { readonly type: 'upload'; readonly number: number; readonly isBase: boolean; readonly manifest: Uint8Array }
+  /** The last part that is still missing. */
+  | { readonly type: 'part'; readonly number: number; readonly payload: Uint8Array }
+  /** The write of the last upload has its outcome. */
+  | { readonly type: 'uploaded' }
+)
+
 type PlainRequest =
+  | UploadRequest
+  /** Bytes of the body that the last answer `compact` has offered. */
+  | { readonly type: 'fetch'; readonly number: number; readonly from: number; readonly length: number }
   | {
       readonly type: 'get'
       readonly number: number
@@ -385,6 +411,21 @@ export function encodeRequest(request: GuestRequest): Uint8Array {
     case 'changes':
       writer.varint(request.since).bool(request.isUrgent)
       break
+    case 'fetch':
+      writer.varint(request.from).varint(request.length)
+      break
+    case 'packed':
+      writer.bool(request.isDraft).bool(request.isDelta).bool(request.isBase).raw(request.payload)
+      break
+    case 'upload':
+      writer.bool(request.isDraft).bool(request.isBase).raw(request.manifest)
+      break
+    case 'part':
+      writer.bool(request.isDraft).raw(request.payload)
+      break
+    case 'uploaded':
+      writer.bool(request.isDraft)
+      break
     case 'compare':
       writeAncestry(writer, request.ancestry)
       break
@@ -517,6 +558,16 @@ function readRequest(reader: ByteReader, type: PlainRequest['type']): PlainReque
       return { type, number: reader.varint(), after: reader.bool() ? reader.bytes(boundBytesMax) : undefined }
     case 'changes':
       return { type, number: reader.varint(), since: reader.varint(), isUrgent: reader.bool() }
+    case 'fetch':
+      return { type, number: reader.varint(), from: reader.varint(), length: reader.varint() }
+    case 'packed':
+      return { type, isDraft: reader.bool(), isDelta: reader.bool(), isBase: reader.bool(), payload: reader.rest() }
+    case 'upload':
+      return { type, number: reader.varint(), isDraft: reader.bool(), isBase: reader.bool(), manifest: reader.rest() }
+    case 'part':
+      return { type, number: reader.varint(), isDraft: reader.bool(), payload: reader.rest() }
+    case 'uploaded':
+      return { type, isDraft: reader.bool() }
     case 'compare':
       return { type, number: reader.varint(), ancestry: readAncestry(reader) }
     case 'wasLost':

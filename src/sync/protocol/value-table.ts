@@ -14,7 +14,7 @@ import { joined } from './chunks.ts'
 export const indexedType = 9
 export const partTypes = { literal: 0, value: 1, reference: 2 } as const
 /** Part of the format. */
-const capacity = { values: 512, bytes: 32 * 1024 * 1024 } as const
+const guestCapacity = { values: 512, bytes: 32 * 1024 * 1024 }
 /** Far above any answer. */
 export const hostMessageBytesMax = 2 ** 30
 
@@ -22,7 +22,12 @@ export const hostMessageBytesMax = 2 ** 30
 export class ValueTable<Key, Value extends { readonly length: number }> {
   nextIndex = 0
   private readonly values = new Map<Key, Value>()
+  private readonly capacity: typeof guestCapacity
   private bytes = 0
+
+  constructor(capacity = guestCapacity) {
+    this.capacity = capacity
+  }
 
   use(key: Key): Value | undefined {
     const value = this.values.get(key)
@@ -31,6 +36,7 @@ export class ValueTable<Key, Value extends { readonly length: number }> {
   }
 
   add(key: Key, value: Value): void {
+    const { capacity } = this
     this.nextIndex++
     this.values.set(key, value)
     this.bytes += value.length

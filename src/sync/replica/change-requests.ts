@@ -2,18 +2,23 @@
  * The follower's requests for commits. Several wait at the host, so a commit leaves at once, also
  * while the answer with the one before is on its way. A host of 0.3 gets one at a time.
  */
-import { type CoreBatch, unpackBatches } from '../../core/watch-batches.ts'
+import { unpackBatches } from '../../core/watch-batches.ts'
 import type { HostLink } from '../client/host-link.ts'
 import type { Position } from '../protocol/ancestry.ts'
-import { prefetchBytesMax } from '../protocol/pipelining.ts'
+import { type Compact, wrongAnswer } from '../protocol/answers.ts'
+import type { CompactCommit } from '../protocol/compact-commits.ts'
+import { endsPrefetch } from '../protocol/pipelining.ts'
 import type { GuestRequest } from '../protocol/requests.ts'
+import type { Downloads } from './downloads.ts'
 
 /** All commits up to this position. */
 export interface Changes extends Position {
-  readonly commits: readonly CoreBatch[]
+  readonly commits: readonly CompactCommit[]
 }
 
 interface Part extends Changes {
+  /** In the place of `commits`. */
+  readonly compact: Compact | undefined
   readonly isGap: boolean
   /** The host ends the requests behind it. */
   readonly isLast: boolean
@@ -28,10 +33,12 @@ export const requestsAhead = 6
 
 export class ChangeRequests {
   private readonly link: HostLink
+  private readonly downloads: Downloads
   /** Requests of one connection. The first one goes on after `since`, and each other after that. */
   private chain: { readonly connectionId: number; readonly asked: Asked[]; since: number } | undefined
 
-  constructor(link: HostLink) {
+  constructor(link: HostLink, downloads: Downloads) {
+    this.downloads = downloads
     this.link = link
   }
 
@@ -51,16 +58,18 @@ export class ChangeRequests {
     while (this.link.host?.about?.writeWindow !== undefined && asked.length < requestsAhead)
       asked.push(this.ask(connectionId, number => ({ type: 'moreChanges', number })))
     if (isUrgent) this.flush()
-    const commits: CoreBatch[] = []
+    const commits: CompactCommit[] = []
+    const fail = (error: unknown): never => {
+      this.reset()
+      throw error
+    }
     for (;;) {
-      const part = await asked[0]!.answer.catch(error => {
-        this.reset()
-        throw error
-      })
+      const part = await asked[0]!.answer.catch(fail)
       asked.splice(0, part.isLast ? asked.length : 1)
       // Another tab may have brought the replica beyond the gap.
       if (part.isGap) return chain.since === since ? undefined : this.next(connectionId, since, isUrgent)
-      commits.push(...part.commits)
+      const compact = part.version > since ? part.compact : undefined
+      commits.push(...(compact ? await this.downloads.decode(compact, connectionId).catch(fail) : part.commits))
       chain.since = part.version
       if (asked[0]?.state !== 'answered') return { commits, version: part.version, ancestry: part.ancestry }
     }
@@ -80,12 +89,15 @@ export class ChangeRequests {
   }
 
   private ask(connectionId: number, request: (number: number) => GuestRequest): Asked {
-    const answer = this.link.ask('changes', request, { connectionId }).then(({ version, batches }): Part => {
-      const commits = unpackBatches(batches)
-      const isGap = commits.some(({ resync }) => resync)
-      if (!isGap) asked.state = 'answered'
-      const isLast = isGap || batches.length >= prefetchBytesMax
-      return { commits, version, ancestry: this.link.seen.ancestry, isGap, isLast }
+    const answer = this.link.ask(undefined, request, { connectionId }).then((given): Part => {
+      if (given.type !== 'changes' && given.type !== 'compact') throw wrongAnswer()
+      const plain = given.type === 'changes' ? unpackBatches(given.batches) : []
+      const compact = given.type === 'compact' ? given : undefined
+      const isGap = plain.some(({ resync }) => resync)
+      // The commits before an offer do not wait for its download.
+      if (!isGap && compact?.offer === undefined) asked.state = 'answered'
+      const isLast = isGap || endsPrefetch(given)
+      return { commits: plain, compact, version: given.version, ancestry: this.link.seen.ancestry, isGap, isLast }
     })
     const asked: Asked = { answer, state: 'waiting' }
     answer.catch(() => {})

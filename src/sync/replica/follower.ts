@@ -17,12 +17,15 @@ import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.
 import { EntryReader, type PackedEntries } from '../../core/entries.ts'
 import type { CoreOp } from '../../core/ports.ts'
 import type { CoreBatch } from '../../core/watch-batches.ts'
+import { headBytes } from '../../shard/versioned.ts'
 import type { HostLink } from '../client/host-link.ts'
 import { isFollowing } from '../client/machine.ts'
 import type { Position } from '../protocol/ancestry.ts'
-import { ChangeRequests, requestsAhead } from './change-requests.ts'
+import { wrongAnswer } from '../protocol/answers.ts'
+import { ChangeRequests, type Changes, requestsAhead } from './change-requests.ts'
+import { type Downloads, undecodable } from './downloads.ts'
 import { stage } from './forks.ts'
-import { type Filling, forkOf, isSameOwner, type Owner } from './replica-layout.ts'
+import { type Filling, forkOf, isSameOwner, type Owner, sideOf } from './replica-layout.ts'
 import type { Owned, StoredReplica } from './stored-replica.ts'
 
 /** How long another tab has for the same commits, and for the next page. */
@@ -54,6 +57,7 @@ export class Follower {
   private readonly owner: Owner
   private readonly host: FollowerHost
   private readonly requests: ChangeRequests
+  private readonly downloads: Downloads
   /** Answers in a row that have not brought what a caller waits for. */
   private emptyAnswers = 0
   private endPause: () => void = () => {}
@@ -63,11 +67,12 @@ export class Follower {
   private isRunning = false
   private isOver = false
 
-  constructor(stored: StoredReplica, owner: Owner, host: FollowerHost) {
+  constructor(stored: StoredReplica, owner: Owner, host: FollowerHost, downloads: Downloads) {
     this.stored = stored
     this.owner = owner
     this.host = host
-    this.requests = new ChangeRequests(host.link)
+    this.downloads = downloads
+    this.requests = new ChangeRequests(host.link, downloads)
   }
 
   /** Call it when the connection has changed, or what callers wait for. */
@@ -106,12 +111,14 @@ export class Follower {
     for (let connection = this.connection; connection !== undefined; connection = this.connection) {
       try {
         await this.step(connection, this.stored.state as Owned)
+        await this.downloads.finish()
         this.problem = undefined
         backoff.reset()
       } catch (cause) {
         // What has ended the former connection says nothing of this one.
         if (this.connection?.connectionId === connection.connectionId)
           this.fail(isHarmonyError(cause) ? cause : new HarmonyError('CORRUPT', `${cause}`, { cause }))
+        if (isHarmonyError(cause, 'QUOTA')) await this.downloads.onFullDisk()
         await this.pause(backoff.nextMs())
         await this.stored.refresh().catch(() => {})
       }
@@ -159,9 +166,22 @@ export class Follower {
     if (changes === undefined || verdict === 'forgotten') {
       // The gap may be behind what another tab has applied.
       if (now.version === state.version) this.isSecond = !(await this.begin(connection, now))
-    } else if (changes.version > now.version) this.isSecond = !(await stored.apply(now, changes.commits, changes))
+    } else if (changes.version > now.version) {
+      const commits = await this.resolve(changes, now, now.head.generation, now.version)
+      this.isSecond = commits === undefined || !(await stored.apply(now, commits, changes))
+    }
     // Without progress, asking again at once would not bring what a caller waits for.
     else if (this.emptyAnswers > requestsAhead) await this.pause(retryPolicy.minMs)
+  }
+
+  /** Undefined: another tab has changed the bases of the deltas meanwhile. @throws CORRUPT */
+  private async resolve({ commits }: Changes, state: Owned, generation: number, since: number) {
+    const resolved = await this.downloads.resolve(commits, sideOf(generation), since)
+    if (resolved !== undefined) return resolved
+    const now = await this.stored.refresh()
+    if (now.at !== state.at || now.version !== state.version) return undefined
+    // The next request goes back, so the host forgets its bases.
+    throw undecodable()
   }
 
   /** @param version One that the host has reached. @throws As `HostLink.ask`. */
@@ -181,14 +201,14 @@ export class Follower {
 
   private async begin(connection: MemberConnection, state: Owned): Promise<boolean> {
     if (!(await this.stored.clearSpare(state))) return this.stored.refresh().then(() => false)
-    const { version, ancestry, last, entries } = await this.page(connection, undefined)
+    const { version, ancestry, last, rows, bytes } = await this.page(connection, undefined)
     const now = this.stored.readmitted(state)
     // Another tab may have begun and given up meanwhile.
     if (now !== state && !(await this.stored.clearSpare(now))) return false
     return this.stored.fill(
       now,
-      { history: connection.history, after: last, version, until: version, ancestry },
-      rowsOf(entries),
+      { history: connection.history, after: last, version, until: version, ancestry, bytes },
+      rows,
     )
   }
 
@@ -198,30 +218,38 @@ export class Follower {
     const isContinued = async (version: number) =>
       ['contained', 'assumed'].includes(await this.compare(connection, position, version))
     if (filling.after !== undefined) {
-      const { version, ancestry, last, entries } = await this.page(connection, filling.after)
+      const { version, ancestry, last, rows, bytes } = await this.page(connection, filling.after)
       if (version < filling.until || !(await isContinued(version))) return stored.abandon(state)
       return stored.fill(
         stored.readmitted(state),
-        { ...filling, after: last, until: version, ancestry },
-        rowsOf(entries),
+        { ...filling, after: last, until: version, ancestry, bytes: (filling.bytes ?? 0) + bytes },
+        rows,
       )
     }
     this.requests.reset()
     const changes = await this.requests.next(connection.connectionId, filling.version, true)
     if (changes === undefined || changes.version === filling.version || !(await isContinued(changes.version)))
       return stored.abandon(state)
+    const commits = await this.resolve(changes, state, state.head.generation + 1, filling.version)
+    if (commits === undefined) return false
     return stored.fill(
       stored.readmitted(state),
       { ...filling, version: changes.version, ancestry: changes.ancestry },
-      changes.commits,
+      commits,
     )
   }
 
   private async page({ connectionId }: MemberConnection, after: Uint8Array | undefined) {
     const { link } = this.host
     this.requests.reset()
-    const page = await link.ask('rows', number => ({ type: 'rows', number, after }), { connectionId })
-    return { ...page, ancestry: link.seen.ancestry }
+    const page = await link.ask(undefined, number => ({ type: 'rows', number, after }), { connectionId })
+    if (page.type !== 'rows' && page.type !== 'compact') throw wrongAnswer()
+    const { ancestry } = link.seen
+    const rows = page.type === 'rows' ? rowsOf(page.entries) : await this.downloads.rowsOf(page, connectionId)
+    let bytes = 0
+    for (const { ops } of rows)
+      for (const op of ops) if (op.type === 'put') bytes += op.key.length + headBytes + op.value.length
+    return { version: page.version, last: page.last, ancestry, rows, bytes }
   }
 
   private pause(ms: number): Promise<void> {

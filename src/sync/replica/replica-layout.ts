@@ -8,6 +8,7 @@
  *                       | [varint version of its last change | ancestry (`protocol/ancestry.ts`)]
  *   side 01 | version   empty. The local write of this row has applied that version.
  *   side 02 | key       7 bytes version of the host | value
+ *   side 03 | digest    a part of an unfinished download (`downloads.ts`)
  *   73                  a merge of the device's own data (`own-rows.ts`)
  *
  * Versions have their most significant byte first. A tab of 0.3 writes the version without the
@@ -63,6 +64,8 @@ export interface Filling {
   readonly ancestry?: Ancestry | undefined
   /** As `Reached.changed`. */
   readonly changed?: number | undefined
+  /** Of the rows of its pages so far. */
+  readonly bytes?: number | undefined
 }
 
 export interface Reached extends Position {
@@ -147,6 +150,7 @@ export class Side {
   readonly all: ByteRange
   readonly versionRow: Uint8Array
   readonly marks: { readonly from: Uint8Array; readonly to: Uint8Array }
+  readonly parts: { readonly from: Uint8Array; readonly to: Uint8Array }
   private readonly rows: { readonly from: Uint8Array; readonly to: Uint8Array }
 
   constructor(tag: number) {
@@ -154,6 +158,7 @@ export class Side {
     this.versionRow = Uint8Array.of(tag, 0)
     this.marks = { from: Uint8Array.of(tag, 1), to: Uint8Array.of(tag, 2) }
     this.rows = { from: Uint8Array.of(tag, 2), to: Uint8Array.of(tag, 3) }
+    this.parts = { from: Uint8Array.of(tag, 3), to: Uint8Array.of(tag, 4) }
   }
 
   readonly row = (key: Uint8Array): Uint8Array => concatBytes(this.rows.from, key)

@@ -20,6 +20,7 @@ import { conflictAfter, conflictRow, isMergingIn, writeRow } from './own-rows.ts
 import { type Admission, type Fork, forkOf, type Head, isSameOwner, type Owner } from './replica-layout.ts'
 import { ReplicaView, releaseIn } from './replica-view.ts'
 import { StoredReplica, stateRanges } from './stored-replica.ts'
+import { Transfers } from './transfers.ts'
 
 export const loadOwnMerge = partOf(() => import('./own-merge.ts'), 'mergeOwnData')
 
@@ -38,6 +39,7 @@ export class Replica {
   /** The core of the store. It is closed with the replica. */
   readonly local: Core
   readonly stored: StoredReplica
+  readonly transfers: Transfers
   /** For whom this database uses the replica. It is set once. */
   owner: Owner | undefined
   /** Undefined while the store has no whole replica of this owner. */
@@ -55,6 +57,10 @@ export class Replica {
     this.local = local
     this.host = host
     this.stored = new StoredReplica(local, () => this.changed())
+    this.transfers = new Transfers(
+      { link: host.link, clock: local.clock, onProgress: () => host.onChange() },
+      this.stored,
+    )
   }
 
   /** Closes the store if it fails. @throws The errors of the store. */
@@ -161,7 +167,7 @@ export class Replica {
   use(owner: Owner): void {
     if (this.isClosed) return
     this.owner = owner
-    this.follower = new Follower(this.stored, owner, this.host)
+    this.follower = new Follower(this.stored, owner, this.host, this.transfers.downloads)
     this.changed()
   }
 

@@ -9,6 +9,7 @@ import type { Clock, Random } from '../../platform.ts'
 import { frameHeadBytesMax } from '../protocol/chunks.ts'
 import { overLimit } from '../protocol/errors.ts'
 import { visitorName } from '../protocol/requests.ts'
+import { ValueTable } from '../protocol/value-table.ts'
 import { type GuestLimits, limitsOf, memberLimitsOf } from '../rules/limits.ts'
 import { checkedRules, type Rules } from '../rules/rules.ts'
 import { objectsMax } from './decoded-load.ts'
@@ -63,6 +64,10 @@ export class GuestGateway {
   readonly writing: { readonly places: FairSemaphore; readonly load: FairSemaphore }
   readonly admissions: Admissions
   readonly requestCounts: RequestCounts
+  /** As `CompactHost.recent`. */
+  readonly recent: ValueTable<string, Uint8Array>
+  /** Counts the rooms that have used this gateway. */
+  rooms = 0
   readonly tenants = new Tenants()
   /** Calls over HTTP that have no answer yet. */
   readonly singleCalls = new Shares()
@@ -98,6 +103,7 @@ export class GuestGateway {
     this.turns = turns ?? new OwnTurns(clock, nextTurn, turnMs)
     this.admissions = new Admissions(clock, handshakesPerSecond)
     this.requestCounts = new RequestCounts(clock)
+    this.recent = new ValueTable({ values: 8192, bytes: this.limits.memoryBytes / 8 })
     this.memory = new MessageMemory(memoryBytes)
     const busy = () => overLimit('writesInFlight', 'the host is busy with other writes')
     this.writing = {

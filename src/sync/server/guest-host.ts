@@ -39,6 +39,7 @@ import { RulesGuard } from './rules-guard.ts'
 import { SealedRows } from './sealed-rows.ts'
 import type { SessionHost } from './session-requests.ts'
 import { SharedWatches } from './shared-watches.ts'
+import { StagedParts, type StagingHost } from './staged-parts.ts'
 import type { Destination, Entrant, GuestConnection, GuestLink, Inside, OpenRoom, Registration } from './way-in.ts'
 
 export { overLimit } from '../protocol/errors.ts'
@@ -70,6 +71,7 @@ export interface GuestRoomOptions {
   readonly registration?: Registration
   readonly commitBudget?: CommitBudget | undefined
   readonly mayShareCommits?: SessionHost['mayShareCommits']
+  readonly freeBytes?: StagingHost['freeBytes']
   /** A generated one. */
   readonly secret: string
   /** Receives what guests are not told: errors of rules, and of the database. */
@@ -142,6 +144,7 @@ export class GuestHost implements OpenRoom {
       spaceRefOf(db)
         .documents?.()
         ?.reading(state as ReadableSource, 'rules take no consistency: they read one state') ?? {}
+    const staged = new StagedParts({ core, report, limits: gateway.memberLimits, freeBytes: options.freeBytes })
     this.host = {
       ...ofRules,
       db,
@@ -151,6 +154,10 @@ export class GuestHost implements OpenRoom {
       turns,
       requestCounts: gateway.requestCounts,
       room: { seed },
+      roomNumber: ++gateway.rooms,
+      recent: gateway.recent,
+      dataBytes: () => db.status().storage.bytes,
+      staged,
       sealed: new SealedRows(core, seed),
       registration: options.registration,
       mayShareCommits: options.mayShareCommits,
@@ -165,7 +172,7 @@ export class GuestHost implements OpenRoom {
       inForce,
       writing: { ...writing, count: 0 },
     }
-    this.oldRows = new OldRows(core, report)
+    this.oldRows = new OldRows(core, report, staged)
     core.context.guests = () => [...this.sessions].flatMap(({ who }) => who ?? [])
     this.guard = new RulesGuard({
       core,

@@ -219,6 +219,7 @@ export class GuestSession implements Inside, Session {
               renewal: entrant.requested.renewal,
               ...(entrant.requested.live && { live: true }),
               ...(entrant.requested.chunks && { chunks: true }),
+              ...(requests.transfers && { compact: true }),
               ...(access === 'member' && { access, history: rights.dataHistory, registration, notes: true }),
             }
           : undefined,
@@ -283,7 +284,10 @@ export class GuestSession implements Inside, Session {
     const { requests } = this.state
     const { limits, clock } = requests?.host ?? this.host
     const bytes = this.transport.send(negotiated(message, this.entrant.requested))
-    requests?.quota.sent.spend(clock.now(), bytes)
+    // `CompactAnswers` has counted these, as they would be without compression.
+    const isCounted =
+      message.type === 'answer' && (message.answer.type === 'compact' || message.answer.type === 'fetched')
+    if (!isCounted) requests?.quota.sent.spend(clock.now(), bytes)
     if (this.transport.isOverrun(limits.bytesBurst)) this.end()
   }
 

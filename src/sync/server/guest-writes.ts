@@ -133,6 +133,11 @@ export class GuestWrites {
     return this.order.last
   }
 
+  /** Later writes wait for this work, which must not reject. */
+  waitFor(work: Promise<void>): void {
+    this.order.last = this.order.last.then(() => work)
+  }
+
   /** For a client that sends one write at a time. */
   async write(request: WriteRequest | CallRequest): Promise<WriteAnswer> {
     const answer = (await this.execute({ request, mayBeCommitted: false }))[0]!

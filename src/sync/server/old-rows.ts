@@ -23,6 +23,7 @@ import type { Cancel } from '../../platform.ts'
 import type { WriteCheck } from '../../shard/state-machine/command.ts'
 import { resultRows, type StoredResult } from './call-results.ts'
 import { dayOf, type RulesInForce, rulesRow, usedKeyRows, type VisitorRecord, visitorRows } from './guest-rows.ts'
+import type { StagedParts } from './staged-parts.ts'
 
 const keptDays = 30
 const graceDays = 7
@@ -47,11 +48,13 @@ const isOld = (day: unknown, today: number): boolean => typeof day !== 'number' 
 export class OldRows {
   private readonly core: Data
   private readonly report: (error: unknown) => void
+  private readonly staged: Pick<StagedParts, 'expire'> | undefined
   private cancel: Cancel = () => {}
   private isOver = false
 
-  constructor(core: Data, report: (error: unknown) => void) {
+  constructor(core: Data, report: (error: unknown) => void, staged?: Pick<StagedParts, 'expire'>) {
     this.core = core
+    this.staged = staged
     this.report = report
   }
 
@@ -64,6 +67,7 @@ export class OldRows {
   async start(): Promise<void> {
     try {
       await this.sweep()
+      if (!this.isOver) await this.staged?.expire(dayOf(this.core.clock.wall()))
     } catch (error) {
       // Without a leader, or because of other writes. The next time is early enough.
       if (!isHarmonyError(error)) this.report(error)

@@ -28,6 +28,8 @@ export class Quota {
   readonly writes: Budget
   readonly sent: Budget
   readonly busy: Budget
+  /** What its writes have grown by on the host. Their commits come back, so `sent` binds first. */
+  readonly inflated: Budget
   readonly snapshots: SnapshotPlaces
   /**
    * Of its calls over HTTP, or by `host.use`. All of them change one row, so at the same time they
@@ -42,6 +44,7 @@ export class Quota {
     this.writes = new Budget(limits.writesBurst, limits.writesPerSecond, nowMs)
     this.sent = new Budget(limits.bytesBurst, limits.bytesPerSecond, nowMs)
     this.busy = new Budget(limits.busyMsBurst, limits.busyMsPerSecond, nowMs)
+    this.inflated = new Budget(4 * (limits.bytesBurst + limits.messageBytes), 4 * limits.bytesPerSecond, nowMs)
     this.snapshots = new SnapshotPlaces(limits)
   }
 
@@ -56,7 +59,7 @@ export class Quota {
   isUnused(nowMs: number): boolean {
     return (
       this.spenders.size === 0 &&
-      [this.requests, this.writes, this.sent, this.busy].every(budget => budget.isFull(nowMs))
+      [this.requests, this.writes, this.sent, this.busy, this.inflated].every(budget => budget.isFull(nowMs))
     )
   }
 }

@@ -21,9 +21,10 @@ import { CoreStateReader } from '../../database/snapshot.ts'
 import { parseVersion, versionOf } from '../../shard/versioned.ts'
 import type { Answer } from '../protocol/answers.ts'
 import { ForGuest } from '../protocol/errors.ts'
-import { prefetchBytesMax } from '../protocol/pipelining.ts'
+import { endsPrefetch } from '../protocol/pipelining.ts'
 import { type Executed, executedRow, replicatedRanges } from '../protocol/replicated-rows.ts'
 import type { ReplicaRequest } from '../protocol/requests.ts'
+import type { CompactAnswers } from './compact-answers.ts'
 import { type VisitorRecord, visitorRow } from './guest-rows.ts'
 import type { RightsWatch } from './rights-watch.ts'
 import type { SealedRows } from './sealed-rows.ts'
@@ -31,6 +32,8 @@ import type { SealedRows } from './sealed-rows.ts'
 /** An answer ends soon after this, so that it does not hold up others on a slow connection. */
 const answerBytes = 256 * 1024
 const rowsAtOnce = { first: 64, max: 4096 } as const
+/** Index entries shrink the more, the more of them a page has. Longer values may not shrink. */
+const compressedPage = { rows: 16_384, bytes: 2 * 1024 * 1024, longBytes: 192 * 1024, shortBytesMax: 80 } as const
 const commitsMax = 512
 const queuedMax = 16
 const newest: CoreReadOptions = { consistency: 'linearizable', maxStalenessMs: 0, timeoutMs: 5_000, isWhole: true }
@@ -52,6 +55,7 @@ export class ReplicaFeed {
   private readonly rights: Rights
   private readonly deviceRow: Uint8Array
   private readonly sealed: SealedRows | undefined
+  private readonly compact: CompactAnswers | undefined
   /** In the order of the keys. */
   private readonly ranges: readonly ByteRange[]
   /** It has delivered the commits up to `at`. */
@@ -74,7 +78,8 @@ export class ReplicaFeed {
   })
 
   /** @param sealed Undefined for a page of 0.3, which merges nothing after a fork. */
-  constructor(core: Data, rights: Rights, visitor: string, sealed?: SealedRows) {
+  constructor(core: Data, rights: Rights, visitor: string, sealed?: SealedRows, compact?: CompactAnswers) {
+    this.compact = compact
     this.sealed = sealed
     this.core = core
     this.rights = rights
@@ -102,7 +107,13 @@ export class ReplicaFeed {
       return this.answerNow({ ...request, type: 'changes', since, isUrgent: false }, 'sent')
     })
     this.tail = answer.then(
-      one => (one.type === 'changes' && one !== gap && one.batches.length < prefetchBytesMax ? one.version : undefined),
+      one =>
+        request.type !== 'rows' &&
+        (one.type === 'changes' || one.type === 'compact') &&
+        one !== gap &&
+        !endsPrefetch(one)
+          ? one.version
+          : undefined,
       () => undefined,
     )
     return answer
@@ -113,13 +124,15 @@ export class ReplicaFeed {
     earlier: Delivery,
   ): Promise<Answer> {
     this.state = request.type === 'changes' && !request.isUrgent && this.state === 'idle' ? 'waiting' : 'urgent'
+    this.compact?.endOffer()
     try {
       return await (request.type === 'rows' ? this.page(request.after) : this.changes(request.since, earlier))
     } catch (error) {
       this.unwatch()
       throw error
     } finally {
-      if (!this.isOver) this.state = 'idle'
+      if (this.isOver) this.compact?.endOffer()
+      else this.state = 'idle'
     }
   }
 
@@ -133,6 +146,7 @@ export class ReplicaFeed {
 
   close(): void {
     this.state = 'over'
+    this.compact?.endOffer()
     this.unwatch()
   }
 
@@ -152,7 +166,8 @@ export class ReplicaFeed {
       if (after === undefined) await this.watchAfter(version)
       const packer = new EntryPacker()
       const last = await this.pack(packer, state.name, after)
-      return { type: 'rows', version, last, entries: packer.finish() }
+      const page = { type: 'rows', version, last, entries: packer.finish() } as const
+      return this.compact?.page(page) ?? page
     } finally {
       core.release(state.name)
     }
@@ -161,6 +176,10 @@ export class ReplicaFeed {
   /** Returns the key after which the next page begins; undefined if this one is the last. */
   private async pack(packer: EntryPacker, state: string, after: Uint8Array | undefined) {
     const start = after && keySuccessor(after)
+    const max = this.compact?.compresses
+      ? compressedPage
+      : { rows: rowsAtOnce.max, bytes: answerBytes, longBytes: answerBytes }
+    let longBytes = 0
     for (const range of this.ranges) {
       let from = start !== undefined && compareBytes(start, range.from!) > 0 ? start : range.from!
       while (compareBytes(from, range.to!) < 0) {
@@ -173,7 +192,8 @@ export class ReplicaFeed {
           const value = reader.bytes.subarray(reader.valueFrom, reader.valueTo)
           const row = this.forReplica({ type: 'put', key, value }, reader.timestamp())
           packer.add(row.key, row.key.length, reader.timestamp(), row.value, 0, row.value.length)
-          if (packer.bytes >= answerBytes || packer.count >= rowsAtOnce.max) return key
+          if (value.length > compressedPage.shortBytesMax) longBytes += value.length
+          if (packer.bytes >= max.bytes || packer.count >= max.rows || longBytes >= max.longBytes) return key
           from = keySuccessor(key)
         }
         if (done) break
@@ -201,7 +221,8 @@ export class ReplicaFeed {
       resync: false,
       ops: ops.map(op => this.forReplica(op, version)),
     }))
-    return { type: 'changes', version: closed < 0 ? through : sent.at(-1)!.version, batches: packBatches(batches) }
+    const version = closed < 0 ? through : sent.at(-1)!.version
+    return this.compact?.changes(since, version, batches) ?? { type: 'changes', version, batches: packBatches(batches) }
   }
 
   /** Waits for the first commit, unless the request is urgent. Undefined: some are missing. */

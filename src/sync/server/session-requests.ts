@@ -11,7 +11,7 @@ import { splitWatermark } from '../../drafts/send/executed-watermark.ts'
 import { ancestryFor } from '../protocol/ancestry.ts'
 import type { About, Answer } from '../protocol/answers.ts'
 import { errorAnswer, ForGuest, overLimit } from '../protocol/errors.ts'
-import { windowBytes, writeWindowOf } from '../protocol/pipelining.ts'
+import { pipelinedType, windowBytes, writeWindowOf } from '../protocol/pipelining.ts'
 import {
   decodeRequest,
   directCall,
@@ -28,6 +28,7 @@ import type { Lane } from './guest-queue.ts'
 import { GuestReads } from './guest-reads.ts'
 import { GuestWatches } from './guest-watches.ts'
 import { GuestWrites, type WritesHost } from './guest-writes.ts'
+import { MemberTransfers, type TransfersHost } from './member-transfers.ts'
 import { PresenceSession, type PresenceSessionHost, presenceRequestsPerSecond } from './presence-session.ts'
 import type { Quota, Quotas } from './quotas.ts'
 import { ReplicaFeed } from './replica-feed.ts'
@@ -42,6 +43,7 @@ import { type StreamHost, WriteStream } from './write-stream.ts'
 export interface SessionHost
   extends Omit<RightsHost, 'rules' | 'readRule'>,
     Pick<PresenceSessionHost, 'collectionsIn' | 'barrier'>,
+    Pick<TransfersHost, 'recent' | 'dataBytes' | 'staged'>,
     Omit<WritesHost, 'db' | 'clock' | 'queue' | 'rules'> {
   readonly rules: Rules
   readonly db: Database
@@ -51,6 +53,8 @@ export interface SessionHost
   readonly queue: Lane
   /** What its guests are told of the room. */
   readonly about: () => About
+  /** Another one for each room of a gateway, and for each time that it wakes. */
+  readonly roomNumber: number
   readonly registration?: Registration | undefined
   readonly quotas: Quotas
   /** In the place of those of guests. */
@@ -93,7 +97,7 @@ const crowdedMs = 500
 const lookupsPerRequest = 100
 const lookupsMax = 10_000
 const ofReads: readonly Answer['type'][] = ['entries', 'page', 'pages']
-const withData = new Set<Answer['type']>([...ofReads, 'commits', 'rows', 'changes', 'presence'])
+const withData = new Set<Answer['type']>([...ofReads, 'commits', 'rows', 'changes', 'compact', 'fetched', 'presence'])
 const renewals = { burst: 5, perSecond: 2 } as const
 /** Requests that wait for the next commit have no duration that tells anything. */
 const countedKinds: Partial<Record<GuestRequest['type'], RequestKind>> = {
@@ -132,6 +136,8 @@ export class SessionRequests {
   readonly host: SessionHost
   readonly access: 'member' | 'guest'
   readonly quota: Quota
+  /** Undefined for a guest, and for a page before 0.5. */
+  readonly transfers: MemberTransfers | undefined
   private readonly session: Session
   private readonly entrant: Entrant
   private readonly rights: RightsWatch
@@ -177,6 +183,18 @@ export class SessionRequests {
       rights,
       busy: this.quota.busy,
     })
+    if (access !== 'member' || !entrant.requested.compact) return
+    this.transfers = new MemberTransfers(host, this.quota, {
+      user: who.id,
+      compresses: entrant.requested.compress === true,
+      scope: `${host.roomNumber} ${core.timeline?.()}`,
+      answer: (number, answer) => this.answer(number, answer),
+      onWrite: (message, after) => {
+        if (after !== undefined) this.writes.waitFor(after)
+        if (message[0] === pipelinedType) this.dispatch(message, clock.now())
+        else this.end()
+      },
+    })
   }
 
   get tab(): string {
@@ -193,8 +211,14 @@ export class SessionRequests {
 
   onMessage(bytes: Uint8Array, nowMs: number): void {
     if (bytes.length > this.host.limits.messageBytes) return this.end()
+    // An upload or an offer bounds the number of its parts.
+    const isPart = bytes[0] === requests.part.type || bytes[0] === requests.fetch.type
+    if (isPart || this.flood.take(nowMs)) return this.dispatch(bytes, nowMs)
     // Requests that time out meanwhile name the limit.
-    if (!this.flood.take(nowMs)) return this.session.refuse(overLimit('requestsPerSecond', 'far too many requests'))
+    this.session.refuse(overLimit('requestsPerSecond', 'far too many requests'))
+  }
+
+  private dispatch(bytes: Uint8Array, nowMs: number): void {
     const request = decodeRequest(bytes)
     if (request === undefined || firstVersionOf(request.type) > this.entrant.version) return this.end()
     this.count(request.type === 'pipelined' ? request.write : request)
@@ -232,6 +256,7 @@ export class SessionRequests {
     for (const stream of this.streams.values()) stream.close()
     for (const end of this.unanswered.values()) end('CLOSED')
     this.feed?.close()
+    this.transfers?.close()
     this.presenceSession?.end(true)
     this.watches.close()
     this.reads.states.close()
@@ -277,6 +302,17 @@ export class SessionRequests {
         return this.streamOf('drafts', request.outbox)?.acknowledge(request.serial)
       case 'recall':
         return this.streamOf('drafts', request.outbox)?.recall(request.serial)
+      case 'packed':
+      case 'upload':
+      case 'part':
+      case 'uploaded':
+        if (this.quota.inflated.waitMs(nowMs) > 0)
+          return this.session.refuse(overLimit('bytesPerSecond', 'far too many bytes in compressed writes'))
+        return this.transfers?.receive(request) ? undefined : this.end()
+      case 'fetch': {
+        const fetched = this.transfers?.answers.fetch(request.from, request.length)
+        return fetched === undefined ? this.end() : this.answer(request.number, fetched)
+      }
       case 'flush':
         return this.feed?.flush()
       case 'ping':
@@ -378,6 +414,7 @@ export class SessionRequests {
           rights,
           this.entrant.visitor,
           this.entrant.requested.ancestry ? this.host.sealed : undefined,
+          this.transfers?.answers,
         )
         return this.feed.answer(request)
       case 'renew':

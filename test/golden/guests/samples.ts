@@ -154,3 +154,23 @@ export const negotiatedHostMessages: readonly HostMessage[] = [
   { type: 'answer', number, answer: { type: 'lost', isLost: true } },
   { type: 'answer', number, answer: { type: 'error', retryable: true, ...limit } },
 ]
+
+const payload = Uint8Array.of(0, 7, 8)
+const compact = { type: 'compact', version, last: undefined, dataBytes: 0, offer: undefined, bytes: payload } as const
+
+/** What `About.compact` adds. */
+export const compactRequests: readonly GuestRequest[] = [
+  { type: 'fetch', number, from: 3, length: 1024 },
+  { type: 'packed', isDraft: true, isDelta: false, isBase: true, payload },
+  { type: 'upload', number, isDraft: true, isBase: false, manifest: payload },
+  { type: 'part', number, isDraft: false, payload },
+  { type: 'uploaded', isDraft: true },
+]
+
+export const compactHostMessages: readonly HostMessage[] = [
+  { ...welcome, about: { compact: true } },
+  { type: 'answer', number, answer: compact },
+  { type: 'answer', number, answer: { ...compact, last: key, dataBytes: 9, offer: { window: 2, keys: [key] } } },
+  { type: 'answer', number, answer: { type: 'fetched', payload } },
+  { type: 'answer', number, answer: { type: 'missing', flags: Uint8Array.of(1, 0) } },
+]
