@@ -5,6 +5,7 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, sym
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
+import { setTimeout } from 'node:timers/promises'
 import { ProcessGroup } from '../engines/driver/process-group.ts'
 import { npm } from '../npm.ts'
 import { pack, root } from '../package/packing.ts'
@@ -93,6 +94,10 @@ function installByLinks(folder: string, tarball: string): void {
  */
 export interface Line {
   readonly url: string
+  /** For the connections from now on, in each direction. */
+  shape: { readonly roundTripMs: number; readonly bytesPerMs: number } | undefined
+  /** What a shaped line has delivered to the app. */
+  sentBytes: number
   cut(): void
   mend(): void
   stop(): void
@@ -104,7 +109,11 @@ export async function qualityOf(app: Pick<App, 'port'>): Promise<Line> {
   const server = createServer({ noDelay: true }, near => {
     if (isCut || app.port === undefined) return void near.destroy()
     const far = connect({ host: '127.0.0.1', port: app.port, noDelay: true })
-    near.pipe(far).pipe(near)
+    if (line.shape === undefined) near.pipe(far).pipe(near)
+    else {
+      carry(near, far, line.shape, bytes => (line.sentBytes += bytes))
+      carry(far, near, line.shape, () => {})
+    }
     for (const socket of [near, far]) socket.on('error', () => near.destroy())
     sockets.add(near)
     near.on('close', () => {
@@ -117,7 +126,9 @@ export async function qualityOf(app: Pick<App, 'port'>): Promise<Line> {
     isCut = true
     for (const socket of sockets) socket.destroy()
   }
-  return {
+  const line: Line = {
+    shape: undefined,
+    sentBytes: 0,
     url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/`,
     cut,
     mend() {
@@ -128,4 +139,30 @@ export async function qualityOf(app: Pick<App, 'port'>): Promise<Line> {
       server.close()
     },
   }
+  return line
+}
+
+/** What is under way when the device closes its socket is lost. */
+function carry(from: Socket, to: Socket, shape: NonNullable<Line['shape']>, count: (bytes: number) => void): void {
+  const packetBytes = 1500
+  let freeMs = 0
+  let delivered = Promise.resolve()
+  const later = (bytes: number, deliver: () => void): void => {
+    freeMs = Math.max(freeMs, performance.now()) + bytes / shape.bytesPerMs
+    const dueMs = freeMs + shape.roundTripMs / 2
+    delivered = delivered.then(async () => {
+      if (!to.destroyed) await setTimeout(Math.max(0, dueMs - performance.now()))
+      if (!to.destroyed) deliver()
+    })
+  }
+  from.on('end', () => later(0, () => to.end()))
+  from.on('data', (chunk: Buffer) => {
+    for (let at = 0; at < chunk.length; at += packetBytes) {
+      const packet = chunk.subarray(at, at + packetBytes)
+      later(packet.length, () => {
+        count(packet.length)
+        to.write(packet)
+      })
+    }
+  })
 }

@@ -93,6 +93,43 @@ test('serve joins by a link as a server, returns there by itself, and prints no 
   expect([...serve.lines, serve.err, ...again.lines, again.err].join()).not.toMatch(/hl1_|hs1_/)
 })
 
+test('serve reports a move, and follows it with the new link', async () => {
+  await using laptop = await open(device('laptop'))
+  await laptop.put('title', 'Groceries')
+  const serveBy = async (link: string) => {
+    writeFileSync(folder.in('link'), link)
+    const serve = await startServe((await bundle()).cli, ['--dir', folder.in('serve'), '--link-file', folder.in('link')])
+    onTestFinished(() => void serve.process.kill('SIGKILL'))
+    expect(await serve.line(line => eventOf(line, 'joined'), 'joined', 30_000)).toMatchObject({ members: 2 })
+    return serve
+  }
+  const before = await serveBy(await laptop.cluster.share({ via }))
+  const link = await laptop.cluster.move()
+  await before.line(line => eventOf(line, 'roomMoved'), 'roomMoved')
+  await before.stop()
+  const after = await serveBy(link)
+  expect(laptop.cluster.members().filter(({ server }) => server)).toHaveLength(1)
+  expect(await laptop.get('title')).toBe('Groceries')
+  await laptop.close()
+  await after.stop()
+})
+
+test('a removed device stays out, although its app passes the link at each opening', async () => {
+  await using laptop = await open(device('laptop'))
+  const app = { ...device('phone'), cluster: await laptop.cluster.share({ via }) }
+  const first = await open(app)
+  await first.cluster.join(app.cluster)
+  const { self } = first.cluster.status()
+  await first.close()
+  await laptop.cluster.remove(self)
+  await laptop.put('new', 1)
+  for (let opening = 0; opening < 2; opening++) {
+    await using phone = await open(app)
+    await expect.poll(() => phone.cluster.status().health, { timeout: 30_000 }).toBe('left')
+    expect(await phone.get('new', { consistency: 'local' })).toBeUndefined()
+  }
+})
+
 test('serve is a server also in the directory of a device that has joined by a link', async () => {
   await using laptop = await open(device('laptop'))
   {

@@ -58,11 +58,11 @@ describe.each([true, false])('with witness: %s', witness => {
     if (witness) w.phone.crash()
     await laptop.open()
     await run(laptop.db.cluster.move())
-    if (witness) await run(laptop.db.delete('note'))
+    await run(laptop.db.delete('note'))
     const link = await run(laptop.db.cluster.move())
     await tablet.open()
     await run(tablet.db.cluster.join(link))
-    expect(await run(keysOf(tablet))).toEqual(['large', 'last', ...(witness ? [] : ['note'])])
+    expect(await run(keysOf(tablet))).toEqual(['large', 'last'])
   })
 
   test('of two movers one wins, and has each acknowledged write', async () => {

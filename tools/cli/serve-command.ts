@@ -49,6 +49,8 @@ import {
   isHarmonyError,
   type JoinOptions,
 } from '../../src/index.ts'
+import { coreJoin } from '../../src/core/join-options.ts'
+import { decodeLink } from '../../src/core/link.ts'
 import { Daemon, type DaemonOptions, type Route } from './daemon.ts'
 import { type Tell, tellEvent } from './events.ts'
 import { describe, usage } from './exit-status.ts'
@@ -90,6 +92,7 @@ const unlimited = 'past versions are kept without a limit: set one with --histor
 
 export async function serve(given: ServeOptions, output: Output, stopped: Promise<string>): Promise<void> {
   let options = given
+  let remembered: string | undefined
   const dir = dirOf(options)
   if (isOfHost(dir)) throw usage(`${dir} is the directory of a host; run it with \`harmonydb host\``)
   const daemon = new Daemon(options, output)
@@ -126,7 +129,9 @@ export async function serve(given: ServeOptions, output: Output, stopped: Promis
     openOwnSocket,
     feedsReplicas: rules?.rules.access !== undefined,
     onLink: link => {
-      if (given.room === undefined) options = { ...given, ...roomOfLink(link, given.signaling) }
+      if (given.room !== undefined) return
+      options = { ...given, ...roomOfLink(link, given.signaling) }
+      remembered = link
     },
     joinsByLink: given.link !== undefined || given.room === undefined,
   })
@@ -203,7 +208,13 @@ export async function serve(given: ServeOptions, output: Output, stopped: Promis
       // A member that joins by the link of its room remembers it.
       if (link !== undefined) await db.cluster.join(link, { role, tcp })
     }
-    const joining = join === undefined ? new Promise<never>(() => {}) : stayJoined(db, join, stopped, tell, onJoined)
+    // Only the link says that this room succeeds the one that the peer is in.
+    const moved = options.link ?? remembered
+    const enter = (named: JoinOptions): Promise<void> =>
+      moved !== undefined && decodeLink(moved).former !== undefined
+        ? core.join({ ...coreJoin(named), link: coreJoin(moved).link })
+        : db.cluster.join(named)
+    const joining = join === undefined ? new Promise<never>(() => {}) : stayJoined(db, join, enter, stopped, tell, onJoined)
     await Promise.race([ended, joining, failed, running.failed])
     unsubscribe()
   } finally {
@@ -223,6 +234,7 @@ export async function serve(given: ServeOptions, output: Output, stopped: Promis
 async function stayJoined(
   db: Database,
   join: JoinOptions,
+  enter: (join: JoinOptions) => Promise<void>,
   stopped: Promise<string>,
   tell: Tell,
   onJoined: () => Promise<void>,
@@ -234,7 +246,7 @@ async function stayJoined(
   })
   for (;;) {
     try {
-      await db.cluster.join(join)
+      await enter(join)
       await onJoined()
       const { length: members } = db.cluster.members()
       // A mistyped name is that of a new room.

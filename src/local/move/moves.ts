@@ -192,7 +192,10 @@ export class Moves {
     const { room, host } = this
     const { remembered } = room.file
     // SEAL8
-    if (formerOf(remembered?.link).some(former => former.room === roomHash(join.room))) return Promise.resolve()
+    if (formerOf(remembered?.link).some(former => former.room === roomHash(join.room))) {
+      if ((room.stay ?? this.running ?? this.leaving) === undefined) this.rejoin()
+      return Promise.resolve()
+    }
     // The database has to open, also if a full disk holds up its move.
     if (remembered?.move !== undefined && remembered.link === join.link && join.background === true)
       return Promise.resolve()
