@@ -166,7 +166,7 @@ export class LocalCore extends LocalSpace implements Core {
         stageData: (job, done) =>
           this.staging.stageData(job, error => done(error === undefined ? undefined : fatalError(error))),
         // A tool that inspects a store leaves it as it is.
-        hasStagedData: () => options.refuseDamaged !== true && this.staging?.hasItems === true,
+        hasStagedData: () => options.refuseDamaged !== true && this.staging?.hasItems === true && !this.staging.followsMove,
         onDamaged: error => this.onDamaged?.(error),
         onReplaced: () => this.onReplaced(),
         onForkDropped: () =>
@@ -198,7 +198,8 @@ export class LocalCore extends LocalSpace implements Core {
     const onMoved = (): void => this.eventFeed.emit({ type: 'roomMoved', message: roomHasMoved })
     this.moves = new Moves({ ...roomHost, rows: this, onMoved, onChange: () => this.peer.changed() }, this.room)
     const onChange = (): void => this.statusFeed.onChange()
-    this.staging = new Staging({ ...host, core: this, gate: this.gate, random: platform.random, onChange })
+    const isFollowingFrom = (origin: string | undefined): boolean => this.moves.isFollowingFrom(origin)
+    this.staging = new Staging({ ...host, isFollowingFrom, core: this, gate: this.gate, random: platform.random, onChange })
     this.startThreads()
     store.engine.show(this.clients.localReady)
     this.statusFeed = new StatusFeed({

@@ -49,6 +49,7 @@ export interface StagingHost {
   readonly gate: WriteGate
   readonly directory: Directory
   readonly random: Random
+  isFollowingFrom(origin: string | undefined): boolean
   onChange(): void
   report(error: HarmonyError): void
 }
@@ -78,6 +79,11 @@ export class Staging {
   /** STAGE2 */
   private get current(): StagingFile | undefined {
     return this.files.filter(({ origin }) => origin !== this.host.life.peer.cluster).at(-1)
+  }
+
+  /** The data wait for the room to which theirs has moved, and are added nowhere else. */
+  get followsMove(): boolean {
+    return this.host.isFollowingFrom(this.current?.origin)
   }
 
   /** Whether items have yet to be added. */
@@ -110,6 +116,7 @@ export class Staging {
   get state(): ClusterStatus['merge'] {
     if (this.host.gate.isShut) return 'waiting'
     if (!this.isUnfinished) return this.isSetBack ? 'waiting' : undefined
+    if (this.followsMove) return 'waiting'
     const { desired, phase } = this.host.life.current
     if (this.isAlone && !this.isDiscarding && this.hasItems) return 'adding'
     return phase.type === 'member' || (phase.type === 'outside' && desired.type !== 'room') ? 'adding' : 'waiting'

@@ -53,6 +53,15 @@ export class Moves {
     return this.running === undefined && this.host.life.peer.lockout.isSealed
   }
 
+  /**
+   * Such a device does not take its data back while it waits (ROOM14). Its drafts would commit in
+   * a cluster of its own, and then conflict with the room.
+   */
+  isFollowingFrom(origin: string | undefined): boolean {
+    const former = formerOf(this.room.file.remembered?.link)
+    return this.home.standing !== 'member' && former.some(({ cluster }) => cluster === origin)
+  }
+
   private get home() {
     return decodeHome(this.host.life.store.superblock.home)
   }

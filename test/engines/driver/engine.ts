@@ -26,8 +26,8 @@ export interface EnginePage {
    * @throws If the document is replaced before that resolves.
    */
   evaluate(expression: string): Promise<string>
-  /** As PNG. */
-  picture(): Promise<Uint8Array>
+  /** As PNG. @param width The window gets this width first, except in WebKit. */
+  picture(width?: number): Promise<Uint8Array>
   /** Only in Chromium. */
   setLifecycle?(state: 'frozen' | 'active'): Promise<void>
   /** Only in Chromium. Later workers start without waiting for the driver to attach to them. */

@@ -76,7 +76,11 @@ async function connect(options: ConnectOptions): Promise<RunningEngine> {
       let session: CDPSession | undefined
       return {
         evaluate: expression => page.evaluate(expression) as Promise<string>,
-        picture: () => page.bringToFront().then(() => page.screenshot({ fullPage: true })),
+        async picture(width) {
+await page.bringToFront()
+if (width !== undefined) await page.setViewport({ width, height: 720 })
+return page.screenshot({ fullPage: true })
+},
         async setLifecycle(state) {
           session ??= await page.createCDPSession()
           await session.send('Page.setWebLifecycleState', { state })

@@ -102,8 +102,8 @@ export class Tab {
   }
 
   /** The whole page, as PNG. */
-  picture(): Promise<Uint8Array> {
-    return this.page.picture()
+  picture(width?: number): Promise<Uint8Array> {
+    return this.page.picture(width)
   }
 
   close(): Promise<void> {
