@@ -166,7 +166,8 @@ export class LocalCore extends LocalSpace implements Core {
         stageData: (job, done) =>
           this.staging.stageData(job, error => done(error === undefined ? undefined : fatalError(error))),
         // A tool that inspects a store leaves it as it is.
-        hasStagedData: () => options.refuseDamaged !== true && this.staging?.hasItems === true && !this.staging.followsMove,
+        hasStagedData: () =>
+          options.refuseDamaged !== true && this.staging?.hasItems === true && !this.staging.followsMove,
         onDamaged: error => this.onDamaged?.(error),
         onReplaced: () => this.onReplaced(),
         onForkDropped: () =>
@@ -199,7 +200,14 @@ export class LocalCore extends LocalSpace implements Core {
     this.moves = new Moves({ ...roomHost, rows: this, onMoved, onChange: () => this.peer.changed() }, this.room)
     const onChange = (): void => this.statusFeed.onChange()
     const isFollowingFrom = (origin: string | undefined): boolean => this.moves.isFollowingFrom(origin)
-    this.staging = new Staging({ ...host, isFollowingFrom, core: this, gate: this.gate, random: platform.random, onChange })
+    this.staging = new Staging({
+      ...host,
+      isFollowingFrom,
+      core: this,
+      gate: this.gate,
+      random: platform.random,
+      onChange,
+    })
     this.startThreads()
     store.engine.show(this.clients.localReady)
     this.statusFeed = new StatusFeed({

@@ -98,7 +98,12 @@ test('serve reports a move, and follows it with the new link', async () => {
   await laptop.put('title', 'Groceries')
   const serveBy = async (link: string) => {
     writeFileSync(folder.in('link'), link)
-    const serve = await startServe((await bundle()).cli, ['--dir', folder.in('serve'), '--link-file', folder.in('link')])
+    const serve = await startServe((await bundle()).cli, [
+      '--dir',
+      folder.in('serve'),
+      '--link-file',
+      folder.in('link'),
+    ])
     onTestFinished(() => void serve.process.kill('SIGKILL'))
     expect(await serve.line(line => eventOf(line, 'joined'), 'joined', 30_000)).toMatchObject({ members: 2 })
     return serve

@@ -40,17 +40,17 @@ import type { WitnessOptions } from '../../platform/node/witness/options.ts'
 import {
   assemble,
   type ClusterStatus,
+  coreJoin,
   createLivePage,
   type Database,
   type DatabaseEvent,
+  decodeLink,
   type HarmonyError,
   hasTimerCode,
   type IceConfiguration,
   isHarmonyError,
   type JoinOptions,
 } from '../../src/index.ts'
-import { coreJoin } from '../../src/core/join-options.ts'
-import { decodeLink } from '../../src/core/link.ts'
 import { Daemon, type DaemonOptions, type Route } from './daemon.ts'
 import { type Tell, tellEvent } from './events.ts'
 import { describe, usage } from './exit-status.ts'
@@ -214,7 +214,8 @@ export async function serve(given: ServeOptions, output: Output, stopped: Promis
       moved !== undefined && decodeLink(moved).former !== undefined
         ? core.join({ ...coreJoin(named), link: coreJoin(moved).link })
         : db.cluster.join(named)
-    const joining = join === undefined ? new Promise<never>(() => {}) : stayJoined(db, join, enter, stopped, tell, onJoined)
+    const joining =
+      join === undefined ? new Promise<never>(() => {}) : stayJoined(db, join, enter, stopped, tell, onJoined)
     await Promise.race([ended, joining, failed, running.failed])
     unsubscribe()
   } finally {

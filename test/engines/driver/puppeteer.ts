@@ -77,10 +77,10 @@ async function connect(options: ConnectOptions): Promise<RunningEngine> {
       return {
         evaluate: expression => page.evaluate(expression) as Promise<string>,
         async picture(width) {
-await page.bringToFront()
-if (width !== undefined) await page.setViewport({ width, height: 720 })
-return page.screenshot({ fullPage: true })
-},
+          await page.bringToFront()
+          if (width !== undefined) await page.setViewport({ width, height: 720 })
+          return page.screenshot({ fullPage: true })
+        },
         async setLifecycle(state) {
           session ??= await page.createCDPSession()
           await session.send('Page.setWebLifecycleState', { state })
