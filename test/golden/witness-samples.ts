@@ -1,6 +1,6 @@
 /** One of each message between a device and a witness. */
 import { index, peerId, term } from '../../src/base/ids.ts'
-import type { Answer, Request } from '../../src/witness/wire.ts'
+import { type Answer, movedMessage, type Request, removedMessage } from '../../src/witness/wire.ts'
 
 export const device = peerId('dd'.repeat(16))
 export const log = peerId('aa'.repeat(16))
@@ -34,6 +34,8 @@ export const requests: readonly Request[] = [
   { type: 'download', snapshot, number: 4 },
   { type: 'remove', log },
   { type: 'full', isFull: true },
+  { type: 'seal' },
+  { type: 'dismiss', device, isRemoved: true },
 ]
 
 export const answers: readonly Answer[] = [
@@ -53,4 +55,6 @@ export const answers: readonly Answer[] = [
   ...(['FORBIDDEN', 'UNAUTHORIZED', 'VERSION_MISMATCH', 'QUOTA'] as const).map(
     (code): Answer => ({ type: 'refused', code, message: code }),
   ),
+  ...[movedMessage, removedMessage].map((message): Answer => ({ type: 'refused', code: 'FORBIDDEN', message })),
+  { type: 'lockout', sealedBy: device, removed: [log] },
 ]

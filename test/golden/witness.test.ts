@@ -28,6 +28,8 @@ it('requests', () => {
       "download 075555555555555555555555555555555504",
       "remove 08aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa",
       "full 0901",
+      "seal 0a",
+      "dismiss 0bdddddddddddddddddddddddddddddddd01",
     ]
   `)
 })
@@ -53,6 +55,9 @@ it('answers', () => {
       "refused 09010c554e415554484f52495a4544",
       "refused 09021056455253494f4e5f4d49534d41544348",
       "refused 09030551554f5441",
+      "refused 09005074686520726f6f6d20686173206d6f76656420746f2061206e6577206c696e6b3a206765742069742066726f6d2074686520646576696365207468617420686173206d6f7665642074686520726f6f6d",
+      "refused 0900257468697320646576696365207761732072656d6f7665642066726f6d2074686520726f6f6d",
+      "lockout 0a01dddddddddddddddddddddddddddddddd01aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa",
     ]
   `)
 })

@@ -119,6 +119,24 @@ test('serve reports a move, and follows it with the new link', async () => {
   await after.stop()
 })
 
+test('a room moves to another witness, and needs the first one no more', async () => {
+  const start = (dir: string) => startSignalingServer({ host: '127.0.0.1', port: 0, witness: { dir: folder.in(dir) } })
+  const [first, second] = [await start('first'), await start('second')]
+  onTestFinished(() => second.close())
+  await using laptop = await open(device('laptop'))
+  await using phone = await open(device('phone'))
+  await laptop.put('title', 'Groceries')
+  await phone.cluster.join(await laptop.cluster.share({ via: first.url }))
+  await laptop.cluster.setWitness(true)
+  const link = await laptop.cluster.move({ via: second.url })
+  await first.close()
+  await laptop.cluster.setWitness(true)
+  await laptop.put('new', 1)
+  await laptop.close()
+  await phone.cluster.join(link)
+  expect(await phone.getMany(['title', 'new'])).toEqual(['Groceries', 1])
+})
+
 test('a removed device stays out, although its app passes the link at each opening', async () => {
   await using laptop = await open(device('laptop'))
   const app = { ...device('phone'), cluster: await laptop.cluster.share({ via }) }

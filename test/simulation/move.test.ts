@@ -198,6 +198,25 @@ test('force moves a room whose witness was erased', async () => {
   expect(await run(db.get('note'))).toBe('milk')
 })
 
+test('a sealed log is neither removed nor replaced, also after a restart of the witness', async () => {
+  const { laptop, run, ...w } = await witnessWorld('sealed')
+  const phone = await w.join('phone')
+  const { self } = laptop.db.cluster.status()
+  await run(laptop.db.cluster.move())
+  await w.restart()
+  await w.cluster.advance(10_000)
+  const server = insideOf(phone)!.witness.server!
+  server.send({ type: 'seal' })
+  await w.cluster.advance(500)
+  const log = server.report!.state.log!
+  const [snapshot, data] = ['1'.repeat(32), new Uint8Array(1)]
+  server.send({ type: 'upload', snapshot, log: log.id, replaces: log.id, base: log.last, bytes: 1, manifest: data })
+  server.send({ type: 'chunk', snapshot, number: 0, data })
+  server.send({ type: 'remove', log: log.id })
+  await w.cluster.advance(20_000)
+  expect([server.lockout?.sealedBy, server.report?.state.log]).toEqual([self, log])
+})
+
 test('spaces move along', async () => {
   const { laptop, run, ...w } = await witnessWorld('spaces', { witness: false })
   const tablet = await w.join('tablet')
