@@ -285,12 +285,14 @@ export class Staging {
       const branch = file.branches.get(name)
       if (!compared.has(name)) compared.set(name, await this.compare(file, batch.space))
       const fork = compared.get(name)
-      if (branch?.isForked === false && fork === undefined)
-        return { ...batch, items: batch.items.map(item => ({ ...item, written: undefined })) }
       const items = unknownTo(this.host.life.peer, batch.space, batch.items).filter(
         ({ written }) => !fork || !isShared(fork, written),
       )
-      if (items.length > 0) return { ...batch, items, forks: fork ? [fork] : [] }
+      // Also unrelated data have rows of the room, if it has moved during their merge.
+      if (items.length === 0) continue
+      if (branch?.isForked === false && fork === undefined)
+        return { ...batch, items: items.map(item => ({ ...item, written: undefined })) }
+      return { ...batch, items, forks: fork ? [fork] : [] }
     }
     return undefined
   }

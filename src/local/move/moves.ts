@@ -265,8 +265,11 @@ export class Moves {
   private async leaveFor(enter: () => Promise<void>, remembered: Remembered): Promise<void> {
     const { room, host } = this
     const { peer } = host.life
-    this.told = peer.cluster
-    peer.lockout.setAbandoned(true)
+    // A newcomer that has not found the old room goes on with its own data.
+    if (this.home.standing !== 'none') {
+      this.told = peer.cluster
+      peer.lockout.setAbandoned(true)
+    }
     this.leaving = room.file.save(remembered).then(() => host.leave())
     try {
       await this.leaving
