@@ -262,8 +262,8 @@ export interface KeySpace<C = NoNames> extends Reader {
   export(options?: ExportOptions): ExportStream
   /**
    * Stores an export, in either format, also compressed by gzip. The database must be empty
-   * (`EXISTS`), unless you pass `replace`. Until it resolves, only a part of the data is there.
-   * After an interruption, import the same file again without `replace`: it continues.
+   * (`EXISTS`), unless you pass `replace`. With it, the import is all or nothing.
+   * Without it, import the same file again after an interruption: it continues.
    */
   import(file: ImportSource, options?: ImportOptions): Promise<void>
   /** Lists, commits and rolls back prepared transactions (see `OpenTransaction.prepare`). */

@@ -8,6 +8,8 @@
 import { type ByteRange, equalBytes, isInRange } from '../base/bytes.ts'
 import { HarmonyError } from '../base/errors.ts'
 import { collectionsTag as tag } from './encoding/range.ts'
+import type { EntryReader } from './entries.ts'
+import type { CoreOp } from './ports.ts'
 import { receiptRows, scheduledRows } from './timer-rows.ts'
 
 export const keysAndCatalog: ByteRange = { from: Uint8Array.of(0x10), to: Uint8Array.of(tag, 0, 1) }
@@ -41,6 +43,21 @@ export const underImport = (): HarmonyError =>
     'an import into this database is under way, or was interrupted: wait until it has ended, or import the file again',
     { retryable: true },
   )
+
+/** The value of that row during a staged replacement (IMPORT3). Release 0.4 leaves it alone. */
+const replacingFormat = 2
+export const replacingMark: CoreOp = { type: 'put', key: importRow, value: Uint8Array.of(replacingFormat) }
+export const importRange: ByteRange = { from: importRow, to: Uint8Array.of(tag, 0, 0x0f, 0) }
+
+export const isReplacingMark = (op: CoreOp): boolean =>
+  op.type === 'put' && op.value[0] === replacingFormat && equalBytes(op.key, importRow)
+
+/** @param row At the entry of `importRow`. */
+export const isReplacingAt = (row: EntryReader | undefined): boolean =>
+  row?.present === true && row.bytes[row.valueFrom] === replacingFormat
+
+export const underReplacement = (): HarmonyError =>
+  new HarmonyError('TIMEOUT', 'an import is replacing the data, and ends once the database can write; retry later')
 
 /** The head of a member's replica (`sync/replica/replica-layout.ts`). */
 export const replicaRow = Uint8Array.of(0x70)

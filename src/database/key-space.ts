@@ -365,10 +365,23 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
     const { spool } = this.layers
     const declared = this.layers.declared ?? this.layers.collections?.declared ?? []
     await importInto(
-      { core, whole, spool, declared, requireLevel: this.requireLevel, ended: () => this.ended() },
+      {
+        core,
+        whole,
+        space: this.encodedName,
+        spool,
+        declared,
+        requireLevel: this.requireLevel,
+        ended: () => this.ended(),
+      },
       file,
       options,
     )
+  }
+
+  /** Empty for the database itself. */
+  protected get encodedName(): Uint8Array {
+    return new Uint8Array()
   }
 
   get isDirect(): boolean {

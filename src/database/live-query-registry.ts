@@ -35,6 +35,7 @@ export interface FramedPage {
 
 /** The screen of drafts (`drafts/screen/`). Its feed never waits for a peer or a host. */
 export interface Frames {
+  readonly isOfPeer: boolean
   /** The page sets it. */
   page: FramedPage | undefined
   /** Takes the place of `LiveQuery.read`. */

@@ -55,6 +55,10 @@ export class CoreSpace extends CoreKeySpace<SpaceCore> implements Space {
     return undefined
   }
 
+  protected override get encodedName(): Uint8Array {
+    return this.options.name
+  }
+
   ended(): HarmonyError | undefined {
     return this.options.ended()
   }

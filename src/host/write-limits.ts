@@ -14,6 +14,7 @@ import { EntryReader } from '../core/entries.ts'
 import { isNote } from '../core/merge-notes.ts'
 import { readDefaults } from '../core/options.ts'
 import type { CoreOp } from '../core/ports.ts'
+import { decodeHead, isHead } from '../core/replacement/rows.ts'
 import type { LocalCore } from '../local/local-core.ts'
 import { headBytes } from '../shard/versioned.ts'
 import { LimitError } from '../sync/protocol/errors.ts'
@@ -64,9 +65,20 @@ export class WriteLimits {
     this.timers = new TimerLimit(host.local)
   }
 
+  /** Only the size of a staged file counts. No limit may stop a committed import halfway. */
+  private passImport<T>(op: CoreOp, write: () => Promise<T>): Promise<T> {
+    const head = op.type === 'put' ? decodeHead(op.value) : undefined
+    const { bytes } = this.host.limits
+    if (head?.phase !== 'staging' || head.bytes <= bytes) return this.pass([], write)
+    const meaning = `this room takes at most ${bytes} bytes, and the file has more`
+    return Promise.reject(this.host.refused(new LimitError('QUOTA', 'bytes', meaning)))
+  }
+
   pass<T>(ops: readonly CoreOp[], write: () => Promise<T>): Promise<T> {
     if (this.onDrained !== undefined)
       return Promise.reject(new HarmonyError('CLOSED', 'this room was closed; use it only within host.use'))
+    const last = ops.at(-1)
+    if (last !== undefined && isHead(last)) return this.passImport(last, write)
     const data = dataOf(ops)
     let bytes = 0
     for (const op of data) bytes += bytesOf(op)

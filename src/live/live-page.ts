@@ -5,11 +5,15 @@
  *     applies the commits up to it to the other results, and then calls all listeners in one go.
  *     Newer commits wait for their turn.
  * L6  Reads are `local`: they continue without a quorum.
+ *
+ * No state is shown in which an import has replaced only a part of the data (IMPORT3).
  */
 
 import { isHarmonyError } from '../base/errors.ts'
+import { importRange, importRow, isReplacingAt, isReplacingMark, underReplacement } from '../core/backup-rows.ts'
 import { formerAt } from '../core/merge-watermark.ts'
-import { readOptions } from '../core/options.ts'
+import { inState, readOptions } from '../core/options.ts'
+import { onlyOf } from '../core/own-row.ts'
 import type { CoreSnapshot, CoreWrite } from '../core/ports.ts'
 import { RangeSet } from '../core/range-set.ts'
 import { timeoutClock } from '../core/timeout-clock.ts'
@@ -39,6 +43,8 @@ const patienceMs = 1000
 const local = { ...readOptions({ consistency: 'local' }), isLive: true }
 const numberOf = ({ version }: CoreSnapshot): number => parseVersion(version) ?? 0
 
+class HalfReplaced extends Error {}
+
 export const createLivePage = (host: LiveHost): LivePage => new Page(host)
 
 class Page implements LivePage, FramedPage {
@@ -62,6 +68,8 @@ class Page implements LivePage, FramedPage {
   /** Writes that wait until they are shown. */
   private readonly writes: AwaitedWrites
   private readonly retries: Retries
+  /** The feed may have left out commits since the last read. */
+  private hasGap = false
   private isWorking = false
   private isReading = false
   /** The feed may watch more than needed, for example because results have gone. */
@@ -172,6 +180,10 @@ class Page implements LivePage, FramedPage {
       } catch (error) {
         this.feed.close()
         this.renew()
+        if (error instanceof HalfReplaced) {
+          await this.awaitImport()
+          continue
+        }
         this.writes.shown(Number.POSITIVE_INFINITY)
         const ended = this.host.ended()
         if (ended !== undefined) this.end(ended)
@@ -195,6 +207,22 @@ class Page implements LivePage, FramedPage {
 
   private get isReplaced(): boolean {
     return this.timeline !== this.host.core.timeline?.()
+  }
+
+  /** Results keep their values. Without a quorum, those that have none say why. */
+  private awaitImport(): Promise<void> {
+    if (this.host.core.statusSnapshot().cluster.health === 'no-quorum')
+      this.tell([...this.queries.keys()].filter(result => result.isPending && result.fail(underReplacement())))
+    return this.pause()
+  }
+
+  /** The host of a member or a guest holds an import back itself. */
+  private get seesImports(): boolean {
+    return (this.host.frames?.isOfPeer ?? this.host.core.isPeer) === true
+  }
+
+  private async assertWhole({ name }: CoreSnapshot): Promise<void> {
+    if (isReplacingAt(onlyOf(await this.host.core.getMany([importRow], inState(local, name))))) throw new HalfReplaced()
   }
 
   private pause(): Promise<void> {
@@ -250,6 +278,8 @@ class Page implements LivePage, FramedPage {
     }
     this.isReading = true
     try {
+      if (this.seesImports && (!this.feed.isOpen || this.hasGap)) await this.assertWhole(state)
+      this.hasGap = false
       const reading = new Set<LiveQuery>()
       // A guest's result that cannot be read goes on with its rows, so it needs the commits, too.
       const first = this.host.frames === undefined ? this.read(state, reading) : true
@@ -316,6 +346,7 @@ class Page implements LivePage, FramedPage {
   private apply({ version, ops }: CoreBatch, except: ReadonlySet<LiveQuery>): void {
     this.version = version
     for (const op of ops) {
+      if (isReplacingMark(op)) throw new HalfReplaced()
       for (const group of this.groups) {
         for (const query of group.concerned(op)) {
           if (except.has(query) || (this.due.has(query) && this.host.frames?.results === undefined)) continue
@@ -330,6 +361,7 @@ class Page implements LivePage, FramedPage {
 
   /** Changes may be missing: everything has to be read again. */
   private renew(): void {
+    this.hasGap = true
     this.queue = []
     if (this.host.frames !== undefined) {
       // The screen has forgotten the ranges, and the version may be one of another history.
@@ -343,7 +375,7 @@ class Page implements LivePage, FramedPage {
 
   private get ranges(): RangeSet {
     const whole = [...this.queries.values()].filter(query => this.host.frames?.results?.isWhole(query) ?? true)
-    return new RangeSet(whole.flatMap(query => query.ranges.ranges))
+    return new RangeSet(whole.flatMap(query => query.ranges.ranges).concat(this.seesImports ? [importRange] : []))
   }
 
   /** Continues after what the results have taken in, with the ranges that they need now. */

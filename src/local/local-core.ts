@@ -46,7 +46,9 @@ import type { SharedPool } from '../storage/buffer-pool/pool-memory.ts'
 import type { Compacted } from '../storage/engine.ts'
 import { linkFile } from '../store/files.ts'
 import { openStore, type Store, type StoreOptions } from '../store/store.ts'
+import { AbandonedImport } from './abandoned-import.ts'
 import { areCurrentIn, commitAcrossIn } from './across-spaces.ts'
+import { clusterStatus } from './cluster-status.ts'
 import { diagnose } from './diagnosis/diagnose.ts'
 import { discarded, LocalSpace } from './local-space.ts'
 import { Staging } from './merge/staging.ts'
@@ -100,7 +102,9 @@ export function openLocalCore(options: LocalCoreOptions): Promise<LocalCore> {
       try {
         const core = new LocalCore(options, storeOptions, store.value)
         const { permanentFiles = [] } = store.value
-        const opened = (): void => resolve(permanentFiles.length === 0 ? core : core.loaded(permanentFiles))
+        const ready = () => core.abandonedImport.endIfAlone()?.then(() => core) ?? core
+        const opened = (): void =>
+          resolve(permanentFiles.length === 0 ? ready() : core.loaded(permanentFiles).then(ready))
         // Past versions can be recovered from the log until a checkpoint has dropped it.
         if (store.value.history.isDropped) core.compact().then(opened, opened)
         else opened()
@@ -127,6 +131,15 @@ export class LocalCore extends LocalSpace implements Core {
   private readonly options: LocalCoreOptions
   private readonly spacesByName = new Map<string, NamedSpace>()
   private readonly eventFeed = new EventFeed()
+  readonly abandonedImport = new AbandonedImport({
+    core: this,
+    role: () => {
+      const { health, role } = clusterStatus(this.peer.summary())
+      if (this.closed !== undefined || (health !== 'ok' && health !== 'solo')) return undefined
+      return health === 'solo' ? 'alone' : role === 'leader' ? role : 'follower'
+    },
+    report: error => this.eventFeed.emit({ type: 'error', error }),
+  })
   private readonly statusFeed: StatusFeed
   /** Only a peer that is alone gets a replica. */
   private readonly replicaGuard = new ReplicaGuard(
@@ -222,6 +235,7 @@ export class LocalCore extends LocalSpace implements Core {
       onPush: () => {
         this.expire()
         for (const space of this.spacesByName.values()) space.expire()
+        this.abandonedImport.look()
       },
     })
     this.eventFeed.emit({ type: 'opened', storage: options.storageKind })
@@ -383,7 +397,10 @@ export class LocalCore extends LocalSpace implements Core {
   }
 
   join(options: CoreJoin): Promise<void> {
-    return this.replicaGuard.unlessReplica(() => this.moves.join(options))
+    const joining = this.replicaGuard.unlessReplica(() => this.moves.join(options))
+    // A join that is late is undone.
+    const mayWait = options.background !== true && options.timeoutMs === undefined
+    return mayWait ? joining.then(() => this.abandonedImport.untilFinished()) : joining
   }
 
   /** For the hosts of a cell, which have links of their own. */

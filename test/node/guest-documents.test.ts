@@ -276,6 +276,8 @@ it('live results of guests go on after an import that replaces all documents', a
   const file: Uint8Array[] = []
   for await (const chunk of host.db.export() as unknown as AsyncIterable<Uint8Array>) file.push(chunk)
   await member.collections.people.insert({ id: 'bob' })
+  // With a space, the import takes several commits.
+  await host.db.space('other').put('k', 1)
   const found = guest.collections.people.live()
   found.subscribe(() => {})
   expect(await found.ready).toHaveLength(2)

@@ -328,7 +328,8 @@ test('an import that has deleted the data and then stopped leaves no empty expor
   const w = await witnessWorld('stopped import')
   const { db } = w.laptop
   const other = (await w.open('other')).db
-  await w.run(other.put('large', new Uint8Array(500_000)))
+  // More than one commit takes.
+  for (const n of range(2)) await w.run(other.batch(range(5001).map(id => ({ type: 'put', key: [n, id], value: 1 }))))
   db.import(other.export(), { replace: true }).catch(() => {})
   const local = { consistency: 'local' } as const
   while ((await w.run(db.get('note', local))) !== undefined) await w.cluster.advance(1)

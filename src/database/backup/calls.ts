@@ -7,10 +7,10 @@ import type { ExportOptions, ExportStream, ImportOptions } from '../../api/types
 import { exportNames, importNames, optionsOf } from '../../core/option-names.ts'
 import { flag, invalid, oneOf, readOptions, shown, signalOf } from '../../core/options.ts'
 import { asPeer } from '../../core/peers-only.ts'
-import type { Backend, Data } from '../../core/ports.ts'
+import type { Backend, Core, Data } from '../../core/ports.ts'
 import { partOf } from '../load-part.ts'
 import type { ReadFallback } from '../reader.ts'
-import type { Importing } from './import.ts'
+import type { Importing } from './importing.ts'
 import { streamOf } from './stream-of.ts'
 
 const formats = ['binary', 'jsonl'] as const
@@ -45,7 +45,7 @@ export function exportFrom(
 }
 
 export async function importInto(
-  target: Pick<Importing, 'ended' | 'spool' | 'declared' | 'requireLevel'> & {
+  target: Pick<Importing, 'space' | 'ended' | 'spool' | 'declared' | 'requireLevel'> & {
     readonly core: Data
     readonly whole: Backend | undefined
   },
@@ -54,6 +54,7 @@ export async function importInto(
 ): Promise<void> {
   const core = asPeer(target.core, 'import data')
   const whole = target.whole && asPeer(target.whole, 'import data')
+  const database = whole ?? (core.context.database as Core)
   const given = optionsOf(options, importNames)
   const replace = flag(given.replace, 'replace')
   const { onProgress } = given
@@ -62,7 +63,7 @@ export async function importInto(
   const signal = signalOf(given)
   const timeline = isWaiting(target.core) ? undefined : target.core.timeline?.()
   const { importFrom } = await loadImport()
-  await importFrom(stream, { ...target, core, whole, lineage: timeline, replace, onProgress, signal })
+  await importFrom(stream, { ...target, core, whole, database, lineage: timeline, replace, onProgress, signal })
 }
 
 /**

@@ -7,6 +7,7 @@ import { levelOfSaved, SavedRows, usableCollections } from '../../collections/tr
 import { isCatalog } from '../../core/backup-rows.ts'
 import { spaceNameBytesMax } from '../../core/limits.ts'
 import { invalid } from '../../core/options.ts'
+import type { CoreOp } from '../../core/ports.ts'
 import { spacesMax } from '../../shard/space-rows.ts'
 import { hasBlobs } from '../blob-writes.ts'
 import type { DeclaredCollection } from '../collection-layer.ts'
@@ -26,6 +27,9 @@ export interface Destination {
 
 /** The version of a row, and its lengths. */
 export const rowOverheadBytes = 12
+
+export const rowBytesOf = (op: CoreOp): number =>
+  op.key.length + (op.type === 'put' ? op.value.length : 0) + rowOverheadBytes
 
 export interface ExportReport {
   readonly entries: number
@@ -86,7 +90,7 @@ export async function checkFor(
       const rows = rowsOf(space)
       for (const op of ops) {
         rows.check(op)
-        rowBytes += op.key.length + (op.type === 'put' ? op.value.length : 0) + rowOverheadBytes
+        rowBytes += rowBytesOf(op)
       }
       const checkBytes = absent.reduce((sum, key) => sum + key.length + rowOverheadBytes, 0)
       peakBytes = Math.max(peakBytes, rowBytes + checkBytes)

@@ -4,7 +4,14 @@ import type { AbortSignalLike, ExportOptions } from '../../api/types.ts'
 import type { ByteRange } from '../../base/bytes.ts'
 import { clusterId, timestamp } from '../../base/ids.ts'
 import { encodeText } from '../../base/text.ts'
-import { documents, importRow, keysAndCatalog, savedRanges, underImport } from '../../core/backup-rows.ts'
+import {
+  documents,
+  importRow,
+  isReplacingAt,
+  keysAndCatalog,
+  savedRanges,
+  underImport,
+} from '../../core/backup-rows.ts'
 import { EntryReader, lastKey } from '../../core/entries.ts'
 import { aborted } from '../../core/options.ts'
 import type { Backend, CorePage, CoreReadOptions, CoreSnapshot, Data } from '../../core/ports.ts'
@@ -69,7 +76,7 @@ async function assertNotImporting({ core, snapshot }: SavedState, read: CoreRead
   if (!row.next() || !row.present) return
   const first = { ...options, reverse: false, keysOnly: true, limit: 1, continuation: undefined }
   const has = async (range: ByteRange) => (await core.scan({ ...first, ...range })).entries.count > 0
-  if ((await has(documents)) || !(await has(keysAndCatalog))) throw underImport()
+  if (isReplacingAt(row) || (await has(documents)) || !(await has(keysAndCatalog))) throw underImport()
 }
 
 async function* piecesOf(saving: Saving): AsyncGenerator<Uint8Array> {

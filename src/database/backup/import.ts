@@ -1,6 +1,6 @@
 /**
- * `Database.import()`: writes the entries of a file in batches. If it replaces other data, it first
- * reads the whole file, because a wrong file must not cost the data that was there (`check.ts`).
+ * `Database.import()`: writes the entries of a file in batches. With `replace`, it first reads the
+ * whole file (`check.ts`), and `replace.ts` takes the batches. The rest is about an empty database.
  *
  * Each space has a row (`backup-rows.ts`) with the progress of the import there, which changes in
  * the same write as the data. So an interrupted import can continue, a write whose outcome is
@@ -12,67 +12,53 @@
  * collections, so no app builds an index of a part of the documents.
  */
 
-import type { AbortSignalLike, ImportProgress } from '../../api/types.ts'
+import type { ImportProgress } from '../../api/types.ts'
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
-import type { ByteRange } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { type Timestamp, timestamp } from '../../base/ids.ts'
 import { keyText } from '../../base/key-map.ts'
-import { catalogRow, dataRanges, importRow, isCatalog, replacedRanges } from '../../core/backup-rows.ts'
-import { partsOf } from '../../core/encoding/key.ts'
-import { EntryReader, keysOf } from '../../core/entries.ts'
-import { readDefaults, shownKey, transferMs } from '../../core/options.ts'
+import {
+  catalogRow,
+  dataRanges,
+  importRow,
+  isCatalog,
+  isReplacingAt,
+  replacedRanges,
+  underReplacement,
+} from '../../core/backup-rows.ts'
+import { EntryReader } from '../../core/entries.ts'
+import { readDefaults, transferMs } from '../../core/options.ts'
 import type { Core, CoreOp, SpaceCore } from '../../core/ports.ts'
+import { withoutOlderBlocks } from '../../core/replacement/blocks.ts'
+import { deletionOf, Replacement, rowsIn, writeTimeoutMs } from '../../core/replacement/replacement.ts'
 import { spaceNames } from '../../core/space-snapshots.ts'
 import { timeoutClock } from '../../core/timeout-clock.ts'
 import { parseVersion } from '../../shard/versioned.ts'
 import { unlessAborted } from '../abort.ts'
 import { untilShown } from '../live-query-registry.ts'
-import type { RequireLevel } from '../require-level.ts'
-import { withoutOlderBlocks } from './blocks.ts'
 import { assertFits, assertSpace, checkFor, type Destination, levelOfBatch, sameValues } from './check.ts'
+import type { Importing } from './importing.ts'
 import { openSource } from './open-source.ts'
+import { patiently } from './patiently.ts'
+import { ReplacingImport } from './replace.ts'
 import type { Batch, Source } from './source.ts'
-import { memorySpool, type OpenSpool, type Spool } from './spool.ts'
+import { memorySpool, type Spool } from './spool.ts'
 import { chunksOf } from './streams.ts'
 import { blankFile } from './text.ts'
 import { assertWitnessSpace } from './witness-space.ts'
 
-const writeTimeoutMs = 10_000
-/** How long a batch is tried again while there is no quorum. */
-const patienceMs = 60_000
-const retryPauseMs = 250
 const deletedAtOnce = 5_000
-
-export interface Importing {
-  readonly core: SpaceCore
-  /** The database, if the file may have several spaces. */
-  readonly whole: Core | undefined
-  /**
-   * That of the data when `import` was called. If the peer gives them up to join a room, what is
-   * there must neither be deleted nor mixed with the file. Undefined: that of the first answer,
-   * because the peer had no data, and could not store any yet.
-   */
-  readonly lineage: string | undefined
-  readonly declared: Destination['declared']
-  readonly requireLevel: RequireLevel
-  readonly replace: boolean
-  readonly signal: AbortSignalLike | undefined
-  readonly onProgress: ((progress: ImportProgress) => void) | undefined
-  readonly spool: OpenSpool | undefined
-  /** The error for all further calls; undefined while the database is open. */
-  readonly ended: () => HarmonyError | undefined
-}
 
 export async function importFrom(given: unknown, importing: Importing): Promise<void> {
   const { whole, replace, signal, spool = memorySpool } = importing
   const check = async (stream: unknown) => {
     // The room may have got a witness while this device was off.
     if (whole?.statusSnapshot().cluster.health === 'electing')
-      await unlessAborted(readRow(importing.core), signal, false)
+      await unlessAborted(Promise.resolve(importing.core.getMany([importRow], readDefaults)), signal, false)
     const checked = await unlessAborted(checkFor(destinationOf(importing), stream), signal, false)
-    // Nothing is deleted for a file that the room cannot take.
-    if (whole !== undefined && destinationOf(importing).hasWitness) await assertWitnessSpace(whole, checked.peakBytes)
+    // An earlier import may take the space that this one needs.
+    if (replace) await unlessAborted(endEarlier(importing), signal, false)
+    await assertWitnessSpace(importing.database, checked.peakBytes)
     await importing.requireLevel(checked.level, writeTimeoutMs)
     return checked
   }
@@ -96,6 +82,13 @@ export async function importFrom(given: unknown, importing: Importing): Promise<
   }
 }
 
+/** Finishes a committed replacement. Discards a staged file, unless it may be for another space. */
+async function endEarlier({ database, whole, lineage }: Importing): Promise<void> {
+  const earlier = new Replacement(database, lineage ?? database.timeline?.())
+  await earlier.read()
+  await (whole === undefined ? earlier.finish() : earlier.discard())
+}
+
 const destinationOf = ({ declared, whole }: Importing): Destination => ({
   declared,
   hasSpaces: whole !== undefined,
@@ -114,7 +107,7 @@ async function importBlank(importing: Importing, { entries, bytes }: ImportProgr
 }
 
 async function isEmpty({ core, whole }: Importing): Promise<boolean> {
-  for (const range of dataRanges) if ((await keysIn(core, range, 1)).length > 0) return false
+  if ((await rowsIn(core, dataRanges, 1)).length > 0) return false
   return whole === undefined || (await spaceNames(whole, readDefaults)).length === 0
 }
 
@@ -134,13 +127,14 @@ async function importStream(stream: unknown, importing: Importing): Promise<void
   const { all, cancel } = chunksOf(stream)
   let bytes = 0
   const next = async (batches: AsyncGenerator<Batch>): Promise<Batch | undefined> => {
-    const { value, done } = await unlessAborted(batches.next(), signal, true)
+    const { value, done } = await unlessAborted(batches.next(), signal, !importing.replace)
     const end = ended()
     if (end !== undefined) throw end
     if (done === true) return undefined
     assertFits(destinationOf(importing), value)
     return value
   }
+  let run: Import | ReplacingImport | undefined
   try {
     const opening = openSource(all, more => {
       bytes += more
@@ -149,7 +143,7 @@ async function importStream(stream: unknown, importing: Importing): Promise<void
     const batches = source.batches()
     // Nothing is deleted or written for a file whose beginning is damaged.
     let batch = await next(batches)
-    const run = new Import(importing, source)
+    run = importing.replace ? new ReplacingImport(importing, source) : new Import(importing, source)
     await run.begin()
     let entries = 0
     while (batch !== undefined) {
@@ -163,6 +157,9 @@ async function importStream(stream: unknown, importing: Importing): Promise<void
     }
     await run.finish(entries)
     onProgress?.({ entries, bytes })
+  } catch (error) {
+    if (run instanceof ReplacingImport) await run.abort()
+    throw error
   } finally {
     cancel()
   }
@@ -173,7 +170,7 @@ interface Row {
   readonly position: number
   /** Identifies the file up to there. */
   readonly mark: string
-  /** The former data is still being deleted. */
+  /** Release 0.4 was interrupted while it deleted the former data. */
   readonly clearing: boolean
 }
 
@@ -210,17 +207,11 @@ class Import {
     const main = await this.target(new Uint8Array())
     this.timeline ??= main.core.timeline?.()
     const { row } = main
-    const continues = row !== undefined && !importing.replace && this.isOf(row)
-    if (!continues && !importing.replace && !(await isEmpty(importing)))
-      throw row === undefined ? hasData() : otherFile()
+    const continues = row !== undefined && this.isOf(row)
+    if (!continues && !(await isEmpty(importing))) throw row === undefined ? hasData() : otherFile()
     const start = { position: 0, mark: this.mark, clearing: false }
     if (!continues || row.clearing) {
-      if (importing.replace || continues) {
-        // What is left of the former data is useless: an interrupted import goes on.
-        if (importing.replace) await this.assertAllDecided()
-        await this.put(main, [], { ...start, clearing: true })
-        await this.clear(main)
-      }
+      if (continues) await this.clear(main)
       // Another tab may create a collection after the look above.
       await this.put(main, [], start, undefined, [catalogRow])
     }
@@ -286,29 +277,16 @@ class Import {
     return made
   }
 
-  /** What a prepared transaction has locked cannot be deleted, so the import would stop halfway. */
-  private async assertAllDecided(): Promise<void> {
-    const { core, whole } = this.importing
-    const spaces = whole === undefined ? [] : await spaceNames(whole, readDefaults)
-    const asked = [core, ...spaces.map(name => (whole as Core).space(name))]
-    const found = await Promise.all(asked.map(space => space.prepared(writeTimeoutMs, whole === undefined)))
-    const at = found.findIndex(({ length }) => length > 0)
-    if (at >= 0) throw isPrepared(found[at]![0]!.id, spaces[at - 1])
-  }
-
   private async clear(main: Target): Promise<void> {
     const { timeline } = this
     const { whole } = this.importing
     const spaces = whole === undefined ? [] : await spaceNames(whole, readDefaults)
     const drop = async (name: Uint8Array) => whole?.dropSpace(name, writeTimeoutMs, timeline)
     for (const name of spaces) await patiently(main.core.clock, () => drop(name))
-    for (const range of replacedRanges) {
-      for (;;) {
-        const keys = await keysIn(main.core, range, deletedAtOnce)
-        if (keys.length === 0) break
-        const ops = keys.map((key): CoreOp => ({ type: 'delete', key }))
-        await this.put(main, ops, main.row)
-      }
+    for (;;) {
+      const rows = await rowsIn(main.core, replacedRanges, deletedAtOnce)
+      if (rows.length === 0) return
+      await this.put(main, rows.map(deletionOf), main.row)
     }
   }
 
@@ -360,50 +338,20 @@ class Import {
   }
 }
 
-/** Repeats what fails for lack of a quorum, or with an unknown outcome. */
-async function patiently(clock: SpaceCore['clock'], attempt: () => Promise<void>): Promise<void> {
-  const untilMs = clock.now() + patienceMs
-  for (;;) {
-    try {
-      return await attempt()
-    } catch (error) {
-      const mayPass = isHarmonyError(error) && (error.retryable || error.code === 'COMMIT_UNKNOWN')
-      if (!mayPass || clock.now() > untilMs) throw error
-      await new Promise<void>(resolve => void clock.after(retryPauseMs, resolve))
-    }
-  }
-}
-
 const hasData = (): HarmonyError =>
   new HarmonyError('EXISTS', 'this database has data; import into an empty one, or pass { replace: true } to delete it')
 
 const otherFile = (): HarmonyError =>
   new HarmonyError('EXISTS', 'this database has a part of another file; pass { replace: true } to delete it first')
 
-function isPrepared(id: string, space: Uint8Array | undefined): HarmonyError {
-  const where = space === undefined ? '' : ` in the space ${shownKey(partsOf(space))}`
-  const message = `nothing was deleted, because the transaction ${JSON.stringify(id)} is prepared${where}; commit it or roll it back where it was begun (prepared.commit, prepared.rollback), or wait until it expires, then try again`
-  return new HarmonyError('CONFLICT', message, { retryable: true })
-}
-
 const isSame = (a: Row | undefined, b: Row | undefined): boolean =>
   a?.position === b?.position && a?.mark === b?.mark && a?.clearing === b?.clearing
-
-async function keysIn(core: SpaceCore, range: ByteRange, limit: number): Promise<readonly Uint8Array[]> {
-  const { name } = await core.snapshot(readDefaults)
-  try {
-    const page = { ...range, reverse: false, keysOnly: true, limit, continuation: undefined }
-    const { entries } = await core.scan({ ...readDefaults, ...page, snapshot: name })
-    return keysOf(entries)
-  } finally {
-    core.release(name)
-  }
-}
 
 async function readRow(core: SpaceCore): Promise<Pick<Target, 'row' | 'at'>> {
   const entries = new EntryReader(await core.getMany([importRow], readDefaults))
   entries.next()
   if (!entries.present) return { row: undefined, at: timestamp(0) }
+  if (isReplacingAt(entries)) throw underReplacement()
   return { row: decodeRow(entries.bytes.subarray(entries.valueFrom, entries.valueTo)), at: entries.timestamp() }
 }
 

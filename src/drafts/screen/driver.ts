@@ -103,6 +103,7 @@ export class Driver {
         known,
         watermark: state.watermark.from!,
         onRound: () => this.dispatch({ type: 'round', ticket }),
+        onDeferred: () => this.dispatch({ type: 'deferred', ticket }),
         onRows: rows => this.dispatch({ type: 'rows', ticket, rows }),
         whileDrafts() {
           const drafts = [...state.drafts.keys()]

@@ -39,15 +39,12 @@ interface Lacking {
 
 /** So many results that have ended are loaded again after a gap in the feed. */
 const recentMax = 32
-/** An import may never end. After so many refused loads, the results get the host's error. */
-const refusedLoadsMax = 10
 
 export class GuestResults {
   private readonly host: ResultsHost
   private readonly lacking = new Map<LiveQuery, Lacking>()
   private readonly whole = new Set<LiveQuery>()
   private readonly recent = new Map<string, LiveResult>()
-  private refusedLoads = 0
 
   constructor(host: ResultsHost) {
     this.host = host
@@ -123,11 +120,7 @@ export class GuestResults {
       if (scope === 'in use') this.recent.clear()
       const results = [...this.whole, ...this.lacking.keys()].map(({ result }) => result)
       const loading = [...results, ...this.recent.values()].map(result => this.prefetch(result, view))
-      const [{ loader }] = await Promise.all([view, ...loading])
-      // SCREEN5: without these rows, a guest that goes offline could show no draft.
-      if (scope === 'recent' && loader!.refusal !== undefined && this.refusedLoads++ < refusedLoadsMax)
-        throw loader!.refusal
-      this.refusedLoads = 0
+      await Promise.all([view, ...loading])
       return
     }
     const wanting = [...this.lacking].filter(([, { load }]) => typeof load === 'number' && load <= seen)

@@ -18,6 +18,8 @@ export interface LoaderOptions {
   readonly watermark: Uint8Array
   /** Called before a fetch while none is in flight. It may end this loader. */
   readonly onRound: () => void
+  /** The host has asked a result to read keys later. It may end this loader. */
+  readonly onDeferred: () => void
   readonly onRows: (rows: Loaded) => void
   /** Returns the test whether one of the present drafts is still on the screen. */
   readonly whileDrafts: () => () => boolean
@@ -29,8 +31,6 @@ export const expired = (): HarmonyError =>
   new HarmonyError('SNAPSHOT_TOO_OLD', 'this state of the host is no longer held; read again')
 
 export class Loader {
-  /** The host has asked a result to read keys later, as it does during an import. */
-  refusal: HarmonyError | undefined
   private readonly options: LoaderOptions
   /** Rejects the fetches in flight. Undefined once the snapshot is released. */
   private aborts: Set<(error: unknown) => void> | undefined = new Set()
@@ -62,7 +62,7 @@ export class Loader {
   /** Afterwards the rows are known, or denied. @throws The other errors of the host. */
   readonly forResult = async (lack: Lack): Promise<void> => {
     const asking = this.ask(lack).catch(error => {
-      if ('keys' in lack && isHarmonyError(error, 'TIMEOUT')) this.refusal = error
+      if ('keys' in lack && isHarmonyError(error, 'TIMEOUT')) this.options.onDeferred()
       if (!isHarmonyError(error, 'FORBIDDEN')) throw error
       return this.denied([lack], error)
     })

@@ -181,6 +181,8 @@ export type Answer<F> =
   | { readonly type: 'rows'; readonly rows: Loaded }
   /** A fetch is about to begin, and none is in flight. */
   | { readonly type: 'round' }
+  /** The host has asked for a fetch to be repeated later, as it does during an import. */
+  | { readonly type: 'deferred' }
   | { readonly type: 'loaded' }
   /** `changes` lead from the writes of the former frame to those of this one. */
   | { readonly type: 'ran'; readonly frame: F; readonly changes: readonly CoreOp[]; readonly tookMs: number }
@@ -362,6 +364,10 @@ class Turn<D extends Serial, F extends Frame<D>> {
         return
       case 'round':
         if (pin?.type === 'reached' && ++pin.rounds > state.roundsMax && pin.loads > 0) this.yieldPin()
+        return
+      case 'deferred':
+        // SCREEN5. With other rights, the old rows must leave the screen all the same.
+        if (pin !== undefined && state.replacement?.base.rights === state.base.rights) this.backOff()
         return
       case 'loaded':
         if (pin?.type !== 'reached') return

@@ -52,6 +52,7 @@ export class Screen implements Data, Frames, PageSide {
   /** The driver joins them, together with the ranges of the drafts. */
   readonly liveRangesMax = Number.POSITIVE_INFINITY
   readonly overlay: OptimisticEdits
+  readonly isOfPeer: boolean
   page: FramedPage | undefined
   passed = 0
   results: GuestResults | undefined
@@ -76,6 +77,7 @@ export class Screen implements Data, Frames, PageSide {
   constructor(core: Backend, host: PreviewHost, layoutOf: KnownOptions['layoutOf']) {
     this.core = core
     this.clock = core.clock
+    this.isOfPeer = core.isPeer === true
     this.overlay = new OptimisticEdits(core.clock)
     this.driver = new Driver(core, host, this, layoutOf)
     this.shownUser = this.driver.user

@@ -11,6 +11,7 @@
 import { type ByteRange, keySuccessor } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
+import { importRow, isReplacingAt, underReplacement } from '../../core/backup-rows.ts'
 import { encodeValue } from '../../core/encoding/value-encode.ts'
 import { EntryReader, type PackedEntries } from '../../core/entries.ts'
 import { inState, readDefaults } from '../../core/options.ts'
@@ -50,9 +51,11 @@ export class ExecutedWatermark {
    * @param isLocal The transaction takes this peer's state, which may be behind.
    */
   async readIn(tx: CoreTransaction, isLocal: boolean) {
-    const keys = [this.key, ...this.batchKeys]
+    const keys = [this.key, ...this.batchKeys, importRow]
     const rows = new EntryReader(await tx.entriesOf(keys, isLocal ? locally : readDefaults, undefined))
     const [last, from, to] = [nextSerial(rows), nextSerial(rows), nextSerial(rows)]
+    // On a part of the data, a draft might be refused, or its effect deleted.
+    if (rows.next() && isReplacingAt(rows)) throw underReplacement()
     this.saw(last)
     return { last, isCommitted: (serial: number) => serial === last || (from <= serial && serial <= to) }
   }

@@ -1,11 +1,12 @@
 /** Writes a replay into a room that no client uses yet, in batches. */
 
-import { isCatalog } from '../../core/backup-rows.ts'
+import { isCatalog, replacingMark } from '../../core/backup-rows.ts'
 import { collectionsTag } from '../../core/encoding/range.ts'
 import { encodeValue } from '../../core/encoding/value-encode.ts'
 import { keysOf } from '../../core/entries.ts'
 import { readDefaults, transferMs } from '../../core/options.ts'
 import type { CoreOp, Data } from '../../core/ports.ts'
+import { decodeHead, isCommitted, isHead } from '../../core/replacement/rows.ts'
 import { levelOfBatch } from '../../database/backup/check.ts'
 import { requireLevelIn } from '../../database/require-level.ts'
 import { inNewHistory } from '../../sync/server/guest-rows.ts'
@@ -49,6 +50,8 @@ class Fill implements Sink {
   private bytes = 0
   /** Written last, so that no app builds an index of a part of the documents. */
   private catalog: CoreOp | undefined
+  /** Also last, so that the room goes on with an import only when all its rows are there. */
+  private head: CoreOp | undefined
 
   constructor(core: Data) {
     this.core = core
@@ -56,8 +59,8 @@ class Fill implements Sink {
 
   async write(ops: readonly CoreOp[]): Promise<void> {
     for (const op of ops) {
-      if (isCatalog(op)) {
-        this.catalog = op
+      if (isCatalog(op) || isHead(op)) {
+        this[isHead(op) ? 'head' : 'catalog'] = op
         continue
       }
       this.batch.push(inNewHistory(op))
@@ -69,6 +72,7 @@ class Fill implements Sink {
   async clear(): Promise<void> {
     this.take()
     this.catalog = undefined
+    this.head = undefined
     const page = { ...readDefaults, reverse: false, keysOnly: true, limit: batchOps, continuation: undefined }
     for (const range of roomRanges) {
       for (let done = false; !done; ) {
@@ -81,7 +85,10 @@ class Fill implements Sink {
 
   finish(): Promise<void> {
     const mark: CoreOp = { type: 'put', key: filledRow, value: encodeValue(true) }
-    return this.commit([...this.take(), ...(this.catalog === undefined ? [] : [this.catalog]), mark])
+    const { catalog, head } = this
+    const isReplacing = head?.type === 'put' && isCommitted(decodeHead(head.value))
+    const last = [catalog, isReplacing ? replacingMark : undefined, head, mark].filter(op => op !== undefined)
+    return this.commit([...this.take(), ...last])
   }
 
   private take(): readonly CoreOp[] {

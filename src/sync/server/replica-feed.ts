@@ -8,12 +8,14 @@
 
 import { type ByteRange, compareBytes, equalBytes, isInRange, keySuccessor } from '../../base/bytes.ts'
 import { HarmonyError, unwrap } from '../../base/errors.ts'
+import { importRange, importRow, isReplacingAt, isReplacingMark, underReplacement } from '../../core/backup-rows.ts'
 import { decodeValue } from '../../core/encoding/value-decode.ts'
 import { encodeValue } from '../../core/encoding/value-encode.ts'
 import { EntryPacker, EntryReader } from '../../core/entries.ts'
 import { latestVersion } from '../../core/latest-version.ts'
 import { noteRows } from '../../core/merge-notes.ts'
 import { inState } from '../../core/options.ts'
+import { onlyOf } from '../../core/own-row.ts'
 import type { CoreOp, CoreReadOptions, Cursor, Data } from '../../core/ports.ts'
 import { receiptRows, scheduledRows, timerRows } from '../../core/timer-rows.ts'
 import { type CoreBatch, packBatches, unpackBatches } from '../../core/watch-batches.ts'
@@ -159,6 +161,8 @@ export class ReplicaFeed {
     const { core, rights } = this
     const state = await core.snapshot(newest)
     try {
+      if (isReplacingAt(onlyOf(await core.getMany([importRow], inState(newest, state.name)))))
+        throw new ForGuest(underReplacement())
       const then = await rights.in(state.version, new CoreStateReader(core, state, () => undefined))
       if (then.access !== 'member') throw this.noMember()
       const version = parseVersion(state.version) ?? 0
@@ -219,7 +223,7 @@ export class ReplicaFeed {
     const batches = sent.map(({ version, ops }) => ({
       version,
       resync: false,
-      ops: ops.map(op => this.forReplica(op, version)),
+      ops: ops.filter(({ key }) => !equalBytes(key, importRow)).map(op => this.forReplica(op, version)),
     }))
     const version = closed < 0 ? through : sent.at(-1)!.version
     return this.compact?.changes(since, version, batches) ?? { type: 'changes', version, batches: packBatches(batches) }
@@ -240,7 +244,9 @@ export class ReplicaFeed {
       if (!mayWait) watch.cursor.flush()
       const packed = await next
       const some = unpackBatches(packed)
-      if (some.some(({ resync }) => resync)) return void this.unwatch()
+      // After an import, the member keeps its copy until it has the whole of a new one.
+      if (some.some(({ version, resync, ops }) => resync || (version > since && ops.some(isReplacingMark))))
+        return void this.unwatch()
       watch.at = some.at(-1)?.version ?? Math.max(watch.at, latest ?? 0)
       if (some.length === 0 && !mayWait) break
       commits.push(...some.filter(({ version }) => version > since))
@@ -252,7 +258,7 @@ export class ReplicaFeed {
   private async watchAfter(version: number): Promise<{ readonly cursor: Cursor; at: number }> {
     this.unwatch()
     const since = versionOf(version as never)
-    const cursor = await this.core.watch({ ranges: this.ranges, since, timeoutMs: newest.timeoutMs })
+    const cursor = await this.core.watch({ ranges: [...this.ranges, importRange], since, timeoutMs: newest.timeoutMs })
     const watch = { cursor, at: version }
     this.watch = watch
     if (this.isOver) this.unwatch()

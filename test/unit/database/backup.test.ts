@@ -272,7 +272,7 @@ describe('interruptions', () => {
     expect(await codeOf(to.db.import(streamed(file)))).toBe('EXISTS')
   })
 
-  test('replace deletes everything first, also after an interruption, and leaves what belongs to the cluster', async () => {
+  test('replace deletes nothing if it is interrupted, and leaves what belongs to the cluster', async () => {
     const { db, core } = await small()
     const file = await read(db.export())
     const put = (key: number[]): CoreOp => ({ type: 'put', key: Uint8Array.from(key), value: Uint8Array.of(1) })
@@ -285,6 +285,7 @@ describe('interruptions', () => {
     const stuck = new ReadableStream<Uint8Array>({
       start: stream => stream.enqueue(file.slice(0, file.length - 30)),
     })
+    const before = await rowsOf(to.core)
     // The first time, the file is read to find damage.
     const streams = [streamed(file), stuck]
     const importing = to.db.import(
@@ -296,7 +297,8 @@ describe('interruptions', () => {
       },
     )
     expect(await codeOf(importing)).toBe('ABORTED')
-    await to.db.import(streamed(file))
+    expect(await rowsOf(to.core)).toEqual(before)
+    await to.db.import(streamed(file), { replace: true })
     const kept = await rowsOf(to.core)
     expect(kept.pop()).toBe('96,0,1,1 = 1')
     expect(kept).toEqual(await rowsOf(core))

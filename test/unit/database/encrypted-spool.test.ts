@@ -2,7 +2,8 @@ import { expect, it } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { encodeText } from '../../../src/base/text.ts'
 import { encryptedSpool } from '../../../src/database/backup/encrypted-spool.ts'
-import { type Importing, importFrom } from '../../../src/database/backup/import.ts'
+import { importFrom } from '../../../src/database/backup/import.ts'
+import type { Importing } from '../../../src/database/backup/importing.ts'
 import { fixedKey } from '../../fixed-key.ts'
 
 it('returns what was added, however the file is cut into pieces, and keeps nothing readable', async () => {

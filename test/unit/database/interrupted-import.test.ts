@@ -93,15 +93,13 @@ test('with replace, a space sees a prepared transaction that another space decid
   await db.close()
 })
 
-test('an import that was interrupted while it deleted continues, although a transaction is prepared', async () => {
+test('an import of 0.4 that was interrupted while it deleted continues, although a transaction is prepared', async () => {
   const core = await openLoneCore()
   const db = createDatabase(core)
-  const file = await new Response(db.export()).blob()
+  const file = await new Response(db.export({ format: 'jsonl' })).blob()
   for (const space of [db, db.space('room')]) await space.put('old', 1)
-  const drop = core.dropSpace.bind(core)
-  core.dropSpace = () => Promise.reject(new HarmonyError('CLOSED', 'power failure'))
-  await expect(db.import(file, { replace: true })).rejects.toMatchObject({ code: 'CLOSED' })
-  core.dropSpace = drop
+  const clearing = { type: 'put', key: importRow, value: Uint8Array.of(1, 1, 0, 0) } as const
+  await core.write({ ops: [clearing], checks: [], idempotencyKey: undefined, timeoutMs: 10_000 })
   const tx = await db.begin()
   tx.put('seat', 'ada')
   await tx.prepare({ id: 'order-17' })

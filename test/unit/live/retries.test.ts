@@ -85,6 +85,8 @@ it('a function that waits for something else is not run again, because all resul
 it('a function whose read gets no answer is run again', async () => {
   const { core, fire } = await open()
   await db.put('a', 1)
+  // The page makes a read of its own before its first result.
+  await db.live(['first'], () => 1).ready
   const read = vi.spyOn(core, 'getMany').mockReturnValueOnce(new Promise(() => {}))
   const live = db.live(['a'], state => state.get('a'))
   live.subscribe(() => {})

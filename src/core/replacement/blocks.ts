@@ -1,10 +1,10 @@
 /** Blocked guests in an import. It adds those of the file, and unblocks none. */
 
-import { isBlock } from '../../core/backup-rows.ts'
-import { decodeValue } from '../../core/encoding/value-decode.ts'
-import { EntryReader } from '../../core/entries.ts'
-import { readDefaults } from '../../core/options.ts'
-import type { CoreOp, Data } from '../../core/ports.ts'
+import { isBlock } from '../backup-rows.ts'
+import { decodeValue } from '../encoding/value-decode.ts'
+import { EntryReader } from '../entries.ts'
+import { readDefaults } from '../options.ts'
+import type { CoreOp, Data } from '../ports.ts'
 
 /** Leaves out the blocks that would replace a later one, and so let newer tokens in again. */
 export async function withoutOlderBlocks(core: Data, ops: readonly CoreOp[]): Promise<readonly CoreOp[]> {

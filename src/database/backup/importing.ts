@@ -1,0 +1,30 @@
+/** What one call of `import` works on. */
+import type { AbortSignalLike, ImportProgress } from '../../api/types.ts'
+import type { HarmonyError } from '../../base/errors.ts'
+import type { Core, SpaceCore } from '../../core/ports.ts'
+import type { RequireLevel } from '../require-level.ts'
+import type { Destination } from './check.ts'
+import type { OpenSpool } from './spool.ts'
+
+export interface Importing {
+  readonly core: SpaceCore
+  /** The encoded name of `core`; empty for the database itself. */
+  readonly space: Uint8Array
+  readonly database: Core
+  /** The database, if the file may have several spaces. */
+  readonly whole: Core | undefined
+  /**
+   * That of the data when `import` was called. If the peer gives them up to join a room, what is
+   * there must neither be deleted nor mixed with the file. Undefined: that of the first answer,
+   * because the peer had no data, and could not store any yet.
+   */
+  readonly lineage: string | undefined
+  readonly declared: Destination['declared']
+  readonly requireLevel: RequireLevel
+  readonly replace: boolean
+  readonly signal: AbortSignalLike | undefined
+  readonly onProgress: ((progress: ImportProgress) => void) | undefined
+  readonly spool: OpenSpool | undefined
+  /** The error for all further calls; undefined while the database is open. */
+  readonly ended: () => HarmonyError | undefined
+}
