@@ -686,7 +686,12 @@ export class Peer {
 
   private onRefused(error: HarmonyError, isStranger: boolean): void {
     // This peer is a copy of a running one, so it must send nothing more.
-    if (error.code === 'LOCKED') return this.fail(error, false)
+    if (error.code === 'LOCKED') {
+      // The witness has all commits and the only vote, so the copy can start as a new device.
+      if (this.replica?.isWitnessed !== true || this.isForked) return this.fail(error, false)
+      const message = 'another device runs with a copy of this store, so this one joins again with a new id'
+      return this.fail(new HarmonyError('LOCKED', message), true)
+    }
     this.options.onEvent({ type: 'error', error })
     // Where members can be met, the secret is right, and a stranger cannot end the join.
     if (!isStranger) this.host.onRefused(error)

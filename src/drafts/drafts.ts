@@ -12,6 +12,7 @@ import { filled } from '../core/encoding/blobs.ts'
 import { invalid, shown } from '../core/options.ts'
 import { endsWithin } from '../core/pause.ts'
 import type { Backend, Core } from '../core/ports.ts'
+import { hasPassed } from '../core/serial-gaps.ts'
 import { timeoutClock } from '../core/timeout-clock.ts'
 import { outsideCore } from '../database/callbacks.ts'
 import type { SpaceAccess } from '../database/collection-layer.ts'
@@ -581,7 +582,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
 
   /** Drafts reach the outbox in the order of their calls, also if the Blobs of one take time. */
   private store(draft: NewDraft): Promise<StoredDraft> {
-    const add = () => this.options.outbox.add(draft, this.sender.serialFloor())
+    const add = () => this.options.outbox.add(draft, this.sender.serialFloor(this.options.random))
     const [before, reading] = [this.unread, filled(draft.args)]
     if (before === undefined && reading === undefined) return add()
     const added = Promise.all([before, reading]).then(() => ({ stored: add() }))
@@ -636,9 +637,9 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     }
     const gone = known.filter(({ id }) => !foundIds.has(id))
     if (gone.length === 0) return
-    const { serial, version } = await this.sender.watermark.last()
+    const { version, ...watermark } = await this.sender.watermark.last()
     for (const { id, stored, reason } of gone.filter(({ id }) => this.calls.has(id))) {
-      const isCommitted = reason === undefined && (stored as StoredDraft).serial <= serial
+      const isCommitted = reason === undefined && hasPassed(watermark, (stored as StoredDraft).serial)
       this.onChange({ type: 'removed', id, version: isCommitted ? version : undefined })
     }
   }

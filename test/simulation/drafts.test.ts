@@ -31,7 +31,7 @@ describe('drafts of a peer that is killed while it sends them', () => {
   it('would be refused after their own success without the serial number', async () => {
     const mutation: Mutation = {
       file: 'src/drafts/send/executed-watermark.ts',
-      edits: [['return { last,', 'return { last: 0,']],
+      edits: [['return { found,', 'return { found: { serial: 0 },']],
     }
     const { runDrafts } = (await import(await bundle('test/simulation/drafts-run.ts', mutation))) as typeof Runs
     const run = async (seed: number): Promise<readonly string[]> => (await runDrafts(seed, killsMax)).violations

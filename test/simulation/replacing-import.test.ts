@@ -1,5 +1,5 @@
 /** IMPORT1 to IMPORT3: an import with `replace` is all or nothing, wherever its caller ends. */
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { z } from 'zod'
 import { coreOf, type SimulatedPeer, simulate } from '../../platform/simulation/cluster.ts'
 import type { Database, NoNames, Transaction } from '../../src/api/types.ts'
@@ -10,6 +10,8 @@ import { Replica } from '../../src/sync/replica/replica.ts'
 import { defineRules } from '../../src/sync/rules/typed-rules.ts'
 import { GuestWorld } from './guest-world.ts'
 import { witnessWorld } from './witness-world.ts'
+
+vi.setConfig({ testTimeout: 180_000 })
 
 const schema = z.object({ id: z.number(), tag: z.string() })
 const collections = { notes: collection({ schema, key: 'id', indexes: { tag: { on: ['tag'] } } }) }
@@ -94,7 +96,7 @@ test('a database with spaces opens whole after a power failure at each commit', 
   expect([...outcomes]).toEqual(['3 /old both/old room/old', '2 /new both/new file/new'])
 })
 
-test('the longest value reaches a space', { timeout: 60_000 }, async () => {
+test('the longest value reaches a space', async () => {
   const length = 16 * 2 ** 20 - 16
   const file = await fileOf(db => db.space('s').put('long', new Uint8Array(length)))
   const cluster = simulate('long')

@@ -76,6 +76,14 @@ async function household(kind: 'peer' | 'member' | 'guest') {
       kill()
       process.disk.copyFrom(backup)
     },
+    /** Puts the phone away, and takes the other copy. */
+    swap() {
+      kill()
+      const { disk: spare } = cluster.world.process(`spare ${lives}`)
+      spare.copyFrom(process.disk)
+      process.disk.copyFrom(backup)
+      backup.copyFrom(spare)
+    },
     type: (db: App, letters: string) =>
       cluster.run(Promise.allSettled([...letters].map(one => db.mutate.add(one).committed))),
     text: () => cluster.run(home.db.get(['text'])),
@@ -114,6 +122,34 @@ describe.each(['peer', 'member', 'guest'] as const)('a restored %s', kind => {
     expect([await text(), ...listed(db)]).toEqual(['abxyz', ['!', 'REFUSED']])
     await cluster.run(db.drafts.current![0]!.dismiss())
     expect([listed((await reload()).db), await text()]).toEqual([[], 'abxyz'])
+  })
+
+  test('D26 runs each draft once while its original stays in use', async () => {
+    const { cluster, reload, online, offline, backUp, swap, type, text } = await household(kind)
+    async function typeOffline(letters: string): Promise<void> {
+      const { db } = await reload()
+      offline()
+      await cluster.advance(20_000)
+      await cluster.run(Promise.all([...letters].map(one => db.mutate.add(one).kept)))
+    }
+    await type((await reload()).db, 'a')
+    backUp()
+    await typeOffline('xy')
+    swap()
+    await online()
+    await type((await reload()).db, 'b')
+    swap()
+    // Now both copies have the two drafts.
+    backUp()
+    const { db } = await reload(0)
+    const screens = new Set<unknown>()
+    db.live(['text'], state => state.get(['text'])).subscribe(now => void (now === undefined || screens.add(now)))
+    await type(db, 'z')
+    expect([await text(), listed(db)]).toEqual(['abxyz', []])
+    expect([...screens].filter(screen => !/^ab?xyz?$/.test(`${screen}`))).toEqual([])
+    swap()
+    await type((await reload()).db, 'c')
+    expect(await text()).toBe('abxyzc')
   })
 
   test('D16 does not take a draft for committed that was being sent, and then refused', async () => {

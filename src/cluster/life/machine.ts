@@ -651,11 +651,14 @@ function leaveAsForked(machine: Machine, { type, visit }: InRoom): void {
 /** The peer has stopped. After a full disk or repairable damage, another peer replaces it. */
 function fail(machine: Machine, { error, isSpare }: Failure): void {
   const isOver = machine.role === 'adopted' || (machine.desired.type === 'closed' && !isWaiting(machine, 'leave'))
-  const isRepairable = error.code === 'QUOTA' || (error.code === 'CORRUPT' && isSpare)
+  const isCopy = error.code === 'LOCKED' && isSpare
+  const isRepairable = isCopy || error.code === 'QUOTA' || (error.code === 'CORRUPT' && isSpare)
   if (isOver || !isRepairable) return stop(machine, error)
   machine.effects.push({ type: 'report', as: 'paused', error })
   const { desired } = machine
   if (desired.type === 'room' && outlastsRepair(machine, desired.options)) answer(machine, 'join', undefined)
+  if (isCopy)
+    return go(machine, { type: 'replacing', what: 'store', into: machine.view.cluster, damage: undefined, failures: 0 })
   refuseJoin(machine, error)
   if (error.code === 'CORRUPT')
     return go(machine, { type: 'replacing', what: 'store', into: machine.view.cluster, damage: error, failures: 0 })

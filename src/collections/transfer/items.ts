@@ -12,11 +12,13 @@ import { isLevelRefusal } from '../../base/levels.ts'
 import { isUsers } from '../../core/backup-rows.ts'
 import { partsOf } from '../../core/encoding/key.ts'
 import { decodeValue } from '../../core/encoding/value-decode.ts'
+import { encodeValue } from '../../core/encoding/value-encode.ts'
 import { EntryReader } from '../../core/entries.ts'
 import type { MergeBatch } from '../../core/merge-batch.ts'
 import type { Divergence } from '../../core/merge-branch.ts'
 import { readDefaults, shown, shownKey } from '../../core/options.ts'
 import { collectionName } from '../../core/own-batches.ts'
+import { commonGaps, isGapsRow } from '../../core/serial-gaps.ts'
 import { timerRows } from '../../core/timer-rows.ts'
 import type { DeclaredCollection } from '../../database/collection-layer.ts'
 import { addTimerRow } from '../../database/merge/timers.ts'
@@ -109,6 +111,11 @@ async function addEntries(
     entry.next()
     if (decisions[n] === 'skip') return { index, isAdded: false }
     const theirs = entry.present ? entry.bytes.subarray(entry.valueFrom, entry.valueTo) : undefined
+    if (isGapsRow(key)) {
+      if (theirs !== undefined)
+        part.change({ type: 'put', key, value: encodeValue(commonGaps(decoded(value), decoded(theirs))) })
+      return { index, isAdded: false }
+    }
     // The rows of drafts and guests have numbers that only grow.
     if (
       theirs === undefined ||

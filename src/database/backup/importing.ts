@@ -1,4 +1,4 @@
-/** What one call of `import` works on. */
+/** What one call of `import` works on: its destination, its options, and its platform. */
 import type { AbortSignalLike, ImportProgress } from '../../api/types.ts'
 import type { HarmonyError } from '../../base/errors.ts'
 import type { Core, SpaceCore } from '../../core/ports.ts'

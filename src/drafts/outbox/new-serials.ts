@@ -8,6 +8,8 @@
 import type { Outbox } from './outbox.ts'
 
 export class NewSerials {
+  /** The greatest serial of this outbox that this opening has seen. */
+  last = 0
   private readonly outbox: Pick<Outbox, 'attempted'>
   private readonly lastFound: number
   private first = Number.POSITIVE_INFINITY
@@ -21,6 +23,7 @@ export class NewSerials {
   }
 
   add(serial: number): void {
+    this.last = Math.max(this.last, serial)
     if (serial > this.lastFound) this.first = Math.min(this.first, serial)
   }
 

@@ -16,6 +16,7 @@ import { headOf } from '../../core/encoding/document-head.ts'
 import { endsWithin } from '../../core/pause.ts'
 import type { CoreOp, CoreSnapshot, Data } from '../../core/ports.ts'
 import { RangeSet } from '../../core/range-set.ts'
+import { hasPassed, type Watermark } from '../../core/serial-gaps.ts'
 import { calledBy } from '../../database/transaction/callers.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { parseBuiltIn } from '../built-in.ts'
@@ -93,8 +94,8 @@ export class Preview {
   readonly lacking: Call[] = []
   private readonly base: Ground['identity']
   private readonly steps: Step[] = []
-  /** The serial of the last draft that is part of that state. Undefined: it was not read. */
-  private executed: number | undefined
+  /** Says which drafts are part of that state. Undefined: it was not read. */
+  private executed: Watermark | undefined
   /** Pending saves of defaults, which must be stored before they are shown. */
   private readonly saving: Promise<void>[] = []
   private db: Pick<Database, 'transaction'> | undefined
@@ -117,10 +118,13 @@ export class Preview {
     if (calls.length === 0) return preview
     const isSameBase = former !== undefined && former.base === preview.base
     // The state may have drafts already whose sender does not know that yet.
-    let executed = (isSameBase ? former.executed : undefined) ?? (await host.watermark.lastIn(below, snapshot))
+    const executed = (isSameBase ? former.executed : undefined) ?? (await host.watermark.lastIn(below, snapshot))
     preview.executed = executed
-    if (host.newSerials.areUnsent(executed)) executed = await host.newSerials.executedUpTo(executed)
-    const waiting = calls.filter(({ stored }) => stored === undefined || stored.serial > executed)
+    const { serial } = executed
+    const upTo = host.newSerials.areUnsent(serial) ? await host.newSerials.executedUpTo(serial) : serial
+    const waiting = calls.filter(
+      ({ stored }) => stored === undefined || stored.serial > upTo || !hasPassed(executed, stored.serial),
+    )
     const steps = former?.steps ?? []
     const same = isSameBase ? preview.takeSame(waiting, steps) : 0
     await preview.takeOthers(waiting.slice(same), steps.slice(same), host)

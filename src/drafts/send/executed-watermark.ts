@@ -5,10 +5,10 @@
  *
  * The same key followed by 00 and 01 has the first and the last serial of the latest transaction
  * with several drafts. Releases up to 0.3 ignore these rows, which stay true when the watermark
- * moves on.
+ * moves on. So do the gaps below it (`core/serial-gaps.ts`), which release 0.4 ignores.
  */
 
-import { type ByteRange, keySuccessor } from '../../base/bytes.ts'
+import { type ByteRange, equalBytes, keySuccessor } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
 import { importRow, isReplacingAt, underReplacement } from '../../core/backup-rows.ts'
@@ -17,6 +17,7 @@ import { EntryReader, type PackedEntries } from '../../core/entries.ts'
 import { inState, readDefaults } from '../../core/options.ts'
 import { nextRow, onlyOf } from '../../core/own-row.ts'
 import type { Backend, CoreReadOptions, CoreSnapshot } from '../../core/ports.ts'
+import { afterDrafts, decodeGaps, gapsSuffix, type Watermark } from '../../core/serial-gaps.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { versionOf } from '../../shard/versioned.ts'
 
@@ -33,49 +34,63 @@ export function splitWatermark(all: readonly ByteRange[]): { key?: Uint8Array; r
   return key !== undefined && outboxOf(key) !== undefined ? { key, ranges: all.slice(1) } : { ranges: all }
 }
 
+/** The row that is made up for the client of a host has the gaps, too. */
+export const hostedWatermark = ({ serial, gaps }: Watermark): Uint8Array =>
+  encodeValue(gaps?.length ? [serial, gaps] : serial)
+
 export class ExecutedWatermark {
   private readonly core: Pick<Backend, 'getMany'>
   private readonly key: Uint8Array
   private readonly batchKeys: readonly [Uint8Array, Uint8Array]
-  /** The greatest serial that a read of the newest state has found. Undefined: none was made. */
-  reached: number | undefined
+  private readonly gapsKey: Uint8Array
+  /** The rows that `nextWatermark` takes. */
+  private readonly keys: readonly Uint8Array[]
+  /** The highest that a read of the newest state has found. Undefined: none was made. */
+  reached: Watermark | undefined
 
-  constructor(core: Pick<Backend, 'getMany'>, outbox: Uint8Array) {
+  constructor(core: Pick<Backend, 'getMany' | 'isPeer'>, outbox: Uint8Array) {
     this.core = core
     this.key = Uint8Array.from([...prefix, ...outbox])
     this.batchKeys = [Uint8Array.of(...this.key, 0), Uint8Array.of(...this.key, 1)]
+    this.gapsKey = Uint8Array.of(...this.key, gapsSuffix)
+    this.keys = core.isPeer ? [this.key, this.gapsKey] : [this.key]
   }
 
   /**
-   * The first read of a transaction. No draft up to `last` may run in it.
+   * The first read of a transaction. No draft that `found` has passed may run in it.
    * @param isLocal The transaction takes this peer's state, which may be behind.
    */
   async readIn(tx: CoreTransaction, isLocal: boolean) {
-    const keys = [this.key, ...this.batchKeys, importRow]
+    const keys = [this.key, this.gapsKey, ...this.batchKeys, importRow]
     const rows = new EntryReader(await tx.entriesOf(keys, isLocal ? locally : readDefaults, undefined))
-    const [last, from, to] = [nextSerial(rows), nextSerial(rows), nextSerial(rows)]
+    const [found, from, to] = [nextWatermark(rows, true), nextSerial(rows), nextSerial(rows)]
     // On a part of the data, a draft might be refused, or its effect deleted.
     if (rows.next() && isReplacingAt(rows)) throw underReplacement()
-    this.saw(last)
-    return { last, isCommitted: (serial: number) => serial === last || (from <= serial && serial <= to) }
+    this.saw(found)
+    // A gap begins behind the last commit of an opening.
+    const ends = [found.serial, ...decodeGaps(found.gaps).map(([first]) => first - 1)]
+    return { found, isCommitted: (serial: number) => ends.includes(serial) || (from <= serial && serial <= to) }
   }
 
   /** Records that the transaction commits all drafts from `first` to `last`. */
-  pass(tx: CoreTransaction, first: number, last: number): void {
-    const put = (key: Uint8Array, serial: number) => tx.change({ type: 'put', key, value: encodeValue(serial) })
-    put(this.key, last)
+  pass(tx: CoreTransaction, found: Watermark, first: number, last: number): void {
+    const put = (key: Uint8Array, value: unknown) => tx.change({ type: 'put', key, value: encodeValue(value) })
+    const { serial, gaps } = afterDrafts(found, first, last)
+    // Also if it stays the same: screens watch only this row.
+    put(this.key, serial)
+    if (!equalBytes(gaps, found.gaps ?? new Uint8Array())) put(this.gapsKey, gaps)
     if (first === last) return
     put(this.batchKeys[0], first)
     put(this.batchKeys[1], last)
   }
 
   /** Reads the newest state, and returns `reached`. */
-  async read(timeoutMs = readDefaults.timeoutMs): Promise<number> {
-    return this.saw(watermarkIn(await this.core.getMany([this.key], { ...readDefaults, timeoutMs })))
+  async read(timeoutMs = readDefaults.timeoutMs): Promise<Watermark> {
+    return this.saw(watermarkIn(await this.core.getMany(this.keys, { ...readDefaults, timeoutMs })))
   }
 
-  private saw(serial: number): number {
-    this.reached = Math.max(this.reached ?? 0, serial)
+  private saw(found: Watermark): Watermark {
+    if (this.reached === undefined || found.serial >= this.reached.serial) this.reached = found
     return this.reached
   }
 
@@ -83,9 +98,9 @@ export class ExecutedWatermark {
     return { from: this.key, to: keySuccessor(this.key) }
   }
 
-  /** The serial of the last draft that is part of a state; 0 if none is. */
-  async lastIn(core: Pick<Backend, 'getMany'>, state: CoreSnapshot): Promise<number> {
-    return watermarkIn(await core.getMany([this.key], inState(locally, state.name)))
+  /** Says which drafts are part of a state. */
+  async lastIn(core: Pick<Backend, 'getMany'>, state: CoreSnapshot): Promise<Watermark> {
+    return watermarkIn(await core.getMany(this.keys, inState(locally, state.name)))
   }
 
   /** Waits until this peer has the drafts that others have committed. Never rejects. */
@@ -98,10 +113,10 @@ export class ExecutedWatermark {
   }
 
   /** The last draft that this peer has applied, or serial 0. */
-  async last(): Promise<{ readonly serial: number; readonly version: string | undefined }> {
-    const entries = await this.core.getMany([this.key], locally)
+  async last(): Promise<Watermark & { readonly version: string | undefined }> {
+    const entries = await this.core.getMany(this.keys, locally)
     const found = onlyOf(entries)
-    return { serial: watermarkIn(entries), version: found && versionOf(found.timestamp()) }
+    return { ...watermarkIn(entries), version: found && versionOf(found.timestamp()) }
   }
 
   /** The version of the last draft, once its transaction has been committed. */
@@ -112,7 +127,13 @@ export class ExecutedWatermark {
   }
 }
 
-const watermarkIn = (entries: PackedEntries): number => nextSerial(new EntryReader(entries))
+const watermarkIn = (entries: PackedEntries): Watermark => nextWatermark(new EntryReader(entries), entries.count > 1)
+
+function nextWatermark(rows: EntryReader, hasGapsRow: boolean): Watermark {
+  const { value } = nextRow(rows)
+  const [serial, gaps] = hasGapsRow ? [value, nextRow(rows).value] : [value].flat()
+  return { serial: typeof serial === 'number' ? serial : 0, gaps: gaps instanceof Uint8Array ? gaps : undefined }
+}
 
 /** @throws CORRUPT, VERSION_MISMATCH */
 function nextSerial(rows: EntryReader): number {

@@ -12,6 +12,7 @@ import type { Database, Transaction } from '../../api/types.ts'
 import { type InContext, inScope } from '../../base/async-context.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import type { Backend } from '../../core/ports.ts'
+import { hasPassed } from '../../core/serial-gaps.ts'
 import { timerKeys } from '../../database/timers/receipts.ts'
 import { type InnerCall, isOwnConflict } from '../../database/transaction/inner-writes.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
@@ -91,14 +92,16 @@ export class PeerChannel implements DraftChannel {
   /** Returns the outcomes of the first drafts: at least one. */
   private async decide({ deliveries, note }: Batch): Promise<readonly Outcome[]> {
     const { serial } = deliveries[0]!.draft
-    const last = this.watermark.reached ?? (await this.watermark.read())
+    const known = this.watermark.reached ?? (await this.watermark.read())
+    const isPassed = hasPassed(known, serial)
     // Before the note: with it, such a draft would pass for an executed one after a crash.
-    if (last >= serial && !deliveries[0]!.isRepeated) return [untraceable(deliveries[0]!.isNew ? last : undefined)]
+    if (isPassed && !deliveries[0]!.isRepeated) return [untraceable(deliveries[0]!.isNew ? known.serial : undefined)]
     // The database records a batch as a range of serials, which must include no withdrawn draft.
     const run = deliveries.filter(
-      ({ draft, isRepeated }, i) => draft.serial === serial + i && (last < serial || isRepeated),
+      ({ draft, isRepeated }, i) =>
+        draft.serial === serial + i && (isRepeated || !(isPassed || hasPassed(known, draft.serial))),
     )
-    if (last < serial) await note()
+    if (!isPassed) await note()
     // An earlier attempt may still be on a slow line. A read at the leader waits behind it.
     const startsLocally = !deliveries[0]!.isRepeated && this.options.core.statusSnapshot().cluster.health !== 'solo'
     return this.execute(run, startsLocally && !this.isProbing())
@@ -132,17 +135,21 @@ export class PeerChannel implements DraftChannel {
   /**
    * Returns for each draft that the watermark will have passed whether it is known to be committed.
    */
-  private async fill(attempt: Attempt, deliveries: readonly Delivery[]): Promise<boolean[]> {
+  private async fill(attempt: Attempt, offered: readonly Delivery[]): Promise<boolean[]> {
     const { core } = this.options
     const { tx } = attempt
     // It writes for the caller of its draft, not for whatever has woken the sender.
-    tx.inner = deliveries.length === 1 ? this.options.events.innerCallOf(deliveries[0]!.draft) : undefined
-    const first = deliveries[0]!.draft.serial
-    const { last, isCommitted } = await this.watermark.readIn(tx, attempt.isLocal)
+    tx.inner = offered.length === 1 ? this.options.events.innerCallOf(offered[0]!.draft) : undefined
+    const first = offered[0]!.draft.serial
+    const { found, isCommitted } = await this.watermark.readIn(tx, attempt.isLocal)
     // The merge has begun after these drafts were taken up.
     if (core.statusSnapshot().cluster.merge !== undefined) throw duringMerge()
-    if (last >= first)
-      return deliveries.slice(0, last - first + 1).map(one => one.isRepeated && isCommitted(one.draft.serial))
+    const isPassed = hasPassed(found, first)
+    const end = offered.findIndex(
+      ({ draft }, i) => draft.serial !== first + i || hasPassed(found, draft.serial) !== isPassed,
+    )
+    const deliveries = end < 0 ? offered : offered.slice(0, end)
+    if (isPassed) return deliveries.map(one => one.isRepeated && isCommitted(one.draft.serial))
     attempt.phase = 'running'
     // The list of drafts waits for live results, so the next batch need not.
     tx.awaitsLiveResults = false
@@ -157,7 +164,7 @@ export class PeerChannel implements DraftChannel {
     }
     attempt.phase = 'committing'
     await totals.check()
-    this.watermark.pass(tx, first, first + attempt.count - 1)
+    this.watermark.pass(tx, found, first, first + attempt.count - 1)
     return Array(attempt.count).fill(true)
   }
 

@@ -21,8 +21,9 @@ import type { InContext } from '../../base/async-context.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import type { Backend } from '../../core/ports.ts'
+import { hasPassed } from '../../core/serial-gaps.ts'
 import type { InnerCall } from '../../database/transaction/inner-writes.ts'
-import type { Cancel } from '../../platform.ts'
+import type { Cancel, Random } from '../../platform.ts'
 import type { NewSerials } from '../outbox/new-serials.ts'
 import { hiddenName, type Outbox, type StoredDraft } from '../outbox/outbox.ts'
 import type { KeptDefaults } from '../record/kept-defaults.ts'
@@ -37,6 +38,8 @@ const backoff = { minMs: 100, maxMs: 30_000 } as const
 const backoffWhileBehind = { ...backoff, maxMs: 1000 } as const
 /** More than an outbox can store in that time, so that serials do not overtake the clock. */
 const serialsPerMs = 100
+/** More drafts than most openings make. */
+const jumpUnit = 4096
 /** Leaves room for safe integers, whatever the clock says. */
 const clockSerialMax = 2 ** 52
 /** Another attempt would most likely meet these again, for as long as this tab is open. */
@@ -67,7 +70,7 @@ export interface SenderEvents extends PipelineEvents {
 
 export interface SenderOptions {
   readonly db: Pick<Database, 'transaction'>
-  readonly core: Pick<Backend, 'clock' | 'subscribe' | 'getMany' | 'statusSnapshot'>
+  readonly core: Pick<Backend, 'clock' | 'subscribe' | 'getMany' | 'statusSnapshot' | 'isPeer'>
   readonly outbox: Outbox
   readonly newSerials: NewSerials
   readonly mutators: ReadonlyMap<string, AnyMutator>
@@ -112,8 +115,8 @@ export class Sender {
   private waiting = 0
   /** The locks that unconfirmed drafts have named (D25). */
   private readonly openings = new Map<string, 'awaited' | 'released'>()
-  /** By the clock, when the first draft was made here. */
-  private clockSerial: number | undefined
+  /** Set when the first draft is made here. */
+  private floor: number | undefined
 
   constructor(options: SenderOptions) {
     this.options = options
@@ -141,9 +144,19 @@ export class Sender {
   }
 
   /** A new draft needs a greater serial (D15). */
-  serialFloor(): number {
-    this.clockSerial ??= Math.min(Math.floor(this.options.core.clock.wall() * serialsPerMs), clockSerialMax)
-    return Math.max(this.clockSerial, this.watermark.reached ?? 0)
+  serialFloor(random: Random): number {
+    const { core, newSerials } = this.options
+    const { reached } = this.watermark
+    const isFirst = this.floor === undefined
+    this.floor ??= Math.min(Math.floor(core.clock.wall() * serialsPerMs), clockSerialMax)
+    const next = Math.max(this.floor, newSerials.last) + 1
+    if (reached !== undefined && (isFirst ? next <= reached.serial : hasPassed(reached, next))) {
+      // A copy of this outbox may go on counting from the watermark (D26).
+      const bytes = new Uint8Array(1)
+      random.fill(bytes)
+      this.floor = reached.serial + (1 + bytes[0]!) * jumpUnit
+    }
+    return this.floor
   }
 
   wake(): void {

@@ -3,14 +3,14 @@
  * the database (`drafts/send/executed-watermark.ts`). A guest asks its host instead, and makes up
  * the row.
  */
-import { encodeValue } from '../../core/encoding/value-encode.ts'
 import { EntryPacker, type PackedEntries } from '../../core/entries.ts'
+import type { Watermark } from '../../core/serial-gaps.ts'
+import { hostedWatermark } from '../../drafts/send/executed-watermark.ts'
 
-/** @param serial Of the last draft that took effect; 0 if none did. */
-export function watermarkEntry(key: Uint8Array, serial: number): PackedEntries {
+export function watermarkEntry(key: Uint8Array, watermark: Watermark): PackedEntries {
   const packer = new EntryPacker()
-  const value = encodeValue(serial)
-  if (serial === 0) packer.absent()
+  const value = hostedWatermark(watermark)
+  if (watermark.serial === 0) packer.absent()
   else packer.add(key, key.length, 1, value, 0, value.length)
   return packer.finish()
 }

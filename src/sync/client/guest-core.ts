@@ -126,7 +126,7 @@ export class GuestCore implements Backend {
 
   /** By outbox, the last draft whose effect was merged from a forked replica. */
   get mergedDrafts(): ReadonlyMap<string, number> {
-    return new Map(this.replicaDriver.replica?.stored.state.head?.mergedDrafts)
+    return new Map(this.replicaDriver.replica?.stored.state.head?.mergedDrafts?.map(([run, serial]) => [run, serial]))
   }
 
   get isMerging(): boolean {

@@ -13,6 +13,7 @@
  */
 
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { hasPassed } from '../../core/serial-gaps.ts'
 import { baseOnRequest, parseBuiltIn } from '../../drafts/built-in.ts'
 import { decodeArgument, encodeArgument } from '../../drafts/record/arguments.ts'
 import { limitOf } from '../../drafts/refusal.ts'
@@ -43,6 +44,7 @@ export interface Note {
 /** The host's answer to `done`. */
 interface Watermark {
   readonly serial: number
+  readonly gaps?: Uint8Array | undefined
   readonly version: number
   readonly connection: number | undefined
 }
@@ -156,7 +158,7 @@ export class HostChannel implements DraftChannel {
     const needsNote = !isRepeated && pass.noted !== this.noteFor(pass.watermark)
     if (needsNote || connection !== core.connection || (predecessor !== 0 && !isPipelined)) end(pass)
     if (pass.state !== 'open') return { pass, outcome: undefined }
-    if (delivery.isNew && pass.watermark.serial >= serial) {
+    if (delivery.isNew && hasPassed(pass.watermark, serial)) {
       end(pass)
       return { pass, outcome: untraceable(pass.watermark.serial) }
     }
@@ -202,10 +204,10 @@ export class HostChannel implements DraftChannel {
     attempted: number,
   ): number | Outcome | Promise<Outcome> {
     const { core, run } = this
-    const isPassed = watermark.serial >= serial
+    const isPassed = hasPassed(watermark, serial)
     if (!isRepeated) return isPassed ? untraceable() : watermark.version
     // D16: the watermark may have passed a refusal that only the lost outbox has stored.
-    if (watermark.serial > attempted) return untraceable()
+    if (isPassed && watermark.serial > attempted) return untraceable()
     // ORDER1. A host of 0.3 has no more than the watermark, and the result of the last draft.
     if (isPassed)
       return core.writes.window === undefined && watermark.serial > serial ? this.committed(watermark.version) : 0

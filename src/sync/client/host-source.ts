@@ -16,6 +16,7 @@ import type {
   Source,
 } from '../../core/ports.ts'
 import { ResumingCursor } from '../../core/resuming-cursor.ts'
+import type { Watermark } from '../../core/serial-gaps.ts'
 import { unpackBatches } from '../../core/watch-batches.ts'
 import { limitOf } from '../../drafts/refusal.ts'
 import { outboxOf, splitWatermark } from '../../drafts/send/executed-watermark.ts'
@@ -115,7 +116,7 @@ export class HostSource implements Source {
     run: string,
     options = readDefaults,
     connection?: number,
-  ): Promise<{ readonly serial: number; readonly version: number }> {
+  ): Promise<Watermark & { readonly version: number }> {
     const { at, connectionId = connection } = selectorOf(options, this.seen)
     const { timeoutMs } = options
     const answer = await this.link.ask('done', number => ({ type: 'done', number, at, run }), {
@@ -130,7 +131,7 @@ export class HostSource implements Source {
     const outbox = keys.length === 1 ? outboxOf(keys[0]!) : undefined
     const { snapshot } = options
     if (outbox !== undefined)
-      return watermarkEntry(keys[0]!, (await this.paced(snapshot, () => this.done(outbox, options))).serial)
+      return watermarkEntry(keys[0]!, await this.paced(snapshot, () => this.done(outbox, options)))
     const ask = (some: readonly Uint8Array[]) => this.askForKeys(some, options)
     return this.snapshots.get(snapshot)?.getMany(keys, ask) ?? this.paced(snapshot, () => ask(keys))
   }

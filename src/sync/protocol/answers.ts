@@ -116,7 +116,8 @@ export type Answer =
   | { readonly type: 'watching'; readonly version: number; readonly watch: number; readonly rights: number }
   | { readonly type: 'commits'; readonly batches: Uint8Array }
   | { readonly type: 'written'; readonly version: number; readonly result?: Uint8Array | undefined }
-  | { readonly type: 'done'; readonly version: number; readonly serial: number }
+  /** Only a client that has asked for `About.live` gets `gaps`. */
+  | { readonly type: 'done'; readonly version: number; readonly serial: number; readonly gaps?: Uint8Array }
   | {
       readonly type: 'rows'
       readonly version: number
@@ -320,6 +321,7 @@ function encodeAnswer(number: number, answer: Answer): Uint8Array {
       break
     case 'done':
       writer.varint(answer.version).varint(answer.serial)
+      if (answer.gaps !== undefined) writer.bytes(answer.gaps)
       break
     case 'presence':
       writer.raw(answer.bytes)
@@ -428,7 +430,12 @@ function readAnswer(reader: ByteReader, type: Answer['type']): Answer {
       return { type, version, result }
     }
     case 'done':
-      return { type, version: reader.varint(), serial: reader.varint() }
+      return {
+        type,
+        version: reader.varint(),
+        serial: reader.varint(),
+        ...(reader.remaining > 0 && { gaps: reader.bytes().slice() }),
+      }
     case 'presence':
       return { type, bytes: reader.rest() }
     case 'renewed':

@@ -12,8 +12,8 @@ export const replicatedRanges: readonly ByteRange[] = dataRanges
  */
 export const executedRow = Uint8Array.of(collectionsTag, 0, 2)
 
-/** For each outbox of the device: its id, and the serial of its last draft that took effect. */
-export type Executed = readonly (readonly [outbox: string, serial: number])[]
+/** For each outbox of the device: its id, and its watermark (`core/serial-gaps.ts`). */
+export type Executed = readonly (readonly [outbox: string, serial: number, gaps?: Uint8Array])[]
 
 const sealedRows = (kind: number) => ({
   from: Uint8Array.of(collectionsTag, 0, 0x0e, kind),

@@ -7,6 +7,7 @@ import { HarmonyError, unwrap } from '../../base/errors.ts'
 import { decodeValue } from '../../core/encoding/value-decode.ts'
 import { EntryPacker, EntryReader, lastKey, type PackedEntries } from '../../core/entries.ts'
 import type { CorePage, CoreScan, CoreSnapshot } from '../../core/ports.ts'
+import type { Watermark } from '../../core/serial-gaps.ts'
 import { outboxOf } from '../../drafts/send/executed-watermark.ts'
 import { versionOf } from '../../shard/versioned.ts'
 import { watermarkEntry } from '../client/draft-watermark.ts'
@@ -56,7 +57,7 @@ export class ReplicaView {
     const outbox = keys.length === 1 ? outboxOf(keys[0]!) : undefined
     if (outbox !== undefined) {
       const row = await this.getMany([executedRow], name)
-      return row && watermarkEntry(keys[0]!, serialIn(row, outbox))
+      return row && watermarkEntry(keys[0]!, watermarkIn(row, outbox))
     }
     const { side, snapshot } = this.placeOf(name)
     const rows = await this.stored.local.getMany([headRow, ...keys.map(side.row)], { ...locally, snapshot })
@@ -192,9 +193,10 @@ function ofHost(rows: PackedEntries, skipped: number, keysOnly = false): PackedE
   return packer.finish()
 }
 
-function serialIn(row: PackedEntries, outbox: string): number {
+function watermarkIn(row: PackedEntries, outbox: string): Watermark {
   const reader = new EntryReader(row)
-  if (!reader.next() || !reader.present) return 0
+  if (!reader.next() || !reader.present) return { serial: 0 }
   const executed = unwrap(decodeValue(reader.bytes, reader.valueFrom, reader.valueTo)) as Executed
-  return executed.find(([id]) => id === outbox)?.[1] ?? 0
+  const [, serial = 0, gaps] = executed.find(([id]) => id === outbox) ?? []
+  return { serial, gaps }
 }

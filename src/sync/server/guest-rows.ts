@@ -63,6 +63,8 @@ export interface VisitorTab {
   readonly run: string
   /** Its last write that took effect. */
   readonly serial: number
+  /** Only for an outbox (`core/serial-gaps.ts`). A host of 0.4 drops them with its next write. */
+  readonly gaps?: Uint8Array
   /** The version of that write; 0 if it is that of the row. */
   readonly at: number
   /** The host has lost that write, and a member has merged what the rules allow of it. */

@@ -279,7 +279,9 @@ export class ReplicaFeed {
     return {
       ...op,
       key: executedRow,
-      value: encodeValue(tabs.map(({ run, serial }) => [run, serial]) satisfies Executed),
+      value: encodeValue(
+        tabs.map(({ run, serial, gaps }) => (gaps?.length ? [run, serial, gaps] : [run, serial])) satisfies Executed,
+      ),
     }
   }
 

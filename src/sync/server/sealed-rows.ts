@@ -27,6 +27,7 @@ import { latestVersion } from '../../core/latest-version.ts'
 import { readDefaults } from '../../core/options.ts'
 import { nextRow } from '../../core/own-row.ts'
 import type { CoreOp, Data } from '../../core/ports.ts'
+import { hasPassed } from '../../core/serial-gaps.ts'
 import { timerIdOf } from '../../core/timer-rows.ts'
 import { addTimerRow } from '../../database/merge/timers.ts'
 import { type Receipt, receiptRow, timerKeys } from '../../database/timers/receipts.ts'
@@ -125,7 +126,9 @@ async function markAsMerged(tx: CoreTransaction, [visitor, run, serial]: DraftRe
   const { at, value } = nextRow(new EntryReader(await tx.entriesOf([key], readDefaults, undefined)))
   const record = (value as VisitorRecord | undefined) ?? newVisitor
   const tab = record.tabs.find(one => one.run === run)
-  if (tab !== undefined && tab.serial >= serial) return
-  const next = afterWrite(record, at, { ...tab, run, serial, at: 0, isMerged: true }, dayOf(tx.nowMs), 0)
+  if (tab !== undefined && hasPassed(tab, serial)) return
+  // The lost history may have run other drafts in the gaps.
+  const watermark = { serial: Math.max(serial, tab?.serial ?? 0), gaps: new Uint8Array() }
+  const next = afterWrite(record, at, { ...tab, run, ...watermark, at: 0, isMerged: true }, dayOf(tx.nowMs), 0)
   tx.change({ type: 'put', key, value: encodeValue(next) })
 }

@@ -429,7 +429,7 @@ export class SessionRequests {
       case 'wasLost':
         return { type: 'lost', isLost: (await this.host.registration?.isLost(request.registration)) === true }
       case 'done':
-        return this.reads.done(request, this.entrant.visitor, this.entrant.requested.pipelining)
+        return this.reads.done(request, this.entrant.visitor, this.entrant.requested)
     }
   }
 

@@ -4,17 +4,16 @@
  */
 import { type ByteRange, equalBytes, keySuccessor } from '../../base/bytes.ts'
 import { decodeValue } from '../../core/encoding/value-decode.ts'
-import { encodeValue } from '../../core/encoding/value-encode.ts'
 import type { CoreOp } from '../../core/ports.ts'
 import type { CoreBatch } from '../../core/watch-batches.ts'
-import { outboxOf } from '../../drafts/send/executed-watermark.ts'
+import { hostedWatermark, outboxOf } from '../../drafts/send/executed-watermark.ts'
 import { type VisitorRecord, visitorRow } from './guest-rows.ts'
 
 export class WatchedWatermark {
   /** What the host watches for it. */
   readonly range: ByteRange & { readonly from: Uint8Array }
   private readonly key: Uint8Array
-  private reported: number | undefined
+  private reported: Uint8Array = new Uint8Array()
 
   constructor(key: Uint8Array, visitor: string) {
     const row = visitorRow(visitor)
@@ -30,9 +29,10 @@ export class WatchedWatermark {
     const others = cut.ops.filter(one => !isRow(one))
     const record = op.type === 'put' ? decodeValue(op.value) : undefined
     const tabs = record?.ok ? (record.value as VisitorRecord).tabs : []
-    const serial = tabs.find(({ run }) => run === outboxOf(this.key))?.serial
-    if (serial === undefined || serial === this.reported) return { ...cut, ops: others }
-    this.reported = serial
-    return { ...cut, ops: [...others, { type: 'put', key: this.key, value: encodeValue(serial) }] }
+    const tab = tabs.find(({ run }) => run === outboxOf(this.key))
+    const value = tab && hostedWatermark(tab)
+    if (value === undefined || equalBytes(value, this.reported)) return { ...cut, ops: others }
+    this.reported = value
+    return { ...cut, ops: [...others, { type: 'put', key: this.key, value }] }
   }
 }

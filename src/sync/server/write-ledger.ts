@@ -10,6 +10,7 @@ import { encodeValue } from '../../core/encoding/value-encode.ts'
 import { EntryReader } from '../../core/entries.ts'
 import { readDefaults } from '../../core/options.ts'
 import { nextRow } from '../../core/own-row.ts'
+import { afterDrafts, hasPassed, type Watermark } from '../../core/serial-gaps.ts'
 import { blockedRow } from '../../database/guest-access.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import type { Clock } from '../../platform.ts'
@@ -97,6 +98,8 @@ export class WriteLedger {
   private readonly day: number
   private readonly bytesBefore: number
   private readonly outcomes: StoredOutcome[] = []
+  /** The serials of the drafts among them. */
+  private readonly drafts: number[] = []
   private bytes = 0
   /** Of the last write that takes effect with this commit. */
   private serial: number | undefined
@@ -131,11 +134,11 @@ export class WriteLedger {
     const { who, visitor } = this.author
     const { request } = write
     // D16: a clone of this outbox has used the serial.
-    if (tab !== undefined && tab.serial >= request.serial && isFirstAttempt(write)) throw forgotten()
+    if (this.hasPassed(write) && isFirstAttempt(write)) throw forgotten()
     const stored = tab && (await findOutcome(tx, visitor, tab, request.serial))
     if (stored !== undefined) return stored
-    if (tab?.isMerged && tab.serial >= request.serial) throw merged()
-    const doneAt = tab !== undefined && hasCommitted(tab, write) ? tab.at : undefined
+    if (tab?.isMerged && this.hasPassed(write)) throw merged()
+    const doneAt = tab !== undefined && this.hasPassed(write) && hasCommitted(tab, write) ? tab.at : undefined
     const called = request.type === 'call' && (await new CallResult(request, who.id, visitor).earlier(tx, doneAt))
     if (called) return { type: 'written', ...called }
     if (doneAt !== undefined) return { type: 'written', version: doneAt }
@@ -154,7 +157,7 @@ export class WriteLedger {
     if (this.isBlocked) throw blockedGuest()
     if (this.isReplacing) throw new ForGuest(underReplacement())
     const mayBeForgotten = !isFirstAttempt(write) && startVersion < Math.max(this.record.forgotten, now.forgotten ?? 0)
-    if (tab === undefined ? mayBeForgotten : tab.serial > serial) throw forgotten()
+    if (tab === undefined ? mayBeForgotten : tab.serial > serial && this.hasPassed(write)) throw forgotten()
   }
 
   /** @throws ForGuest above the quota, without a change. */
@@ -174,8 +177,9 @@ export class WriteLedger {
     return this.addOutcome(request, { type: 'written', version: 0, result })
   }
 
-  addOutcome({ serial }: PendingWrite['request'], answer: WriteAnswer): WriteAnswer {
-    this.outcomes.push(storedOutcome(serial, answer))
+  addOutcome(request: PendingWrite['request'], answer: WriteAnswer): WriteAnswer {
+    if (isDraft(request)) this.drafts.push(request.serial)
+    this.outcomes.push(storedOutcome(request.serial, answer))
     return answer
   }
 
@@ -197,7 +201,7 @@ export class WriteLedger {
   private nextTab(open: Unacknowledged | undefined): VisitorTab {
     const { tx, tab, run, serial, day } = this
     const { visitor } = this.author
-    const watermark = serial === undefined ? tab! : { run, serial, at: 0 }
+    const watermark = serial === undefined || serial < (tab?.serial ?? 0) ? tab! : { run, serial, at: 0 }
     const acknowledged = Math.max(open?.acknowledged ?? 0, tab?.acknowledged ?? 0)
     const max = open === undefined ? 0 : 2 * writeWindowOf(this.host.limits)
     const kept = tab === undefined ? [] : trimOutcomes(tx, visitor, { ...tab, acknowledged }, max)
@@ -206,7 +210,25 @@ export class WriteLedger {
       ([one]) => one > Math.max(acknowledged, tab?.serial ?? 0) && one < watermark.serial,
     )
     const added = putOutcomes(tx, visitor, run, { day, outcomes: [...passed, ...this.outcomes] })
-    return { ...watermark, acknowledged, outcomes: [...kept, added] }
+    return { ...watermark, ...this.nextGaps(watermark.serial), acknowledged, outcomes: [...kept, added] }
+  }
+
+  private hasPassed({ request, sequence }: PendingWrite): boolean {
+    const { tab } = this
+    if (tab === undefined) return false
+    return sequence !== undefined && isDraft(request) ? hasPassed(tab, request.serial) : tab.serial >= request.serial
+  }
+
+  /** D26. A stored refusal leaves the gaps, too: its first attempt may still be on its way. */
+  private nextGaps(highest: number): Pick<VisitorTab, 'gaps'> {
+    const { tab, drafts } = this
+    if (drafts.length === 0) return {}
+    // An outbox that the host has forgotten may have used any earlier serial.
+    const mayBeForgotten = this.record.forgotten > 0 || (this.rules?.forgotten ?? 0) > 0
+    let watermark: Watermark = tab ?? { serial: mayBeForgotten ? drafts[0]! : 0 }
+    for (const serial of [...(tab?.outcomes ?? []).map(([, last]) => last), ...drafts])
+      if (serial <= highest) watermark = afterDrafts(watermark, serial)
+    return watermark.gaps === undefined ? {} : { gaps: watermark.gaps }
   }
 
   private usedRow(request: PendingWrite['request']): Uint8Array | undefined {
