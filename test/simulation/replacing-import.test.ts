@@ -1,5 +1,5 @@
 /** IMPORT1 to IMPORT3: an import with `replace` is all or nothing, wherever its caller ends. */
-import { expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { coreOf, type SimulatedPeer, simulate } from '../../platform/simulation/cluster.ts'
 import type { Database, NoNames, Transaction } from '../../src/api/types.ts'
@@ -10,8 +10,6 @@ import { Replica } from '../../src/sync/replica/replica.ts'
 import { defineRules } from '../../src/sync/rules/typed-rules.ts'
 import { GuestWorld } from './guest-world.ts'
 import { witnessWorld } from './witness-world.ts'
-
-vi.setConfig({ testTimeout: 180_000 })
 
 const schema = z.object({ id: z.number(), tag: z.string() })
 const collections = { notes: collection({ schema, key: 'id', indexes: { tag: { on: ['tag'] } } }) }

@@ -56,9 +56,9 @@ export class Device {
   /** The drafts that were made while the clock was behind the latter, and their successors. */
   private readonly backdated: Edit[] = []
 
-  constructor(context: Context, name: string, place: Place) {
+  constructor(context: Context, name: string, place: Place, original?: Device) {
     const { cluster } = context
-    const isBrowser = cluster.world.random(`kind of ${name}`).chance(0.6)
+    const isBrowser = original?.hasTabs ?? cluster.world.random(`kind of ${name}`).chance(0.6)
     this.context = context
     this.name = name
     this.place = place
@@ -261,6 +261,15 @@ export class Device {
       this.profile.texts = texts
       for (const [disk, copy] of copies) disk.copyFrom(copy)
     }
+  }
+
+  /** Another device with the same storage. */
+  copy(name: string): Device {
+    const copy = new Device(this.context, name, this.place, this)
+    copy.release = this.release
+    copy.profile.texts = new Map(this.profile.texts)
+    for (const [at, disk] of copy.disks.entries()) disk.copyFrom(this.disks[at]!)
+    return copy
   }
 
   dispose(): void {

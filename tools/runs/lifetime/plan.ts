@@ -31,6 +31,8 @@ const kinds = {
   'second-tab': setups,
   eviction: shared,
   'device-restored': setups,
+  'device-copied': ['host', 'cell', 'witness'],
+  'import-interrupted': ['alone', 'link', 'witness'],
   'full-quota': setups,
   'storage-error': setups,
   'wrong-clock': setups,
@@ -145,11 +147,16 @@ const shares = { alone: 2, link: 5, host: 11, cell: 1, witness: 2 }
 /** They happen to every app, and most faults need one of them. */
 const everyday: readonly EventKind[] = ['release', 'offline', 'reload']
 
+/** Each is drawn from a random stream of its own, and happens once at most. */
+const added: readonly EventKind[] = ['device-copied', 'import-interrupted']
+
 export function drawLifetimePlan(seed: number, shape: LifetimeShape = {}): LifetimePlan {
   const random = seededRandom(`lifetime ${seed}`)
   const drawn = random.pick(setups.flatMap(one => Array<Setup>(shares[one]).fill(one)))
   const { setup = drawn, events, durationMs = setup === 'witness' ? 15_000 : 25_000 } = shape
-  const possible = (events ?? eventKinds).filter(kind => kind !== 'new-link' && kinds[kind].some(one => one === setup))
+  const possible = (events ?? eventKinds).filter(
+    kind => kind !== 'new-link' && !added.includes(kind) && kinds[kind].some(one => one === setup),
+  )
   const common = possible.filter(kind => everyday.includes(kind) && random.chance(0.6))
   const chosen = [...common, ...random.shuffle(possible).slice(0, random.between(2, 6))]
   if (setup === 'witness') chosen.push(...random.shuffle(possible.filter(kind => kinds[kind].length === 1)).slice(0, 2))
@@ -167,6 +174,12 @@ export function drawLifetimePlan(seed: number, shape: LifetimeShape = {}): Lifet
     schedule.push({ atMs, kind, target, forMs, seed: random.below(1_000_000) })
   }
   if (events?.includes('new-link') ?? seededRandom(`moves ${seed}`).chance(0.3)) addMoves(seed, setup, schedule)
+  for (const kind of added) {
+    const own = seededRandom(`${kind} ${seed}`)
+    if (!kinds[kind].some(one => one === setup) || !(events?.includes(kind) ?? own.chance(0.1))) continue
+    const at = own.below(schedule.length)
+    schedule.splice(at, 0, { ...schedule[at]!, kind, seed: own.below(1_000_000) })
+  }
   return { seed, setup, traits: app, guests, changes: random.shuffle([...changes]), schedule }
 }
 

@@ -12,8 +12,10 @@ import { Context, said } from './context.ts'
 import { Device, type Place } from './device.ts'
 import { appEvents } from './events/app.ts'
 import { connectionEvents } from './events/connection.ts'
+import { copyEvents } from './events/copy.ts'
 import { deviceEvents } from './events/device.ts'
 import { hostEvents } from './events/host.ts'
+import { importEvents } from './events/import.ts'
 import { linkEvents } from './events/link.ts'
 import { mistakeEvents } from './events/mistakes.ts'
 import { type Events, occupy } from './events/scene.ts'
@@ -46,6 +48,8 @@ export interface LifetimeRun {
 const events: Required<Events> = {
   ...appEvents,
   ...deviceEvents,
+  ...copyEvents,
+  ...importEvents,
   ...connectionEvents,
   ...hostEvents,
   ...linkEvents,

@@ -16,7 +16,7 @@ const stop = (scene: Scene, text: string, how: () => unknown) =>
  * A room of peers bears the loss of one store. More would need a majority that it may not have.
  * While a witness votes, it bears any number.
  */
-const mayLoseStore = ({ context, device, witness }: Scene, fromMs = context.nowMs): boolean =>
+export const mayLoseStore = ({ context, device, witness }: Scene, fromMs = context.nowMs): boolean =>
   (witness === undefined || witness.votesSinceMs <= fromMs) &&
   device.state === 'free' &&
   !device.isApart &&

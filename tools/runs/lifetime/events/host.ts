@@ -69,7 +69,7 @@ export const hostEvents = {
     }
     await context.sleep(forMs / 4)
     context.tell('the export replaces the data of the room')
-    // An import is a series of ordinary commits, of which the first ones delete everything.
+    // An import consists of ordinary commits, so no event tells of it.
     const loss = context.lose(0)
     context.wasImported = true
     for (const { name } of devices) context.notify(name)

@@ -25,6 +25,9 @@ export interface Scene {
 
 export type Events = Partial<Record<EventKind, (scene: Scene) => unknown>>
 
+export const planHas = ({ context }: Scene, kinds: readonly EventKind[]): boolean =>
+  context.plan.schedule.some(({ kind }) => kinds.includes(kind))
+
 export const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`
 
 /** Waits until no other event has the device. Afterwards the device has a page again. */
