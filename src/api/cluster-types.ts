@@ -51,6 +51,12 @@ export interface JoinOptions {
    */
   tcp?: boolean | undefined
   /**
+   * By default, links between devices carry compressed changes. So does the log on a witness that
+   * `share` has created together with its room. `true` also switches an existing room to that log:
+   * it gets level 4, which release 0.4 cannot read. `false`: this device compresses nothing.
+   */
+  compress?: boolean | undefined
+  /**
    * `server`: this peer is there to stay. While a room has servers, only they vote, so visitors can
    * close their browsers at any time. `harmonydb serve` is one. `voter` prefers this peer where
    * everyone votes; `learner` never votes. Default: `auto`.
@@ -80,15 +86,15 @@ export interface JoinOptions {
   timeoutMs?: number | undefined
 }
 
-/** The options of a join by link. The store remembers `rtc`, `tcp` and `role` with the link. */
-export type LinkOptions = Pick<JoinOptions, 'rtc' | 'tcp' | 'role' | 'onConflict' | 'signal' | 'timeoutMs'>
+/** The options of a join by link. The store remembers `rtc`, `tcp`, `compress` and `role`. */
+export type LinkOptions = Pick<JoinOptions, 'rtc' | 'tcp' | 'compress' | 'role' | 'onConflict' | 'signal' | 'timeoutMs'>
 
 export interface LinkJoinOptions extends LinkOptions {
   /** From `Cluster.share`. A URL that has the link as its fragment will do, too. */
   link: string
 }
 
-export interface ShareOptions extends Pick<JoinOptions, 'rtc' | 'tcp' | 'role'> {
+export interface ShareOptions extends Pick<JoinOptions, 'rtc' | 'tcp' | 'compress' | 'role'> {
   /**
    * Where the devices find each other: the addresses that `signaling` takes. They become part of
    * the link. In a page it can be a path, such as `/signal`. Needed unless this peer is in a room

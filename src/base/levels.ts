@@ -48,6 +48,9 @@ export const formatLevels = {
   valueWithBlob: 2,
   /** 0.3 would wait for a voter that it cannot reach. */
   configurationWithWitness: 3,
+  /** Compressed, and as deltas. Only a witness stores them so. */
+  packedEntry: 4,
+  packedPiece: 4,
 }
 
 /** The highest level that this build can read. */

@@ -4,6 +4,7 @@
  */
 
 import type { CommitBudget } from '../base/commit-budget.ts'
+import { stagedBytesMin } from '../base/compression/parts.ts'
 import { HarmonyError } from '../base/errors.ts'
 import {
   type ClusterId,
@@ -20,6 +21,7 @@ import type { Message, RaftLimits, RaftLinks, RaftStatus } from '../raft/types.t
 import type { Checkpoints } from '../shard/checkpoints.ts'
 import type { RestoredGroup } from '../shard/group-log.ts'
 import type { Loser } from '../shard/lost-entries.ts'
+import type { Progress } from '../shard/part-rows.ts'
 import { Replica } from '../shard/replica.ts'
 import type { Applied, AppliedWrite } from '../shard/state-machine/apply.ts'
 import type { Command, SessionId } from '../shard/state-machine/command.ts'
@@ -41,6 +43,7 @@ import {
   type PeerTiming,
   votersOf,
 } from './peer-types.ts'
+import { Download } from './traffic/download.ts'
 import type { GroupMessage } from './wire.ts'
 import type { WitnessClient } from './witness/client.ts'
 import { silenceMsMax } from './witness/connection.ts'
@@ -53,7 +56,10 @@ export interface GroupHost {
   readonly self: PeerId
   readonly links: Links
   /** Only space 0 has one. */
-  readonly witness?: Pick<WitnessClient, 'send' | 'admits' | 'arrivalsFrom' | 'refusalOf' | 'deliveredFragments'>
+  readonly witness?: Pick<
+    WitnessClient,
+    'send' | 'admits' | 'arrivalsFrom' | 'refusalOf' | 'deliveredFragments' | 'packs' | 'freeBytes' | 'standing'
+  >
   readonly store: Pick<Store, 'directory' | 'wal' | 'generation'>
   readonly limits: RaftLimits
   readonly commitBudget?: CommitBudget | undefined
@@ -116,7 +122,8 @@ export class Group {
   /** Undefined while the group starts a new history. */
   replica: Replica | undefined
   private readonly host: GroupHost
-  private readonly engine: GroupEngine
+  readonly engine: GroupEngine
+  private readonly download = new Download()
   readonly forwarding: Forwarding
   private readonly comparison: Comparison
   /** That of the present replica. */
@@ -172,6 +179,13 @@ export class Group {
       obstacleIn: home => host.obstacleIn(home),
       heldIn: (...asked) => host.heldIn(...asked),
       damaged: error => host.damaged(error),
+      uploads: {
+        isUseful: () => this.uploadsInParts,
+        freeBytes: () => host.witness?.freeBytes,
+        isFull: () => host.witness?.standing?.status === 'full',
+        sweeps: () => links.mayPack && this.leader === self && host.refusal() === undefined,
+        onProgress: () => host.onChange(),
+      },
       onWatch: () => host.onChange(),
       onLock: () => host.onLock(),
     })
@@ -250,6 +264,23 @@ export class Group {
     const patienceMs = this.stretchedMs(this.host.timing.noQuorumAfterMs)
     const isVoting = this.termSeenMs >= this.leaderSeenMs && nowMs - this.termSeenMs < 2 * patienceMs
     return nowMs - this.leaderSeenMs < (isVoting ? 5 : 1) * patienceMs
+  }
+
+  /** Only a line that carries deltas gains by parts. Any other carries the write twice. */
+  private get uploadsInParts(): boolean {
+    const { links, witness, self } = this.host
+    const configuration = this.replica?.status().configuration
+    if (!links.mayPack || configuration === undefined) return false
+    if (configuration.witness !== undefined) return witness?.packs === true
+    const linked = [...links.adverts.keys()]
+    // A phone that is off now will download the write later.
+    const isAway = (id: PeerId): boolean => id !== self && !linked.includes(id)
+    const isSlow = linked.some(id => links.distanceTo(id) === 'far') || configuration.learners.some(isAway)
+    return isSlow && linked.every(id => links.packsFor(id))
+  }
+
+  get downloaded(): Progress | undefined {
+    return this.replica && this.download.progress(this.replica, () => this.size.bytes)
   }
 
   /** False until local reads may be served. */
@@ -339,10 +370,12 @@ export class Group {
         if (message.message.from !== from || message.message.to !== this.host.self) return
         if (this.host.witness?.admits(message.message) === false) return
         this.host.traceReceived?.(message.message, this.id)
+        if (message.message.type === 'appendReply' && !message.message.ok) this.tellSize(replica, from)
         return this.lost(replica.step(message.message))
       case 'snapshotAsk':
         return replica.snapshotAsked(from, message.ask)
       case 'snapshotPiece':
+        this.host.onChange()
         return replica.snapshotArrived(message.piece)
       case 'forward':
         return this.forwarding.received(from, message)
@@ -350,11 +383,19 @@ export class Group {
         return clients.writes.of(message.session).returned(message.session, message.serial, message.reason)
       case 'state':
         // A deposed leader may send the state of an entry that the group never committed.
-        if (from === replica.leader) this.comparison.received(replica, from, message.mark)
-        return
+        if (from !== replica.leader) return
+        this.download.leaderHas(message.mark, replica, this.size.bytes)
+        return this.comparison.received(replica, from, message.mark)
       default:
         return clients.locks.received(from, message)
     }
+  }
+
+  /** Ahead of the data, so that a follower that is far behind can show its progress. */
+  private tellSize(replica: Replica, to: PeerId): void {
+    const mark = replica.leader === this.host.self ? replica.mark() : undefined
+    if (mark !== undefined && mark.bytes > stagedBytesMin)
+      this.host.links.send(to, { type: 'state', group: this.id, mark })
   }
 
   /** A link opened or closed. `linked` is the peer with a new link. */
@@ -389,6 +430,7 @@ export class Group {
     const { replica, id: group } = this
     const { links } = this.host
     if (replica === undefined) return
+    if (this.download.expire(this.host.platform.clock.now())) this.host.onChange()
     this.comparison.tick(replica, mark => {
       for (const to of links.adverts.keys()) links.send(to, { type: 'state', group, mark })
     })
@@ -460,6 +502,8 @@ export class Group {
       case 'writes':
         this.lookForData(replica)
         this.host.onWrites?.(applied.writes)
+        if (!this.clients.writes.own.isOf(applied.session))
+          this.download.applied(applied.writes, this.host.platform.clock)
         return this.clients.applied(applied, at)
       case 'dissolved':
         return this.host.onDissolved(applied.into)

@@ -3,7 +3,9 @@
  * of each linked peer, and encodes and decodes messages. Messages of other clusters are dropped
  * here.
  */
+
 import { concatBytes } from '../base/bytes.ts'
+import { compressedBytesMin } from '../base/compression/deflate.ts'
 import { HarmonyError } from '../base/errors.ts'
 import type { ClusterId, PeerId } from '../base/ids.ts'
 import { OutdatedError, type OutdatedSide } from '../base/levels.ts'
@@ -16,11 +18,23 @@ import { Hub } from '../presence/hub.ts'
 import { BulkBacklog } from './bulk-backlog.ts'
 import { LeaderProbe } from './leader-probe.ts'
 import type { PeerEvent, PeerJoin, StartMesh } from './peer-types.ts'
+import { type Distance, PackedLink, type PackedLinkHost, splitAtParts } from './traffic/packed-link.ts'
+import { RecentValues } from './traffic/recent-values.ts'
 import { Troubles } from './troubles.ts'
-import { decodePeerMessage, encodePeerMessage, type PeerMessage, presenceType, type RequestedRole } from './wire.ts'
+import {
+  decodePeerMessage,
+  encodePeerMessage,
+  isPacking,
+  type LinkMessage,
+  type PeerMessage,
+  presenceType,
+  type RequestedRole,
+} from './wire.ts'
 
 /** Larger messages take the bulk lane, so that heartbeats do not wait behind them. */
 const consensusBytesMax = 1024 * 1024
+/** A link with a shorter round trip is in a local network, unless a server carries it. */
+const farRoundTripMs = 10
 const earlyMax = 64
 const latestMax = 1024
 const noFrames: MeshCounters = { sent: 0, received: 0, bytesSent: 0, bytesReceived: 0, bytesInFlight: 0 }
@@ -29,7 +43,15 @@ const isBulk = (sent: PeerMessage): boolean =>
   sent.type === 'snapshotPiece' ||
   (sent.type === 'raft' && sent.message.type === 'append' && sent.message.isBulk === true)
 
+/** What a peer with data adds to its links. */
+export interface Packing extends Pick<PackedLinkHost, 'engineOf' | 'guarded'> {
+  /** False for `compress: false`. */
+  isWanted(): boolean
+  onDropped(by: PeerId): void
+}
+
 export interface LinksHost {
+  readonly packing?: Packing
   readonly platform: Platform
   readonly identity: OwnKey
   /** The cluster that this peer belongs to now. */
@@ -61,6 +83,9 @@ export class Links {
   private mesh: Mesh | undefined
   private hub: Hub | undefined
   private readonly bulk = new BulkBacklog((to, bytes) => this.mesh?.send(to, 'bulk', bytes) ?? 'unlinked')
+  private readonly packed = new Map<PeerId, PackedLink>()
+  /** Undefined outside a room, and between the hosts of a cell. */
+  private recent: RecentValues | undefined
   private versionMin: number | undefined
   /** Connections that the application passed in before the peer entered a room. */
   private early: { readonly remote: PeerId; readonly connection: unknown }[] = []
@@ -116,7 +141,9 @@ export class Links {
     this.troubles = troubles
     const { versionMin } = this
     const levelFor = (peer: PeerId): number => this.host.levelFor(peer)
-    const options = { platform, room, secret, rendezvous, isDirectOnly, advert, versionMin, levelFor }
+    this.recent = join.mesh === undefined && this.host.packing ? new RecentValues() : undefined
+    const withoutFeatures = (): number => (this.mayPack ? 0 : linkFeatures.packing)
+    const options = { withoutFeatures, platform, room, secret, rendezvous, isDirectOnly, advert, versionMin, levelFor }
     const start: StartMesh =
       join.mesh ??
       ((_self, _advert, events) => startMesh({ ...options, identity: makeIdentity(identity.seed) }, events))
@@ -137,6 +164,8 @@ export class Links {
         this.known.delete(peer)
         troubles.onUnlinked(peer, cause)
         this.bulk.unlinked(peer)
+        this.packed.get(peer)?.close()
+        this.packed.delete(peer)
         this.hub?.unlinked(peer, cause === 'silent' ? 'silent' : 'lost')
         onEvent({ type: 'link', peer, up: false, message: reason })
         this.host.onChange(undefined)
@@ -176,9 +205,50 @@ export class Links {
    */
   send(to: PeerId, message: PeerMessage): boolean {
     if (this.mesh === undefined) return false
-    const bytes = encodePeerMessage(this.host.cluster(), message)
-    if (bytes.length > consensusBytesMax || isBulk(message)) return this.bulk.send(to, bytes)
+    const plain = encodePeerMessage(this.host.cluster(), message)
+    const distance = plain.length < compressedBytesMin ? undefined : this.distanceTo(to)
+    const parts = distance === 'far' ? splitAtParts(message) : undefined
+    if (parts !== undefined) return parts.every(part => this.send(to, part))
+    const packed = distance && this.packedLink(to)?.pack(message, plain, distance)
+    const bytes = packed === undefined ? plain : encodePeerMessage(this.host.cluster(), packed)
+    // By its plain size, so that no delta overtakes its base.
+    if (plain.length > consensusBytesMax || isBulk(message)) return this.bulk.send(to, bytes)
     return this.mesh.send(to, 'consensus', bytes) !== 'unlinked'
+  }
+
+  get mayPack(): boolean {
+    return this.recent !== undefined && this.host.packing?.isWanted() === true
+  }
+
+  packsFor(peer: PeerId): boolean {
+    return ((this.mesh?.featuresOf(peer) ?? 0) & linkFeatures.packing) !== 0 && this.mayPack
+  }
+
+  /** Undefined: nothing is packed for this peer, as between servers, where that only costs time. */
+  distanceTo(peer: PeerId): Distance | undefined {
+    if (!this.packsFor(peer)) return undefined
+    const { medium, shortestMs = 0 } = this.qualityOf(peer) ?? {}
+    if (medium === 'browser') return undefined
+    if ((medium !== 'tcp' && medium !== 'webrtc') || shortestMs >= farRoundTripMs) return 'far'
+    return medium === 'tcp' ? undefined : 'near'
+  }
+
+  private packedLink(peer: PeerId): PackedLink | undefined {
+    const { host, recent } = this
+    const { packing } = host
+    const cluster = host.cluster()
+    const former = this.packed.get(peer)
+    if (former?.host.cluster === cluster || recent === undefined || packing === undefined) return former
+    former?.close()
+    const link = new PackedLink({
+      ...{ ...packing, peer, cluster, recent },
+      send: message => this.mesh?.send(peer, 'consensus', encodePeerMessage(cluster, message)),
+      deliver: message => cluster === host.cluster() && host.onMessage(peer, message),
+      onDropped: () => packing.onDropped(peer),
+      onMalformed: error => host.onEvent({ type: 'error', error }),
+    })
+    this.packed.set(peer, link)
+    return link
   }
 
   probeLeaders(): void {
@@ -311,6 +381,9 @@ export class Links {
     this.known.clear()
     this.outdated.clear()
     this.bulk.clear()
+    for (const link of this.packed.values()) link.close()
+    this.packed.clear()
+    this.recent = undefined
   }
 
   /** The peer has stopped. Its tabs open sessions at the peer that replaces it. */
@@ -329,12 +402,17 @@ export class Links {
     }
   }
 
+  private take(from: PeerId, message: LinkMessage): void {
+    if (isPacking(message) || this.packed.has(from)) this.packedLink(from)?.receive(message)
+    else this.host.onMessage(from, message)
+  }
+
   private receive(from: PeerId, bytes: Uint8Array): void {
     // It belongs to the room and to no cluster, and wakes no group. A malformed one is reported.
     if (bytes[0] === presenceType && this.presence.receive(from, bytes.subarray(1))) return
     const decoded = decodePeerMessage(bytes)
     if (!decoded.ok) return this.host.onEvent({ type: 'error', error: decoded.error })
-    if (decoded.value.cluster === this.host.cluster()) this.host.onMessage(from, decoded.value.message)
+    if (decoded.value.cluster === this.host.cluster()) this.take(from, decoded.value.message)
     else if (decoded.value.message.type === 'departed') this.leaders.answered(from, decoded.value.cluster)
   }
 }

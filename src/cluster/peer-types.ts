@@ -10,6 +10,7 @@ import type { Platform, Rendezvous } from '../platform.ts'
 import { membersOf, votersOf } from '../raft/configuration.ts'
 import type { Configuration, Message, RaftLimits, RaftStatus } from '../raft/types.ts'
 import type { RestoredGroup } from '../shard/group-log.ts'
+import type { Progress } from '../shard/part-rows.ts'
 import type { SessionId } from '../shard/state-machine/command.ts'
 import type { PreparedStatus } from '../shard/state-machine/prepared.ts'
 import type { EngineStatus } from '../storage/engine.ts'
@@ -58,6 +59,8 @@ export interface PeerOptions {
   readonly levelMax?: number | undefined
   /** Without it, the peer uses no witness. */
   readonly startTransfer?: StartTransfer
+  /** See `JoinOptions.compress`. It may change while the peer runs. */
+  readonly compresses?: () => boolean | undefined
   readonly policy?: Partial<AutopilotPolicy>
   /** Sees every consensus message that this peer sends. For invariant checks and traces. */
   readonly trace?: (message: Message, group: GroupId) => void
@@ -142,6 +145,7 @@ export interface PeerSummary extends PeerProgress {
   readonly room: string | undefined
   readonly health: PeerHealth
   readonly witness?: WitnessStatus | undefined
+  readonly transfers?: { readonly up?: Progress; readonly down?: Progress } | undefined
   readonly waitingFor?: readonly MissingVoter[] | undefined
   readonly hasData: boolean
   /** Why the storage accepts no writes. */

@@ -3,6 +3,7 @@
  * it joins, leaves, restarts or closes is decided by its life (`life/machine.ts`). Everything runs
  * in one event loop, ports call back into it, and nothing here returns a promise.
  */
+
 import { assert } from '../base/assert.ts'
 import { HarmonyError } from '../base/errors.ts'
 import { type ClusterId, clusterId, type PeerId, peerId } from '../base/ids.ts'
@@ -14,6 +15,7 @@ import { hasWitnessVote, isWitnessed } from '../raft/configuration.ts'
 import type { RaftStatus } from '../raft/types.ts'
 import { Checkpoints } from '../shard/checkpoints.ts'
 import { newGroup } from '../shard/group-log.ts'
+import type { Progress } from '../shard/part-rows.ts'
 import type { Replica } from '../shard/replica.ts'
 import { group0, noMembers } from '../store/group-replay.ts'
 import { writeBirth } from '../store/groups.ts'
@@ -123,6 +125,14 @@ export class Peer {
       onMessage: (from, message) => this.guarded(() => this.onMessage(from, message)),
       onChange: linked => this.guarded(() => this.onLinks(linked)),
       onMoved: () => this.changed(),
+      packing: {
+        isWanted: () => options.compresses?.() !== false,
+        engineOf: id => (id === group0 ? this.group : this.spaces.get(id))?.engine,
+        guarded: run => this.guarded(run),
+        onDropped: by => {
+          for (const { clients, leader } of this.groups) if (leader === by) clients.writes.kick(true)
+        },
+      },
       onRefused: (error, isStranger) => this.onRefused(error, isStranger),
       onEvent: options.onEvent,
     })
@@ -253,7 +263,31 @@ export class Peer {
     const health = this.health()
     const waitingFor = health === 'no-quorum' ? this.quorumWait.waitingFor : undefined
     const witness = health === 'left' ? undefined : this.witness.standing?.status
-    return { id, cluster, raft, fingerprint, receivedBytes, room, health, hasData, paused, waitingFor, witness }
+    const transfers = this.links.open ? this.transfers : undefined
+    return {
+      id,
+      cluster,
+      raft,
+      fingerprint,
+      receivedBytes,
+      room,
+      health,
+      hasData,
+      paused,
+      waitingFor,
+      witness,
+      transfers,
+    }
+  }
+
+  private get transfers(): PeerSummary['transfers'] {
+    let up: Progress | undefined
+    let down = this.witness.downloaded
+    for (const group of this.groups) {
+      up ??= group.clients.uploads.progress
+      down ??= group.downloaded
+    }
+    return (up ?? down) && { ...(up && { up }), ...(down && { down }) }
   }
 
   status(): PeerStatus {
@@ -581,6 +615,8 @@ export class Peer {
     const isTrusted = (): boolean => this.isInOwnRoom && this.replica?.witness !== undefined
     return new WitnessClient({
       ...{ platform, self, directory: store.directory, startTransfer: options.startTransfer },
+      engine: store.engine,
+      compresses: () => this.links.mayPack,
       cluster: () => this.cluster,
       replica: () => this.replica,
       isLinked: peer => this.links.adverts.has(peer),

@@ -35,10 +35,14 @@
  *    21 refuted        varint group. To a leader whose history has to give way (FORK4).
  *    22 committed      varint commit index of group 0. To its sole voter (FORK7).
  *    23 forgotten      no fields. The answer of a voter whose log ends before that index.
+ *    24 packed         varint group | a whole message with writes (`traffic/packed.ts`)
+ *    25 packedPiece    varint group | a piece (`traffic/packed-piece.ts`)
+ *    26 missed         varint round | varint count | count × bytes key. The sender lacks these bases.
+ *    27 resumed        varint round. What follows was packed after `missed`.
  *
  * The orders 4 (a witness) and 5 (none), and the reasons `quota` and `no-spaces`, need level 3.
  *
- * Only links with the feature `ancestry` carry types 19 to 23.
+ * Only links with the feature `ancestry` carry types 19 to 23, and with `packing` 24 to 27.
  *
  * Type 18 has no cluster: a frame of `presence/wire.ts` follows it. Only links with the feature
  * `presence` carry it, and `links.ts` takes it out.
@@ -50,6 +54,7 @@
  * message of another cluster than the receiver's is dropped, except for the answer to a probe
  * (`leader-probe.ts`). Decoding is total: it accepts any bytes.
  */
+
 import { ByteReader, ByteWriter } from '../base/byte-codec.ts'
 import { HarmonyError } from '../base/errors.ts'
 import {
@@ -85,6 +90,7 @@ import {
   type SnapshotPiece,
 } from '../shard/snapshot/wire.ts'
 import type { SessionId } from '../shard/state-machine/command.ts'
+import { basesMax } from './traffic/packed.ts'
 
 export const requestedRoles = ['auto', 'voter', 'learner'] as const
 export type RequestedRole = (typeof requestedRoles)[number]
@@ -133,6 +139,15 @@ export type VoteCheckMessage = { readonly type: 'committed'; readonly commit: In
 
 export type PeerMessage = GroupMessage | MembershipMessage | VoteCheckMessage
 
+/** `traffic/packed-link.ts` takes these out. */
+export type PackingMessage =
+  | { readonly type: 'packed'; readonly group: GroupId; readonly data: Uint8Array }
+  | { readonly type: 'packedPiece'; readonly group: GroupId; readonly data: Uint8Array }
+  | { readonly type: 'missed'; readonly round: number; readonly keys: readonly Uint8Array[] }
+  | { readonly type: 'resumed'; readonly round: number }
+
+export type LinkMessage = PeerMessage | PackingMessage
+
 const typeNumbers = {
   raft: 1,
   forward: 2,
@@ -156,14 +171,21 @@ const typeNumbers = {
   refuted: 21,
   committed: 22,
   forgotten: 23,
+  packed: 24,
+  packedPiece: 25,
+  missed: 26,
+  resumed: 27,
 } as const
+
+export const isPacking = (message: LinkMessage): message is PackingMessage =>
+  typeNumbers[message.type] >= typeNumbers.packed && typeNumbers[message.type] <= typeNumbers.resumed
 
 export const presenceType = 18
 
 /** Reused by every call, so that its buffer has to grow only once. */
 const scratch = new ByteWriter(1024)
 
-export function encodePeerMessage(cluster: ClusterId, message: PeerMessage): Uint8Array {
+export function encodePeerMessage(cluster: ClusterId, message: LinkMessage): Uint8Array {
   const writer = scratch
   writer.reset()
   writer.u8(typeNumbers[message.type])
@@ -225,6 +247,17 @@ export function encodePeerMessage(cluster: ClusterId, message: PeerMessage): Uin
     case 'snapshotPiece':
       encodePiece(writer.varint(message.group), message.piece)
       break
+    case 'packed':
+    case 'packedPiece':
+      writer.varint(message.group).raw(message.data)
+      break
+    case 'missed':
+      writer.varint(message.round).varint(message.keys.length)
+      for (const key of message.keys) writer.bytes(key)
+      break
+    case 'resumed':
+      writer.varint(message.round)
+      break
     case 'lock':
       encodeLock(writer, message)
       encodeGroup(writer, message.group)
@@ -258,7 +291,7 @@ function withGroup<M extends object>(reader: ByteReader, message: M | undefined)
 
 export function decodePeerMessage(
   bytes: Uint8Array,
-): Result<{ readonly cluster: ClusterId; readonly message: PeerMessage }> {
+): Result<{ readonly cluster: ClusterId; readonly message: LinkMessage }> {
   const reader = new ByteReader(bytes)
   const type = reader.u8()
   const cluster = clusterId(reader.id128())
@@ -272,7 +305,7 @@ export function decodePeerMessage(
   return { ok: true, value: { cluster, message } }
 }
 
-function readFields(type: number, reader: ByteReader): PeerMessage | undefined {
+function readFields(type: number, reader: ByteReader): LinkMessage | undefined {
   switch (type) {
     case typeNumbers.raft: {
       const group = groupId(reader.varint())
@@ -338,6 +371,18 @@ function readFields(type: number, reader: ByteReader): PeerMessage | undefined {
       const piece = decodePiece(reader)
       return piece && { type: 'snapshotPiece', group, piece }
     }
+    case typeNumbers.packed:
+      return { type: 'packed', group: groupId(reader.varint()), data: reader.rest() }
+    case typeNumbers.packedPiece:
+      return { type: 'packedPiece', group: groupId(reader.varint()), data: reader.rest() }
+    case typeNumbers.missed: {
+      const [round, length] = [reader.varint(), reader.count(1)]
+      return length > basesMax
+        ? undefined
+        : { type: 'missed', round, keys: Array.from({ length }, () => reader.bytes()) }
+    }
+    case typeNumbers.resumed:
+      return { type: 'resumed', round: reader.varint() }
     case typeNumbers.lock:
       return withGroup(reader, decodeLock(reader))
     case typeNumbers.locked:

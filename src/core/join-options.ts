@@ -42,14 +42,14 @@ export function coreJoin(given: GivenJoin): CoreJoin {
 
 /** @param addressOf Completes a `via` that is a path. @throws VALIDATION */
 export function coreShare(given: ShareOptions | undefined, addressOf?: (path: string) => string): CoreShare {
-  const { via, rtc, tcp, witness, role = 'auto' } = optionsOf(given, shareNames, 'the argument of share')
+  const { via, rtc, tcp, compress, witness, role = 'auto' } = optionsOf(given, shareNames, 'the argument of share')
   flag(witness, 'witness')
   flag(tcp, 'tcp')
   const { signaling, ownSignaling } = signalingOf(
     addressOf && typeof via === 'string' && via.startsWith('/') ? addressOf(via) : via,
   )
   if (ownSignaling !== undefined) throw invalid('via takes addresses: a link cannot carry an object with connect()')
-  return { signaling, rtc: rtcOf(rtc), tcp, role: oneOf(role, roles, 'role') }
+  return { signaling, rtc: rtcOf(rtc), tcp, ...compressOf(compress), role: oneOf(role, roles, 'role') }
 }
 
 /** As `coreShare`. */
@@ -83,6 +83,7 @@ function roomJoin(given: JoinOptions): CoreJoin {
     ...signalingOf(options.signaling),
     rtc: rtcOf(options.rtc),
     tcp,
+    ...compressOf(options.compress),
     role: oneOf(role, roles, 'role'),
     voters: voters === undefined ? undefined : oneOf(voters, ['servers', 'everyone'], 'voters'),
     ...(options.levelMax !== undefined && { levelMax: levelMaxOf(options.levelMax) }),
@@ -95,6 +96,11 @@ function roomJoin(given: JoinOptions): CoreJoin {
 export function levelMaxOf(given: number | undefined): number | undefined {
   if (given === undefined || (Number.isInteger(given) && given >= 1 && given <= anyLevel)) return given
   throw invalid(`levelMax must be a whole number from 1 to ${anyLevel}, not ${shown(given)}`)
+}
+
+function compressOf(compress: boolean | undefined): Pick<CoreJoin, 'compress'> {
+  flag(compress, 'compress')
+  return compress === undefined ? {} : { compress }
 }
 
 function signalingOf(given: JoinOptions['signaling']): Pick<CoreJoin, 'signaling' | 'ownSignaling'> {

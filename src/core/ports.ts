@@ -246,6 +246,7 @@ export interface CoreJoin {
   readonly rtc: IceConfiguration | undefined
   /** Default true. */
   readonly tcp?: boolean | undefined
+  readonly compress?: boolean | undefined
   readonly role: 'auto' | 'server' | 'voter' | 'learner'
   readonly voters?: 'servers' | 'everyone' | undefined
   readonly levelMax?: number | undefined
@@ -259,7 +260,7 @@ export interface CoreJoin {
   readonly background?: boolean | undefined
 }
 
-export type CoreShare = Pick<CoreJoin, 'signaling' | 'rtc' | 'tcp' | 'role'>
+export type CoreShare = Pick<CoreJoin, 'signaling' | 'rtc' | 'tcp' | 'compress' | 'role'>
 
 export type CoreMove = Pick<CoreJoin, 'signaling'> & { readonly force: boolean }
 
@@ -510,8 +511,11 @@ export interface Admin {
    */
   adopt(remote: string, connection: unknown): Promise<void>
   transferLeadership(to: string | undefined): Promise<void>
-  /** @param waits False: it resolves once the room remembers the wish. */
-  setWitness(isWanted: boolean, waits: boolean): Promise<void>
+  /**
+   * @param waits False: it resolves once the room remembers the wish.
+   * @param packs Its log is compressed, unless `levelMax` forbids that.
+   */
+  setWitness(isWanted: boolean, waits: boolean, packs?: boolean): Promise<void>
   /** What the witness lets the data grow by. Undefined if that is not known. */
   witnessFreeBytes?(): Promise<number | undefined>
   /** `id` is the id of a member. */

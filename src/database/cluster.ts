@@ -56,7 +56,7 @@ export class ClusterFacade implements Cluster {
     const isNew = core.statusSnapshot().cluster.room === undefined
     const link = await core.share(coreShare(options, this.addressOf))
     if (options?.witness !== true) return link
-    await core.setWitness(true, false).catch(async error => {
+    await core.setWitness(true, false, options.compress ?? isNew).catch(async error => {
       // The caller gets no link, so the room must not stay.
       const isRefused = isHarmonyError(error, 'VALIDATION') || isHarmonyError(error, 'VERSION_MISMATCH')
       if (isRefused && isNew && core.statusSnapshot().members.length === 1) await core.leave()

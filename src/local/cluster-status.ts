@@ -25,6 +25,7 @@ export function clusterStatus(status: PeerSummary): ClusterStatus {
     voters: raft.configuration.everyone === true ? 'everyone' : 'servers',
     level: raft.level,
     ...(status.witness && { witness: status.witness }),
+    ...(status.transfers && { transfers: status.transfers }),
     leader: leaderOf(raft),
     term: electionOf(raft.term),
     commitIndex: raft.commit,

@@ -1,6 +1,8 @@
 /**
  * The file `link`: the link of a peer's room, and its options there. Each record is an encoded
  * value, and the last one counts. Releases before 0.3 ignore the file.
+ *
+ * `compress` is a record of its own before the last one, because 0.4 refuses an unknown option.
  */
 
 import type { LinkJoinOptions } from '../api/types.ts'
@@ -21,6 +23,11 @@ export interface Remembered extends Pick<LinkJoinOptions, 'link' | 'rtc' | 'tcp'
 export class LinkFile {
   /** As of the last call, which may not be durable yet. */
   remembered: Remembered | undefined
+  /**
+   * See `JoinOptions.compress`. It holds until the application changes it, and `save` stores it.
+   */
+  compress: boolean | undefined
+  private storedCompress: boolean | undefined
   private readonly directory: Directory
   private readonly queue = new TaskQueue()
   /** The last record on disk. Empty: there may be a file, with any content. */
@@ -34,7 +41,9 @@ export class LinkFile {
   async load(): Promise<void> {
     let last: Uint8Array = new Uint8Array()
     const file = await RecordFile.open(this.directory, linkFile, ({ content }) => {
-      last = content
+      const decoded = decodeValue(content, 0, content.length)
+      if (decoded.ok && typeof decoded.value === 'boolean') this.compress = this.storedCompress = decoded.value
+      else last = content
     })
     await file.close()
     this.stored = last
@@ -46,17 +55,20 @@ export class LinkFile {
   save(remembered: Remembered | undefined): Promise<void> {
     this.remembered = remembered
     return this.queue.run(async () => {
-      const { directory, stored } = this
+      const { directory, stored, compress } = this
       const record = remembered && encodeValue(remembered).slice()
-      if (record === undefined ? stored === undefined : stored !== undefined && equalBytes(record, stored)) return
+      const isSame = record && stored && equalBytes(record, stored) && compress === this.storedCompress
+      if (record === undefined ? stored === undefined : isSame) return
       this.stored = new Uint8Array()
       if (record === undefined) await removeFile(directory, linkFile)
       else {
         const file = await RecordFile.open(directory, linkFile)
+        if (compress !== undefined) file.append(encodeValue(compress))
         file.append(record)
         await file.sync().finally(() => file.close())
       }
       this.stored = record
+      this.storedCompress = compress
     })
   }
 

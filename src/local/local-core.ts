@@ -5,6 +5,7 @@ import type { Diagnosis } from '../base/diagnosis.ts'
 import { HarmonyError } from '../base/errors.ts'
 import { isId128, peerId } from '../base/ids.ts'
 import { keyText } from '../base/key-map.ts'
+import { anyLevel, formatLevels } from '../base/levels.ts'
 import { VanishedStorage } from '../base/vanished-storage.ts'
 import { Adoption } from '../cluster/adoption.ts'
 import type { Clients } from '../cluster/clients/clients.ts'
@@ -49,6 +50,7 @@ import { openStore, type Store, type StoreOptions } from '../store/store.ts'
 import { AbandonedImport } from './abandoned-import.ts'
 import { areCurrentIn, commitAcrossIn } from './across-spaces.ts'
 import { clusterStatus } from './cluster-status.ts'
+import { CompressOption } from './compress-option.ts'
 import { diagnose } from './diagnosis/diagnose.ts'
 import { discarded, LocalSpace } from './local-space.ts'
 import { Staging } from './merge/staging.ts'
@@ -126,6 +128,7 @@ export class LocalCore extends LocalSpace implements Core {
   protected readonly life: Life
   private readonly adoption: Adoption
   private readonly room: Room
+  private readonly compress: CompressOption
   private readonly moves: Moves
   protected readonly staging: Staging
   private readonly options: LocalCoreOptions
@@ -166,6 +169,7 @@ export class LocalCore extends LocalSpace implements Core {
         commitBudget: options.commitBudget,
         leaseDriftMax,
         startTransfer,
+        compresses: () => this.room.file.compress,
         levelMax,
         ...(limits === undefined ? {} : { limits }),
         ...(timing === undefined ? {} : { timing }),
@@ -209,6 +213,7 @@ export class LocalCore extends LocalSpace implements Core {
       leave: () => this.settle(done => this.adoption.leave(done)),
     }
     this.room = new Room(roomHost)
+    this.compress = new CompressOption(this.life, this.room.file, report)
     const onMoved = (): void => this.eventFeed.emit({ type: 'roomMoved', message: roomHasMoved })
     this.moves = new Moves({ ...roomHost, rows: this, onMoved, onChange: () => this.peer.changed() }, this.room)
     const onChange = (): void => this.statusFeed.onChange()
@@ -397,7 +402,8 @@ export class LocalCore extends LocalSpace implements Core {
   }
 
   join(options: CoreJoin): Promise<void> {
-    const joining = this.replicaGuard.unlessReplica(() => this.moves.join(options))
+    const join = (): Promise<void> => this.compress.during(options.compress, () => this.moves.join(options))
+    const joining = this.replicaGuard.unlessReplica(join)
     // A join that is late is undone.
     const mayWait = options.background !== true && options.timeoutMs === undefined
     return mayWait ? joining.then(() => this.abandonedImport.untilFinished()) : joining
@@ -409,7 +415,9 @@ export class LocalCore extends LocalSpace implements Core {
   }
 
   share(options: CoreShare): Promise<string> {
-    return this.replicaGuard.unlessReplica(() => this.moves.share(options))
+    return this.replicaGuard.unlessReplica(() =>
+      this.compress.during(options.compress, () => this.moves.share(options)),
+    )
   }
 
   move(options: CoreMove): Promise<string> {
@@ -506,8 +514,9 @@ export class LocalCore extends LocalSpace implements Core {
     if (error !== undefined) this.eventFeed.emit({ type: 'error', error })
   }
 
-  setWitness(isWanted: boolean, waits: boolean): Promise<void> {
-    return setWitness(this.life, isWanted, waits)
+  setWitness(isWanted: boolean, waits: boolean, packs = false): Promise<void> {
+    const { levelMax = anyLevel } = this.options
+    return setWitness(this.life, isWanted, waits, packs && levelMax >= formatLevels.packedEntry)
   }
 
   async witnessFreeBytes(): Promise<number | undefined> {
@@ -618,6 +627,7 @@ export class LocalCore extends LocalSpace implements Core {
     this.showState()
     this.room.onChange()
     this.moves.onChange()
+    this.compress.onChange()
     this.staging.refresh()
     this.statusFeed.onChange()
   }

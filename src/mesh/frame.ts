@@ -98,6 +98,8 @@ export const linkFeatures = {
   ancestry: 8,
   /** The peer counts fragments of any size as a sign of life. */
   smallChunks: 16,
+  /** The peer takes compressed messages and deltas (`cluster/traffic/packed-link.ts`). */
+  packing: 32,
 } as const
 
 const rejectCodes = ['unauthorized', 'version', 'copy'] as const

@@ -70,6 +70,7 @@ export interface HandshakeOptions {
   readonly binding: Uint8Array
   /** Default: those of this build. */
   readonly versions?: { readonly version: number; readonly versionMin: number }
+  readonly withoutFeatures?: number | undefined
   /** See `Advert.levelMax`. Default: no limit. */
   readonly levelMax?: number | undefined
   /** The level that the other side's build must support. Default: any will do. */
@@ -77,6 +78,7 @@ export interface HandshakeOptions {
 }
 
 const ownFeatures = Object.values<number>(linkFeatures).reduce((all, bit) => all | bit)
+const featuresIn = ({ withoutFeatures = 0 }: HandshakeOptions): number => ownFeatures & ~withoutFeatures
 
 /** The highest level that the sender's build can read. */
 const levelIn = ({ abilities, version }: Hello): number => abilities?.level ?? (version > 1 ? 1 : firstReleaseLevel)
@@ -111,7 +113,7 @@ export class Handshake {
     const { version, versionMin } = options.versions ?? { version: protocolVersion, versionMin: protocolVersionMin }
     this.options = options
     const { id, publicKey } = identity
-    const abilities = { features: ownFeatures, level: buildLevel, levelMax: options.levelMax ?? anyLevel }
+    const abilities = { features: featuresIn(options), level: buildLevel, levelMax: options.levelMax ?? anyLevel }
     this.own = { version, versionMin, kind, id, publicKey, nonce, roomHash, instance, abilities }
     this.hello = encodeHello(this.own)
     this.initiator = id < options.expected
@@ -191,7 +193,7 @@ export class Handshake {
       const message = `the room is at level ${needed}, but the HarmonyDB of ${hello.id} supports only level ${level}: update that peer, or reload its page`
       return refuseVersion('other', message)
     }
-    const features = ownFeatures & (hello.abilities?.features ?? 0)
+    const features = featuresIn(this.options) & (hello.abilities?.features ?? 0)
     return { kind: 'proven', version: Math.min(hello.version, this.own.version), features, level, hello }
   }
 

@@ -165,9 +165,9 @@ export class Link {
     return medium === 'undecided' ? undefined : medium
   }
   get quality(): LinkQuality {
-    const { roundTripMs, varianceMs } = this.pulse
+    const { roundTripMs, varianceMs, shortestMs } = this.pulse
     const isOverdue = this.pulse.isOverdue(this.host.clock.now())
-    return { roundTripMs, varianceMs, isOverdue }
+    return { roundTripMs, varianceMs, isOverdue, shortestMs, medium: this.medium }
   }
   get rttMs(): number {
     return this.pulse.roundTripMs

@@ -516,6 +516,7 @@ class RunningMesh implements Mesh, LinkHost {
     const handshake = new Handshake({
       identity: this.options.identity,
       expected: remote.id,
+      withoutFeatures: this.options.withoutFeatures?.(),
       kind: this.advert.kind,
       roomHash: this.room[0]!.hash,
       roomKey: this.room[0]!.key,

@@ -33,6 +33,8 @@ export class Pulse {
   /** Smoothed; 0 until the link is up. */
   roundTripMs = 0
   varianceMs = 0
+  /** 0 until the first pong. */
+  shortestMs = 0
   private readonly timing: MeshTiming
   private readonly restingMs: number
   private isMeasured = false
@@ -91,6 +93,7 @@ export class Pulse {
     for (const sent of this.sentMs.keys()) if (sent <= number) this.sentMs.delete(sent)
     const sampleMs = nowMs - sentMs
     if (sampleMs > roundTripMsMax) return
+    this.shortestMs = this.isMeasured ? Math.min(this.shortestMs, sampleMs) : sampleMs
     if (this.isMeasured) {
       this.varianceMs += (Math.abs(this.roundTripMs - sampleMs) - this.varianceMs) / 4
       this.roundTripMs += (sampleMs - this.roundTripMs) / 8

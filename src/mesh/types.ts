@@ -66,6 +66,8 @@ export interface MeshOptions {
   readonly versionMin?: number | undefined
   /** The level that the build of this peer must support for a link. Default: any will do. */
   readonly levelFor?: (peer: PeerId) => number
+  /** The bits of `linkFeatures` that new links do not offer. */
+  readonly withoutFeatures?: () => number
 }
 
 export interface MeshTiming {
@@ -136,6 +138,9 @@ export interface LinkQuality {
   readonly varianceMs: number
   /** The link is still up, but its pings go unanswered. */
   readonly isOverdue: boolean
+  /** The shortest round trip, which no load has prolonged. */
+  readonly shortestMs?: number
+  readonly medium?: LinkMedium | undefined
 }
 
 /** The types of ICE candidates (RFC 8445): own address, seen by STUN or by the peer, and TURN. */

@@ -42,6 +42,7 @@ const runs: Readonly<Record<string, Run>> = {
   threads: { suite: 'threads', flags: {}, minutes: 1 },
   guests: { suite: 'guests', flags: {}, minutes: 2 },
   sync: { suite: 'sync', flags: {}, minutes: 9 },
+  traffic: { suite: 'traffic', flags: {}, minutes: 2 },
   host: { suite: 'host', flags: { rounds: '1', records: '1000' }, minutes: 5 },
   endurance: { suite: 'endurance', flags: { cases: 'return,dead-follower' }, minutes: 3 },
 }

@@ -1,6 +1,7 @@
 /**
  * `npm run bench -- SUITE [options]`: reads the arguments, runs the suite and prints its results.
  */
+
 import { appendFileSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { join, relative, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
@@ -22,6 +23,7 @@ import { engineNames } from './storage-child.ts'
 import type { Outcome, Report, SuiteOptions } from './suite-options.ts'
 import { reportSync, syncCaseNames, syncEngineNames } from './sync.ts'
 import { endThreads, runThreads, threadCaseNames, threadEngineNames } from './threads.ts'
+import { reportTraffic, trafficCaseNames, trafficEngineNames } from './traffic.ts'
 import { endTransactions, runTransactions, transactionsCaseNames, transactionsEngineNames } from './transactions.ts'
 
 interface SuiteBase {
@@ -159,6 +161,16 @@ const suites: Readonly<Record<string, Suite>> = {
     report: reportSync,
     end() {},
   },
+  traffic: {
+    caseNames: trafficCaseNames,
+    engineNames: trafficEngineNames,
+    records: 5_000,
+    seconds: 1,
+    rounds: 1,
+    modulePath: 'dist/node/index.js',
+    report: reportTraffic,
+    end() {},
+  },
   queries: {
     caseNames: queryCaseNames,
     engineNames: ['harmonydb'],
@@ -203,6 +215,7 @@ const help = `npm run bench -- SUITE [options]
   guests            writes on a peer that also serves 1,000 guests (needs no build)
   host              a host with 1,000 and with 10,000 rooms, and Durable Objects in workerd
   sync              round trips until another device shows an edit, beside Yjs; waiting drafts
+  traffic           kB on the line of a device: with a witness, a host or a peer, beside Yjs
   queries           searches and pages by anyOf, with 20,000 and with 200,000 documents
   endurance         three nodes of HarmonyDB: a follower returns after a long time, or never.
                     Fails if a guarantee is broken
@@ -223,7 +236,7 @@ All but threads and guests measure the build in dist/ through its public interfa
   --case NAME       run only this case; repeatable, or --cases NAME,NAME
   --engine NAME     run only this engine; repeatable, or --engines NAME,NAME
   --rounds N        number of rounds, over which medians are taken (default: 3;
-                    app and documents 5; endurance and --scale 1)
+                    app and documents 5; traffic, endurance and --scale 1)
   --seconds N       time for each case in a round, after a quarter of it to warm up. Default:
                     ${defaults('seconds')}
   --dir DIR         directory for the data (default: in node_modules/.cache);
@@ -321,6 +334,13 @@ sync
     The cases from commit on are those of the engines witness and host.
     --seconds has no effect. Lines of --json have roundTrips, loneRoundTrips, processorMs or
     mebibytes instead of rates.
+
+traffic
+  Engines: ${trafficEngineNames.join(', ')}
+  Cases: ${trafficCaseNames.join(', ')}
+    add, new-device   --records documents with three indexes; missed: a tenth more
+    type-…            50 keys in a note of 19 kB, and in the caption of a photo of 400 kB
+    They are the steps of one story, so all of them run. Lines of --json have bytes.
 
 queries
   Cases: ${queryCaseNames.join(', ')}

@@ -36,6 +36,7 @@ try {
       'replication-child.ts',
       'guests-child.ts',
       'host-child.ts',
+      'traffic/worker.ts',
       'sync/leader.ts',
       'sync/lone-device.ts',
       'sync/lone-server.ts',

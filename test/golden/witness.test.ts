@@ -79,7 +79,7 @@ it('WIT5 an entry, which is authentic only in its place', () => {
   expect(hexEncode(entry.data)).toMatchInlineSnapshot(
     `"0909090909090909090909090909090909090909090909098b5a8ecb5cc5978287bbf29030802cdc76849da2"`,
   )
-  expect(keys.decryptEntries(of, base, stored)).toEqual({ entries, commit: 6 })
+  expect(keys.decryptEntries(of, base, stored)).toEqual(entries.map(one => ({ ...one, commit: 6 })))
   expect([
     keys.decryptEntries({ ...of, cluster: snapshot as ClusterId }, base, stored),
     keys.decryptEntries({ ...of, log: device }, base, stored),
@@ -104,5 +104,5 @@ it('a manifest', () => {
   expect(hexEncode(stored)).toMatchInlineSnapshot(
     `"090909090909090909090909090909090909090909090909895c88f92cebc0a27a2f0cdad6e42e44ec71ff368a4758ab0ad8be130b8d00bb75c70ab58a6d34cae7a837f8fb95df625e150fc8dde471465ca197b13ee01af49e5de4a5f027acf08777c0a0322d12161534da305549a431b50b236e4bda6466"`,
   )
-  expect(decryptManifest(keys, stored)).toEqual(manifest)
+  expect(decryptManifest(keys, stored)).toEqual({ ...manifest, level: 3 })
 })

@@ -59,6 +59,8 @@ test('WIT3 a deposed leader answers no read from its own state', async () => {
 test.each([300, 1500, 2700])('WIT4 the entries stay if all machines crash %i ms into an upload', async ms => {
   const w = await witnessWorld('cut upload')
   const base = baseOn(w.laptop)
+  // A snapshot is due once half of the log is garbage.
+  await fill(w, 3)
   const value = await fill(w, 3)
   w.cluster.shape('laptop', { bytesPerMs: 60 })
   await w.cluster.advance(ms)
@@ -267,8 +269,9 @@ test('case 8: the promise to a silent leader ends, although its socket is open',
   await w.until(phone, { role: 'leader' }, 4000)
 })
 
-test('a large write takes one entry, although the witness keeps the line of the leader busy', async () => {
-  const w = await witnessWorld('busy line')
+test.each([3, 4])('level %i: a large write is stored once, although the line of the leader is busy', async level => {
+  const w = await witnessWorld('busy line', { witness: level === 4 })
+  await w.run(w.laptop.db.cluster.setWitness(true))
   const writers = [await w.join('phone'), await w.join('tablet')]
   for (const { db } of writers) await w.run(db.put('note', 'tea'))
   await w.cluster.advance(5000)
@@ -277,7 +280,8 @@ test('a large write takes one entry, although the witness keeps the line of the 
   const photo = randomBytes(w.cluster.world.random('photo'), 600_000)
   await w.cluster.run(Promise.all(writers.map(({ db, name }) => db.put(name, photo))), 300_000)
   await w.cluster.advance(30_000)
-  expect(replicaOf(w.laptop).status().lastIndex).toBe(before + writers.length)
+  if (level === 3) expect(replicaOf(w.laptop).status().lastIndex).toBe(before + writers.length)
+  expect(w.witness.running!.service.stats().bytes).toBeLessThan(1.05 * writers.length * photo.length)
 })
 
 /** The snapshot takes 80 seconds on this line. */

@@ -1,10 +1,11 @@
 /**
  * WIT5: a witness that reads and changes what it stores and sends, and clients without the secret.
  */
+
 import { expect, test } from 'vitest'
 import type { SimulatedPeer } from '../../platform/simulation/entry.ts'
 import { term } from '../../src/base/ids.ts'
-import { seededRandom } from '../../src/base/random.ts'
+import { randomBytes, seededRandom } from '../../src/base/random.ts'
 import { decodeLink } from '../../src/core/link.ts'
 import { type Answer, type Request, requestCodec } from '../../src/witness/wire.ts'
 import { bareClient, changeAnswers, helloTo, pointOf, rowsOf, type World } from './witness-wire.ts'
@@ -22,7 +23,7 @@ const codeOf = (w: World, work: Promise<unknown>) =>
 
 /** Leaves a snapshot of several chunks on the witness, and entries behind it. */
 async function write(w: World, { db, name }: SimulatedPeer): Promise<void> {
-  for (const _ of [0, 1]) await w.run(db.put('large', new Uint8Array(140_000)))
+  for (const seed of [0, 1, 2]) await w.run(db.put('large', randomBytes(seededRandom(seed), 140_000)))
   await w.cluster.advance(2000)
   for (const step of steps) await w.run(db.put(step, `${name} ${step}`))
   await w.cluster.advance(2000)

@@ -1,7 +1,9 @@
 /** WIT8: everything on a witness is bounded, and a full room can still shrink. */
-import { describe, expect, test, vi } from 'vitest'
+
+import { beforeEach, describe, expect, test, vi } from 'vitest'
 import { z } from 'zod'
 import type { SimulatedPeer } from '../../platform/simulation/entry.ts'
+import { randomBytes, seededRandom } from '../../src/base/random.ts'
 import { collection } from '../../src/index.ts'
 import { dayMs } from '../../src/witness/server/limits.ts'
 import { appendOf, bareClient, changeAnswers, pointOf, rowsOf, uploadOf, type World } from './witness-wire.ts'
@@ -10,7 +12,12 @@ import { via, witnessWorld } from './witness-world.ts'
 const mib = 2 ** 20
 const quota = { code: 'QUOTA', maybeCommitted: false }
 const small = { limits: { roomBytesMax: 200_000 } }
-const bytes = (length: number) => new Uint8Array(length)
+let random = seededRandom(0)
+beforeEach(() => {
+  random = seededRandom(0)
+})
+/** They take their full size, also in a compressed log. */
+const bytes = (length: number) => randomBytes(random, length)
 const range = (length: number) => Array.from({ length }, (_, n) => n)
 const stats = (w: World) => w.witness.running!.service.stats()
 const storedBytes = (w: World) => w.witness.running!.db.status().storage.bytes

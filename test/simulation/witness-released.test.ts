@@ -1,4 +1,4 @@
-/** The real code of 0.3 in a room that gets a witness, and with it level 3. */
+/** The real code of 0.3 in a room that gets a witness (level 3), and of 0.4 at level 4. */
 import { beforeAll, expect, test } from 'vitest'
 import { SimulatedWitness } from '../../platform/simulation/witness.ts'
 import { type Build, type Device, MixedRoom, releasedBuild, thisBuild } from './mixed-builds.ts'
@@ -86,3 +86,36 @@ test('a newcomer of 0.3 is refused, and 0.3 leaves a store of level 3 as it is',
   await laptop.start(thisBuild)
   expect(await cluster.run(laptop.db.get(key))).toEqual(['before'])
 })
+
+test.each(['awake', 'asleep'])(
+  'a device of 0.4 that is %s goes on until compress: true, and loses nothing',
+  async state => {
+    const build = await releasedBuild('0.4')
+    const room = new MixedRoom(1)
+    const { cluster } = room
+    await cluster.run(new SimulatedWitness(cluster.world).start())
+    const [old, newer] = await room.start([build, thisBuild])
+    await cluster.run(old.db.cluster.setWitness(true))
+    const long = 'a long note '.repeat(30_000)
+    await old.close()
+    await cluster.run(newer.db.put('long', long))
+    await newer.close()
+    await old.start(build)
+    expect([await cluster.run(old.db.get('long')), old.status.level]).toEqual([long, 3])
+    if (state === 'asleep') await old.close()
+
+    await newer.start(thisBuild, { compress: true })
+    await room.until('level 4', () => newer.status.level === 4)
+    await cluster.run(newer.db.put('long', `${long}!`))
+    await newer.close()
+    if (!old.isOpen) void (await old.open(build)).enter().catch(() => {})
+    await cluster.run(note(old, 'outdated').kept)
+    const codes = () => old.events.flatMap(event => (event.type === 'error' ? event.error.code : []))
+    await room.until('it is told', () => isTold(old) || codes().includes('VERSION_MISMATCH'))
+    expect(codes()).not.toContain('CORRUPT')
+    await old.close()
+    await old.start(thisBuild)
+    await cluster.run(note(old, 'updated').committed)
+    expect(await cluster.run(old.db.getMany([key, 'long']))).toEqual([['outdated', 'updated'], `${long}!`])
+  },
+)

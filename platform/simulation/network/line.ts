@@ -52,6 +52,7 @@ interface Waiting {
 
 /** One direction of a line, with self-clocked fair queueing. */
 class Queue {
+  passedBytes = 0
   /** What a link that was always busy would have sent by now. */
   private servedBytes = 0
   private readonly scheduler: Scheduler
@@ -66,7 +67,10 @@ class Queue {
 
   carry(link: object, bytes: number, passed: () => void): void {
     const isIdle = this.waiting.size === 0
-    if (isIdle && this.line.options.bytesPerMs === undefined) return passed()
+    if (isIdle && this.line.options.bytesPerMs === undefined) {
+      this.passedBytes += bytes
+      return passed()
+    }
     const ofLink = this.waiting.get(link) ?? []
     ofLink.push({ bytes, passed, finish: (ofLink.at(-1)?.finish ?? this.servedBytes) + bytes })
     this.waiting.set(link, ofLink)
@@ -86,6 +90,7 @@ class Queue {
     this.servedBytes = finish
     this.scheduler.after(bytes / (this.line.options.bytesPerMs ?? Number.POSITIVE_INFINITY), 'line', () => {
       ofLink.shift()
+      this.passedBytes += bytes
       this.waiting.delete(link)
       if (ofLink.length > 0) this.waiting.set(link, ofLink)
       this.serve()

@@ -72,6 +72,12 @@ export class SimulatedNetwork {
     this.conditions.shape(name, line)
   }
 
+  /** In both directions, since the line was first shaped. */
+  bytesOn(name: string): number {
+    const line = this.conditions.lineOf(name)
+    return line === undefined ? 0 : line.up.passedBytes + line.down.passedBytes
+  }
+
   /** Cuts the direction from `from` to `to` only. */
   cut(from: string, to: string): void {
     this.conditions.cut(from, to)

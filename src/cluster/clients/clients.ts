@@ -2,6 +2,7 @@
  * The operations of this process's clients on the peer's replica: reads at a chosen consistency,
  * writes, locks and watches.
  */
+
 import type { ByteRange } from '../../base/bytes.ts'
 import type { CommitBudget } from '../../base/commit-budget.ts'
 import { HarmonyError } from '../../base/errors.ts'
@@ -16,6 +17,7 @@ import type { FoundHeld, Kept } from '../../shard/state-machine/prepared.ts'
 import { Undecided } from '../../shard/undecided.ts'
 import type { Compacted, EngineSnapshot, GroupEngine, View } from '../../storage/engine.ts'
 import type { ReadLevel } from '../peer-types.ts'
+import { type UploadPolicy, Uploads } from '../traffic/uploads.ts'
 import type { PeerMessage } from '../wire.ts'
 import { type Covers, GuardedReads, type Reads as ReadsOf } from './guarded-reads.ts'
 import { type HeldIn, PreparedDeadlines } from './prepared-deadlines.ts'
@@ -55,6 +57,7 @@ export interface ClientsHost {
   readonly random: Random
   readonly engine: GroupEngine
   readonly commitBudget?: CommitBudget | undefined
+  readonly uploads: UploadPolicy
   readonly self: PeerId
   readonly group: GroupId
   send(to: PeerId, message: PeerMessage): void
@@ -95,6 +98,7 @@ const unready = (): HarmonyError => new HarmonyError('TIMEOUT', 'this peer is jo
 
 export class Clients {
   readonly writes: WriteSessions
+  readonly uploads: Uploads
   readonly reads: Reads
   readonly watchers: Watchers
   readonly locks: Locks
@@ -121,6 +125,11 @@ export class Clients {
       resendAfterMs: bytes => host.resendAfterMs(bytes),
       whenDecided: (id, limitMs, run) => this.undecided.within(clock, id, limitMs, run),
       obstacleTo: id => this.obstacleTo(id),
+    })
+    this.uploads = new Uploads({
+      ...{ ...host.uploads, clock, engine: host.engine },
+      barrier: (timeoutMs, done) => this.barrier({ consistency: 'linearizable' }, timeoutMs, done),
+      submit: (request, timeoutMs, done) => this.writes.for(request.name).submit(request, timeoutMs, done),
     })
     this.unfinished = new UnfinishedCommits({
       clock,
@@ -388,7 +397,7 @@ export class Clients {
   write(request: WriteRequest, timeoutMs: number, done: (result: WriteResult) => void): void {
     const refusal = this.host.refusal()
     if (refusal !== undefined) return done({ error: refusal })
-    this.writes.for(request.name).submit(request, timeoutMs, done)
+    this.uploads.write(request, timeoutMs, done)
   }
 
   /** Lists the prepared and undecided transactions, with a linearizable read. */
@@ -441,6 +450,7 @@ export class Clients {
 
   tick(): void {
     this.writes.tick()
+    this.uploads.tick()
     this.reads.tick()
     if (this.locals.size > 0) this.expireLocals()
     if (this.early.size > 0 && this.localReady) for (const pass of [...this.early]) pass(undefined)
@@ -453,11 +463,13 @@ export class Clients {
   /** No call waits, and no lock is held. */
   get isIdle(): boolean {
     const { writes, reads, locals, locks } = this
+    if (!this.uploads.isIdle) return false
     return reads.count === 0 && locals.size === 0 && locks.isIdle && [...writes.all].every(({ count }) => count === 0)
   }
 
   /** Fails all waiting operations; `maybeCommitted` is true for writes that left this peer. */
   failAll(why: (maybeCommitted: boolean) => HarmonyError): void {
+    this.uploads.failAll(why)
     for (const writes of this.writes.all) writes.failAll(why)
     this.reads.failAll(() => why(false))
     this.guarded.failAll(() => why(false))
@@ -475,6 +487,7 @@ export class Clients {
 
   /** The replica starts a new history. */
   restart(): void {
+    this.uploads.releaseAll()
     for (const writes of this.writes.all) writes.restart()
     this.reads.restart()
     this.watchers.jumped()

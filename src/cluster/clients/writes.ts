@@ -43,7 +43,7 @@ const inflightBytesMax = 4 * 1024 * 1024
 /** Limits for a command with more than one write. */
 const commandWritesMax = 256
 const commandBytesMax = 64 * 1024
-const queuedBytesMax = 64 * 1024 * 1024
+export const queuedBytesMax = 64 * 1024 * 1024
 /**
  * Pause after the leader returned a command: a leader that was just elected, or is transferring
  * leadership, needs a few milliseconds.
@@ -54,7 +54,7 @@ const busyPauseMs = 100
 /** A batch closes after this many microtasks without another write. */
 const quietStepsMax = 6
 /** A limit up to this one is never extended. The default limit of a large write is above it. */
-const strictTimeoutMsMax = 10_000
+export const strictTimeoutMsMax = 10_000
 /** To the leader and back at 32 kbit/s. */
 const slowestBytesPerMs = 2
 
@@ -163,6 +163,9 @@ export class Writes {
   get lifeNumber(): number {
     return Number.parseInt(this.session.slice(0, 8), 16)
   }
+  isOf(session: SessionId): boolean {
+    return session === this.session
+  }
   get count(): number {
     return this.pending.size + this.queue.length + this.busy.size
   }
@@ -176,15 +179,9 @@ export class Writes {
   submit(request: WriteRequest, timeoutMs: number, done: (result: WriteResult) => void): void {
     const { ops, checks, ranges, idempotencyKey, phase, additions, isBound, name } = request
     if (name !== undefined) this.clientFloor = Math.max(name.floor, this.clientFloor ?? 0)
-    let bytes = 64
-    for (const op of ops) bytes += op.key.length + (op.type === 'put' ? op.value.length : 0) + 8
-    if (additions !== undefined) for (const { key } of additions) bytes += 2 * key.length + 32
-    for (const check of checks) bytes += check.key.length + 8
-    for (const { from, to } of ranges) bytes += (from?.length ?? 0) + (to?.length ?? 0) + 16
-    if (this.queuedBytes + bytes > queuedBytesMax) {
-      const message = `${this.queue.length} writes (${this.queuedBytes} bytes) wait already; await some of them before you send more`
-      return done({ error: new HarmonyError('TIMEOUT', message, { retryable: true }) })
-    }
+    const bytes = bytesOf(request)
+    if (this.queuedBytes + bytes > queuedBytesMax)
+      return done({ error: backlogError(this.queue.length, this.queuedBytes) })
     const deadlineMs = this.host.clock.now() + timeoutMs
     const write: Pending = {
       serial: name?.serial ?? this.nextSerial++,
@@ -510,12 +507,21 @@ export class Writes {
   }
 }
 
+export function bytesOf({ ops, additions, checks, ranges }: WriteRequest): number {
+  let bytes = 64
+  for (const op of ops) bytes += op.key.length + (op.type === 'put' ? op.value.length : 0) + 8
+  if (additions !== undefined) for (const { key } of additions) bytes += 2 * key.length + 32
+  for (const check of checks) bytes += check.key.length + 8
+  for (const { from, to } of ranges) bytes += (from?.length ?? 0) + (to?.length ?? 0) + 16
+  return bytes
+}
+
 /** Whether the write means nothing in another history. */
 export const needsHistory = (write: Pick<WriteRequest, 'checks' | 'ranges' | 'isBound'>): boolean =>
   write.isBound === true || hasFound(write)
 
 /** The window of a relay hides the progress of 512 KiB. This is their time at 128 kbit/s. */
-const hiddenMs = (bytes: number): number => (bytes < commandBytesMax ? 0 : Math.min(bytes, 512 * 1024) / 16)
+export const hiddenMs = (bytes: number): number => (bytes < commandBytesMax ? 0 : Math.min(bytes, 512 * 1024) / 16)
 
 /** The limit of a large write counts from the last progress. That may be of other traffic, too. */
 function deadlineOf({ deadlineMs, timeoutMs, bytes, everSent }: Pending, progressMs: number): number {
@@ -548,6 +554,15 @@ function finalRefusal(reason: ReturnReason, maybeCommitted: boolean): HarmonyErr
   return reason === 'invalid' ? new HarmonyError('VERSION_MISMATCH', message) : undefined
 }
 
+export const backlogError = (count: number, bytes: number): HarmonyError =>
+  new HarmonyError(
+    'TIMEOUT',
+    `${count} writes (${bytes} bytes) wait already; await some of them before you send more`,
+    {
+      retryable: true,
+    },
+  )
+
 const unknownError = (why: string): HarmonyError =>
   new HarmonyError(
     'COMMIT_UNKNOWN',
@@ -571,7 +586,7 @@ export const discardedError = (): HarmonyError =>
     { retryable: false },
   )
 
-function timeoutError(everSent: boolean): HarmonyError {
+export function timeoutError(everSent: boolean): HarmonyError {
   if (everSent) return unknownError('no answer came in time')
   return new HarmonyError(
     'TIMEOUT',

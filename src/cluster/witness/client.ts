@@ -3,16 +3,20 @@
  * session with the log of its cluster, and starts transfers of snapshots. `advance` derives each
  * next step from the replica and the witness's last report, so no event needs a rule of its own.
  */
+
 import { Backoff } from '../../base/backoff.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import type { ClusterId, PeerId } from '../../base/ids.ts'
+import { formatLevels } from '../../base/levels.ts'
 import { isGeneratedSecret } from '../../base/secret.ts'
 import type { Directory, Platform, Rendezvous } from '../../platform.ts'
 import { hasWitnessVote, isWitnessed, membersOf } from '../../raft/configuration.ts'
 import type { Message, RaftStatus } from '../../raft/types.ts'
+import type { Progress } from '../../shard/part-rows.ts'
 import type { Replica } from '../../shard/replica.ts'
 import { createsSpace } from '../../shard/space-rows.ts'
 import type { Command } from '../../shard/state-machine/command.ts'
+import type { GroupEngine } from '../../storage/engine.ts'
 import { randomUint32 } from '../../store/store.ts'
 import type { Answer } from '../../witness/wire.ts'
 import type { WitnessView } from '../life/view.ts'
@@ -21,7 +25,7 @@ import type { ReturnReason } from '../wire.ts'
 import { type ConnectionHost, WitnessConnection } from './connection.ts'
 import { chooseServer, type Finding, findingOf, manifestIn, pending, succeeds } from './finding.ts'
 import { WitnessKeys } from './keys.ts'
-import { admission, costOf, entryCostBytes, freeBytes, isSnapshotDue, type Usage } from './quota.ts'
+import { admission, costOf, entryCostBytes, freeBytes, isReplayLong, isSnapshotDue, type Usage } from './quota.ts'
 import { WitnessSession } from './session.ts'
 import { type Standing, standingOf } from './standing.ts'
 import { type StartTransfer, type Transfer, type TransferKind, WitnessError } from './transfer.ts'
@@ -29,6 +33,8 @@ import { type StartTransfer, type Transfer, type TransferKind, WitnessError } fr
 export interface WitnessClientHost extends Pick<ConnectionHost, 'isReturning' | 'onRemoved' | 'onSealed'> {
   readonly platform: Platform
   readonly directory: Directory
+  readonly engine: Pick<GroupEngine, 'read'>
+  compresses(): boolean
   readonly self: PeerId
   readonly startTransfer: StartTransfer | undefined
   cluster(): ClusterId
@@ -65,6 +71,8 @@ export class WitnessClient {
   private shortage: number | 'snapshot' | 'overflow' | undefined
   /** Why the witness has not taken the last upload. */
   private declined: HarmonyError | undefined
+  /** The log up to this entry takes long to replay, so a snapshot is due. */
+  private replayEnd = 0
   private serial = 0
   private isCut = false
   private reported: string | undefined
@@ -189,6 +197,18 @@ export class WitnessClient {
   get freeBytes(): number | undefined {
     const { usage } = this
     return usage && freeBytes(usage)
+  }
+
+  /** Entries and snapshots go to the witness in the formats of level 4. */
+  get packs(): boolean {
+    return this.host.compresses() && (this.host.replica()?.status().level ?? 0) >= formatLevels.packedEntry
+  }
+
+  get downloaded(): Progress | undefined {
+    const { transfer, session } = this
+    if (transfer?.kind !== 'download' || session === undefined) return session?.downloaded
+    const { snapshotBytes, entryBytes } = session.log
+    return { done: Math.min(transfer.bytes, snapshotBytes), total: snapshotBytes + entryBytes }
   }
 
   /** No transfer runs, or waits for its next attempt. */
@@ -337,12 +357,8 @@ export class WitnessClient {
     if (this.session?.stage !== 'current') return undefined
     const { report, replica } = this.session.host
     const { allowedBytes, reserveBytes } = report.state
-    return {
-      allowedBytes,
-      reserveBytes,
-      log: this.session.log,
-      growth: replica.dataBytes - manifestIn(report)!.dataBytes,
-    }
+    const { dataBytes } = manifestIn(report)!
+    return { allowedBytes, reserveBytes, log: this.session.log, dataBytes, growth: replica.dataBytes - dataBytes }
   }
 
   private keepSession(connection: WitnessConnection | undefined, replica: Replica | undefined): void {
@@ -351,6 +367,7 @@ export class WitnessClient {
     if (session !== undefined) {
       if (session.host.report === report && session.id === report.state.log?.id && session.host.replica === replica)
         return
+      session.end()
       this.session = undefined
       host.onLink(undefined)
     }
@@ -359,6 +376,10 @@ export class WitnessClient {
     this.session = new WitnessSession({
       ...{ ...host, clock, connection, report, replica, keys: this.stay!.keys() },
       random: () => randomUint32(random) / 2 ** 32,
+      onChange: () => this.changed(),
+      onCopied: ({ index }, bytes) => {
+        if (this.usage !== undefined && isReplayLong(this.usage, index, bytes)) this.replayEnd = index
+      },
       nextSerial: () => ++this.serial,
       onChecked: () => host.onLink(report.state.log?.id),
     })
@@ -375,13 +396,15 @@ export class WitnessClient {
       return role === 'leader' && !changePending && this.host.isWorking() ? 'upload' : 'none'
     if (usage === undefined || session?.id !== witness.id) return undefined
     const { log } = usage
+    const isDue = isSnapshotDue(usage, role !== 'leader' || applied >= log.last.index)
     // Without a reserve no leader can commit, so any device frees space.
     const isWanted =
       role === 'leader'
-        ? isSnapshotDue(usage) ||
+        ? isDue ||
+          (log.base.index < this.replayEnd && this.replayEnd <= applied) ||
           this.shortage === 'snapshot' ||
           (!isWitnessed(configuration) && firstIndex - 1 > log.last.index)
-        : this.shortage === 'overflow' && isSnapshotDue(usage)
+        : this.shortage === 'overflow' && isDue
     if (isWanted && applied > log.base.index) return 'upload'
     return this.resumed === session ? 'none' : 'resume'
   }
@@ -421,6 +444,6 @@ export class WitnessClient {
       host.guarded(() => this.changed())
     }
     const parts = { connection, report, replica, random, directory: host.directory, keys: this.stay!.keys() }
-    this.transfer = host.startTransfer!(due, parts, end)
+    this.transfer = host.startTransfer!(due, { ...parts, packs: this.packs }, end)
   }
 }

@@ -6,7 +6,7 @@
  *
  *   access key, encryption key   HKDF-SHA256(room key, no salt, a label for each)
  *   encrypted                    24 random bytes | XChaCha20-Poly1305
- *   entry                        u8 kind | varint its leader's commit index | data
+ *   entry                        u8 kind | varint its leader's commit index | data (`appends.ts`)
  *
  * An entry is bound to the term of its predecessor, too. No two leaderships share a term
  * (`raft/drawn-terms.ts`), so the entries are a chain.
@@ -25,6 +25,9 @@ import type { Random } from '../../platform.ts'
 import { entryKinds } from '../../raft/message-codec.ts'
 import type { Entry, LogPoint } from '../../raft/types.ts'
 import type { Answer } from '../../witness/wire.ts'
+
+/** `commit`: what its leader has named as committed, up to the entry itself. */
+export type StoredEntry = Entry & { readonly commit: Index }
 
 interface OfLog {
   readonly cluster: ClusterId
@@ -70,19 +73,18 @@ export class WitnessKeys {
     })
   }
 
-  /** Undefined unless all are authentic. `commit` is the highest that their leaders have named. */
+  /** Undefined unless all are authentic. */
   decryptEntries(of: OfLog, prev: LogPoint, stored: Answer<'pulled'>['entries']) {
-    const entries: Entry[] = []
-    let commit = index(0)
+    const entries: StoredEntry[] = []
     for (const { term, data } of stored) {
       const before = entries.at(-1) ?? prev
       const content = this.decrypt(data, placeOf(of, before, term))
       const reader = content && new ByteReader(content)
       const kind = reader && entryKinds[reader.u8()]
       if (reader === undefined || kind === undefined) return undefined
-      commit = index(Math.max(commit, Math.min(reader.varint(), before.index + 1)))
-      entries.push({ index: index(before.index + 1), term, kind, data: reader.rest() })
+      const commit = index(Math.min(reader.varint(), before.index + 1))
+      entries.push({ index: index(before.index + 1), term, kind, commit, data: reader.rest() })
     }
-    return { entries, commit }
+    return entries
   }
 }

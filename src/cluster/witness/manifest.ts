@@ -30,7 +30,7 @@ const fields = struct({
   dataBytes: varint(),
 })
 
-export type Manifest = ValueOf<typeof fields>
+export type Manifest = ValueOf<typeof fields> & { readonly level?: number }
 
 export const notAuthentic = (what: string): HarmonyError =>
   new HarmonyError('CORRUPT', `the witness has sent ${what} that is not authentic, so its storage is damaged`)
@@ -47,5 +47,5 @@ export function decryptManifest(keys: WitnessKeys, bytes: Uint8Array): Manifest 
   const level = reader.u16()
   if (level > buildLevel) return levelTooHigh(level)
   const manifest = fields.read(reader)
-  return reader.done() ? manifest : notAuthentic('a snapshot')
+  return reader.done() ? { ...manifest, level } : notAuthentic('a snapshot')
 }

@@ -5,7 +5,9 @@
  * The limit is on the data. Entries that a snapshot will drop may take half of the reserve, so a
  * room at its limit needs no snapshot for each write. The other half is for plain deletes alone.
  */
+
 import { roughOps } from '../../shard/additions/addition.ts'
+import { isPartKey, partRowOf } from '../../shard/part-rows.ts'
 import type { WritesCommand } from '../../shard/state-machine/command.ts'
 import { type Answer, entryOverheadBytes, type LogSummary, reserveOf } from '../../witness/wire.ts'
 
@@ -13,31 +15,52 @@ export interface Usage extends Pick<Answer<'state'>, 'allowedBytes' | 'reserveBy
   readonly log: LogSummary
   /** How much the data have grown since the snapshot. Negative if they have shrunk. */
   readonly growth: number
+  /** The size of the data in the snapshot, without compression. */
+  readonly dataBytes: number
 }
 
 /** With its header and its encryption. */
 export const entryCostBytes = entryOverheadBytes + 96
 const logBytesMin = 256 * 1024
+/** A few seconds of work for a new device. */
+const replayBytesMin = 256 * 1024 * 1024
+const unappliedBytesMax = 24 * 1024 * 1024
 const termsDue = 1024
 /** A delete of a document also writes totals, and the watermark of its draft. */
 const bytesBesideDeletes = 512
 
 const usedBy = ({ log }: Usage): number => log.snapshotBytes + log.entryBytes
 
-/** What a new snapshot would free. */
-const gainOf = ({ log, growth }: Usage): number => log.entryBytes - growth
+const plainBytes = ({ log, dataBytes }: Usage): number => Math.max(log.snapshotBytes, dataBytes)
 
-/** What the data may still grow by. */
-export const freeBytes = (usage: Usage): number => usage.allowedBytes - usedBy(usage) + gainOf(usage)
+/** What a new snapshot would free. New data may be photos, so they count without compression. */
+function gainOf(usage: Usage): number {
+  const { log, growth } = usage
+  return log.entryBytes - (growth > 0 ? growth : (growth * log.snapshotBytes) / plainBytes(usage))
+}
 
-export function isSnapshotDue(usage: Usage): boolean {
+/** What the data may still grow by. It does not depend on how well they compress. */
+export const freeBytes = (usage: Usage): number => usage.allowedBytes - plainBytes(usage) - usage.growth
+
+/**
+ * A delta is short in the log, but every device that reads it copies its base. No device knows the
+ * sum of those copies. So every nth entry asks for a snapshot, where n such entries would reach the
+ * limit.
+ */
+export function isReplayLong({ log, dataBytes, growth }: Usage, at: number, copiedBytes: number): boolean {
+  const limit = Math.max(replayBytesMin, 16 * (dataBytes + growth))
+  return copiedBytes > 0 && (at - log.base.index) % 2 ** Math.ceil(Math.log2(limit / copiedBytes)) === 0
+}
+
+/** @param isApplied All that the witness has. Otherwise new data would pass for garbage. */
+export function isSnapshotDue(usage: Usage, isApplied: boolean): boolean {
   const { log, allowedBytes, reserveBytes } = usage
   const used = usedBy(usage)
-  if (log.terms >= termsDue || gainOf(usage) > Math.max(logBytesMin, used / 3)) return true
-  if (log.entryBytes > Math.max(logBytesMin, log.snapshotBytes)) return true
+  const gain = gainOf(usage) - (isApplied ? 0 : unappliedBytesMax)
+  if (log.terms >= termsDue || gain > Math.max(logBytesMin, used / 2)) return true
   // Other rooms may need the space.
   const isScarce = used > allowedBytes - allowedBytes / 4
-  return (isScarce && gainOf(usage) > reserveOf(used) / 4) || (reserveBytes === 0 && log.entryBytes > 0)
+  return (isScarce && gain > reserveOf(used) / 4) || (reserveBytes === 0 && log.entryBytes > 0)
 }
 
 export interface Cost {
@@ -55,6 +78,12 @@ export function costOf({ writes }: WritesCommand): Cost {
     for (const op of ops) sizes[op.type] += op.key.length + (op.type === 'put' ? op.value.length + 12 : 4)
     if (sizes.put > (sizes.delete && bytesBesideDeletes + 4 * sizes.delete)) kind = 'put'
     else if (kind === 'delete' && write.ops.some(({ type }) => type === 'put')) kind = 'mixed'
+    // Its parts are paid for.
+    const parts = ops.filter(({ type, key }) => type === 'delete' && isPartKey(key))
+    bytes -= Math.min(
+      sizes.put,
+      parts.reduce((sum, { key }) => sum + partRowOf(key).length, 0),
+    )
     bytes += sizes.put + sizes.delete + 16 + (write.idempotencyKey?.length ?? 0)
     // The leader adds a check for each addition.
     for (const { key } of [...write.checks, ...(write.additions ?? [])]) bytes += key.length + 8

@@ -8,17 +8,22 @@
  * `behind`: the replica needs the snapshot. No Raft message passes before the check, because the
  * witness may run on other files than on the last pipe (WIT6).
  */
+
 import { HarmonyError } from '../../base/errors.ts'
 import type { Index, PeerId } from '../../base/ids.ts'
+import { formatLevels } from '../../base/levels.ts'
 import type { Clock } from '../../platform.ts'
 import { decodeConfiguration, hasWitnessVote, isJoint, isWitnessed } from '../../raft/configuration.ts'
 import { electionOf } from '../../raft/drawn-terms.ts'
 import type { LogPoint, Message } from '../../raft/types.ts'
+import type { Progress } from '../../shard/part-rows.ts'
 import { hasAllCommands, shareHistory } from '../../shard/position.ts'
 import type { Replica } from '../../shard/replica.ts'
 import { type Answer, type LogSummary, type Request, retainedBytesMin } from '../../witness/wire.ts'
+import { type Append, Appends, type AppendsHost } from './appends.ts'
 import type { Report, WitnessConnection } from './connection.ts'
 import { hasMissedMove, manifestIn } from './finding.ts'
+import { Intake, pullProgress } from './intake.ts'
 import type { WitnessKeys } from './keys.ts'
 import { notAuthentic } from './manifest.ts'
 
@@ -36,7 +41,7 @@ const electionsAheadMax = 2 ** 16
 const campaignsMax = 20
 const replies: readonly Message['type'][] = ['preVoteReply', 'voteReply', 'appendReply', 'heartbeatReply']
 
-export interface SessionHost {
+export interface SessionHost extends Pick<AppendsHost, 'engine' | 'guarded' | 'onCopied'> {
   readonly clock: Clock
   readonly self: PeerId
   readonly connection: WitnessConnection
@@ -50,6 +55,8 @@ export interface SessionHost {
   /** This replica is a copy from before the room got its witness, and has gone on by itself. */
   forked(isRedundant: () => boolean): void
   onChecked(): void
+  onChange(): void
+  compresses(): boolean
 }
 
 /** `isBinding`: the witness was the only voter then, so it must have that commit. */
@@ -67,7 +74,11 @@ export class WitnessSession {
   stage: 'unchecked' | 'current' | 'behind' | HarmonyError = 'unchecked'
   /** Grows while the replica catches up. */
   pulledEntries = 0
-  private asked: Pull | undefined
+  /** While it takes more than one pull to catch up. */
+  downloaded: Progress | undefined
+  /** The pull that is under way: first its request, then its entries. */
+  private asked: Pull | Intake | undefined
+  private readonly appends: Appends
   /** The entries behind the snapshot are pulled beside it, and wait for its installation. */
   private tail: Request<'pull'> | Answer<'pulled'> | undefined
   /** When the replica last had all of the log, and whom the witness named as leader then. */
@@ -83,6 +94,16 @@ export class WitnessSession {
   constructor(host: SessionHost) {
     this.host = host
     this.id = this.log.id
+    this.appends = new Appends({
+      ...host,
+      mayPack: entry => this.mayPack(entry),
+      send: append => this.sendAppend(append),
+    })
+  }
+
+  end(): void {
+    this.asked = undefined
+    this.appends.reset()
   }
 
   get log(): LogSummary {
@@ -139,13 +160,16 @@ export class WitnessSession {
     const isLed = replica.leader !== undefined
     if (isLed || named === undefined || named === self) this.apart = undefined
     else this.apart ??= { sinceMs: nowMs, takeOverMs: nowMs + patienceMs * (1 + this.host.random()) }
-    if (this.stage === 'behind' && commit >= this.log.base.index) {
+    if (this.stage === 'behind' && commit >= this.log.base.index && replica.position() !== undefined) {
       this.stage = 'current'
       this.level = undefined
+      this.downloaded = { done: this.log.snapshotBytes, total: this.log.snapshotBytes + this.log.entryBytes }
       this.takeTail()
       return this.advance()
     }
     if (isLed) this.level = undefined
+    if (isLed) this.downloaded = undefined
+    if (this.asked instanceof Intake) return
     if (this.asked !== undefined) return connection.awaitAnswer()
     const { level } = this
     // A device that has not used its own turn leaves the next one to the others.
@@ -161,15 +185,24 @@ export class WitnessSession {
   }
 
   /** For a message of another device. */
-  admits({ type, term, from }: Message): boolean {
+  admits(message: Message): boolean {
+    const { type, term, from } = message
     const { replica, report } = this.host
-    const { votes, snapshotBytes, base } = this.log
+    const { votes, snapshotBytes, entryBytes, base } = this.log
     // The leader of that log has another history, and its heartbeats would pass for health.
     if (this.stage instanceof LacksCommitsError) return from !== report.state.leader
     if (this.stage instanceof HarmonyError) return true
-    // The snapshot of a leader would begin anew after each restart of this device.
-    const isLarge = type === 'snapshot' && votes && snapshotBytes >= retainedBytesMin
-    if (isLarge && replica.status().commit < base.index && replica.position() !== undefined) {
+    // The snapshot of a leader would begin anew after each restart of this device. It also has all
+    // data, where the witness may have just the entries that are missing.
+    const isBetter = (): boolean =>
+      snapshotBytes + entryBytes >= retainedBytesMin || replica.status().commit >= base.index
+    if (
+      type === 'snapshot' &&
+      votes &&
+      isBetter() &&
+      replica.status().lastIndex < message.index &&
+      replica.position()
+    ) {
       this.source = 'witness'
       replica.dropLeader()
     }
@@ -181,12 +214,14 @@ export class WitnessSession {
     const { replica, connection } = this.host
     const { configuration } = replica.status()
     if (!this.isChecked || message.to !== this.id || (this.log.votes && !hasWitnessVote(configuration))) return
+    if (message.type === 'append') return this.appends.add(message)
     const sent = this.forWitness(message)
     if (sent !== undefined) connection.send({ type: 'raft', votes: replica.isWitnessed, message: sent })
   }
 
   onRaft(message: Message): void {
     const isReply = replies.includes(message.type) && message.from === this.id
+    if (message.type === 'appendReply' && !message.ok) this.appends.reset()
     if (isReply && this.isChecked && this.isPlausible(message.term)) this.host.replica.step(message)
   }
 
@@ -195,7 +230,7 @@ export class WitnessSession {
     const { asked } = this
     const { replica, report } = this.host
     if (serial === this.tail?.serial) this.tail = answer
-    if (serial !== asked?.serial) return
+    if (asked instanceof Intake || serial !== asked?.serial) return
     // Nothing else vouches for the term of `prev`.
     if (prev && ![asked.after, asked.commit].some(({ index, term }) => index === prev.index && term === prev.term)) {
       this.stage = notAuthentic('a position')
@@ -308,23 +343,45 @@ export class WitnessSession {
 
   /** WIT2 */
   private take(prev: LogPoint, stored: Answer<'pulled'>['entries']): void {
-    const { replica, keys, report, clock, self } = this.host
+    const { replica, keys, guarded, onChange } = this.host
     const { last, term } = this.log
     const found = keys.decryptEntries({ cluster: replica.cluster, log: this.id }, prev, stored)
     if (found === undefined) {
       this.stage = notAuthentic('an entry')
       return
     }
-    for (const { kind, data } of found.entries) {
+    for (const { kind, data } of found) {
       const decoded = kind === 'configuration' ? decodeConfiguration(data) : undefined
       if (decoded?.ok !== false) continue
       this.stage = decoded.error
       return
     }
-    const end = found.entries.at(-1) ?? prev
-    const isTaken = replica.pulled({ ...found, prev, last, term: this.isPlausible(term, end) ? term : end.term })
-    if (isTaken) this.pulledEntries += stored.length
-    if (isTaken && stored.length > 0 && end.index < last.index) return this.pull(end)
+    const end = found.at(-1) ?? prev
+    const done = (isTaken: boolean | HarmonyError): void => {
+      this.asked = undefined
+      if (isTaken === true) this.pulledEntries += stored.length
+      if (isTaken instanceof HarmonyError) this.stage = isTaken
+      else if (isTaken && stored.length > 0 && end.index < this.log.last.index) this.pull(end)
+      else this.caughtUp()
+    }
+    const resume = (run: () => void): void =>
+      guarded(() => {
+        if (this.asked !== intake) return
+        this.pulledEntries++
+        run()
+        onChange()
+      })
+    const log = { prev, last, term: this.isPlausible(term, end) ? term : end.term }
+    const intake = new Intake({ ...this.host, resume, done }, log, found)
+    this.downloaded = pullProgress(this.downloaded, this.log, prev, stored)
+    this.asked = intake
+    intake.step()
+  }
+
+  private caughtUp(): void {
+    const { replica, report, clock, self } = this.host
+    const { last, term } = this.log
+    this.downloaded = undefined
     this.source = 'any'
     const { leader } = report.state
     const { role, configuration, term: ownTerm } = replica.status()
@@ -349,17 +406,23 @@ export class WitnessSession {
     return electionOf(term) <= electionOf(known) + electionsAheadMax
   }
 
+  /** A device of 0.4 must meet the level before it meets such an entry. */
+  private mayPack({ index }: LogPoint): boolean {
+    const { replica, report, compresses } = this.host
+    const { level, commit } = replica.status()
+    return compresses() && ((index > commit ? level : manifestIn(report)?.level) ?? 0) >= formatLevels.packedEntry
+  }
+
+  private sendAppend(append: Append): void {
+    const { replica, keys, connection } = this.host
+    const prev = { index: append.prevIndex, term: append.prevTerm }
+    const entries = keys.encryptEntries({ cluster: replica.cluster, log: this.id }, prev, append.entries, append.commit)
+    if (this.isChecked) connection.send({ type: 'raft', votes: replica.isWitnessed, message: { ...append, entries } })
+  }
+
   private forWitness(message: Message): Message | undefined {
-    const { replica, keys, clock } = this.host
+    const { clock } = this.host
     switch (message.type) {
-      case 'append': {
-        const { prevIndex, prevTerm, entries, commit } = message
-        const prev = { index: prevIndex, term: prevTerm }
-        return {
-          ...message,
-          entries: keys.encryptEntries({ cluster: replica.cluster, log: this.id }, prev, entries, commit),
-        }
-      }
       case 'heartbeat':
         if (message.context <= this.heartbeat.context && clock.now() - this.heartbeat.atMs < heartbeatEveryMs) return
         this.heartbeat = { atMs: clock.now(), context: message.context }

@@ -19,11 +19,14 @@ export interface TransferHost {
   readonly directory: Directory
   readonly keys: WitnessKeys
   readonly random: Random
+  readonly packs: boolean
 }
 
 export interface Transfer {
   readonly kind: TransferKind
   readonly host: TransferHost
+  /** How much of the snapshot this device has. */
+  readonly bytes: number
   receive(answer: Answer<'stored' | 'declined' | 'chunk'>): void
   cancel(): void
 }

@@ -18,7 +18,7 @@ const settled = (run: (done: Done) => void): Promise<void> =>
   new Promise((resolve, reject) => run(error => (error === undefined ? resolve() : reject(error))))
 
 /** @param waits False: it is enough that the room remembers the wish. */
-export async function setWitness(life: Life, isWanted: boolean, waits: boolean): Promise<void> {
+export async function setWitness(life: Life, isWanted: boolean, waits: boolean, packs = false): Promise<void> {
   await until(life, () => life.current.desired.type !== 'room' || life.current.phase.type !== 'outside')
   if (life.current.desired.type !== 'room') throw invalid('this peer is in no room: share or join one first')
   const isAsked = life.peer.replica?.witness?.isLeaving === false
@@ -40,7 +40,7 @@ export async function setWitness(life: Life, isWanted: boolean, waits: boolean):
     if (waits) await until(life, () => peer.witness.finding.type !== 'pending' && !peer.witness.isProbing)
     const { type, code, cause } = peer.witness.finding
     if (waits && type === 'refused') throw new HarmonyError(code!, cause)
-    await raiseLevel(life)
+    await raiseLevel(life, packs ? formatLevels.packedEntry : formatLevels.configurationWithWitness)
   }
   peer.witness.retry()
   await settled(done => peer.order(isWanted ? 'witness' : 'noWitness', peer.id, done))
@@ -58,8 +58,8 @@ function isNewcomer({ current: { desired, phase }, store }: Life): boolean {
  * A device that reloads for its update may leave its vote to one of 0.3. That leader takes it for
  * departing a moment longer, and refuses to give the vote back meanwhile.
  */
-async function raiseLevel(life: Life): Promise<void> {
-  const raise = () => settled(done => life.peer.requireLevel(formatLevels.configurationWithWitness, patienceMs, done))
+async function raiseLevel(life: Life, level: number): Promise<void> {
+  const raise = () => settled(done => life.peer.requireLevel(level, patienceMs, done))
   try {
     await raise()
   } catch (error) {

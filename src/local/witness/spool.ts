@@ -5,12 +5,16 @@
  *   file    records: the encrypted manifest, then the encrypted chunks
  *   chunks  of one stream: u32 length | piece (`shard/snapshot/wire.ts`), and so on
  *
+ * From level 4 on, the highest bit of a length marks a packed piece. All share one row codec.
  * Only the last chunk is short, so the witness cannot cut the stream.
  */
+
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { concatBytes, getU32 } from '../../base/bytes.ts'
+import { RowDecoder, RowEncoder } from '../../base/compression/rows.ts'
 import { sealBytes } from '../../base/encryption.ts'
 import { HarmonyError } from '../../base/errors.ts'
+import { packPiece, unpackPiece } from '../../cluster/traffic/packed-piece.ts'
 import type { WitnessKeys } from '../../cluster/witness/keys.ts'
 import { decryptManifest, type Manifest } from '../../cluster/witness/manifest.ts'
 import type { Directory } from '../../platform.ts'
@@ -19,6 +23,7 @@ import { chunkBytes } from '../../witness/wire.ts'
 import { RecordFile, removeFile } from '../record-file.ts'
 
 export const spoolFile = 'spool'
+const packedBit = 2 ** 31
 const contentBytes = chunkBytes - sealBytes
 
 const unreadable = (): HarmonyError => new HarmonyError('CORRUPT', 'a snapshot cannot be read back from its file')
@@ -88,7 +93,8 @@ export class Spool {
     return record.content
   }
 
-  async write(pieces: AsyncIterable<SnapshotPiece>): Promise<void> {
+  async write(pieces: AsyncIterable<SnapshotPiece>, packs: boolean): Promise<void> {
+    const encoder = new RowEncoder()
     let rest: Uint8Array = new Uint8Array(0)
     const cut = (): void => {
       this.append(this.keys.encrypt(rest.subarray(0, contentBytes), this.placeOf(this.chunks)))
@@ -96,8 +102,9 @@ export class Spool {
     }
     for await (const piece of pieces) {
       const writer = new ByteWriter().u32(0)
-      encodePiece(writer, piece)
-      rest = concatBytes(rest, writer.setU32(0, writer.length - 4).finish())
+      if (packs) writer.raw(packPiece(piece, encoder))
+      else encodePiece(writer, piece)
+      rest = concatBytes(rest, writer.setU32(0, writer.length - 4 + (packs ? packedBit : 0)).finish())
       while (rest.length >= contentBytes) cut()
       if (piece.last) cut()
       await this.sync()
@@ -119,8 +126,10 @@ export class Spool {
       rest = all.subarray(length)
       return all.subarray(0, length)
     }
-    for (;;) {
-      const piece = decodePiece(new ByteReader(await take(getU32(await take(4), 0))))
+    for (const decoder = new RowDecoder(); ; ) {
+      const head = getU32(await take(4), 0)
+      const bytes = await take(head % packedBit)
+      const piece = head < packedBit ? decodePiece(new ByteReader(bytes)) : unpackPiece(bytes, decoder)
       if (piece === undefined) throw unreadable()
       yield piece
       if (piece.last) return

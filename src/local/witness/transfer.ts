@@ -2,7 +2,9 @@
  * One attempt to upload or download a snapshot (WIT4). It ends with its pipe, and the next attempt
  * goes on where the spool and the witness are.
  */
+
 import { type ErrorCode, HarmonyError, unwrap } from '../../base/errors.ts'
+import { formatLevels } from '../../base/levels.ts'
 import { fatalError } from '../../cluster/refusals.ts'
 import { encryptManifest, notAuthentic } from '../../cluster/witness/manifest.ts'
 import {
@@ -54,6 +56,10 @@ class SpooledTransfer implements Transfer {
     this.kind = kind
     this.host = host
     this.spool = new Spool(host.directory, host.keys)
+  }
+
+  get bytes(): number {
+    return this.spool.bytes
   }
 
   async run(): Promise<void> {
@@ -163,8 +169,9 @@ class SpooledTransfer implements Transfer {
       await this.until(() => result !== undefined)
       const taken = unwrap(result!)
       const manifest = { ...witness, ...taken, cluster: replica.cluster, log: witness.id, snapshot: randomId(random) }
-      await this.spool.begin(encryptManifest(keys, levelOf(taken.base.configuration), manifest))
-      await this.spool.write(this.piecesOf(taken))
+      const level = levelOf(taken.base.configuration)
+      await this.spool.begin(encryptManifest(keys, level, manifest))
+      await this.spool.write(this.piecesOf(taken), this.host.packs && level >= formatLevels.packedPiece)
     } finally {
       if (result?.ok) result.value.snapshot.release()
     }

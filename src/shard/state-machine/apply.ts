@@ -15,6 +15,7 @@ import type { Completion, Done } from '../../platform.ts'
 import type { Entry } from '../../raft/types.ts'
 import type { Change, GroupEngine, Update, View } from '../../storage/engine.ts'
 import { type Marker, markerAt } from '../additions/plain.ts'
+import { isPartKey } from '../part-rows.ts'
 import { StoredValues } from '../versioned.ts'
 import { encodeNote, type Note } from './apply-note.ts'
 import { decodeCheckpointNote } from './checkpoint-note.ts'
@@ -475,7 +476,9 @@ export class ApplyMachine {
   /** Keys are views of the entry, which stays unchanged until the update is done. */
   private addChanges(to: Change[], at: Timestamp, { ops }: Pick<Write, 'ops'>): void {
     for (const op of ops) {
-      to.push({ key: op.key, value: op.type === 'put' ? this.values.make(at, op.value) : undefined, at })
+      const value = op.type === 'put' ? this.values.make(at, op.value) : undefined
+      // The history would keep a second copy of each photo.
+      to.push(isPartKey(op.key) ? { key: op.key, value } : { key: op.key, value, at })
     }
   }
 

@@ -172,7 +172,10 @@ export function encodeWrite(to: ByteWriter, write: Write): void {
   if (ranges.length > 0) encodeRanges(to, ranges)
   if (phase !== undefined) encodePhase(to, phase)
   if (additions !== undefined) writeAdditions(to, additions)
-  to.varint(ops.length)
+  encodeOps(to.varint(ops.length), ops)
+}
+
+export function encodeOps(to: ByteWriter, ops: readonly WriteOp[]): void {
   for (const op of ops) {
     to.u8(op.type === 'put' ? 0 : 1)
     to.bytes(op.key)

@@ -1,8 +1,11 @@
 /** Bytes of each format in `formatLevels`, from this build's encoders. */
 
-import { ByteWriter } from '../../../src/base/byte-codec.ts'
+import { ByteReader, ByteWriter } from '../../../src/base/byte-codec.ts'
+import { RowEncoder } from '../../../src/base/compression/rows.ts'
 import { clusterId, groupId, index, peerId, term, timestamp } from '../../../src/base/ids.ts'
 import type { formatLevels } from '../../../src/base/levels.ts'
+import { pack } from '../../../src/cluster/traffic/packed.ts'
+import { packPiece } from '../../../src/cluster/traffic/packed-piece.ts'
 import { encodeCatalog, type StoredIndex, type StoredTotal } from '../../../src/collections/format/catalog.ts'
 import { encodeId, entryKeys } from '../../../src/collections/format/layout.ts'
 import { encodeDocument } from '../../../src/collections/format/stored-document.ts'
@@ -16,7 +19,7 @@ import { HostKeys } from '../../../src/host/host-keys.ts'
 import { markerOf } from '../../../src/host/marker.ts'
 import { encodeConfiguration } from '../../../src/raft/configuration.ts'
 import type { Configuration } from '../../../src/raft/types.ts'
-import { encodePiece } from '../../../src/shard/snapshot/wire.ts'
+import { decodePiece, encodePiece } from '../../../src/shard/snapshot/wire.ts'
 import { encodeCounter, encodeRow, rowKey } from '../../../src/shard/space-rows.ts'
 import { encodeNote, type Note } from '../../../src/shard/state-machine/apply-note.ts'
 import { type Command, encodeBody, stampBody, type Write } from '../../../src/shard/state-machine/command.ts'
@@ -89,6 +92,9 @@ const person = { id: 'ada', mail: 'a@b', tags: ['x', 'y'] }
 const people = { name: 'people', number: 16, key: 'id', version: 2, isMigrating: true, indexes: [byTag, unique] }
 const perTeam: StoredTotal = { number: 19, name: 'pay', by: ['team'], sum: 'pay', min: 0, max: 9n, state: 'ready' }
 
+const counted = Array.from({ length: 100 }, (_, at) => at).join()
+const indexRows = Uint8Array.of(3, 0x60, 1, 7, 2, 9, 7, 3, 0x60, 2, 7, 2, 9, 7)
+
 const timer: TimerRow = { name: 'release', args: { seat: 1 }, atMs: 1_700_000_000_000, key: 'k', tries: 0 }
 
 export const samples: { readonly [Format in keyof typeof formatLevels]: readonly Uint8Array[] } = {
@@ -115,6 +121,8 @@ export const samples: { readonly [Format in keyof typeof formatLevels]: readonly
     { ...note, settlements: { commits: [], rollbacks: [[id('7'), at]], forgotten: at } } satisfies Note,
   ].map(encodeNote),
   snapshotPiece: [piece()],
+  packedEntry: [pack(encodeValue(`${counted}!`), [{ key, value: encodeValue(counted) }])],
+  packedPiece: [packPiece({ ...decodePiece(new ByteReader(piece()))!, rows: indexRows }, new RowEncoder())],
   spaceRow: [
     rowKey(key),
     encodeCounter({ next: home, floor: at }),

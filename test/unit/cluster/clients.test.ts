@@ -18,6 +18,7 @@ function clientsOver<R extends { readonly applied: Index }>(replica: R) {
     hostClock: clock,
     random: { fill: (bytes: Uint8Array) => bytes.fill(7) },
     engine: new MemoryEngine(),
+    uploads: { sweeps: () => false },
     replica: () => ({ ...idle, ...replica, hasApplied: (at: Index) => replica.applied >= at }),
     localFrom: () => index(5),
     unusable: () => undefined,

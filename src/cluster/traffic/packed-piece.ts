@@ -1,0 +1,33 @@
+/**
+ * A piece of a snapshot as it travels.
+ *
+ *   compressed( the piece, with its rows in the form of `base/compression/rows.ts` )
+ */
+import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
+import { compress, expand } from '../../base/compression/deflate.ts'
+import type { RowDecoder, RowEncoder } from '../../base/compression/rows.ts'
+import { decodePiece, encodePiece, type SnapshotPiece, unpackRows } from '../../shard/snapshot/wire.ts'
+import { unpackedBytesMax } from './packed.ts'
+
+/** More than a piece of the shortest rows has. */
+const rowsMax = 2 ** 17
+
+export function packPiece(piece: SnapshotPiece, encoder: RowEncoder): Uint8Array {
+  const writer = new ByteWriter()
+  encodePiece(writer, { ...piece, rows: encoder.encode(unpackRows(piece.rows)!) })
+  return compress(writer.peek())
+}
+
+/** Total. */
+export function unpackPiece(packed: Uint8Array, decoder: RowDecoder): SnapshotPiece | undefined {
+  const bytes = expand(packed, unpackedBytesMax)
+  const piece = bytes && decodePiece(new ByteReader(bytes))
+  const rows = piece && decoder.decode(piece.rows, unpackedBytesMax, rowsMax)
+  if (piece === undefined || rows === undefined) return undefined
+  const writer = new ByteWriter()
+  for (const { key, value } of rows) {
+    if (value === undefined) return undefined
+    writer.bytes(key).bytes(value)
+  }
+  return { ...piece, rows: writer.finish() }
+}

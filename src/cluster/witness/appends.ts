@@ -1,0 +1,154 @@
+/**
+ * Packs a leader's entries for its witness, and sends them in order. From level 4 on, the data of
+ * an entry may be `packedMark | packed` (`traffic/packed.ts`).
+ *
+ * WIT9  A base of an entry is the stored value of its key in every state from the commit index that
+ *       the entry names to the entry itself. So a device finds it, whichever snapshot it began with.
+ */
+import { concatBytes } from '../../base/bytes.ts'
+import { compressedBytesMin } from '../../base/compression/deflate.ts'
+import { type Index, index } from '../../base/ids.ts'
+import { keyText } from '../../base/key-map.ts'
+import type { Entry, Message } from '../../raft/types.ts'
+import { isPartKey } from '../../shard/part-rows.ts'
+import type { Replica } from '../../shard/replica.ts'
+import type { GroupEngine } from '../../storage/engine.ts'
+import { basesOf, longPuts, partKeysOf, readValues, writesIn } from '../traffic/bases.ts'
+import { type Base, pack } from '../traffic/packed.ts'
+
+/**
+ * No command begins with it. The kind of the entry stays, so that 0.4 reads on to the configuration
+ * that tells it of the level.
+ */
+export const packedMark = 0xff
+/** A shorter value goes whole rather than wait a round trip for its base. */
+const awaitedBytesMin = 4096
+
+export type Append = Extract<Message, { type: 'append' }>
+
+export interface AppendsHost {
+  readonly replica: Replica
+  readonly engine: Pick<GroupEngine, 'read'>
+  mayPack(entry: Entry): boolean
+  send(append: Append): void
+  /** Every device that gets this entry copies so many bytes from older values. */
+  onCopied(entry: Entry, bytes: number): void
+  guarded(run: () => void): void
+}
+
+interface Sent {
+  readonly entry: Entry
+  /** What it may change. Decoded when it is first needed. */
+  keys?: ReadonlySet<string>
+}
+
+/** Yields how to wait. */
+type Steps<T = void> = Generator<(resume: () => void) => void, T>
+
+export class Appends {
+  private readonly host: AppendsHost
+  /** The first one is being sent. A reset replaces the list. */
+  private queue: Append[] = []
+  /** Consecutive entries of one leadership that have left, as far as they are not applied. */
+  private sent: Sent[] = []
+  private term = 0
+
+  constructor(host: AppendsHost) {
+    this.host = host
+  }
+
+  add(append: Append): void {
+    if (append.term !== this.term) this.reset()
+    this.term = append.term
+    if (this.queue.push(append) === 1) this.run(this.queue, this.sendAll())
+  }
+
+  /** The witness has refused an append, or is gone. Raft sends the rest again. */
+  reset(): void {
+    this.queue = []
+    this.sent = []
+  }
+
+  private run(queue: readonly Append[], steps: Steps): void {
+    if (queue !== this.queue) return
+    const { role, term } = this.host.replica.status()
+    if (role !== 'leader' || term !== this.term) return this.reset()
+    steps.next().value?.(() => this.host.guarded(() => this.run(queue, steps)))
+  }
+
+  private *sendAll(): Steps {
+    for (const { queue } = this; queue === this.queue && queue.length > 0; queue.shift()) yield* this.sendOne(queue[0]!)
+  }
+
+  private *sendOne(append: Append): Steps {
+    const { replica, mayPack, send } = this.host
+    let prev = { index: append.prevIndex, term: append.prevTerm }
+    const ready: Entry[] = []
+    const flush = (): void => {
+      const entries = ready.splice(0)
+      send({ ...append, prevIndex: prev.index, prevTerm: prev.term, entries, commit: replica.status().commit })
+      prev = entries.at(-1) ?? prev
+    }
+    while (this.sent.length > 1 && this.sent[0]!.entry.index <= replica.applied) this.sent.shift()
+    for (const entry of append.entries) {
+      const last = this.sent.at(-1)?.entry.index ?? 0
+      // The answer to the first half of a probe makes Raft send the other half again.
+      if (entry.index <= last) {
+        prev = entry
+        continue
+      }
+      if (entry.index !== last + 1) this.sent = []
+      const isPacked = entry.kind === 'command' && entry.data.length >= compressedBytesMin && mayPack(entry)
+      const bases = isPacked ? yield* this.basesFor(entry, () => ready.length > 0 && flush()) : undefined
+      ready.push(bases ? { ...entry, data: concatBytes(Uint8Array.of(packedMark), pack(entry.data, bases)) } : entry)
+      this.sent.push({ entry })
+    }
+    flush()
+  }
+
+  /** WIT9. @param flush Sends the entries before this one. */
+  private *basesFor(entry: Entry, flush: () => void): Steps<Base[]> {
+    const { replica, engine, onCopied } = this.host
+    const writes = writesIn(entry)
+    const parts = writes.flatMap(partKeysOf)
+    const puts = longPuts(writes)
+    const awaited = [...parts, ...puts.filter(({ value }) => value.length >= awaitedBytesMin).map(({ key }) => key)]
+    const through = index(awaited.reduce((last, key) => Math.max(last, this.lastChange(key, entry)), 0))
+    // Entries of earlier terms are committed only together with a later one.
+    const willCommit = through <= replica.status().commit || this.sent.at(-1)?.entry.term === this.term
+    if (through > replica.applied && willCommit) {
+      flush()
+      yield resume => replica.whenApplied(through, resume)
+    }
+    const keys = [...parts, ...puts.map(({ key }) => key)].filter(key => this.lastChange(key, entry) <= replica.applied)
+    let bases: Base[] | undefined
+    let resume = (): void => {}
+    readValues(engine, keys, values => {
+      bases = basesOf(keys, values)
+      resume()
+    })
+    if (bases === undefined)
+      yield then => {
+        resume = then
+      }
+    // While devices vote, they commit without the witness.
+    if (replica.status().commit >= entry.index) return []
+    onCopied(
+      entry,
+      bases!.reduce((sum, { key, value }) => sum + (isPartKey(key) ? 0 : value.length), 0),
+    )
+    return bases!
+  }
+
+  /** The last entry before this one that may change the key. */
+  private lastChange(key: Uint8Array, before: Entry): Index {
+    const text = keyText(key)
+    for (let at = this.sent.length - 1; at >= 0; at--) {
+      const sent = this.sent[at]!
+      if (sent.entry.index <= this.host.replica.applied) return sent.entry.index
+      sent.keys ??= new Set(writesIn(sent.entry).flatMap(({ ops }) => ops.map(op => keyText(op.key))))
+      if (sent.keys.has(text)) return sent.entry.index
+    }
+    return index((this.sent[0]?.entry ?? before).index - 1)
+  }
+}
