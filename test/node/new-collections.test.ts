@@ -5,6 +5,8 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { open } from '../../platform/node/entry.ts'
+import { importRow } from '../../src/core/backup-rows.ts'
+import type { Core } from '../../src/core/ports.ts'
 import { collection, type Database, defineRules } from '../../src/index.ts'
 import { authenticate, startHosted } from './hosted-kit.ts'
 
@@ -108,7 +110,7 @@ test('pages that are newer than their host follow its release, its rollback, and
 async function backup(): Promise<Blob> {
   await using db = await open({ name: 'backup', storage: 'memory', collections: first })
   for (const id of ['x', 'y']) await db.collections.notes.put({ id })
-  return await new Response(db.export()).blob()
+  return await new Response(db.export({ format: 'jsonl' })).blob()
 }
 
 /** Leaves the documents of the file without their catalog, until the file is imported again. */
@@ -116,7 +118,10 @@ async function interruptImport(db: Pick<Database, 'import'>, file: Blob): Promis
   const onProgress = (): never => {
     throw new Error('interrupted')
   }
-  await expect(db.import(file, { replace: true, onProgress })).rejects.toThrow('interrupted')
+  // Only release 0.4 begins a replacement that can stop halfway.
+  const ops = [{ type: 'put', key: importRow, value: Uint8Array.of(1, 1, 0, 0) }] as const
+  await (db as unknown as { core: Core }).core.write({ ops, checks: [], idempotencyKey: undefined, timeoutMs: 60_000 })
+  await expect(db.import(file, { onProgress })).rejects.toThrow('interrupted')
 }
 
 test('members and guests follow an import, and drafts wait for its end', async () => {
@@ -134,6 +139,22 @@ test('members and guests follow an import, and drafts wait for its end', async (
   await ada.close()
   await use(db => db.import(file, { replace: true }))
   await poll(screenOf(await member(second), 'notes')).toBe('x,y')
+})
+
+test('members and guests see a staged import at once, and nothing of a refused one', async () => {
+  const [{ member, guest, use }, file] = [await site(second), await backup()]
+  const screens = [await member(second), await guest(second)].map(db => {
+    const shown = new Set<string | undefined>()
+    db.collections.notes.live().subscribe(rows => void (rows && shown.add(ids(rows))))
+    return shown
+  })
+  const seen = () => screens.map(shown => [...shown].join(' '))
+  await poll(seen).toEqual(['a', 'a'])
+  const withSpace = new Blob([file, '{"space":["s"],"key":["k"],"value":1}\n'])
+  await expect(use(db => db.import(withSpace, { replace: true }))).rejects.toThrow('no spaces')
+  expect(ids(await use(db => db.collections.notes.find()))).toBe('a')
+  await use(db => db.import(file, { replace: true }))
+  await poll(seen).toEqual(['a x,y', 'a x,y'])
 })
 
 test('during an import, a peer does not take a document for absent when it is to change it', async () => {
