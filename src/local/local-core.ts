@@ -558,6 +558,11 @@ export class LocalCore extends LocalSpace implements Core {
     return this.inTurn(later<Compacted>(done => this.clients.compact(done)))
   }
 
+  /** For a caller that has freed space on a full disk. */
+  retryDisk(): void {
+    this.life.retryDisk()
+  }
+
   /** See `Checkpoints.makeAtOnce`. */
   checkpointAtOnce(): void {
     this.peer.checkpoints.makeAtOnce()

@@ -1,11 +1,12 @@
 /** Devices and a witness over real sockets and files: options, restarts, limits and commands. */
 
 import { randomBytes } from 'node:crypto'
-import { cpSync, existsSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
+import fs, { cpSync, existsSync, readdirSync, readFileSync, rmSync, statSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { type Database, open, type SignalingServerOptions, startSignalingServer } from '../../platform/node/entry.ts'
 import { createNodeRendezvous } from '../../platform/node/signaling/client.ts'
+import { systemFiles } from '../../platform/node/storage/files.ts'
 import type { WitnessOptions } from '../../platform/node/witness/options.ts'
 import { index, term } from '../../src/base/ids.ts'
 import { makeIdentity } from '../../src/mesh/identity.ts'
@@ -235,6 +236,72 @@ describe('the command line', () => {
     await reaches(db, 'lost')
     await reaches(other.db, 'ok')
     await other.db.put('a', 1)
+  })
+
+  it.each(['running', 'stopped'])('backs up a %s server, and devices merge what the restore lacks', async state => {
+    let server = await start()
+    const { port } = server
+    const { db, link } = await room(server.url)
+    const photo = new Uint8Array(randomBytes(700_000))
+    await db.put('photo', photo)
+    if (state === 'stopped') await server.close()
+    expect(await witness('backup', `${dir}.backup`)).toMatchObject({ status: 0 })
+    if (state === 'stopped') {
+      await reaches(db, 'unreachable')
+      server = await start({}, { port })
+      await reaches(db, 'ok')
+    }
+    await db.delete('note')
+    await server.close()
+    expect((await witness('restore', `${dir}.backup`)).status).toBe(2)
+    rmSync(dir, { recursive: true })
+    expect(await witness('restore', `${dir}.backup`)).toMatchObject({ status: 0 })
+    await start({}, { port })
+    await reaches(db, 'lost')
+    await db.cluster.join(link, { onConflict: 'merge' })
+    expect([await db.get('note'), Buffer.compare((await db.get<Uint8Array>('photo'))!, photo)]).toEqual([undefined, 0])
+  })
+
+  it('restores no foreign or damaged file, and serves no unfinished restore', async () => {
+    const [other, file] = [`${dir}-other`, `${dir}.backup`]
+    await using source = await open({ name: 'other', storage: { dir: other } })
+    for (let n = 0; n < 20; n++) await source.put(['chunk', n], randomBytes(200_000))
+    await source.close()
+    await runHere(['backup', file, '--dir', other])
+    expect(await witness('restore', file)).toMatchObject({ status: 2, err: expect.stringContaining('no backup of a') })
+    truncateSync(file, 3_500_000)
+    expect((await witness('restore', file)).err).toContain('CORRUPT')
+    expect(files()).toEqual([])
+    await using half = await open({ name: 'witness', storage: { dir } })
+    await expect(half.import(new Blob([readFileSync(file)]).stream())).rejects.toMatchObject({ code: 'CORRUPT' })
+    await half.close()
+    await expect(start()).rejects.toThrow('unfinished restore')
+  })
+
+  it.each(['running', 'stopped'])('lists, saves and deletes on the full disk of a %s server', async state => {
+    const errors: unknown[] = []
+    const server = await start({ onError: error => void errors.push(error) })
+    const { db } = await room(server.url)
+    for (let n = 0; n < 12; n++) await db.put(n, randomBytes(200_000))
+    const reserve = join(dir, '.delete-reserve')
+    const { write } = systemFiles
+    const full = vi.spyOn(systemFiles, 'write').mockImplementation((file, bytes, at) => {
+      const grows = at + bytes.length > systemFiles.size(file)
+      if (grows && existsSync(reserve)) throw Object.assign(new Error('no space'), { code: 'ENOSPC' })
+      write(file, bytes, at)
+    })
+    const free = () => ({ bsize: 4096, bavail: existsSync(reserve) ? 0 : 4096 })
+    vi.spyOn(fs, 'statfsSync').mockImplementation(free as never)
+    toClose.push(() => void vi.restoreAllMocks())
+    for (let n = 0; n < 30; n++) db.put(['more', n], randomBytes(200_000)).catch(() => {})
+    await until(() => errors.length > 0, 'the full disk', 20_000)
+    if (state === 'stopped') await server.close().catch(() => {})
+    const [{ name }] = await listed()
+    expect(await witness('backup', `${dir}.backup`)).toMatchObject({ status: 0 })
+    expect(await witness('delete', name)).toMatchObject({ status: 0 })
+    full.mockRestore()
+    expect(await listed()).toMatchObject([{ state: 'deleted' }])
+    expect([existsSync(reserve), statSync(join(dir, 'pages.pages')).size < 2 ** 20]).toEqual([true, true])
   })
 
   it('reaches a running server only with its token, and not through a copy of its directory', async () => {

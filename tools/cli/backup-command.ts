@@ -17,44 +17,55 @@ export interface BackupOptions extends ReadingOptions {
  * output.
  */
 export async function backup(file: string, options: BackupOptions, output: Output): Promise<void> {
-  const isZipped = file.endsWith('.gz')
   const isText = /\.jsonl(\.gz)?$/.test(file)
   const format = options.format === 'auto' ? (isText ? 'jsonl' : 'binary') : options.format
-  if (file === '-' && process.stdout.isTTY === true) throw usage('name a file, or redirect the output to one')
+  assertDestination(file)
   await withTarget(options, 'existing', output, async (db, { core, dir, through }) => {
     if (through === 'directory' && (await hasReplica(core)))
       output.note(`warning: ${dir} has the copy of a hosted room, which this backup leaves out; back up the host`)
     const { consistency, timeoutMs, space } = options
-    const progress = new ProgressLine(
-      'KiB written',
-      space === undefined ? db.status().storage.bytes : undefined,
-      output,
-    )
     const exported = dataOf(db, options).export({ format, consistency, timeoutMs })
-    const chunks: AsyncIterable<Uint8Array> = isZipped ? exported.pipeThrough(new CompressionStream('gzip')) : exported
-    let bytes = 0
-    const write = async (to: (chunk: Uint8Array) => Promise<unknown>): Promise<void> => {
-      for await (const chunk of chunks) {
-        await to(chunk)
-        bytes += chunk.length
-        progress.bytes = isZipped ? 0 : bytes
-        progress.tell(Math.floor(bytes / 1024))
-      }
-    }
-    try {
-      if (file === '-') await write(chunk => output.raw(chunk))
-      else await writeFile(file, write)
-    } catch (error) {
-      if (!(error instanceof ReaderGone)) throw error
-      throw new CommandExit(exitStatus.failed, 'the backup is not complete: its reader ended too early')
-    } finally {
-      progress.end()
-    }
-    const seconds = Number(progress.seconds.toFixed(3))
-    if (file === '-') return
-    if (options.json) await output.line(JSON.stringify({ file, bytes, seconds }))
-    else output.note(`wrote ${bytes} bytes to ${file} in ${seconds} s`)
+    await save(file, exported, space === undefined ? db.status().storage.bytes : undefined, options, output)
   })
+}
+
+export function assertDestination(file: string): void {
+  if (file === '-' && process.stdout.isTTY === true) throw usage('name a file, or redirect the output to one')
+}
+
+/** Writes an export to a file or to standard output, and reports that. */
+export async function save(
+  file: string,
+  exported: ReadableStream<Uint8Array<ArrayBuffer>>,
+  expectedBytes: number | undefined,
+  options: Pick<CommonOptions, 'json'>,
+  output: Output,
+): Promise<void> {
+  const isZipped = file.endsWith('.gz')
+  const progress = new ProgressLine('KiB written', expectedBytes, output)
+  const chunks: AsyncIterable<Uint8Array> = isZipped ? exported.pipeThrough(new CompressionStream('gzip')) : exported
+  let bytes = 0
+  const write = async (to: (chunk: Uint8Array) => Promise<unknown>): Promise<void> => {
+    for await (const chunk of chunks) {
+      await to(chunk)
+      bytes += chunk.length
+      progress.bytes = isZipped ? 0 : bytes
+      progress.tell(Math.floor(bytes / 1024))
+    }
+  }
+  try {
+    if (file === '-') await write(chunk => output.raw(chunk))
+    else await writeFile(file, write)
+  } catch (error) {
+    if (!(error instanceof ReaderGone)) throw error
+    throw new CommandExit(exitStatus.failed, 'the backup is not complete: its reader ended too early')
+  } finally {
+    progress.end()
+  }
+  const seconds = Number(progress.seconds.toFixed(3))
+  if (file === '-') return
+  if (options.json) await output.line(JSON.stringify({ file, bytes, seconds }))
+  else output.note(`wrote ${bytes} bytes to ${file} in ${seconds} s`)
 }
 
 type Write = (to: (chunk: Uint8Array) => Promise<unknown>) => Promise<void>

@@ -82,6 +82,8 @@ const examples: Readonly<Record<string, readonly string[]>> = {
   witness: ['$ harmonydb witness list --dir ./witness'],
   'witness list': ['$ harmonydb witness list --dir ./witness --json'],
   'witness delete': ['$ harmonydb witness delete 5f0c9a7e41d2b3688c1e07a9d4f2b615 --dir ./witness'],
+  'witness backup': ['$ harmonydb witness backup witness.backup --dir ./witness'],
+  'witness restore': ['$ harmonydb witness restore witness.backup --dir ./restored'],
   doctor: [
     '$ harmonydb doctor wss://app.example/signal',
     '$ harmonydb doctor wss://app.example/signal --room shop-42 --secret-file ./secret',

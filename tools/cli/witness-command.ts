@@ -1,13 +1,22 @@
 /** `harmonydb witness`: opens the directory of a witness, or asks the server that has locked it. */
+import { randomUUID } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { readAddressFile, witnessFile } from '../../platform/node/control/address-file.ts'
 import { askControl } from '../../platform/node/control/operations.ts'
-import { markName } from '../../platform/node/storage/directory.ts'
+import { deleteDirectories, markName } from '../../platform/node/storage/directory.ts'
+import { systemFiles } from '../../platform/node/storage/files.ts'
 import { operationsOf, type WitnessOperations } from '../../platform/node/witness/control.ts'
-import { openWitnessStore, type WitnessStore } from '../../platform/node/witness/store.ts'
+import {
+  isOfWitness,
+  openWitnessDatabase,
+  openWitnessStore,
+  type WitnessStore,
+} from '../../platform/node/witness/store.ts'
 import { isHarmonyError } from '../../src/index.ts'
+import { assertDestination, checkFile, save } from './backup-command.ts'
 import { CommandExit, describe, exitStatus, usage } from './exit-status.ts'
+import { openSource } from './import-command.ts'
 import type { Output } from './output.ts'
 
 export interface WitnessCommandOptions {
@@ -34,6 +43,42 @@ export const deleteWitnessRoom = (name: string, options: WitnessCommandOptions, 
     await output.line(options.json ? JSON.stringify({ deleted: name }) : `deleted ${name}`)
   })
 
+export async function backUpWitness(file: string, options: WitnessCommandOptions, output: Output): Promise<void> {
+  assertDestination(file)
+  await useWitness(options, output, async ask => {
+    const id = randomUUID()
+    await ask('beginBackup', id)
+    const exported = new ReadableStream<Uint8Array<ArrayBuffer>>({
+      async pull(controller) {
+        const piece = await ask('readBackup', id)
+        if (piece === undefined) controller.close()
+        else controller.enqueue(piece as Uint8Array<ArrayBuffer>)
+      },
+    })
+    await save(file, exported, undefined, options, output)
+  })
+}
+
+/** After a failure, the directory is empty again. After a kill, no server starts on it. */
+export async function restoreWitness(file: string, options: WitnessCommandOptions, output: Output): Promise<void> {
+  const dir = resolve(options.dir)
+  const source = await openSource(file)
+  if (source.bytes !== undefined) await checkFile(file, source.bytes, output)
+  if (existsSync(join(dir, markName)))
+    throw usage(`${dir} has a database, which may be newer than the backup; restore into an empty directory`)
+  const { db } = await openWitnessDatabase(dir)
+  try {
+    await db.import(source.bytes === undefined ? source.stream() : source)
+    if (!(await isOfWitness(db))) throw usage(`${file} is no backup of a witness; use \`harmonydb restore\``)
+  } catch (error) {
+    await db.close().catch(() => {})
+    deleteDirectories([dir], systemFiles)
+    throw error
+  }
+  await db.close()
+  await output.line(options.json ? JSON.stringify({ restored: dir }) : `restored the witness in ${dir}`)
+}
+
 async function useWitness(
   options: WitnessCommandOptions,
   output: Output,
@@ -55,6 +100,8 @@ async function useWitness(
       return answer.value
     }) as Ask)
   }
-  const operations = operationsOf(store.service)
-  await use(((name, room) => operations[name](room)) as Ask).finally(store.close)
+  const operations = operationsOf(store)
+  // What was acknowledged is durable, also if the disk has no space for the last checkpoint.
+  const close = () => store.close().catch(error => isHarmonyError(error, 'QUOTA') || Promise.reject(error))
+  await use(((name, room) => operations[name](room)) as Ask).finally(close)
 }

@@ -40,7 +40,7 @@ export function withWitness(
 }
 
 export function addWitness(program: Command, output: Output): void {
-  const witness = program.command('witness').description('list and delete the rooms of a running or stopped witness')
+  const witness = program.command('witness').description('list, delete, back up and restore the rooms of a witness')
   const loaded = () => import('./witness-command.ts')
   const add = (name: string, description: string): Command =>
     witness
@@ -56,4 +56,10 @@ export function addWitness(program: Command, output: Output): void {
   add('delete', 'erase the log of a room; its devices keep their data, and cannot commit')
     .argument('<name>', 'as `witness list` prints it')
     .action(async (name: string, options) => (await loaded()).deleteWitnessRoom(name, options, output))
+  add('backup', 'write all rooms to a file, also while the server runs')
+    .argument('<file>', '- for standard output')
+    .action(async (file: string, options) => (await loaded()).backUpWitness(file, options, output))
+  add('restore', 'fill an empty directory from a backup')
+    .argument('<file>', '- for standard input')
+    .action(async (file: string, options) => (await loaded()).restoreWitness(file, options, output))
 }

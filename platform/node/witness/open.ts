@@ -28,8 +28,9 @@ export async function openWitness(given: WitnessOptions, operator: WitnessOperat
   // On a full disk, each attempt of each device fails.
   const report = limitNotices(onError)
   const onFailure = (error: unknown): void => report(isHarmonyError(error) ? error.code : '', error)
-  const { service, close } = await openWitnessStore(dir, { limits, onLimit, onError: onFailure }, onEvent)
-  const closeControl = await openWitnessControl(service, dir).catch(async error => {
+  const store = await openWitnessStore(dir, { limits, onLimit, onError: onFailure }, onEvent)
+  const { service, close } = store
+  const closeControl = await openWitnessControl(store, dir).catch(async error => {
     await close().catch(() => {})
     throw error
   })

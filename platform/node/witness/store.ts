@@ -1,11 +1,14 @@
 /** The database of a witness, and the service on it: for a server, or for a command without one. */
-import { assemble, type DatabaseEvent } from '../../../src/index.ts'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { assemble, type Database, type DatabaseEvent, isHarmonyError } from '../../../src/index.ts'
 import type { Directory } from '../../../src/platform.ts'
 import { WitnessService } from '../../../src/witness/server/service.ts'
+import { claimDatabase, evenIfFull, formatIn } from '../../../src/witness/server/store.ts'
 import { nodeClock } from '../host.ts'
 import { openNodeCore } from '../open.ts'
 import { openDirectory } from '../storage/directory.ts'
 import { systemFiles } from '../storage/files.ts'
+import { Reserve } from './reserve.ts'
 
 /** Most rows are written once, and read once by each other device. */
 const cacheBytes = 16 * 1_048_576
@@ -13,19 +16,22 @@ const cacheBytes = 16 * 1_048_576
 const checkpointBytes = 512 * 1_024
 const segmentBytesMax = 256 * 1_024
 
+/** How long a deletion waits for a paused database. */
+const resuming = { attempts: 40, pauseMs: 100 }
+
 type ServiceOptions = Omit<Parameters<typeof WitnessService.open>[0], 'db' | 'clock'>
 
 export interface WitnessStore {
   readonly service: WitnessService
+  /** As `WitnessService.delete`, also on a full disk. */
+  delete(name: string): Promise<boolean>
+  /** One state of all rooms. */
+  export(): Promise<ReadableStream<Uint8Array>>
   close(): Promise<void>
 }
 
 /** @throws HarmonyError LOCKED, CORRUPT, VERSION_MISMATCH, QUOTA, STORAGE_LOST, VALIDATION */
-export async function openWitnessStore(
-  dir: string,
-  options: ServiceOptions,
-  onEvent?: (event: DatabaseEvent) => void,
-): Promise<WitnessStore> {
+export async function openWitnessDatabase(dir: string, onEvent?: (event: DatabaseEvent) => void) {
   const directory = await new Promise<Directory>((done, fail) => {
     openDirectory(dir, result => (result.ok ? done(result.value) : fail(result.error)), systemFiles, segmentBytesMax)
   })
@@ -35,14 +41,75 @@ export async function openWitnessStore(
     { name: 'witness', storage: { dir }, cacheBytes, checkpointBytes, onEvent, ...safety },
     directory,
   )
-  const db = await assemble(core, { layers: {}, onEvent })
+  return {
+    db: await assemble(core, { layers: {}, onEvent }),
+    local: core.background as typeof core & { retryDisk(): void },
+  }
+}
+
+/** @throws VERSION_MISMATCH */
+export async function isOfWitness(db: Database): Promise<boolean> {
+  if ((await formatIn(db)) === undefined) return false
+  await claimDatabase(db)
+  return true
+}
+
+/** @throws As `openWitnessDatabase`. */
+export async function openWitnessStore(
+  dir: string,
+  options: ServiceOptions,
+  onEvent?: (event: DatabaseEvent) => void,
+): Promise<WitnessStore> {
+  const { db, local } = await openWitnessDatabase(dir, onEvent)
+  const reserve = new Reserve(dir)
+  /** They take turns, because there is one reserve. */
+  let deletions: Promise<unknown> = Promise.resolve()
+  const untilResumed = async (): Promise<void> => {
+    for (let left = resuming.attempts; ; left--) {
+      local.retryDisk()
+      try {
+        return void (await db.get('witness'))
+      } catch (error) {
+        if (left === 0 || !isHarmonyError(error, 'QUOTA')) throw error
+      }
+      await sleep(resuming.pauseMs)
+    }
+  }
   try {
-    const service = await WitnessService.open({ ...options, db, clock: nodeClock })
+    const service = await WitnessService.open({
+      ...options,
+      db,
+      clock: nodeClock,
+      onStored: bytes => reserve.onStored(bytes),
+    })
+    const makeSpace = (name: string): Promise<boolean> =>
+      service.withoutDevices(settled =>
+        reserve.lend(async () => {
+          await untilResumed()
+          const isDeleted = await service.delete(name)
+          await settled()
+          await db.compact().catch(options.onError)
+          return isDeleted
+        }),
+      )
+    const erase = (name: string): Promise<boolean> =>
+      reserve.isNeeded
+        ? makeSpace(name)
+        : service
+            .delete(name)
+            .catch(error => (isHarmonyError(error, 'QUOTA') ? makeSpace(name) : Promise.reject(error)))
     return {
       service,
+      delete(name) {
+        const deleted = deletions.then(() => erase(name))
+        deletions = deleted.catch(() => {})
+        return deleted
+      },
+      // An export reports its errors only to its reader.
+      export: () => evenIfFull(read => db.get('witness', read).then(() => db.export(read))),
       async close() {
         try {
-          await service.close()
+          await deletions.then(() => service.close())
         } finally {
           await db.close()
         }

@@ -117,6 +117,11 @@ export class Life {
     this.send({ type: 'resolve', id: this.callOf(done), onConflict })
   }
 
+  /** Ends the pause before a full disk is tried again. */
+  retryDisk(): void {
+    this.send({ type: 'due' })
+  }
+
   /** Call it when the answer of `hasStagedData` is first known. */
   refresh(): void {
     this.send(tick)

@@ -16,6 +16,8 @@ export interface WitnessServiceOptions {
   readonly limits?: Partial<WitnessLimits> | undefined
   onLimit(limit: keyof WitnessLimits, message: string): void
   onError(error: unknown): void
+  /** Gets `WitnessStats.bytes` before each write. */
+  onStored?(bytes: number): void
 }
 
 export interface WitnessStats {
@@ -42,6 +44,7 @@ export interface WitnessRoom {
 const heldBytesMax = 96 * 1024 * 1024
 const headBytes = 512
 const addressesMax = 65_536
+const makingSpace = 'the witness is making space on its disk'
 const tidyEveryMs = 3_600_000
 
 /** An upload counts as far as it has outgrown the log that it replaces. */
@@ -63,6 +66,7 @@ export class WitnessService {
   /** Also those that are being uploaded. */
   private roomsWithRows = 0
   private heldBytes = 0
+  private isAdmitting = true
   /** Undefined once the service is closed. */
   private cancelTidying: Cancel | undefined = () => {}
   private tidying = Promise.resolve()
@@ -116,6 +120,7 @@ export class WitnessService {
 
   accept(pipe: Pipe, visitor: Visitor): void {
     if (this.cancelTidying === undefined) return pipe.close('the witness stops')
+    if (!this.isAdmitting) return pipe.close(makingSpace)
     const device = new Device(pipe, visitor, this.host)
     this.devices.add(device)
     device.listen()
@@ -139,11 +144,28 @@ export class WitnessService {
     return this.room(name).delete()
   }
 
+  /** Runs `work` while no device can take space. Its argument waits for all deletions. */
+  async withoutDevices<T>(work: (settled: () => Promise<void>) => Promise<T>): Promise<T> {
+    this.isAdmitting = false
+    for (const device of this.devices) device.close(makingSpace)
+    try {
+      await this.settled()
+      return await work(() => this.settled())
+    } finally {
+      this.isAdmitting = true
+    }
+  }
+
   async close(): Promise<void> {
     this.cancelTidying?.()
     this.cancelTidying = undefined
     for (const device of this.devices) device.close('the witness stops')
     await this.tidying
+    await this.settled()
+  }
+
+  /** Resolves when the rooms have no work left. */
+  private async settled(): Promise<void> {
     await Promise.all([...this.awake.values()].map(room => room.settled()))
   }
 
@@ -157,6 +179,7 @@ export class WitnessService {
     this.counts.rooms += Number(after?.log !== undefined) - Number(before?.log !== undefined)
     const wasScarce = this.allowedBytes(undefined) + 1 <= this.limits.roomBytesMax
     this.counts.bytes += chargeOf(after) - chargeOf(before)
+    this.options.onStored?.(this.counts.bytes)
     this.roomsWithRows += Number(hasRows(after)) - Number(hasRows(before))
     if (wasScarce && chargeOf(after) < chargeOf(before)) for (const room of this.awake.values()) room.offerSpace()
   }

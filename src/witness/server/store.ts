@@ -11,7 +11,7 @@
 import type { Database, Key, Op } from '../../api/types.ts'
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { concatBytes } from '../../base/bytes.ts'
-import { HarmonyError } from '../../base/errors.ts'
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import type { PeerId } from '../../base/ids.ts'
 import type { Entry } from '../../raft/types.ts'
 import { entryOverheadBytes, pullBytes, type Request, type Tombstone } from '../wire.ts'
@@ -65,21 +65,37 @@ export const usedBytesOf = (log: StoredLog | undefined): number =>
 export const grantedBytesOf = (log: StoredLog | undefined, allowedBytes: number): number =>
   Math.max(allowedBytes, usedBytesOf(log) - (log?.overdraft ?? 0))
 
+/** On a full disk only local reads work. They may lack the last second, so no device gets them. */
+export const evenIfFull = <T>(
+  read: (options: { readonly consistency: 'linearizable' | 'local' }) => Promise<T>,
+): Promise<T> =>
+  read({ consistency: 'linearizable' }).catch(error =>
+    isHarmonyError(error, 'QUOTA') ? read({ consistency: 'local' }) : Promise.reject(error),
+  )
+
+/** Its key is the last one, so an unfinished import lacks it. Undefined: no witness. */
+export const formatIn = (db: Database): Promise<unknown> => evenIfFull(read => db.get('witness', read))
+
 /** @throws HarmonyError VERSION_MISMATCH, VALIDATION */
 export async function claimDatabase(db: Database): Promise<void> {
-  const found = await db.get('witness')
+  const found = await formatIn(db)
   if (found === format) return
   if (found !== undefined)
     throw new HarmonyError('VERSION_MISMATCH', 'a newer version of HarmonyDB has written the rooms of this witness')
   if (db.status().storage.keys > 0)
-    throw new HarmonyError('VALIDATION', 'this directory has another database: give the witness one of its own')
+    throw new HarmonyError(
+      'VALIDATION',
+      'this directory has another database, or an unfinished restore: give the witness an empty one, or restore into one',
+    )
   await db.put('witness', format)
 }
 
 /** In pages, so that a slow caller retains no snapshot. */
 export async function* headsIn(db: Database, after = ''): AsyncGenerator<readonly [string, Head]> {
   for (let start: Key = ['head', after, 0]; ; ) {
-    const page = await db.scan<Head>({ prefix: ['head'], start }, { limit: rowsAtOnce }).toArray()
+    const page = await evenIfFull(read =>
+      db.scan<Head>({ prefix: ['head'], start }, { ...read, limit: rowsAtOnce }).toArray(),
+    )
     for (const { key, value } of page) {
       start = [...key, 0]
       yield [key[1] as string, value]
