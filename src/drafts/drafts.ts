@@ -38,6 +38,7 @@ import { KeptDefaults } from './record/kept-defaults.ts'
 import { UnconfirmedDrafts } from './record/unconfirmed.ts'
 import { codeOf } from './refusal.ts'
 import { firstEdits } from './screen/first-edits.ts'
+import { holdsUpDeletion } from './screen/freed-space.ts'
 import type { PreviewHost } from './screen/preview.ts'
 import { Screen } from './screen/screen.ts'
 import type { DraftsElsewhere, Refusal } from './send/channel.ts'
@@ -410,6 +411,11 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     for (const draft of await outbox.renumber(from, after)) this.add(draft)
     this.tell()
     return true
+  }
+
+  async holdsUpDeletion({ id }: StoredDraft): Promise<boolean> {
+    await this.dependencies.untilSettled()
+    return holdsUpDeletion(id, this.options.core, this.previewHost)
   }
 
   onLeaving(drafts: readonly StoredDraft[]): Promise<unknown> {

@@ -22,6 +22,7 @@
  *       executed.
  */
 
+import { withDetails } from '../../base/error-details.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { timestamp } from '../../base/ids.ts'
 import { SerialWindow } from '../../base/serial-window.ts'
@@ -548,7 +549,8 @@ function commandEnd(writes: readonly Pending[], from: number): number {
 
 /** Undefined: the write is sent again. */
 function finalRefusal(reason: ReturnReason, maybeCommitted: boolean): HarmonyError | undefined {
-  if (reason === 'quota') return new HarmonyError('QUOTA', witnessIsFull, { maybeCommitted })
+  if (reason === 'quota')
+    return withDetails(new HarmonyError('QUOTA', witnessIsFull, { maybeCommitted }), { limit: 'bytes' })
   if (reason === 'no-spaces') return noSpacesBesideWitness()
   const message = 'the leader does not support this write: update all peers to the same version'
   return reason === 'invalid' ? new HarmonyError('VERSION_MISMATCH', message) : undefined

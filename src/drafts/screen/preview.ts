@@ -140,6 +140,10 @@ export class Preview {
     return this.steps.map(({ call }) => call)
   }
 
+  get writes(): readonly Pick<Step, 'call' | 'ops'>[] {
+    return this.steps
+  }
+
   get lacks(): readonly Lack[] {
     return this.steps.flatMap(({ trace }) => trace.lacks)
   }

@@ -10,7 +10,7 @@
  */
 
 import { assert } from '../../base/assert.ts'
-import { isHarmonyError } from '../../base/errors.ts'
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { hasBase } from '../built-in.ts'
 import type { NewSerials } from '../outbox/new-serials.ts'
 import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
@@ -24,6 +24,7 @@ import {
   windowOfOne,
 } from './channel.ts'
 import type { ExecutedWatermark } from './executed-watermark.ts'
+import { gaveWay, isFullRoom } from './full-room.ts'
 
 export interface Decision {
   readonly draft: StoredDraft
@@ -54,6 +55,8 @@ export interface PipelineEvents {
   argumentOf(draft: StoredDraft, receiver: 'here' | 'newer'): Promise<unknown>
   /** As `Outbox.renumber`. Returns false if the drafts have to keep their serials. */
   renumber(from: number, after: number): Promise<boolean>
+  /** Whether a later draft frees space in the room (D27). */
+  holdsUpDeletion(draft: StoredDraft): Promise<boolean>
   /** Stores what later drafts need of these. Never rejects. */
   onLeaving(drafts: readonly StoredDraft[]): Promise<unknown>
   /** The outbox has stored these. */
@@ -129,7 +132,8 @@ export class Pipeline {
         await this.fill(channel)
         const answer = this.flights[0]?.answer
         if (answer === undefined) return this.reached
-        if (answer.type === 'failed') throw answer.error
+        if (answer.type === 'failed')
+          throw isFullRoom(answer.error) ? await this.giveWay(channel, answer.error) : answer.error
         if (answer.type === 'pending') await changed
         else if (answer.type === 'passed') await this.renumber(answer.watermark, answer.outcome)
         else await (answer.type === 'decided' ? this.store(channel) : this.drain())
@@ -243,6 +247,17 @@ export class Pipeline {
     if (mayHaveRun && flight.draft.serial <= this.note.serial)
       this.reached = Math.max(this.reached, flight.draft.serial)
     this.resume()
+  }
+
+  /** D27. Returns the error that ends this pipeline, because a channel ends with a failure. */
+  private async giveWay(channel: DraftChannel, full: unknown): Promise<unknown> {
+    const first = this.flights[0]!
+    await this.answered()
+    if (!(await this.host.events.holdsUpDeletion(first.draft))) return full
+    this.host.outbox.assertTurn?.()
+    first.answer = { type: 'decided', outcome: gaveWay() }
+    await this.store(channel)
+    return new HarmonyError('TIMEOUT', 'it is sent next', { retryable: true })
   }
 
   /** Starts again with serials above the watermark (D21), or else refuses the first draft. */

@@ -30,9 +30,11 @@ export const hostEvents = {
   }),
   'room-limit': task('the room reaches a limit', async ({ context, server, random, forMs }) => {
     const limit = random.pick(['bytes', 'writesPerSecond'])
+    const onSpace = limit === 'bytes' ? context.excuse(() => 'QUOTA') : undefined
     await server.insist(host => host.rooms.update(roomName, { limits: { [limit]: 1 } }))
     await context.sleep(forMs / 2)
     await server.insist(host => host.rooms.update(roomName, { limits: { [limit]: null } }))
+    onSpace?.()
   }),
   'directory-put-back': task('the directory of the host is copied', async ({ context, server, machine, forMs }) => {
     const [fromMs, putBack] = [context.nowMs, machine.copyDirectories()]

@@ -38,6 +38,7 @@ async function writeMuch({ context, device, random }: Scene): Promise<void> {
 async function limit(scene: WitnessScene, name: string, freeBytes: number, meanwhile: () => Promise<void>) {
   const { context, witness, forMs } = scene
   const bytes = Math.max(1, (witness.machine.running?.service.stats().bytes ?? 0) + freeBytes)
+  const onSpace = context.excuse(() => 'QUOTA')
   witness.limits = { [name]: bytes }
   await witness.restart(`gets a ${name} of ${bytes}`, 'kept')
   await context.sleep(forMs / 4)
@@ -45,6 +46,7 @@ async function limit(scene: WitnessScene, name: string, freeBytes: number, meanw
   await context.sleep(forMs / 2)
   witness.limits = undefined
   await witness.restart('gets its former limits', 'kept')
+  onSpace()
 }
 
 /** The leader does not hear of that, so the witness may refuse entries that are in its log. */

@@ -1,0 +1,16 @@
+/**
+ * D27  No draft overtakes another. So a draft that a full room does not take is refused if a later
+ *      one frees space. Otherwise it waits.
+ */
+import { detailsOf } from '../../base/error-details.ts'
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import type { Refusal } from './channel.ts'
+
+/** Not a full disk, which deletions cannot pass either. */
+export const isFullRoom = (error: unknown): boolean =>
+  isHarmonyError(error, 'QUOTA') && !error.maybeCommitted && detailsOf(error).limit === 'bytes'
+
+export function gaveWay(): Refusal {
+  const reason = 'the room is full, and later drafts that free space were waiting for this one; repeat it'
+  return { reason, cause: new HarmonyError('QUOTA', reason) }
+}
