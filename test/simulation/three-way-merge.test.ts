@@ -1,4 +1,4 @@
-/** MERGE1 and MERGE2: what a merge makes of a lost history, in each kind of room. */
+/** FORK8 and FORK9: what a merge makes of a lost history, in each kind of room. */
 import { describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import { coreOf, type SimulatedPeer, simulate } from '../../platform/simulation/cluster.ts'
@@ -171,7 +171,7 @@ const inRoom = (kind: Kind, story: (room: Room) => Promise<void>) => () => {
 describe.each(['peers', 'witness', 'host'] as const)('with %s', kind => {
   const story = (title: string, run: (room: Room) => Promise<void>) => it(title, inRoom(kind, run))
 
-  story('MERGE1 what only one side has changed survives, and an edit beats a deletion', async room => {
+  story('FORK8 what only one side has changed survives, and an edit beats a deletion', async room => {
     await room.edit('a=0 b=0 c=0 d=0 e=0 f=0 g=0 h=0 i=0')
     const putBack = room.backUp()
     await room.edit('a=lost -b e=lost -f g=lost h=same j=lost')
@@ -183,7 +183,7 @@ describe.each(['peers', 'witness', 'host'] as const)('with %s', kind => {
   })
 
   for (const order of ['stale,fresh', 'fresh,stale', 'fresh+stale'])
-    story(`MERGE2 devices of one lost history merge as ${order}`, async room => {
+    story(`FORK9 devices of one lost history merge as ${order}`, async room => {
       await room.edit('a=0 b=0 c=0')
       const putBack = room.backUp()
       await room.edit('a=1 b=1 -c d=1 e=1')

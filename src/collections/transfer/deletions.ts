@@ -1,6 +1,6 @@
 /**
  * Repeats the deletions of a branch in the room. There are no tombstones: the device has deleted a
- * row if it lacks it although its history has it (MERGE1). A row that is written again afterwards
+ * row if it lacks it although its history has it (FORK8). A row that is written again afterwards
  * has a later version, so any tab may repeat all this at any time.
  */
 
@@ -41,7 +41,7 @@ export async function repeatDeletions(merge: ForkedMerge, report?: Report): Prom
   }
 }
 
-/** The note comes first: a staler device adds no deleted row behind the scan (MERGE2). */
+/** The note comes first: a staler device adds no deleted row behind the scan (FORK9). */
 export async function finishBranch(merge: ForkedMerge, report: Report): Promise<void> {
   await inRoom(merge, part => noteBranch(part, merge.fork, 'added'))
   await repeatDeletions(merge, report)

@@ -2,8 +2,8 @@
  * Decides which side has changed a row since a fork, from versions and notes
  * (`core/merge-notes.ts`). All is read in the transaction that acts on it.
  *
- * MERGE1  A merge replaces or deletes a row only if the device's history has its last edit.
- * MERGE2  A merge leaves out a row if an earlier merge has brought it, or a later state of it.
+ * FORK8  A merge replaces or deletes a row only if the device's history has its last edit.
+ * FORK9  A merge leaves out a row if an earlier merge has brought it, or a later state of it.
  */
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { EntryReader } from '../../core/entries.ts'
@@ -49,7 +49,7 @@ export async function catalogIn(part: Part): Promise<Catalog> {
 export interface RoomRow {
   readonly row: RawRow | undefined
   readonly note: OriginNote | undefined
-  /** MERGE1 */
+  /** FORK8 */
   readonly isSuperseded: boolean
 }
 
@@ -90,7 +90,7 @@ export async function decide(part: Part, fork: Divergence, name: string, items: 
   return items.map(({ written, edited = written }, n) => {
     const { note, isSuperseded } = rows[n]!
     if (isShared(fork, written) || isShared(fork, edited)) return 'skip'
-    // MERGE2
+    // FORK9
     if (edited?.epoch && note?.epoch === edited.epoch && note.at === edited.at) return 'skip'
     const merged = others.filter(({ id, isWhole }) => id === note?.branch || (isWhole && refusals[n] === undefined))
     if (merged.some(branch => isInBranch(branch, written) || isInBranch(branch, edited))) return 'skip'
