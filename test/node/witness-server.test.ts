@@ -280,7 +280,9 @@ describe('the command line', () => {
 
   it.each(['running', 'stopped'])('lists, saves and deletes on the full disk of a %s server', async state => {
     const errors: unknown[] = []
-    const server = await start({ onError: error => void errors.push(error) })
+    const server = await startSignalingServer({ port: 0, witness: { dir, onError: error => void errors.push(error) } })
+    // It may report that the disk is full.
+    toClose.push(() => server.close().catch(() => {}))
     const { db } = await room(server.url)
     for (let n = 0; n < 12; n++) await db.put(n, randomBytes(200_000))
     const reserve = join(dir, '.delete-reserve')
@@ -297,7 +299,7 @@ describe('the command line', () => {
     await until(() => errors.length > 0, 'the full disk', 20_000)
     if (state === 'stopped') await server.close().catch(() => {})
     const [{ name }] = await listed()
-    expect(await witness('backup', `${dir}.backup`)).toMatchObject({ status: 0 })
+    expect(await witness('backup', `${dir}.backup`)).toMatchObject({ status: 0, err: expect.stringContaining('wrote') })
     expect(await witness('delete', name)).toMatchObject({ status: 0 })
     full.mockRestore()
     expect(await listed()).toMatchObject([{ state: 'deleted' }])

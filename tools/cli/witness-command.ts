@@ -45,7 +45,7 @@ export const deleteWitnessRoom = (name: string, options: WitnessCommandOptions, 
 
 export async function backUpWitness(file: string, options: WitnessCommandOptions, output: Output): Promise<void> {
   assertDestination(file)
-  await useWitness(options, output, async ask => {
+  const write = async (ask: Ask): Promise<void> => {
     const id = randomUUID()
     await ask('beginBackup', id)
     const exported = new ReadableStream<Uint8Array<ArrayBuffer>>({
@@ -56,7 +56,13 @@ export async function backUpWitness(file: string, options: WitnessCommandOptions
       },
     })
     await save(file, exported, undefined, options, output)
-  })
+  }
+  // A store that meets a full disk pauses, which ends its snapshots. It can be read again then.
+  const mayPass = (error: unknown): boolean =>
+    file !== '-' && isHarmonyError(error) && ['QUOTA', 'SNAPSHOT_TOO_OLD'].includes(error.code)
+  await useWitness(options, output, ask =>
+    write(ask).catch(error => (mayPass(error) ? write(ask) : Promise.reject(error))),
+  )
 }
 
 /** After a failure, the directory is empty again. After a kill, no server starts on it. */
