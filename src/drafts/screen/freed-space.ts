@@ -1,3 +1,4 @@
+/** Finds the waiting drafts that would free space in a full room (D27). */
 import { isHarmonyError } from '../../base/errors.ts'
 import { inState, readOptions } from '../../core/options.ts'
 import { rawRows } from '../../core/own-row.ts'
