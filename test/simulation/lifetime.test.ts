@@ -22,6 +22,13 @@ it('the oracle accepts a refusal of drafts below the watermark if their page has
   expect(violations).toEqual([])
 })
 
+it.each(['host', 'cell', 'link', 'witness'] as const)('a photo gets through in short spells: %s', async setup => {
+  const event = { atMs: 3000, kind: 'short-spells', target: 1, forMs: 0, seed: 1 } as const
+  const { violations, story } = await runLifetime({ seed: 1, setup, changes: [], schedule: [event] })
+  expect(story.join()).toMatch(/spell [2-5] ends, and bob has no drafts/)
+  expect(violations).toEqual([])
+})
+
 it('a saved plan repeats its run', async () => {
   const plan = drawLifetimePlan(5, { durationMs: 5000 })
   const saved = JSON.parse(JSON.stringify(plan))

@@ -151,6 +151,17 @@ function update({ release, random, photoBytes }: Typist, edit: number, id: strin
   }
 }
 
+export function attachPhoto(release: Release, random: SeededRandom, edit: number, bytes: number): Typed {
+  const id = random.pick(sharedNotes)
+  const columns = columnsOf(release).filter(({ registers }) => registers.includes('photo'))
+  const change = { photo: photoOf(edit, bytes) }
+  return {
+    text: `draft of a photo in ${id}`,
+    writes: valuesOf(columns, id, change),
+    run: db => db.draft.notes.update(id, change),
+  }
+}
+
 function drawItemEdit({ random, items, traits }: Typist, edit: number): Typed {
   const form = formOf(traits, edit)
   if (items.length > 0 && random.chance(0.55)) {

@@ -46,6 +46,7 @@ const kinds = {
   'silent-line': shared,
   'line-cut': shared,
   tunnels: shared,
+  'short-spells': shared,
 
   'token-slow': hosted,
   'token-hangs': hosted,
@@ -148,7 +149,7 @@ const shares = { alone: 2, link: 5, host: 11, cell: 1, witness: 2 }
 const everyday: readonly EventKind[] = ['release', 'offline', 'reload']
 
 /** Each is drawn from a random stream of its own, and happens once at most. */
-const added: readonly EventKind[] = ['device-copied', 'import-interrupted']
+const added: readonly EventKind[] = ['device-copied', 'import-interrupted', 'short-spells']
 
 export function drawLifetimePlan(seed: number, shape: LifetimeShape = {}): LifetimePlan {
   const random = seededRandom(`lifetime ${seed}`)

@@ -66,9 +66,23 @@ const nested = (name: string, ...registers: string[]): Column => ({
 const unitOf = (id: string): string => (id === 'a' ? 'cent' : 'euro')
 const scaleOf = (id: string): number => (unitOf(id) === 'cent' ? 100 : 1)
 
+/** A photo does not compress, and shares no part with another. */
+function pixelOf(edit: number, at: number): number {
+  const mixed = Math.imul(at + (edit << 21), 0x9e3779b1)
+  return Math.imul(mixed ^ (mixed >>> 15), 0x85ebca6b) >>> 24
+}
+
+/** -1 if a part of it is from another photo, or in another place. */
+function editOfPhoto(photo: Uint8Array): number {
+  const edit = photo[0]! * 256 + photo.at(-1)!
+  for (let at = 1; at < photo.length - 1; at += 997) if (photo[at] !== pixelOf(edit, at)) return -1
+  return edit
+}
+
 export function photoOf(edit: number, bytes = 3000): Uint8Array {
   const photo = new Uint8Array(bytes).fill(edit)
   photo[0] = edit >> 8
+  for (let at = 1; at < bytes - 1; at++) photo[at] = pixelOf(edit, at)
   return photo
 }
 
@@ -77,7 +91,7 @@ export function columnsOf(release: Release): readonly Column[] {
   const by = (change: Change, before: Column[], after: Column[]) => (release.includes(change) ? after : before)
   return [
     single('amount', 'amount', edit => edit, Number),
-    { ...single('photo', 'photo', edit => photoOf(edit), photo => photo[0]! * 256 + photo.at(-1)!), isOptional: true },
+    { ...single('photo', 'photo', edit => photoOf(edit), editOfPhoto), isOptional: true },
     ...by('adds a field', [], [{ ...text('due', 'due'), isOptional: true }]),
     ...by('adds a nested field', [nested('style', 'color')], [nested('style', 'color', 'size')]),
     ...by('renames a field', [text('title', 'title')], [text('heading', 'title')]),

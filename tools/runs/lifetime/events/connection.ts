@@ -1,8 +1,9 @@
 /** What happens to the line and to the login of a device. */
+import { attachPhoto } from '../app.ts'
 import type { Login } from '../login.ts'
 import { type } from './app.ts'
 import { typeAndMerge } from './device.ts'
-import { type Events, occupy, type Scene, seconds } from './scene.ts'
+import { type Events, ifFree, occupy, type Scene, seconds } from './scene.ts'
 
 export async function interrupt({ context, device, forMs }: Scene, state: 'offline' | 'silent'): Promise<void> {
   if (device.line.state !== 'up') return
@@ -21,6 +22,30 @@ async function failLogin({ context, device, forMs }: Scene, state: Login['state'
 
 const isAtHome = ({ device: { place, name, state } }: Scene): boolean =>
   state === 'free' && place.type === 'host' && place.user === name
+
+/** No spell is long enough for the photo. */
+const spells = { photoBytes: 600_000, bytesPerMs: 100, ms: 4500, max: 6 } as const
+
+/** The lines of all devices break again and again while one of them sends a photo. */
+async function shortSpells(scene: Scene): Promise<void> {
+  const { context, device, devices, random } = scene
+  const [page] = device.pages
+  if (page?.db === undefined || device.state !== 'free' || device.isApart) return
+  const { edits } = context.history
+  const before = edits.length
+  for (const { line } of devices) line.reshape({ bytesPerMs: Math.min(line.shape.bytesPerMs, spells.bytesPerMs) })
+  context.largePhotosSinceMs = Math.min(context.largePhotosSinceMs, context.nowMs)
+  page.type(edit => attachPhoto(page.viewer.release, random, edit, spells.photoBytes))
+  if (edits.length === before) return
+  for (let spell = 1; spell <= spells.max; spell++) {
+    await context.sleep(spells.ms)
+    const isSent = device.pages.some(one => one.db?.drafts.current?.length === 0)
+    context.tell(`spell ${spell} ends, and ${device.name} has ${isSent ? 'no drafts' : 'drafts'}`)
+    for (const { line } of devices) line.cut()
+    if (isSent) return
+    if (random.chance(0.5)) await ifFree(scene, 'reloads', () => device.kill())
+  }
+}
 
 export const connectionEvents = {
   offline: scene => interrupt(scene, 'offline'),
@@ -50,6 +75,7 @@ export const connectionEvents = {
       await Promise.all([typing, interrupt({ ...scene, forMs: random.below(scene.forMs + 1) }, 'offline')])
     }
   },
+  'short-spells': shortSpells,
   'token-slow': scene => failLogin(scene, 'slow'),
   'token-hangs': scene => failLogin(scene, 'hangs'),
   'token-throws': scene => failLogin(scene, 'throws'),
