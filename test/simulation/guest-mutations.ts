@@ -60,7 +60,7 @@ export const guestMutations: readonly GuestMutation[] = [
     file: 'src/sync/server/guest-writes.ts',
     edits: [
       ['await changed.write()', 'for (const op of request.ops) tx.change(op)'],
-      ['await changed.take(request.ops, found, isMember)', ''],
+      ['await changed.take(', 'Array.of('],
     ],
     run: 'forgeries',
   },
