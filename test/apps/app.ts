@@ -151,7 +151,8 @@ function carry(from: Socket, to: Socket, shape: NonNullable<Line['shape']>, coun
     freeMs = Math.max(freeMs, performance.now()) + bytes / shape.bytesPerMs
     const dueMs = freeMs + shape.roundTripMs / 2
     delivered = delivered.then(async () => {
-      if (!to.destroyed) await setTimeout(Math.max(0, dueMs - performance.now()))
+      const restMs = dueMs - performance.now()
+      if (restMs > 0 && !to.destroyed) await setTimeout(restMs)
       if (!to.destroyed) deliver()
     })
   }

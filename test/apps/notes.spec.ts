@@ -1,5 +1,5 @@
 /** A day with `examples/notes`. */
-import { rmSync } from 'node:fs'
+import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Tab } from '../engines/driver/tab.ts'
 import { until } from '../engines/driver/until.ts'
@@ -247,6 +247,72 @@ test('a lost phone is locked out, and the tablet follows with its draft @once', 
   for (const tab of [holder, kept]) await titles(tab, 'Eggs', 'Secret', 'Lisbon')
   await titles(lost, 'Thief', 'Lisbon')
   expectNothingUncaught(holder, second, kept, lost)
+})
+
+/** Noise does not compress, so it has about 3 MB. Returns its size. */
+async function chooseLargePhoto(selector: string): Promise<number> {
+  const image = new ImageData(1100, 800)
+  for (let at = 0; at < image.data.length; at++) image.data[at] = at % 4 === 3 ? 255 : Math.random() * 256
+  const canvas = new OffscreenCanvas(image.width, image.height)
+  canvas.getContext('2d')!.putImageData(image, 0, 0)
+  const chosen = new DataTransfer()
+  chosen.items.add(new File([await canvas.convertToBlob()], 'noise.png', { type: 'image/png' }))
+  const input = document.querySelector<HTMLInputElement>(selector)!
+  input.files = chosen.files
+  input.dispatchEvent(new Event('change', { bubbles: true }))
+  return chosen.files[0]!.size
+}
+
+test('a photo of 3 MB goes up a slow line over three reloads @deep @once', async ({ app, newDevice, newTab }, info) => {
+  test.skip(info.project.name !== 'apps-chromium', 'it takes minutes, and does not depend on the engine')
+  test.slow()
+  await app.start()
+  const [phone, laptop] = [await newDevice(), await newDevice()]
+  const tab = await newTab(phone.url)
+  const slowly = { timeout: 180_000, intervals: [250] }
+  const progressOf = (of: Tab) => of.run(() => document.querySelector('progress')?.position ?? 0)
+  const picture = async (of: Tab, name: string) => {
+    for (const width of [1200, 375]) writeFileSync(info.outputPath(`${name}-${width}.png`), await of.picture(width))
+  }
+  const all = ['Lisbon']
+  await write(tab, 'Lisbon')
+  const link = await linkOf(tab)
+  await status(tab, 'Synced')
+  await isStored(tab)
+  phone.shape = { roundTripMs: 300, bytesPerMs: 30 }
+  await tab.reload()
+  await tab.press('Lisbon')
+  await shows(tab, 'dialog .primary', 'Done')
+  const bytes = await tab.run(chooseLargePhoto, labelled('Photo'))
+  expect(bytes).toBeGreaterThan(2_600_000)
+  await tab.press('Done')
+
+  for (const reload of [1, 2, 3]) {
+    await write(tab, `Note ${reload}`)
+    all.unshift(`Note ${reload}`)
+    await titles(tab, ...all)
+    await expect.poll(() => progressOf(tab), slowly).toBeGreaterThan(reload / 5)
+    await picture(tab, `before-reload-${reload}`)
+    await tab.reload()
+    await titles(tab, ...all)
+    await shows(tab, '.note img', '')
+  }
+  await expect.poll(() => tab.texts('[role=status]'), slowly).toEqual(['Synced'])
+  await shows(tab, 'progress')
+  // Starting anew at each reload would take 2.2 times the photo.
+  expect(phone.sentBytes).toBeLessThan(1.4 * bytes)
+  await tab.close()
+
+  laptop.shape = { roundTripMs: 50, bytesPerMs: 300 }
+  const other = await newTab(laptop.url + link)
+  await other.press('Sync both')
+  await expect.poll(() => progressOf(other), slowly).toBeGreaterThan(0)
+  await picture(other, 'first-sync')
+  await expect.poll(() => other.texts('.note strong'), slowly).toEqual(all)
+  await expect
+    .poll(() => other.run(() => document.querySelector<HTMLImageElement>('.note img')?.naturalWidth))
+    .toBe(1100)
+  expectNothingUncaught(tab, other)
 })
 
 test('it compiles against the packed types @once', ({ app }) => {
