@@ -186,14 +186,14 @@ export class Moves {
     if (this.running !== undefined)
       return this.until(() => this.running === undefined).then(() => this.founding ?? room.share(options))
     const { peer } = host.life
-    const { signaling, ...rest } = options
+    const { signaling, rtc, tcp, role } = options
     const isShared = peer.lockout.isSealed || membershipOf(peer.id, peer.progress().raft).hasOtherMembers
     if (room.stay !== undefined || this.home.standing !== 'left' || !isShared || signaling === undefined)
       return room.share(options)
     // The old room goes on without this peer, as after a move with `force`.
     return this.run(true, async () => {
       const link = encodeLink({ ...newRoom(host.platform.random, signaling), former: [this.endOfHistory(false)] })
-      return this.found({ ...rest, link, onConflict: 'fail', move: { stage: 'founding' } })
+      return this.found({ link, rtc, tcp, role, onConflict: 'fail', move: { stage: 'founding' } })
     })
   }
 

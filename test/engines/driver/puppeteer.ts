@@ -78,7 +78,7 @@ async function connect(options: ConnectOptions): Promise<RunningEngine> {
         evaluate: expression => page.evaluate(expression) as Promise<string>,
         async picture(width) {
           await page.bringToFront()
-          if (width !== undefined) await page.setViewport({ width, height: 720 })
+          if (width !== undefined) await page.setViewport({ width, height: 900 })
           return page.screenshot({ fullPage: true })
         },
         async setLifecycle(state) {
