@@ -303,7 +303,8 @@ test('a photo of 3 MB goes up a slow line over three reloads @deep @once', async
   expect(phone.sentBytes).toBeLessThan(1.4 * bytes)
   await tab.close()
 
-  laptop.shape = { roundTripMs: 50, bytesPerMs: 300 }
+  // The link has the address of the phone's line.
+  phone.shape = { roundTripMs: 50, bytesPerMs: 300 }
   const other = await newTab(laptop.url + link)
   await other.press('Sync both')
   await expect.poll(() => progressOf(other), slowly).toBeGreaterThan(0)
