@@ -151,8 +151,7 @@ function update({ release, random, photoBytes }: Typist, edit: number, id: strin
   }
 }
 
-export function attachPhoto(release: Release, random: SeededRandom, edit: number, bytes: number): Typed {
-  const id = random.pick(sharedNotes)
+export function attachPhoto(release: Release, id: string, edit: number, bytes: number): Typed {
   const columns = columnsOf(release).filter(({ registers }) => registers.includes('photo'))
   const change = { photo: photoOf(edit, bytes) }
   return {

@@ -277,7 +277,10 @@ class Life {
     }
     // Commits take time to reach all pages, jobs to run, and a dead connection to be noticed.
     let stuck: string[] = []
-    for (const waitMs of [2500, 10_000, 60_000]) {
+    // A guest gets a large photo whole with each commit of its note: 20 s on the narrowest line.
+    const withPhotos = history.edits.filter(({ madeMs }) => madeMs >= context.largePhotosSinceMs)
+    const backlogMs = context.plan.guests?.length ? withPhotos.map(() => 20_000) : []
+    for (const waitMs of [2500, 10_000, 60_000, ...backlogMs]) {
       await context.sleep(waitMs)
       if (!(await this.settle())) return
       stuck = await this.recordEnd().catch(error => [`the room cannot be read: ${said(error)}`])

@@ -1,5 +1,5 @@
 /** What happens to the line and to the login of a device. */
-import { attachPhoto } from '../app.ts'
+import { attachPhoto, sharedNotes } from '../app.ts'
 import type { Login } from '../login.ts'
 import { type } from './app.ts'
 import { typeAndMerge } from './device.ts'
@@ -30,12 +30,15 @@ const spells = { photoBytes: 600_000, bytesPerMs: 100, ms: 4500, max: 6 } as con
 async function shortSpells(scene: Scene): Promise<void> {
   const { context, device, devices, random } = scene
   const [page] = device.pages
-  if (page?.db === undefined || device.state !== 'free' || device.isApart) return
+  if (page?.state.type !== 'open' || device.state !== 'free' || device.isApart) return
+  // As with all edits, the user has the note on the screen.
+  const id = random.pick(sharedNotes)
+  if (!page.state.view.ids.includes(id)) return
   const { edits } = context.history
   const before = edits.length
   for (const { line } of devices) line.reshape({ bytesPerMs: Math.min(line.shape.bytesPerMs, spells.bytesPerMs) })
   context.largePhotosSinceMs = Math.min(context.largePhotosSinceMs, context.nowMs)
-  page.type(edit => attachPhoto(page.viewer.release, random, edit, spells.photoBytes))
+  page.type(edit => attachPhoto(page.viewer.release, id, edit, spells.photoBytes))
   if (edits.length === before) return
   for (let spell = 1; spell <= spells.max; spell++) {
     await context.sleep(spells.ms)
