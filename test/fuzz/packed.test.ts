@@ -1,10 +1,12 @@
 /** Packed entries, messages and snapshot pieces: damaged, too large, or over a wrong base. */
+import { Intake, type IntakeHost } from '../../src/cluster/witness/intake.ts'
+import { packedMark } from '../../src/cluster/witness/appends.ts'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { ByteWriter } from '../../src/base/byte-codec.ts'
 import { compress, expand } from '../../src/base/compression/deflate.ts'
 import { RowDecoder } from '../../src/base/compression/rows.ts'
-import { clusterId, groupId, peerId } from '../../src/base/ids.ts'
+import { clusterId, groupId, index, peerId, term } from '../../src/base/ids.ts'
 import { randomBytes, seededRandom } from '../../src/base/random.ts'
 import { openPacked, pack, unpack, unpackedBytesMax } from '../../src/cluster/traffic/packed.ts'
 import { PackedLink } from '../../src/cluster/traffic/packed-link.ts'
@@ -63,6 +65,24 @@ it('PACK1: after a wrong base, no write passes until the sender has begun again'
   link.receive({ type: 'resumed', round: 1 })
   link.receive(forward)
   expect(delivered).toEqual([forward])
+})
+
+it.each([packed, packed.subarray(0, -1)])('an entry without its base, or a damaged one, reaches no log', async data => {
+  const given: unknown[] = []
+  const replica: Partial<IntakeHost['replica']> = {
+    has: () => false,
+    status: () => ({ commit: 0 }) as never,
+    whenApplied: (_, run) => run(),
+    pulled: ({ entries }) => given.push(...entries) >= 0,
+  }
+  const last = { index: index(1), term: term(1) }
+  const entry = { ...last, kind: 'command', commit: index(0), data: Uint8Array.of(packedMark, ...data) } as const
+  const result = await new Promise(done => {
+    const clock = { after: (_: number, run: () => void) => run() }
+    const host = { clock, replica, engine: new MemoryEngine(), resume: queueMicrotask, done } as unknown as IntakeHost
+    new Intake(host, { last, term: last.term, prev: { ...last, index: index(0) } }, [entry]).step()
+  })
+  expect([result, given]).toMatchObject([{ code: 'CORRUPT' }, []])
 })
 
 it('pieces and the keys of parts decode without an exception', () => {
