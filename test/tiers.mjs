@@ -15,7 +15,7 @@ export const split = {
       imports levels lives lost-* merge moving-adopters old-* prepared-spaces quiescence reach reloads
       room-changes rules servers shared-tabs-writes slow-* snapshot-* spaces successors survivors
       suspended tab-* tabs timers totals trace unreachable upgrades watches witness-cases witness-moves
-      witness-forgeries witness-limits
+      witness-forgeries witness-limits traffic
       guest-live guest-screen lifetime meeting member-forks member-traffic pipelined-writes plans screen verify-backup watch-all
       discarded-data dropped-spaces faults members merge-waits pitfalls prepared rooms transactions`,
   },

@@ -5,9 +5,11 @@
  * contradicts one, an append that is not well-formed (indexes in a row, terms that do not fall,
  * configurations that decode), and an append from a second leader of the same term.
  */
+
 import { assert } from '../base/assert.ts'
 import { type Index, index, term as termOf } from '../base/ids.ts'
 import { ConfigurationHistory, decodeConfiguration } from './configuration.ts'
+import { isDrawn } from './drawn-terms.ts'
 import { RaftLog } from './log.ts'
 import { becomeFollower, commitThrough, type State } from './state.ts'
 import type { Configuration, Entry, LogBase, Message } from './types.ts'
@@ -83,7 +85,9 @@ export function onAppend(state: State, message: Append): void {
   const lastNew = index(message.prevIndex + entries.length)
   // Entries below the commit index are settled, so a late message cannot change them.
   const skipped = Math.min(entries.length, Math.max(0, commit - message.prevIndex))
-  if (message.prevIndex < commit && lastNew <= commit) return acknowledge(state, commit)
+  // Entries of this very leader that were pulled from a witness need not come again.
+  const known = isDrawn(message.term) && log.lastTerm === message.term ? log.last : commit
+  if (message.prevIndex < commit && lastNew <= commit) return acknowledge(state, known)
   const prevIndex = index(message.prevIndex + skipped)
   const prevTerm = skipped === 0 ? message.prevTerm : entries[skipped - 1]!.term
   if (!log.matches(prevIndex, prevTerm)) {

@@ -20,8 +20,6 @@ export const chunkBytes = 64 * 1024
 export const chunksAhead = 8
 /** A transfer of less is cheaper to repeat than to wait for. */
 export const retainedBytesMin = 1024 * 1024
-/** A device gets entries in parts of about this size. */
-export const pullBytes = 256 * 1024
 /** What an entry takes on the witness beside its data. */
 export const entryOverheadBytes = 64
 /** As many empty entries as fill a leader's message. Each takes far more memory than bytes. */

@@ -57,7 +57,7 @@ describe.each(rooms)('in a room $room', ({ room, witness, isLed }) => {
     const bytes = () => w.bytesOf('phone') + w.bytesOf('tablet')
     const traffic = await runStory({ open, bytes, sleep: ms => w.cluster.advance(ms) }, 1000)
     // A leader sends a write back. It has no older version of what a follower has missed.
-    const kB = isLed ? [560, 290, 80, 75, 75, 480] : [280, 280, 35, 40, 40, 40]
+    const kB = isLed ? [560, 290, 80, 75, 75, witness ? 50 : 480] : [280, 280, 35, 40, 40, 40]
     expect(Object.entries(traffic).filter(([, bytes], at) => bytes > 1000 * kB[at]!)).toEqual([])
     expect(w.errors).toEqual([])
   })
@@ -73,7 +73,7 @@ describe.each(rooms)('in a room $room', ({ room, witness, isLed }) => {
       const seen: NonNullable<ClusterStatus['transfers']>['up'][] = []
       const before = w.bytesOf(peer.name)
       // A link that moves to WebRTC sends again what the relay still has, up to 512 KiB (MOVE1).
-      const copies = isLed && way === 'down' ? 2 : 1
+      const copies = !witness && way === 'down' ? 2 : 1
       w.cluster.shape(peer.name, slow)
       for (let spell = 1; ; spell++) {
         expect(spell).toBeLessThan(6 * copies)

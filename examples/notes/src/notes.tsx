@@ -93,7 +93,7 @@ function Editor({ db, note, onClose }: { db: Db; note: Note; onClose: () => void
     photos.delete(note.id)
     notes.delete(note.id)
     if (db.cluster.status().witness !== 'full') return
-    // Those drafts wait behind the one that needs the space. A transaction passes them.
+    // A transaction passes the photo that waits for space, so that photo is not refused.
     db.transaction(async ({ collections }) => {
       await collections.photos.delete(note.id)
       await collections.notes.delete(note.id)

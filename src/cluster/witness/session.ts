@@ -39,6 +39,7 @@ const patienceMs = 8000
 const electionsAheadMax = 2 ** 16
 /** An honest witness elects a device at its first attempt, or names another one. */
 const campaignsMax = 20
+const fewEntries = 4
 const replies: readonly Message['type'][] = ['preVoteReply', 'voteReply', 'appendReply', 'heartbeatReply']
 
 export interface SessionHost extends Pick<AppendsHost, 'engine' | 'guarded' | 'onCopied'> {
@@ -297,7 +298,12 @@ export class WitnessSession {
     const { tail } = this
     const { replica } = this.host
     this.tail = undefined
-    if (tail?.type !== 'pulled' || this.asked !== undefined || replica.leader !== undefined) return
+    if (tail === undefined || this.asked !== undefined || replica.leader !== undefined) return
+    if (tail.type === 'pull') {
+      // A short snapshot has overtaken the answer.
+      if (tail.after.index === replica.status().lastIndex) this.asked = { ...tail, isBinding: replica.isWitnessed }
+      return
+    }
     const { prev, entries } = tail
     if (
       prev?.index === replica.status().lastIndex &&
@@ -318,6 +324,10 @@ export class WitnessSession {
       wantsEntries: replica.leader === undefined && !(this.stage instanceof LacksCommitsError),
       isBinding: isWitnessed(configuration) || replica.isWitnessed,
     }
+    // A leader would send the same entries beside this pull, and has no deltas of them.
+    const isFarBehind = commit >= this.log.base.index && this.log.last.index - lastIndex > fewEntries
+    if (this.stage === 'unchecked' && this.asked.wantsEntries && isFarBehind && this.mayPack(this.log.last))
+      this.source = 'witness'
     // The first report shows that a replica is behind the snapshot, but only a pull tests a leader.
     if (
       this.stage === 'unchecked' &&
@@ -361,7 +371,7 @@ export class WitnessSession {
       this.asked = undefined
       if (isTaken === true) this.pulledEntries += stored.length
       if (isTaken instanceof HarmonyError) this.stage = isTaken
-      else if (isTaken && stored.length > 0 && end.index < this.log.last.index) this.pull(end)
+      else if (isTaken && stored.length > 0 && end.index < last.index) this.pull(end)
       else this.caughtUp()
     }
     const resume = (run: () => void): void =>

@@ -29,6 +29,8 @@ export interface DeviceHost {
 const waitingMax = 8192
 const turnBytesMax = 4 * 1024 * 1024
 const strangerBytesMax = 4096
+const pullBytes = { first: 128 * 1024, fast: 256 * 1024, slow: 64 * 1024 }
+const fastPullMsMax = 1500
 
 export class Device {
   id: PeerId = peerId('')
@@ -42,6 +44,7 @@ export class Device {
   isMoving = false
   /** The snapshot whose manifest it was sent last. */
   knownSnapshot: string | undefined
+  private pulledMs: number | undefined
   private state: 'new' | 'checking' | 'over' | DeviceRoom = 'new'
   private readonly waiting: { readonly request: Request; readonly bytes: number }[] = []
   private readonly channel: Channel<Request, Answer>
@@ -65,6 +68,13 @@ export class Device {
         host.onClosed(this)
       },
     })
+  }
+
+  /** A device stores only whole answers, so a slow line gets short ones. */
+  nextPullBytes(nowMs: number): number {
+    const { pulledMs } = this
+    this.pulledMs = nowMs
+    return pullBytes[pulledMs === undefined ? 'first' : nowMs - pulledMs < fastPullMsMax ? 'fast' : 'slow']
   }
 
   listen(): void {

@@ -371,7 +371,8 @@ export class Room implements DeviceRoom {
   private async pull(device: Device, { serial, commit, after, wantsEntries }: Request<'pull'>): Promise<void> {
     const { log, download } = this.head
     const prev = log && [after, commit].find(point => hasEntry(log, point))
-    const found = prev && wantsEntries ? await this.store.entriesAfter(prev.index, log.lastIndex) : []
+    const bytes = device.nextPullBytes(this.host.clock.now())
+    const found = prev && wantsEntries ? await this.store.entriesAfter(prev.index, log.lastIndex, bytes) : []
     const isComplete = prev !== undefined && prev.index + found.length === log?.lastIndex
     // The device will have the whole log, so this answer is its pre-vote.
     const mayLead = wantsEntries && this.head.sealedBy === undefined && this.leadership.isOpenTo(device)

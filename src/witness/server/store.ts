@@ -14,7 +14,7 @@ import { concatBytes } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import type { PeerId } from '../../base/ids.ts'
 import type { Entry } from '../../raft/types.ts'
-import { entryOverheadBytes, pullBytes, type Request, type Tombstone } from '../wire.ts'
+import { entryOverheadBytes, type Request, type Tombstone } from '../wire.ts'
 import type { Log } from './log.ts'
 
 export interface StoredLog extends Log {
@@ -154,9 +154,9 @@ export class RoomStore {
   }
 
   /** The data of the entries after `prev`, as far as one answer holds them. */
-  async entriesAfter(prev: number, lastIndex: number): Promise<readonly Uint8Array[]> {
+  async entriesAfter(prev: number, lastIndex: number, bytesWanted: number): Promise<readonly Uint8Array[]> {
     const found: Uint8Array[] = []
-    for (let at = prev + 1, bytes = 0; at <= lastIndex && bytes < pullBytes; at++) {
+    for (let at = prev + 1, bytes = 0; at <= lastIndex && bytes < bytesWanted; at++) {
       const first = new ByteReader(await this.read('entry', at, 0))
       first.varint()
       const count = first.varint()

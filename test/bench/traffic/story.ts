@@ -20,6 +20,8 @@ export interface System {
   sleep(ms: number): Promise<unknown>
 }
 
+/** Linked peers exchange about half of this in one and a half seconds. */
+const heartbeatBytes = 6000
 const local = { consistency: 'local' } as const
 
 /** @param run Lets virtual time pass. */
@@ -41,7 +43,7 @@ export async function runStory({ open, bytes, sleep }: System, records: number):
   async function cost(work: () => Promise<unknown>): Promise<number> {
     const before = bytes()
     await work()
-    for (let last = -Infinity; bytes() - last > 2000; await sleep(1500)) last = bytes()
+    for (let last = -Infinity; bytes() - last > heartbeatBytes; await sleep(1500)) last = bytes()
     return bytes() - before
   }
   async function turnOf(name: string, hasAll: () => Promise<boolean>): Promise<number> {
