@@ -1,6 +1,5 @@
 /** Packed entries, messages and snapshot pieces: damaged, too large, or over a wrong base. */
-import { Intake, type IntakeHost } from '../../src/cluster/witness/intake.ts'
-import { packedMark } from '../../src/cluster/witness/appends.ts'
+
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { ByteWriter } from '../../src/base/byte-codec.ts'
@@ -13,6 +12,8 @@ import { PackedLink } from '../../src/cluster/traffic/packed-link.ts'
 import { unpackPiece } from '../../src/cluster/traffic/packed-piece.ts'
 import { RecentValues } from '../../src/cluster/traffic/recent-values.ts'
 import { encodePeerMessage, type LinkMessage } from '../../src/cluster/wire.ts'
+import { packedMark } from '../../src/cluster/witness/appends.ts'
+import { Intake, type IntakeHost } from '../../src/cluster/witness/intake.ts'
 import { partRowOf } from '../../src/shard/part-rows.ts'
 import { MemoryEngine } from '../../src/storage/memory-engine.ts'
 import { samples } from '../golden/levels/samples.ts'
