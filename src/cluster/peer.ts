@@ -15,7 +15,6 @@ import { hasWitnessVote, isWitnessed } from '../raft/configuration.ts'
 import type { RaftStatus } from '../raft/types.ts'
 import { Checkpoints } from '../shard/checkpoints.ts'
 import { newGroup } from '../shard/group-log.ts'
-import type { Progress } from '../shard/part-rows.ts'
 import type { Replica } from '../shard/replica.ts'
 import { group0, noMembers } from '../store/group-replay.ts'
 import { writeBirth } from '../store/groups.ts'
@@ -281,7 +280,7 @@ export class Peer {
   }
 
   private get transfers(): PeerSummary['transfers'] {
-    let up: Progress | undefined
+    let up = this.witness.uploaded
     let down = this.witness.downloaded
     for (const group of this.groups) {
       up ??= group.clients.uploads.progress

@@ -14,7 +14,7 @@ import { decodeHead, type Head, headRow, isCommitted } from '../core/replacement
 /** The leader goes first, but may run a release that cannot. */
 const stallMs = { leader: 250, follower: 5_000 } as const
 /** A staged file is given up if no part has come for this long. */
-const expiryMs = 10 * 60_000
+const expiryMs = { usual: 10 * 60_000, inFullRoom: 60_000 } as const
 /** The same by this peer's own observation, because the clocks may differ. */
 const quietMs = 20_000
 const openWaitMs = 30_000
@@ -102,7 +102,8 @@ export class AbandonedImport {
       if (head === undefined) return
       if (head.wallMs !== seen.wallMs) seen = { wallMs: head.wallMs, sinceMs: clock.now() }
       const idleMs = clock.now() - seen.sinceMs
-      const isExpired = idleMs > quietMs && Math.max(idleMs, clock.wall() - head.wallMs) > expiryMs
+      const limitMs = expiryMs[host.core.statusSnapshot().cluster.witness === 'full' ? 'inFullRoom' : 'usual']
+      const isExpired = idleMs > quietMs && Math.max(idleMs, clock.wall() - head.wallMs) > limitMs
       if (head.phase === 'staging' && !isExpired) continue
       try {
         const replacement = this.replacement()

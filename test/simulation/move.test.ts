@@ -1,4 +1,5 @@
 /** The SEAL rules: a new link for a room, and the removal of a device that is off. */
+import { randomBytes } from '../../src/base/random.ts'
 import { describe, expect, test } from 'vitest'
 import { insideOf, type SimulatedPeer } from '../../platform/simulation/cluster.ts'
 import { decodeLink } from '../../src/core/link.ts'
@@ -238,4 +239,14 @@ test('a wrong call changes nothing', async () => {
   await expect(run((await w.open('alone')).db.cluster.move())).rejects.toThrow('in no room')
   await run(laptop.db.put('still', 1))
   expect(await run(laptop.db.cluster.share())).toBe(w.link)
+})
+
+test('on a slow line, move resolves once the witness has the new room', async () => {
+  const { laptop, run, cluster } = await witnessWorld('slow move')
+  await run(laptop.db.put('photo', randomBytes(cluster.world.random('photo'), 600_000)))
+  cluster.shape('laptop', { roundTripMs: 300, bytesPerMs: 30 })
+  const totals = new Set<number | undefined>()
+  laptop.db.cluster.subscribe(({ transfers }) => totals.add(transfers?.up && Math.floor(transfers.up.total / 1e5)))
+  await run(laptop.db.cluster.move())
+  expect([laptop.db.cluster.status().witness, ...totals]).toEqual(['ok', undefined, 6])
 })

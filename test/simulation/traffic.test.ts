@@ -187,3 +187,21 @@ test('only a room that share creates with its witness is compressed, until the a
   expect([await levelAfter(w.laptop), await levelAfter(w.laptop, true)]).toEqual([3, 4])
   expect([await levelAfter(await w.open('a')), await levelAfter(await w.open('b'), false)]).toEqual([4, 3])
 })
+
+test('the staged file of an import that was killed makes way in a full room', async () => {
+  const w = await world('staged', { witness: true, limits: { roomBytesMax: 3_000_000 } })
+  const { laptop } = w
+  const source = await w.open('source')
+  for (let n = 0; n < 12; n++) await w.run(source.db.put(n, photoOf(200_000, `${n}`)))
+  await w.run(source.db.batch(Array.from({ length: 10_000 }, (_, n) => ({ type: 'put', key: [-1, n], value: 0 }))))
+  w.cluster.shape('laptop', { bytesPerMs: 200 })
+  laptop.db.import(source.db.export(), { replace: true }).catch(String)
+  for (let n = 0; n < 300 && laptop.db.status().storage.bytes < 1_900_000; n++) await w.cluster.advance(100)
+  laptop.crash()
+  await laptop.open()
+  const put = () => w.run(laptop.db.put('photo', photoOf(2_500_000)))
+  await expect(put()).rejects.toMatchObject({ code: 'QUOTA' })
+  await w.cluster.advance(150_000)
+  await put()
+  expect(await w.run(laptop.db.get('note'))).toBe('milk')
+})

@@ -204,6 +204,12 @@ export class WitnessClient {
     return this.host.compresses() && (this.host.replica()?.status().level ?? 0) >= formatLevels.packedEntry
   }
 
+  /** Only of the first snapshot. Nobody waits for a later one. */
+  get uploaded(): Progress | undefined {
+    const { storedBytes: done, bytes: total = 0 } = this.transfer ?? {}
+    return done === undefined || this.session !== undefined ? undefined : { done, total }
+  }
+
   get downloaded(): Progress | undefined {
     const { transfer, session } = this
     if (transfer?.kind !== 'download' || session === undefined) return session?.downloaded

@@ -27,6 +27,8 @@ export interface Transfer {
   readonly host: TransferHost
   /** How much of the snapshot this device has. */
   readonly bytes: number
+  /** How much of it the witness has. Undefined until an upload has begun there. */
+  readonly storedBytes: number | undefined
   receive(answer: Answer<'stored' | 'declined' | 'chunk'>): void
   cancel(): void
 }

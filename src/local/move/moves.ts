@@ -90,7 +90,11 @@ export class Moves {
     if (signaling !== undefined && `${signaling}` !== `${decodeLink(link).signaling}`)
       return this.move({ signaling, force })
     // The caller will pass the link on, and may then close this device.
-    await this.until(() => this.host.life.peer.witness.standing?.status !== 'joining')
+    const witness = () => this.host.life.peer.witness
+    await this.until(
+      () => witness().standing?.status !== 'joining',
+      () => witness().uploaded !== undefined,
+    )
     return link
   }
 
@@ -299,12 +303,14 @@ export class Moves {
     host.onMoved()
   }
 
-  /** Gives up after a while, without an error. */
-  private async until(isDone: () => boolean): Promise<void> {
+  /** Gives up after a while without progress, and without an error. */
+  private async until(isDone: () => boolean, isBusy = () => false): Promise<void> {
     const { life } = this.host
     const clock = life.clientClock
-    for (const endMs = clock.now() + patienceMs; !isDone() && clock.now() < endMs; await pause(clock, lookEveryMs))
+    for (let sinceMs = clock.now(); !isDone() && clock.now() - sinceMs < patienceMs; await pause(clock, lookEveryMs)) {
       if (life.current.desired.type === 'closed') throw closed()
+      if (isBusy()) sinceMs = clock.now()
+    }
   }
 }
 

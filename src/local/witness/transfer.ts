@@ -46,6 +46,7 @@ export const startTransfer: StartTransfer = (kind, host, done) => {
 class SpooledTransfer implements Transfer {
   readonly kind: TransferKind
   readonly host: TransferHost
+  storedBytes: number | undefined
   /** An installation has dropped the old state, so it ends only with its replica. */
   private stage: 'moving' | 'installing' | 'cancelled' = 'moving'
   private readonly spool: Spool
@@ -136,6 +137,7 @@ class SpooledTransfer implements Transfer {
     })
     for (let number = 0; ; ) {
       const { chunks: stored } = await this.next('stored')
+      this.storedBytes = Math.min(spool.bytes, stored * chunkBytes)
       if (stored >= spool.chunks) {
         if (report.state.log?.snapshot === snapshot) return
         throw new WitnessError('ABORTED', 'the witness has not kept the snapshot')
