@@ -75,9 +75,10 @@ export class AbandonedImport {
   }
 
   private mayExist(): boolean {
+    if (this.host.role() === undefined) return false
     try {
       const row = this.host.core.peek(headRow)
-      return (row === undefined || onlyOf(row) !== undefined) && this.host.role() !== undefined
+      return row === undefined || onlyOf(row) !== undefined
     } catch {
       return false
     }

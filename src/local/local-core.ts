@@ -403,7 +403,11 @@ export class LocalCore extends LocalSpace implements Core {
 
   join(options: CoreJoin): Promise<void> {
     const join = (): Promise<void> => this.compress.during(options.compress, () => this.moves.join(options))
-    const joining = this.replicaGuard.unlessReplica(join)
+    const joining = this.replicaGuard.unlessReplica(join).catch(error => {
+      // The caller may read the status before the peer has announced its change.
+      if (this.closed === undefined) this.statusFeed.onChange()
+      throw error
+    })
     // A join that is late is undone.
     const mayWait = options.background !== true && options.timeoutMs === undefined
     return mayWait ? joining.then(() => this.abandonedImport.untilFinished()) : joining

@@ -66,6 +66,8 @@ test('the rows of a dropped space are deleted', async () => {
   while ([...insideOf(victim)!.spaces.groups].length > 0) await cluster.advance(1)
   victim.crash('kept')
   await victim.open()
+  // The replay of its log would meet the damage first.
+  await cluster.advance(200)
   rot()
   // It writes nothing that would meet the damage.
   await cluster.advance(1000)

@@ -300,7 +300,7 @@ describe('for applications', () => {
     const said: string[] = []
     // A seed with which one superblock stays whole: without one, nothing tells the peer that it is
     // a member, and `open` fails with CORRUPT.
-    const cluster = simulate(14)
+    const cluster = simulate(17)
     const onEvent = ({ type }: { type: string }): void => void said.push(type)
     const peers = (await cluster.peers(3, { onEvent })) as [SimulatedPeer, SimulatedPeer, SimulatedPeer]
     for (let i = 0; i < 50; i++) await cluster.run(peers[i % 3]!.db.put(['k', i], i))

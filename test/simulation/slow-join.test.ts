@@ -1,4 +1,5 @@
 /** A newcomer that receives more than the network carries in a minute. */
+import { randomBytes, seededRandom } from '../../src/base/random.ts'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { simulate } from '../../platform/simulation/entry.ts'
 import { World } from '../../platform/simulation/world.ts'
@@ -11,7 +12,7 @@ async function roomAndNewcomer(bytesPerMs: number, photos: number, bytes: number
   const room = cluster.peer('room', { checkpointBytes: 400_000 })
   await room.open()
   await room.join()
-  for (let n = 0; n < photos; n++) await cluster.run(room.db.put(['photo', n], new Uint8Array(bytes)))
+  for (let n = 0; n < photos; n++) await cluster.run(room.db.put(['photo', n], randomBytes(seededRandom(n), bytes)))
   const late = cluster.peer('late')
   await late.open()
   return { cluster, late }
@@ -53,14 +54,15 @@ it.each([
 })
 
 it('a join lasts as long as the log of the room is on its way', () => {
-  const world = new World(3, { network: { bytesPerMs: 50 } })
+  const world = new World(3, { network: { bytesPerMs: 37 } })
   const [room, late] = hosts(world, 2) as [Host, Host]
   expect(room.join()).toBeUndefined()
-  for (let n = 0; n < 35; n++) room.put(`photo ${n}`, 'x'.repeat(100_000))
+  const textOf = (n: number) => Buffer.from(randomBytes(seededRandom(n), 75_000)).toString('base64')
+  for (let n = 0; n < 35; n++) room.put(`photo ${n}`, textOf(n))
   const beganMs = world.nowMs
   expect(late.join()).toBeUndefined()
   expect(world.nowMs - beganMs).toBeGreaterThan(62_000)
-  expect([late.snapshots, late.get('photo 34', 'local')]).toEqual([0, 'x'.repeat(100_000)])
+  expect([late.snapshots, late.get('photo 34', 'local')]).toEqual([0, textOf(34)])
 })
 
 it('a join ends where two clusters have no leader, also on a slow disk', () => {

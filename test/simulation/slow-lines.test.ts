@@ -132,10 +132,11 @@ describe('on narrow lines', () => {
     await cluster.run(writer.db.put('photo', photo(bytes)), 200_000)
     isOver = true
     await cluster.run(Promise.all(others))
-    await cluster.advance(3000)
+    await cluster.advance(3000 + bytes / fiveMbit)
     expect(elections()).toBe(0)
     const copies = peers.map((peer, n) => (sentBy(peer) - before[n]!) / bytes)
-    expect(copies).toEqual(peers.map(peer => expect.closeTo(peer === leader ? 2 : peer === writer ? 1 : 0, 0.5)))
+    // A writer gets its own value back as a delta.
+    expect(copies).toEqual(peers.map(peer => expect.closeTo(Number(peer === leader) + Number(peer === writer), 0.5)))
   })
 
   it.each([
@@ -214,7 +215,7 @@ describe('on narrow lines', () => {
     const [server, phone] = [cluster.peer('server', { collections }), cluster.peer('phone', { collections })]
     for (const peer of [server, phone]) await peer.open()
     await server.join({ role: 'server' })
-    await phone.join()
+    await phone.join({ compress: false })
     // The first writes of a collection settle its catalog.
     for (const id of [2, 3]) await cluster.run(phone.db.collections.photos.insert({ id }))
     // There and back in 12 seconds.

@@ -307,9 +307,9 @@ describe('a client that ignores the limits', () => {
 
 test('the largest value and the largest batch reach a new device', { timeout: 120_000 }, async () => {
   const w = await witnessWorld('largest')
-  await w.run(w.laptop.db.put(0, bytes(16 * mib - 16)))
+  await w.run(w.laptop.db.put(0, bytes(16 * mib - 16).fill(0, -1)))
   await w.cluster.advance(30_000)
-  await w.run(w.laptop.db.batch([1, 2].map(key => ({ type: 'put', key, value: bytes(10 * mib - 64).fill(key) }))))
+  await w.run(w.laptop.db.batch([1, 2].map(key => ({ type: 'put', key, value: bytes(10 * mib - 64).fill(key, -1) }))))
   w.laptop.crash()
   const { db } = await w.join('phone')
   for (const key of range(3)) expect((await w.run(db.get<Uint8Array>(key)))!.at(-1)).toBe(key)
