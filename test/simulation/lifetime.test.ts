@@ -13,12 +13,12 @@ it.each(lifetimePlans)('an app keeps its promises in $name, $plan.setup', async 
   expect(judged.screens).toBeGreaterThan(0)
 })
 
-it('the oracle accepts a refusal of drafts below the watermark if their page has reloaded', async () => {
+it('drafts in a gap below the watermark commit, also if their page has reloaded', async () => {
   const plan = keptPlan('below-the-watermark.json')
   const restore = plan.schedule.find(({ kind }) => kind === 'device-restored')!
   const reload = { ...restore, kind: 'reload', atMs: restore.atMs + restore.forMs + 400, forMs: 0 } as const
   const { violations, story } = await runLifetime({ ...plan, schedule: [...plan.schedule, reload] })
-  expect(story.join()).toContain('refused with COMMIT_UNKNOWN')
+  expect(story.join()).not.toContain('refused with COMMIT_UNKNOWN')
   expect(violations).toEqual([])
 })
 
