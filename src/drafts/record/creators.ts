@@ -139,7 +139,7 @@ export class Creators {
     if (target === undefined) return undefined
     const origin = this.origins.get(target.name)
     // After a draft, the page may have seen no more than its preview.
-    if (origin === undefined ? documents.known.wasSeen(target) : this.onSeen.has(origin.call)) this.onSeen.add(call)
+    if (origin === undefined ? documents.known.wasSeen(target) : this.isOnKnown(origin)) this.onSeen.add(call)
     if (call.isOwn && this.shownCreator(target) !== undefined) this.onShown.add(call)
     this.follow(call)
     const isOpen = target.write !== 'insert' && (call.creators.length === 0 ? this.hasMutators : !origin?.isDeleted)
@@ -148,6 +148,12 @@ export class Creators {
     this.queued.add(call)
     this.unsettled.add(call)
     return this.settled
+  }
+
+  /** If another page has made a put, only its base tells that the user knew the document. */
+  private isOnKnown({ call, write }: Origin): boolean {
+    const replaces = write === 'put' && call.defaults.base.document !== undefined
+    return this.onSeen.has(call) || (replaces && !call.isOwn && this.documents.hasCopy)
   }
 
   /** Call it when a draft is decided. */
