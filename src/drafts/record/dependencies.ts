@@ -42,6 +42,8 @@ export class Dependencies implements DraftOrder {
   /** The ids of drafts that were refused or withdrawn. The oldest come first, as in `lost`. */
   private readonly failed = new Set<string>()
   private readonly lost = new Map<unknown, ShownId>()
+  /** The ids that `onCommitted` is looking up. They count as lost until it knows. */
+  private readonly lookups = new Map<Promise<unknown>, ReadonlyMap<unknown, ShownId>>()
   private readonly rejected = new WeakMap<Call, Refusal>()
   private readonly committed = new WeakSet<Call>()
   /** The collections of which the app has heard that they lose ids. */
@@ -65,7 +67,10 @@ export class Dependencies implements DraftOrder {
     for (const call of calls) this.committed.add(call)
     // Other ids may be absent by now because later drafts have deleted their documents.
     const shown = calls.flatMap(call => this.shownBy(call)).filter(one => this.isDrawnAgain(one))
-    if (shown.length > 0) this.lostAmong(shown).catch(() => {})
+    if (shown.length === 0) return
+    const end = () => this.lookups.delete(lookup)
+    const lookup: Promise<unknown> = this.lostAmong(shown).then(end, end)
+    this.lookups.set(lookup, new Map(shown.map(one => [one.name, one])))
   }
 
   /** A screen that lags behind the sender previews a draft after its commit, and draws ids. */
@@ -97,12 +102,15 @@ export class Dependencies implements DraftOrder {
     // A tab of 0.4 sends a draft whatever has become of the earlier ones.
     if (call === undefined || mayHaveRun) return undefined
     if (call.creators.some(one => this.hasFailed(one))) return withoutCreator()
-    return this.rejected.get(call) ?? this.refusalFor(call, this.lost)
+    const [doubted] = [...this.lookups.values()].flatMap(ids => this.namedBy(call, ids))
+    return this.rejected.get(call) ?? this.refusalFor(call, this.lost) ?? (doubted && withLostId(doubted))
   }
 
   async untilSettled(): Promise<void> {
-    do await this.creators.settled
-    while (this.creators.unsettled.size > 0)
+    do {
+      await this.creators.settled
+      for (const lookup of this.lookups.keys()) await lookup
+    } while (this.creators.unsettled.size > 0)
   }
 
   gate(inFlight: readonly StoredDraft[], canRecall: boolean): (draft: StoredDraft) => boolean {

@@ -39,7 +39,7 @@ export interface Dependent extends Decision {
 export interface DraftOrder {
   /** Why the outcomes so far refuse this draft. */
   refusalOf(draft: StoredDraft, mayHaveRun: boolean): Refusal | undefined
-  /** Until then, a refusal may follow from a creator that is only likely. */
+  /** Until then, a refusal may follow from a creator, or a lost id, that is only likely. */
   untilSettled(): Promise<void>
   /** The result says of each next draft whether it may leave before earlier ones are decided. */
   gate(inFlight: readonly StoredDraft[], canRecall: boolean): (draft: StoredDraft) => boolean
