@@ -37,7 +37,7 @@ export interface PreviewFrame extends Frame<Call> {
 }
 
 type EffectOf<T> = Effect<Call> & { readonly type: T }
-export type PageEffect = EffectOf<'cleared' | 'publish' | 'grant' | 'resolve' | 'fail'>
+export type PageEffect = EffectOf<'cleared' | 'outdated' | 'publish' | 'grant' | 'resolve' | 'fail'>
 
 /** The side of the live results (`screen.ts`). */
 export interface PageSide {
@@ -168,10 +168,10 @@ export class Driver {
     const { elsewhere } = this.host
     if (elsewhere === undefined) return { epoch: core.timeline?.() ?? '' }
     const { access, health } = core.statusSnapshot().cluster
-    const epoch = `${access} ${core.timeline?.()} ${this.user}`
-    if (access !== 'guest') return { epoch }
+    const [epoch, timeline] = [`${access} ${this.user}`, core.timeline?.()]
+    if (access !== 'guest') return { epoch: `${epoch} ${timeline}` }
     const { rights, connection } = elsewhere.feed()
-    return { epoch, guest: { rights, connection: health === 'no-quorum' ? undefined : connection } }
+    return { epoch, guest: { timeline, rights, connection: health === 'no-quorum' ? undefined : connection } }
   }
 
   private perform(effect: Effect<Call>): void {
@@ -198,6 +198,7 @@ export class Driver {
       case 'timer':
         return void this.core.clock.after(effect.ms, () => this.dispatch({ type: 'timer', ticket: effect.ticket }))
       case 'cleared':
+      case 'outdated':
       case 'publish':
       case 'grant':
       case 'resolve':
@@ -311,4 +312,7 @@ export class Driver {
 }
 
 const isSameOrigin = (a: Origin, b: Origin): boolean =>
-  a.epoch === b.epoch && a.guest?.rights === b.guest?.rights && a.guest?.connection === b.guest?.connection
+  a.epoch === b.epoch &&
+  a.guest?.timeline === b.guest?.timeline &&
+  a.guest?.rights === b.guest?.rights &&
+  a.guest?.connection === b.guest?.connection

@@ -139,6 +139,11 @@ export class GuestResults {
     for (const entry of this.lacking.values()) if (entry.load === 'running') entry.load = 0
   }
 
+  /** The new history may never reach the versions that the app has seen. */
+  onOtherHistory(): void {
+    for (const entry of this.lacking.values()) if (typeof entry.load === 'number') entry.load = 0
+  }
+
   forget(query: LiveQuery): void {
     const { result } = query
     this.lacking.delete(query)

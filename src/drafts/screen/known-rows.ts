@@ -107,6 +107,13 @@ export class KnownRows {
     return { rows: keys.map(key => this.rows.get(key)!), done }
   }
 
+  /** In another history it may name another catalog, so no write must rely on it. */
+  forgetCatalogVersion(): void {
+    const row = this.rows.get(catalogText)
+    if (row !== undefined) this.rows.set(catalogText, { ...row, version: 0 })
+    this.revision = {}
+  }
+
   denialOf(name: string): Denial | undefined {
     return this.denials.get(name)
   }

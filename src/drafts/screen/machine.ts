@@ -13,8 +13,8 @@
  *          rows are confirmed rows of that version.
  * SCREEN3  A committed draft leaves only when the base contains it.
  * SCREEN4  A known range stays watched until it is evicted. Ranges in use are never evicted.
- * SCREEN5  A lost connection changes no data. After a gap in the feed, or other rights, the old
- *          base stays until its replacement is whole. Another user or history clears it.
+ * SCREEN5  A lost connection changes no data. After a gap in the feed, other rights or another
+ *          history, a guest's base stays until its replacement is whole. Another user clears it.
  * SCREEN6  A guest's drafts never wait for a load. Results load side by side, and a long load
  *          yields to newer commits.
  *
@@ -42,10 +42,12 @@ import type { KnownRows, Loaded } from './known-rows.ts'
 
 /** Where the committed rows come from. */
 export interface Origin {
-  /** Names the user, its access and the history. */
+  /** Names the user, its access and, unless it is a guest, the history. */
   readonly epoch: string
   /** Only for a guest. */
   readonly guest?: {
+    /** As `Data.timeline`. */
+    readonly timeline?: string | undefined
     /** Changes with what the rules let it read. */
     readonly rights: number
     /** Another number for each connection. Undefined while there is none. */
@@ -210,6 +212,8 @@ export type Effect<D> =
   | { readonly type: 'publish'; readonly commits: readonly CoreBatch[] }
   /** No result has read anything of the next base. */
   | { readonly type: 'cleared' }
+  /** The versions that results wait for are of a former history. */
+  | { readonly type: 'outdated' }
   /** The page may read the frame. */
   | { readonly type: 'grant' }
   /** The page has got all that its writes up to this one have changed. */
@@ -223,6 +227,8 @@ const restFactor = 3
 const roundsAtFirst = 8
 const backoffMs = 200
 const undecided = Number.POSITIVE_INFINITY
+/** The version of a base from a former history. It lacks all commits of the present one. */
+export const outdatedVersion = 0
 
 export function initial<D, F>(origin: Origin, watermark: ByteRange, noRows: () => KnownRows): State<D, F> {
   return {
@@ -326,13 +332,31 @@ class Turn<D extends Serial, F extends Frame<D>> {
     const { state } = this
     const former = state.origin
     state.origin = origin
-    if (origin.epoch !== former.epoch) {
+    const isOtherHistory = origin.guest?.timeline !== former.guest?.timeline
+    if (origin.epoch !== former.epoch || (isOtherHistory && !this.isLoadedGuest)) {
       // The versions of commits mean nothing in another history.
       for (const [draft, version] of state.drafts) if (version !== undecided) state.drafts.delete(draft)
       this.clear()
-    } else if (origin.guest?.rights !== former.guest?.rights) this.onGap()
+    } else if (isOtherHistory) this.onOtherHistory()
+    else if (origin.guest?.rights !== former.guest?.rights) this.onGap()
     // A snapshot ends with its connection. The feed resumes by itself (SCREEN5).
     else if (origin.guest?.connection !== former.guest?.connection && 'snapshot' in state.pin) this.dropPin()
+  }
+
+  /** SCREEN5. The line may drop when only some results have the rows of the new history. */
+  private onOtherHistory(): void {
+    const { state } = this
+    const { base, drafts, writes } = state
+    this.onGap()
+    this.dropFrame()
+    this.dropContained()
+    // Committed drafts leave the screen together with this base.
+    for (const [draft, version] of drafts) if (version !== undecided) drafts.set(draft, outdatedVersion + 1)
+    if (writes.resolved === writes.last) writes.version = 0
+    base.version = outdatedVersion
+    base.known!.forgetCatalogVersion()
+    this.effects.push({ type: 'outdated' })
+    this.publish([{ version: outdatedVersion, resync: true, ops: [] }])
   }
 
   private onAnswer(ticket: number, answer: Answer<F>): void {

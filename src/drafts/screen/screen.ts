@@ -31,6 +31,7 @@ import { Driver, type PageEffect, type PageSide } from './driver.ts'
 import { GuestResults, type View } from './guest-results.ts'
 import { catalogKey, type KnownOptions } from './known-rows.ts'
 import { expired } from './loader.ts'
+import { outdatedVersion } from './machine.ts'
 import { OptimisticEdits } from './optimistic-edits.ts'
 import { groundOf, type Preview, type PreviewHost } from './preview.ts'
 
@@ -180,6 +181,8 @@ export class Screen implements Data, Frames, PageSide {
       case 'cleared':
         this.results = undefined
         return
+      case 'outdated':
+        return this.results?.onOtherHistory()
       case 'publish':
         this.commits = this.commits.concat(withCatalogFirst(effect.commits))
         return this.deliver()
@@ -227,8 +230,9 @@ export class Screen implements Data, Frames, PageSide {
 
   /** Its name begins with the history, as `historyOf` expects. */
   private knownSnapshot(): CoreSnapshot {
-    const version = versionOf((this.driver.state.base.version ?? 0) as never)
-    return { name: `${this.timeline()}.known${++this.names}`, version }
+    const { version } = this.driver.state.base
+    const history = version === outdatedVersion ? 'outdated' : this.timeline()
+    return { name: `${history}.known${++this.names}`, version: versionOf((version ?? 0) as never) }
   }
 
   private readKnown(query: LiveQuery, below: Below, writes: OwnWrites, isPartial = () => false): Promise<boolean> {
