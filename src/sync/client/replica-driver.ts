@@ -114,6 +114,7 @@ export class ReplicaDriver {
     const { replica } = this
     const { link, address, visitor } = this.options
     if (replica === undefined || host.about?.access !== 'member') return undefined
+    if (await replica.isFormerStateLost(address, host)) this.options.onReplaced()
     const named = link.roomOf(host.about.roomId)
     const room = await replica.check(address, named, host, this.onConflict)
     const error = room === undefined ? undefined : replica.conflictFor({ room, user: host.id, visitor })

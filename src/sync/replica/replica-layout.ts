@@ -108,6 +108,8 @@ export interface Head {
   readonly mergedDrafts?: Executed | undefined
   /** The room that had this address before. */
   readonly formerRoom?: string | undefined
+  /** What this device has shown to an earlier owner. It counts only while there is no `history`. */
+  readonly formerState?: (Position & { readonly history: string }) | undefined
 }
 
 export const forkOf = (head: Head | undefined): Fork | undefined =>

@@ -124,6 +124,18 @@ export class Replica {
     return head.owner.room
   }
 
+  /**
+   * Whether this host lacks what the device has shown before its replica got another owner. Once
+   * the new replica is whole, `check` notices that. @throws As `HostLink.ask`.
+   */
+  async isFormerStateLost(address: string, { version, about }: Host): Promise<boolean> {
+    const { head } = this.stored.state
+    if (head?.formerState === undefined || head.history !== undefined || head.admission.address !== address)
+      return false
+    if (head.formerState.history !== about?.history) return true
+    return (await this.host.link.seen.compare(head.formerState, version)).type === 'forked'
+  }
+
   belongsTo(owner: Owner): boolean {
     return isSameOwner(owner, this.stored.state.head?.owner)
   }

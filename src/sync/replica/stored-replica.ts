@@ -121,15 +121,16 @@ export class StoredReplica {
   async claim(owner: Owner, admission: Admission): Promise<void> {
     for (;;) {
       const state = await this.refresh()
-      const { head } = state
+      const { head, version, ancestry } = state
       const generation = (head?.generation ?? 0) + 1
       const fresh = { owner, admission, generation, ownedFrom: generation, history: undefined, filling: undefined }
       const isHere = head?.admission.address === admission.address
       const formerRoom = !isHere ? undefined : head.owner.room === owner.room ? head.formerRoom : head.owner.room
+      const shown = head?.history === undefined ? head?.formerState : { history: head.history, version, ancestry }
       const next =
         head !== undefined && isSameOwner(owner, head.owner)
           ? { ...head, admission }
-          : { ...fresh, formerRoom, staged: head?.staged }
+          : { ...fresh, formerRoom, formerState: isHere ? shown : undefined, staged: head?.staged }
       if (await this.change(state, [headOp(next)])) return
     }
   }
@@ -198,7 +199,15 @@ export class StoredReplica {
       return this.change(state, [...ops, headOp({ ...state.head, filling: { ...filling, changed } })])
     const { history, version, ancestry } = filling
     const forks = (state.head.forks ?? 0) + Number(forkOf(state.head) !== undefined)
-    const whole = { ...state.head, generation, history, filling: undefined, fork: undefined, forks }
+    const whole = {
+      ...state.head,
+      generation,
+      history,
+      filling: undefined,
+      fork: undefined,
+      formerState: undefined,
+      forks,
+    }
     return this.change(state, [...ops, ...side.reached({ version, changed, ancestry }), headOp(whole)])
   }
 
