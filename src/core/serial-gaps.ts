@@ -75,6 +75,13 @@ export function commonGaps(ours: unknown, theirs: unknown): Uint8Array {
   return encodeGaps(decodeGaps(ours).flatMap(([a, b]) => others.map(([c, d]): Gap => [Math.max(a, c), Math.min(b, d)])))
 }
 
+/** Has passed all that either of two histories has. */
+export function mergedWatermark(ours: Watermark, theirs: Watermark): Watermark & { readonly gaps: Uint8Array } {
+  const serial = Math.max(ours.serial, theirs.serial)
+  const open = (one: Watermark): Uint8Array => encodeGaps([...decodeGaps(one.gaps), [one.serial + 1, serial]])
+  return { serial, gaps: commonGaps(open(ours), open(theirs)) }
+}
+
 /** A peer has the gaps under the key of the watermark, followed by this byte. */
 export const gapsSuffix = 2
 export const isGapsRow = (key: Uint8Array): boolean =>

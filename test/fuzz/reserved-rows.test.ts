@@ -2,7 +2,14 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { decodeHead, decodePart, encodeHead, encodePart } from '../../src/core/replacement/rows.ts'
-import { afterDrafts, commonGaps, decodeGaps, hasPassed, type Watermark } from '../../src/core/serial-gaps.ts'
+import {
+  afterDrafts,
+  commonGaps,
+  decodeGaps,
+  hasPassed,
+  mergedWatermark,
+  type Watermark,
+} from '../../src/core/serial-gaps.ts'
 
 const key = Uint8Array.of(0x20, 1)
 const head = {
@@ -59,7 +66,8 @@ test('D26 no committed serial is in a gap, also after a merge', () => {
     const merged = { serial: 20_000, gaps: commonGaps(after(ours).gaps, after(theirs).gaps) }
     const own = after(ours)
     expect(ours.filter(one => !hasPassed(own, one))).toEqual([])
-    expect([...ours, ...theirs].filter(one => !hasPassed(merged, one))).toEqual([])
+    for (const both of [merged, mergedWatermark(own, after(theirs))])
+      expect([...ours, ...theirs].filter(one => !hasPassed(both, one))).toEqual([])
   }
   fc.assert(fc.property(serials, serials, check))
 })

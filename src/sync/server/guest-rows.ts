@@ -91,6 +91,10 @@ export interface VisitorRecord {
 export const newVisitor: VisitorRecord = { tabs: [], forgotten: 0, day: 0, bytes: 0 }
 const tabsMax = 8
 
+/** Whether an outbox that the record does not list may have run drafts all the same. */
+export const hasForgotten = (record: VisitorRecord, rules: RulesInForce | undefined): boolean =>
+  record.forgotten > 0 || (rules?.forgotten ?? 0) > 0
+
 /** The record after a write of this tab. @param at The version of the row until now. */
 export function afterWrite(
   record: VisitorRecord,

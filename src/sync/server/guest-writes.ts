@@ -326,7 +326,7 @@ export class GuestWrites {
     ledger.assertMayRun(write)
     backlog?.admit(write)
     if (request.type === 'write' && hasLongValue(request, this.host.limits)) throw tooLong(this.host.limits)
-    const result = await this.time.measured(tx, () => this.apply(tx, request))
+    const result = await this.time.measured(tx, () => this.apply(tx, request, ledger))
     // The commit would report these errors, but for the whole group.
     await tx.finishDocuments()
     tx.assertOpen()
@@ -340,7 +340,11 @@ export class GuestWrites {
   }
 
   /** Returns the result of a call. */
-  private async apply(tx: CoreTransaction, request: WriteRequest | CallRequest): Promise<Uint8Array | undefined> {
+  private async apply(
+    tx: CoreTransaction,
+    request: WriteRequest | CallRequest,
+    ledger: WriteLedger,
+  ): Promise<Uint8Array | undefined> {
     const { rules, readRule } = this.host
     const isMember = rules.access !== undefined && (await readRule.admits(this.writer.who, tx)) === 'member'
     const { who, rights } = this.writer
@@ -355,7 +359,8 @@ export class GuestWrites {
       if (hasLongValue(write, limits)) throw tooLong(limits)
       return void (await this.applyChecked(tx, write, isMember).catch(asRefusal))
     }
-    if (isDraft(request) && rules.access !== undefined) this.host.sealed.recordDraft(tx, this.writer.visitor, request)
+    if (isDraft(request) && rules.access !== undefined)
+      this.host.sealed.recordDraft(tx, this.writer.visitor, request, ledger.watermarkWith(request.serial))
     const readable = async () => this.host.documents && (await rights.in(tx.reads.version!, tx)).documents
     const rightsAfter = async () => {
       const isInput = rights.inputsAt(tx.reads.version!)

@@ -27,7 +27,7 @@ import { latestVersion } from '../../core/latest-version.ts'
 import { readDefaults } from '../../core/options.ts'
 import { nextRow } from '../../core/own-row.ts'
 import type { CoreOp, Data } from '../../core/ports.ts'
-import { hasPassed } from '../../core/serial-gaps.ts'
+import { hasPassed, mergedWatermark, type Watermark } from '../../core/serial-gaps.ts'
 import { timerIdOf } from '../../core/timer-rows.ts'
 import { addTimerRow } from '../../database/merge/timers.ts'
 import { type Receipt, receiptRow, timerKeys } from '../../database/timers/receipts.ts'
@@ -37,10 +37,21 @@ import { epochAt } from '../../shard/state-machine/epochs.ts'
 import { ForGuest } from '../protocol/errors.ts'
 import { returnedRowsMax, sealedReceipts, sealedTimers } from '../protocol/replicated-rows.ts'
 import type { CallRequest } from '../protocol/requests.ts'
-import { afterWrite, dayOf, newVisitor, type VisitorRecord, visitorRow } from './guest-rows.ts'
+import {
+  afterWrite,
+  dayOf,
+  hasForgotten,
+  newVisitor,
+  type RulesInForce,
+  rulesRow,
+  type VisitorRecord,
+  visitorRow,
+} from './guest-rows.ts'
 
 interface DraftReceipt extends Receipt {
   readonly draft: readonly [visitor: string, run: string, serial: number]
+  /** Of its outbox, with this draft. A host of 0.4 records none. */
+  readonly watermark?: Watermark
 }
 
 export class SealedRows {
@@ -77,8 +88,8 @@ export class SealedRows {
       const isLost = at > latest || (epoch !== '' && present !== '' && epoch !== present)
       if (!isLost) continue
       await addTimerRow(tx, row)
-      const { draft } = unwrap(decodeValue(row.value)) as Partial<DraftReceipt>
-      if (draft !== undefined) await markAsMerged(tx, draft)
+      const { draft, watermark } = unwrap(decodeValue(row.value)) as Partial<DraftReceipt>
+      if (draft !== undefined) await markAsMerged(tx, draft, watermark)
     }
     return encodeValue(all.length - rows.length)
   }
@@ -88,10 +99,15 @@ export class SealedRows {
    * another member has the effect, and merges it. The receipt of an outbox is a watermark:
    * it also stands for the earlier drafts whose outcomes the host has lost.
    */
-  recordDraft(tx: CoreTransaction, visitor: string, { run, serial, name, args }: CallRequest): void {
+  recordDraft(
+    tx: CoreTransaction,
+    visitor: string,
+    { run, serial, name, args }: CallRequest,
+    watermark: Watermark,
+  ): void {
     const call = new ByteWriter().text(visitor).text(run).varint(serial).text(name).bytes(args).finish()
     const key = hexEncode(this.mac('draft', call), 0, 16)
-    const receipt: DraftReceipt = { key, atMs: tx.nowMs, draft: [visitor, run, serial] }
+    const receipt: DraftReceipt = { key, atMs: tx.nowMs, draft: [visitor, run, serial], watermark }
     tx.change({ type: 'put', key: receiptRow(visitor + run), value: encodeValue(receipt) })
     tx.defaults.timerKey = timerKeys(key)
   }
@@ -121,14 +137,21 @@ export class SealedRows {
 }
 
 /** The draft then neither runs again, nor does its page preview it over its own effect. */
-async function markAsMerged(tx: CoreTransaction, [visitor, run, serial]: DraftReceipt['draft']): Promise<void> {
+async function markAsMerged(
+  tx: CoreTransaction,
+  [visitor, run, serial]: DraftReceipt['draft'],
+  lost: Watermark = { serial },
+): Promise<void> {
   const key = visitorRow(visitor)
-  const { at, value } = nextRow(new EntryReader(await tx.entriesOf([key], readDefaults, undefined)))
+  const rows = new EntryReader(await tx.entriesOf([key, rulesRow], readDefaults, undefined))
+  const { at, value } = nextRow(rows)
+  const rules = nextRow(rows).value as RulesInForce | undefined
   const record = (value as VisitorRecord | undefined) ?? newVisitor
   const tab = record.tabs.find(one => one.run === run)
   if (tab !== undefined && hasPassed(tab, serial)) return
-  // The lost history may have run other drafts in the gaps.
-  const watermark = { serial: Math.max(serial, tab?.serial ?? 0), gaps: new Uint8Array() }
+  // D26. Without a tab, the host may have forgotten what this outbox has run since the fork.
+  const ours = tab ?? { serial: hasForgotten(record, rules) ? lost.serial : 0 }
+  const watermark = mergedWatermark(ours, lost)
   const next = afterWrite(record, at, { ...tab, run, ...watermark, at: 0, isMerged: true }, dayOf(tx.nowMs), 0)
   tx.change({ type: 'put', key, value: encodeValue(next) })
 }

@@ -24,6 +24,7 @@ import type { VisitorTab } from './guest-rows.ts'
 import {
   afterWrite,
   dayOf,
+  hasForgotten,
   newVisitor,
   type RulesInForce,
   rulesRow,
@@ -183,6 +184,11 @@ export class WriteLedger {
     return answer
   }
 
+  /** The watermark of the outbox if this draft takes effect, too. */
+  watermarkWith(serial: number): Watermark {
+    return this.watermarkAfter([...this.drafts, serial], Math.max(serial, this.tab?.serial ?? 0))
+  }
+
   /** Call it before the commit. @param open Undefined: the client sends one write at a time. */
   store(open: Unacknowledged | undefined): void {
     const { tx, author, record, day, bytes } = this
@@ -219,16 +225,19 @@ export class WriteLedger {
     return sequence !== undefined && isDraft(request) ? hasPassed(tab, request.serial) : tab.serial >= request.serial
   }
 
-  /** D26. A stored refusal leaves the gaps, too: its first attempt may still be on its way. */
   private nextGaps(highest: number): Pick<VisitorTab, 'gaps'> {
-    const { tab, drafts } = this
-    if (drafts.length === 0) return {}
+    const gaps = this.drafts.length === 0 ? undefined : this.watermarkAfter(this.drafts, highest).gaps
+    return gaps === undefined ? {} : { gaps }
+  }
+
+  /** D26. A stored refusal leaves the gaps, too: its first attempt may still be on its way. */
+  private watermarkAfter(drafts: readonly number[], highest: number): Watermark {
+    const { tab } = this
     // An outbox that the host has forgotten may have used any earlier serial.
-    const mayBeForgotten = this.record.forgotten > 0 || (this.rules?.forgotten ?? 0) > 0
-    let watermark: Watermark = tab ?? { serial: mayBeForgotten ? drafts[0]! : 0 }
+    let watermark: Watermark = tab ?? { serial: hasForgotten(this.record, this.rules) ? drafts[0]! : 0 }
     for (const serial of [...(tab?.outcomes ?? []).map(([, last]) => last), ...drafts])
       if (serial <= highest) watermark = afterDrafts(watermark, serial)
-    return watermark.gaps === undefined ? {} : { gaps: watermark.gaps }
+    return watermark
   }
 
   private usedRow(request: PendingWrite['request']): Uint8Array | undefined {
