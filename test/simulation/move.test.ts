@@ -1,7 +1,8 @@
 /** The SEAL rules: a new link for a room, and the removal of a device that is off. */
-import { randomBytes } from '../../src/base/random.ts'
+
 import { describe, expect, test } from 'vitest'
 import { insideOf, type SimulatedPeer } from '../../platform/simulation/cluster.ts'
+import { randomBytes } from '../../src/base/random.ts'
 import { decodeLink } from '../../src/core/link.ts'
 import { isDeep } from '../seeds.ts'
 import { via, witnessWorld } from './witness-world.ts'

@@ -1,8 +1,9 @@
 /** A newcomer that receives more than the network carries in a minute. */
-import { randomBytes, seededRandom } from '../../src/base/random.ts'
+
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { simulate } from '../../platform/simulation/entry.ts'
 import { World } from '../../platform/simulation/world.ts'
+import { randomBytes, seededRandom } from '../../src/base/random.ts'
 import { SnapshotSink } from '../../src/shard/snapshot/sink.ts'
 import { Host, hosts } from './simulated-host.ts'
 
