@@ -77,6 +77,7 @@ export interface GroupHost {
   admits(command: Command, group: Group): boolean
   /** This replica belongs to no room yet: nothing is written or confirmed here. */
   seeks(): boolean
+  readonly isSealed: ClientsHost['isSealed']
   /** Writes in any group, for a transaction across spaces. */
   readonly writeIn: ClientsHost['writeIn']
   readonly obstacleIn: ClientsHost['obstacleIn']
@@ -171,6 +172,7 @@ export class Group {
       unusable: () => host.unusable(),
       refusal: () => host.refusal(),
       seeks: () => host.seeks(),
+      isSealed: () => host.isSealed(),
       post: (session, serial, command) => this.post(session, serial, command),
       progressMs: () => this.forwarding.progressMs(),
       resendAfterMs: bytes => this.forwarding.resendAfterMs(bytes),

@@ -6,6 +6,7 @@
  *   60 000a 01   id128 of each removed device, the latest last
  *
  * SEAL1  A peer whose cluster is sealed sends no write and no presence, and admits no device.
+ *       It answers only local reads.
  * SEAL2  A leader appends no command behind a seal.
  * SEAL3  A removed device is sent no entry, until its application calls `join` after it has left.
  */

@@ -681,6 +681,7 @@ export class Peer {
       admits: (command, of) =>
         !this.lockout.isSealed && (of !== this.group || this.lockout.admits(command, of.replica!)),
       seeks: () => this.holdsRequests,
+      isSealed: () => this.lockout.isSealed,
       writeIn: (...write) => this.spaces.writeIn(...write),
       obstacleIn: home => this.spaces.obstacleIn(home),
       heldIn: (...asked) => this.spaces.heldIn(...asked),

@@ -71,6 +71,8 @@ export interface ClientsHost {
   refusal(): HarmonyError | undefined
   /** This replica belongs to no room yet: nothing is written or confirmed here. */
   seeks(): boolean
+  /** The room has moved, so even its leader may lack the newest state. */
+  isSealed(): boolean
   post(session: SessionId, serial: number, command: Command): PostResult
   readonly progressMs: WritesHost['progressMs']
   readonly resendAfterMs: WritesHost['resendAfterMs']
@@ -328,7 +330,8 @@ export class Clients {
   private isPassed({ consistency }: ReadLevel): boolean {
     if (consistency === 'local') return this.localReady
     // A leader that is the only voter, or holds a lease, needs no round of heartbeats.
-    return this.host.replica()?.readable === true && this.host.unusable() === undefined && !this.host.seeks()
+    const { host } = this
+    return host.replica()?.readable === true && host.unusable() === undefined && !host.seeks() && !host.isSealed()
   }
 
   /** For a backup, which reads the log. Undefined while the peer starts a new history. */

@@ -21,6 +21,7 @@ function clientsOver<R extends { readonly applied: Index }>(replica: R) {
     uploads: { sweeps: () => false },
     replica: () => ({ ...idle, ...replica, hasApplied: (at: Index) => replica.applied >= at }),
     localFrom: () => index(5),
+    isSealed: () => false,
     unusable: () => undefined,
     refusal: () => undefined,
     seeks: () => false,
