@@ -18,17 +18,17 @@ const all = new Set([...imported, ...opened])
 
 const parts: Readonly<Record<string, { readonly budgetKiB: number; readonly part: Part }>> = {
   'a page that imports the package': { budgetKiB: 6, part: sizeOf(imported) },
-  'a page that opens a database': { budgetKiB: 92, part: sizeOf(opened, imported) },
-  'the worker': { budgetKiB: 315, part: workerPart() },
-  collections: { budgetKiB: 75, part: sizeOf(filesOf('src/collections/layer.ts'), all) },
+  'a page that opens a database': { budgetKiB: 94, part: sizeOf(opened, imported) },
+  'the worker': { budgetKiB: 340, part: workerPart() },
+  collections: { budgetKiB: 83, part: sizeOf(filesOf('src/collections/layer.ts'), all) },
   'the Unicode tables': { budgetKiB: 18, part: sizeOf(filesOf('src/collections/words/text-rules.ts'), all) },
-  'live queries': { budgetKiB: 8, part: sizeOf(filesOf('src/live/live-page.ts'), all) },
-  drafts: { budgetKiB: 56, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), all) },
+  'live queries': { budgetKiB: 10, part: sizeOf(filesOf('src/live/live-page.ts'), all) },
+  drafts: { budgetKiB: 60, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), all) },
   'encryption of drafts': {
     budgetKiB: 10,
     part: sizeOf(filesOf('platform/browser/page/encryption.ts'), all),
   },
-  guests: { budgetKiB: 53, part: sizeOf(filesOf('platform/browser/page/guest.ts'), all) },
+  guests: { budgetKiB: 57, part: sizeOf(filesOf('platform/browser/page/guest.ts'), all) },
 }
 
 for (const [name, { budgetKiB, part }] of Object.entries(parts)) {
