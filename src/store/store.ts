@@ -103,6 +103,21 @@ export function openStore(options: StoreOptions, done: Completion<Store>): void 
   })
 }
 
+/**
+ * Opens the store of a peer that is no voter, and gives it a new identity in one atomic write. The
+ * log and the term stay. So does a vote for the old id, which now counts as one for another peer.
+ */
+export function openWithNewId(options: StoreOptions, done: Completion<Store>): void {
+  openStore(options, opened => {
+    if (!opened.ok) return done(opened)
+    const store = { ...opened.value, identity: makeIdentity(randomBytes(options.platform.random, 32)) }
+    writeSuperblock(store, store.superblock.sharedWith, error => {
+      if (error === undefined) done({ ok: true, value: store })
+      else closeFiles(store, () => done({ ok: false, error }))
+    })
+  })
+}
+
 function openNewest(
   options: StoreOptions,
   [pair, next, ...older]: readonly [StorePair, ...StorePair[]],

@@ -23,3 +23,28 @@ test.each([
   expect(await w.run((await w.join('other')).db.get('sum'))).toBe(1111)
   expect(new Set(both.map(db => db.cluster.status().self)).size).toBeGreaterThanOrEqual(ids)
 })
+
+test('a copy keeps its data through a crash at any step to its new id, and can lead', async () => {
+  for (let steps = 0, hasNewId = false; !hasNewId; steps++) {
+    const w = await witnessWorld('renamed')
+    const { world } = w.cluster
+    const old = await w.join('old')
+    await w.cluster.advance(5000)
+    world.process('new').disk.copyFrom(world.process('old').disk)
+    const events: string[] = []
+    const copy = w.cluster.peer('new', { onEvent: ({ type }) => void events.push(type) })
+    await copy.open()
+    for (let ms = 0; !events.includes('paused') && ms < 5000; ms++) await w.cluster.advance(1)
+    expect(events).toContain('paused')
+    await w.cluster.advance(steps)
+    hasNewId = copy.db.cluster.status().self !== old.db.cluster.status().self
+    const { self } = copy.db.cluster.status()
+    for (const process of [copy, old, w.laptop, w.witness]) process.crash()
+    await copy.open()
+    if (hasNewId) expect(copy.db.cluster.status().self).toBe(self)
+    expect(await w.run(copy.db.get('note', { consistency: 'local' }))).toBe('milk')
+    await w.run(w.witness.start())
+    await w.ready(copy)
+    await w.run(copy.db.put('note', 'tea'))
+  }
+})

@@ -12,6 +12,7 @@ import {
   abandonStore,
   closeFiles,
   openStore,
+  openWithNewId,
   replaceDamagedStore,
   type Store,
   type StoreOptions,
@@ -292,6 +293,10 @@ export class Life {
         return this.afterClosingFiles(job, () => openStore(storeOptions, this.restart(job, peer.acknowledged, done)))
       case 'recovering':
         return this.afterClosingFiles(job, () => this.recoverFiles(job, done))
+      case 'renaming':
+        return this.afterClosingFiles(job, () =>
+          openWithNewId(storeOptions, this.restart(job, peer.acknowledged, done)),
+        )
       case 'probing':
         return probeSpace(storeOptions.directory, hasSpace => done(hasSpace ? undefined : job.full.why))
       case 'recording':

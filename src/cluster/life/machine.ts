@@ -235,6 +235,8 @@ export type Job =
   | { readonly type: 'opening'; readonly full: FullDisk }
   /** The same, but the peer becomes the only member of a new cluster (`store/recover.ts`). */
   | { readonly type: 'recovering'; readonly caller: CallId; readonly replaces?: ClusterId }
+  /** Reopens a copied store under a new id. The peer then asks for admission (ROOM4). */
+  | { readonly type: 'renaming' }
   /** Tests whether the disk has space again. */
   | { readonly type: 'probing'; readonly full: FullDisk }
   | { readonly type: 'recording'; readonly home: KnownHome; readonly next: Outside | Paused | InRoom }
@@ -521,6 +523,8 @@ function finish(machine: Machine, job: Job, error: HarmonyError | undefined): vo
         full: { why: error, failures: job.failures },
         job: { ...job, failures: job.failures + 1 },
       })
+    case 'renaming':
+      return error === undefined ? go(machine, outside) : fail(machine, { error, isSpare: false })
     case 'recovering': {
       const { desired, view } = machine
       answer(machine, 'recover', error, ({ id }) => id === job.caller)
@@ -657,8 +661,7 @@ function fail(machine: Machine, { error, isSpare }: Failure): void {
   machine.effects.push({ type: 'report', as: 'paused', error })
   const { desired } = machine
   if (desired.type === 'room' && outlastsRepair(machine, desired.options)) answer(machine, 'join', undefined)
-  if (isCopy)
-    return go(machine, { type: 'replacing', what: 'store', into: machine.view.cluster, damage: undefined, failures: 0 })
+  if (isCopy) return go(machine, { type: 'renaming' })
   refuseJoin(machine, error)
   if (error.code === 'CORRUPT')
     return go(machine, { type: 'replacing', what: 'store', into: machine.view.cluster, damage: error, failures: 0 })
@@ -1160,6 +1163,7 @@ const waitingJoin = ({ callers }: State): CallId | undefined => callers.find(({ 
 const jobs: readonly Phase['type'][] = [
   'opening',
   'recovering',
+  'renaming',
   'probing',
   'recording',
   'saving',
