@@ -203,9 +203,7 @@ export const ofClusters: readonly NamedMutation[] = [
   {
     name: 'every read is local',
     file: 'src/cluster/clients/clients.ts',
-    edits: [
-      ['return this.host.replica()?.readable === true && this.host.unusable() === undefined', 'return this.localReady'],
-    ],
+    edits: [['return host.replica()?.readable === true', 'return this.localReady']],
   },
   {
     name: 'a new leader issues timestamps before it knows the newest',
