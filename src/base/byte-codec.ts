@@ -325,6 +325,14 @@ export class ByteReader {
   }
 
   varint(): number {
+    // Most have one byte, and this much is short enough to be inlined.
+    const { source, at } = this
+    if (this.failed || at >= this.end || source[at]! > 0x7f) return this.longVarint()
+    this.at = at + 1
+    return source[at]!
+  }
+
+  private longVarint(): number {
     let value = 0
     let scale = 1
     for (let i = 0; i < 8; i++) {
@@ -368,17 +376,17 @@ export class ByteReader {
   }
 
   text(bytesMax = Number.MAX_SAFE_INTEGER): string {
-    return this.decoded(this.length(bytesMax), decodeText)
+    const length = this.length(bytesMax)
+    return this.take(length) ? this.decoded(length, decodeText(this.source, this.at, this.at + length)) : ''
   }
 
   /** As `text`, faster for texts that repeat. */
   name(): string {
-    return this.decoded(this.length(Number.MAX_SAFE_INTEGER), decodeName)
+    const length = this.varint()
+    return this.take(length) ? this.decoded(length, decodeName(this.source, this.at, this.at + length)) : ''
   }
 
-  private decoded(length: number, decode: typeof decodeName): string {
-    if (!this.take(length)) return ''
-    const text = decode(this.source, this.at, this.at + length)
+  private decoded(length: number, text: string | undefined): string {
     if (text === undefined) {
       this.failed = true
       return ''

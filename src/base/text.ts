@@ -22,6 +22,13 @@ const strictDecoder = createStrictDecoder()
 /** Shorter texts are decoded faster by hand. */
 const strictBytesMin = 32
 
+/**
+ * Node's decoder needs no view, and takes less than half of the time. It replaces malformed bytes
+ * by U+FFFD, so only a text without that character is known to be right.
+ */
+const lenientDecode = (globalThis as { Buffer?: { prototype?: { utf8Slice?(from: number, to: number): string } } })
+  .Buffer?.prototype?.utf8Slice
+
 /** Undefined if the platform has none: Node can be built without it. */
 function createStrictDecoder(): StrictDecoder | undefined {
   const { TextDecoder } = globalThis as unknown as {
@@ -122,7 +129,8 @@ export function encodeText(text: string): Uint8Array {
 export function decodeText(bytes: Uint8Array, from = 0, to = bytes.length): string | undefined {
   if (to - from >= strictBytesMin && strictDecoder !== undefined) {
     try {
-      return strictDecoder.decode(bytes.subarray(from, to))
+      const text = lenientDecode?.call(bytes, from, to)
+      return text === undefined || text.includes('\ufffd') ? strictDecoder.decode(bytes.subarray(from, to)) : text
     } catch {
       // The loop accepts lone surrogates, too.
     }
@@ -138,6 +146,8 @@ export function decodeText(bytes: Uint8Array, from = 0, to = bytes.length): stri
 const namesKept = 512
 const nameBytesMax = 32
 const names = Array.from({ length: namesKept }, () => '')
+/** The bytes of each kept name, which are faster to compare than its characters. */
+const nameBytes = new Uint8Array(namesKept * nameBytesMax)
 
 /**
  * As `decodeText`, for texts that repeat, such as names of properties. Recent ones are kept,
@@ -149,17 +159,17 @@ export function decodeName(bytes: Uint8Array, from: number, to: number): string 
   const middle = bytes[from + (length >>> 1)]!
   const at = (length + 5 * bytes[from]! + 11 * middle + 23 * bytes[to - 1]!) & (namesKept - 1)
   const known = names[at]!
-  if (isAscii(known, bytes, from, to)) return known
+  const start = at * nameBytesMax
+  if (known.length === length) {
+    let same = 0
+    while (same < length && nameBytes[start + same] === bytes[from + same]) same++
+    if (same === length) return known
+  }
   const name = decodeText(bytes, from, to)
-  if (name?.length === length) names[at] = name
+  if (name?.length !== length) return name
+  names[at] = name
+  for (let i = 0; i < length; i++) nameBytes[start + i] = bytes[from + i]!
   return name
-}
-
-/** Whether bytes[from, to) are this text, which has only characters of one byte. */
-function isAscii(text: string, bytes: Uint8Array, from: number, to: number): boolean {
-  if (text.length !== to - from) return false
-  for (let i = 0; i < text.length; i++) if (text.charCodeAt(i) !== bytes[from + i]) return false
-  return true
 }
 
 const isHigh = (unit: number): boolean => (unit & 0xfc00) === 0xd800

@@ -46,6 +46,11 @@ describe('text', () => {
     }
   })
 
+  it('keeps a byte order mark and a replacement character in a long text', () => {
+    for (const text of ['\ufeff', '\ufffd', '\ud800'].map(first => first.padEnd(50, 'é')))
+      expect(decodeText(encodeText(text))).toBe(text)
+  })
+
   it('bytes sort as code points do', () => {
     const compareCodes = (a: number[], b: number[]): number => {
       const at = a.findIndex((code, i) => code !== b[i])
@@ -89,8 +94,9 @@ describe('text', () => {
       { maxLength: 8 },
     )
     fc.assert(
-      fc.property(fc.oneof(near, fc.array(fc.nat(255), { maxLength: 12 })), list => {
-        const bytes = Uint8Array.from(list)
+      fc.property(fc.oneof(near, fc.array(fc.nat(255), { maxLength: 12 })), fc.constantFrom(0, 40), (list, padding) => {
+        // Long texts go to the platform's decoders first.
+        const bytes = Uint8Array.of(...new Uint8Array(padding), ...list)
         const text = decodeText(bytes)
         if (text !== undefined) expect(encodeText(text)).toEqual(bytes)
         let expected: string | undefined
