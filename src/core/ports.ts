@@ -101,7 +101,10 @@ export interface CoreScan extends CoreReadOptions {
    * entries at those keys instead, from the same state.
    */
   readonly follow?: Uint8Array | undefined
-  /** The page has no entries, only their number, or that of their different values. */
+  /**
+   * The page has no entries, only their number, or that of their different values. Where that is
+   * cheap, it covers more than `limit` entries.
+   */
   readonly count?: 'entries' | 'values' | undefined
 }
 

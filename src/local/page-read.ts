@@ -2,14 +2,16 @@
  * Reads packed entries from a `View` of the engine, for the peer's thread and reader threads. The
  * functions restart from the beginning if the engine repeats them.
  */
-import { type ByteRange, copyInto, keySuccessor } from '../base/bytes.ts'
-import { keyText } from '../base/key-map.ts'
-import type { EntryPacker, PackedEntries } from '../core/entries.ts'
+import { type ByteRange, copyInto, keySuccessor, viewOf } from '../base/bytes.ts'
+import { DistinctValues } from '../base/distinct-values.ts'
+import { type EntryPacker, EntryReader, type PackedEntries } from '../core/entries.ts'
 import type { CorePage, PeekedRange } from '../core/ports.ts'
-import { checkStored, headBytes } from '../shard/versioned.ts'
-import type { Row, View } from '../storage/engine.ts'
+import { headBytes } from '../shard/versioned.ts'
+import type { Counted, Row, View } from '../storage/engine.ts'
 
 const pageBytesMax = 1024 * 1024
+/** About so many entries in memory are counted in the time that reading one takes. */
+const countedPerRead = 32
 
 export type Page = Omit<CorePage, 'snapshot'>
 
@@ -61,13 +63,15 @@ const none: readonly Uint8Array[] = []
 
 /** A page that counts the entries of the range, and has none of them itself. */
 function countedPage(packer: EntryPacker, view: View, request: PeekedRange, range: ByteRange): Page {
-  const values = request.count === 'values' ? new Set<string>() : undefined
-  const visit =
-    values &&
-    (({ value, valueFrom, valueTo }: Row) => values.add(keyText(value.subarray(valueFrom + headBytes, valueTo))))
-  const { count, done, last } = walk(view, range, request.reverse, request.limit, visit)
+  const { from, to } = range
+  const { limit, reverse } = request
+  const values = request.count === 'values' ? new DistinctValues(headBytes) : undefined
+  const { count, last } =
+    view.count !== undefined && from !== undefined && to !== undefined && !reverse
+      ? view.count(from, to, { least: limit, most: countedPerRead * limit, values })
+      : walk(view, range, reverse, limit, values && (row => values.add(viewOf(row.value), row.valueFrom, row.valueTo)))
   begin(packer, view, request)
-  return { entries: packer.finish(), done, count: values?.size ?? count, last }
+  return { entries: packer.finish(), done: last === undefined, count: values?.finish() ?? count, last }
 }
 
 /** A page with the entries to which those of the range lead. */
@@ -78,24 +82,27 @@ function followedPage(
   range: ByteRange,
   prefix: Uint8Array,
 ): Page {
-  const keys: Uint8Array[] = []
-  const { done, last } = walk(view, range, request.reverse, request.limit, ({ value, valueFrom, valueTo }) => {
-    checkStored(value, valueFrom, valueTo)
-    const key = new Uint8Array(prefix.length + valueTo - valueFrom - headBytes)
-    copyInto(key, 0, prefix, 0, prefix.length)
-    copyInto(key, prefix.length, value, valueFrom + headBytes, valueTo)
-    keys.push(key)
-  })
+  packer.reset()
+  const { last } = walk(view, range, request.reverse, request.limit, row => packer.addRow(row.key, 0, row, false))
+  const ends = new EntryReader(packer.finish())
+  // Most ids have the same length, so one array serves many lookups.
+  let key = prefix
   begin(packer, view, request)
-  for (let i = 0; i < keys.length; i++) {
+  for (let i = 0; ends.next(); i++) {
     if (packer.bytes >= pageBytesMax) {
       // This is rare, so the first walk keeps no keys for it.
       const covered = walk(view, range, request.reverse, i)
       return { entries: packer.finish(), done: false, last: covered.last }
     }
-    addAt(packer, view, keys[i]!, false)
+    const { bytes, valueFrom, valueTo } = ends
+    if (key.length !== prefix.length + valueTo - valueFrom) {
+      key = new Uint8Array(prefix.length + valueTo - valueFrom)
+      copyInto(key, 0, prefix, 0, prefix.length)
+    }
+    copyInto(key, prefix.length, bytes, valueFrom, valueTo)
+    addAt(packer, view, key, false)
   }
-  return { entries: packer.finish(), done, last }
+  return { entries: packer.finish(), done: last === undefined, last }
 }
 
 function begin(packer: EntryPacker, view: View, request: PeekedRange): void {
@@ -104,10 +111,16 @@ function begin(packer: EntryPacker, view: View, request: PeekedRange): void {
 }
 
 /**
- * Counts at most `limit` rows. `last` is the key at which it has reached the limit.
+ * Counts at most `limit` rows.
  * @param visit Without it, long values are not read.
  */
-function walk(view: View, { from, to }: ByteRange, reverse: boolean, limit: number, visit?: (row: Row) => void) {
+function walk(
+  view: View,
+  { from, to }: ByteRange,
+  reverse: boolean,
+  limit: number,
+  visit?: (row: Row) => void,
+): Counted {
   let last: Uint8Array | undefined
   let count = 0
   let done = true
@@ -121,5 +134,5 @@ function walk(view: View, { from, to }: ByteRange, reverse: boolean, limit: numb
     return true
   }
   view.scan(from, to, reverse, step, visit === undefined)
-  return { count, done, last }
+  return { count, last: done ? undefined : last }
 }

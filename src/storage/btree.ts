@@ -5,7 +5,7 @@
  *
  *   btree/page.ts, page-entries.ts   layout of a page in memory; splitting and joining pages
  *   btree/overflow.ts                long values and keys
- *   btree/read.ts                    gets and scans
+ *   btree/read.ts                    gets, scans and counts
  *   btree/change.ts                  one change: splits, merges, borrowing
  *   btree/leaf-filters.ts            Bloom filters of leaves that are not in memory
  *   btree/snapshots.ts               older states for readers
@@ -28,13 +28,13 @@ import { TreeChange } from './btree/change.ts'
 import { HeldPages } from './btree/held-pages.ts'
 import type { FilterStatus } from './btree/leaf-filters.ts'
 import { ReadMemo } from './btree/overflow.ts'
-import { findRow, readKey, readRange } from './btree/read.ts'
+import { countRange, findRow, readKey, readRange } from './btree/read.ts'
 import type { TreeSnapshot } from './btree/snapshots.ts'
 import { TreeCore } from './btree/tree-core.ts'
 import { TreeVerification } from './btree/verify.ts'
 import type { BufferPool } from './buffer-pool/buffer-pool.ts'
 import type { PageId, PageSource } from './buffer-pool/page-source.ts'
-import type { Change, Row, View } from './engine.ts'
+import type { Change, Counted, Counting, Row, View } from './engine.ts'
 import type { Displaced } from './history/displaced.ts'
 import type { TogetherWriter } from './threads/parallel-batch.ts'
 import { type SectionOptions, TreeSection } from './threads/tree-section.ts'
@@ -47,6 +47,8 @@ export interface TreeReader {
   find(key: Uint8Array): Row | undefined
   /** As `View.scan` (`engine.ts`). @throws PageMiss */
   scan: View['scan']
+  /** As `View.count` (`engine.ts`). @throws PageMiss */
+  count(from: Uint8Array, to: Uint8Array, counting: Counting): Counted
 }
 
 /** An earlier state of the tree; reads as `TreeReader`. */
@@ -115,6 +117,10 @@ export class BTree implements TreeReader {
 
   scan(...[from, to, reverse, visit, leavesLong]: Parameters<View['scan']>): void {
     readRange(this.core, this.core.root, undefined, from, to, reverse, visit, leavesLong)
+  }
+
+  count(from: Uint8Array, to: Uint8Array, counting: Counting): Counted {
+    return countRange(this.core, this.core.root, undefined, from, to, counting)
   }
 
   /**
@@ -347,6 +353,11 @@ class Snapshot implements BTreeSnapshot {
   scan(...[from, to, reverse, visit, leavesLong]: Parameters<View['scan']>): void {
     assert(!this.state.released, 'a released snapshot is read')
     readRange(this.core, this.state.root, this.state, from, to, reverse, visit, leavesLong)
+  }
+
+  count(from: Uint8Array, to: Uint8Array, counting: Counting): Counted {
+    assert(!this.state.released, 'a released snapshot is read')
+    return countRange(this.core, this.state.root, this.state, from, to, counting)
   }
 
   release(): void {

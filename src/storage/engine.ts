@@ -11,6 +11,7 @@
  * QUOTA) of `update` and `checkpoint` are final: the engine's memory and its file may differ, and
  * the owner must reopen them.
  */
+import type { DistinctValues } from '../base/distinct-values.ts'
 import type { Index } from '../base/ids.ts'
 import type { Completion, Done } from '../platform.ts'
 
@@ -59,6 +60,21 @@ export const nothing = -1
 
 export type Visit = (row: Row) => boolean
 
+export interface Counting {
+  /** From so many rows on, a count ends before a leaf that is not in memory. */
+  readonly least: number
+  /** From so many rows on, it ends before any leaf. */
+  readonly most: number
+  /** Gets the value of each row. */
+  readonly values?: Pick<DistinctValues, 'add'> | undefined
+}
+
+export interface Counted {
+  readonly count: number
+  /** The last key that was counted. Undefined if the count has reached the end of its range. */
+  readonly last: Uint8Array | undefined
+}
+
 export interface View {
   /** Read-only. Stays valid. */
   get(key: Uint8Array): Uint8Array | undefined
@@ -76,6 +92,11 @@ export interface View {
     visit: Visit,
     leavesLong?: boolean,
   ): void
+  /**
+   * Counts the keys in from ≤ key < to, ascending and a leaf at a time. Undefined for a view that
+   * has to look at each row.
+   */
+  readonly count?: ((from: Uint8Array, to: Uint8Array, counting: Counting) => Counted) | undefined
   /** Versions that later commits have displaced; undefined for snapshots, and without a history. */
   readonly past?: PastVersions | undefined
 }

@@ -513,5 +513,6 @@ const viewOf = (tree: TreeReader, past?: PastVersions): View => ({
   find: key => tree.find(key),
   scan: (from, to, reverse, visit, leavesLong) =>
     tree.scan(from === undefined ? firstKey : from, to, reverse, visit, leavesLong),
+  count: (from, to, counting) => tree.count(from, to, counting),
   past,
 })

@@ -169,6 +169,12 @@ class Rows {
         const high = to === undefined ? range.to : this.keyOf(to)
         view.scan(low, high, reverse, row => visit(own.take(row)), leavesLong)
       },
+      count:
+        view.count &&
+        ((from, to, counting) => {
+          const { count, last } = view.count!(this.keyOf(from), this.keyOf(to), counting)
+          return { count, last: last?.slice(prefixBytes) }
+        }),
     }
   }
 }

@@ -12,7 +12,7 @@ import { partsIn, select, selectInOrder } from './select.ts'
 import { firstRequest, idsIn, rowsIn } from './source.ts'
 import { knownPlan, type Newest, planIn, type State, stateFor } from './state.ts'
 
-/** The most entries that the core counts in one message. */
+/** The most entries that one message has to read for a count. A peer counts more in memory. */
 const countedAtOnce = 10_000
 
 /** Documents before `after` can have entries behind it. */

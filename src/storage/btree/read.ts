@@ -1,9 +1,11 @@
 /**
- * Gets and scans, of the current tree or of a snapshot. All functions throw the pool's `PageMiss`.
+ * Gets, scans and counts, of the current tree or of a snapshot. All functions throw the pool's
+ * `PageMiss`.
  */
 
+import { compareBytes, viewOf } from '../../base/bytes.ts'
 import type { PageId } from '../buffer-pool/page-source.ts'
-import type { Row, Visit } from '../engine.ts'
+import type { Counted, Counting, Row, Visit } from '../engine.ts'
 import { corrupt } from './overflow.ts'
 import { kindLeaf } from './page.ts'
 import { TreeRow } from './row.ts'
@@ -34,6 +36,7 @@ function leafOf(core: TreeCore, root: PageId, snapshot: TreeSnapshot | undefined
 
 /**
  * Offset in the arena of the leaf where the key belongs; without a key, of the first or last leaf.
+ * Its page is then in `core.leaf`.
  */
 function leafFor(
   core: TreeCore,
@@ -46,7 +49,10 @@ function leafFor(
   let page = root
   for (let level = 0; level < levelsMax; level++) {
     const base = core.node(snapshot === undefined ? page : snapshot.resolve(page)) * pages.pageBytes
-    if (pages.kind(base) === kindLeaf) return base
+    if (pages.kind(base) === kindLeaf) {
+      core.leaf = page
+      return base
+    }
     const position = key !== undefined ? pages.childPosition(base, key, core) : last ? pages.count(base) - 1 : -1
     page = pages.child(base, position)
     if (pages.level(base) === 1) readAhead(core, snapshot, base, position, last)
@@ -154,10 +160,6 @@ function visitRange(
   visit: Visit,
 ): void {
   const { pages, pool } = core
-  const lowerBound = (base: number, key: Uint8Array): number => {
-    const slot = pages.search(base, key, core)
-    return slot < 0 ? ~slot : slot
-  }
   let base = leafFor(core, root, snapshot, reverse ? to : from, reverse)
   let begun = false
   while (true) {
@@ -170,8 +172,8 @@ function visitRange(
       // Only the leaf that a bound leads to can hold keys outside it.
       const nearBound = reverse ? to : from
       const farBound = reverse ? from : to
-      const near = begun || nearBound === undefined ? (reverse ? count : 0) : lowerBound(base, nearBound)
-      const far = farBound === undefined ? (reverse ? 0 : count) : lowerBound(base, farBound)
+      const near = begun || nearBound === undefined ? (reverse ? count : 0) : lowerBound(core, base, nearBound)
+      const far = farBound === undefined ? (reverse ? 0 : count) : lowerBound(core, base, farBound)
       begun = true
       row.enter(base)
       if (reverse) {
@@ -189,5 +191,62 @@ function visitRange(
     if (next === 0) return
     base = core.node(snapshot === undefined ? next : snapshot.resolve(next)) * pages.pageBytes
     if (pages.kind(base) !== kindLeaf) throw corrupt(next)
+  }
+}
+
+/** The first slot whose key is not less than this one. */
+function lowerBound(core: TreeCore, base: number, key: Uint8Array): number {
+  const slot = core.pages.search(base, key, core)
+  return slot < 0 ? ~slot : slot
+}
+
+/** As `View.count` (`engine.ts`). Only the first and the last leaf are searched. */
+export function countRange(
+  core: TreeCore,
+  root: PageId,
+  snapshot: TreeSnapshot | undefined,
+  from: Uint8Array,
+  to: Uint8Array,
+  { least, most, values }: Counting,
+): Counted {
+  const { pages, pool } = core
+  let count = 0
+  if (compareBytes(from, to) >= 0) return { count, last: undefined }
+  const lastEnd = lowerBound(core, leafFor(core, root, snapshot, to, true), to)
+  const lastLeaf = core.leaf
+  let base = leafFor(core, root, snapshot, from, false)
+  let { leaf } = core
+  for (let start = lowerBound(core, base, from); ; start = 0) {
+    const end = leaf === lastLeaf ? lastEnd : pages.count(base)
+    count += end - start
+    if (values !== undefined) addValues(core, base, start, end, values)
+    if (leaf === lastLeaf) return { count, last: undefined }
+    if (pages.right(base) === 0) throw corrupt(leaf)
+    leaf = pages.right(base)
+    const next = snapshot === undefined ? leaf : snapshot.resolve(leaf)
+    const isEnough = count >= most || (count >= least && pool.find(next) < 0)
+    if (isEnough && end > start) return { count, last: core.keyAt(base, end - 1) }
+    base = core.node(next) * pages.pageBytes
+    if (pages.kind(base) !== kindLeaf) throw corrupt(leaf)
+  }
+}
+
+function addValues(
+  core: TreeCore,
+  base: number,
+  start: number,
+  end: number,
+  values: NonNullable<Counting['values']>,
+): void {
+  const { pages } = core
+  for (let slot = start; slot < end; slot++) {
+    const cell = pages.cell(base, slot)
+    if (pages.isLong(cell)) {
+      const value = core.valueAt(base, slot)
+      values.add(viewOf(value), 0, value.length)
+    } else {
+      const from = pages.inlineValue(cell)
+      values.add(pages.view, from, from + pages.valueBytes(cell))
+    }
   }
 }

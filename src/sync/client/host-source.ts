@@ -1,7 +1,8 @@
 /** Reads and watches that a host answers: those of a guest, and of a member without a replica. */
 
+import { viewOf } from '../../base/bytes.ts'
+import { DistinctValues } from '../../base/distinct-values.ts'
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import { keyText } from '../../base/key-map.ts'
 import { withResync } from '../../core/cursor.ts'
 import { EntryReader, isPacked, type PackedEntries } from '../../core/entries.ts'
 import { readDefaults } from '../../core/options.ts'
@@ -326,9 +327,9 @@ const lastVersionIn = (batches: Uint8Array): number | undefined => unpackBatches
 
 /** @param from How many entries come before those that count. */
 export function differentValues(entries: PackedEntries, from: number): number {
-  const values = new Set<string>()
+  const values = new DistinctValues()
+  const source = viewOf(entries.bytes)
   const reader = new EntryReader(entries)
-  for (let at = 0; reader.next(); at++)
-    if (at >= from) values.add(keyText(reader.bytes.subarray(reader.valueFrom, reader.valueTo)))
-  return values.size
+  for (let at = 0; reader.next(); at++) if (at >= from) values.add(source, reader.valueFrom, reader.valueTo)
+  return values.finish()
 }

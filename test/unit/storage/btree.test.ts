@@ -4,14 +4,14 @@
  */
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { concatBytes } from '../../../src/base/bytes.ts'
+import { concatBytes, keySuccessor } from '../../../src/base/bytes.ts'
 import { fnv1a } from '../../../src/base/fnv1a.ts'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
 import { kindBranch, kindLeaf, pageHeaderBytes, slotBytes } from '../../../src/storage/btree/page.ts'
 import { BTree, type BTreeSnapshot } from '../../../src/storage/btree.ts'
 import type { BufferPool } from '../../../src/storage/buffer-pool/buffer-pool.ts'
 import type { PageId } from '../../../src/storage/buffer-pool/page-source.ts'
-import { type Change, type LongValue, nothing, type Row } from '../../../src/storage/engine.ts'
+import { type Change, type Counted, type LongValue, nothing, type Row } from '../../../src/storage/engine.ts'
 import { apply, drive, entriesOf, hex, poolOf, unhex } from './btree-kit.ts'
 import { entryOf } from './engine-kit.ts'
 import { MemorySource } from './memory-source.ts'
@@ -121,6 +121,33 @@ function scans({ source, pool, tree, model }: World, random: SeededRandom, style
   expect(found).toEqual(expected.slice(0, most))
 }
 
+/** Counts a range in several steps, which together must cover each entry once. */
+function counts(
+  { source, pool, tree }: World,
+  reader: BTree | BTreeSnapshot,
+  entries: readonly [string, string][],
+  random: SeededRandom,
+  style: number,
+): void {
+  const start = random.chance(0.3) ? unhex('') : makeKey(random, style)
+  const to = makeKey(random, style)
+  const left = entries.filter(([key]) => key >= hex(start) && key < hex(to))
+  const least = random.between(1, 8)
+  for (let from: Uint8Array | undefined = start; from !== undefined; ) {
+    const { count, last, seen } = drive(tree, pool, source, (): Counted & { seen: string[] } => {
+      const seen: string[] = []
+      const add = (view: DataView, at: number, end: number) =>
+        seen.push(hex(new Uint8Array(view.buffer, view.byteOffset + at, end - at)))
+      return { ...reader.count(from!, to, { least, most: 3 * least, values: { add } }), seen }
+    })
+    const covered = left.splice(0, count)
+    expect([count, seen]).toEqual([covered.length, covered.map(([, value]) => value)])
+    if (last !== undefined) expect([hex(last), count >= least]).toEqual([covered.at(-1)![0], true])
+    from = last && keySuccessor(last)
+  }
+  expect(left).toEqual([])
+}
+
 function checkpoint(world: World, random: SeededRandom, style: number, huge: boolean): void {
   const { source, pool, tree, model } = world
   const before = new Map(model)
@@ -213,12 +240,15 @@ function simulate({ seed, style, frames, eager, huge, pageBytes }: Shape, steps:
           : makeKey(random, style)
       const value = drive(world.tree, world.pool, world.source, () => world.tree.get(key))
       expect(value && hex(value)).toBe(world.model.get(hex(key)))
-    } else if (action < 0.85) scans(world, random, style)
-    else if (action < 0.9 && snapshots.length < 4) {
+    } else if (action < 0.85) {
+      scans(world, random, style)
+      counts(world, world.tree, sorted(world.model), random, style)
+    } else if (action < 0.9 && snapshots.length < 4) {
       snapshots.push({ snapshot: world.tree.snapshot(), entries: sorted(world.model) })
     } else if (action < 0.96 && snapshots.length > 0) {
       const at = random.below(snapshots.length)
       const { snapshot, entries } = snapshots[at]!
+      counts(world, snapshot, entries, random, style)
       if (frames >= 400) {
         expect(drive(world.tree, world.pool, world.source, () => entriesOf(snapshot))).toEqual(entries)
         expect(
