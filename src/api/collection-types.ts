@@ -181,6 +181,37 @@ export interface CollectionWriter<T, New, Id, Written, Options> {
   delete(id: Id, options?: Options): Promise<void>
 }
 
+export interface QueryWriteOptions extends DocumentWriteOptions {
+  /**
+   * False: works in batches at any size. After an error or an abort, earlier batches stay.
+   * `timeoutMs` is then for each batch. Default: true.
+   */
+  atomic?: boolean | undefined
+  /** Called after each commit, with the number of documents so far. */
+  onProgress?: ((progress: { count: number }) => void) | undefined
+}
+
+interface QueryWriter<T, New, Q, Options> {
+  /**
+   * Updates the documents that `find` would return: all of them, or none. `{}` selects all. An
+   * `undefined` condition is refused, and so is a field that the schema lacks.
+   * @example
+   * const { count } = await tasks.updateMany({ where: { state: 'done' } }, { archived: true })
+   */
+  updateMany(
+    query: Q & { filter?: (document: T) => boolean },
+    change: Partial<T> | ((document: T) => New),
+    options?: Options,
+  ): Promise<{ count: number }>
+  /**
+   * Like `updateMany`, but deletes them. Fails with `TOO_LARGE` if they do not fit into one
+   * transaction, unless you pass `atomic: false`.
+   * @example
+   * await tasks.deleteMany({ where: { due: { lt: lastYear } } }, { atomic: false })
+   */
+  deleteMany(query: Q & { filter?: (document: T) => boolean }, options?: Options): Promise<{ count: number }>
+}
+
 export interface WrittenDocument<T> extends Committed {
   /** As it was stored, with the defaults of the schema. */
   document: T
@@ -188,7 +219,8 @@ export interface WrittenDocument<T> extends Committed {
 
 export interface Collection<T, New, Id, Q, Refs = NoNames>
   extends CollectionReader<T, Id, Q, ReadOptions, Refs>,
-    CollectionWriter<T, New, Id, WrittenDocument<T>, DocumentWriteOptions> {
+    CollectionWriter<T, New, Id, WrittenDocument<T>, DocumentWriteOptions>,
+    QueryWriter<T, New, Q, QueryWriteOptions> {
   /** With `include`, the result also changes when an included document does. */
   live<const I extends Include<Refs>>(query: Q & Including<Refs, I>): Live<readonly Included<T, Refs, I>[]>
   /** The documents that a query selects, kept up to date. Equal queries share one result. */
@@ -206,7 +238,8 @@ export interface Collection<T, New, Id, Q, Refs = NoNames>
  */
 export interface TransactionCollection<T, New, Id, Q, Refs = NoNames>
   extends CollectionReader<T, Id, Q, ReadOptions & LockOption, Refs>,
-    CollectionWriter<T, New, Id, T, never> {}
+    CollectionWriter<T, New, Id, T, never>,
+    QueryWriter<T, New, Q, never> {}
 
 /** The collections as the function of a live result reads them. */
 export type CollectionReaders<C> = {

@@ -1,6 +1,6 @@
 /** `db.collections.NAME`: the documents of one collection, outside transactions. */
 
-import type { Collection, DocumentWriteOptions, WrittenDocument } from '../api/collection-types.ts'
+import type { Collection, DocumentWriteOptions, QueryWriteOptions, WrittenDocument } from '../api/collection-types.ts'
 import type { Live, ReadOptions } from '../api/types.ts'
 import { isHarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
@@ -32,6 +32,8 @@ import type { CollectionSpace } from './space.ts'
 import { LiveTotal } from './totals/live.ts'
 import { askedOf, totalOf } from './totals/read.ts'
 import { pacedSearch } from './words/pacing.ts'
+import { QueryCall } from './write/by-query/call.ts'
+import { queryWriteOf } from './write/by-query/query-write.ts'
 import { deleteOf, type Edit, insertOf, putOf, updateOf } from './write/edits.ts'
 import { type ManyEdits, manyOf } from './write/many-edits.ts'
 
@@ -147,6 +149,22 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
   /** @throws As `Database.delete`. */
   async delete(id: unknown, options?: DocumentWriteOptions): Promise<void> {
     await this.write(options, () => deleteOf(this.definition, id))
+  }
+
+  /** @throws As `find`, `update` and `Database.transaction`. */
+  async updateMany(query: unknown, change: unknown, options?: QueryWriteOptions): Promise<{ count: number }> {
+    const { space, definition } = this
+    this.reader.assertOpen()
+    const write = queryWriteOf('updateMany', definition, query, change)
+    return space.noticed(definition.name, new QueryCall(space, definition, write, options).run())
+  }
+
+  /** @throws As `find`, `delete` and `Database.transaction`. */
+  async deleteMany(query: unknown, options?: QueryWriteOptions): Promise<{ count: number }> {
+    const { space, definition } = this
+    this.reader.assertOpen()
+    const write = queryWriteOf('deleteMany', definition, query)
+    return space.noticed(definition.name, new QueryCall(space, definition, write, options).run())
   }
 
   /** @throws VALIDATION, INVALID_KEY, TOO_LARGE for a query that is none. */

@@ -46,6 +46,7 @@ export class CollectionSpace {
   readonly catalogs: CatalogMemory
   readonly changes: ChangedDocuments
   readonly live: SpaceAccess['live']
+  readonly transaction: SpaceAccess['transaction']
   private readonly requireLevel: SpaceAccess['requireLevel']
   private readonly shown = new Map<Definition, LiveCollection>()
   /** The write under way that creates a collection. All others would conflict with it. */
@@ -63,7 +64,7 @@ export class CollectionSpace {
   private readonly outdated = new Set<string>()
 
   constructor(
-    { name, core, source, live, requireLevel, isPreview = false }: SpaceAccess,
+    { name, core, source, live, transaction, requireLevel, isPreview = false }: SpaceAccess,
     definitions: readonly Definition[],
     onEvent: (event: DatabaseEvent) => void,
     builds: boolean,
@@ -76,6 +77,7 @@ export class CollectionSpace {
     this.core = core
     this.source = source
     this.live = live
+    this.transaction = transaction
     this.requireLevel = requireLevel
     // Previews run again and again, and the sender meets the same errors.
     this.onEvent = isPreview ? () => {} : onEvent

@@ -14,7 +14,7 @@ import { HarmonyError } from '../base/errors.ts'
 import { timestamp } from '../base/ids.ts'
 import { KeyMap } from '../base/key-map.ts'
 import { keysOf } from '../core/entries.ts'
-import { readDefaults } from '../core/options.ts'
+import { invalid, readDefaults } from '../core/options.ts'
 import type { DraftedWrite, TransactionAccess, TransactionDocuments } from '../database/collection-layer.ts'
 import { EntriesReader, type ReadSource } from '../database/reader.ts'
 import { versionOf } from '../shard/versioned.ts'
@@ -29,13 +29,19 @@ import { findIn } from './query/page.ts'
 import { copyOfQuery, type GivenQuery } from './query/plan.ts'
 import type { State } from './query/state.ts'
 import type { Definition } from './schema/definitions.ts'
-import type { Soon } from './schema/validation.ts'
 import type { TotalsWriter } from './totals/plan.ts'
 import { askedOf, totalOf } from './totals/read.ts'
+import {
+  type QueryWrite,
+  type QueryWritten,
+  queryWriteOf,
+  writeAll,
+  writeByQuery,
+} from './write/by-query/query-write.ts'
 import type { PlannedWrite } from './write/change.ts'
-import { deleteOf, type Edit, insertOf, putOf, storeOf, updateOf } from './write/edits.ts'
+import { deleteOf, insertOf, putOf, storeOf, updateOf } from './write/edits.ts'
 import { LookAhead, type WaitingEdit } from './write/look-ahead.ts'
-import { type ManyEdits, manyOf } from './write/many-edits.ts'
+import { manyOf } from './write/many-edits.ts'
 import { ManyWrite } from './write/many-write.ts'
 import { WriteQueue } from './write/queue.ts'
 import type { UniqueClaims } from './write/unique-claims.ts'
@@ -68,6 +74,7 @@ export function documentsIn<C>(
     const made = edit instanceof Promise ? await edit : edit
     access.assertWritable()
     try {
+      if ('run' in made) return await made.run()
       if ('edits' in made) return (await new ManyWrite(target, definition, made).run()).documents
       return resultOf(await applyEdits(target, definition, { edits: [made] }))
     } catch (error) {
@@ -75,7 +82,7 @@ export function documentsIn<C>(
       throw error
     }
   })
-  const part: Part = { access, catalogs, queue, ahead, onFailed }
+  const part: Part = { access, target, catalogs, queue, ahead, onFailed }
   const made = definitions.map(definition => [definition.name, new DocumentsInTransaction(part, definition)] as const)
   return {
     collections: Object.freeze(Object.fromEntries(made)) as unknown as TransactionCollections<C>,
@@ -112,6 +119,7 @@ export function readersIn<C>(
 }
 
 interface Part {
+  readonly target: WriteTarget
   readonly access: TransactionAccess
   readonly catalogs: CatalogMemory
   readonly ahead: LookAhead
@@ -214,6 +222,40 @@ class DocumentsInTransaction implements TransactionCollection<Fields, Fields, un
     return this.write(() => deleteOf(this.definition, id))
   }
 
+  /** @throws As `find` and `update`, without changing any of them. */
+  updateMany(query: unknown, change: unknown, options?: unknown): Promise<{ count: number }> {
+    return this.counted('updateMany', options, query, change)
+  }
+
+  /** @throws As `find` and `delete`, without deleting any of them. */
+  deleteMany(query: unknown, options?: unknown): Promise<{ count: number }> {
+    return this.counted('deleteMany', options, query)
+  }
+
+  /** As in `QueryWriter`. It does not wait for other writes. */
+  writeByQuery(write: QueryWrite, ids?: readonly Uint8Array[]): Promise<QueryWritten> {
+    const { part, source, definition } = this
+    const { read, lock } = this.reader.reading(undefined)
+    const state = { source, options: read, lock, catalogs: part.catalogs, isOne: part.access.readsOneState }
+    return writeByQuery({ ...part, definition }, state, write, ids)
+  }
+
+  /** For hosts of guests: deletes existing documents that may refer to each other. */
+  deleteAll(ids: readonly unknown[]): Promise<void> {
+    return this.write(() => ({ run: () => writeAll({ ...this.part, definition: this.definition }, 'deleteMany', ids) }))
+  }
+
+  private counted(kind: QueryWrite['kind'], options: unknown, query: unknown, change?: unknown) {
+    return this.write<{ count: number }>(() => {
+      if (options !== undefined)
+        throw invalid(
+          `${kind} takes no options in a transaction, which is atomic; for batches, call it on db.collections`,
+        )
+      const write = queryWriteOf(kind, this.definition, query, change)
+      return { run: async () => ({ count: (await this.writeByQuery(write)).count }) }
+    })
+  }
+
   private async read<T>(options: Options | undefined, run: (state: State) => Promise<T>): Promise<T> {
     const { read, lock } = this.reader.reading(options)
     const { access, catalogs, queue } = this.part
@@ -223,9 +265,9 @@ class DocumentsInTransaction implements TransactionCollection<Fields, Fields, un
   }
 
   /** @param editOf Called at once, so that it takes the arguments as they are now. */
-  private write<T>(editOf: () => Soon<Edit | ManyEdits>): Promise<T> {
+  private write<T>(editOf: () => WaitingEdit['edit']): Promise<T> {
     const { access, queue } = this.part
-    let edit: Soon<Edit | ManyEdits>
+    let edit: WaitingEdit['edit']
     try {
       access.assertWritable()
       edit = editOf()

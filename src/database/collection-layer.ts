@@ -4,6 +4,7 @@
  */
 
 import type { CollectionReaders, Collections, TransactionCollections } from '../api/collection-types.ts'
+import type { KeySpace } from '../api/types.ts'
 import type { ByteRange } from '../base/bytes.ts'
 import type { PackedEntries } from '../core/entries.ts'
 import type { Data } from '../core/ports.ts'
@@ -150,6 +151,7 @@ export interface SpaceAccess {
    * @param first Returns what a new one shows until it has been read, or undefined.
    */
   live(id: string, open: OpenLive, first: () => unknown, about?: LiveCall): LiveResult
+  readonly transaction: KeySpace['transaction']
   /** See `requireLevelIn`. */
   readonly requireLevel: RequireLevel
   /** Nothing that is written here is kept, so no index is built. */

@@ -130,6 +130,7 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
       core: this.core,
       source: this,
       requireLevel: this.requireLevel,
+      transaction: (fn, options) => this.transaction(fn, options),
       live: (id, open, first, about) =>
         this.liveResults().get(id, { open, about }, this.layers.hasDrafts?.() ? undefined : first),
     })

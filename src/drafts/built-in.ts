@@ -52,9 +52,12 @@ export function expectBuiltIn(tx: Transaction, { mutator, args }: NewDraft): voi
 }
 
 /** For callers without types. Several drafts would not be atomic. */
-function refuseMany(): never {
-  throw invalid('a draft of db.draft has one document; call insertMany or putMany in a mutator, or on db.collections')
-}
+const refusedCalls = ['insertMany', 'putMany', 'updateMany', 'deleteMany'].map(call => [
+  call,
+  (): never => {
+    throw invalid(`a draft of db.draft has one document; call ${call} in a mutator, or on db.collections`)
+  },
+])
 
 /**
  * Returns `db.draft`.
@@ -78,10 +81,7 @@ export function draftCollections(
     ])
   return Object.freeze(
     Object.fromEntries(
-      collections.map(one => [
-        one,
-        Object.freeze({ ...Object.fromEntries(callsOf(one)), insertMany: refuseMany, putMany: refuseMany }),
-      ]),
+      collections.map(one => [one, Object.freeze(Object.fromEntries([...callsOf(one), ...refusedCalls]))]),
     ),
   )
 }

@@ -22,7 +22,7 @@ const none: KnownCatalog = { catalog: emptyCatalog, at: timestamp(0) }
 
 export class CatalogMemory {
   /** For clients of a host: whether they see only the collections of its rules at the moment. */
-  private readonly isFiltered: (() => boolean) | undefined
+  readonly isFiltered: (() => boolean) | undefined
   /** As `Data.timeline`. */
   readonly timeline: () => string
   private known: KnownCatalog | undefined

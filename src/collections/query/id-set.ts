@@ -36,6 +36,19 @@ export class IdSet {
     return at > 0 && this.mark(at, 0)
   }
 
+  /** Offsets rise in the order of `add`, and hold only in a set without deletions. 0: absent. */
+  offsetOf(id: Uint8Array): number {
+    return this.slots[this.slotOf(id)]!
+  }
+
+  *offsets(): Generator<number, undefined, undefined> {
+    for (let at = headBytes; at < this.end; at = endOf(this.records, at) + headBytes) yield at
+  }
+
+  at(offset: number): Uint8Array {
+    return this.records.subarray(offset, endOf(this.records, offset))
+  }
+
   private mark(at: number, presence: 0 | 1): boolean {
     const change = presence - this.records[at - headBytes]!
     this.records[at - headBytes] = presence

@@ -40,7 +40,7 @@ function containersOf(schemas: readonly unknown[], visited = new Set<unknown>())
 
 const shapeOf = ({ shape = {} }: ZodDefinition): Fields => (typeof shape === 'function' ? shape() : shape)
 
-function takesAnyName({ valueType, unknownKeys, catchall }: ZodDefinition): boolean {
+export function takesAnyName({ valueType, unknownKeys, catchall }: ZodDefinition): boolean {
   const { type = 'never', typeName = 'ZodNever' } = definitionOf(catchall)
   return valueType !== undefined || unknownKeys === 'passthrough' || type !== 'never' || typeName !== 'ZodNever'
 }

@@ -6,7 +6,7 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import type { Path } from '../format/values.ts'
 import { jsonNames, jsonSchemaOf, zodNames } from './described-fields.ts'
-import { describedTypes, type ValueType } from './field-types.ts'
+import { describedTypes, fieldsInsteadOf, type ValueType } from './field-types.ts'
 import { type Place, refusedNames, watchedRun } from './watched-fields.ts'
 
 const depthMax = 5
@@ -55,6 +55,11 @@ class FieldTree {
   typesOf(field: string): readonly ValueType[] {
     if (!this.types.has(field)) this.types.set(field, describedTypes(this.schema, field))
     return this.types.get(field)!
+  }
+
+  /** If the output cannot have this field or dotted path: those that it has in its place. */
+  insteadOf(field: string): readonly string[] | undefined {
+    return fieldsInsteadOf(this.schema, field)
   }
 
   /** Outer fields first. A host compares these with its page's, so all releases find the same. */

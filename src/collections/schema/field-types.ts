@@ -5,6 +5,7 @@
  */
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { timeOf } from '../format/layout.ts'
+import { takesAnyName } from './described-fields.ts'
 
 /** As an index sorts them: a Date is a number. */
 export type ValueType = 'string' | 'number' | 'bigint' | 'boolean' | 'bytes' | 'object'
@@ -24,6 +25,11 @@ type Node = Readonly<Record<string, unknown>>
 type Choice = ValueType | 'any' | Node
 type ChoicesOf = (schema: unknown) => readonly Choice[]
 
+/** Marks an object that takes other fields, too. */
+const open = Symbol()
+const objectOf = (fields: unknown, isOpen: boolean): Node =>
+  isOpen ? { ...(fields as Node), [open]: true } : (fields as Node)
+
 const named = new Map<unknown, readonly Choice[]>([
   ...(['string', 'number', 'bigint', 'boolean'] as const).map(type => [type, [type]] as const),
   ['date', ['number']],
@@ -39,7 +45,7 @@ const ofZod: ChoicesOf = schema => {
   const own = _zod?.def ?? _def
   const { type, typeName, shape, options, entries, values, value, effect, innerType, element, out } = own
   const name = typeof typeName === 'string' ? typeName.slice('Zod'.length).toLowerCase() : type
-  if (name === 'object') return [typeof shape === 'function' ? shape() : shape]
+  if (name === 'object') return [objectOf(typeof shape === 'function' ? shape() : shape, takesAnyName(own))]
   if (name === 'enum' || name === 'nativeenum' || name === 'literal') return byValues(entries ?? values ?? [value])
   if (name === 'array' || name === 'branded') return ofZod(element ?? type)
   if (name === 'effects' && (effect as Node)['type'] !== 'transform') return ofZod(own['schema'])
@@ -53,7 +59,7 @@ const ofValibot: ChoicesOf = schema => {
   // A pipe has the fields of its first step, and the output of its last one that changes anything.
   const steps = (pipe as readonly Node[] | undefined)?.filter(mayChangeType)
   if (steps !== undefined) return ofValibot(steps.at(-1))
-  if (entries !== undefined) return [entries as Node]
+  if (entries !== undefined) return [objectOf(entries, type !== 'object' && type !== 'strict_object')]
   if (type === 'enum' || type === 'picklist' || type === 'literal') return byValues(options ?? [literal])
   if (type === 'union' || type === 'variant') return (options as unknown[]).flatMap(ofValibot)
   const inner = wrapped ?? item
@@ -66,13 +72,14 @@ const mayChangeType = ({ kind, type }: Node): boolean =>
 const ofArkType: ChoicesOf = json => {
   if (typeof json !== 'object') return byName(json)
   if (Array.isArray(json)) return json.flatMap(ofArkType)
-  const { unit, required = [], optional = [], branches, sequence, proto, domain } = json as Node
+  const { unit, required = [], optional = [], branches, sequence, proto, domain, index } = json as Node
   // These two have no JSON, and are written as text.
   if (unit === 'undefined') return []
   if (/^-?\d+n$/.test(`${unit}`)) return ['bigint', 'string']
   if (unit !== undefined) return byValues([unit])
   const fields = [required, optional].flat() as readonly Node[]
-  if (fields.length > 0) return [Object.fromEntries(fields.map(({ key, value }) => [key, value]))]
+  if (fields.length > 0)
+    return [objectOf(Object.fromEntries(fields.map(({ key, value }) => [key, value])), index !== undefined)]
   return ofArkType(branches ?? sequence ?? proto ?? domain)
 }
 
@@ -82,13 +89,39 @@ const vendors = new Map([
   ['arktype', ofArkType],
 ])
 
+const rootOf = (schema: StandardSchemaV1, choicesOf: ChoicesOf): readonly Choice[] =>
+  choicesOf(choicesOf === ofArkType ? (schema as unknown as { out: Node }).out['json'] : schema)
+
+/** As `FieldTree.insteadOf`. Undefined also where the fields are not known. */
+export function fieldsInsteadOf(schema: StandardSchemaV1, field: string): readonly string[] | undefined {
+  const choicesOf = vendors.get(schema['~standard'].vendor)
+  if (choicesOf === undefined) return undefined
+  try {
+    let choices = rootOf(schema, choicesOf)
+    // A field may have a dot in its own name.
+    if (choices.some(one => typeof one === 'object' && Object.hasOwn(one, field))) return undefined
+    let head = ''
+    for (const step of field.split('.')) {
+      const objects = choices.filter(one => typeof one === 'object')
+      const declaring = objects.filter(one => Object.hasOwn(one, step))
+      if (choices.includes('any') || objects.some(one => open in one && !declaring.includes(one))) return undefined
+      if (objects.length === 0) return [head.slice(0, -1)]
+      if (declaring.length === 0) return [...new Set(objects.flatMap(Object.keys))].map(name => head + name)
+      choices = declaring.flatMap(one => choicesOf(one[step]))
+      head += `${step}.`
+    }
+  } catch {
+    // As in `describedTypes`.
+  }
+  return undefined
+}
+
 /** Empty if they are not known. */
 export function describedTypes(schema: StandardSchemaV1, field: string): readonly ValueType[] {
   const choicesOf = vendors.get(schema['~standard'].vendor)
   if (choicesOf === undefined) return []
   try {
-    const root = choicesOf === ofArkType ? (schema as unknown as { out: Node }).out['json'] : schema
-    const choices = choicesOf(root).flatMap((one): readonly Choice[] =>
+    const choices = rootOf(schema, choicesOf).flatMap((one): readonly Choice[] =>
       typeof one === 'string' ? ['any'] : Object.hasOwn(one, field) ? choicesOf(one[field]) : [],
     )
     if (choices.includes('any')) return []

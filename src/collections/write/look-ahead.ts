@@ -18,10 +18,15 @@ import { entriesToRead } from './change.ts'
 import type { Edit } from './edits.ts'
 import type { ManyEdits } from './many-edits.ts'
 
+/** A write that finds its documents when it has its turn. */
+export interface Job {
+  run(): Promise<unknown>
+}
+
 export interface WaitingEdit {
   readonly definition: Definition
   /** A promise while its schema runs, or if that has failed. */
-  edit: Soon<Edit | ManyEdits>
+  edit: Soon<Edit | ManyEdits> | Job
 }
 
 /** The sizes of the documents are unknown, so the first fetch is small, and later ones grow. */
@@ -65,7 +70,7 @@ export class LookAhead {
   private addKeys({ definition, edit }: WaitingEdit, keys: Uint8Array[]): boolean {
     const catalog = this.catalogs.newest?.catalog
     const collection = catalog && collectionIn(catalog, definition.name)
-    if (edit instanceof Promise || 'edits' in edit || collection === undefined || needsLoading(collection)) return false
+    if (edit instanceof Promise || !('id' in edit) || collection === undefined || needsLoading(collection)) return false
     keys.push(keyIn(collection.number, edit.id))
     entriesToRead(catalog!, collection.indexes, edit, keys)
     return true

@@ -10,7 +10,9 @@ import type { Soon } from '../schema/validation.ts'
 import { type Edit, insertOf, putOf } from './edits.ts'
 
 export interface ManyEdits {
-  readonly kind: 'insertMany' | 'putMany'
+  readonly kind: 'insertMany' | 'putMany' | 'updateMany' | 'deleteMany'
+  /** For a write by query: the ids by which errors name the documents. */
+  readonly named?: readonly unknown[]
   readonly edits: readonly Edit[]
   /** Their encoded ids, as text. */
   readonly ids: ReadonlySet<string>
@@ -23,7 +25,7 @@ export interface ManyEdits {
  * @throws TOO_LARGE, and the error of the first document that the schema refuses.
  */
 export function manyOf(
-  kind: ManyEdits['kind'],
+  kind: 'insertMany' | 'putMany',
   definition: Definition,
   documents: unknown,
   defaults: DefaultsIn | undefined,
@@ -69,10 +71,16 @@ const aboutDocument: readonly ErrorCode[] = [
 ]
 
 /** The paths of its issues begin with the position, as those of a schema for an array do. */
-export function atPosition(cause: unknown, position: number): unknown {
+export function atPosition(cause: unknown, position: number, named?: ManyEdits['named']): unknown {
   if (!isHarmonyError(cause) || !aboutDocument.includes(cause.code)) return cause
   const { code, message, retryable } = cause
   const own = cause.issues.length > 0 ? cause.issues : [{ message, path: [] }]
+  if (named !== undefined)
+    return new HarmonyError(code, `the document ${shown(named[position])}: ${message}`, {
+      issues: own,
+      retryable,
+      cause,
+    })
   const issues = own.map(issue => ({ ...issue, path: [position, ...issue.path] }))
   return new HarmonyError(code, `documents[${position}]: ${message}`, { issues, retryable, cause })
 }

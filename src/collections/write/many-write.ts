@@ -1,5 +1,5 @@
 /**
- * The write of `insertMany` and `putMany`: read, plan, write, and after a conflict start again.
+ * The write of many documents: read, plan, write, and after a conflict start again.
  *
  * K17 Many documents are stored as single calls in one transaction would store them, or not at all.
  */
@@ -145,20 +145,23 @@ export class ManyWrite {
         // An earlier document with this id may have Blobs that were not read yet.
         const filling = stored && filled(stored.bytes)
         if (filling !== undefined) await call.awaited(filling)
-        const former = stored && (await formerOf(stored, definition, kind === 'put'))
+        const former = stored && (await formerOf(stored, definition, kind === 'put' || kind === 'delete'))
         const deciding = decide(former, stored)
         const document = (deciding instanceof Promise ? await call.awaited(deciding) : deciding)!
-        assertIndexable(definition, document, id)
-        assertCountable(definition, document)
+        if (kind !== 'delete') {
+          assertIndexable(definition, document, id)
+          assertCountable(definition, document)
+        }
         const seen = { known: plan.known, stored, entries: plan }
         planned = planChange(definition, seen, id, document, isInformed, target.totals)
-        const checking = target.claims?.check(definition, { known: state.known, stored }, planned, document, writer)
+        const checking =
+          document && target.claims?.check(definition, { known: state.known, stored }, planned, document, writer)
         if (checking !== undefined) await checking
         // A document that cannot be migrated keeps totals incomplete, so its removal cannot wait.
         if (stored === undefined || former !== undefined) awaited ??= planned.awaited
         documents.push(document)
       } catch (error) {
-        throw atPosition(error, documents.length)
+        throw atPosition(error, documents.length, this.many.named)
       }
       plan.add(planned)
       collection = planned.collection

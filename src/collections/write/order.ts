@@ -7,7 +7,7 @@
  * A call first waits until it and all earlier calls of its collection know their ids, because an
  * asynchronous schema may make up or change the id. Then it waits in the lane of its document. A
  * call with many documents waits in all their lanes. It enters them at once, so no two calls wait
- * for each other.
+ * for each other. A write by query knows no ids, so it waits until all lanes are empty.
  */
 
 import type { WrittenDocument } from '../../api/collection-types.ts'
@@ -65,6 +65,8 @@ class Call {
   onOver: (() => void) | undefined
   /** Only for a call with many documents: takes over a lane in which it has become the first. */
   takeLane: ((id: string) => void) | undefined
+  /** Only for a write by query: called when all earlier calls are over. */
+  onAlone: (() => void) | undefined
   private cancelTimer: (() => void) | undefined
   private readonly onAbort: (() => void) | undefined
 
@@ -123,6 +125,25 @@ export class WriteOrder {
   private readonly collections = new Map<string, Lanes>()
 
   add(handle: Handle, definition: Definition, edit: Soon<Edit | ManyEdits>, limits: Limits): Promise<Written> {
+    const call = new Call(handle, limits)
+    this.lanesOf(handle, definition).add(call, edit)
+    return call.result
+  }
+
+  /** Waits for the earlier calls on a collection. Later ones wait until the result is called. */
+  alone(handle: Handle, definition: Definition, timeoutMs: number, signal: Limits['signal']): Promise<() => void> {
+    const call = new Call(handle, { idempotencyKey: undefined, timeoutMs, allowsForSize: false, signal })
+    return new Promise((resolve, reject) => {
+      call.result.catch(reject)
+      call.onAlone = () => {
+        call.stopTimer()
+        resolve(() => call.succeed([]))
+      }
+      this.lanesOf(handle, definition).add(call, undefined)
+    })
+  }
+
+  private lanesOf(handle: Handle, definition: Definition): Lanes {
     const name = `${handle.name.length} ${handle.name}${definition.name}`
     let lanes = this.collections.get(name)
     if (lanes === undefined) {
@@ -130,9 +151,7 @@ export class WriteOrder {
       lanes = new Lanes(definition, () => this.collections.get(name) === lanes && this.collections.delete(name))
       this.collections.set(name, lanes)
     }
-    const call = new Call(handle, limits)
-    lanes.add(call, edit)
-    return call.result
+    return lanes
   }
 }
 
@@ -150,7 +169,7 @@ class Lanes {
     this.onIdle = onIdle
   }
 
-  add(call: Call, edit: Soon<Edit | ManyEdits>): void {
+  add(call: Call, edit: Soon<Edit | ManyEdits> | undefined): void {
     if (edit instanceof Promise) {
       edit.then(
         made => {
@@ -166,11 +185,12 @@ class Lanes {
       if (this.arriving.delete(call)) this.admit()
     }
     call.startTimer()
+    this.endIfIdle()
   }
 
   private admit(): void {
     for (const call of this.arriving) {
-      if (call.edit === undefined) return
+      if (call.edit === undefined) break
       this.arriving.delete(call)
       this.enter(call, call.edit)
     }
@@ -225,7 +245,10 @@ class Lanes {
   }
 
   private endIfIdle(): void {
-    if (this.lanes.size === 0 && this.arriving.size === 0) this.onIdle()
+    if (this.lanes.size > 0) return
+    const [next] = this.arriving
+    if (next === undefined) this.onIdle()
+    else next.onAlone?.()
   }
 }
 

@@ -36,6 +36,7 @@ interface Documents {
   get(id: unknown): Promise<Fields | undefined>
   store(document: Fields): Promise<unknown>
   delete(id: unknown): Promise<void>
+  deleteAll(ids: readonly unknown[]): Promise<void>
 }
 
 interface DocumentOp {
@@ -176,9 +177,28 @@ export class DocumentWrites {
     const documents = documentsOf(tx, op.definition)
     const document = this.after(op)
     try {
-      await (document === undefined ? documents.delete(op.id) : documents.store(document))
+      await (document === undefined ? this.delete(documents, position) : documents.store(document))
     } catch (error) {
       throw isAboutDocument(error) ? this.refusalOf(op, error) : error
+    }
+  }
+
+  /** No order deletes a cycle of references, so it goes together with the deletions after it. */
+  private async delete(documents: Documents, position: number): Promise<void> {
+    const { id, definition } = this.ops[position]!
+    try {
+      await documents.delete(id)
+    } catch (error) {
+      if (!isHarmonyError(error, 'REFERENCED') || !definition.indexes.some(({ to }) => to === definition.name))
+        throw error
+      const ids: KeyPart[] = []
+      for (const op of this.ops.slice(position)) {
+        if (op.definition.name !== definition.name || op.row.type !== 'delete' || op.previous?.row.type === 'delete')
+          break
+        if ((op.previous ?? op.stored) !== undefined) ids.push(op.id)
+      }
+      if (ids.length < 2 || ids[0] !== id) throw error
+      await documents.deleteAll(ids)
     }
   }
 

@@ -56,6 +56,10 @@ export const mutators = {
   },
   take: (tx: AppTransaction, count: number) => tx.add(['k', 'a'], -count, { min: 0 }),
   stock: async (tx: AppTransaction, line: Line) => void (await tx.collections.lines.insert(line)),
+  async prune(tx: AppTransaction, rank: number) {
+    await tx.collections.tasks.deleteMany({ ...mine, lt: rank })
+    await tx.collections.tasks.updateMany(mine, { title: 'kept' })
+  },
   remove: (tx: AppTransaction, id: string) => tx.collections.tasks.delete(id),
 }
 

@@ -1,4 +1,4 @@
-/** `insertMany` and `putMany` over every way in. */
+/** Writes of many documents, by list and by query, over every way in. */
 import { expect } from 'vitest'
 import { type App, lineOf, mine, owner, type Task, taskOf } from './app.ts'
 import { eventually, type Way } from './ways.ts'
@@ -9,6 +9,66 @@ const failsAt = (call: Promise<unknown>, code: string, ...path: unknown[]) =>
   expect(call).rejects.toMatchObject({ code, issues: [{ path }] })
 
 export const manyRules = [
+  ...[true, false].map(atomic => ({
+    title: `K30 a write by query changes each match once, and keeps constraints (atomic: ${atomic})`,
+    async run({ db }: Way) {
+      const { tasks, people, cards, lines } = db.collections
+      expect(await tasks.deleteMany(mine, { atomic })).toEqual({ count: 0 })
+      await tasks.insertMany(Array.from({ length: 40 }, (_, i) => taskOf(`t${i}`, i)))
+      const moved = (task: Task) => ({ ...task, rank: task.rank + 100 })
+      expect(await tasks.updateMany({ ...mine, gte: 2 }, moved, { atomic })).toEqual({ count: 38 })
+      expect(await tasks.deleteMany({ ...mine, reverse: true, limit: 36 }, { atomic })).toEqual({ count: 36 })
+      await failsAt(tasks.updateMany(mine, { slug: 'same' }, { atomic }), 'UNIQUE', 'slug')
+      await expect(tasks.deleteMany({ ...mine, lt: undefined }, { atomic })).rejects.toThrow('lt is undefined')
+      expect(await tasks.find(mine)).toEqual([0, 1, 102, 103].map((rank, i) => taskOf(`t${i}`, rank)))
+
+      await people.putMany(['ada', 'bob'].map(id => ({ id, team: owner, name: id })))
+      await cards.insert({ id: 'c', board: 'todo', rank: 0, done: false, author: 'bob' })
+      const deleting = people.deleteMany({ index: 'byTeam', eq: [owner] }, { atomic })
+      await expect(deleting).rejects.toMatchObject({ code: 'REFERENCED' })
+      await failsAt(
+        cards.updateMany({ index: 'byBoard', eq: ['todo'] }, { author: 'eve' }, { atomic }),
+        'ABSENT',
+        'author',
+      )
+
+      await lines.insertMany([lineOf('a', 'lamp', 1), lineOf('b', 'lamp', 2)])
+      await expect(lines.updateMany(mine, { count: 6 }, { atomic })).rejects.toMatchObject({ code: 'BOUND' })
+      await lines.deleteMany({ ...mine, where: { count: 1 } }, { atomic })
+      expect(await lines.total('stock', ['lamp'])).toBe(2)
+    },
+  })),
+  {
+    title: 'K30 a write by query keeps its place among other writes, also in a transaction',
+    async run({ db }: Way) {
+      const { tasks } = db.collections
+      await Promise.all([tasks.insert(taskOf('a')), tasks.deleteMany(mine), tasks.insert(taskOf('b'))])
+      await db.transaction(({ collections: { tasks } }) => {
+        void tasks.insert(taskOf('c'))
+        void tasks.updateMany(mine, { title: 'seen' })
+        void tasks.insert(taskOf('d'))
+      })
+      expect(await tasks.find(mine)).toEqual([taskOf('b', 0, 'seen'), taskOf('c', 0, 'seen'), taskOf('d')])
+    },
+  },
+  {
+    title: 'K30 a mutator writes by query, and db.draft refuses to',
+    needs: 'drafts' as const,
+    async run(way: Way) {
+      const { db } = way
+      await db.collections.tasks.insertMany([taskOf('a', 1), taskOf('b', 2)])
+      const live = db.collections.tasks.live(mine)
+      const stop = live.subscribe(() => {})
+      await live.ready
+      const { committed } = db.mutate.prune(2)
+      await way.holdingDrafts?.(() => eventually(way, () => expect(live.current).toEqual([taskOf('b', 2, 'kept')])))
+      await committed
+      expect(await db.collections.tasks.find(mine)).toEqual([taskOf('b', 2, 'kept')])
+      // @ts-expect-error: only a caller without types gets here
+      expect(() => db.draft.tasks.deleteMany({})).toThrow('deleteMany in a mutator')
+      stop()
+    },
+  },
   {
     title: 'K17 many documents are stored together, or an error names the first that fails',
     async run({ db }: Way) {

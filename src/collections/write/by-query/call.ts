@@ -1,0 +1,149 @@
+/** `updateMany` and `deleteMany` outside transactions: one transaction, or one for each batch. */
+import type { QueryWriteOptions } from '../../../api/collection-types.ts'
+import { detailsOf, withDetails } from '../../../base/error-details.ts'
+import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
+import { batchOpsMax } from '../../../core/limits.ts'
+import { documentWriteNames, optionsOf } from '../../../core/option-names.ts'
+import { flag, idempotencyKeyOf, inState, invalid, readOptions, shown, signalOf } from '../../../core/options.ts'
+import { unlessAborted } from '../../../database/abort.ts'
+import type { Fields } from '../../format/layout.ts'
+import type { Definition } from '../../schema/definitions.ts'
+import type { CollectionSpace } from '../../space.ts'
+import { type Patience, PatientSource, paced } from './patient-source.ts'
+import { type QueryWrite, type QueryWriter, type QueryWritten, selectedIn } from './query-write.ts'
+import type { Group, Selected } from './selected.ts'
+
+const optionNames = { ...documentWriteNames, atomic: 1, onProgress: 1 }
+
+/** The sizes of the documents are unknown, so the first batch is small, and later ones grow. */
+const batchSize = { first: 16, growth: 8, max: 1000 } as const
+const keysWanted = batchOpsMax / 2
+/** For a guest, half of what a host takes by default. */
+const bytesWanted = { peer: 2 * 1024 * 1024, guest: 128 * 1024 } as const
+
+export class QueryCall {
+  private readonly space: CollectionSpace
+  private readonly definition: Definition
+  private readonly write: QueryWrite
+  private readonly given: QueryWriteOptions
+  private readonly patience: Patience
+  private count = 0
+
+  /** @throws VALIDATION, ABORTED */
+  constructor(space: CollectionSpace, definition: Definition, write: QueryWrite, options?: QueryWriteOptions) {
+    const given = { ...optionsOf(options, optionNames) }
+    const { atomic = true, onProgress } = given
+    if (onProgress !== undefined && typeof onProgress !== 'function')
+      throw invalid(`onProgress must be a function, not ${shown(onProgress)}`)
+    if (!flag(atomic, 'atomic') && idempotencyKeyOf(given) !== undefined)
+      throw invalid('an idempotencyKey names one commit, but atomic: false makes many; leave out one of them')
+    this.space = space
+    this.definition = definition
+    this.write = write
+    this.given = given
+    this.patience = { core: space.core, options: readOptions(given), signal: signalOf(given) }
+  }
+
+  async run(): Promise<{ count: number }> {
+    const { space, definition } = this
+    const { options, signal } = this.patience
+    const admitLater = await space.order.alone(space, definition, options.timeoutMs, signal)
+    try {
+      if (this.given.atomic === false) await this.inBatches((await this.select(admitLater)).groups())
+      else await this.atOnce(admitLater)
+      return { count: this.count }
+    } catch (error) {
+      throw this.explained(error)
+    } finally {
+      admitLater()
+    }
+  }
+
+  private async atOnce(admitLater: () => void): Promise<void> {
+    const { write } = this
+    const change = (document: Fields): unknown => {
+      const result = (write.change as typeof change)(document)
+      // It may wait for a later write, which would wait for it.
+      if (result instanceof Promise) admitLater()
+      return result
+    }
+    this.report(await this.commit(typeof write.change === 'function' ? { ...write, change } : write))
+  }
+
+  /** All ids come first, so a document that a batch moves within the index is not met again. */
+  private async select(admitLater: () => void): Promise<Selected> {
+    const { space, patience } = this
+    const source = new PatientSource(patience, () => space.source.ended())
+    const selecting = source.snapshot.then(snapshot => {
+      admitLater()
+      const options = inState(patience.options, snapshot)
+      const state = { source, options, lock: undefined, catalogs: space.catalogs, isOne: false }
+      return selectedIn(state, this.definition, this.write)
+    })
+    return unlessAborted(
+      selecting.finally(() => source.release()),
+      patience.signal,
+      false,
+    )
+  }
+
+  private async inBatches(groups: Iterator<Group, undefined>): Promise<void> {
+    const bytesMax = this.space.isGuest ? bytesWanted.guest : bytesWanted.peer
+    const waiting: Group[] = []
+    let growth: number = batchSize.growth
+    for (let size: number = batchSize.first; ; ) {
+      while (waiting.length < size) {
+        const { value } = groups.next()
+        if (value === undefined) break
+        waiting.push(value)
+      }
+      const batch = waiting.slice(0, size)
+      if (batch.length === 0) return
+      const written = await paced(this.patience, () => this.commit(this.write, batch.flat())).catch(error => {
+        if (batch.length === 1 || !mayPassIfSmaller(error)) throw error
+      })
+      if (written === undefined) {
+        size = batch.length >> 1
+        // The limit is near, and only a failure shows where.
+        growth = 1.1
+        continue
+      }
+      waiting.splice(0, size)
+      this.report(written)
+      const factor = Math.min(growth, keysWanted / written.keys, bytesMax / written.bytes)
+      size = Math.min(batchSize.max, Math.ceil(factor * size))
+    }
+  }
+
+  private commit(write: QueryWrite, ids?: readonly Uint8Array[]): Promise<QueryWritten> {
+    const { atomic: _, onProgress: __, ...options } = this.given
+    const { name } = this.definition
+    return this.space.transaction(
+      tx => (tx.collections as Readonly<Record<string, QueryWriter>>)[name]!.writeByQuery(write, ids),
+      // Beside busy writers, a smaller batch helps more than another attempt.
+      ids !== undefined && ids.length > batchSize.first ? { ...options, retries: 2 } : options,
+    )
+  }
+
+  private report({ count }: QueryWritten): void {
+    this.count += count
+    if (count > 0) this.given.onProgress?.({ count: this.count })
+  }
+
+  private explained(cause: unknown): unknown {
+    if (!isHarmonyError(cause)) return cause
+    const { count } = this
+    const { code, issues } = cause
+    const isTooMany = code === 'TOO_LARGE' && issues.length === 0 && this.given.atomic !== false
+    if (count === 0 && !isTooMany) return cause
+    const outcome =
+      count === 0
+        ? `Nothing was changed. With { atomic: false }, ${this.write.kind} works in batches at any size`
+        : `Earlier batches have changed ${count} documents, and stay committed`
+    const details = { issues, cause: cause.cause ?? cause, retryable: false, maybeCommitted: count > 0 }
+    return withDetails(new HarmonyError(code, `${cause.message}. ${outcome}`, details), detailsOf(cause))
+  }
+}
+
+const mayPassIfSmaller = (error: unknown): boolean =>
+  isHarmonyError(error) && !error.maybeCommitted && ['TOO_LARGE', 'CONFLICT', 'SNAPSHOT_TOO_OLD'].includes(error.code)

@@ -1,0 +1,141 @@
+/**
+ * `updateMany` and `deleteMany`: select ids, and then write their documents in a transaction.
+ *
+ * K30 A write by query changes a document once, and only if it meets the conditions at the commit.
+ */
+import { HarmonyError } from '../../../base/errors.ts'
+import { keyText } from '../../../base/key-map.ts'
+import { EntryReader } from '../../../core/entries.ts'
+import { batchOpsMax } from '../../../core/limits.ts'
+import type { TransactionAccess } from '../../../database/collection-layer.ts'
+import { catalogKey, encodeId, keyIn } from '../../format/layout.ts'
+import { copyOf } from '../../format/values.ts'
+import { documentIn, Filter, type Match, type Visit } from '../../query/filter.ts'
+import type { GivenQuery, QueryPlan } from '../../query/plan.ts'
+import { select, selectInOrder } from '../../query/select.ts'
+import { planIn, type State, stateFor } from '../../query/state.ts'
+import type { Definition } from '../../schema/definitions.ts'
+import { deleteOf, updateOf } from '../edits.ts'
+import { ManyWrite } from '../many-write.ts'
+import { assertNoneReferred } from '../references.ts'
+import type { WriteTarget } from '../write.ts'
+import { Selected } from './selected.ts'
+import { strictQuery } from './strict-query.ts'
+
+export interface QueryWrite {
+  readonly kind: 'updateMany' | 'deleteMany'
+  readonly query: GivenQuery
+  readonly change?: unknown
+}
+
+/** What a transaction has written. The next batch takes its size from this. */
+export interface QueryWritten {
+  readonly count: number
+  readonly keys: number
+  /** Of the documents before or after, whichever is more. */
+  readonly bytes: number
+}
+
+/** What each collection of a transaction has for it. */
+export interface QueryWriter {
+  /** @param ids Encoded, of an earlier selection. Default: the transaction selects them. */
+  writeByQuery(write: QueryWrite, ids?: readonly Uint8Array[]): Promise<QueryWritten>
+}
+
+/** Takes the arguments as they are now. @throws VALIDATION, and as `find`. */
+export function queryWriteOf(kind: QueryWrite['kind'], definition: Definition, query: unknown, change?: unknown) {
+  const write: QueryWrite = { kind, query: strictQuery(kind, definition, query), change: copyOf(change) }
+  // A wrong change is refused even if no document is selected.
+  if (kind === 'updateMany') updateOf(definition, 0, change)
+  return write
+}
+
+const passes = ({ filter }: QueryPlan, match: Match): boolean => !filter || Boolean(filter(documentIn(match)))
+
+/** @param most It stops at so many. With no limit at all, the order is that of the source. */
+export async function selectedIn(
+  given: State,
+  definition: Definition,
+  { kind, query }: QueryWrite,
+  most = Number.POSITIVE_INFINITY,
+): Promise<Selected> {
+  const { key } = definition
+  const { plan } = await planIn(given, definition, query)
+  const selected = new Selected(kind === 'deleteMany' ? plan?.collection : undefined)
+  if (plan === undefined || plan.limit === 0) return selected
+  const state = await stateFor(given, plan)
+  const limit = Math.min(plan.limit, most)
+  const add: Visit = ({ document }) => {
+    selected.add(encodeId(document[key], key), document)
+    return selected.size < limit
+  }
+  if (Number.isFinite(limit)) await selectInOrder(state, definition, plan, limit, add)
+  else await select(state, definition, plan, limit, match => !passes(plan, match) || add(match))
+  return selected
+}
+
+/** One collection in a transaction. */
+export interface Writing {
+  readonly access: TransactionAccess
+  readonly target: WriteTarget
+  readonly definition: Definition
+}
+
+/** Writes all or nothing. @param earlier As `ids` of `QueryWriter`. */
+export async function writeByQuery(
+  { access, target, definition }: Writing,
+  state: State,
+  write: QueryWrite,
+  earlier: readonly Uint8Array[] | undefined,
+): Promise<QueryWritten> {
+  const { kind, query, change } = write
+  const ids = earlier ?? [...(await selectedIn(state, definition, write, batchOpsMax)).groups()].flat()
+  if (ids.length >= batchOpsMax) throw new HarmonyError('TOO_LARGE', `${kind} selects ${batchOpsMax} documents or more`)
+  const written = { count: 0, keys: 0, bytes: 0 }
+  const { plan } = ids.length === 0 ? {} : await planIn(state, definition, query)
+  if (plan === undefined) return written
+  const keys = ids.map(id => keyIn(plan.collection.number, id))
+  const ahead = await access.readAhead([catalogKey, ...keys])
+  const measured: WriteTarget = {
+    ...target,
+    look: keys => access.look(keys, ahead),
+    write(planned, ranges) {
+      const { ops, checks, additions } = planned
+      const bytes = ops.reduce((sum, op) => sum + (op.type === 'put' ? op.value.length : 0), 0)
+      written.keys = Math.max(ops.length + additions.length, checks.length)
+      written.bytes = Math.max(written.bytes, bytes)
+      return target.write(planned, ranges)
+    },
+  }
+  written.bytes = ahead.bytes.length
+  const filter = new Filter(definition, plan, undefined)
+  const isSameState = earlier === undefined && state.isOne
+  const found: unknown[] = []
+  for (const row = new EntryReader(await measured.look(keys)); row.next(); ) {
+    const match = row.present ? await filter.placed(row) : undefined
+    if (match !== undefined && (isSameState || passes(plan, match))) found.push(match.document[definition.key])
+  }
+  await writeAll({ access, target: measured, definition }, kind, found, change)
+  return { ...written, count: found.length }
+}
+
+/** @param named The ids of existing documents, each once. Deleted ones may refer to each other. */
+export async function writeAll(
+  { access, target, definition }: Writing,
+  kind: QueryWrite['kind'],
+  named: readonly unknown[],
+  change?: unknown,
+): Promise<void> {
+  const edits = named.map(id =>
+    kind === 'deleteMany' ? deleteOf(definition, id) : updateOf(definition, id, change, access.defaults),
+  )
+  const ids = new Set(edits.map(({ id }) => keyText(id)))
+  const { catalogs } = target
+  // A guest may not read between its own documents, so it leaves the check to its host.
+  if (kind === 'deleteMany' && catalogs.isFiltered?.() !== true) {
+    const row = new EntryReader(await target.look([catalogKey]))
+    row.next()
+    await assertNoneReferred(access, definition, catalogs.take(row).catalog, ids)
+  }
+  await new ManyWrite(target, definition, { kind, edits, ids, named, mayDiffer: false }).run()
+}

@@ -1,0 +1,51 @@
+/**
+ * The query of `updateMany` and `deleteMany`. A read skips an `undefined` condition, and takes a
+ * misspelt field for a missing value. A write would then change the wrong documents.
+ */
+import { invalid, isArray, shown } from '../../../core/options.ts'
+import { isRecord } from '../../format/values.ts'
+import { copyOfQuery, type GivenQuery, planWithoutCatalog } from '../../query/plan.ts'
+import type { Definition } from '../../schema/definitions.ts'
+import { fieldsOf } from '../../schema/field-tree.ts'
+
+/** These parts of a query are no conditions. */
+const optional = ['orderBy', 'reverse', 'offset', 'limit', 'after', 'include']
+
+/**
+ * Returns a copy without `include`, so that the query of a list can be passed.
+ * @throws VALIDATION, and as `find`.
+ */
+export function strictQuery(call: string, definition: Definition, given: unknown): GivenQuery {
+  if (!isRecord(given)) throw invalid(`${call} takes a query, not ${shown(given)}; {} selects all documents`)
+  const query = { ...copyOfQuery(given), include: undefined }
+  // This also limits the depth of what follows.
+  planWithoutCatalog(definition, query)
+  const lacksValue = (at: string, what: string) =>
+    invalid(`${at} is ${what}, so ${call} would select the wrong documents; pass a value, or leave it out`)
+  const assertDefined = (value: unknown, at: string): void => {
+    if (value === undefined) throw lacksValue(at, 'undefined')
+    if (isArray(value)) for (const [i, one] of value.entries()) assertDefined(one, `${at}[${i}]`)
+    if (!isRecord(value)) return
+    // JSON leaves this of `{ lt: undefined }`.
+    if (at !== 'where' && Object.keys(value).length === 0) throw lacksValue(at, 'an empty condition')
+    for (const [name, one] of Object.entries(value)) assertDefined(one, `${at}.${name}`)
+  }
+  if (query.match === null) throw lacksValue('match', 'null')
+  for (const [part, value] of Object.entries(query)) {
+    if (!optional.includes(part)) assertDefined(value, part)
+    for (const field of part === 'where' || part === 'orderBy' ? fieldsIn(value) : []) {
+      const others = fieldsOf(definition).insteadOf(field)
+      if (others === undefined) continue
+      throw invalid(
+        `${part} of ${call} has the field ${shown(field)}, which the schema of "${definition.name}" lacks; it has ${others.join(', ')}`,
+      )
+    }
+  }
+  return query
+}
+
+function fieldsIn(part: unknown): readonly string[] {
+  if (typeof part === 'string') return [part]
+  if (isArray(part)) return part.flatMap(fieldsIn)
+  return Object.entries(part ?? {}).flatMap(([name, one]) => (name === 'or' && isArray(one) ? fieldsIn(one) : name))
+}
