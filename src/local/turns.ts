@@ -5,6 +5,8 @@
  * milliseconds of one event-loop turn, further ones wait for the next turn.
  *
  * The clock is read only after many calls, because reading it costs a noticeable part of a `get`.
+ * In a browser, learning of a turn's end costs as much as a small query. So a measurement begins at
+ * most once in `turnMsMax`, and the first turn of a loop may take twice as long.
  */
 import type { Clock } from '../platform.ts'
 
@@ -21,7 +23,7 @@ export class Turns {
   private left = callsUnmeasured
   /** Resolves in the next turn. Undefined while this turn is not measured. */
   private next: Promise<void> | undefined
-  private beganMs = 0
+  private beganMs = Number.NEGATIVE_INFINITY
 
   /** @param nextTurn Undefined: calls never wait. */
   constructor(clock: Pick<Clock, 'now'>, nextTurn: NextTurn | undefined) {
@@ -43,8 +45,10 @@ export class Turns {
     const { nextTurn } = this
     this.left = callsUnmeasured
     if (nextTurn === undefined) return undefined
+    const nowMs = this.clock.now()
+    if (nowMs - this.beganMs < turnMsMax) return undefined
     if (this.next === undefined) {
-      this.beganMs = this.clock.now()
+      this.beganMs = nowMs
       this.next = new Promise(resolve => {
         nextTurn(() => {
           this.next = undefined
@@ -54,7 +58,6 @@ export class Turns {
       })
       return undefined
     }
-    if (this.clock.now() - this.beganMs < turnMsMax) return undefined
     this.left = 0 // every call waits until the turn is over
     return this.next
   }
