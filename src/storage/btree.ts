@@ -7,6 +7,7 @@
  *   btree/overflow.ts                long values and keys
  *   btree/read.ts                    gets, scans and counts
  *   btree/change.ts                  one change: splits, merges, borrowing
+ *   btree/new-keys.ts                runs of new keys, with one descent for a leaf
  *   btree/leaf-filters.ts            Bloom filters of leaves that are not in memory
  *   btree/snapshots.ts               older states for readers
  *   btree/verify.ts                  checks the whole tree
@@ -27,6 +28,7 @@ import { HarmonyError } from '../base/errors.ts'
 import { TreeChange } from './btree/change.ts'
 import { HeldPages } from './btree/held-pages.ts'
 import type { FilterStatus } from './btree/leaf-filters.ts'
+import { NewKeys } from './btree/new-keys.ts'
 import { ReadMemo } from './btree/overflow.ts'
 import { countRange, findRow, readKey, readRange } from './btree/read.ts'
 import type { TreeSnapshot } from './btree/snapshots.ts'
@@ -96,10 +98,12 @@ export class BTree implements TreeReader {
   /** For `storage/history/`, whose runs are read as the tree is. */
   readonly core: TreeCore
   private readonly change: TreeChange
+  private readonly newKeys: NewKeys
 
   constructor({ pool, source, root, applied = 0, displaced }: BTreeOptions) {
     this.core = new TreeCore(pool, source, root ?? (0 as PageId), displaced)
     this.change = new TreeChange(this.core, new HeldPages(this.core))
+    this.newKeys = new NewKeys(this.core)
     pool.signals?.endChange(this.core.root, applied)
   }
 
@@ -141,7 +145,7 @@ export class BTree implements TreeReader {
    * @param together Threads that may help.
    */
   batch(changes: readonly Change[], applied?: number, together?: TogetherWriter): TreeBatch {
-    return new Batch(this.core, this.change, changes, applied, together)
+    return new Batch(this.core, this.change, this.newKeys, changes, applied, together)
   }
 
   /**
@@ -217,9 +221,13 @@ export class BTree implements TreeReader {
   }
 }
 
+/** After so many new keys in a row, more are likely. A wrong guess costs a descent. */
+const newKeysBeforeRun = 3
+
 class Batch implements TreeBatch {
   private readonly core: TreeCore
   private readonly change: TreeChange
+  private readonly newKeys: NewKeys
   private changes: readonly Change[]
   private readonly applied: number | undefined
   /** Cleared once the helpers have been asked. */
@@ -231,12 +239,14 @@ class Batch implements TreeBatch {
   private memo: ReadMemo | undefined
   private touched = 0
   private at = 0
+  private newInRow = 0
   private keys = 0
   private bytes = 0
 
   constructor(
     core: TreeCore,
     change: TreeChange,
+    newKeys: NewKeys,
     changes: readonly Change[],
     applied: number | undefined,
     together: TogetherWriter | undefined,
@@ -244,9 +254,10 @@ class Batch implements TreeBatch {
     this.together = together
     this.core = core
     this.change = change
+    this.newKeys = newKeys
     this.changes = changes
     this.applied = applied
-    for (const { key } of changes) checkKey(key)
+    for (let i = 0; i < changes.length; i++) checkKey(changes[i]!.key)
   }
 
   get midway(): boolean {
@@ -261,7 +272,8 @@ class Batch implements TreeBatch {
       if (this.together !== undefined) this.writeTogether(this.together)
       const { changes } = this
       if (pool.waits && changes.length > 1) this.touch()
-      for (; this.at < changes.length; this.at++) this.apply(changes[this.at]!)
+      while (this.at < changes.length)
+        if (this.newInRow < newKeysBeforeRun || !this.insertRun()) this.apply(changes[this.at]!)
       if (!this.isEndSignalled) pool.signals?.endChange(core.root, this.applied)
       this.isEndSignalled = true
       core.freeUnlinked()
@@ -311,11 +323,22 @@ class Batch implements TreeBatch {
     }
   }
 
+  /** False if the next change begins no run. */
+  private insertRun(): boolean {
+    const { changes, at: from } = this
+    this.at = this.newKeys.insert(changes, from)
+    for (let i = from; i < this.at; i++) this.bytes += changes[i]!.key.length + changes[i]!.value!.length
+    this.keys += this.at - from
+    return this.at > from
+  }
+
   private apply({ key, value, at }: Change): void {
     const { displaced } = this.core
     if (displaced !== undefined) displaced.begin(key, at)
     const previous = this.change.run(key, value)
     if (displaced !== undefined) displaced.keep()
+    this.at++
+    this.newInRow = previous < 0 && value !== undefined ? this.newInRow + 1 : 0
     if (previous >= 0) {
       this.keys--
       this.bytes -= key.length + previous
