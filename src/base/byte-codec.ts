@@ -90,6 +90,13 @@ export class ByteWriter {
   }
 
   varint(value: number): this {
+    // Most have one byte, and this much is short enough to be inlined.
+    if ((value & 0x7f) !== value || this.used === this.buffer.length) return this.longVarint(value)
+    this.buffer[this.used++] = value
+    return this
+  }
+
+  private longVarint(value: number): this {
     assert(Number.isSafeInteger(value) && value >= 0, 'varint out of range')
     this.reserve(8)
     let rest = value
@@ -221,7 +228,10 @@ export class ByteWriter {
   }
 
   private reserve(more: number): void {
-    if (this.used + more <= this.buffer.length) return
+    if (this.used + more > this.buffer.length) this.grow(more)
+  }
+
+  private grow(more: number): void {
     const needed = this.length + more
     // Pieces already returned keep the old array. More will follow, so the new one is large.
     const enough = this.start > 0 ? keptBytesMax : 64

@@ -100,8 +100,8 @@ interface HostEncoder {
 const { TextEncoder: HostEncoder } = globalThis as { TextEncoder?: new () => HostEncoder }
 /** Undefined if the platform has none, like Jest's jsdom. */
 const hostEncoder = HostEncoder && new HostEncoder()
-/** Shorter texts are encoded faster by hand. */
-const hostUnitsMin = 256
+/** Shorter texts are encoded faster by hand. The call costs more in browsers than in Node. */
+const hostUnitsMin = 'process' in globalThis ? 64 : 256
 
 /**
  * Writes at `offset`, where `text.length` bytes must be free. Returns false if the text is not

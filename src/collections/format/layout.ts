@@ -236,13 +236,19 @@ const distinct = (keys: readonly Uint8Array[]): readonly Uint8Array[] =>
 /** The values in the columns of each entry: one for each combination of the elements of arrays. */
 function rowsIn(index: Columns, document: Fields): readonly (readonly unknown[])[] {
   const { on, empties } = index
-  const values = on.map(column => {
-    const value = Object.hasOwn(document, column) ? document[column] : undefined
-    return empties !== undefined && isEmptyArray(value) ? undefined : value
-  })
-  if (!values.some(Array.isArray)) return [values]
+  const values = new Array<unknown>(on.length)
+  let hasArray = false
+  for (let i = 0; i < on.length; i++) {
+    const value = Object.hasOwn(document, on[i]!) ? document[on[i]!] : undefined
+    values[i] = empties !== undefined && isEmptyArray(value) ? undefined : value
+    hasArray ||= Array.isArray(values[i])
+  }
+  return hasArray ? combinations(index, values) : [values]
+}
+
+function combinations(index: Columns, values: readonly unknown[]): readonly (readonly unknown[])[] {
   let rows: readonly (readonly unknown[])[] = [[]]
-  for (const [i, column] of on.entries()) {
+  for (const [i, column] of index.on.entries()) {
     const value = values[i]
     const elements: readonly unknown[] = Array.isArray(value) ? value : [value]
     // A value that no index can hold counts also if an empty array leaves the document no entry.

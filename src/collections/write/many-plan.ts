@@ -12,14 +12,18 @@ import { bytesOf } from '../../database/transaction/own-writes.ts'
 import { type Addition, append } from '../../shard/additions/addition.ts'
 import type { WriteCheck } from '../../shard/state-machine/command.ts'
 import type { KnownCatalog } from '../format/known-catalog.ts'
+import { entryKeys, type Fields, keyIn } from '../format/layout.ts'
+import type { Definition } from '../schema/definitions.ts'
 import type { Planned, PlannedWrite, SeenEntry } from './change.ts'
 import { type ManyEdits, tooManyKeys } from './many-edits.ts'
 
+/** Where the plan has the operation on a row. */
 interface Changed {
-  op: CoreOp
-  /** Only for an index entry: its owner before the write, or null. */
-  readonly formerOwner: Uint8Array | null
+  readonly list: CoreOp[]
+  readonly position: number
 }
+
+const absent = timestamp(0)
 
 export class ManyPlan {
   /** With the catalog as the write leaves it. */
@@ -29,11 +33,15 @@ export class ManyPlan {
   readonly repeatsIds: boolean
   private readonly kind: ManyEdits['kind']
   private readonly read: KeyMap<SeenEntry>
-  private readonly entries: Changed[] = []
-  private readonly others: Changed[] = []
+  private readonly entries: CoreOp[] = []
+  /** For each index entry: its owner before the write, or null. */
+  private readonly formerOwners: (Uint8Array | null)[] = []
+  private readonly others: CoreOp[] = []
   /** Both kinds. It stays empty if no document can meet the rows of another one. */
   private readonly changed = new KeyMap<Changed>()
-  private readonly checks = new KeyMap<WriteCheck>()
+  private readonly checks: WriteCheck[] = []
+  /** The positions of the checks that documents may have in common. */
+  private readonly checked = new KeyMap<number>()
   private readonly additions = new KeyMap<[Addition, ...Addition[]]>()
   /** The operation on each document, also if a later one replaces it. */
   readonly rows: CoreOp[] = []
@@ -49,8 +57,8 @@ export class ManyPlan {
 
   /** Undefined unless an earlier document has changed this row. */
   own(key: Uint8Array): SeenEntry | undefined {
-    const op = this.changed.get(key)?.op
-    return op && { owner: op.type === 'put' ? op.value : null, at: timestamp(0) }
+    const op = this.opOn(key)
+    return op && { owner: op.type === 'put' ? op.value : null, at: absent }
   }
 
   get(key: Uint8Array): SeenEntry | undefined {
@@ -59,34 +67,84 @@ export class ManyPlan {
 
   /** Whether a later document has the id of this one of `rows`. */
   isReplaced(row: CoreOp): boolean {
-    return this.repeatsIds && this.changed.get(row.key)!.op !== row
+    return this.repeatsIds && this.opOn(row.key) !== row
   }
 
   /** @throws TOO_LARGE */
   add(planned: Planned): void {
     const { id, ops, entriesFrom, collection } = planned
-    const { entries, others, changed, checks, additions } = this
+    const { entries, others, changed, checks, checked, additions } = this
     const mayMeet = this.repeatsIds || collection.indexes.some(({ unique, to }) => unique || to === collection.name)
     this.first ??= planned
     if (planned.creates) this.known = { ...this.known, catalog: planned.catalog }
     // The checks of the document that has changed a row cover what was there before.
-    for (const check of planned.checks) if (changed.get(check.key) === undefined) checks.set(check.key, check)
+    for (const check of planned.checks) {
+      if (changed.get(check.key) !== undefined) continue
+      const position = checked.get(check.key) ?? checks.length
+      checked.set(check.key, position)
+      checks[position] = check
+    }
     for (const key of planned.unseen) this.unseen.push(key)
     for (const addition of planned.additions) append(additions, addition)
     for (let i = 0; i < ops.length; i++) {
       const op = ops[i]!
       const earlier = changed.get(op.key)
-      this.bytes += bytesOf(op) - (earlier === undefined ? 0 : bytesOf(earlier.op))
-      if (earlier !== undefined) earlier.op = op
+      this.bytes += bytesOf(op) - (earlier === undefined ? 0 : bytesOf(earlier.list[earlier.position]!))
+      if (earlier !== undefined) earlier.list[earlier.position] = op
       else {
-        const row = { op, formerOwner: op.type === 'put' ? null : id }
-        if (i < entriesFrom) others.push(row)
-        else entries.push(row)
-        if (mayMeet) changed.set(op.key, row)
+        const list = i < entriesFrom ? others : entries
+        if (mayMeet) changed.set(op.key, { list, position: list.length })
+        if (list === entries) this.formerOwners.push(op.type === 'put' ? null : id)
+        list.push(op)
       }
     }
     this.rows.push(ops[entriesFrom - 1]!)
-    if (Math.max(entries.length + others.length + additions.size, checks.size) > batchOpsMax)
+    this.assertFits()
+  }
+
+  /**
+   * Whether a new document needs no more than its row, its entries, and the check that it is
+   * absent. `add` must have taken a document before, whose plan checks the catalog.
+   */
+  takesNew({ indexes, declaredTotals }: Definition): boolean {
+    const { collection } = this.first!
+    if (this.repeatsIds || collection.totals !== undefined || declaredTotals !== undefined) return false
+    return [...indexes, ...collection.indexes].every(({ unique, to }) => !unique && to === undefined)
+  }
+
+  /**
+   * As `add`, without a plan for the document. Only if `takesNew`.
+   * @param value The encoded document.
+   * @throws TOO_LARGE
+   */
+  addNew(id: Uint8Array, document: Fields, value: Uint8Array): void {
+    const { number, indexes } = this.first!.collection
+    const row: CoreOp = { type: 'put', key: keyIn(number, id), value }
+    this.checks.push({ key: row.key, at: absent })
+    this.others.push(row)
+    this.rows.push(row)
+    this.bytes += bytesOf(row)
+    for (let i = 0; i < indexes.length; i++) {
+      if (indexes[i]!.state === 'failed') continue
+      const keys = entryKeys(indexes[i]!, document, id)
+      for (let k = 0; k < keys.length; k++) {
+        const entry: CoreOp = { type: 'put', key: keys[k]!, value: id }
+        this.entries.push(entry)
+        this.formerOwners.push(null)
+        this.bytes += bytesOf(entry)
+      }
+    }
+    this.assertFits()
+  }
+
+  private opOn(key: Uint8Array): CoreOp | undefined {
+    const changed = this.changed.get(key)
+    return changed?.list[changed.position]
+  }
+
+  private assertFits(): void {
+    const { entries, others, checks, additions } = this
+    if (Math.max(entries.length + others.length + additions.size, checks.length) > batchOpsMax)
       throw tooManyKeys(this.kind)
     if (this.bytes > batchBytesMax) throw tooMany(`a call of ${this.kind} writes`, batchBytesMax, 'bytes')
   }
@@ -94,13 +152,15 @@ export class ManyPlan {
   /** @param isGuest The host repeats the documents in their order, and its rules see each. */
   write(isGuest: boolean): PlannedWrite {
     const { creates, level } = this.first!
-    const rows = isGuest ? this.rows : this.others.map(({ op }) => op)
-    const entries = this.entries.filter(isChangedEntry)
+    const rows = isGuest ? this.rows : this.others
+    const { entries, formerOwners } = this
+    const kept = <T>(list: readonly T[]): readonly T[] =>
+      this.changed.size === 0 ? list : list.filter((_, i) => isChangedEntry(entries[i]!, formerOwners[i]!))
     return {
-      ops: rows.concat(entries.map(({ op }) => op)),
+      ops: rows.concat(kept(entries)),
       entriesFrom: rows.length,
-      formerOwners: entries.map(({ formerOwner }) => formerOwner),
-      checks: this.checks.values,
+      formerOwners: kept(formerOwners),
+      checks: this.checks,
       additions: this.additions.values.flat(),
       creates,
       level,
@@ -109,6 +169,6 @@ export class ManyPlan {
 }
 
 /** K3: an entry that ends as it began is left out. */
-function isChangedEntry({ op, formerOwner }: Changed): boolean {
+function isChangedEntry(op: CoreOp, formerOwner: Uint8Array | null): boolean {
   return op.type === 'put' ? formerOwner === null || !equalBytes(formerOwner, op.value) : formerOwner !== null
 }

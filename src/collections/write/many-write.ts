@@ -15,6 +15,7 @@ import { versionOf } from '../../shard/versioned.ts'
 import { collectionIn, type StoredIndex } from '../format/catalog.ts'
 import { type KnownCatalog, readWithCatalog } from '../format/known-catalog.ts'
 import { type Fields, keyIn } from '../format/layout.ts'
+import { encodeDocument } from '../format/stored-document.ts'
 import { documentOf } from '../inference/migrated-document.ts'
 import type { Definition } from '../schema/definitions.ts'
 import type { Soon } from '../schema/validation.ts'
@@ -137,8 +138,9 @@ export class ManyWrite {
     const writer = { look: (keys: readonly Uint8Array[]) => this.lookThrough(plan, keys), hasWaited: target.hasWaited }
     const documents: Fields[] = []
     let awaited: string | undefined
+    let takesNew: boolean | undefined
     for (const { id, kind, decide } of this.many.edits) {
-      let planned: Planned
+      let planned: Planned | Uint8Array
       try {
         const key = collection && mayFind ? keyIn(collection.number, id) : undefined
         const stored = key && documentIn(isInformed ? plan.get(key) : plan.own(key))
@@ -152,19 +154,26 @@ export class ManyWrite {
           assertIndexable(definition, document, id)
           assertCountable(definition, document)
         }
-        const seen = { known: plan.known, stored, entries: plan }
-        planned = planChange(definition, seen, id, document, isInformed, target.totals)
-        const checking =
-          document && target.claims?.check(definition, { known: state.known, stored }, planned, document, writer)
-        if (checking !== undefined) await checking
-        // A document that cannot be migrated keeps totals incomplete, so its removal cannot wait.
-        if (stored === undefined || former !== undefined) awaited ??= planned.awaited
+        if (takesNew && stored === undefined && kind !== 'delete') planned = encodeDocument(document, definition)
+        else {
+          const seen = { known: plan.known, stored, entries: plan }
+          planned = planChange(definition, seen, id, document, isInformed, target.totals)
+          const checking =
+            document && target.claims?.check(definition, { known: state.known, stored }, planned, document, writer)
+          if (checking !== undefined) await checking
+          // A document that cannot be migrated keeps totals incomplete, so its removal cannot wait.
+          if (stored === undefined || former !== undefined) awaited ??= planned.awaited
+        }
         documents.push(document)
       } catch (error) {
         throw atPosition(error, documents.length, this.many.named)
       }
-      plan.add(planned)
-      collection = planned.collection
+      if (ArrayBuffer.isView(planned)) plan.addNew(id, documents.at(-1)!, planned)
+      else {
+        plan.add(planned)
+        collection = planned.collection
+        takesNew ??= plan.takesNew(definition)
+      }
     }
     return { state, plan, documents, awaited }
   }

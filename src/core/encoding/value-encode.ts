@@ -180,7 +180,11 @@ function encodeContainer(writer: ByteWriter, value: object, path: ValuePath): vo
   if (isArray(value) && isDirectInstance(value)) encodeArray(writer, value, path)
   else if (isPlainObject(value)) encodePlain(writer, value as Record<string, unknown>, path)
   else encodeBuiltIn(writer, value, path)
-  path.within.length = path.kinds.length = path.steps.length = depth
+  // Setting the lengths would call into the engine, and free the lists' memory.
+  path.within.pop()
+  if (path.steps.length === depth) return
+  path.kinds.pop()
+  path.steps.pop()
 }
 
 function encodeStep(

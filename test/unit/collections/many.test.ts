@@ -105,6 +105,11 @@ const starts = {
     const { seen, open } = await watched()
     return { seen, space: open({ people: collection({ ...bounded, indexes: { days: ['days'] }, references: {} }) }) }
   },
+  'new documents that need no plan of their own': async () => {
+    const { seen, open } = await watched()
+    const { days, text } = indexed.indexes
+    return { seen, space: open({ people: collection({ schema, key: 'id', indexes: { days, text } }) }) }
+  },
   'an asynchronous schema': () => empty(schema.refine(async () => true)),
   'indexes that are being built': () => upgraded(1),
   'a migration': () => upgraded(2),

@@ -59,7 +59,7 @@ it('leaves the same tree, snapshots and history as single changes', () => {
     }),
     { numRuns: 20 },
   )
-}, 60_000)
+})
 
 it('a sorted run in the middle of the tree looks up fewer pages than it has keys', () => {
   const { pool, write } = world(4096, 256, true)
