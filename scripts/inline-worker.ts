@@ -22,6 +22,28 @@ const withoutDynamicImports: Plugin = {
   },
 }
 
+/**
+ * fflate computes its tables while it loads, which takes as long as all other modules together.
+ * Only links need it, and esbuild runs a module that is required at the first call.
+ */
+const deflateOnDemand: Plugin = {
+  name: 'deflate-on-demand',
+  setup({ onResolve, onLoad }) {
+    const namespace = 'deflate'
+    const modules: Record<string, string> = {
+      'fflate/browser': `
+        const lazyDeflate = (...given) => require('used').deflateSync(...given)
+        function LazyInflate(...given) { return new (require('used').Inflate)(...given) }
+        export { lazyDeflate as deflateSync, LazyInflate as Inflate }`,
+      // Requiring the package itself would keep all of its exports.
+      used: `export { deflateSync, Inflate } from 'fflate/browser'`,
+    }
+    onResolve({ filter: /^fflate\/browser$/, namespace: 'file' }, ({ path }) => ({ path, namespace }))
+    onResolve({ filter: /^used$/, namespace }, ({ path }) => ({ path, namespace }))
+    onLoad({ filter: /./, namespace }, ({ path }) => ({ contents: modules[path]!, resolveDir: process.cwd() }))
+  },
+}
+
 async function buildWorker(): Promise<BuiltWorker> {
   const { outputFiles, metafile } = await build({
     entryPoints: ['platform/browser/worker/entry.ts'],
@@ -35,7 +57,7 @@ async function buildWorker(): Promise<BuiltWorker> {
     metafile: true,
     // Otherwise the name of each field is in the script twice.
     tsconfigRaw: { compilerOptions: { alwaysStrict: true, useDefineForClassFields: false } },
-    plugins: [withoutDynamicImports],
+    plugins: [withoutDynamicImports, deflateOnDemand],
   })
   // In a script without imports and exports, esbuild shortens only local names. So stack traces
   // name functions and classes, for 4 % more after gzip and at no cost while the worker runs.

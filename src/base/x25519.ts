@@ -15,16 +15,19 @@ const prime = 2n ** 255n - 19n
  * The library's ladder with the parameters of the RFC. Its own `x25519` brings a second Ed25519
  * along: 7 kB more to download, and 20 ms more to load.
  */
-const ladder = montgomery({
-  P: prime,
-  type: 'x25519',
-  powPminus2: x => pow(x, prime - 2n, prime),
-  adjustScalarBytes(bytes: Uint8Array) {
-    bytes[0]! &= 0xf8
-    bytes[31] = (bytes[31]! & 0x7f) | 0x40
-    return bytes
-  },
-})
+const createLadder = () =>
+  montgomery({
+    P: prime,
+    type: 'x25519',
+    powPminus2: x => pow(x, prime - 2n, prime),
+    adjustScalarBytes(bytes: Uint8Array) {
+      bytes[0]! &= 0xf8
+      bytes[31] = (bytes[31]! & 0x7f) | 0x40
+      return bytes
+    },
+  })
+/** Made at its first use, because a database without a room has none. */
+let ladder: ReturnType<typeof createLadder> | undefined
 
 /** The part of `node:crypto` that is used here. */
 interface OpenSsl {
@@ -47,6 +50,7 @@ export function x25519(secret: Uint8Array, point: Uint8Array): Uint8Array | unde
 }
 
 export function x25519InScript(secret: Uint8Array, point: Uint8Array): Uint8Array | undefined {
+  ladder ??= createLadder()
   try {
     return ladder.getSharedSecret(secret, point)
   } catch {
