@@ -136,6 +136,7 @@ export class Peer {
       onEvent: options.onEvent,
     })
     this.voteCheck = new VoteCheck(this, options.onEvent)
+    store.engine.setDiskFull(this.paused !== undefined)
     this.checkpoints = new Checkpoints({
       ...{ ...options, ...store, clock },
       mayWrite: () => this.paused === undefined,
@@ -478,6 +479,7 @@ export class Peer {
 
   /** The disk has space again. */
   resume(): void {
+    this.store.engine.setDiskFull(false)
     this.group.leaderSeenMs = this.platform.clock.now()
     if (isSole(this.store.restored, this.id)) this.replica?.campaign()
     this.spaces.reconcile()

@@ -562,9 +562,15 @@ export class LocalCore extends LocalSpace implements Core {
     return this.inTurn(later<Compacted>(done => this.clients.compact(done)))
   }
 
-  /** For a caller that has freed space on a full disk. */
-  retryDisk(): void {
-    this.life.retryDisk()
+  /** For a caller that has freed space on a full disk. See `Life.retryDisk`. */
+  retryDisk(): boolean {
+    return this.life.retryDisk()
+  }
+
+  /** See `Checkpoints.make`. A paused peer refuses it. */
+  checkpoint(): Promise<void> {
+    const refusal = this.peer.refusal()
+    return refusal === undefined ? this.settle(done => this.peer.checkpoints.make(done)) : Promise.reject(refusal)
   }
 
   /** See `Checkpoints.makeAtOnce`. */

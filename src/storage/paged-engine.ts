@@ -305,6 +305,11 @@ export class PagedEngine implements GroupEngine, SharedTree {
     this.pace.hurry?.()
   }
 
+  /** See `BufferPool.isDiskFull`. */
+  setDiskFull(isFull: boolean): void {
+    this.pool.isDiskFull = isFull
+  }
+
   /** How often operations have asked for a page. */
   get pagesUsed(): number {
     const { hits, misses } = this.pool.status()

@@ -80,7 +80,12 @@ async function channelTo(url: string) {
 
 const files = () => readdirSync(dir).map(name => join(dir, name))
 const witness = (...args: string[]) => runHere(['witness', ...args, '--dir', dir])
-const listed = async () => linesOf((await witness('list', '--json')).out).map(line => JSON.parse(line))
+async function succeeds(...args: string[]) {
+  const ended = await witness(...args)
+  expect(ended.status, ended.err).toBe(0)
+  return ended
+}
+const listed = async () => linesOf((await succeeds('list', '--json')).out).map(line => JSON.parse(line))
 
 describe('startSignalingServer', () => {
   it('carries a write over its restart to a device that never meets the writer', async () => {
@@ -299,11 +304,49 @@ describe('the command line', () => {
     await until(() => errors.length > 0, 'the full disk', 20_000)
     if (state === 'stopped') await server.close().catch(() => {})
     const [{ name }] = await listed()
-    expect(await witness('backup', `${dir}.backup`)).toMatchObject({ status: 0, err: expect.stringContaining('wrote') })
-    expect(await witness('delete', name)).toMatchObject({ status: 0 })
+    expect((await succeeds('backup', `${dir}.backup`)).err).toContain('wrote')
+    await succeeds('delete', name)
     full.mockRestore()
     expect(await listed()).toMatchObject([{ state: 'deleted' }])
     expect([existsSync(reserve), statSync(join(dir, 'pages.pages')).size < 2 ** 20]).toEqual([true, true])
+  })
+
+  describe('on a full disk that refuses the first checkpoint after a start', () => {
+    async function fill(rows: number): Promise<string> {
+      const server = await start()
+      await (await room(server.url)).db.close()
+      await server.close()
+      const [{ name }] = await listed()
+      const db = await open({ name: 'witness', storage: { dir } })
+      for (let n = 0; n < rows; n++) await db.put(['old', n], randomBytes(200_000))
+      await db.compact()
+      for (let n = 0; n < 4; n++) await db.put(['new', n], randomBytes(200_000))
+      const reserve = join(dir, '.delete-reserve')
+      fs.writeFileSync(reserve, '')
+      const { write } = systemFiles
+      const { ino } = statSync(join(dir, 'pages.pages'))
+      vi.spyOn(systemFiles, 'write').mockImplementation((file, bytes, at) => {
+        const grows = fs.fstatSync(file).ino === ino && at + bytes.length > systemFiles.size(file)
+        if (grows && existsSync(reserve)) throw Object.assign(new Error('no space'), { code: 'ENOSPC' })
+        write(file, bytes, at)
+      })
+      vi.spyOn(fs, 'statfsSync').mockReturnValue({ bsize: 4096, bavail: 0 } as never)
+      toClose.push(() => void vi.restoreAllMocks())
+      await db.close().catch(() => {})
+      return name
+    }
+
+    it.each([12, 120])('saves %i rows to standard output, where it cannot start again', async rows => {
+      await fill(rows)
+      expect((await succeeds('backup', '-')).out.length).toBeGreaterThan(rows * 150_000)
+    })
+
+    it('lists and deletes', async () => {
+      const name = await fill(12)
+      expect(await listed()).toMatchObject([{ name, state: 'stored' }])
+      await succeeds('delete', name)
+      expect(await listed()).toMatchObject([{ state: 'deleted' }])
+    })
   })
 
   it('reaches a running server only with its token, and not through a copy of its directory', async () => {

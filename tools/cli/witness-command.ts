@@ -9,6 +9,7 @@ import { systemFiles } from '../../platform/node/storage/files.ts'
 import { operationsOf, type WitnessOperations } from '../../platform/node/witness/control.ts'
 import {
   isOfWitness,
+  mayBePause,
   openWitnessDatabase,
   openWitnessStore,
   type WitnessStore,
@@ -57,9 +58,8 @@ export async function backUpWitness(file: string, options: WitnessCommandOptions
     })
     await save(file, exported, undefined, options, output)
   }
-  // A store that meets a full disk pauses, which ends its snapshots. It can be read again then.
-  const mayPass = (error: unknown): boolean =>
-    file !== '-' && isHarmonyError(error) && ['QUOTA', 'SNAPSHOT_TOO_OLD'].includes(error.code)
+  // Devices may fill the disk of a running server meanwhile. Once paused, it can be read again.
+  const mayPass = (error: unknown): boolean => file !== '-' && mayBePause(error)
   await useWitness(options, output, ask =>
     write(ask).catch(error => (mayPass(error) ? write(ask) : Promise.reject(error))),
   )
@@ -106,6 +106,8 @@ async function useWitness(
       return answer.value
     }) as Ask)
   }
+  // Its tidying would write, and so pause the store in the middle of the command.
+  await store.service.close()
   const operations = operationsOf(store)
   // What was acknowledged is durable, also if the disk has no space for the last checkpoint.
   const close = () => store.close().catch(error => isHarmonyError(error, 'QUOTA') || Promise.reject(error))

@@ -22,7 +22,7 @@ export class BackupReader {
     this.reading = { id, reader: stream.getReader(), expiry, rest: new Uint8Array() }
   }
 
-  /** Undefined at the end. @throws CLOSED, and the errors of an export. */
+  /** Undefined at the end. @throws ABORTED, and the errors of an export. */
   async next(id: string): Promise<Uint8Array | undefined> {
     const reading = this.readingOf(id)
     reading.expiry.refresh()
@@ -36,7 +36,7 @@ export class BackupReader {
 
   private readingOf(id: string): Reading {
     if (this.reading?.id === id) return this.reading
-    throw new HarmonyError('CLOSED', 'this backup has stalled for a minute, or another one has begun; start it again')
+    throw new HarmonyError('ABORTED', 'this backup has stalled for a minute, or another one has begun; start it again')
   }
 
   private end(): void {

@@ -1,14 +1,17 @@
 /** The database of a witness, and the service on it: for a server, or for a command without one. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { assemble, type Database, type DatabaseEvent, isHarmonyError } from '../../../src/index.ts'
+import { assemble, type Database, type DatabaseEvent } from '../../../src/index.ts'
 import type { Directory } from '../../../src/platform.ts'
 import { WitnessService } from '../../../src/witness/server/service.ts'
-import { claimDatabase, evenIfFull, formatIn } from '../../../src/witness/server/store.ts'
+import { claimDatabase, formatIn, mayBePause } from '../../../src/witness/server/store.ts'
 import { nodeClock } from '../host.ts'
+import { KeepAlive } from '../keep-alive.ts'
 import { openNodeCore } from '../open.ts'
 import { openDirectory } from '../storage/directory.ts'
 import { systemFiles } from '../storage/files.ts'
 import { Reserve } from './reserve.ts'
+
+export { mayBePause }
 
 /** Most rows are written once, and read once by each other device. */
 const cacheBytes = 16 * 1_048_576
@@ -16,7 +19,7 @@ const cacheBytes = 16 * 1_048_576
 const checkpointBytes = 512 * 1_024
 const segmentBytesMax = 256 * 1_024
 
-/** How long a deletion waits for a paused database. */
+/** How often a deletion tries the disk of a paused database. */
 const resuming = { attempts: 40, pauseMs: 100 }
 
 type ServiceOptions = Omit<Parameters<typeof WitnessService.open>[0], 'db' | 'clock'>
@@ -43,7 +46,7 @@ export async function openWitnessDatabase(dir: string, onEvent?: (event: Databas
   )
   return {
     db: await assemble(core, { layers: {}, onEvent }),
-    local: core.background as typeof core & { retryDisk(): void },
+    local: core.background as typeof core & { retryDisk(): boolean; checkpoint(): Promise<void> },
   }
 }
 
@@ -64,15 +67,23 @@ export async function openWitnessStore(
   const reserve = new Reserve(dir)
   /** They take turns, because there is one reserve. */
   let deletions: Promise<unknown> = Promise.resolve()
+  const keepAlive = new KeepAlive()
+  /**
+   * Pages are written in the background, so the disk may have refused one although calls still
+   * work. After this, the store has either paused or written all that it had.
+   */
+  const checkpoint = async (): Promise<void> => {
+    await db.get('witness')
+    await keepAlive.during(() => local.checkpoint())
+  }
   const untilResumed = async (): Promise<void> => {
-    for (let left = resuming.attempts; ; left--) {
-      local.retryDisk()
+    for (let left = resuming.attempts; ; await sleep(resuming.pauseMs)) {
       try {
-        return void (await db.get('witness'))
+        return await checkpoint()
       } catch (error) {
-        if (left === 0 || !isHarmonyError(error, 'QUOTA')) throw error
+        if (left === 0 || !mayBePause(error)) throw error
       }
-      await sleep(resuming.pauseMs)
+      if (local.retryDisk()) left--
     }
   }
   try {
@@ -95,9 +106,11 @@ export async function openWitnessStore(
     const erase = (name: string): Promise<boolean> =>
       reserve.isNeeded
         ? makeSpace(name)
-        : service
-            .delete(name)
-            .catch(error => (isHarmonyError(error, 'QUOTA') ? makeSpace(name) : Promise.reject(error)))
+        : service.delete(name).catch(async error => {
+            if (!mayBePause(error)) throw error
+            // The failed attempt may have erased the room.
+            return (await makeSpace(name)) || error.maybeCommitted
+          })
     return {
       service,
       delete(name) {
@@ -105,8 +118,11 @@ export async function openWitnessStore(
         deletions = deleted.catch(() => {})
         return deleted
       },
-      // An export reports its errors only to its reader.
-      export: () => evenIfFull(read => db.get('witness', read).then(() => db.export(read))),
+      async export() {
+        await checkpoint().catch(error => mayBePause(error) || Promise.reject(error))
+        // The store has no other writer, so its local state has all that was confirmed.
+        return db.export({ consistency: 'local' })
+      },
       async close() {
         try {
           await deletions.then(() => service.close())

@@ -30,6 +30,7 @@ import {
   type Event,
   fullDiskIn,
   initialState,
+  isJob,
   type Job,
   roomOf,
   type State,
@@ -118,9 +119,11 @@ export class Life {
     this.send({ type: 'resolve', id: this.callOf(done), onConflict })
   }
 
-  /** Ends the pause before a full disk is tried again. */
-  retryDisk(): void {
+  /** Ends the pause before a full disk is tried again. False while an attempt is still running. */
+  retryDisk(): boolean {
+    if (isJob(this.state.phase)) return false
     this.send({ type: 'due' })
+    return true
   }
 
   /** Call it when the answer of `hasStagedData` is first known. */

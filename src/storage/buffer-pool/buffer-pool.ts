@@ -130,6 +130,8 @@ export class BufferPool implements BudgetedCache {
    * pages that it will touch.
    */
   waits = false
+  /** Eviction then prefers clean pages, because a refused write-back makes all later reads fail. */
+  isDiskFull = false
   /** Called before a page's frame is reused: its last moment in memory. */
   onEvict: ((page: PageId, frame: number) => void) | undefined
   /** Called when `arena` has been replaced. */
@@ -542,7 +544,10 @@ export class BufferPool implements BudgetedCache {
   }
 
   private evict(): number {
-    const frame = this.replacement.victim(this.mayGo)
+    // Reads need frames too.
+    const keepsDirty = this.isDiskFull && 2 * this.dirtyCount <= this.capacity
+    let frame = keepsDirty ? this.replacement.victim(one => this.mayGo(one) && !this.isDirty(one)) : -1
+    if (frame === -1) frame = this.replacement.victim(this.mayGo)
     if (frame !== -1) this.vacate(frame)
     return frame
   }

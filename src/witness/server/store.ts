@@ -65,12 +65,16 @@ export const usedBytesOf = (log: StoredLog | undefined): number =>
 export const grantedBytesOf = (log: StoredLog | undefined, allowedBytes: number): number =>
   Math.max(allowedBytes, usedBytesOf(log) - (log?.overdraft ?? 0))
 
+/** A store that meets a full disk closes its files and snapshots, and opens them again. */
+export const mayBePause = (error: unknown): error is HarmonyError =>
+  isHarmonyError(error) && ['QUOTA', 'CLOSED', 'SNAPSHOT_TOO_OLD'].includes(error.code)
+
 /** On a full disk only local reads work. They may lack the last second, so no device gets them. */
 export const evenIfFull = <T>(
   read: (options: { readonly consistency: 'linearizable' | 'local' }) => Promise<T>,
 ): Promise<T> =>
   read({ consistency: 'linearizable' }).catch(error =>
-    isHarmonyError(error, 'QUOTA') ? read({ consistency: 'local' }) : Promise.reject(error),
+    mayBePause(error) ? read({ consistency: 'local' }) : Promise.reject(error),
   )
 
 /** Its key is the last one, so an unfinished import lacks it. Undefined: no witness. */
