@@ -9,6 +9,7 @@ export { type ErrorCode, errorCodes, HarmonyError, type Issue, isHarmonyError } 
 export { generateSecret as secretFrom } from './base/secret.ts'
 export { readSlotEntry, readStoredPeer } from './cluster/adopted-replica.ts'
 export { collection } from './collections/define.ts'
+export { arrayRemove, arrayUnion, increment, patch } from './collections/operators.ts'
 export { anyOf } from './collections/query/any-of.ts'
 export { shareDecodedBlobs } from './core/encoding/blobs.ts'
 export { decodeValue } from './core/encoding/value-decode.ts'

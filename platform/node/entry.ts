@@ -10,6 +10,8 @@ import type { WitnessOptions } from './witness/options.ts'
 export type * from '../../src/api/types.ts'
 export {
   anyOf,
+  arrayRemove,
+  arrayUnion,
   batchBytesMax,
   batchOpsMax,
   type Change,
@@ -20,10 +22,12 @@ export {
   type GuestLimits,
   getManyKeysMax,
   type Issue,
+  increment,
   isHarmonyError,
   keyBytesMax,
   type Login,
   type MemberLimits,
+  patch,
   type RuleCall,
   type RuleRead,
   type RuleState,

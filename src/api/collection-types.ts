@@ -1,8 +1,10 @@
 /** The public types of collections: definitions, queries, and what `db.collections` has. */
+
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import type { Committed, ReadOptions, WriteOptions } from './call-types.ts'
 import type { Live } from './live-types.ts'
 import type { LockOption } from './lock-option.ts'
+import type { Changes } from './operator-types.ts'
 import type { Element, Field, FieldNames, Include, Included, Including, Indexable, Query } from './query-types.ts'
 import type { LiveTotalsOf, Summable, TotalDefinition, TotalsOf, TotalTypes } from './total-types.ts'
 
@@ -174,9 +176,10 @@ export interface CollectionWriter<T, New, Id, Written, Options> {
   /**
    * Changes some fields, or everything with a function, which may run again after a conflict.
    * `undefined` removes an optional field, and leaves one with a default as it is. Fails with
-   * `ABSENT` if there is no document with this id.
+   * `ABSENT` if there is no document with this id. A field may have an operator: `increment`,
+   * `arrayUnion`, `arrayRemove` or `patch`.
    */
-  update(id: Id, change: Partial<T> | ((document: T) => New), options?: Options): Promise<Written>
+  update(id: Id, change: Partial<T> | Changes<T> | ((document: T) => New), options?: Options): Promise<Written>
   /** Does nothing if there is no document with this id. */
   delete(id: Id, options?: Options): Promise<void>
 }
@@ -200,7 +203,7 @@ interface QueryWriter<T, New, Q, Options> {
    */
   updateMany(
     query: Q & { filter?: (document: T) => boolean },
-    change: Partial<T> | ((document: T) => New),
+    change: Partial<T> | Changes<T> | ((document: T) => New),
     options?: Options,
   ): Promise<{ count: number }>
   /**

@@ -1,7 +1,9 @@
 /** The public types of drafts. Exported through `types.ts`. */
+
 import type { ErrorCode } from '../base/errors.ts'
 import type { Committed } from './call-types.ts'
 import type { CollectionDefinition } from './collection-types.ts'
+import type { Changes } from './operator-types.ts'
 
 /** Why a draft is refused. */
 export interface DraftRefusal {
@@ -59,9 +61,10 @@ export interface DraftCollection<T, New, Id> {
   put(document: New): DocumentDraft<T>
   /**
    * Changes these fields, and keeps what others have written to the rest. The draft is refused if
-   * the document is gone by then.
+   * the document is gone by then. An operator, such as `increment(1)`, works on the value that the
+   * field has at the commit.
    */
-  update(id: Id, change: Partial<T>): Draft
+  update(id: Id, change: Partial<T> | Changes<T>): Draft
   /** Does nothing if there is no document with this id. */
   delete(id: Id): Draft
 }

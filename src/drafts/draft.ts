@@ -10,6 +10,7 @@ import { withDetails } from '../base/error-details.ts'
 import { type ErrorCode, errorCodes, HarmonyError } from '../base/errors.ts'
 import { invalid } from '../core/options.ts'
 import type { DraftedArgument } from '../database/collection-layer.ts'
+import { unpackOperators } from '../database/drafted-operators.ts'
 import type { InnerCall } from '../database/transaction/inner-writes.ts'
 import { asPassed, parseBuiltIn } from './built-in.ts'
 import type { NewDraft, StoredDraft } from './outbox/outbox.ts'
@@ -67,7 +68,7 @@ export class Call implements Draft {
     this.mutator = mutator
     const argument = this.argument()
     const builtIn = parseBuiltIn(mutator) && typeof argument === 'object' && (argument as DraftedArgument | null)
-    this.args = builtIn ? asPassed(builtIn) : argument
+    this.args = builtIn ? asPassed(unpackOperators(builtIn)) : argument
     this.likelyCreators = builtIn ? (builtIn.creators ?? []) : []
     this.isOwn = added !== undefined
     this.inContext = this.isOwn ? outsideScope(captureContext) : inEmptyContext

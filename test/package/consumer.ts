@@ -100,6 +100,11 @@ export const typedQueriesProgram = readFileSync(
   'utf8',
 ).replace('../../../platform/node/entry.ts', 'harmonydb')
 
+export const typedOperatorsProgram = readFileSync(
+  new URL('../unit/collections/typed-operators.ts', import.meta.url),
+  'utf8',
+).replace('../../../platform/node/entry.ts', 'harmonydb')
+
 /** Rules, server and page of an app, with no annotation that a first program would lack. */
 export const typedAppProgram = `
 import type { Server } from 'node:http'

@@ -28,6 +28,7 @@ import {
   simulatedProgram,
   typedAppProgram,
   typedHostProgram,
+  typedOperatorsProgram,
   typedProgram,
   typedQueriesProgram,
   withoutNativePackages,
@@ -217,6 +218,7 @@ describe('for the compiler', () => {
     writeFileSync(join(at, 'main.mts'), typedHostProgram)
     writeFileSync(join(at, 'app.mts'), typedAppProgram)
     writeFileSync(join(at, 'queries.mts'), typedQueriesProgram)
+    writeFileSync(join(at, 'operators.mts'), typedOperatorsProgram)
     const paths = { zod: [join(root, 'node_modules/zod/index.d.ts')] }
     const node = { types: ['node'], typeRoots: [join(root, 'node_modules/@types')], paths }
     writeFileSync(

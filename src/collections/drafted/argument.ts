@@ -9,20 +9,24 @@
  * update also have `names` (D17), which release 0.3 neither writes nor reads. Among them,
  * `isBlind` says that the page had not seen the document. An update has `input` with the
  * fields that `change` has as output. `drafts/record/creators.ts` may add `creators`.
- * A delete has `names` only to say `isBlind`.
+ * A delete has `names` only to say `isBlind`. For operators, see D28.
  */
 
 import { equalBytes } from '../../base/bytes.ts'
+import { isOperator } from '../../core/encoding/operator.ts'
 import { invalid, isArray, shown } from '../../core/options.ts'
 import type { DraftedArgument, DraftedWrite } from '../../database/collection-layer.ts'
+import { operandsOf, packOperators } from '../../database/drafted-operators.ts'
 import { encodeId, type Fields } from '../format/layout.ts'
 import { storedFields } from '../format/stored-document.ts'
 import { copyOf, encoded, withoutUndefined } from '../format/values.ts'
 import { type DeclaredNames, declaredNames, namesIn } from '../inference/declared-names.ts'
 import { assertNoRow } from '../query/include.ts'
 import type { Definition } from '../schema/definitions.ts'
+import { takenChange, withoutOperators } from '../schema/operators.ts'
 import { invalidDocument, issueOf, resultAtOnce } from '../schema/validation.ts'
 import { insertOf } from '../write/edits.ts'
+import { isCertain, withDefaults } from './operands.ts'
 import { outputOf } from './output.ts'
 import { documentName, type RecentDocuments } from './recent-documents.ts'
 
@@ -64,11 +68,16 @@ export function draftedArgument(
   if (typeof second !== 'object' || second === null || isArray(second))
     throw invalid(`update takes an object with the changed fields, not ${shown(second)}`)
   assertNoRow(definition, second)
-  const given: Fields = { ...second }
+  const given = takenChange(definition, second)
   assertChange(definition, first, given)
-  const output = outputOf(definition, first, given, () => seen(first))
-  const change = { ...given, ...output }
-  const argument = { version, id: first, change, names: namesOf(write, first, change) }
+  const plain = withoutOperators(given)
+  const stored = () => seen(first)
+  const output = outputOf(definition, first, plain, stored)
+  const change = {
+    ...withDefaults(definition, given, stored, fields => outputOf(definition, first, fields, stored)),
+    ...output,
+  }
+  const argument = packOperators({ version, id: first, change, names: namesOf(write, first, operandsOf(change)) })
   const inputs = Object.keys(output).map(field => [field, given[field]])
   const input = Object.fromEntries(inputs)
   const bytes = inputs.length === 0 ? undefined : encoded(input)
@@ -82,10 +91,12 @@ function assertChange({ name, key, schema }: Definition, id: unknown, change: Fi
     throw invalidDocument(name, [{ message, path: [key] }])
   }
   // With an id of a wrong type, schemas skip checks across fields, which would see defaults.
-  const result = resultAtOnce(schema, { ...withoutUndefined(copyOf(change)), [key]: Symbol() })
-  const issues = Array.from(result?.issues ?? [], issueOf).filter(
-    ({ path: [field] }) => field !== undefined && field !== key && Object.hasOwn(change, field),
-  )
+  const result = resultAtOnce(schema, { ...withoutUndefined(copyOf(operandsOf(change))), [key]: Symbol() })
+  const issues = Array.from(result?.issues ?? []).flatMap(issue => {
+    const [field, ...inner] = issueOf(issue).path
+    if (field === undefined || field === key || !Object.hasOwn(change, field)) return []
+    return !isOperator(change[field]) || isCertain(issue, change[field], inner) ? issueOf(issue) : []
+  })
   if (issues.length > 0) throw invalidDocument(name, issues)
 }
 

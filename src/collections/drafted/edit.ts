@@ -3,6 +3,7 @@
 import { HarmonyError } from '../../base/errors.ts'
 import { invalid } from '../../core/options.ts'
 import type { DraftedWrite } from '../../database/collection-layer.ts'
+import { unpackOperators } from '../../database/drafted-operators.ts'
 import type { Fields } from '../format/layout.ts'
 import { type StoredBytes, schemaVersionOf, storedFields } from '../format/stored-document.ts'
 import { fieldOf, isRecord } from '../format/values.ts'
@@ -13,21 +14,23 @@ import type { OldWrite, Update } from '../inference/migrated-write.ts'
 import { missingIn } from '../inference/unknown-fields.ts'
 import type { DefaultsIn } from '../schema/defaults.ts'
 import type { Definition } from '../schema/definitions.ts'
+import { resolved } from '../schema/operators.ts'
 import { awaited, carriedOut, invalidDocument, type Soon, type Steps } from '../schema/validation.ts'
 import { deleteOf, type Edit, insertedOf, replacedOf, updateOf } from '../write/edits.ts'
 import { namesOfDraft } from './argument.ts'
 
 /**
- * @param argument From an outbox, or from a guest.
+ * @param packed From an outbox, or from a guest.
  * @throws VALIDATION, INVALID_KEY, and VERSION_MISMATCH for a draft of a newer schema.
  */
 export function draftedEdit(
   definition: Definition,
   write: DraftedWrite,
-  argument: unknown,
+  packed: unknown,
   defaults?: DefaultsIn,
 ): Soon<Edit> {
   const { name, version } = definition
+  const argument = unpackOperators(packed)
   const [from, id] = [fieldOf(argument, 'version'), fieldOf(argument, 'id')]
   const [fields, names, base, made] = [write === 'update' ? 'change' : 'document', 'names', 'base', 'made']
     .map(field => fieldOf(argument, field))
@@ -76,7 +79,7 @@ export function draftedEdit(
 
 /** Whether the edit would use the base of this draft. */
 export const needsBase = ({ version }: Definition, argument: unknown): boolean =>
-  fieldOf(argument, 'version') !== version
+  fieldOf(unpackOperators(argument), 'version') !== version
 
 interface NamedDraft {
   readonly write: 'put' | 'update'
@@ -87,8 +90,14 @@ interface NamedDraft {
 
 /** D17. The result may have fields that this schema lacks, which a host then refuses (K15). */
 function* withNames(definition: Definition, draft: NamedDraft, current: Fields): Steps<Fields> {
-  const { write, fields, names, editOf } = draft
+  const { write, names, editOf } = draft
   const author = namesIn(names)
+  const fields = yield* resolved(
+    definition,
+    current,
+    draft.fields,
+    at => author(at.slice(0, -1))?.has(at.at(-1)) === true,
+  )
   const isKnown = author([])?.has(definition.key) === true
   /** The names follow from the draft alone, and not from a document that may have changed. */
   let isExact = isKnown

@@ -4,12 +4,14 @@
 
 import { onlyOf } from '../../core/own-row.ts'
 import type { DraftedWrite, DraftTarget } from '../../database/collection-layer.ts'
+import { unpackOperators } from '../../database/drafted-operators.ts'
 import { collectionIn, decodeCatalog } from '../format/catalog.ts'
 import { catalogKey, encodeId, type Fields, keyIn } from '../format/layout.ts'
 import { encodeDocument, type StoredBytes, schemaVersionOf, storedFields } from '../format/stored-document.ts'
 import { fieldOf, isRecord, isSame, withoutUndefined } from '../format/values.ts'
 import { documentOf } from '../inference/migrated-document.ts'
 import type { Definition } from '../schema/definitions.ts'
+import { applied, withoutOperators } from '../schema/operators.ts'
 import { replacedOf, updateOf } from '../write/edits.ts'
 import { documentName, type RecentDocuments } from './recent-documents.ts'
 
@@ -18,9 +20,10 @@ export function targetOf(
   definition: Definition,
   recent: RecentDocuments,
   write: DraftedWrite,
-  argument: unknown,
+  packed: unknown,
 ): DraftTarget | undefined {
   const { name, key } = definition
+  const argument = unpackOperators(packed)
   const version = fieldOf(argument, 'version')
   const fields = write === 'delete' ? {} : fieldOf(argument, write === 'update' ? 'change' : 'document')
   if (typeof version !== 'number' || version > definition.version || !isRecord(fields)) return undefined
@@ -58,7 +61,7 @@ export function targetOf(
       const edit = write === 'put' ? replacedOf(definition, fields) : updateOf(definition, id, fields)
       const result = (await edit.decide(base))!
       const given: Fields = { ...base, ...fields }
-      const names = Object.keys(write === 'put' ? given : fields).filter(
+      const names = Object.keys(write === 'put' ? given : withoutOperators(fields)).filter(
         one => !isSame(given[one], fieldOf(result, one)),
       )
       return names.length === 0 ? undefined : Object.fromEntries(names.map(one => [one, fieldOf(result, one)]))
@@ -66,7 +69,12 @@ export function targetOf(
     after(base, made) {
       if (write === 'insert') return base ?? fields
       if (write === 'delete' || (write === 'update' && base === undefined)) return undefined
-      return withoutUndefined({ ...base, ...fields, ...made })
+      try {
+        return withoutUndefined({ ...base, ...applied(definition, base, fields), ...made })
+      } catch {
+        // An operator has met another type, so the draft is refused.
+        return base
+      }
     },
     isSame,
   }

@@ -3,6 +3,7 @@
 import { equalBytes } from '../../base/bytes.ts'
 import { gapsIn, isBlob } from '../../core/encoding/blobs.ts'
 import { isDirectInstance, isPlainObject, typedArrayName } from '../../core/encoding/intrinsics.ts'
+import { isOperator, type Operator } from '../../core/encoding/operator.ts'
 import { decodeValue } from '../../core/encoding/value-decode.ts'
 import { encodeValue, encodeWithGaps } from '../../core/encoding/value-encode.ts'
 import { isIndex, valueDepthMax } from '../../core/encoding/value-format.ts'
@@ -41,35 +42,42 @@ export function withoutUndefined(fields: Fields): Fields {
 /**
  * A copy that later changes by the caller do not reach. What cannot be stored is passed on as it
  * is: a schema may strip or convert it, and otherwise the encoder names it.
+ * @param onOperator Hears of each operator in the value.
  */
-export const copyOf = <T>(value: T): T => copied(value, []) as T
+export const copyOf = <T>(value: T, onOperator?: OnOperator): T => copied(value, [], onOperator) as T
 
-function copied(value: unknown, within: object[]): unknown {
+type OnOperator = (operator: Operator) => void
+
+function copied(value: unknown, within: object[], onOperator: OnOperator | undefined): unknown {
   if (typeof value !== 'object' || value === null) return value
   if (within.length >= valueDepthMax || within.includes(value)) return value
   if (isArray(value) && isDirectInstance(value)) {
     within.push(value)
-    const copy = value.map(element => copied(element, within))
+    const copy = value.map(element => copied(element, within, onOperator))
     // An array can have named properties. They come after its elements.
     const names = Object.keys(value)
     if (names.length > 0 && !isIndex(names.at(-1)!))
       for (const name of names)
-        if (!isIndex(name)) Object.assign(copy, { [name]: copied(fieldOf(value, name), within) })
+        if (!isIndex(name)) Object.assign(copy, { [name]: copied(fieldOf(value, name), within, onOperator) })
     within.pop()
     return copy
   }
-  if (!isPlainObject(value)) return copiedBuiltIn(value)
+  if (!isPlainObject(value)) return copiedBuiltIn(value, onOperator)
   const copy: Record<string, unknown> = { ...value }
   within.push(value)
   for (const name in copy) {
     const field = copy[name]
-    if (typeof field === 'object' && Object.hasOwn(copy, name)) copy[name] = copied(field, within)
+    if (typeof field === 'object' && Object.hasOwn(copy, name)) copy[name] = copied(field, within, onOperator)
   }
   within.pop()
   return copy
 }
 
-function copiedBuiltIn(value: object): unknown {
+function copiedBuiltIn(value: object, onOperator: OnOperator | undefined): unknown {
+  if (isOperator(value)) {
+    onOperator?.(value)
+    return value
+  }
   // This keeps the class, because a schema may ask for a Buffer.
   if (typedArrayName(value) === 'Uint8Array')
     return (value as Uint8Array).length > 0 ? Uint8Array.prototype.slice.call(value) : value

@@ -6,10 +6,12 @@
  *      field only while the stored one equals that of its base, and is refused otherwise. What
  *      `migrate` draws is no edit.
  */
+import { isOperator } from '../../core/encoding/operator.ts'
 import { isArray } from '../../core/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { areTimesInOrder, fieldOf, isRecord, isSame, valueAt, withoutUndefined } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'
+import { resolved } from '../schema/operators.ts'
 import { carriedOut, probed, type Soon } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 import { declaredNames, type NamesAt, namesIn, withFieldsOf } from './declared-names.ts'
@@ -66,12 +68,13 @@ interface Merging {
 /** Returns the document to store. @throws VALIDATION */
 export async function migratedWrite(
   definition: Definition,
-  old: OldWrite,
+  draft: OldWrite,
   current: Fields,
   update: Update,
 ): Promise<Fields> {
+  const probes = new Probes(definition, draft.from)
+  const old = await withValues(probes, draft, current)
   const { write, fields, base, author } = old
-  const probes = new Probes(definition, old.from)
   const removed = write === 'put' ? [...(author([]) ?? Object.keys(base ?? current))] : []
   const { [definition.key]: _, ...change }: Fields = { ...Object.fromEntries(removed.map(name => [name])), ...fields }
   const isWhole = base !== undefined || write === 'put'
@@ -86,6 +89,33 @@ export async function migratedWrite(
   const document = await validatedMerge(merging, await merge(merging, routes), update)
   await assertEffect(merging, routes, document)
   return document
+}
+
+/**
+ * Turns the operators of a draft into values. Their fields have to be the same in both versions, so
+ * the base takes them from the stored document.
+ * @throws VALIDATION
+ */
+async function withValues(probes: Probes, old: OldWrite, current: Fields): Promise<OldWrite> {
+  const { fields, base } = old
+  const names = Object.keys(fields).filter(name => isOperator(fields[name]))
+  if (names.length === 0) return old
+  const { definition } = probes
+  const ofNames = (source: Fields): Fields => Object.fromEntries(names.map(name => [name, fieldOf(source, name)]))
+  const changed = (name: string) =>
+    probes.refusal(`the migration changes "${name}", which has an operator; make it again`)
+  const assertKept = async (values: Fields): Promise<void> => {
+    const input = base === undefined ? await completed(probes, values, current) : { ...base, ...values }
+    const [sample] = await probes.samples([input])
+    for (const name of Object.keys(values)) {
+      const copies = sample === undefined ? [] : await probes.copiesOf(sample, name, fieldOf(base, name))
+      if (!copies.some(place => isSame(place, [name]))) throw changed(name)
+    }
+  }
+  if (base !== undefined) await assertKept(withoutUndefined(ofNames(base)))
+  const values = await carriedOut(resolved(definition, current, ofNames(fields)))
+  await assertKept(values)
+  return { ...old, fields: { ...fields, ...values }, base: base && withoutUndefined({ ...base, ...ofNames(current) }) }
 }
 
 /** A put replaces what others have written, and an update without a base cannot know of it. */

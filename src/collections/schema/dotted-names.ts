@@ -42,7 +42,7 @@ export function assertNoPaths({ name, schema }: Definition, stored: Fields, patc
     const [head] = field.split('.') as [string]
     const isKnown = Object.hasOwn(made, field) && !fieldsOf({ schema }).onlyPasses([], field)
     if (isKnown || (patch[field] === undefined && !leadsInto(stored, field.split('.')))) continue
-    const message = `is no field, and update takes no paths; pass the whole of "${head}", or a function`
+    const message = `is no field, and update takes no paths; pass the whole of "${head}", or a function, or use patch()`
     throw invalidDocument(name, [{ message, path: [field] }])
   }
 }

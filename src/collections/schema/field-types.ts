@@ -22,7 +22,7 @@ type Node = Readonly<Record<string, unknown>>
 /**
  * One member of a union. An object has the schemas of its fields. A list counts as its elements.
  */
-type Choice = ValueType | 'any' | Node
+type Choice = ValueType | 'any' | 'transform' | Node
 type ChoicesOf = (schema: unknown) => readonly Choice[]
 
 /** Marks an object that takes other fields, too. */
@@ -30,10 +30,14 @@ const open = Symbol()
 const objectOf = (fields: unknown, isOpen: boolean): Node =>
   isOpen ? { ...(fields as Node), [open]: true } : (fields as Node)
 
+const isUnknown = (choice: Choice): boolean => choice === 'any' || choice === 'transform'
+
 const named = new Map<unknown, readonly Choice[]>([
   ...(['string', 'number', 'bigint', 'boolean'] as const).map(type => [type, [type]] as const),
   ['date', ['number']],
   ['uint8array', ['bytes']],
+  ['transform', ['transform']],
+  ['effects', ['transform']],
   ['null', []],
   ['undefined', []],
 ])
@@ -72,6 +76,7 @@ const mayChangeType = ({ kind, type }: Node): boolean =>
 const ofArkType: ChoicesOf = json => {
   if (typeof json !== 'object') return byName(json)
   if (Array.isArray(json)) return json.flatMap(ofArkType)
+  if ('morphs' in json!) return ['transform']
   const { unit, required = [], optional = [], branches, sequence, proto, domain, index } = json as Node
   // These two have no JSON, and are written as text.
   if (unit === 'undefined') return []
@@ -104,7 +109,7 @@ export function fieldsInsteadOf(schema: StandardSchemaV1, field: string): readon
     for (const step of field.split('.')) {
       const objects = choices.filter(one => typeof one === 'object')
       const declaring = objects.filter(one => Object.hasOwn(one, step))
-      if (choices.includes('any') || objects.some(one => open in one && !declaring.includes(one))) return undefined
+      if (choices.some(isUnknown) || objects.some(one => open in one && !declaring.includes(one))) return undefined
       if (objects.length === 0) return [head.slice(0, -1)]
       if (declaring.length === 0) return [...new Set(objects.flatMap(Object.keys))].map(name => head + name)
       choices = declaring.flatMap(one => choicesOf(one[step]))
@@ -124,9 +129,27 @@ export function describedTypes(schema: StandardSchemaV1, field: string): readonl
     const choices = rootOf(schema, choicesOf).flatMap((one): readonly Choice[] =>
       typeof one === 'string' ? ['any'] : Object.hasOwn(one, field) ? choicesOf(one[field]) : [],
     )
-    if (choices.includes('any')) return []
+    if (choices.some(isUnknown)) return []
     return [...new Set(choices.map(one => (typeof one === 'string' ? (one as ValueType) : 'object')))]
   } catch {
     return [] // Another release of the validator may keep its definitions in another way.
+  }
+}
+
+/** Whether the definition has a transform for this field or its elements. A run may show others. */
+export function hasTransform(schema: StandardSchemaV1, place: readonly string[]): boolean {
+  const { vendor } = schema['~standard']
+  const choicesOf = vendors.get(vendor)
+  if (choicesOf === undefined) return false
+  try {
+    let choices = choicesOf(vendor === 'arktype' ? (schema as { json?: unknown }).json : schema)
+    for (const name of place)
+      choices = choices.flatMap(one =>
+        typeof one === 'object' && Object.hasOwn(one, name) ? choicesOf(one[name]) : [],
+      )
+    // The document may be of another member of a union.
+    return choices.length > 0 && choices.every(one => one === 'transform')
+  } catch {
+    return false
   }
 }

@@ -4,9 +4,11 @@
  *
  * K5  The whole document that results is validated, also when a part of it changes.
  */
+
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { HarmonyError, type Issue } from '../../base/errors.ts'
-import { shown } from '../../core/options.ts'
+import { misplaced, type Operator } from '../../core/encoding/operator.ts'
+import { invalid, shown } from '../../core/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { copyOf, isRecord } from '../format/values.ts'
 import type { Definition } from './definitions.ts'
@@ -33,9 +35,14 @@ export function* awaited<T>(value: T | PromiseLike<T>): Steps<T> {
 
 const fieldThen = (value: unknown): unknown => (value as { readonly then?: unknown } | null | undefined)?.then
 
+/** A schema might strip or convert it, and so store something else. */
+function refuseOperator(operator: Operator): never {
+  throw invalid(misplaced(operator))
+}
+
 /** The schema gets a copy, because a transform may change its argument. */
 const answerOf = ({ schema }: Definition, given: unknown): Steps<StandardSchemaV1.Result<unknown>> =>
-  awaited(schema['~standard'].validate(copyOf(given)))
+  awaited(schema['~standard'].validate(copyOf(given, refuseOperator)))
 
 /**
  * Returns what the schema makes of an input. Fields may have the value `undefined`.

@@ -2,6 +2,7 @@
  * What `insert`, `put`, `update` and `delete` do to a document. An edit takes its arguments when it
  * is made, so the caller may change them right after the call.
  */
+
 import { equalBytes } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { invalid, isArray, shown } from '../../core/options.ts'
@@ -13,6 +14,7 @@ import { assertNoRow } from '../query/include.ts'
 import { type DefaultsIn, validatedWithDefaults } from '../schema/defaults.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { assertNoPaths } from '../schema/dotted-names.ts'
+import { resolved, takenChange } from '../schema/operators.ts'
 import { awaited, carriedOut, invalidDocument, type Soon, type Steps, validated } from '../schema/validation.ts'
 
 type Compute = (stored: Fields) => unknown
@@ -121,11 +123,11 @@ export function updateOf(definition: Definition, id: unknown, change: unknown, d
   if (typeof change !== 'function' && (typeof change !== 'object' || change === null || isArray(change)))
     throw invalid(`update takes an object with the changed fields, or a function, not ${shown(change)}`)
   assertNoRow(definition, change)
-  const taken = (typeof change === 'function' ? change : copyOf({ ...change })) as Fields | Compute
+  const taken = (typeof change === 'function' ? change : takenChange(definition, change)) as Fields | Compute
   function* updating(stored: Fields): Steps<Fields> {
     const document = yield* typeof taken === 'function'
       ? computed(definition, stored, taken, defaults)
-      : patched(definition, stored, taken, defaults)
+      : patched(definition, stored, yield* resolved(definition, stored, taken), defaults)
     if (equalBytes(encoded, idOf(definition, document))) return document
     const message = 'an update cannot change the id; delete the document, and insert another one'
     throw invalidDocument(name, [{ message, path: [key] }])

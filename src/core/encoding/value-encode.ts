@@ -12,6 +12,7 @@ import { isArray, type Name, nameText, unreadable } from '../options.ts'
 import { type BlobLike, contentOfBlob, type Gap, headOfBlob, isBlob, leaveGaps } from './blobs.ts'
 import { isDirectInstance, isPlainObject, typedArrayLength, typedArrayName } from './intrinsics.ts'
 import { magnitudeBytes } from './magnitude.ts'
+import { isOperator, misplaced } from './operator.ts'
 import {
   blobFormatVersion,
   isIndex,
@@ -244,6 +245,7 @@ function namesOf(value: readonly unknown[], length: number): readonly string[] {
 function encodeBuiltIn(writer: ByteWriter, value: object, path: ValuePath): void {
   const content = isDirectInstance(value) ? contentOf(value) : undefined
   if (content === undefined && isBlob(value)) return encodeBlob(writer, value, path)
+  if (isOperator(value)) throw new HarmonyError('VALIDATION', `${pathOf(path)}: ${misplaced(value)}`)
   if (content === undefined) throw invalid(path, `is ${kindOf(value)}`)
   switch (content.kind) {
     case 'Date':

@@ -5,6 +5,7 @@
  * the preview.
  */
 
+import { isOperator } from '../../core/encoding/operator.ts'
 import type { Data, LiveOverlay } from '../../core/ports.ts'
 import type { Fields } from '../../database/collection-layer.ts'
 import { collectionOf, mapDocuments, noteOrigin, originOf } from '../../database/equal-results.ts'
@@ -13,13 +14,15 @@ import type { FirstEdit } from './first-edits.ts'
 
 interface FieldEdit {
   readonly sequence: number
+  readonly field: string
   readonly value: unknown
 }
 
 /** Is replaced by each further edit of its document. */
 interface DocumentEdit {
   readonly call: Call
-  readonly fields: ReadonlyMap<string, FieldEdit>
+  /** In order. A value replaces the earlier edits of its field, and an operator follows them. */
+  readonly fields: readonly FieldEdit[]
   /** The results so far, so that memoized components keep their props. */
   readonly edited: WeakMap<Fields, Fields>
 }
@@ -28,6 +31,16 @@ interface DocumentEdit {
 const noticesPerTurn = 16
 
 const nameOf = (collection: string, id: unknown): string => `${collection.length} ${collection} ${typeof id} ${id}`
+
+/** As few changes as possible, because a schema may check fields against each other. */
+function changesOf(edits: readonly FieldEdit[]): Fields[] {
+  const changes = [new Map<string, unknown>()]
+  for (const { field, value } of edits) {
+    if (changes.at(-1)!.has(field)) changes.push(new Map())
+    changes.at(-1)!.set(field, value)
+  }
+  return changes.map(change => Object.fromEntries(change))
+}
 
 export class OptimisticEdits implements LiveOverlay {
   views: LiveOverlay['views']
@@ -57,8 +70,10 @@ export class OptimisticEdits implements LiveOverlay {
     const sequence = ++this.sequence
     for (const edit of edits) {
       const name = nameOf(edit.collection, edit.id)
-      const fields = new Map(this.documents.get(name)?.fields)
-      for (const [field, value] of Object.entries(edit.fields)) fields.set(field, { sequence, value })
+      const fields = (this.documents.get(name)?.fields ?? []).filter(
+        ({ field }) => !Object.hasOwn(edit.fields, field) || isOperator(edit.fields[field]),
+      )
+      for (const [field, value] of Object.entries(edit.fields)) fields.push({ sequence, field, value })
       this.documents.set(name, { call, fields, edited: new WeakMap() })
     }
     this.results = new WeakMap()
@@ -75,9 +90,9 @@ export class OptimisticEdits implements LiveOverlay {
   retire(upTo = this.previewed): boolean {
     const { results } = this
     for (const [name, { call, fields }] of this.documents) {
-      const left = new Map([...fields].filter(([, { sequence }]) => sequence > upTo))
-      if (left.size === 0) this.documents.delete(name)
-      else if (left.size < fields.size) this.documents.set(name, { call, fields: left, edited: new WeakMap() })
+      const left = fields.filter(({ sequence }) => sequence > upTo)
+      if (left.length === 0) this.documents.delete(name)
+      else if (left.length < fields.length) this.documents.set(name, { call, fields: left, edited: new WeakMap() })
       else continue
       this.results = new WeakMap()
     }
@@ -102,8 +117,8 @@ export class OptimisticEdits implements LiveOverlay {
     if (collection === undefined || edit === undefined) return row
     const known = edit.edited.get(row)
     if (known !== undefined) return known
-    const change = Object.fromEntries([...edit.fields].map(([field, { value }]) => [field, value]))
-    const updated = collection.updated(document, change)
+    let updated: Fields | undefined = document
+    for (const change of changesOf(edit.fields)) updated &&= collection.updated(updated, change)
     if (updated === undefined) return row
     const included = Object.entries(row).filter(([field, value]) => !Object.is(value, document[field]))
     const result = row === document ? updated : { ...updated, ...Object.fromEntries(included) }

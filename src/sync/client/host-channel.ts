@@ -14,7 +14,8 @@
 
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { hasPassed } from '../../core/serial-gaps.ts'
-import { baseOnRequest, parseBuiltIn } from '../../drafts/built-in.ts'
+import { storesOperators, unpackOperators } from '../../database/drafted-operators.ts'
+import { baseOnRequest, hasBase, parseBuiltIn } from '../../drafts/built-in.ts'
 import { decodeArgument, encodeArgument } from '../../drafts/record/arguments.ts'
 import { limitOf } from '../../drafts/refusal.ts'
 import {
@@ -168,6 +169,9 @@ export class HostChannel implements DraftChannel {
       return { pass, outcome: startVersion }
     }
     if (core.isMerging) throw duringMerge()
+    // Records and operators came with the same release.
+    if (!core.writes.takesRecords && hasBase(name) && storesOperators(decodeArgument(draft.args)))
+      throw withoutOperators()
     const [{ args, offer }] = await Promise.all([this.argumentOf(delivery), batch.note()])
     const isBuiltIn = parseBuiltIn(name) !== undefined
     const record = isBuiltIn ? undefined : this.recordOf(delivery)
@@ -225,7 +229,7 @@ export class HostChannel implements DraftChannel {
   private async argumentOf({ draft, withBase }: Delivery): Promise<{ args: Uint8Array; offer?: string }> {
     if (withBase === undefined) return draft
     const argument = decodeArgument(draft.args) as { readonly version?: number }
-    const offer = `${draft.mutator} ${argument.version}`
+    const offer = `${draft.mutator} ${unpackOperators(argument).version}`
     if (!this.migrated.has(offer)) return { args: encodeArgument({ ...argument, base: baseOnRequest }), offer }
     try {
       const args = encodeArgument(await withBase())
@@ -263,6 +267,9 @@ function end(pass: Pass): void {
 
 const maybeRun = (cause: HarmonyError): HarmonyError =>
   new HarmonyError(cause.code, cause.message, { retryable: cause.retryable, maybeCommitted: true, cause })
+
+const withoutOperators = (): HarmonyError =>
+  new HarmonyError('VERSION_MISMATCH', 'the HarmonyDB of this host is too old for operators; update it to 0.5 or later')
 
 function merged(): Outcome {
   const reason =

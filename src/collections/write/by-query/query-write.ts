@@ -3,18 +3,20 @@
  *
  * K30 A write by query changes a document once, and only if it meets the conditions at the commit.
  */
+
 import { HarmonyError } from '../../../base/errors.ts'
 import { keyText } from '../../../base/key-map.ts'
 import { EntryReader } from '../../../core/entries.ts'
 import { batchOpsMax } from '../../../core/limits.ts'
 import type { TransactionAccess } from '../../../database/collection-layer.ts'
 import { catalogKey, encodeId, keyIn } from '../../format/layout.ts'
-import { copyOf } from '../../format/values.ts'
+import { isRecord } from '../../format/values.ts'
 import { documentIn, Filter, type Match, type Visit } from '../../query/filter.ts'
 import type { GivenQuery, QueryPlan } from '../../query/plan.ts'
 import { select, selectInOrder } from '../../query/select.ts'
 import { planIn, type State, stateFor } from '../../query/state.ts'
 import type { Definition } from '../../schema/definitions.ts'
+import { takenChange } from '../../schema/operators.ts'
 import { deleteOf, updateOf } from '../edits.ts'
 import { ManyWrite } from '../many-write.ts'
 import { assertNoneReferred } from '../references.ts'
@@ -44,7 +46,8 @@ export interface QueryWriter {
 
 /** Takes the arguments as they are now. @throws VALIDATION, and as `find`. */
 export function queryWriteOf(kind: QueryWrite['kind'], definition: Definition, query: unknown, change?: unknown) {
-  const write: QueryWrite = { kind, query: strictQuery(kind, definition, query), change: copyOf(change) }
+  const taken = isRecord(change) ? takenChange(definition, change) : change
+  const write: QueryWrite = { kind, query: strictQuery(kind, definition, query), change: taken }
   // A wrong change is refused even if no document is selected.
   if (kind === 'updateMany') updateOf(definition, 0, change)
   return write

@@ -1,0 +1,48 @@
+/**
+ * The operators of `update`, as an app creates them. A page loads this file before `open`, so it
+ * imports no code, and `update` checks the operands (`schema/operators.ts`).
+ */
+import type { ArrayOperator, Increment, Operand, Patch } from '../api/operator-types.ts'
+import type { OperatorKind } from '../core/encoding/operator.ts'
+
+type Elements<Expected, Given extends unknown[]> = [Expected] extends [never] ? Given : Expected[]
+
+/** In the form that `core/encoding/operator.ts` describes. */
+const operator = (kind: OperatorKind, operand: unknown): never =>
+  Object.assign(Object.create({ [Symbol.for('harmonydb.operator')]: true }), { kind, operand }) as never
+
+/**
+ * Adds to a number in `update`. A missing field counts as 0, and a bigint takes a bigint.
+ * @example db.draft.posts.update(id, { likes: increment(1) })
+ */
+export function increment(amount: number): Increment<number>
+export function increment(amount: bigint): Increment<bigint>
+export function increment(amount: number | bigint): unknown {
+  return operator('increment', amount)
+}
+
+/**
+ * Appends the elements that an array lacks, in `update`. Elements are compared by content. A
+ * missing field counts as `[]`.
+ * @example db.draft.posts.update(id, { tags: arrayUnion('home', 'garden') })
+ */
+export const arrayUnion = <Expected = never, E extends unknown[] = never>(
+  ...elements: Elements<NoInfer<Expected>, E>
+): ArrayOperator<Operand<Expected, NoInfer<E[number]>>> => operator('arrayUnion', elements)
+
+/**
+ * Removes all elements that equal one of these, in `update`. A missing field counts as `[]`.
+ * @example db.draft.posts.update(id, { watchers: arrayRemove('bob') })
+ */
+export const arrayRemove = <Expected = never, E extends unknown[] = never>(
+  ...elements: Elements<NoInfer<Expected>, E>
+): ArrayOperator<Operand<Expected, NoInfer<E[number]>>> => operator('arrayRemove', elements)
+
+/**
+ * Changes some fields of a nested object in `update`, and keeps the others. They may have operators
+ * again. A missing field counts as `{}`.
+ * @example db.draft.posts.update(id, { place: patch({ city: 'Rome', visits: increment(1) }) })
+ */
+export const patch = <Expected = never, F extends object = never>(
+  fields: Operand<NoInfer<Expected>, F>,
+): Patch<Operand<Expected, NoInfer<F>>> => operator('patch', fields)
