@@ -9,6 +9,7 @@ import { idempotencyKeyOf, invalid, signalOf, timeoutOf } from '../core/options.
 import type { CoreReadOptions } from '../core/ports.ts'
 import { timeoutClock } from '../core/timeout-clock.ts'
 import { unlessAborted } from '../database/abort.ts'
+import { noteCollection } from '../database/equal-results.ts'
 import { EntriesReader, readFrom } from '../database/reader.ts'
 import { CoreStateReader } from '../database/snapshot.ts'
 import { innerCall } from '../database/transaction/inner-writes.ts'
@@ -202,6 +203,7 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
         space.changes.remember(storedFields(row, definition.name), row.timestamp()),
       )
       first = found ?? []
+      if (definition.recent?.isStarted) for (const document of first) noteCollection(document, definition.edited)
       return found && view(Object.freeze(found))
     }
     return space.live(
