@@ -1,7 +1,9 @@
 /** The app that the suite opens over every way in. Each of its queries fits a guest's rights. */
+
 import { z } from 'zod'
 import type { Database, Document, Transaction } from '../../../src/api/types.ts'
 import { collection } from '../../../src/collections/define.ts'
+import { increment, patch } from '../../../src/collections/operators.ts'
 import type { ReadScope } from '../../../src/sync/rules/rules.ts'
 
 export const owner = 'me'
@@ -13,6 +15,8 @@ const tasks = collection({
     rank: z.number(),
     title: z.string().default(''),
     slug: z.string().optional(),
+    tags: z.array(z.string()).optional(),
+    votes: z.record(z.string(), z.number()).optional(),
     file: z.instanceof(Blob).optional(),
   }),
   key: 'id',
@@ -53,6 +57,9 @@ export const mutators = {
     const task = await tx.collections.tasks.get(id)
     if (task === undefined) throw new Error('no such task')
     await tx.collections.tasks.update(id, { title: task.title + text })
+  },
+  async vote(tx: AppTransaction, { id, name }: { id: string; name: string }) {
+    await tx.collections.tasks.update(id, { votes: patch({ [name]: increment(1) }) })
   },
   take: (tx: AppTransaction, count: number) => tx.add(['k', 'a'], -count, { min: 0 }),
   stock: async (tx: AppTransaction, line: Line) => void (await tx.collections.lines.insert(line)),

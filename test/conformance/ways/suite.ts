@@ -23,6 +23,7 @@ import { type App, type AppTransaction, mine, owner, type Task, taskOf } from '.
 import { blobsInDocuments, blobsInDrafts, blobsInKeys } from './blobs.ts'
 import { throughDevtools } from './devtools.ts'
 import { manyRules } from './many.ts'
+import { operatorRules } from './operators.ts'
 import { presenceRules } from './presence.ts'
 import { queryRules } from './queries.ts'
 import { randomCalls } from './random-calls.ts'
@@ -314,6 +315,7 @@ const rules: readonly WayRule[] = [
   { title: 'WAY1 Blobs are values, and writes keep their order', run: blobsInKeys },
   { title: 'WAY6 a Blob stays the same object while its document changes', run: blobsInDocuments },
   { title: 'WAY7 a Blob in a draft is shown, and committed', needs: 'drafts', run: blobsInDrafts },
+  ...operatorRules,
   ...totalRules,
   ...manyRules,
   ...queryRules,
