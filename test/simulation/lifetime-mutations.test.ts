@@ -41,6 +41,28 @@ const breaches: readonly Breach[] = [
     edits: [['this.pending?.calls.push(call)', '']],
   },
   {
+    promise: 'Intent',
+    fault: 'a draft stores the result of its operators',
+    needs: ['operators', 'offline'],
+    file: 'src/collections/drafted/argument.ts',
+    edits: [
+      ['import { takenChange,', 'import { applied, takenChange,'],
+      ['= takenChange(definition, second)', '= applied(definition, seen(first), second)'],
+    ],
+  },
+  {
+    promise: 'Intent',
+    fault: 'a draft applies its operators twice',
+    needs: ['operators'],
+    file: 'src/collections/drafted/edit.ts',
+    edits: [
+      [
+        '  const author = namesIn(names)\n  const fields',
+        'const author = namesIn(names); if (draft.fields.likes) current = { ...current, ...(yield* resolved(definition, current, draft.fields)) }; const fields',
+      ],
+    ],
+  },
+  {
     promise: 'Screen',
     fault: 'a peer shows commits before it has stored their index',
     needs: ['link', 'reload'],

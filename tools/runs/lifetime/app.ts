@@ -8,6 +8,7 @@ import type { CollectionDefinitions } from '../../../src/index.ts'
 import { formOf, hasItems, type Installation, itemOf, itemsCollection, lastStock, openItems, stock } from './items.ts'
 import type { Aim, Item, Values } from './oracle/history.ts'
 import type { Trait } from './plan.ts'
+import { like, postId, postsCollection, untag, valuesOfPost } from './post.ts'
 import {
   type Column,
   changes,
@@ -22,8 +23,8 @@ import {
 
 /** The schemas are made at run time, so the compiler cannot derive this type. */
 export interface AppDatabase extends Omit<Database, 'collections' | 'draft' | 'mutate'> {
-  readonly collections: Readonly<Record<'notes' | 'labels' | 'items', Documents>>
-  readonly draft: Readonly<Record<'notes' | 'labels' | 'items', Writes<Draft>>>
+  readonly collections: Readonly<Record<'notes' | 'labels' | 'items' | 'posts', Documents>>
+  readonly draft: Readonly<Record<'notes' | 'labels' | 'items' | 'posts', Writes<Draft>>>
   readonly mutate: Readonly<Record<keyof typeof mutators, (args: object) => Draft>>
 }
 
@@ -46,6 +47,7 @@ export const collectionsOf = (release: Release, installation: Installation) =>
   ({
     ...notesAndLabels(release),
     ...(hasItems(installation.traits) && { items: itemsCollection(installation, versionOf(release)) }),
+    ...(installation.traits.includes('operators') && { posts: postsCollection(versionOf(release)) }),
   }) as CollectionDefinitions
 
 const countUp = async (tx: Transaction, key: readonly string[]): Promise<void> =>
@@ -84,6 +86,8 @@ export interface Typist {
   /** The ids of the notes on the screen. */
   readonly ids: readonly string[]
   readonly items: readonly Item[]
+  /** Undefined if the screen has no post. */
+  readonly tags: readonly number[] | undefined
   readonly traits: readonly Trait[]
   readonly photoBytes: number
 }
@@ -111,7 +115,8 @@ export function manyNotes(release: Release, random: SeededRandom, edit: number):
 }
 
 export function drawEdit(typist: Typist, edit: number): Typed {
-  const { release, random, ids, traits } = typist
+  const { release, random, ids, tags, traits } = typist
+  if (tags !== undefined && random.chance(0.4)) return drawPostEdit(random, tags, edit)
   if (hasItems(traits) && random.chance(0.5)) return drawItemEdit(typist, edit)
   const id = ids.length === 0 ? undefined : random.pick(random.chance(0.7) ? ids.slice(0, 2) : ids)
   const kind = random.pick(['update', 'update', 'update', 'update', 'whole', 'insert', 'function', 'label'] as const)
@@ -161,6 +166,12 @@ export function attachPhoto(release: Release, id: string, edit: number, bytes: n
   }
 }
 
+function drawPostEdit(random: SeededRandom, tags: readonly number[], edit: number): Typed {
+  const { text, change, writes } = tags.length > 0 && random.chance(0.2) ? untag(random.pick(tags)) : like(edit)
+  const way = random.chance(0.15) ? 'collections' : 'draft'
+  return { text: `${way} ${text}`, writes, run: db => db[way].posts.update(postId, change) }
+}
+
 function drawItemEdit({ random, items, traits }: Typist, edit: number): Typed {
   const form = formOf(traits, edit)
   if (items.length > 0 && random.chance(0.55)) {
@@ -203,6 +214,7 @@ export async function readRoom(db: AppDatabase, release: Release) {
   const rowsOf = (prefix: string): Promise<Rows> => db.scan({ prefix: [prefix] }, newest).toArray()
   const found = release.includes('adds a collection') ? await labels.find({}, newest) : []
   const values = registersOf(columnsOf(release), await notes.find({}, newest), found, await rowsOf('register'))
+  if ('posts' in db.collections) Object.assign(values, valuesOfPost(await db.collections.posts.find({}, newest)))
   const shipped = registersOf([], [], [], await rowsOf('shipped'))
   return {
     values,
@@ -236,6 +248,7 @@ export class View {
       ...(isWider && { count: notes.liveTotal('count') }),
       ...(release.includes('adds a collection') && { labels: labels.live() }),
       ...(hasItems(traits) && { items: db.collections.items.live(openItems) }),
+      ...(traits.includes('operators') && { posts: db.collections.posts.live() }),
     }
   }
 
@@ -245,6 +258,10 @@ export class View {
 
   get ids(): string[] {
     return this.results.notes.current?.map(({ id }) => `${id}`) ?? []
+  }
+
+  get tags(): readonly number[] | undefined {
+    return this.results.posts?.current?.[0]?.tags as number[] | undefined
   }
 
   get items(): Item[] {
@@ -269,6 +286,6 @@ export class View {
     if (`${amountsIn(sorted)}` !== `${wanted}`) values['entries of a wrong index'] = sorted.current!.length
     if (amounts.current !== wanted.reduce((a, b) => a + b, 0)) values['a wrong sum'] = amounts.current!
     if (count !== undefined && count.current !== wanted.length) values['a wrong count'] = count.current!
-    return values
+    return { ...values, ...valuesOfPost(this.results.posts?.current) }
   }
 }

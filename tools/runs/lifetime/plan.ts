@@ -106,6 +106,7 @@ const traitShares = {
   'write rules': 0.6,
   'shared devices': 0.25,
   'a slow login': 0.25,
+  operators: 0.3,
 }
 
 export type Trait = keyof typeof traitShares
@@ -161,7 +162,8 @@ export function drawLifetimePlan(seed: number, shape: LifetimeShape = {}): Lifet
   const common = possible.filter(kind => everyday.includes(kind) && random.chance(0.6))
   const chosen = [...common, ...random.shuffle(possible).slice(0, random.between(2, 6))]
   if (setup === 'witness') chosen.push(...random.shuffle(possible.filter(kind => kinds[kind].length === 1)).slice(0, 2))
-  const app = traits.filter(trait => random.chance(traitShares[trait]))
+  const streamOf = (trait: Trait) => (trait === 'operators' ? seededRandom(`${trait} ${seed}`) : random)
+  const app = traits.filter(trait => streamOf(trait).chance(traitShares[trait]))
   if (app.includes('shared devices') && possible.includes('other-user')) chosen.push('other-user')
   // The third device may bring data of its own, which only a member can merge.
   const guests = hosted.some(one => one === setup) ? deviceNames.slice(0, 2).filter(() => random.chance(0.3)) : []

@@ -3,6 +3,7 @@
  * everything settle, and gives the history to the oracle. `docs/internals/lifetime.md` has the
  * whole.
  */
+
 import { simulate } from '../../../platform/simulation/cluster.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { CellWorld } from '../hosts/cell.ts'
@@ -26,6 +27,7 @@ import { via } from './open.ts'
 import { disagreements, isAtRisk, judge } from './oracle/judge.ts'
 import type { Page } from './page.ts'
 import { deviceNames, type LifeEvent, type LifetimePlan, type Setup } from './plan.ts'
+import { postId } from './post.ts'
 import { columnsOf, type Fields, type Release, valuesOf } from './releases.ts'
 import { Server } from './server.ts'
 import { Witness } from './witness.ts'
@@ -166,6 +168,7 @@ class Life {
       for (const id of sharedNotes) page.type(edit => wholeNote('insert', [], edit, id))
       if (hasItems(context.traits) && context.traits.includes('a bad document'))
         await page.db!.collections.items.insert(badItem)
+      if (context.traits.includes('operators')) await page.db!.collections.posts.insert({ id: postId })
       await this.settle()
       if (context.hasPeers) context.link = await page.db!.cluster.share({ via, witness: isWitnessed })
       device.place = this.placeOf(name)

@@ -18,10 +18,10 @@ export async function type(scene: Scene): Promise<void> {
     const photoBytes = device.line.shape.bytesPerMs < 100 ? 600_000 : 20_000
     if (photoBytes > 20_000) context.largePhotosSinceMs = Math.min(context.largePhotosSinceMs, context.nowMs)
     // A merge reports a conflict for anything else that two sides have written.
-    page.type((edit, { ids, items }) =>
+    page.type((edit, { ids, items, tags }) =>
       device.isApart
         ? wholeNote('insert', release, edit)
-        : drawEdit({ release, random, ids, items, traits: context.traits, photoBytes }, edit),
+        : drawEdit({ release, random, ids, items, tags, traits: context.traits, photoBytes }, edit),
     )
     await context.sleep(random.pick([0, 5, 100]))
   }
