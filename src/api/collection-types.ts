@@ -53,7 +53,7 @@ export interface CollectionOptions<S extends StandardSchemaV1, K, I, R, D = NoNa
   readonly schema: S
   /** The field with the id. */
   readonly key: K
-  /** Lists of columns by name. Queries name the index that they use. */
+  /** Lists of columns by name. Queries use an index that fits automatically. */
   readonly indexes?: I
   /**
    * Columns with ids of documents in other collections, which have to exist and cannot be deleted
@@ -153,6 +153,26 @@ export interface CollectionReader<T, Id, Q, Options = ReadOptions, Refs = NoName
    * here, on the documents that the index returns; `limit` counts those that pass it.
    */
   find(query?: Q & { filter?: (document: T) => boolean }, options?: Options): Promise<T[]>
+  page<const I extends Include<Refs>>(
+    query: Q & { filter?: (document: T) => boolean } & Including<Refs, I>,
+    options?: Options,
+  ): Promise<{ documents: Included<T, Refs, I>[]; cursor: string | null }>
+  /**
+   * Returns one page of documents, and a cursor for the next one. The cursor is safe in a URL, and
+   * is `null` after the last page.
+   * @example
+   * const first = await tasks.page({ orderBy: 'due', limit: 20 })
+   * const second = await tasks.page({ orderBy: 'due', limit: 20, after: first.cursor })
+   */
+  page(
+    query?: Q & { filter?: (document: T) => boolean },
+    options?: Options,
+  ): Promise<{ documents: T[]; cursor: string | null }>
+  /** Tells which index a query would use now, and whether it would sort documents in memory. */
+  explain(
+    query?: Q & { filter?: (document: T) => boolean; include?: Include<Refs> },
+    options?: Options,
+  ): Promise<{ index: string | null; sorts: boolean }>
   /** Ignores `include`, so that it takes the query of a list. */
   count(query?: Q & { include?: Include<Refs> }, options?: Options): Promise<number>
 }

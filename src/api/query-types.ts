@@ -124,28 +124,53 @@ type At<T, P> = unknown extends T
 /**
  * Conditions that a document has to meet, by field: a value, `anyOf`, or operators. `null` matches
  * a missing value, and `undefined` is no condition. A list matches if one of its elements does. A
- * name with dots leads to a nested field.
+ * name with dots leads to a nested field. `or` lists conditions of which one has to hold.
+ * @example
+ * { owner: 'ada', or: [{ state: 'open' }, { due: { lt: today } }] }
  */
-export type Where<T> = { readonly [P in Paths<T, [1, 2, 3, 4]>]?: Test<Compared<At<T, P>>> }
+export type Where<T> = {
+  readonly [P in Path<T> | 'or']?:
+    | (P extends Path<T> ? Test<Compared<At<T, P>>> : undefined)
+    | ('or' extends P ? readonly Where<T>[] : never)
+}
+type Path<T> = Paths<T, [1, 2, 3, 4]>
+
+type SortField<T> = Path<T> | { readonly [P in Path<T>]?: 'asc' | 'desc' | undefined }
+
+interface Selecting<T> {
+  where?: Where<T> | undefined
+  /**
+   * Sorts by these fields, and then by id. Missing values count as the smallest.
+   * @example
+   * orderBy: [{ due: 'desc' }, 'title']
+   */
+  orderBy?: SortField<T> | readonly SortField<T>[] | undefined
+}
 
 export interface Page<T> {
   reverse?: boolean | undefined
+  /** Skips this many documents. They are still read, so `after` is quicker for late pages. */
+  offset?: number | undefined
   /** Default: no limit. */
   limit?: number | undefined
-  /** The last document that is shown already. The result continues after it. */
-  after?: T | undefined
+  /** The result continues after this document, or after this cursor from `page`. */
+  after?: T | string | null | undefined
 }
 
 /** A document in which these references may have been followed. */
 type AnyRow<T, R> = [R] extends [never] ? T : T | { [F in keyof T]: F extends R ? unknown : T[F] }
 
 /**
- * Selects documents by an index, in its order: `eq` has values for the first columns, and a range
- * (`gt`, `gte`, `lt`, `lte`, `startsWith`) may follow on the next one. A range never matches a
- * missing value; `eq: [null]` does. Without `index`, a query runs over the ids. `where` is tested
- * on what the index returns, and `limit` counts the documents that meet it.
+ * Selects documents with `where`, and sorts them with `orderBy`. An index that fits is used
+ * automatically.
+ *
+ * You can also name an `index`, and get its order: `eq` has values for the first columns, and a
+ * range (`gt`, `gte`, `lt`, `lte`, `startsWith`) may follow on the next one. A range never matches
+ * a missing value; `eq: [null]` does. Without `index`, a range selects ids.
  */
-export type Query<T, Id, I, References = never> = Page<AnyRow<T, References>> & { where?: Where<T> | undefined } & (
+export type Query<T, Id, I, References = never> = Page<AnyRow<T, References>> &
+  Selecting<T> &
+  (
     | ({ index?: undefined; eq?: never } & Between<Id>)
     | ({ index?: Beginning<I, []> | undefined; eq?: never } & NoRange)
     | ByIndex<T, I>

@@ -21,10 +21,12 @@ import { rewriteSome } from './maintenance/migration.ts'
 import { assertNoPathColumn } from './maintenance/survey.ts'
 import { countAtOnce, countIn } from './query/count.ts'
 import { encodeIds, getIn } from './query/get.ts'
+import { copyOfCounted, copyOfQuery, type GivenQuery } from './query/given.ts'
 import { type Include, includesOf, partsOf, splitOptions } from './query/include.ts'
-import { findAtOnce, findIn, peekDocuments } from './query/page.ts'
-import { copyOfQuery, type GivenQuery, planWithoutCatalog } from './query/plan.ts'
-import { planIn, type State } from './query/state.ts'
+import { findAtOnce, findIn, pageOf, peekDocuments } from './query/page.ts'
+import { planWithoutCatalog } from './query/plan.ts'
+import { explainIn, planIn } from './query/planning.ts'
+import type { State } from './query/state.ts'
 import type { DefaultsIn } from './schema/defaults.ts'
 import type { Definition } from './schema/definitions.ts'
 import { unrepeatableIn } from './schema/migration-memory.ts'
@@ -88,8 +90,24 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
   }
 
   /** @throws As `find`. */
-  async count(given?: GivenQuery, options?: ReadOptions): Promise<number> {
+  page(query?: GivenQuery, options?: ReadOptions) {
+    return pageOf(this.definition, query, one => this.find(one, options))
+  }
+
+  /** @throws As `find`. */
+  async explain(given?: GivenQuery, options?: ReadOptions) {
     const query = copyOfQuery(given)
+    const { read, signal, lock } = this.reader.reading(options)
+    const { source, catalogs } = this.space
+    const reading = readFrom(source, read, read =>
+      explainIn({ source, options: read, lock, catalogs, isOne: false }, this.definition, query),
+    ) as ReturnType<typeof explainIn>
+    return this.space.noticed(this.definition.name, unlessAborted(reading, signal, false))
+  }
+
+  /** @throws As `find`. */
+  async count(given?: GivenQuery, options?: ReadOptions): Promise<number> {
+    const query = copyOfCounted(given)
     return this.query<number>(
       query,
       options,
@@ -190,7 +208,7 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
     passed: GivenQuery | undefined,
     view: LiveDocumentsOptions['view'] = documents => documents,
   ): Live<unknown> {
-    const given = copyOfQuery(passed)
+    const given = kind === 'count' ? copyOfCounted(passed) : copyOfQuery(passed)
     const { space, definition } = this
     const { filter, includes, identity } = planWithoutCatalog(definition, given)
     if (filter !== undefined) throw invalid('live queries take no filter: use where, or db.live with a function')

@@ -24,9 +24,10 @@ import type { Fields } from './format/layout.ts'
 import { catalogKey } from './format/layout.ts'
 import { countIn } from './query/count.ts'
 import { encodeIds, getIn } from './query/get.ts'
+import { copyOfCounted, copyOfQuery, type GivenQuery } from './query/given.ts'
 import { splitOptions } from './query/include.ts'
-import { findIn } from './query/page.ts'
-import { copyOfQuery, type GivenQuery } from './query/plan.ts'
+import { findIn, pageOf } from './query/page.ts'
+import { explainIn } from './query/planning.ts'
 import type { State } from './query/state.ts'
 import type { Definition } from './schema/definitions.ts'
 import type { TotalsWriter } from './totals/plan.ts'
@@ -159,8 +160,19 @@ class DocumentsInTransaction implements TransactionCollection<Fields, Fields, un
   }
 
   /** @throws As `find`. */
-  async count(given?: GivenQuery, options?: Options): Promise<number> {
+  page(query?: GivenQuery, options?: Options) {
+    return pageOf(this.definition, query, one => this.find(one, options))
+  }
+
+  /** @throws As `find`. */
+  async explain(given?: GivenQuery, options?: Options) {
     const query = copyOfQuery(given)
+    return this.read(options, state => explainIn(state, this.definition, query))
+  }
+
+  /** @throws As `find`. */
+  async count(given?: GivenQuery, options?: Options): Promise<number> {
+    const query = copyOfCounted(given)
     return this.read(options, state => countIn(state, this.definition, query))
   }
 

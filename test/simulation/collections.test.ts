@@ -44,7 +44,7 @@ const mutations: readonly Mutation[] = [
     edits: [['|| isRemoved) continue', `|| isRemoved || ${without('K6')}) continue`]],
   },
   {
-    file: 'src/collections/query/plan.ts',
+    file: 'src/collections/query/access.ts',
     edits: [
       ["if (state === 'ready') return", `if (state === 'ready' || (stored !== undefined && ${without('K7')})) return`],
     ],

@@ -66,6 +66,11 @@ export interface StoredCollection {
   readonly indexes: readonly StoredIndex[]
   /** Absent if there are none. */
   readonly totals?: readonly StoredTotal[]
+  /**
+   * Never stored. A host tells a guest who may read only some documents how the keys of their index
+   * entries begin. This guides the planner, and grants nothing.
+   */
+  readonly open?: readonly Uint8Array[]
 }
 
 /** A collection as an app, or a backup, declares it. */
@@ -183,7 +188,7 @@ export const indexKeyOf = ({ on, unique, to, words, fold }: IndexKey): IndexKey 
   ...(fold ? { fold } : {}),
 })
 
-const newIndex = (number: number, index: IndexKey, state: BuildState): StoredIndex => ({
+export const newIndex = (number: number, index: IndexKey, state: BuildState): StoredIndex => ({
   number,
   ...indexKeyOf(index),
   state,

@@ -36,7 +36,7 @@ import type { StoredIndex } from './catalog.ts'
 export type Fields = Readonly<Record<string, unknown>>
 
 /** Sorts before the tags of all values. */
-const missing = Uint8Array.of(0x08)
+export const missing = Uint8Array.of(0x08)
 /** Whether this is the encoding of a missing value. */
 export const isMissing = (column: Uint8Array): boolean => column[0] === missing[0]
 /** Sorts after them. */
@@ -72,6 +72,12 @@ const nothing = new Uint8Array(0)
 
 /** The range of all those keys. */
 export const rowsOf = (number: number) => ({ from: prefixOf(number), to: keyIn(number, behindAll) })
+
+/** The entries of an index in which all columns are missing. */
+export function blanksOf({ number, on }: Pick<StoredIndex, 'number' | 'on'>) {
+  const from = concatBytes(prefixOf(number), ...on.map(() => missing))
+  return { from, to: concatBytes(from, behindAll) }
+}
 
 /**
  * Encodes an id or the value of a column.

@@ -39,7 +39,7 @@ export class Change {
 
   /** Where a query finds it now; undefined if it does not. */
   placeIn(plan: QueryPlan): Uint8Array | undefined {
-    return this.document && plan.place(this.document, this.key.subarray(prefixBytes), this.keysIn(plan))
+    return this.document && plan.rank(this.document, this.key.subarray(prefixBytes), this.keysIn(plan))
   }
 }
 

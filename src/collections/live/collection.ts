@@ -50,7 +50,7 @@ export class LiveCollection implements LiveGroup {
     if (holds !== undefined) this.holders.set(query, holds)
     const order = this.orders.get(plan.index) ?? { plan, ranges: new RangeIndex(), count: 0 }
     this.orders.set(plan.index, order)
-    for (const range of plan.ranges) order.ranges.add(range, query)
+    for (const range of plan.concerning) order.ranges.add(range, query)
     order.count++
   }
 
@@ -61,7 +61,7 @@ export class LiveCollection implements LiveGroup {
     const order = plan && this.orders.get(plan.index)
     if (plan === undefined || order === undefined) return
     this.plans.delete(query)
-    for (const range of plan.ranges) order.ranges.remove(range)
+    for (const range of plan.concerning) order.ranges.remove(range)
     if (--order.count === 0) this.orders.delete(plan.index)
   }
 

@@ -47,7 +47,7 @@ export class LiveCount extends LiveSelection {
 
   protected publish(): boolean {
     const { result } = this
-    const count = Math.min(this.ids.size, this.plan?.limit ?? 0)
+    const count = this.plan?.countOf(this.ids.size) ?? 0
     if (result.isReady && result.error === undefined && result.value === count) return false
     result.show(count)
     return true

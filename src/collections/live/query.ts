@@ -15,8 +15,9 @@ import type { LiveEffect, LiveResult } from '../../database/live-result.ts'
 import { encodeId, type Fields, prefixOf } from '../format/layout.ts'
 import { documentOf } from '../inference/migrated-document.ts'
 import { documentIn } from '../query/filter.ts'
+import type { GivenQuery } from '../query/given.ts'
 import { Included } from '../query/include.ts'
-import type { GivenQuery, QueryPlan } from '../query/plan.ts'
+import type { QueryPlan } from '../query/plan.ts'
 import { selectInOrder } from '../query/select.ts'
 import type { Definition } from '../schema/definitions.ts'
 import type { CollectionSpace } from '../space.ts'
@@ -100,8 +101,7 @@ export class LiveDocuments extends LiveSelection {
     const { result } = this
     if (!this.hasChanged) return false
     this.hasChanged = false
-    const limit = this.plan?.limit ?? 0
-    const documents = this.rows.first(limit)
+    const documents = this.rows.between(this.plan?.offset ?? 0, this.plan?.limit ?? 0)
     const value = this.view(this.included?.rowsOf(documents) ?? documents)
     // It may have been read again, or later commits have undone earlier ones.
     if (result.isReady && result.error === undefined && isShown(value, result.value)) return false
@@ -145,7 +145,7 @@ export class LiveDocuments extends LiveSelection {
         if (hasMore) return false
         const document = documentIn(match)
         const id = encodeId(document[key], key)
-        const place = plan.place(document, id) ?? id
+        const place = plan.rank(document, id) ?? id
         rows.push({ owner: this, place, id: keyText(id), document: modified.get(document) ?? document })
         return true
       })

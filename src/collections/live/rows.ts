@@ -13,7 +13,7 @@ import type { Fields } from '../format/layout.ts'
 
 export interface Row {
   readonly owner: LiveQuery
-  /** As `QueryPlan.place`. */
+  /** As `QueryPlan.rank`. */
   readonly place: Uint8Array
   readonly id: string
   readonly document: Fields
@@ -79,11 +79,11 @@ export class LiveRows {
   }
 
   /**
-   * The first documents. The array does not change later, and is frozen: if a component sorted it
+   * Some of the documents. The array does not change later, and is frozen: if a component sorted it
    * in place, all others would show that, and later changes would go to wrong places.
    */
-  first(limit: number): readonly Fields[] {
-    if (this.documents.length > limit) return Object.freeze(this.documents.slice(0, limit))
+  between(from: number, to: number): readonly Fields[] {
+    if (from > 0 || this.documents.length > to) return Object.freeze(this.documents.slice(from, to))
     this.isShown = true
     return Object.freeze(this.documents)
   }

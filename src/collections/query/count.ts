@@ -5,12 +5,14 @@ import type { CoreReadOptions, CoreScan, PeekedRange } from '../../core/ports.ts
 import { pageEntries } from '../../database/scan.ts'
 import { catalogKey, encodeId } from '../format/layout.ts'
 import type { Definition } from '../schema/definitions.ts'
+import type { GivenQuery } from './given.ts'
 import { IdSet } from './id-set.ts'
 import { findAtOnce } from './page.ts'
-import type { GivenQuery, QueryPlan } from './plan.ts'
+import type { QueryPlan } from './plan.ts'
+import { firstPage, knownPlan, planIn } from './planning.ts'
 import { partsIn, select, selectInOrder } from './select.ts'
-import { firstRequest, idsIn, rowsIn } from './source.ts'
-import { knownPlan, type Newest, planIn, type State, stateFor } from './state.ts'
+import { idsIn, rowsIn } from './source.ts'
+import { type Newest, type State, stateFor } from './state.ts'
 
 /** The most entries that one message has to read for a count. A peer counts more in memory. */
 const countedAtOnce = 10_000
@@ -49,8 +51,8 @@ export async function countAtOnce(
     return (await findAtOnce(newest, options, definition, query))?.length
   if (plan === undefined || plan.isMerged || needsDocuments(plan)) return undefined
   if (plan.ranges.length === 0) return 0
-  const page = await newest.core.scan(firstRequest(options, countedRange(plan, [catalogKey])))
-  return page.done && rowsIn(page, at) !== undefined ? Math.min(plan.limit, page.count ?? 0) : undefined
+  const page = await firstPage(newest.core, options, plan, countedRange(plan, [catalogKey]))
+  return page?.done && rowsIn(page, at) !== undefined ? plan.countOf(page.count ?? 0) : undefined
 }
 
 export async function countIn(given: State, definition: Definition, query: GivenQuery | undefined): Promise<number> {
@@ -60,9 +62,9 @@ export async function countIn(given: State, definition: Definition, query: Given
   let count = 0
   for await (const part of partsIn(state, plan)) {
     count += await countOf(state, definition, part, plan.limit - count)
-    if (count >= plan.limit) return plan.limit
+    if (count >= plan.limit) break
   }
-  return count
+  return plan.countOf(count)
 }
 
 /** May count past the limit. */

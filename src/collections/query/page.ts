@@ -1,32 +1,67 @@
 /** The last stage of `find`: takes matches up to the limit, and adds what they include. */
 
 import { EntryReader } from '../../core/entries.ts'
+import { invalid, limitOf } from '../../core/options.ts'
 import type { CorePage, CoreReadOptions } from '../../core/ports.ts'
+import { originOf } from '../../database/equal-results.ts'
 import { collectionIn } from '../format/catalog.ts'
 import { catalogKey, type Fields } from '../format/layout.ts'
 import type { Definition } from '../schema/definitions.ts'
+import { needsCheck, peekNoBlanks } from './blanks.ts'
 import { asStored, documentIn, Filter, type Visit } from './filter.ts'
 import { rowsFor } from './get.ts'
+import { checkedQuery, copyOfQuery, type GivenQuery } from './given.ts'
 import { Included } from './include.ts'
-import type { GivenQuery, QueryPlan } from './plan.ts'
+import { planWithoutCatalog, type QueryPlan } from './plan.ts'
+import { firstPage, knownPlan, planIn } from './planning.ts'
 import { spanOf } from './ranges.ts'
 import { selectInOrder } from './select.ts'
 import { firstRange, firstRequest, rowsIn, searchedMax } from './source.ts'
-import { knownPlan, type Newest, planIn, type State, stateFor } from './state.ts'
+import { type Newest, type State, stateFor } from './state.ts'
 import { TopMatches } from './top-k.ts'
 
-/** Adds the matches to `found` until it has so many. */
-const collecting =
-  (found: Fields[], limit: number): Visit =>
-  match =>
-    found.push(documentIn(match)) < limit
+/** Takes the matches from the plan's offset up to its limit. */
+class Window {
+  readonly found: Fields[] = []
+  private readonly plan: QueryPlan
+  private matches = 0
+
+  constructor(plan: QueryPlan) {
+    this.plan = plan
+  }
+
+  get isFull(): boolean {
+    return this.matches >= this.plan.limit
+  }
+
+  readonly take: Visit = match => {
+    if (this.matches++ >= this.plan.offset) this.found.push(documentIn(match))
+    return !this.isFull
+  }
+}
+
+/** `page` asks `find` for one more document, so that the last page has no cursor. */
+export async function pageOf(
+  definition: Definition,
+  given: GivenQuery | undefined,
+  find: (query: GivenQuery) => Promise<Fields[]>,
+): Promise<{ documents: Fields[]; cursor: string | null }> {
+  const query = checkedQuery(copyOfQuery(given))
+  const limit = limitOf(query)
+  if (limit === 0) throw invalid('the limit of a page must be at least 1')
+  const documents = await find(limit < Number.MAX_SAFE_INTEGER ? { ...query, limit: limit + 1 } : query)
+  if (documents.length <= limit) return { documents, cursor: null }
+  documents.pop()
+  const plan = planWithoutCatalog(definition, { ...query, after: undefined })
+  return { documents, cursor: plan.cursorOf(originOf(documents.at(-1))) }
+}
 
 export async function findIn(given: State, definition: Definition, query: GivenQuery | undefined): Promise<Fields[]> {
   const { plan, catalog } = await planIn(given, definition, query)
-  const found: Fields[] = []
-  if (plan === undefined || plan.limit === 0) return found
+  if (plan === undefined || plan.limit === 0) return []
+  const { found, take } = new Window(plan)
   const state = await stateFor(given, plan)
-  await selectInOrder(state, definition, plan, plan.limit, collecting(found, plan.limit))
+  await selectInOrder(state, definition, plan, plan.limit, take)
   return plan.includes.length === 0 ? found : rowsFor(state, new Included(plan.includes, catalog), found)
 }
 
@@ -43,9 +78,10 @@ export async function findAtOnce(
   const first = plan?.branches?.[0] ?? plan
   const range = first && firstRange(first, definition.isOfGuest)
   if (plan === undefined || first === undefined || range === undefined) return undefined
-  if (first === plan || plan.limit <= range.limit) {
-    const found = wholeIn(await core.scan(firstRequest(options, range)), at, definition, first)
-    if (first === plan || found === undefined || found.length === plan.limit) return found
+  if (first === plan || (!plan.sorts && plan.limit <= range.limit)) {
+    const page = await firstPage(core, options, first, range)
+    const found = page && wholeIn(page, at, definition, first)
+    if (first === plan || found === undefined || plan.offset + found.length === plan.limit) return found
   }
   // Spellings are often neighbours in the index, so that one page has the entries of all branches.
   const span = await core.scan(firstRequest(options, { ...range, ...spanOf(plan.ranges), limit: searchedMax }))
@@ -70,7 +106,8 @@ export function peekDocuments(
     const { catalog, at } = catalogs.take(reader)
     if (collectionIn(catalog, definition.name) === undefined) return []
     const plan = knownPlan(catalogs, definition, query)
-    if (plan === undefined) return undefined
+    if (plan === undefined || (needsCheck(plan) && !peekNoBlanks(core, plan))) return undefined
+    if (plan.branches !== undefined && (plan.sorts || plan.offset > 0)) return undefined
     const found: Fields[] = []
     // Nothing is awaited, so all pages are of one state.
     for (const branch of plan.branches ?? [plan]) {
@@ -94,16 +131,15 @@ function wholeIn(
   plan: QueryPlan,
   decode = asStored,
 ): Fields[] | undefined {
-  const { limit, branches, reverse } = plan
+  const { limit, branches, sorts } = plan
   // The first entry is the catalog's. Decoding too few others would be in vain.
-  const rows = page.done || page.entries.count > limit ? rowsIn(page, at) : undefined
+  const rows = page.done || (!sorts && page.entries.count > limit) ? rowsIn(page, at) : undefined
   if (rows === undefined) return undefined
   const filter = new Filter(definition, plan, decode)
-  const found: Fields[] = []
-  const collect = collecting(found, limit)
-  const top = branches && new TopMatches(limit, reverse)
+  const window = new Window(plan)
+  const top = sorts || branches !== undefined ? new TopMatches(limit, plan) : undefined
   // No document needs a migration (`knownPlan`), so there is nothing to await.
-  void filter.take({ rows }, top?.take ?? collect)
-  top?.passOn(collect)
-  return filter.absent === 0 && (page.done || found.length === limit) ? found : undefined
+  void filter.take({ rows }, top?.take ?? window.take)
+  top?.passOn(window.take)
+  return filter.absent === 0 && (page.done || window.isFull) ? window.found : undefined
 }

@@ -8,83 +8,65 @@
  *
  * A search with several spellings has a branch for each, which is a plan of its own. Their results
  * follow each other, so a place then begins with the number of its branch.
+ *
+ * Unless the query takes its order from a named index, it has an `Order`. If the places do not
+ * follow that, the plan sorts.
  */
 
-import { compareBytes, concatBytes, isInRange, keySuccessor } from '../../base/bytes.ts'
+import { assert } from '../../base/assert.ts'
+import { type ByteRange, compareBytes, concatBytes, isInRange, keySuccessor } from '../../base/bytes.ts'
 import { keyText } from '../../base/key-map.ts'
 import { partitionPoint } from '../../base/search.ts'
-import { optionsOf } from '../../core/option-names.ts'
-import { flag, invalid, limitOf, shown } from '../../core/options.ts'
-import { originOf } from '../../database/equal-results.ts'
-import type { StoredCollection, StoredIndex } from '../format/catalog.ts'
-import { indexIn } from '../format/catalog.ts'
-import { indexStateIn } from '../format/index-state.ts'
-import { encodeId, entryKeys, type Fields, hasMissingColumn, idOfEntry, keyIn } from '../format/layout.ts'
-import { copyOf } from '../format/values.ts'
-import type { DeclaredIndex, Definition } from '../schema/definitions.ts'
-import { type Include, includesOf, withIds } from './include.ts'
+import { flag, invalid, shown } from '../../core/options.ts'
+import { indexKeyOf, type StoredCollection } from '../format/catalog.ts'
 import {
-  earlier,
-  type GivenRanges,
-  guestRangesMax,
-  later,
-  type QueryRange,
-  type Selection,
-  selectionOf,
-} from './ranges.ts'
-import { assertBoundsFit, assertLastFits } from './value-types.ts'
-import { allOf, type Condition, conditionOf } from './where.ts'
+  blanksOf,
+  encodeId,
+  entryKeys,
+  type Fields,
+  hasMissingColumn,
+  idOfEntry,
+  keyIn,
+  prefixBytes,
+} from '../format/layout.ts'
+import type { Definition } from '../schema/definitions.ts'
+import { type Cursor, decodeCursor, encodeCursor } from './cursor.ts'
+import { checkedQuery, type GivenQuery, windowOf } from './given.ts'
+import { type Include, includesOf, withIds } from './include.ts'
+import { columnsOf, Order, type Position } from './order.ts'
+import { type Avoided, type Choice, namedChoice, namesRanges, orderedFrom, plannedChoice } from './planner.ts'
+import { earlier, later, type QueryRange, type Selection } from './ranges.ts'
+import { assertLastFits } from './value-types.ts'
+import { allOf, type Condition, conditionsOf } from './where.ts'
 
-/** A query as a caller without types may pass it. */
-export interface GivenQuery extends GivenRanges {
-  readonly index?: unknown
-  readonly reverse?: boolean
-  readonly limit?: number
-  readonly after?: unknown
-  readonly where?: unknown
-  readonly include?: unknown
-  readonly filter?: unknown
-}
-
-const queryNames: { readonly [N in keyof GivenQuery]-?: 1 } = {
-  index: 1,
-  eq: 1,
-  gt: 1,
-  gte: 1,
-  lt: 1,
-  lte: 1,
-  startsWith: 1,
-  match: 1,
-  reverse: 1,
-  limit: 1,
-  after: 1,
-  where: 1,
-  include: 1,
-  filter: 1,
-}
-
-/** A query is planned later, or again, when the caller may have changed its object. */
-export function copyOfQuery(given: GivenQuery | undefined): GivenQuery | undefined {
-  // A row has no id for an included document that is missing.
-  const after = originOf(given?.after)
-  return copyOf(after === given?.after ? given : { ...given, after })
+interface PlanOptions {
+  readonly avoids?: Avoided | undefined
+  /** Plans only this part of a search, from this cursor. */
+  readonly branch?: Selection
+  readonly cursor?: Cursor | undefined
 }
 
 export class QueryPlan {
+  readonly definition: Definition
   readonly collection: StoredCollection
-  /** Undefined: the query runs over the ids. */
-  readonly index: StoredIndex | undefined
-  /**
-   * What is read. Entries of a `shared index` may be outdated. Only the whole `collection` does not
-   * come in the order of the query.
-   */
-  readonly source: 'ids' | 'index' | 'shared index' | 'collection'
+  readonly index: Choice['index']
+  readonly indexName: string | undefined
+  readonly source: Choice['source']
+  readonly check: Choice['check']
+  /** Whether the planner has chosen the ranges. */
+  readonly isPlanned: boolean
+  readonly order: Order | undefined
+  /** The source lacks the order of the query. */
+  readonly sorts: boolean
   /** The entries, or documents, that are left after `after`. No range is empty. */
   readonly ranges: readonly QueryRange[]
   /** Places are not keys, also if only one range is left. */
   readonly isMerged: boolean
   readonly reverse: boolean
+  readonly offset: number
+  /** It includes the matches that `offset` skips. */
   readonly limit: number
+  /** What a document in the ranges has to meet. */
   readonly condition: Condition | undefined
   /** Of `match`, the longest first. */
   readonly terms: NonNullable<Selection['terms']>
@@ -96,51 +78,69 @@ export class QueryPlan {
   private readonly whole: readonly QueryRange[]
   /** The place of `after`. */
   private readonly last: Uint8Array | undefined
+  private blanks: ByteRange | undefined
+  private readonly query: GivenQuery
+  private readonly named: Choice | undefined
+  private readonly where: Condition | undefined
+  /** `after`, for a query with an `Order`. */
+  private readonly behind: Condition | undefined
 
-  /**
-   * @param branch Plans only this part of the query.
-   * @throws VALIDATION, INVALID_KEY, TOO_LARGE
-   */
-  constructor(definition: Definition, collection: StoredCollection, given: GivenQuery | undefined, branch?: Selection) {
-    const query = optionsOf(given, queryNames, 'the query')
-    const { filter, after } = query
+  /** @throws VALIDATION, INVALID_KEY, TOO_LARGE */
+  constructor(
+    definition: Definition,
+    collection: StoredCollection,
+    given: GivenQuery | undefined,
+    options: PlanOptions = {},
+  ) {
+    const query = checkedQuery(given)
+    const { filter, orderBy } = query
+    const after = query.after ?? undefined
     if (filter !== undefined && typeof filter !== 'function')
       throw invalid(`filter must be a function, not ${shown(filter)}`)
-    const declared = query.index === undefined ? undefined : declaredIndex(definition, query.index)
-    const { index, source } = accessOf(definition, collection, declared)
-    const most = definition.isOfGuest ? guestRangesMax : undefined
-    const {
-      ranges,
-      condition,
-      terms = [],
-      branches,
-    } = branch ?? selectionOf(query, index?.number ?? collection.number, declared, most)
-    assertBoundsFit(definition, declared?.on, query)
+    const { offset, end } = windowOf(query)
+    const reverse = flag(query.reverse, 'reverse')
+    const conditions = conditionsOf(query.where)
+    const columns = columnsOf(orderBy)
+    this.isPlanned = !namesRanges(query)
+    const order = this.isPlanned || columns.length > 0 ? new Order(columns, definition, reverse) : undefined
+    const planning = { definition, collection, query, order, avoids: options.avoids }
+    this.definition = definition
     this.collection = collection
-    this.index = index
-    this.source = source
-    this.whole = ranges
-    this.terms = terms
-    this.isMerged = ranges.length > 1 || branches !== undefined
-    this.reverse = flag(query.reverse, 'reverse')
-    this.limit = limitOf(query)
-    this.condition = query.where === undefined ? condition : allOf([condition, conditionOf(query.where)])
+    this.query = query
+    this.order = order
+    this.reverse = order?.isDescending ?? reverse
+    this.offset = offset
+    this.limit = end
+    this.where = allOf(conditions)
+    this.named = this.isPlanned ? undefined : namedChoice(planning, options.branch)
     this.includes = includesOf(definition, query.include)
     this.filter = filter as QueryPlan['filter']
+
+    const cursor = options.cursor ?? this.cursorIn(after)
+    const choice = this.named ?? plannedChoice(planning)
+    const { ranges, condition, terms = [], branches } = choice.selection
+    const ordered = cursor === undefined ? choice.ordered : orderedFrom(choice.ordered, cursor.position)
+    this.index = choice.index
+    this.indexName = choice.declared?.name
+    this.source = choice.source
+    this.check = choice.check
+    this.whole = ranges
+    this.terms = terms
+    this.sorts = order === undefined ? choice.source === 'collection' : ordered === undefined
+    const seeks = cursor !== undefined && (order === undefined || ordered !== undefined)
+    // Another document may have taken the unique values of a cursor, so its id has to decide.
+    this.isMerged = ranges.length > 1 || branches !== undefined || (seeks && choice.index?.unique === true)
+    this.behind = order && cursor && order.behind(cursor.position)
+    const undecided = conditions.filter(({ name }) => !choice.decided.includes(name))
+    this.condition = allOf([condition, ...undecided, seeks ? undefined : this.behind])
     if (branches !== undefined) {
-      const planOf = (one: Selection, after?: unknown) =>
-        new QueryPlan(definition, collection, { ...query, after }, one)
-      const plans = branches.map(one => planOf(one))
-      // As in other queries, `after` need not meet `where`.
-      const isOfLast = (one: Selection): boolean => one.isSpelled!(documentOfLast(definition, after))
-      const at = after === undefined ? undefined : Math.max(0, branches.findIndex(isOfLast))
-      if (at !== undefined) plans[at] = planOf(branches[at]!, after)
-      this.branches = this.reverse ? plans.slice(0, (at ?? plans.length) + 1).reverse() : plans.slice(at)
+      this.branches = this.branchesFrom(branches, after, cursor)
       this.ranges = this.branches.flatMap(({ ranges }) => ranges)
       return
     }
-    const last = after === undefined ? undefined : this.placeOfLast(definition, after)
-    this.last = last
+    if (seeks) this.last = this.placeAt(ordered?.parts.map(i => cursor.position[i]!) ?? cursor.position)
+    else if (order === undefined && after !== undefined) this.last = this.placeOfLast(after)
+    const { last } = this
     const left = last === undefined ? ranges : ranges.map(range => this.restOf(range, last))
     this.ranges = left.filter(({ from, to }) => compareBytes(from, to) < 0)
   }
@@ -149,15 +149,54 @@ export class QueryPlan {
     return this.last !== undefined
   }
 
+  /** A document in the result has an entry here, also if the index cannot hold its values. */
+  get concerning(): readonly ByteRange[] {
+    if (!this.isPlanned || this.index === undefined) return this.ranges
+    this.blanks ??= blanksOf(this.index)
+    return [...this.ranges, this.blanks]
+  }
+
   /** Equal for queries of one index that select the same documents in the same order. */
   get identity(): readonly unknown[] {
     if (this.branches !== undefined) return this.branches.map(({ identity }) => identity)
     const ranges = this.whole.map(({ from, to, shared }) => [keyText(from), keyText(to), shared])
     const includes = this.includes.map(({ column }) => column)
-    return [ranges, this.last && keyText(this.last), this.reverse, `${this.limit}`, this.condition?.text, includes]
+    const window = [this.last && keyText(this.last), this.offset, `${this.limit}`]
+    return [ranges, window, this.order?.columns ?? this.reverse, this.condition?.text, includes]
   }
 
-  /** Where the query finds a document; undefined if it does not. */
+  /** The size of the result, if there are so many matches. */
+  countOf(matches: number): number {
+    return Math.max(0, Math.min(matches, this.limit) - this.offset)
+  }
+
+  withoutIndex(): QueryPlan {
+    return new QueryPlan(this.definition, this.collection, this.query, { avoids: () => true })
+  }
+
+  /** For a plan without `after`, and a row that its query has returned. */
+  cursorOf(row: unknown): string {
+    const document = documentOfLast(this.definition, row)
+    if (this.order !== undefined)
+      return encodeCursor(this.text, { branch: 0, position: this.order.positionOf(document) })
+    const branch = this.branchOf(document)
+    const plan = this.branches?.at(this.reverse ? -1 - branch : branch) ?? this
+    const place = plan.placeOfLast(document)
+    assert(plan.index?.unique !== true, 'the place ends with the id')
+    return encodeCursor(this.text, {
+      branch,
+      position: [plan.isMerged ? place : place.subarray(plan.whole[0]!.shared)],
+    })
+  }
+
+  /** Orders the documents of the result, as `compare` says. Undefined for other documents. */
+  rank(document: Fields, id: Uint8Array, keys?: readonly Uint8Array[]): Uint8Array | undefined {
+    if (this.order === undefined) return this.place(document, id, keys)
+    const isSelected = this.isPlanned ? this.where?.test(document) !== false : this.place(document, id, keys)
+    return isSelected && this.behind?.test(document) !== false ? this.order.placeOf(document) : undefined
+  }
+
+  /** Where the source finds a document; undefined if it does not. */
   place(document: Fields, id: Uint8Array, keys?: readonly Uint8Array[]): Uint8Array | undefined {
     if (this.branches !== undefined) {
       for (const [i, branch] of this.branches.entries()) {
@@ -218,7 +257,57 @@ export class QueryPlan {
     return first
   }
 
-  private placeOfLast(definition: Definition, after: unknown): Uint8Array {
+  /** What binds a cursor to its query. Neither the catalog nor the planner changes it. */
+  private get text(): string {
+    const { declared, selection } = this.named ?? {}
+    const { ranges = [] } = selection?.branches?.[0] ?? selection ?? {}
+    const bounds = ranges.map(({ from, to }) => [from, to].map(key => keyText(key.subarray(prefixBytes))))
+    const selected = [declared && indexKeyOf(declared), bounds, this.query.match ?? '', this.where?.text]
+    return JSON.stringify([this.definition.name, selected, this.order?.columns ?? this.reverse])
+  }
+
+  /** Undefined also for a document in the order of a named index, which its entries place. */
+  private cursorIn(after: unknown): Cursor | undefined {
+    const { definition, order, named, query } = this
+    if (typeof after === 'string') {
+      const { on = [], words } = named?.declared ?? {}
+      const unequal = on.length - ((query.eq as unknown[] | undefined)?.length ?? 0) + (words ? 1 : 0)
+      return decodeCursor(this.text, after, order?.columns.length ?? unequal + 1)
+    }
+    if (after === undefined || order === undefined) return undefined
+    const document = documentOfLast(definition, after)
+    encodeId(document[definition.key], `after.${definition.key}`)
+    const fields = order.columns.map(({ field }) => field)
+    assertLastFits(definition, fields, document)
+    return { branch: 0, position: order.positionOf(document) }
+  }
+
+  /** As in other queries, `after` need not meet `where`. */
+  private branchOf(document: Fields): number {
+    return Math.max(0, this.named?.selection.branches?.findIndex(one => one.isSpelled!(document)) ?? 0)
+  }
+
+  private branchesFrom(all: readonly Selection[], after: unknown, cursor: Cursor | undefined): readonly QueryPlan[] {
+    const { definition, collection, query, order } = this
+    const continuing = (branch: Selection) => new QueryPlan(definition, collection, query, { branch, cursor })
+    if (order !== undefined) return all.map(continuing)
+    const at = after === undefined ? undefined : (cursor?.branch ?? this.branchOf(documentOfLast(definition, after)))
+    const plans = all.map((branch, i) =>
+      i === at ? continuing(branch) : new QueryPlan(definition, collection, { ...query, after: undefined }, { branch }),
+    )
+    return this.reverse ? plans.slice(0, (at ?? plans.length) + 1).reverse() : plans.slice(at)
+  }
+
+  private placeAt(position: Position): Uint8Array {
+    const [range] = this.whole
+    return concatBytes(
+      ...(this.isMerged || range === undefined ? [] : [range.from.subarray(0, range.shared)]),
+      ...position,
+    )
+  }
+
+  private placeOfLast(after: unknown): Uint8Array {
+    const { definition } = this
     const { name, key } = definition
     const document = documentOfLast(definition, after)
     const id = encodeId(document[key], `after.${key}`)
@@ -243,51 +332,6 @@ function documentOfLast(definition: Definition, after: unknown): Fields {
   throw invalid(`after takes the last document that is shown, not ${shown(after)}`)
 }
 
-/** Stands for an index that is not in the catalog yet. Its entries exist only in memory. */
-const virtualNumber = 0xffff
-
-/**
- * K7  A query uses an index only if it is complete in the state that it reads. Until then, it reads
- *     the whole collection.
- */
-function accessOf(
-  definition: Definition,
-  collection: StoredCollection,
-  declared: DeclaredIndex | undefined,
-): Pick<QueryPlan, 'index' | 'source'> {
-  if (declared === undefined) return { index: undefined, source: 'ids' }
-  const stored = indexIn(collection, declared)
-  const state = hasOwnValues(definition, collection) ? 'stale' : indexStateIn(collection, declared, stored)
-  if (state === 'ready') return { index: stored, source: 'index' }
-  if (state === 'shared') return { index: stored, source: 'shared index' }
-  const empties = declared.empties ?? stored?.empties
-  // Several documents may still have the same values in a unique one, and each needs its own place.
-  const index = {
-    ...declared,
-    number: stored?.number ?? virtualNumber,
-    state: 'building',
-    empties,
-    unique: false,
-  } as const
-  return { index, source: 'collection' }
-}
-
-/**
- * Whether this code may read other values than the indexes have, although the catalog says nothing
- * of it. It may be newer, or its `migrate` may be corrected. A guest relies on its host for that.
- */
-const hasOwnValues = ({ version, migrated, isOfGuest, lacksCode }: Definition, collection: StoredCollection): boolean =>
-  collection.version < version || (collection.isMigrating && !isOfGuest && !lacksCode && !migrated?.hasPassed)
-
 /** For a collection that does not exist: only what the query selects matters, not the numbers. */
 export const planWithoutCatalog = (definition: Definition, query: GivenQuery | undefined): QueryPlan =>
   new QueryPlan(definition, { ...definition, number: 0, isMigrating: false, indexes: [] }, query)
-
-function declaredIndex({ name, indexes, advice = '' }: Definition, wanted: unknown): DeclaredIndex {
-  const found = indexes.find(index => index.name === wanted)
-  if (found !== undefined) return found
-  const all = indexes.map(index => index.name).join(', ')
-  throw invalid(
-    `"${name}" has no index ${shown(wanted)}; ${all === '' ? 'it has none' : `its indexes are ${all}`}${advice}`,
-  )
-}

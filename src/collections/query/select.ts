@@ -2,23 +2,26 @@
  * Joins the stages of a query over one state: source, filter, and top-k if the source lacks the
  * order. Pages, counts and live results take what comes out. It holds one batch and the top k.
  */
+
 import { assert } from '../../base/assert.ts'
+import { isInRange } from '../../base/bytes.ts'
 import { keyOfText, keyText } from '../../base/key-map.ts'
 import { pageEntries } from '../../database/scan.ts'
-import { encodeId } from '../format/layout.ts'
+import { encodeId, keyIn } from '../format/layout.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { branchesIn } from '../words/read-branches.ts'
 import { matchesIn } from '../words/read-matches.ts'
 import { documentIn, Filter, type Visit } from './filter.ts'
 import type { QueryPlan } from './plan.ts'
-import { batchesIn, rowsAt } from './source.ts'
+import { batchesIn, idsIn, rowsAt } from './source.ts'
 import type { State } from './state.ts'
-import { TopK, TopMatches } from './top-k.ts'
+import { rankOf, TopK, TopMatches } from './top-k.ts'
 
-/**
- * How many places are sorted at a time for a `filter` function. Each round reads the collection.
- */
+/** How many ids are sorted at a time. Each round reads the whole source. */
 const roundPlaces = { first: 4096, max: 131_072 } as const
+/** A page of documents costs about as much as four pages of entries. */
+const scanEveryTurns = 5
+const all = Number.POSITIVE_INFINITY
 
 /** The plans whose results follow each other: one for each spelling of a search. */
 export function partsIn(state: State, plan: QueryPlan): AsyncIterable<QueryPlan> | readonly QueryPlan[] {
@@ -71,31 +74,74 @@ export async function selectInOrder(
 ): Promise<void> {
   const { filter } = plan
   const filtered: Visit = filter === undefined ? visit : match => !filter(documentIn(match)) || visit(match)
-  if (plan.source !== 'collection') return select(state, definition, plan, most, filtered)
-  if (filter !== undefined) return selectInRounds(state, definition, plan, filtered)
-  const top = new TopMatches(most, plan.reverse)
-  await select(state, definition, plan, most, top.take)
+  if (!plan.sorts) return select(state, definition, plan, most, filtered)
+  if (Number.isFinite(most) && plan.isPlanned && plan.order!.isById && plan.collection.open === undefined)
+    return selectById(state, definition, plan, filtered)
+  if (filter !== undefined || plan.offset > roundPlaces.first) return selectInRounds(state, definition, plan, filtered)
+  const top = new TopMatches(most, plan)
+  await select(state, definition, plan, all, top.take)
   top.passOn(visit)
 }
 
-/** A function may reject any number of documents. So only ids are sorted, and then read again. */
+/**
+ * A function may reject any number of documents, and an offset may skip them. So only ids are
+ * sorted, and then read again.
+ */
 async function selectInRounds(state: State, definition: Definition, plan: QueryPlan, visit: Visit): Promise<void> {
   const { key } = definition
-  const filter = new Filter(definition, plan, state.decode)
-  let after: Uint8Array | undefined
-  for (let size: number = roundPlaces.first; ; size = roundPlaces.max) {
+  let after: string | undefined
+  for (let size = Math.min(plan.offset + roundPlaces.first, roundPlaces.max); ; size = roundPlaces.max) {
     const top = new TopK<string>(size, plan.reverse)
-    await select(state, definition, plan, size, ({ document, place }) => {
-      if (after === undefined || plan.compare(after, place!) < 0)
-        top.add(keyText(place!), keyText(encodeId(document[key], key)))
+    await select(state, definition, plan, all, match => {
+      const rank = rankOf(plan, match)
+      if (after === undefined || top.isBefore(after, rank)) top.add(rank, keyText(encodeId(match.document[key], key)))
       return true
     })
     const round = top.sorted()
-    for (let at = 0; at < round.length; at += pageEntries) {
-      const entries = round.slice(at, at + pageEntries).map(({ value }) => ({ id: keyOfText(value) }))
-      if (!(await filter.take({ rows: await rowsAt(state, plan, entries) }, visit))) return
-    }
-    if (round.length < size) return
-    after = keyOfText(round.at(-1)!.place)
+    const ids = round.map(({ value }) => value)
+    if (!(await selectAt(state, definition, plan, ids, visit)) || round.length < size) return
+    after = round.at(-1)!.place
   }
+}
+
+/**
+ * The first matches by id, with an index in another order. If few documents match, it is quicker to
+ * sort the ids of their entries. If many do, a scan soon has enough. There are no statistics, so
+ * the two take turns until one is done.
+ */
+async function selectById(state: State, definition: Definition, plan: QueryPlan, visit: Visit): Promise<void> {
+  if (plan.ranges.length === 0) return
+  const scan = plan.withoutIndex()
+  const filter = new Filter(definition, scan, state.decode)
+  const [entries, batches] = [idsIn(state, plan, all), batchesIn(state, scan, pageEntries)]
+  const ids = new Set<string>()
+  const { key } = definition
+  let scanned: string | undefined
+  const visitScanned: Visit = match => {
+    scanned = keyText(encodeId(match.document[key], key))
+    return visit(match)
+  }
+  for (let turn = 1; scan.ranges.length > 0; turn++) {
+    if (turn % scanEveryTurns === 0 || ids.size > roundPlaces.max) {
+      const { done, value } = await batches.next()
+      if (done || !(await filter.take(value, visitScanned))) return
+      continue
+    }
+    const { done, value } = await entries.next()
+    if (done) break
+    for (const id of value) ids.add(keyText(id))
+  }
+  const sorted = plan.reverse ? [...ids].sort().reverse() : [...ids].sort()
+  const isLeft = (id: string): boolean => isInRange(keyIn(plan.collection.number, keyOfText(id)), scan.ranges[0]!)
+  await selectAt(state, definition, scan, sorted.slice(sorted.indexOf(scanned!) + 1).filter(isLeft), visit)
+}
+
+/** Visits the matches among these ids, in their order. Returns whether the caller wants more. */
+async function selectAt(state: State, definition: Definition, plan: QueryPlan, ids: readonly string[], visit: Visit) {
+  for (let at = 0, size = Math.min(plan.limit, pageEntries); at < ids.length; at += size, size = pageEntries) {
+    const entries = ids.slice(at, at + size).map(id => ({ id: keyOfText(id) }))
+    const rows = await rowsAt(state, plan, entries)
+    if (!(await new Filter(definition, plan, state.decode).take({ rows }, visit))) return false
+  }
+  return true
 }

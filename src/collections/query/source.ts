@@ -97,7 +97,10 @@ export function firstRange(plan: QueryPlan, triesLeadTerm = false): PeekedRange 
     to: range.to,
     reverse,
     keysOnly: false,
-    limit: Math.min(entriesFor(plan, limit), terms.length === 0 ? firstDocumentsMax : searchedMax),
+    limit: Math.min(
+      Math.max(entriesFor(plan, limit), plan.sorts ? pageEntries : 0),
+      terms.length === 0 ? firstDocumentsMax : searchedMax,
+    ),
     continuation: undefined,
     with: [catalogKey],
     follow: index && prefixOf(collection.number),

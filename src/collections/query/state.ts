@@ -1,16 +1,14 @@
 /** The state that a query reads. The catalog in that state decides the plan. */
 
-import { EntryReader } from '../../core/entries.ts'
+import type { EntryReader } from '../../core/entries.ts'
 import { inState } from '../../core/options.ts'
 import type { Data } from '../../core/ports.ts'
-import { type Catalog, collectionIn } from '../format/catalog.ts'
 import type { CatalogMemory } from '../format/known-catalog.ts'
-import { catalogKey, type Fields, rowsOf } from '../format/layout.ts'
+import { type Fields, rowsOf } from '../format/layout.ts'
 import type { Definition } from '../schema/definitions.ts'
 import type { Soon } from '../schema/validation.ts'
-import { loadTextRules, needsLoading } from '../words/loaded.ts'
 import { type EntrySource, pagesIn } from './entries.ts'
-import { type GivenQuery, planWithoutCatalog, QueryPlan } from './plan.ts'
+import type { QueryPlan } from './plan.ts'
 import type { QueryRange } from './ranges.ts'
 
 export type Decode = (row: EntryReader, definition: Definition) => Soon<Fields>
@@ -34,39 +32,6 @@ export interface Newest {
   readonly catalogs: CatalogMemory
 }
 
-/** There is no plan if there is no such collection in this state, and therefore no document. */
-export async function planIn(
-  { source, options, lock, catalogs }: State,
-  definition: Definition,
-  query: GivenQuery | undefined,
-): Promise<{ readonly plan: QueryPlan | undefined; readonly catalog: Catalog }> {
-  const entry = new EntryReader(await source.entriesOf([catalogKey], options, lock))
-  entry.next()
-  const { catalog } = catalogs.take(entry)
-  const loading = loadTextRules(definition)
-  if (loading !== undefined) await loading
-  const collection = catalogs.collectionFor(catalog, definition)
-  if (collection === undefined) {
-    // Mistakes are reported even if there is nothing to find.
-    planWithoutCatalog(definition, query)
-    return { plan: undefined, catalog }
-  }
-  return { plan: new QueryPlan(definition, collection, query), catalog }
-}
-
-/** The plan for a first request. Undefined if the known catalog allows none. */
-export function knownPlan(
-  { newest }: CatalogMemory,
-  definition: Definition,
-  query: GivenQuery | undefined,
-): QueryPlan | undefined {
-  const collection = newest && collectionIn(newest.catalog, definition.name)
-  const isKnown = collection?.version === definition.version && collection.key === definition.key
-  if (!isKnown || collection.isMigrating || needsLoading(definition)) return undefined
-  const plan = new QueryPlan(definition, collection, query)
-  return plan.source === 'ids' || plan.source === 'index' ? plan : undefined
-}
-
 /** Others may change a document between two reads. Under a lock, the newest one is wanted. */
 export const isMoving = ({ isOne, lock, options }: State): boolean =>
   !isOne && lock === undefined && options.snapshot === undefined
@@ -82,5 +47,7 @@ export function stateFor(state: State, plan: QueryPlan): Soon<State> {
   const { ranges, source, collection } = plan
   if (!isMoving(state) || ranges.length === 0) return state
   if (source === 'collection') return held(state, rowsOf(collection.number))
-  return !plan.isMerged && plan.includes.length === 0 && plan.terms.length < 2 ? state : held(state, ranges[0]!)
+  return !plan.isMerged && !plan.sorts && plan.includes.length === 0 && plan.terms.length < 2
+    ? state
+    : held(state, ranges[0]!)
 }

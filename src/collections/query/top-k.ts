@@ -1,6 +1,8 @@
 /** Keeps the first values of an order, however many are added. */
+
 import { keyText } from '../../base/key-map.ts'
 import type { Match, Visit } from './filter.ts'
+import type { QueryPlan } from './plan.ts'
 
 interface Ranked<T> {
   /** As `keyText` makes it, which takes less memory than bytes, and compares faster. */
@@ -35,15 +37,26 @@ export class TopK<T> {
     return kept
   }
 
-  private isBefore(a: string, b: string): boolean {
+  isBefore(a: string, b: string): boolean {
     return this.isReverse ? a > b : a < b
   }
 }
 
-/** The stage for matches that come in no order, and therefore have places. */
+/** A match that comes in no order has a place, unless the query has an order of its own. */
+export const rankOf = ({ order }: QueryPlan, { document, place }: Match): string =>
+  keyText(order?.placeOf(document) ?? place!)
+
+/** The stage for matches that come in no order. */
 export class TopMatches extends TopK<Match> {
+  private readonly plan: QueryPlan
+
+  constructor(count: number, plan: QueryPlan) {
+    super(count, plan.reverse)
+    this.plan = plan
+  }
+
   readonly take: Visit = match => {
-    this.add(keyText(match.place!), match)
+    this.add(rankOf(this.plan, match), match)
     return true
   }
 

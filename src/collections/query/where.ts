@@ -1,9 +1,10 @@
 /**
- * `where`: a condition as plain data. It is tested on each document that the index returns, where
+ * `where`: a condition as plain data. It is tested on each document that the source returns, where
  * the query was made. So it needs no rights of its own, and equal conditions have an equal text.
  *
  * Values compare as in an index: a Date as its time, text by code points, a list by each element.
  */
+
 import { compareBytes } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
@@ -11,6 +12,7 @@ import { typedArrayName } from '../../core/encoding/intrinsics.ts'
 import { invalid, isArray, shown } from '../../core/options.ts'
 import { type Fields, timeOf } from '../format/layout.ts'
 import { fieldOf, isRecord } from '../format/values.ts'
+import { ourCombinator, ourOperator } from './spellings.ts'
 
 export interface Condition {
   test(document: Fields): boolean
@@ -29,6 +31,7 @@ interface Test<T> {
 }
 
 const valuesMax = 10_000
+const orMax = { depth: 16, branches: 1000, values: 100_000 } as const
 const operators = ['eq', 'anyOf', 'not', 'gt', 'gte', 'lt', 'lte', 'startsWith']
 const bounds: Readonly<Record<string, (order: number) => boolean>> = {
   gt: order => order > 0,
@@ -38,27 +41,69 @@ const bounds: Readonly<Record<string, (order: number) => boolean>> = {
 }
 
 /**
- * Undefined if it lets every document pass.
+ * One for each name that does not let every document pass.
  * @throws VALIDATION, TOO_LARGE
  */
-export function conditionOf(where: unknown): Condition | undefined {
-  if (where === undefined) return undefined
+export function conditionsOf(where: unknown = {}, at = 'where'): readonly (Condition & { readonly name: string })[] {
   if (!isRecord(where))
-    throw invalid(`where must be an object of conditions, such as { done: false }, not ${shown(where)}`)
-  const fields = Object.keys(where)
-    .sort()
-    .map((name): Condition | undefined => {
-      const field = fieldTestOf(where[name], `where.${name}`, true)
-      if (field === undefined) return undefined
-      const path = name.split('.')
-      const { test } = field
-      return {
-        // A field may have a dot in its own name.
-        test: document => test(valuesAt(document, Object.hasOwn(document, name) ? [name] : path)),
-        text: `${JSON.stringify(name)}${field.text}`,
-      }
-    })
-  return allOf(fields)
+    throw invalid(`${at} must be an object of conditions, such as { done: false }, not ${shown(where)}`)
+  const conditions = []
+  for (const name of Object.keys(where).sort()) {
+    const given = where[name]
+    // A field takes no array, so a field may be called "or", too.
+    const condition = name === 'or' && isArray(given) ? eitherOf(given, `${at}.or`) : fieldConditionOf(name, given, at)
+    if (condition !== undefined) conditions.push({ name, test: condition.test, text: condition.text })
+  }
+  return conditions
+}
+
+function fieldConditionOf(name: string, given: unknown, at: string): Condition | undefined {
+  const ours = isArray(given) ? ourCombinator(name) : undefined
+  if (ours !== undefined) throw invalid(`${at} has the unknown operator ${shown(name)}; write ${ours}`)
+  const field = fieldTestOf(given, `${at}.${name}`, true)
+  if (field === undefined) return undefined
+  const [{ test }, valuesIn] = [field, valuesOf(name)]
+  return { test: document => test(valuesIn(document)), text: `${JSON.stringify(name)}${field.text}` }
+}
+
+function eitherOf(given: readonly unknown[], at: string): Condition | undefined {
+  const branches = Array.from(given, (one, i) => allOf(conditionsOf(one ?? null, `${at}[${i}]`)))
+  if (!branches.every(one => one !== undefined)) return undefined
+  return {
+    test: document => branches.some(one => one.test(document)),
+    text: `or(${branches.map(({ text }) => text).join(' ')})`,
+  }
+}
+
+/**
+ * Runs before a query is copied: a few lists that share their branches make a huge tree.
+ * @throws TOO_LARGE
+ */
+export function assertOrFits(where: unknown, depth = 0, total = { branches: 0, values: 0 }): void {
+  const branches = fieldOf(where, 'or')
+  if (!isArray(branches)) return
+  if (depth === orMax.depth) throw orTooLarge(`is nested more than ${orMax.depth} deep`, 'put its branches in one list')
+  total.branches += branches.length
+  if (total.branches > orMax.branches)
+    throw orTooLarge(`has more than ${orMax.branches} branches`, 'for many values of one field, use anyOf')
+  for (const branch of branches) {
+    for (const test of Object.values(branch ?? {}))
+      total.values += 1 + choicesIn(test) + choicesIn(fieldOf(test, 'not'))
+    if (total.values > orMax.values) throw orTooLarge(`has more than ${orMax.values} values`, 'split the query')
+    assertOrFits(branch, depth + 1, total)
+  }
+}
+
+const choicesIn = (test: unknown): number => Number(fieldOf(fieldOf(test, 'anyOf'), 'length') ?? 0)
+
+const orTooLarge = (what: string, advice: string): HarmonyError =>
+  new HarmonyError('TOO_LARGE', `where.or ${what}, which is the limit; ${advice}`)
+
+/** Reads the values of a field, or of a path. There is always at least one. */
+export function valuesOf(name: string): (document: Fields) => readonly Found[] {
+  const [own, path] = [[name], name.split('.')]
+  // A field may have a dot in its own name.
+  return document => valuesAt(document, Object.hasOwn(document, name) ? own : path)
 }
 
 /** Undefined if there is nothing to test. */
@@ -75,8 +120,9 @@ function fieldTestOf(given: unknown, at: string, mayNegate: boolean): Test<reado
   const names = Object.keys(parts).sort()
   const unknown = names.find(name => !operators.includes(name))
   if (unknown !== undefined) {
-    const advice = `the operators are ${operators.join(', ')}, and a nested field has a name with a dot`
-    throw invalid(`${at} has the unknown operator ${shown(unknown)}; ${advice}`)
+    const ours = at.endsWith('.or') ? ourCombinator('or') : ourOperator(unknown)
+    const all = `the operators are ${operators.join(', ')}, and a nested field has a name with a dot`
+    throw invalid(`${at} has the unknown operator ${shown(unknown)}; ${ours === undefined ? all : `write ${ours}`}`)
   }
   if (!mayNegate && names.includes('not')) throw invalid(`${at} has another not; leave out both`)
   const each = allOf(

@@ -32,6 +32,7 @@ export interface Definition {
   readonly beside?: (name: string) => Definition | undefined
   /** A host limits the requests of its queries. */
   readonly isOfGuest?: boolean
+  readonly isOfPreview?: boolean | undefined
   /**
    * In the place of `declaredTotals`, for reads. A command cannot declare the totals that it finds:
    * it would store their bounds, which the app may have changed since (SUM5).

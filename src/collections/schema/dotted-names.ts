@@ -12,7 +12,7 @@ import { invalidDocument } from './validation.ts'
 
 const isDotted = (name: string): boolean => name.includes('.')
 
-export const hasDottedName = ({ on, words }: DeclaredIndex): boolean =>
+export const hasDottedName = ({ on, words }: Pick<DeclaredIndex, 'on' | 'words'>): boolean =>
   on.some(isDotted) || words?.some(isDotted) === true
 
 /** Whether the name leads to a nested value, also through lists. */

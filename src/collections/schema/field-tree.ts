@@ -25,7 +25,7 @@ class FieldTree {
   /** ArkType does by default. Other validators pass only what the app asks for. */
   readonly passesUndeclared: boolean
   private readonly schema: StandardSchemaV1
-  private readonly types = new Map<string, readonly ValueType[]>()
+  private readonly types = new Map<string, ReturnType<typeof describedTypes>>()
   private root: ReturnType<typeof zodNames> | undefined
   private json: unknown
   private all: readonly Place[] | undefined
@@ -53,6 +53,16 @@ class FieldTree {
 
   /** What a top-level field can be in the output. Empty if that is not known. */
   typesOf(field: string): readonly ValueType[] {
+    return this.described(field).filter(type => type !== 'list')
+  }
+
+  /** Whether a top-level field is known to be neither a list nor an object. */
+  isScalar(field: string): boolean {
+    const types = this.described(field)
+    return types.length > 0 && !types.includes('list') && !types.includes('object')
+  }
+
+  private described(field: string): ReturnType<typeof describedTypes> {
     if (!this.types.has(field)) this.types.set(field, describedTypes(this.schema, field))
     return this.types.get(field)!
   }

@@ -20,9 +20,10 @@ export function typeOf(value: unknown): ValueType | undefined {
 
 type Node = Readonly<Record<string, unknown>>
 /**
- * One member of a union. An object has the schemas of its fields. A list counts as its elements.
+ * One member of a union. An object has the schemas of its fields. A list also counts as its
+ * elements.
  */
-type Choice = ValueType | 'any' | 'transform' | Node
+type Choice = ValueType | 'list' | 'any' | 'transform' | Node
 type ChoicesOf = (schema: unknown) => readonly Choice[]
 
 /** Marks an object that takes other fields, too. */
@@ -51,7 +52,8 @@ const ofZod: ChoicesOf = schema => {
   const name = typeof typeName === 'string' ? typeName.slice('Zod'.length).toLowerCase() : type
   if (name === 'object') return [objectOf(typeof shape === 'function' ? shape() : shape, takesAnyName(own))]
   if (name === 'enum' || name === 'nativeenum' || name === 'literal') return byValues(entries ?? values ?? [value])
-  if (name === 'array' || name === 'branded') return ofZod(element ?? type)
+  if (name === 'array') return ['list', ...ofZod(element ?? type)]
+  if (name === 'branded') return ofZod(type)
   if (name === 'effects' && (effect as Node)['type'] !== 'transform') return ofZod(own['schema'])
   if (Array.isArray(options)) return options.flatMap(ofZod)
   const inner = name === 'success' ? undefined : (innerType ?? out)
@@ -66,8 +68,8 @@ const ofValibot: ChoicesOf = schema => {
   if (entries !== undefined) return [objectOf(entries, type !== 'object' && type !== 'strict_object')]
   if (type === 'enum' || type === 'picklist' || type === 'literal') return byValues(options ?? [literal])
   if (type === 'union' || type === 'variant') return (options as unknown[]).flatMap(ofValibot)
-  const inner = wrapped ?? item
-  return inner === undefined ? byName(type) : ofValibot(inner)
+  if (item !== undefined) return ['list', ...ofValibot(item)]
+  return wrapped === undefined ? byName(type) : ofValibot(wrapped)
 }
 
 const mayChangeType = ({ kind, type }: Node): boolean =>
@@ -85,7 +87,7 @@ const ofArkType: ChoicesOf = json => {
   const fields = [required, optional].flat() as readonly Node[]
   if (fields.length > 0)
     return [objectOf(Object.fromEntries(fields.map(({ key, value }) => [key, value])), index !== undefined)]
-  return ofArkType(branches ?? sequence ?? proto ?? domain)
+  return sequence === undefined ? ofArkType(branches ?? proto ?? domain) : ['list', ...ofArkType(sequence)]
 }
 
 const vendors = new Map([
@@ -122,7 +124,7 @@ export function fieldsInsteadOf(schema: StandardSchemaV1, field: string): readon
 }
 
 /** Empty if they are not known. */
-export function describedTypes(schema: StandardSchemaV1, field: string): readonly ValueType[] {
+export function describedTypes(schema: StandardSchemaV1, field: string): readonly (ValueType | 'list')[] {
   const choicesOf = vendors.get(schema['~standard'].vendor)
   if (choicesOf === undefined) return []
   try {

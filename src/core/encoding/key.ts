@@ -65,6 +65,20 @@ export function encodeKeyBriefly(key: Key, name: Name = 'key'): Uint8Array {
   return view
 }
 
+/** For comparisons in memory: a part as in a key, but text and bytes may have any length. */
+export function encodeLongPart(part: KeyPart): Uint8Array {
+  if (typeof part === 'bigint') return encodeKey(part > bigintMax ? bigintMax : part < -bigintMax ? -bigintMax : part)
+  if (typeof part === 'number' || typeof part === 'boolean' || 3 * part.length + 2 <= keyBytesMax)
+    return encodeKey(part)
+  const bytes = typeof part === 'string' ? encodeText(part) : part
+  const target = new Uint8Array(2 * bytes.length + 2)
+  target[0] = typeof part === 'string' ? tagString : tagBytes
+  return target.subarray(0, escapeBytes(1, bytes, target))
+}
+
+/** The greatest that a key can hold, behind its tag and its length. */
+const bigintMax = (1n << BigInt(8 * (keyBytesMax - 4))) - 1n
+
 /** Returns the length of the encoded key. */
 function encodeToScratch(key: Key, name: Name): number {
   try {
@@ -132,17 +146,17 @@ function encodePart(from: number, part: KeyPart, name: Name, index: number): num
   }
 }
 
-function escapeBytes(from: number, bytes: Uint8Array): number {
+function escapeBytes(from: number, bytes: Uint8Array, target = scratch): number {
   let at = from
   for (let i = 0; i < bytes.length; i++) {
     const byte = bytes[i]!
-    if (byte > 1) scratch[at++] = byte
+    if (byte > 1) target[at++] = byte
     else {
-      scratch[at++] = 1
-      scratch[at++] = byte + 1
+      target[at++] = 1
+      target[at++] = byte + 1
     }
   }
-  scratch[at++] = 0
+  target[at++] = 0
   return at
 }
 

@@ -6,7 +6,7 @@
 import { type ByteRange, compareBytes, concatBytes, equalBytes, keySuccessor } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
-import { decodeCatalog, indexIn, type StoredIndex } from '../../collections/format/catalog.ts'
+import { decodeCatalog, indexIn, type StoredCollection, type StoredIndex } from '../../collections/format/catalog.ts'
 import {
   behindAll,
   catalogKey,
@@ -46,6 +46,8 @@ interface OpenIndex {
 
 /** For each index. A watch compares each changed key with all its ranges. */
 const watchedRangesMax = 256
+/** A guest reads the catalog often. Beyond this, it learns only that parts of an index are open. */
+const toldScopesMax = 16
 
 export class DocumentRights {
   private readonly documents: HostDocuments
@@ -141,7 +143,7 @@ export class DocumentRights {
       const { bytes, valueFrom, valueTo } = reader
       if (!reader.present || (isRow(key) && !this.mayRead(key, reader))) packer.absent()
       else if (isCatalog(key)) {
-        const value = catalogFor(decodeCatalog(bytes, valueFrom, valueTo), this.documents.definitions)
+        const value = catalogFor(decodeCatalog(bytes, valueFrom, valueTo), this.documents.definitions, this.openIn)
         packer.add(key, key.length, reader.timestamp(), value, 0, value.length)
       } else packer.add(key, key.length, reader.timestamp(), bytes, valueFrom, valueTo)
     }
@@ -274,7 +276,9 @@ export class DocumentRights {
     if (op.type === 'put') {
       const { value } = op
       if (isCatalog(key))
-        return [{ ...op, value: catalogFor(decodeCatalog(value, 0, value.length), this.documents.definitions) }]
+        return [
+          { ...op, value: catalogFor(decodeCatalog(value, 0, value.length), this.documents.definitions, this.openIn) },
+        ]
       if (this.mayRead(key, { bytes: value, valueFrom: 0, valueTo: value.length })) return [op]
     }
     const owner = this.documents.ownerOf(key)
@@ -282,6 +286,18 @@ export class DocumentRights {
     const isOpen = this.scopes.get(owner.definition.name) === 'all'
     if (owner.index !== undefined) return isOpen || this.opensEntries(owner, key) ? [op] : []
     return isOpen || left.has(keyText(key)) ? [{ type: 'delete', key }] : []
+  }
+
+  private readonly openIn = (collection: StoredCollection): Pick<StoredCollection, 'open'> => {
+    const scopes = this.scopes.get(collection.name) ?? []
+    if (scopes === 'all') return {}
+    const open = [...new Set(scopes.map(({ index }) => index))].flatMap(declared => {
+      const number = indexIn(collection, declared)?.number
+      const own = scopes.filter(({ index }) => index === declared)
+      if (number === undefined) return []
+      return own.length > toldScopesMax ? [prefixOf(number)] : own.map(({ columns }) => keyIn(number, columns))
+    })
+    return { open }
   }
 
   /** Whether an entry of the owner's index is readable, or a range of them. */

@@ -192,7 +192,11 @@ export const isPending = (collection: StoredCollection, index: DeclaredIndex): b
  * The catalog as guests see it: the collections of the rules. They get no indexes for references,
  * because the host looks after those.
  */
-export function catalogFor(catalog: Catalog, definitions: readonly Definition[]): Uint8Array {
+export function catalogFor(
+  catalog: Catalog,
+  definitions: readonly Definition[],
+  openIn?: (collection: StoredCollection) => Pick<StoredCollection, 'open'>,
+): Uint8Array {
   const collections = definitions.flatMap(({ name }) => collectionIn(catalog, name) ?? [])
   // Guests of earlier builds have to find the indexes that the rules open: the first ones that
   // match, with `unique` as a boolean. They write no entries, so they need no copies (K11).
@@ -200,6 +204,6 @@ export function catalogFor(catalog: Catalog, definitions: readonly Definition[])
     indexes.filter(({ to }) => to === undefined).sort((a, b) => Number(!a.empties) - Number(!b.empties))
   return encodeForGuests({
     ...catalog,
-    collections: collections.map(one => ({ ...one, indexes: shown(one) })),
+    collections: collections.map(one => ({ ...one, indexes: shown(one), ...openIn?.(one) })),
   })
 }

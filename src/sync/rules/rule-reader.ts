@@ -61,6 +61,15 @@ export class RuleReader implements RuleState {
           getMany: (ids: readonly KeyPart[], options?: object) =>
             counting(ids.length, () => of.getMany(ids, including(options))),
           find: (query?: object) => measured('query', name, () => of.find(query)),
+          async page(query?: object) {
+            let page!: Awaited<ReturnType<typeof of.page>>
+            await measured('query', name, async () => {
+              page = await of.page(query)
+              return page.documents
+            })
+            return page
+          },
+          explain: query => counting(1, () => of.explain(query)),
           count: query => measured('query', name, () => of.count(query)),
           total: (total, values) => measured('total', name, () => of.total(total, values)),
         } satisfies typeof of,

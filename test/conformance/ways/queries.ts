@@ -1,7 +1,7 @@
-/** `anyOf`, `where` and `include` over every way in. `unit/collections/queries` has the details. */
+/** The parts of a query over every way in. `unit/collections/queries` has the details. */
 import { expect } from 'vitest'
 import { anyOf } from '../../../src/collections/query/any-of.ts'
-import { type App, type AppTransaction, owner } from './app.ts'
+import { type App, type AppTransaction, owner, taskOf } from './app.ts'
 import { eventually, type Way } from './ways.ts'
 
 /** A guest with narrow rights may read these two boards, and the people of its own team. */
@@ -71,6 +71,45 @@ export const queryRules = [
     },
   },
   {
+    title: 'WAY4 orderBy, or, offset, page and explain: in snapshots, transactions and live results',
+    async run(way: Way) {
+      const { db, elsewhere } = way
+      await fill(way)
+      const ids = (rows: readonly { id: string }[] | undefined) => rows?.map(({ id }) => id).join('')
+      const doing = { where: { board: 'doing' }, orderBy: { rank: 'desc' } } as const
+      const where = { board: anyOf(['todo', 'doing']), or: [{ done: true }, { rank: { gte: 3 } }] }
+      const either = { where, orderBy: ['done', { board: 'desc' }] } as const
+      const check = async (cards: Pick<App['collections']['cards'], 'find' | 'count' | 'page' | 'explain'>) => {
+        expect(await cards.explain(doing)).toEqual({ index: 'byBoard', sorts: false })
+        expect(await cards.explain(either)).toEqual({ index: 'byBoard', sorts: true })
+        expect(ids(await cards.find({ where: doing.where, limit: 2 }))).toBe('bc')
+        expect(ids(await cards.find({ ...either, offset: 1 }))).toBe('dc')
+        expect([await cards.count(doing), await cards.count({ ...either, offset: 1 })]).toEqual([3, 2])
+        const first = await cards.page({ ...doing, limit: 2, after: null })
+        const second = await cards.page({ ...doing, limit: 1, after: first.cursor, include: { author: true } })
+        expect([ids(first.documents), shown(second.documents), second.cursor]).toEqual(['dc', ['b bob'], null])
+      }
+      await check(db.collections.cards)
+      await db.transaction(tx => check(tx.collections.cards))
+      const snapshot = await db.snapshot()
+      await check(snapshot.collections.cards).finally(() => snapshot.close())
+
+      const lists = [db.collections.cards.live({ ...doing, offset: 1, limit: 2 }), db.collections.cards.live(either)]
+      for (const list of lists) list.subscribe(() => {})
+      expect((await Promise.all(lists.map(({ ready }) => ready))).map(ids)).toEqual(['cb', 'adc'])
+      await elsewhere.collections.cards.update('b', { rank: 7 })
+      await eventually(way, () => expect(lists.map(({ current }) => ids(current))).toEqual(['dc', 'adbc']))
+    },
+  },
+  {
+    title: 'WAY4 where uses an index that the rules open, although another fits better',
+    async run({ db }: Way) {
+      const { tasks } = db.collections
+      await tasks.put({ ...taskOf('a'), slug: 'first' })
+      expect(await tasks.find({ where: { owner, slug: 'first' } })).toMatchObject([{ id: 'a' }])
+    },
+  },
+  {
     title: 'WAY2 a query with anyOf, where and include',
     async run(way: Way) {
       await fill(way)
@@ -129,11 +168,19 @@ export const queryRules = [
       const closed = [
         () => cards.find({ index: 'byBoard', eq: [anyOf(['todo', 'later'])] }),
         () => cards.count({ index: 'byBoard', eq: [anyOf(['todo', 'unused'])] }),
-        () => cards.count({ where: { board: 'todo' } }),
+        () => cards.count({ where: { board: 'later' } }),
+        () => cards.page({ orderBy: 'rank', limit: 1 }),
+        () => cards.find({ where: { or: [{ board: 'todo' }, { board: 'later' }] } }),
+        () => cards.live({ where: { board: anyOf(['todo', 'later']) }, orderBy: 'rank' }).ready,
         () => people.find({ where: { name: 'bob' } }),
         () => cards.live({ index: 'byBoard', eq: [anyOf(['todo', 'later'])] }).ready,
       ]
       for (const read of closed) await expect(read()).rejects.toMatchObject({ code: 'FORBIDDEN' })
+      const later = { where: { board: 'later' }, orderBy: 'rank', limit: 1 } as const
+      await elsewhere.collections.cards.put(cardOf('z', 'later', 1))
+      const { cursor: after } = await elsewhere.collections.cards.page(later)
+      await expect(cards.page({ ...later, after })).rejects.toMatchObject({ code: 'FORBIDDEN' })
+      expect([await cards.find({ where: { id: 'e' } }), await cards.count({ where: { id: 'e' } })]).toEqual([[], 0])
       const many = anyOf(Array.from({ length: 101 }, (_, rank) => rank))
       await expect(cards.find({ index: 'byBoard', eq: ['todo', many] })).rejects.toMatchObject({ code: 'TOO_LARGE' })
 

@@ -8,7 +8,7 @@ import { collection } from '../../../src/collections/define.ts'
 import type { Fields } from '../../../src/collections/format/layout.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
 import { anyOf } from '../../../src/collections/query/any-of.ts'
-import { conditionOf } from '../../../src/collections/query/where.ts'
+import { conditionsOf } from '../../../src/collections/query/where.ts'
 import type { Core, CoreScan } from '../../../src/core/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { openDrafts } from '../../../src/drafts/open-drafts.ts'
@@ -160,7 +160,7 @@ describe('where', () => {
     lines: [{ sku: 'a' }, { sku: 'b' }],
     'a.b': 1,
   }
-  const passes = (where: object) => conditionOf(where)?.test(document) ?? true
+  const passes = (where: object) => conditionsOf(where).every(({ test }) => test(document))
 
   it.each([
     { text: 'tea', done: false, zero: 0, big: 5n, due: day(2), bytes: Uint8Array.of(1, 2) },

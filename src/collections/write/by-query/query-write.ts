@@ -12,9 +12,11 @@ import type { TransactionAccess } from '../../../database/collection-layer.ts'
 import { catalogKey, encodeId, keyIn } from '../../format/layout.ts'
 import { isRecord } from '../../format/values.ts'
 import { documentIn, Filter, type Match, type Visit } from '../../query/filter.ts'
-import type { GivenQuery, QueryPlan } from '../../query/plan.ts'
+import type { GivenQuery } from '../../query/given.ts'
+import type { QueryPlan } from '../../query/plan.ts'
+import { planIn } from '../../query/planning.ts'
 import { select, selectInOrder } from '../../query/select.ts'
-import { planIn, type State, stateFor } from '../../query/state.ts'
+import { type State, stateFor } from '../../query/state.ts'
 import type { Definition } from '../../schema/definitions.ts'
 import { takenChange } from '../../schema/operators.ts'
 import { deleteOf, updateOf } from '../edits.ts'
@@ -67,12 +69,13 @@ export async function selectedIn(
   const selected = new Selected(kind === 'deleteMany' ? plan?.collection : undefined)
   if (plan === undefined || plan.limit === 0) return selected
   const state = await stateFor(given, plan)
-  const limit = Math.min(plan.limit, most)
+  const limit = Math.min(plan.limit, plan.offset + most)
+  let matches = 0
   const add: Visit = ({ document }) => {
-    selected.add(encodeId(document[key], key), document)
-    return selected.size < limit
+    if (matches++ >= plan.offset) selected.add(encodeId(document[key], key), document)
+    return matches < limit
   }
-  if (Number.isFinite(limit)) await selectInOrder(state, definition, plan, limit, add)
+  if (Number.isFinite(limit) || plan.offset > 0) await selectInOrder(state, definition, plan, limit, add)
   else await select(state, definition, plan, limit, match => !passes(plan, match) || add(match))
   return selected
 }

@@ -4,7 +4,8 @@
  */
 import { invalid, isArray, shown } from '../../../core/options.ts'
 import { isRecord } from '../../format/values.ts'
-import { copyOfQuery, type GivenQuery, planWithoutCatalog } from '../../query/plan.ts'
+import { copyOfQuery, type GivenQuery } from '../../query/given.ts'
+import { planWithoutCatalog } from '../../query/plan.ts'
 import type { Definition } from '../../schema/definitions.ts'
 import { fieldsOf } from '../../schema/field-tree.ts'
 

@@ -1,0 +1,87 @@
+/** Makes the plan of a query: from the catalog in its state, or from the one that is known. */
+import { isHarmonyError } from '../../base/errors.ts'
+import { EntryReader } from '../../core/entries.ts'
+import type { CorePage, CoreReadOptions, Data, PeekedRange } from '../../core/ports.ts'
+import { type Catalog, collectionIn, emptyCatalog, type StoredIndex, withCollection } from '../format/catalog.ts'
+import type { CatalogMemory } from '../format/known-catalog.ts'
+import { catalogKey } from '../format/layout.ts'
+import type { Definition } from '../schema/definitions.ts'
+import type { Soon } from '../schema/validation.ts'
+import { loadTextRules, needsLoading } from '../words/loaded.ts'
+import { hasNoBlanks, hidesDocuments, needsCheck } from './blanks.ts'
+import type { GivenQuery } from './given.ts'
+import { planWithoutCatalog, QueryPlan } from './plan.ts'
+import { firstRequest } from './source.ts'
+import type { State } from './state.ts'
+
+/** There is no plan if there is no such collection in this state, and therefore no document. */
+export async function planIn(
+  state: State,
+  definition: Definition,
+  query: GivenQuery | undefined,
+): Promise<{ readonly plan: QueryPlan | undefined; readonly catalog: Catalog }> {
+  const { source, options, lock, catalogs } = state
+  const entry = new EntryReader(await source.entriesOf([catalogKey], options, lock))
+  entry.next()
+  const { catalog } = catalogs.take(entry)
+  const loading = loadTextRules(definition)
+  if (loading !== undefined) await loading
+  const collection = catalogs.collectionFor(catalog, definition)
+  if (collection === undefined) {
+    // Mistakes are reported even if there is nothing to find.
+    planWithoutCatalog(definition, query)
+    return { plan: undefined, catalog }
+  }
+  const hiding: StoredIndex[] = []
+  const readsAll = keepsRows(state, definition) && collection.open === undefined && query?.orderBy === undefined
+  for (;;) {
+    const plan = new QueryPlan(definition, collection, query, { avoids: index => readsAll || hiding.includes(index) })
+    if (!needsCheck(plan) || !(await hidesDocuments(state, plan))) return { plan, catalog }
+    hiding.push(plan.index!)
+  }
+}
+
+/**
+ * Offline, the screen of a guest with drafts has only the ranges that it has read. If it reads a
+ * whole collection for one `where`, it can answer any other, and released apps rely on that.
+ */
+const keepsRows = ({ source, catalogs }: State, { isOfPreview }: Definition): boolean =>
+  source.isPartial !== undefined || (isOfPreview === true && catalogs.isFiltered?.() === true)
+
+/** The plan for a first request. Undefined if the known catalog allows none. */
+export function knownPlan(
+  { newest }: CatalogMemory,
+  definition: Definition,
+  query: GivenQuery | undefined,
+): QueryPlan | undefined {
+  const collection = newest && collectionIn(newest.catalog, definition.name)
+  const isKnown = collection?.version === definition.version && collection.key === definition.key
+  if (!isKnown || collection.isMigrating || needsLoading(definition)) return undefined
+  const plan = new QueryPlan(definition, collection, query)
+  return plan.source === 'ids' || plan.source === 'index' ? plan : undefined
+}
+
+/** The answer to a first request. Undefined if the plan has to be made again, in one state. */
+export function firstPage(
+  core: Data,
+  options: CoreReadOptions,
+  plan: QueryPlan,
+  range: PeekedRange,
+): Soon<CorePage | undefined> {
+  const ask = () => core.scan(firstRequest(options, range))
+  const mayBeClosed = plan.isPlanned && plan.index !== undefined && plan.definition.isOfGuest
+  if (!mayBeClosed && !needsCheck(plan)) return ask()
+  return Promise.all([!needsCheck(plan) || hasNoBlanks(core, options, plan), ask()]).then(
+    ([isWhole, page]) => (isWhole ? page : undefined),
+    // Since the guest has read the catalog, the rules may have opened another index instead.
+    error => (mayBeClosed && isHarmonyError(error, 'FORBIDDEN') ? undefined : Promise.reject(error)),
+  )
+}
+
+/** A collection without documents is not in the catalog yet, and will get all its indexes. */
+export async function explainIn(state: State, definition: Definition, query: GivenQuery | undefined) {
+  const { plan: stored } = await planIn(state, definition, query)
+  const { indexName, source, sorts } =
+    stored ?? new QueryPlan(definition, withCollection(emptyCatalog, definition).collections[0]!, query)
+  return { index: source === 'collection' ? null : (indexName ?? null), sorts }
+}
