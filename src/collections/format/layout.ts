@@ -134,6 +134,13 @@ export function idOfEntry(entry: Uint8Array, { on, words }: Pick<StoredIndex, 'o
   return entry.subarray(at)
 }
 
+/** How many columns the first bytes of an entry have. They must end with a whole one. */
+export function columnsIn(entry: Uint8Array, bytes: number): number {
+  let count = 0
+  for (let at = prefixBytes; at < bytes; count++) at = entry[at] === missing[0] ? at + 1 : partEnd(entry, at)
+  return count
+}
+
 export function hasMissingColumn(entry: Uint8Array, { on }: Pick<StoredIndex, 'on'>): boolean {
   let at = prefixBytes
   for (let left = on.length; left > 0 && at < entry.length; left--) {

@@ -3,7 +3,7 @@
 import { lastKey } from '../../core/entries.ts'
 import type { CoreReadOptions, CoreScan, PeekedRange } from '../../core/ports.ts'
 import { pageEntries } from '../../database/scan.ts'
-import { catalogKey, encodeId } from '../format/layout.ts'
+import { catalogKey, columnsIn, encodeId } from '../format/layout.ts'
 import type { Definition } from '../schema/definitions.ts'
 import type { GivenQuery } from './given.ts'
 import { IdSet } from './id-set.ts'
@@ -21,10 +21,17 @@ const countedAtOnce = 10_000
 const needsDocuments = ({ source, condition, filter, continues }: QueryPlan): boolean =>
   condition !== undefined || filter !== undefined || (source !== 'ids' && (source !== 'index' || continues))
 
-/** A document can have several entries in an index, so there the different ids are counted. */
-function countedRange({ ranges, source }: QueryPlan, before?: PeekedRange['with']): PeekedRange {
-  const { from, to } = ranges[0]!
-  const count = source === 'ids' ? 'entries' : 'values'
+/** A document with a list has several entries in an index, but no two with the same columns. */
+function hasOneEntryEach({ index, ranges, isMerged }: QueryPlan): boolean {
+  if (index === undefined) return true
+  const { from, shared } = ranges[0]!
+  return !isMerged && !index.words && columnsIn(from, shared) === index.on.length
+}
+
+/** The values of an index are ids, so the different ones are its documents. */
+function countedRange(plan: QueryPlan, before?: PeekedRange['with']): PeekedRange {
+  const { from, to } = plan.ranges[0]!
+  const count = hasOneEntryEach(plan) ? 'entries' : 'values'
   return {
     from,
     to,
@@ -75,7 +82,7 @@ async function countOf(state: State, definition: Definition, plan: QueryPlan, li
   if (needsDocuments(plan)) {
     // Only a function can tell in which order it is called.
     await (plan.filter === undefined ? select : selectInOrder)(state, definition, plan, limit, () => ++count < limit)
-  } else if (plan.source !== 'ids') {
+  } else if (!hasOneEntryEach(plan)) {
     const isLongSearch = counts && plan.terms.length > 0 && !plan.isMerged && limit > pageEntries
     const page = isLongSearch ? await source.pageOf({ ...options, ...countedRange(plan) }, undefined) : undefined
     count = page?.done ? (page.count ?? 0) : (await selectIds(state, definition, plan, limit)).size

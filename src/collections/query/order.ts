@@ -16,6 +16,7 @@ import { hasDirection } from './spellings.ts'
 import { type Condition, valuesOf } from './where.ts'
 
 const columnsMax = 16
+const surrogate = /[\ud800-\udfff]/
 
 interface Column {
   readonly field: string
@@ -49,6 +50,13 @@ export class Order {
 
   get isById(): boolean {
     return this.columns.length === 1
+  }
+
+  /** The value in the first column, if `<` orders it among those of its type as an index does. */
+  plainFirstOf(document: Fields): number | string | undefined {
+    const values = this.readers[0]!(document)
+    const value = values.length === 1 ? values[0] : undefined
+    return typeof value === 'number' || (typeof value === 'string' && !surrogate.test(value)) ? value : undefined
   }
 
   positionOf(document: Fields): Position {

@@ -15,7 +15,7 @@ import { documentIn, Filter, type Visit } from './filter.ts'
 import type { QueryPlan } from './plan.ts'
 import { batchesIn, idsIn, rowsAt } from './source.ts'
 import type { State } from './state.ts'
-import { rankOf, TopK, TopMatches } from './top-k.ts'
+import { isRankBefore, rankOf, TopK, TopMatches } from './top-k.ts'
 
 /** How many ids are sorted at a time. Each round reads the whole source. */
 const roundPlaces = { first: 4096, max: 131_072 } as const
@@ -91,16 +91,17 @@ async function selectInRounds(state: State, definition: Definition, plan: QueryP
   const { key } = definition
   let after: string | undefined
   for (let size = Math.min(plan.offset + roundPlaces.first, roundPlaces.max); ; size = roundPlaces.max) {
-    const top = new TopK<string>(size, plan.reverse)
+    const top = new TopK<{ rank: string; id: string }>(size, (a, b) => isRankBefore(plan, a.rank, b.rank))
     await select(state, definition, plan, all, match => {
       const rank = rankOf(plan, match)
-      if (after === undefined || top.isBefore(after, rank)) top.add(rank, keyText(encodeId(match.document[key], key)))
+      if (after === undefined || isRankBefore(plan, after, rank))
+        top.add({ rank, id: keyText(encodeId(match.document[key], key)) })
       return true
     })
     const round = top.sorted()
-    const ids = round.map(({ value }) => value)
+    const ids = round.map(({ id }) => id)
     if (!(await selectAt(state, definition, plan, ids, visit)) || round.length < size) return
-    after = round.at(-1)!.place
+    after = round.at(-1)!.rank
   }
 }
 

@@ -2,65 +2,74 @@
 
 import { keyText } from '../../base/key-map.ts'
 import type { Match, Visit } from './filter.ts'
+import type { Order } from './order.ts'
 import type { QueryPlan } from './plan.ts'
-
-interface Ranked<T> {
-  /** As `keyText` makes it, which takes less memory than bytes, and compares faster. */
-  readonly place: string
-  readonly value: T
-}
 
 export class TopK<T> {
   private readonly count: number
-  private readonly isReverse: boolean
+  private readonly isBefore: (a: T, b: T) => boolean
   /** Up to a quarter more than `count`, so that the cost of a sort is spread over many values. */
-  private readonly kept: Ranked<T>[] = []
-  /** Nothing after this place can be among the first. */
-  private last: string | undefined
+  private readonly kept: T[] = []
+  /** Nothing after this value can be among the first. */
+  private last: T | undefined
 
   /** @param count At least 1, and may be infinite. */
-  constructor(count: number, isReverse: boolean) {
+  constructor(count: number, isBefore: (a: T, b: T) => boolean) {
     this.count = count
-    this.isReverse = isReverse
+    this.isBefore = isBefore
   }
 
   /** No two values have the same place. */
-  add(place: string, value: T): void {
-    if (this.last !== undefined && this.isBefore(this.last, place)) return
-    if (this.kept.push({ place, value }) > 1.25 * this.count) this.last = this.sorted().at(-1)!.place
+  add(value: T): void {
+    if (this.last !== undefined && this.isBefore(this.last, value)) return
+    if (this.kept.push(value) > 1.25 * this.count) this.last = this.sorted().at(-1)
   }
 
-  sorted(): readonly Ranked<T>[] {
+  sorted(): readonly T[] {
     const { kept } = this
-    kept.sort((a, b) => (this.isBefore(a.place, b.place) ? -1 : 1))
+    kept.sort((a, b) => (this.isBefore(a, b) ? -1 : 1))
     kept.length = Math.min(kept.length, this.count)
     return kept
   }
-
-  isBefore(a: string, b: string): boolean {
-    return this.isReverse ? a > b : a < b
-  }
 }
+
+/** Ranks are places as `keyText` makes them, which take less memory, and compare faster. */
+export const isRankBefore = ({ reverse }: QueryPlan, a: string, b: string): boolean => (reverse ? a > b : a < b)
 
 /** A match that comes in no order has a place, unless the query has an order of its own. */
 export const rankOf = ({ order }: QueryPlan, { document, place }: Match): string =>
   keyText(order?.placeOf(document) ?? place!)
 
+interface Candidate {
+  readonly match: Match
+  readonly first: ReturnType<Order['plainFirstOf']>
+  /** Made only if `first` does not decide, because that costs as much as decoding the document. */
+  rank: string | undefined
+}
+
+function isCandidateBefore(plan: QueryPlan, a: Candidate, b: Candidate): boolean {
+  if (a.first !== b.first && typeof a.first === typeof b.first)
+    return a.first! < b.first! !== plan.order!.columns[0]!.isDescending
+  a.rank ??= rankOf(plan, a.match)
+  b.rank ??= rankOf(plan, b.match)
+  return isRankBefore(plan, a.rank, b.rank)
+}
+
 /** The stage for matches that come in no order. */
-export class TopMatches extends TopK<Match> {
+export class TopMatches extends TopK<Candidate> {
   private readonly plan: QueryPlan
 
   constructor(count: number, plan: QueryPlan) {
-    super(count, plan.reverse)
+    super(count, (a, b) => isCandidateBefore(plan, a, b))
     this.plan = plan
   }
 
   readonly take: Visit = match => {
-    this.add(rankOf(this.plan, match), match)
+    this.add({ match, first: this.plan.order?.plainFirstOf(match.document), rank: undefined })
     return true
   }
 
   passOn(visit: Visit): void {
-    for (const { value } of this.sorted()) if (!visit(value)) return
+    for (const { match } of this.sorted()) if (!visit(match)) return
   }
 }
