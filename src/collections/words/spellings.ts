@@ -2,6 +2,7 @@
  * The spellings in which a search looks for a word. Only queries use these rules, so they may
  * change between releases. Each spelling costs a read of the index, so the rules are narrow.
  */
+import { beforeHyphen } from './hyphens.ts'
 import { cutWord } from './split.ts'
 
 /** Selects adjacent words of an index: those that begin with `start`. */
@@ -14,7 +15,7 @@ export interface Term {
 export interface Spelling {
   /** A document needs a word for each. The first one gives the order. */
   readonly terms: readonly Term[]
-  /** The text also has to have these words, joined by apostrophes. */
+  /** The text also has to have these words, joined by apostrophes or by hyphens. */
   readonly joined?: string
 }
 
@@ -31,10 +32,11 @@ export function spellingsOf(typed: string, parted = typed): Spelling[] {
   const texts = [...new Set([typed, word, parted])].flatMap(withOtherLetters).flatMap(withOtherDigits)
   return [
     ...texts.map(text => ({ terms: text.split("'").map(termOf).sort(longestFirst) })),
-    ...withApostrophes(word)
+    ...withMarks(word, "'", beforeApostrophe)
       .filter(joined => joined !== typed)
-      .map(spellingWithApostrophes),
+      .map(spellingWithMarks),
     ...unfinishedHangul(cutWord(word)).map(term => ({ terms: [term] })),
+    ...(/^[a-z\d]+$/.test(typed) ? withMarks(word, '-', beforeHyphen).map(spellingWithMarks) : []),
   ].slice(0, spellingsMax)
 }
 
@@ -65,17 +67,17 @@ const beforeApostrophe = [
   /^.*?[גזצ](?=.)/,
 ]
 
-function withApostrophes(word: string): string[] {
+function withMarks(word: string, mark: string, before: readonly RegExp[]): string[] {
   if (word !== cutWord(word)) return []
-  const places = new Set(beforeApostrophe.flatMap(pattern => pattern.exec(word)?.[0].length ?? []))
+  const places = new Set(before.flatMap(pattern => pattern.exec(word)?.[0].length ?? []))
   let texts = [word]
   for (const at of [...places].sort((a, b) => b - a))
-    texts = texts.flatMap(text => [text, `${text.slice(0, at)}'${text.slice(at)}`])
+    texts = texts.flatMap(text => [text, text.slice(0, at) + mark + text.slice(at)])
   return texts.slice(1)
 }
 
-function spellingWithApostrophes(joined: string): Spelling {
-  const words = joined.split("'")
+function spellingWithMarks(joined: string): Spelling {
+  const words = joined.split(/['-]/)
   // Far fewer documents have the word "s" than a word that begins with it.
   const whole = /..'[stdm]$|^i'[dm]$/.test(joined) ? words.length : words.length - 1
   return { terms: words.map((start, i) => (i < whole ? { start, next: 'end' } : { start })), joined }

@@ -46,7 +46,7 @@ function selects({ start, next }: Term, word: string): boolean {
 export function searchesOf(fields: readonly string[], given: unknown): readonly TermSearch[] {
   const match = given ?? ''
   if (typeof match !== 'string') throw invalid(`match must be a string, not ${shown(match)}`)
-  const { soughtBy, spacedText } = loadedTextRules()
+  const { soughtBy, hyphenatedText } = loadedTextRules()
   const { words, pieces } = soughtBy(match, wordsMax)
   const textsOf = (document: Fields) =>
     fields.flatMap(field => fieldOf(document, field)).filter(text => typeof text === 'string')
@@ -54,8 +54,8 @@ export function searchesOf(fields: readonly string[], given: unknown): readonly 
     const present = wordsIn(document, fields)
     if (!terms.every(term => present.some(word => selects(term, word)))) return false
     if (joined === undefined) return true
-    const text = ` ${spacedText(textsOf(document).join(' '))}`
-    return text.includes(` ${joined}`) || text.includes(`'${joined}`)
+    const text = ` ${hyphenatedText(textsOf(document).join(' '))}`
+    return [..." '-"].some(before => text.includes(before + joined))
   }
   const [lead, ...others] = words
   const rest = allOf<Fields>([
