@@ -83,8 +83,7 @@ function guestName(): string {
 for (const { name, run } of acts) onPress(button(name), () => void play(run))
 onPress(button('empty'), () => {
   const till = tills.find(({ peer }) => peer.state === 'ready')
-  const sales = till?.peer.db?.collections.sales
-  if (sales !== undefined) void Promise.all([...till!.holders.keys()].map(seat => sales.delete(seat)))
+  void till?.peer.db?.collections.sales.deleteMany({})
 })
 const careless = part('careless', HTMLInputElement)
 careless.addEventListener('change', () => {

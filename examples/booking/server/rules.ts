@@ -40,8 +40,7 @@ export default defineRules({
       args: ofWorkshop,
       async run(tx, { workshop }) {
         const { bookings, waiting } = tx.collections
-        for (const { id } of await waiting.find({ index: 'byOwner', eq: [tx.who.id, workshop] }))
-          await waiting.delete(id)
+        await waiting.deleteMany({ where: { owner: tx.who.id, workshop } })
         for (const { id } of await bookings.find({ index: 'byOwner', eq: [tx.who.id, workshop] }))
           await release(tx, { id })
       },

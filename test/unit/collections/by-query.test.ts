@@ -1,0 +1,163 @@
+/** K30: `updateMany` and `deleteMany`. */
+import { type } from 'arktype'
+import fc from 'fast-check'
+import * as v from 'valibot'
+import { expect, it, onTestFinished } from 'vitest'
+import { z } from 'zod'
+import type { CollectionDefinitions } from '../../../src/api/collection-types.ts'
+import { HarmonyError } from '../../../src/base/errors.ts'
+import { collection } from '../../../src/collections/define.ts'
+import { collectionLayer } from '../../../src/collections/layer.ts'
+import type { Core } from '../../../src/core/ports.ts'
+import { createDatabase } from '../../../src/database/database.ts'
+import { openLoneCore } from '../../lone-core.ts'
+
+const declared = {
+  schema: z.object({
+    id: z.number(),
+    rank: z.number(),
+    links: z.array(z.number()).optional(),
+    tags: z.array(z.number()).optional(),
+    place: z.object({ city: z.string() }).optional(),
+  }),
+  key: 'id',
+  indexes: { byRank: ['rank'], byTag: ['tags'] },
+  references: { links: 'items' },
+} as const
+const upTo = (length: number) => Array.from({ length }, (_, i) => i)
+const batches = { atomic: false }
+
+async function filled(count: number) {
+  const core = await openLoneCore()
+  onTestFinished(() => core.close())
+  const seen = { reads: 0, onRead: (): void => {} }
+  const noted = <T>(read: () => T): T => {
+    seen.reads++
+    seen.onRead()
+    return read()
+  }
+  const getMany: Core['getMany'] = (keys, options) => noted(() => core.getMany(keys, options))
+  const scan: Core['scan'] = request => noted(() => core.scan(request))
+  const over: Core = Object.create(core, { getMany: { value: getMany }, scan: { value: scan } })
+  const open = <C extends CollectionDefinitions>(definitions: C) =>
+    createDatabase(over, undefined, { collections: collectionLayer(definitions) })
+  const db = open({ items: collection(declared) })
+  await db.collections.items.insertMany(upTo(count).map(id => ({ id, rank: id })))
+  return { db, items: db.collections.items, seen, open }
+}
+
+it('refuses a query that would select the wrong documents, also in a transaction', async () => {
+  const { db, items } = await filled(2)
+  for (const [query, words] of [
+    [undefined, '{} selects all'],
+    [[1], 'takes a query'],
+    [{ rank: 1 }, 'unknown option'],
+    [{ rank: undefined }, 'rank is undefined'],
+    [{ where: undefined }, 'where is undefined'],
+    [{ where: { rank: { not: { lt: undefined } } } }, 'where.rank.not.lt is undefined'],
+    [{ where: { rank: { anyOf: [1, undefined] } } }, 'anyOf[1] is undefined'],
+    [{ where: { rank: {} } }, 'an empty condition'],
+    [{ index: 'byRank', eq: [undefined] }, 'eq[0]'],
+    [{ where: { rnak: null } }, 'lacks; it has id, rank'],
+  ] as [never, string][]) {
+    const refusal = { code: 'VALIDATION', message: expect.stringContaining(words) }
+    await expect(items.deleteMany(query, batches)).rejects.toMatchObject(refusal)
+    await expect(db.transaction(tx => void tx.collections.items.updateMany(query, {}))).rejects.toMatchObject(refusal)
+  }
+  await expect(items.updateMany({ gt: 9 }, 7 as never)).rejects.toThrow('or a function')
+  await expect(items.deleteMany({}, { ...batches, idempotencyKey: 'k' })).rejects.toThrow('one commit')
+  await expect(db.transaction(tx => tx.collections.items.deleteMany({}, batches as never))).rejects.toThrow('atomic')
+  expect(await items.deleteMany({})).toEqual({ count: 2 })
+})
+
+it.each([
+  [
+    'zod',
+    z.object({ id: z.number(), at: z.array(z.object({ x: z.number() })), any: z.looseObject({ a: z.number() }) }),
+  ],
+  [
+    'valibot',
+    v.object({ id: v.number(), at: v.array(v.object({ x: v.number() })), any: v.looseObject({ a: v.number() }) }),
+  ],
+  ['ArkType', type({ id: 'number', at: [{ x: 'number' }, '[]'], any: { a: 'number', '[string]': 'number' } })],
+])('knows the fields of %s', async (_, schema) => {
+  const { others } = (await filled(0)).open({
+    others: collection({ schema: schema as z.ZodType<{ id: number }>, key: 'id' }),
+  }).collections
+  const deleteBy = (field: string) => others.deleteMany({ where: { [field]: null } })
+  for (const field of ['id', 'at.x', 'any.b']) expect(await deleteBy(field)).toEqual({ count: 0 })
+  for (const field of ['x', 'at.y', 'id.x', 'constructor']) await expect(deleteBy(field)).rejects.toThrow('lacks')
+})
+
+it('changes nothing if it is too large or one document fails, and batches shrink until they fit', async () => {
+  const { db, items } = await filled(20)
+  const tags = upTo(700)
+  await expect(items.updateMany({}, { tags })).rejects.toThrow('Nothing was changed. With { atomic: false }')
+  await db.transaction(async tx => {
+    const failing = tx.collections.items.updateMany({}, one => ({ ...one, tags: [one.id === 7 ? Number.NaN : 1] }))
+    await expect(failing).rejects.toThrow('the document 7')
+  })
+  expect(await items.count({ where: { tags: null } })).toBe(20)
+  expect(await items.updateMany({}, { tags }, batches)).toEqual({ count: 20 })
+})
+
+it('checks each document again, and outlasts its snapshot', async () => {
+  const { items, seen } = await filled(600)
+  const lostAt = seen.reads + 4
+  seen.onRead = () => {
+    if (seen.reads === lostAt) throw new HarmonyError('SNAPSHOT_TOO_OLD', 'evicted')
+  }
+  const others = () =>
+    Promise.all([items.update(500, { rank: -1 }), items.delete(501), items.insert({ id: 600, rank: 0 })])
+  let written: Promise<unknown> | undefined
+  const move = async (one: { rank: number }) => {
+    written ??= others()
+    await written
+    return { ...one, rank: one.rank + 1000 }
+  }
+  expect(await items.updateMany({ index: 'byRank', gte: 0 }, move as never, batches)).toEqual({ count: 598 })
+  expect(await items.find({ filter: ({ id, rank }) => rank !== id + 1000 })).toEqual([
+    { id: 500, rank: -1 },
+    { id: 600, rank: 0 },
+  ])
+})
+
+it('reports progress, and stops at an abort', async () => {
+  const { items } = await filled(300)
+  const [stop, counts] = [new AbortController(), [] as number[]]
+  const onProgress = ({ count }: { count: number }) => counts.push(count) === 2 && stop.abort()
+  const deleting = items.deleteMany({}, { ...batches, signal: stop.signal, onProgress })
+  await expect(deleting).rejects.toMatchObject({ code: 'ABORTED', maybeCommitted: true })
+  expect([counts.length, await items.count()]).toEqual([2, 300 - counts[1]!])
+})
+
+it('needs no read for each document', async () => {
+  const { items, seen } = await filled(1000)
+  seen.reads = 0
+  expect(await items.deleteMany({ index: 'byRank', gte: 0 })).toEqual({ count: 1000 })
+  expect(seen.reads).toBeLessThan(20)
+})
+
+it('deletes documents that refer to each other, unless one that stays refers to them', async () => {
+  const { items } = await filled(0)
+  const graph = fc.array(fc.array(fc.nat(39), { maxLength: 2 }), { minLength: 40, maxLength: 40 })
+  const property = fc.asyncProperty(graph, fc.nat(3), fc.boolean(), async (links, lte, atomic) => {
+    await items.insertMany(upTo(40).map(id => ({ id, rank: 0 })))
+    await items.updateMany({}, one => ({ ...one, links: links[one.id] }))
+    const isReferred = links.slice(lte + 1).some(some => some.some(id => id <= lte))
+    const outcome = await items.deleteMany({ lte }).catch(error => error.code)
+    expect(outcome).toEqual(isReferred ? 'REFERENCED' : { count: lte + 1 })
+    expect(await items.deleteMany({}, { atomic })).toEqual({ count: isReferred ? 40 : 39 - lte })
+  })
+  await fc.assert(property, { numRuns: 30 })
+})
+
+it('selects by migrated values, and deletes a document that cannot be migrated', async () => {
+  const { open } = await filled(4)
+  const migrate = ({ id }: { id: number }) => ({ id, rank: id === 0 ? Number.NaN : 10 * id })
+  const { items } = open({ items: collection({ ...declared, version: 2, migrate }) }).collections
+  expect(await items.updateMany({ where: { rank: 30 } }, { tags: [1] })).toEqual({ count: 1 })
+  await expect(items.updateMany({}, { tags: [2] })).rejects.toMatchObject({ code: 'VALIDATION' })
+  expect(await items.deleteMany({ where: { rank: { lt: 30 } } }, batches)).toEqual({ count: 3 })
+  expect(await items.find()).toEqual([{ id: 3, rank: 30, tags: [1] }])
+})
