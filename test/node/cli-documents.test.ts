@@ -63,6 +63,21 @@ describe('--collection', () => {
     expect((await ofNotes('scan', '--prefix', '8')).out).toBe('"8"\t{"id":"8","slug":"digit"}\n')
   })
 
+  test('scan takes the queries of find, continues at a cursor, and explains', async () => {
+    const scan = (...args: string[]) => ofNotes('scan', '--keys-only', ...args)
+    const first = await scan('--order-by', '{"slug":"desc"}', '--limit', '1')
+    const rest = await scan('--query', '{"orderBy":{"slug":"desc"}}', '--after', /--after (\S+)/.exec(first.err)![1]!)
+    expect([first.out, rest.out, rest.err]).toEqual(['7\n', '"a"\n"8"\n', ''])
+    const either = await scan('--where', '{"or":[{"slug":"first"},{"id":7}]}', '--order-by', 'at', '--offset', '1')
+    expect(either).toMatchObject({ out: '"a"\n', err: '' })
+    expect((await scan('--where', '{"or":[{"at":"1970-01-01"}]}')).err).toContain('at has dates')
+    expect((await scan('--where', '{"slug":"first"}', '--explain')).out).toContain('"index":"slug"')
+    expect((await scan('--order-by', 'at', '--explain')).out).toBe('{"index":null,"sorts":true}\n')
+    expect(await scan('--query', '[]')).toMatchObject(refusal(2, 'a JSON object'))
+    expect(await scan('--after', 'damaged')).toMatchObject({ out: '', err: expect.stringContaining('cursor') })
+    expect(await harmonydb('scan', '--explain')).toMatchObject(refusal(2, '--explain needs --collection'))
+  })
+
   test('scan goes over several pages, also in a space', async () => {
     {
       await using db = await openApp()

@@ -35,6 +35,8 @@ type Fields = Readonly<Record<string, unknown>>
 type Documents = Collection<Fields, unknown, unknown, Fields>
 
 const pageDocuments = 200
+/** Without an index for the order, each page reads all matches. */
+const sortedDocuments = 20_000
 
 /**
  * The database with its collections, and what is known of the chosen one.
@@ -93,6 +95,7 @@ function idsOf(text: string): readonly unknown[] {
 const absent = ({ collection }: CollectionOption, id: string): CommandExit =>
   new CommandExit(exitStatus.notFound, `no such document in ${collection}: ${id}`)
 
+const isObject = (value: unknown): boolean => Object.prototype.toString.call(value) === '[object Object]'
 const recordOf = (document: Fields, key: string) => ({ id: jsonOf(document[key]), document: jsonOf(document) })
 
 export async function getDocument(
@@ -112,38 +115,64 @@ export async function getDocument(
   })
 }
 
-export async function scanDocuments(
-  options: ScanningOptions & CollectionOption & { readonly where: string | undefined },
-  output: Output,
-): Promise<void> {
-  const { prefix, start, end, where, reverse, keysOnly, json, timeoutMs } = options
-  const query = {
-    reverse,
-    ...(prefix !== undefined && { startsWith: prefix }),
+interface QueryOptions extends ScanningOptions, CollectionOption {
+  readonly query?: string
+  readonly where?: string
+  readonly orderBy?: string
+  readonly offset?: number
+  readonly after?: string
+  readonly explain?: boolean
+}
+
+/** Each option replaces its part of `--query`. */
+function queryOf({ query, where, orderBy, offset, after, limit, reverse, prefix, start, end }: QueryOptions): Fields {
+  const whole = unwrap(parseValue(query ?? '{}')) as Fields
+  if (!isObject(whole)) throw usage('--query takes a JSON object, such as {"where":{"done":false},"orderBy":"due"}')
+  return {
+    ...whole,
+    ...Object.fromEntries(
+      Object.entries({ offset, after, limit, startsWith: prefix }).filter(([, one]) => one !== undefined),
+    ),
+    ...(reverse && { reverse }),
     ...(start !== undefined && { gte: idsOf(start)[0] }),
     ...(end !== undefined && { lt: idsOf(end)[0] }),
     ...(where !== undefined && { where: unwrap(parseValue(where)) }),
+    ...(orderBy !== undefined && { orderBy: /^\s*["[{]/.test(orderBy) ? unwrap(parseValue(orderBy)) : orderBy }),
   }
+}
+
+export async function scanDocuments(options: QueryOptions, output: Output): Promise<void> {
+  const { keysOnly, json, timeoutMs } = options
+  const query = queryOf(options)
   await withChosen(options, output, async ({ space, within, key }, read) => {
     // It ends with the database.
     const documents = within(await space.snapshot(read))
-    let after: Fields | undefined
-    for (let left = options.limit ?? Number.POSITIVE_INFINITY; left > 0; left -= pageDocuments) {
-      const page = await documents.find({ ...query, after, limit: Math.min(left, pageDocuments) }, { timeoutMs })
-      if (after === undefined) {
-        const warning = await typeWarningOf({ key, indexes: [] }, query, page, one =>
+    const plan = await documents.explain(query, { timeoutMs })
+    if (options.explain) return output.line(JSON.stringify(plan))
+    const size = plan.sorts ? sortedDocuments : pageDocuments
+    let rest = query
+    for (let left = Number(query.limit ?? Number.POSITIVE_INFINITY); left > 0; left -= size) {
+      const page = await documents.page({ ...rest, limit: Math.min(left, size) }, { timeoutMs })
+      if (rest === query) {
+        const compared = query.index === undefined ? query : { where: query.where }
+        const warning = await typeWarningOf({ key, indexes: [] }, compared, page.documents, one =>
           documents.find(one, { timeoutMs }),
         )
         if (warning !== undefined) output.note(warning)
       }
-      for (const document of page) {
+      for (const document of page.documents) {
         const id = valueToText(document[key])
         if (keysOnly) await output.line(json ? `{"id":${id}}` : id)
         else await output.line(json ? JSON.stringify(recordOf(document, key)) : `${id}\t${valueToText(document)}`)
       }
-      if (page.length < pageDocuments) return
-      after = page.at(-1)
+      if (page.cursor === null) return
+      rest = { ...query, offset: undefined, after: page.cursor }
     }
+    // A scan by ids continues with --start, and scripts may expect it to print no note.
+    if (rest !== query && (options.query ?? options.orderBy ?? options.after) !== undefined)
+      output.note(
+        `there are more; continue${query.offset ? ' without the offset, and' : ''} with --after ${rest.after}`,
+      )
   })
 }
 
@@ -158,7 +187,7 @@ export async function putDocument(
   if (ifVersion !== undefined || options.string)
     throw usage('--if-version and --string are for keys, not for documents')
   const given = unwrap(parseValue(text)) as Fields
-  if (Object.prototype.toString.call(given) !== '[object Object]') throw usage('a document is a JSON object')
+  if (!isObject(given)) throw usage('a document is a JSON object')
   await withChosen(options, output, async ({ documents, key, isChecked }, read) => {
     let document = given
     if (id !== undefined && !Object.hasOwn(given, key)) document = { [key]: await idIn(documents, id, read), ...given }

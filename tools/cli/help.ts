@@ -110,6 +110,8 @@ const examples: Readonly<Record<string, readonly string[]>> = {
     '$ harmonydb scan --json > all.jsonl',
     '$ harmonydb scan --collection notes --where \'{"done":false}\'',
     '$ harmonydb scan --collection notes --where \'{"at":{"gte":{"$date":"2026-11-23"}},"slug":{"anyOf":["a","b"]}}\'',
+    '$ harmonydb scan --collection notes --order-by \'{"at":"desc"}\' --offset 40 --limit 20',
+    '$ harmonydb scan --collection notes --query \'{"where":{"done":false},"orderBy":"at"}\' --explain',
   ],
   import: [
     '$ harmonydb import cities.jsonl',

@@ -137,6 +137,11 @@ export function createProgram(
       '--where <json>',
       'with --collection: only documents that meet this condition, as `where` of `find`; a date is {"$date":"2026-11-23"}, and several values are {"anyOf":[1,2]}',
     )
+    .option('--order-by <order>', 'with --collection: a field, or `orderBy` of `find` as JSON')
+    .option('--offset <number>', 'with --collection: skip this many documents', integer(0, 2 ** 31 - 1))
+    .option('--after <cursor>', 'with --collection: continue at a cursor of the same query')
+    .option('--query <json>', 'with --collection: a whole query of `find`; other options replace its parts')
+    .option('--explain', 'with --collection: print the index that the query uses, and whether it sorts')
     .option('--prefix <key>', 'only keys that begin with these parts; or ids that begin with this text')
     .option('--start <key>', 'start at this key')
     .option('--end <key>', 'stop before this key')
@@ -450,7 +455,10 @@ const ofDocuments = (command: Command): Command =>
     .option(...rulesFile)
 
 /** @throws CommandExit if an option needs one, and there is none. */
-function hasCollection(options: Readonly<Record<string, unknown>>, flags = ['rules', 'where']): boolean {
+function hasCollection(
+  options: Readonly<Record<string, unknown>>,
+  flags = ['rules', 'where', 'order-by', 'offset', 'after', 'query', 'explain'],
+): boolean {
   if (options.collection !== undefined) return true
   const needing = flags.find(name => options[new Option(`--${name}`).attributeName()] !== undefined)
   if (needing !== undefined) throw usage(`--${needing} needs --collection`)

@@ -20,10 +20,11 @@ export function documentsPanel(context: PanelContext): Panel {
   const queryBox = textBox({
     'data-testid': 'query',
     list: 'queries',
-    placeholder: 'beginning of an id, or {"where": {"done": true}}',
+    placeholder: 'beginning of an id, or {"where": {"done": true}, "orderBy": "due"}',
   })
   const suggestions = el('datalist', { id: 'queries' })
   const count = el('span', { class: 'quiet', 'data-testid': 'document-count' })
+  const planned = el('span', { class: 'quiet', 'data-testid': 'query-plan' })
   const hint = el('p', { class: 'quiet', 'data-testid': 'query-hint', hidden: '' })
   const table = createTable('Documents', 'document-row')
   const alert = createAlert()
@@ -37,6 +38,7 @@ export function documentsPanel(context: PanelContext): Panel {
     table.show([], [], why)
     pager.arrived(undefined)
     showHint(undefined)
+    setText(planned, '')
   }
 
   const listing = poll(
@@ -83,8 +85,13 @@ export function documentsPanel(context: PanelContext): Panel {
     setText(hint, warning ?? jsonHint)
   }
 
-  function showPage({ columns, rows, next, warning }: Answer<'documents'>): void {
+  function showPage({ columns, rows, next, warning, plan }: Answer<'documents'>): void {
     showHint(warning)
+    const access = plan.index === null ? 'no index' : `index ${plan.index}`
+    setText(
+      planned,
+      queryBox.value.trim() === '' ? '' : `Plan: ${access}, ${plan.sorts ? 'sorts in memory' : 'no sort'}`,
+    )
     const shown = rows.map(({ id, cells }) => ({
       id,
       label: cells[0] ?? id,
@@ -172,7 +179,7 @@ export function documentsPanel(context: PanelContext): Panel {
     suggestions,
     add,
   )
-  const foot = el('div', { class: 'bar spread' }, count, pager.element)
+  const foot = el('div', { class: 'bar spread' }, count, planned, pager.element)
   const list = el('div', { class: 'stack' }, bar, hint, alert.element, table.element, foot)
   const element = el('div', { class: 'documents' }, list)
   return { element, polls: [listing, reading, counting] }

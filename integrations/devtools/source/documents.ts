@@ -5,11 +5,12 @@ import type { Database } from '../../../src/api/types.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import type { Fields } from '../../../src/collections/format/layout.ts'
 import type { Definition } from '../../../src/collections/schema/definitions.ts'
+import { limitOf } from '../../../src/core/options.ts'
 import { valueToText } from '../../../src/database/text/tagged-json.ts'
 import { editableOf, isPlainText, parseEdited } from '../editable.ts'
 import { formatValue } from '../format.ts'
 import { typeWarningOf } from './other-types.ts'
-import { type InSpace, insideOf, local, type Paging, pageOf, spaceOf } from './place.ts'
+import { type InSpace, insideOf, local, type Paging, spaceOf } from './place.ts'
 
 /** A database that was opened with the collections of a space. */
 export interface WithCollections {
@@ -64,20 +65,22 @@ export function documentsOf(open: (asked: InSpace) => Promise<WithCollections>) 
     async documents(asked: Selected & Paging) {
       const { definition, documents } = await find(asked)
       const query = queryOf(asked.query)
-      const after = asked.after === undefined ? {} : { after: parseEdited(asked.after) as Fields }
-      const found = await documents.find({ ...query, ...after, limit: asked.rows + 1 }, local)
-      const { on = [], words = [] } = definition.indexes.find(({ name }) => name === query.index) ?? {}
-      const order = [definition.key, ...on, ...words]
-      const { rows, next } = pageOf(found, asked, last =>
-        valueToText(Object.fromEntries(Object.entries(last).filter(([name]) => order.includes(name)))),
-      )
+      const plan = await documents.explain(query, local)
+      // A later page has the rest of the query's limit, and a cursor in the place of its offset.
+      const [left = limitOf(query), after] = asked.after?.split(' ') ?? []
+      const limit = Math.min(Number(left), asked.rows)
+      const { documents: rows, cursor } =
+        limit === 0
+          ? { documents: [], cursor: null }
+          : await documents.page({ ...query, ...(after && { after, offset: 0 }), limit }, local)
+      const next = cursor === null || limit === Number(left) ? undefined : `${Number(left) - limit} ${cursor}`
       const columns = [...new Set([definition.key, ...rows.flatMap(Object.keys)])].slice(0, columnsMax)
       const rowOf = (document: Fields) => ({
         id: valueToText(document[definition.key]),
         cells: columns.map(name => (Object.hasOwn(document, name) ? formatValue(document[name], 120) : '')),
       })
-      const warning = await typeWarningOf(definition, query, found, sample => documents.find(sample, local))
-      return { columns, rows: rows.map(rowOf), next, warning }
+      const warning = await typeWarningOf(definition, query, rows, sample => documents.find(sample, local))
+      return { columns, rows: rows.map(rowOf), next, warning, plan }
     },
 
     countDocuments: async (asked: Selected) => (await find(asked)).documents.count(queryOf(asked.query), local),
@@ -117,7 +120,7 @@ function liveQueriesOf(db: Database, collection: string): string[] {
     .flatMap(({ source: { about } }) => {
       if (about?.call !== `${collection}.live` && about?.call !== `${collection}.liveCount`) return []
       const selecting = Object.entries(about.args[0] ?? {}).filter(
-        ([name, value]) => value !== undefined && !['limit', 'after', 'include'].includes(name),
+        ([name, value]) => value !== undefined && !['limit', 'offset', 'after', 'include'].includes(name),
       )
       return selecting.length === 0 ? [] : [valueToText(Object.fromEntries(selecting))]
     })

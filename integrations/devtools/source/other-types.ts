@@ -70,11 +70,14 @@ function comparedIn({ key, indexes }: Pick<Definition, 'key' | 'indexes'>, query
   const equal: readonly unknown[] = Array.isArray(query.eq) ? query.eq : []
   const { gt, gte, lt, lte, startsWith } = query
   const parts = [...equal, [gt, gte, lt, lte, startsWith]]
-  const conditions = [
-    ...columns.map((column, i) => [column, parts[i]] as const),
-    ...Object.entries(isRecord(query.where) ? query.where : {}),
-  ]
+  const conditions = [...columns.map((column, i) => [column, parts[i]] as const), ...conditionsIn(query.where)]
   return conditions.flatMap(([field, condition]) => valuesIn(condition).map(value => [field, value] as const))
+}
+
+function conditionsIn(where: unknown): readonly (readonly [field: string, condition: unknown])[] {
+  return Object.entries(isRecord(where) ? where : {}).flatMap(([field, condition]) =>
+    field === 'or' && Array.isArray(condition) ? condition.flatMap(conditionsIn) : [[field, condition] as const],
+  )
 }
 
 function valuesIn(condition: unknown): readonly unknown[] {

@@ -4,7 +4,7 @@ import { tracer } from '../../../integrations/devtools/source/live-queries.ts'
 import { insideOf } from '../../../integrations/devtools/source/place.ts'
 import { sourceOf } from '../../../integrations/devtools/source/source.ts'
 import type { Database } from '../../../src/api/types.ts'
-import { mine, taskOf } from './app.ts'
+import { mine, owner, taskOf } from './app.ts'
 import { eventually, lacksOf, type Way } from './ways.ts'
 
 const failure = (call: Promise<unknown>): Promise<unknown> => call.catch((error: unknown) => error)
@@ -27,6 +27,11 @@ export async function throughDevtools(way: Way): Promise<void> {
     const second = await source.documents({ ...at, query, rows: 2, after: first.next })
     const ids = [first, second].map(({ rows }) => rows.map(({ id }) => id))
     expect([ids, second.next]).toEqual([[['"c"', '"b"'], ['"a"']], undefined])
+    const ordered = JSON.stringify({ where: { owner }, orderBy: { rank: 'desc' }, offset: 1, limit: 2 })
+    const top = await source.documents({ ...at, query: ordered, rows: 1 })
+    expect(top).toMatchObject({ rows: [{ id: '"b"' }], plan: { index: 'byOwner', sorts: false } })
+    const rest = await source.documents({ ...at, query: ordered, rows: 1, after: top.next })
+    expect(rest).toMatchObject({ rows: [{ id: '"c"' }], next: undefined })
     const all = await failure(source.countDocuments({ ...at, query: '' }))
     if ('all documents' in lacksOf(way)) expect(all).toMatchObject({ code: 'FORBIDDEN' })
     else expect(all).toBe(3)
