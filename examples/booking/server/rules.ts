@@ -32,7 +32,7 @@ export default defineRules({
       async run(tx, { workshop }) {
         const { bookings, waiting } = tx.collections
         if ((await bookings.total('taken', [workshop])) < seatsMax) throw new Error('A seat is free now.')
-        if (await bookings.count({ index: 'byOwner', eq: [tx.who.id, workshop] })) throw new Error('You have a seat.')
+        if (await bookings.count({ where: { owner: tx.who.id, workshop } })) throw new Error('You have a seat.')
         await waiting.insert({ workshop, ...customer(tx), sinceMs: tx.nowMs })
       },
     },
@@ -40,9 +40,9 @@ export default defineRules({
       args: ofWorkshop,
       async run(tx, { workshop }) {
         const { bookings, waiting } = tx.collections
-        await waiting.deleteMany({ where: { owner: tx.who.id, workshop } })
-        for (const { id } of await bookings.find({ index: 'byOwner', eq: [tx.who.id, workshop] }))
-          await release(tx, { id })
+        const where = { owner: tx.who.id, workshop }
+        await waiting.deleteMany({ where })
+        for (const { id } of await bookings.find({ where })) await release(tx, { id })
       },
     },
     // The webhook: POST /db/rooms/studio/calls/paid. A provider may send it late, and repeatedly.

@@ -71,7 +71,7 @@ export function Flatmates({ db, me }: { db: Db; me: string }) {
 }
 
 const OpenCards = ({ db, assignee }: { db: Db; assignee: string }) =>
-  useLive(db.collections.cards.liveCount({ index: 'byColumn', eq: [anyOf(columns.slice(0, -1))], where: { assignee } }))
+  useLive(db.collections.cards.liveCount({ where: { column: anyOf(columns.slice(0, -1)), assignee } }))
 
 /** Additions never conflict, and the bound holds whoever reaches for the last coins. */
 export function Kitty({ db }: { db: Db }) {
