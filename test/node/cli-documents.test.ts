@@ -355,7 +355,11 @@ describe('inspect', () => {
     onTestFinished(async () => void (await serve.stop()))
     const { call } = await inspect('--dir', dir)
     const { value } = await call('documents', { collection: 'notes', query: '{"where":{"slug":"digit"}}', rows: 5 })
-    expect(value).toEqual({ columns: ['id', 'slug'], rows: [{ id: '"8"', cells: ['"8"', '"digit"'] }] })
+    expect(value).toEqual({
+      columns: ['id', 'slug'],
+      plan: { index: 'slug', sorts: false },
+      rows: [{ id: '"8"', cells: ['"8"', '"digit"'] }],
+    })
     await expect.poll(async () => (await call('presence')).value, { timeout: 30_000 }).toEqual({ rows: [], total: 0 })
     await serve.stop()
     const problem = async () => (await call('overview')).problem?.message

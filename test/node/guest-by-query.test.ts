@@ -44,7 +44,7 @@ describe.each(['guest', 'member'] as const)('a %s', access => {
       await expect(notes.updateMany(query, { text: 'x' }, { atomic })).rejects.toMatchObject({ code: 'FORBIDDEN' })
     }
     expect(await all.find()).toEqual(before)
-    expect(await notes.deleteMany({ ...mine, where: { text: '' } }, { atomic })).toEqual({ count: 2 })
+    expect(await notes.deleteMany({ where: { by: 'ada', text: '' } }, { atomic })).toEqual({ count: 2 })
   })
 
   test('deletes a cycle of references, unless another user refers to it', async () => {

@@ -87,7 +87,12 @@ export async function selectInOrder(
  * A function may reject any number of documents, and an offset may skip them. So only ids are
  * sorted, and then read again.
  */
-async function selectInRounds(state: State, definition: Definition, plan: QueryPlan, visit: Visit): Promise<void> {
+export async function selectInRounds(
+  state: State,
+  definition: Definition,
+  plan: QueryPlan,
+  visit: Visit,
+): Promise<void> {
   const { key } = definition
   let after: string | undefined
   for (let size = Math.min(plan.offset + roundPlaces.first, roundPlaces.max); ; size = roundPlaces.max) {

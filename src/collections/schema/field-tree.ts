@@ -6,7 +6,7 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import type { Path } from '../format/values.ts'
 import { jsonNames, jsonSchemaOf, zodNames } from './described-fields.ts'
-import { describedTypes, fieldsInsteadOf, type ValueType } from './field-types.ts'
+import { describedTypes, fieldsInsteadOf, hasUnknownOutput, type ValueType } from './field-types.ts'
 import { type Place, refusedNames, watchedRun } from './watched-fields.ts'
 
 const depthMax = 5
@@ -70,6 +70,11 @@ class FieldTree {
   /** If the output cannot have this field or dotted path: those that it has in its place. */
   insteadOf(field: string): readonly string[] | undefined {
     return fieldsInsteadOf(this.schema, field)
+  }
+
+  /** The top-level fields of the input, if those of the output are not known. Otherwise none. */
+  beforeTransform(): readonly string[] {
+    return hasUnknownOutput(this.schema) ? this.places().flatMap(place => (place.length === 1 ? place : [])) : []
   }
 
   /** Outer fields first. A host compares these with its page's, so all releases find the same. */

@@ -99,6 +99,16 @@ const vendors = new Map([
 const rootOf = (schema: StandardSchemaV1, choicesOf: ChoicesOf): readonly Choice[] =>
   choicesOf(choicesOf === ofArkType ? (schema as unknown as { out: Node }).out['json'] : schema)
 
+/** False for other validators. */
+export function hasUnknownOutput(schema: StandardSchemaV1): boolean {
+  const choicesOf = vendors.get(schema['~standard'].vendor)
+  try {
+    return choicesOf !== undefined && rootOf(schema, choicesOf).some(one => typeof one === 'string')
+  } catch {
+    return false
+  }
+}
+
 /** As `FieldTree.insteadOf`. Undefined also where the fields are not known. */
 export function fieldsInsteadOf(schema: StandardSchemaV1, field: string): readonly string[] | undefined {
   const choicesOf = vendors.get(schema['~standard'].vendor)

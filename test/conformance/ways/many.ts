@@ -1,5 +1,6 @@
 /** Writes of many documents, by list and by query, over every way in. */
 import { expect } from 'vitest'
+import { increment } from '../../../src/collections/operators.ts'
 import { type App, lineOf, mine, owner, type Task, taskOf } from './app.ts'
 import { eventually, type Way } from './ways.ts'
 
@@ -15,9 +16,10 @@ export const manyRules = [
       const { tasks, people, cards, lines } = db.collections
       expect(await tasks.deleteMany(mine, { atomic })).toEqual({ count: 0 })
       await tasks.insertMany(Array.from({ length: 40 }, (_, i) => taskOf(`t${i}`, i)))
-      const moved = (task: Task) => ({ ...task, rank: task.rank + 100 })
-      expect(await tasks.updateMany({ ...mine, gte: 2 }, moved, { atomic })).toEqual({ count: 38 })
-      expect(await tasks.deleteMany({ ...mine, reverse: true, limit: 36 }, { atomic })).toEqual({ count: 36 })
+      expect(
+        await tasks.updateMany({ where: { owner, rank: { gte: 2 } } }, { rank: increment(100) }, { atomic }),
+      ).toEqual({ count: 38 })
+      expect(await tasks.deleteMany({ ...mine, orderBy: 'rank', offset: 4 }, { atomic })).toEqual({ count: 36 })
       await failsAt(tasks.updateMany(mine, { slug: 'same' }, { atomic }), 'UNIQUE', 'slug')
       await expect(tasks.deleteMany({ ...mine, lt: undefined }, { atomic })).rejects.toThrow('lt is undefined')
       expect(await tasks.find(mine)).toEqual([0, 1, 102, 103].map((rank, i) => taskOf(`t${i}`, rank)))

@@ -58,6 +58,9 @@ it('refuses a query that would select the wrong documents, also in a transaction
     [{ where: { rank: { anyOf: [1, undefined] } } }, 'anyOf[1] is undefined'],
     [{ where: { rank: {} } }, 'an empty condition'],
     [{ index: 'byRank', eq: [undefined] }, 'eq[0]'],
+    [{ where: { or: [{ id: 7 }, { or: [{ rank: undefined }] }] } }, 'where.or[1].or[0].rank is undefined'],
+    [{ where: { or: [{ 'place.town': null }] } }, 'it has place.city'],
+    [{ orderBy: ['id', { rnak: 'desc' }], limit: 1 }, 'lacks'],
     [{ where: { rnak: null } }, 'lacks; it has id, rank'],
   ] as [never, string][]) {
     const refusal = { code: 'VALIDATION', message: expect.stringContaining(words) }
@@ -87,6 +90,31 @@ it.each([
   const deleteBy = (field: string) => others.deleteMany({ where: { [field]: null } })
   for (const field of ['id', 'at.x', 'any.b']) expect(await deleteBy(field)).toEqual({ count: 0 })
   for (const field of ['x', 'at.y', 'id.x', 'constructor']) await expect(deleteBy(field)).rejects.toThrow('lacks')
+})
+
+it('tells a field that a transform adds from a misspelt one', async () => {
+  const schema = z.object({ id: z.number() }).transform(({ id }) => ({ id, twice: 2 * id }))
+  const { others } = (await filled(0)).open({ others: collection({ schema, key: 'id' }) }).collections
+  await others.insertMany([{ id: 1 }, { id: 2 }])
+  await expect(others.deleteMany({ where: { twise: { not: 2 } } } as never)).rejects.toThrow('lacks')
+  expect(await others.deleteMany({ where: { twice: { not: 2 } } })).toEqual({ count: 1 })
+})
+
+it.each([true, false])('changes what find returns (atomic: %s)', async atomic => {
+  const { items } = await filled(50)
+  const { cursor } = await items.page({ orderBy: { rank: 'desc' }, limit: 7 })
+  for (const query of [
+    { where: { rank: { gte: 10 } } },
+    { where: { or: [{ rank: 3 }, { id: { gt: 30 } }] }, offset: 2 },
+    { orderBy: { rank: 'desc' }, after: cursor, offset: 3, limit: 20 },
+    { orderBy: ['place.city', { id: 'desc' }], offset: 5, filter: ({ id }: { id: number }) => id % 2 === 0 },
+    { orderBy: 'place.city', limit: 20 },
+  ] as const) {
+    const city = JSON.stringify(query)
+    const ids = (await items.find(query)).map(({ id }) => id).sort((a, b) => a - b)
+    expect(await items.updateMany(query, { place: { city } }, { atomic })).toEqual({ count: ids.length })
+    expect((await items.find({ where: { 'place.city': city } })).map(({ id }) => id)).toEqual(ids)
+  }
 })
 
 it('changes nothing if it is too large or one document fails, and batches shrink until they fit', async () => {

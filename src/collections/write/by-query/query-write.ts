@@ -13,9 +13,9 @@ import { catalogKey, encodeId, keyIn } from '../../format/layout.ts'
 import { isRecord } from '../../format/values.ts'
 import { documentIn, Filter, type Match, type Visit } from '../../query/filter.ts'
 import type { GivenQuery } from '../../query/given.ts'
-import type { QueryPlan } from '../../query/plan.ts'
+import { QueryPlan } from '../../query/plan.ts'
 import { planIn } from '../../query/planning.ts'
-import { select, selectInOrder } from '../../query/select.ts'
+import { select, selectInOrder, selectInRounds } from '../../query/select.ts'
 import { type State, stateFor } from '../../query/state.ts'
 import type { Definition } from '../../schema/definitions.ts'
 import { takenChange } from '../../schema/operators.ts'
@@ -24,7 +24,7 @@ import { ManyWrite } from '../many-write.ts'
 import { assertNoneReferred } from '../references.ts'
 import type { WriteTarget } from '../write.ts'
 import { Selected } from './selected.ts'
-import { strictQuery } from './strict-query.ts'
+import { doubtedIn, lacksField, strictQuery } from './strict-query.ts'
 
 export interface QueryWrite {
   readonly kind: 'updateMany' | 'deleteMany'
@@ -71,12 +71,18 @@ export async function selectedIn(
   const state = await stateFor(given, plan)
   const limit = Math.min(plan.limit, plan.offset + most)
   let matches = 0
+  let doubted = doubtedIn(definition, query)
   const add: Visit = ({ document }) => {
+    if (doubted.length > 0) doubted = doubted.filter(field => !Object.hasOwn(document, field))
     if (matches++ >= plan.offset) selected.add(encodeId(document[key], key), document)
     return matches < limit
   }
-  if (Number.isFinite(limit) || plan.offset > 0) await selectInOrder(state, definition, plan, limit, add)
-  else await select(state, definition, plan, limit, match => !passes(plan, match) || add(match))
+  const filtered: Visit = match => !passes(plan, match) || add(match)
+  if (!Number.isFinite(limit) && plan.offset === 0) await select(state, definition, plan, limit, filtered)
+  // So many documents may not fit into memory.
+  else if (plan.sorts && limit > batchOpsMax) await selectInRounds(state, definition, plan, filtered)
+  else await selectInOrder(state, definition, plan, limit, add)
+  if (selected.size > 0 && doubted.length > 0) throw lacksField(kind, definition, doubted[0]!)
   return selected
 }
 
@@ -98,9 +104,11 @@ export async function writeByQuery(
   const ids = earlier ?? [...(await selectedIn(state, definition, write, batchOpsMax)).groups()].flat()
   if (ids.length >= batchOpsMax) throw new HarmonyError('TOO_LARGE', `${kind} selects ${batchOpsMax} documents or more`)
   const written = { count: 0, keys: 0, bytes: 0 }
-  const { plan } = ids.length === 0 ? {} : await planIn(state, definition, query)
-  if (plan === undefined) return written
-  const keys = ids.map(id => keyIn(plan.collection.number, id))
+  const collection = ids.length === 0 ? undefined : (await planIn(state, definition, {})).plan?.collection
+  if (collection === undefined) return written
+  // It only tests documents, so an index would gain nothing.
+  const plan = new QueryPlan(definition, collection, query, { avoids: () => true })
+  const keys = ids.map(id => keyIn(collection.number, id))
   const ahead = await access.readAhead([catalogKey, ...keys])
   const measured: WriteTarget = {
     ...target,

@@ -32,18 +32,24 @@ export function strictQuery(call: string, definition: Definition, given: unknown
     for (const [name, one] of Object.entries(value)) assertDefined(one, `${at}.${name}`)
   }
   if (query.match === null) throw lacksValue('match', 'null')
-  for (const [part, value] of Object.entries(query)) {
-    if (!optional.includes(part)) assertDefined(value, part)
-    for (const field of part === 'where' || part === 'orderBy' ? fieldsIn(value) : []) {
-      const others = fieldsOf(definition).insteadOf(field)
-      if (others === undefined) continue
-      throw invalid(
-        `${part} of ${call} has the field ${shown(field)}, which the schema of "${definition.name}" lacks; it has ${others.join(', ')}`,
-      )
-    }
+  for (const [part, value] of Object.entries(query)) if (!optional.includes(part)) assertDefined(value, part)
+  for (const field of fieldsIn([query.where, query.orderBy])) {
+    const others = fieldsOf(definition).insteadOf(field)
+    if (others !== undefined) throw lacksField(call, definition, field, `it has ${others.join(', ')}`)
   }
   return query
 }
+
+/** Fields that only a transform could add. They are refused unless a selected document has them. */
+export function doubtedIn(definition: Definition, { where, orderBy }: GivenQuery): readonly string[] {
+  const declared = fieldsOf(definition).beforeTransform()
+  if (declared.length === 0) return []
+  const heads = fieldsIn([where, orderBy]).map(field => (declared.includes(field) ? field : field.split('.')[0]!))
+  return heads.filter(head => !declared.includes(head))
+}
+
+export const lacksField = (call: string, { name }: Definition, field: string, advice = 'correct it, or declare it') =>
+  invalid(`the query of ${call} has the field ${shown(field)}, which the schema of "${name}" lacks; ${advice}`)
 
 function fieldsIn(part: unknown): readonly string[] {
   if (typeof part === 'string') return [part]
