@@ -9,7 +9,15 @@ import type { DocumentsEnding, DocumentsTask } from './documents-child.ts'
 import { type Report, rotated, type SuiteOptions } from './suite-options.ts'
 import { shownMs, type Timed, timeLines, timeTable } from './times.ts'
 
-export const documentCaseNames: readonly string[] = ['insert-1000', 'insert-one', 'get', 'page-50', 'read-all']
+export const documentCaseNames: readonly string[] = [
+  'insert-1000',
+  'insert-one',
+  'get',
+  'page-50',
+  'read-all',
+  'page-named',
+  'page-planned',
+]
 export const documentEngineNames: readonly string[] = ['harmonydb', 'better-sqlite3']
 
 let running: ChildProcess | undefined

@@ -75,7 +75,16 @@ test('storage-browser: a missing engine is reported without a figure', async () 
 
 test('app: visits, reloads and calls are measured from the page', async () => {
   test.skip(process.platform === 'win32', 'the driver needs process groups')
-  const names = ['first-visit', 'reload-after-writes', 'second-tab', 'insert-1000', 'page-50', 'insert-until-live']
+  const names = [
+    'first-visit',
+    'reload-after-writes',
+    'second-tab',
+    'insert-1000',
+    'page-50',
+    'sort-20',
+    'insert-until-live',
+    'delete-1000',
+  ]
   const chosen = ['--browser', 'chromium', '--engine', 'harmonydb', '--cases', names.join(',')]
   const dir = test.info().outputPath('longer-than-the-path-of-a-socket-'.repeat(4))
   const { status, out, err } = await bench('app', ...tiny, ...chosen, '--dir', dir)

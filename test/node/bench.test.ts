@@ -82,7 +82,15 @@ test('all: goes on after a run has failed, and keeps the table and the lines of 
   expect(read('threads.log')).toContain('there is no engine harmonydb')
   expect(read('documents.md')).toMatch(/\| page-50 +\| [\d.]+ ms/)
   const lines = parsed(read('documents.jsonl'))
-  expect(lines.map(line => line.case)).toEqual(['insert-1000', 'insert-one', 'get', 'page-50', 'read-all'])
+  expect(lines.map(line => line.case)).toEqual([
+    'insert-1000',
+    'insert-one',
+    'get',
+    'page-50',
+    'read-all',
+    'page-named',
+    'page-planned',
+  ])
   for (const line of lines) {
     expect(line).toMatchObject({ suite: 'documents', engine: 'harmonydb', records: 200, rounds: 1 })
     expect(line.ms).toBeGreaterThan(0)

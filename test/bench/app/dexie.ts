@@ -1,11 +1,13 @@
 /** The notes in Dexie, with strict durability. They are not validated. */
-import { type Note, type Notes, pageLength } from './notes.ts'
+import { type Note, type Notes, pageLength, sortedLength } from './notes.ts'
 
 /** The part of Dexie that is used here. */
 interface Selection {
   limit(count: number): Selection
   reverse(): Selection
   toArray(): PromiseLike<Note[]>
+  sortBy(field: string): PromiseLike<Note[]>
+  delete(): PromiseLike<unknown>
   count(): PromiseLike<number>
 }
 interface Table extends Selection {
@@ -15,6 +17,7 @@ interface Table extends Selection {
   get(id: number): PromiseLike<Note | undefined>
   where(index: string): { between(from: unknown, to: unknown): Selection; below(value: unknown): Selection }
   filter(test: (note: Note) => boolean): Selection
+  toCollection(): Selection
   orderBy(index: string): Selection
 }
 interface Database {
@@ -39,6 +42,8 @@ export async function openDexieNotes({ Dexie, liveQuery }: Package): Promise<Not
     get: id => notes.get(id),
     all: () => notes.toArray(),
     page: list => notes.where('[list+at]').between([list, -Infinity], [list, Infinity]).limit(pageLength).toArray(),
+    firstByTitle: async () => (await notes.toCollection().sortBy('title')).slice(0, sortedLength),
+    deleteBetween: (from, to) => notes.where('at').between(from, to).delete(),
     count: () => notes.count(),
     countBefore: at => notes.where('at').below(at).count(),
     search: text => notes.filter(note => note.title.includes(text)).toArray(),

@@ -1,6 +1,6 @@
 /** The notes in HarmonyDB, which validates each with the schema. The caller chooses the build. */
 import type * as harmonydb from '../../../platform/node/entry.ts'
-import { type Notes, pageLength } from './notes.ts'
+import { type Notes, pageLength, sortedLength } from './notes.ts'
 import { noteSchema } from './schema.ts'
 
 export async function openHarmonyNotes(
@@ -11,8 +11,14 @@ export async function openHarmonyNotes(
   const collections = { notes: collection({ schema: noteSchema, key: 'id', indexes }) }
   const db = await open({ name: 'app', collections, ...options })
   const { notes } = db.collections
+  const since05: Pick<Notes, 'plannedPage' | 'firstByTitle' | 'deleteBetween'> = {
+    plannedPage: list => notes.find({ where: { list }, orderBy: 'at', limit: pageLength }),
+    firstByTitle: () => notes.find({ orderBy: 'title', limit: sortedLength }),
+    deleteBetween: (gte, lt) => notes.deleteMany({ where: { at: { gte, lt } } }),
+  }
   return {
     // The build of `--other` may be that of 0.3.
+    ...(notes.explain !== undefined && since05),
     insertAll: all =>
       notes.insertMany?.(all) ?? db.transaction(tx => Promise.all(all.map(note => tx.collections.notes.insert(note)))),
     insert: note => notes.insert(note),

@@ -9,6 +9,7 @@ export interface Note {
 
 export const listCount = 100
 export const pageLength = 50
+export const sortedLength = 20
 
 /** `at` scatters the first `count` notes over the indexes. */
 export const noteOf = (id: number, count: number): Note => ({
@@ -31,6 +32,12 @@ export interface Notes {
   all(): Answer<readonly Note[]>
   /** The first notes of a list, by `at`. */
   page(list: number): Answer<readonly Note[]>
+  /** As `page`, without the name of the index. Only for an engine that has both forms. */
+  plannedPage?(list: number): Answer<readonly Note[]>
+  /** The first notes by `title`, which has no index. */
+  firstByTitle?(): Answer<readonly Note[]>
+  /** Deletes the notes with from ≤ `at` < to, in one transaction. */
+  deleteBetween?(from: number, to: number): Answer<unknown>
   count(): Answer<number>
   countBefore(at: number): Answer<number>
   /** Looks at every title. */

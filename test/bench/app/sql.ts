@@ -2,7 +2,7 @@
  * The notes in SQLite, for sqlite-wasm and better-sqlite3. A row has the whole note as JSON, and a
  * column for each field of the indexes.
  */
-import { type Note, pageLength } from './notes.ts'
+import { type Note, pageLength, sortedLength } from './notes.ts'
 
 export const createNotes = `
   CREATE TABLE IF NOT EXISTS notes (id INTEGER PRIMARY KEY, list INTEGER NOT NULL, at INTEGER NOT NULL, doc TEXT NOT NULL);
@@ -16,6 +16,8 @@ export const statements = {
   get: 'SELECT doc FROM notes WHERE id = ?',
   all: 'SELECT doc FROM notes ORDER BY id',
   page: `SELECT doc FROM notes WHERE list = ? ORDER BY at LIMIT ${pageLength}`,
+  firstByTitle: `SELECT doc FROM notes ORDER BY doc ->> 'title' LIMIT ${sortedLength}`,
+  deleteBetween: 'DELETE FROM notes WHERE at >= ? AND at < ?',
   count: 'SELECT count(*) FROM notes',
   countBefore: 'SELECT count(*) FROM notes WHERE at < ?',
   search: "SELECT doc FROM notes WHERE instr(doc ->> 'title', ?) > 0",

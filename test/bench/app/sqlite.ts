@@ -29,6 +29,8 @@ export function openSqliteNotes(worker: Worker): Notes {
     get: async id => notesOf(await read('get', id))[0],
     all: async () => notesOf(await read('all')),
     page: async list => notesOf(await read('page', list)),
+    firstByTitle: async () => notesOf(await read('firstByTitle')),
+    deleteBetween: (from, to) => write('deleteBetween', [[from, to]]),
     count: async () => Number((await read('count'))[0]),
     countBefore: async at => Number((await read('countBefore', at))[0]),
     search: async text => notesOf(await read('search', text)),

@@ -42,8 +42,9 @@ async function useStorageAndWorker(): Promise<void> {
 
 export async function takeTurn(turn: Turn): Promise<void> {
   const { browser, files, cases } = turn
-  const [other, usual, slow] = await Promise.all([
+  const [other, usual, deleting, slow] = await Promise.all([
     startSite(new Map()),
+    startSite(files),
     startSite(files),
     startSite(files, slowBitsPerSecond),
   ])
@@ -51,13 +52,16 @@ export async function takeTurn(turn: Turn): Promise<void> {
     // No engine's first visit pays for the start of the browser or of its services.
     await (await browser.tab(other.url)).run(useStorageAndWorker)
     await rest(turn, browser.engine === 'firefox' ? 0.75 : 0.25)
-    if (cases.some(name => name !== 'first-visit-slow')) await useApp(turn, usual)
+    const usualCases = cases.filter(name => name !== 'first-visit-slow' && name !== 'delete-1000')
+    if (usualCases.length > 0) await useApp({ ...turn, cases: usualCases }, usual)
+    // In a database of its own, because the reloads need all notes.
+    if (cases.includes('delete-1000')) await useApp({ ...turn, cases: ['delete-1000'] }, deleting)
     if (!cases.includes('first-visit-slow')) return
     const tab = await emptyTab(turn, slow)
     const ms = await browser.slowed(slowFactor, () => visit(turn, tab, 0))
     turn.onTime('first-visit-slow', ms)
   } finally {
-    for (const site of [other, usual, slow]) site.stop()
+    for (const site of [other, usual, deleting, slow]) site.stop()
   }
 }
 

@@ -1,5 +1,5 @@
 /** The cases that call an open collection, in a page or in Node. Every result is checked. */
-import { listCount, type Note, type Notes, noteOf, pageLength } from './notes.ts'
+import { listCount, type Note, type Notes, noteOf, pageLength, sortedLength } from './notes.ts'
 
 /** In the order in which they run. Reads come before the writes that change their results. */
 export const workCaseNames = [
@@ -11,9 +11,13 @@ export const workCaseNames = [
   'count-half',
   'read-all',
   'filter-all',
+  'sort-20',
+  'page-named',
+  'page-planned',
   'insert-one',
   'update-one',
   'insert-until-live',
+  'delete-1000',
 ] as const
 type WorkCase = (typeof workCaseNames)[number]
 
@@ -62,6 +66,21 @@ async function longestStallMs(work: () => Promise<void>): Promise<number> {
   return longestMs
 }
 
+/** The same pages in both forms. They take turns, so that neither warms the other up. */
+async function timePlanning({ page, plannedPage }: Notes, count: number, rounds: number): Promise<Times> {
+  const times: Times = {}
+  if (plannedPage === undefined) return times
+  const forms = Object.entries({ 'page-named': page, 'page-planned': plannedPage })
+  for (let round = 0; round < rounds; round++) {
+    for (const [name, read] of forms.reverse()) {
+      const startMs = performance.now()
+      for (let list = 0; list < listCount; list++) checkPage(await read(list), list, count)
+      times[name] = (times[name] ?? 0) + (performance.now() - startMs) / (rounds * listCount)
+    }
+  }
+  return times
+}
+
 /**
  * Fills an empty collection with `count` notes, and runs the chosen cases.
  * @param repeats Multiplies the number of calls in each case after the filling.
@@ -104,6 +123,16 @@ export async function runWork(
     const found = await notes.search(last.title)
     need(found.length === 1 && found[0]?.id === last.id, 'filter-all')
   })
+  const { firstByTitle, deleteBetween } = notes
+  if (firstByTitle !== undefined && cases.includes('sort-20')) {
+    const titles = Array.from({ length: count }, (_, id) => noteOf(id, count).title)
+    const first = titles.sort().slice(0, sortedLength).join()
+    await time('sort-20', 3, async () =>
+      need((await firstByTitle()).map(note => note.title).join() === first, 'sort-20'),
+    )
+  }
+  if (cases.includes('page-named') || cases.includes('page-planned'))
+    Object.assign(times, await timePlanning(notes, count, 6 * repeats))
 
   let stored = count
   await time('insert-one', 200, async () => notes.insert(noteOf(stored++, count)))
@@ -120,6 +149,11 @@ export async function runWork(
       return Promise.all([shown, notes.insert({ ...noteOf(id, count), at: id })])
     })
     stop()
+  }
+  if (deleteBetween !== undefined && cases.includes('delete-1000')) {
+    const calls = Math.min(5, Math.ceil(count / batchLength))
+    stored -= await notes.countBefore(calls * repeats * batchLength)
+    await time('delete-1000', calls, async i => deleteBetween(i * batchLength, (i + 1) * batchLength))
   }
   need((await notes.count()) === stored, 'the number of notes after all writes')
   return { times, stored }
