@@ -107,7 +107,7 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
 
   /** @throws As `find`. */
   async count(given?: GivenQuery, options?: ReadOptions): Promise<number> {
-    const query = copyOfCounted(given)
+    const query = copyOfCounted(this.definition, given)
     return this.query<number>(
       query,
       options,
@@ -208,7 +208,7 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
     passed: GivenQuery | undefined,
     view: LiveDocumentsOptions['view'] = documents => documents,
   ): Live<unknown> {
-    const given = kind === 'count' ? copyOfCounted(passed) : copyOfQuery(passed)
+    const given = kind === 'count' ? copyOfCounted(this.definition, passed) : copyOfQuery(passed)
     const { space, definition } = this
     const { filter, includes, identity } = planWithoutCatalog(definition, given)
     if (filter !== undefined) throw invalid('live queries take no filter: use where, or db.live with a function')

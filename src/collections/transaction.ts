@@ -172,7 +172,7 @@ class DocumentsInTransaction implements TransactionCollection<Fields, Fields, un
 
   /** @throws As `find`. */
   async count(given?: GivenQuery, options?: Options): Promise<number> {
-    const query = copyOfCounted(given)
+    const query = copyOfCounted(this.definition, given)
     return this.read(options, state => countIn(state, this.definition, query))
   }
 

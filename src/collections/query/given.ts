@@ -1,8 +1,10 @@
 /** A query as a caller without types may pass it: its names, its copy, and its offset and limit. */
+
 import { optionsOf } from '../../core/option-names.ts'
 import { invalid, limitOf, shown } from '../../core/options.ts'
 import { originOf } from '../../database/equal-results.ts'
 import { copyOf, isRecord } from '../format/values.ts'
+import type { Definition } from '../schema/definitions.ts'
 import { columnsOf } from './order.ts'
 import type { GivenRanges } from './ranges.ts'
 import { ourOption } from './spellings.ts'
@@ -61,9 +63,9 @@ export function copyOfQuery(given: GivenQuery | undefined): GivenQuery | undefin
 }
 
 /** As `copyOfQuery`. The order matters to a count only with `after`, or to a function. */
-export function copyOfCounted(given: GivenQuery | undefined): GivenQuery | undefined {
+export function copyOfCounted(definition: Definition, given: GivenQuery | undefined): GivenQuery | undefined {
   const query = copyOfQuery(given)
-  const isOrdered = columnsOf(query?.orderBy).length > 0
+  const isOrdered = columnsOf(definition, query?.orderBy).length > 0
   return isOrdered && (query?.after ?? query?.filter) === undefined ? { ...query, orderBy: undefined } : query
 }
 

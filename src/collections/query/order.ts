@@ -32,12 +32,7 @@ export class Order {
   readonly isDescending: boolean
   private readonly readers: readonly ReturnType<typeof valuesOf>[]
 
-  /** @throws VALIDATION */
-  constructor(given: readonly Column[], definition: Definition, reverse: boolean) {
-    const { name, key } = definition
-    const odd = given.find(({ field }) => hasDirection(field) && fieldsOf(definition).insteadOf(field))
-    if (odd)
-      throw invalid(`"${name}" has no field ${shown(odd.field)}; for a direction, write orderBy: { due: 'desc' }`)
+  constructor(given: readonly Column[], key: string, reverse: boolean) {
     const columns: Column[] = []
     for (const { field, isDescending } of [...given, { field: key, isDescending: given.at(-1)?.isDescending }]) {
       columns.push({ field, isDescending: (isDescending === true) !== reverse })
@@ -93,7 +88,7 @@ export class Order {
 const not = (byte: number): number => ~byte
 
 /** What is `undefined` is left out, as in `where`. @throws VALIDATION, TOO_LARGE */
-export function columnsOf(orderBy: unknown): readonly Column[] {
+export function columnsOf(definition: Definition, orderBy: unknown): readonly Column[] {
   const columns: Column[] = []
   for (const one of isArray(orderBy) ? orderBy : [orderBy]) {
     if (one === undefined) continue
@@ -105,6 +100,8 @@ export function columnsOf(orderBy: unknown): readonly Column[] {
         const advice = isRecord(direction) ? '; a nested field has a name with a dot' : ''
         throw invalid(`orderBy.${field} must be 'asc' or 'desc', not ${shown(direction)}${advice}`)
       }
+      if (hasDirection(field) && fieldsOf(definition).insteadOf(field) !== undefined)
+        throw invalid(`there is no field ${shown(field)}; for a direction, write orderBy: { due: 'desc' }`)
       if (columns.push({ field, isDescending: direction === 'desc' }) > columnsMax)
         throw new HarmonyError('TOO_LARGE', `orderBy has more than ${columnsMax} fields, which is the limit`)
     }

@@ -100,9 +100,9 @@ export class QueryPlan {
     const { offset, end } = windowOf(query)
     const reverse = flag(query.reverse, 'reverse')
     const conditions = conditionsOf(query.where)
-    const columns = columnsOf(orderBy)
+    const columns = columnsOf(definition, orderBy)
     this.isPlanned = !namesRanges(query)
-    const order = this.isPlanned || columns.length > 0 ? new Order(columns, definition, reverse) : undefined
+    const order = this.isPlanned || columns.length > 0 ? new Order(columns, definition.key, reverse) : undefined
     const planning = { definition, collection, query, order, avoids: options.avoids }
     this.definition = definition
     this.collection = collection

@@ -129,7 +129,7 @@ export class DocumentRights {
     }
     const allowed = [...new Set(scopes.map(scope => `"${scope.index.name}"`))].join(' or ')
     return forbidden(
-      `these documents of "${definition.name}": queries need the index ${allowed}, with the values that the rules allow`,
+      `these documents of "${definition.name}": queries need the index ${allowed}, with the values that the rules allow, in where or eq`,
     )
   }
 

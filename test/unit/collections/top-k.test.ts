@@ -5,7 +5,6 @@ import type { Fields } from '../../../src/collections/format/layout.ts'
 import { Order } from '../../../src/collections/query/order.ts'
 import type { QueryPlan } from '../../../src/collections/query/plan.ts'
 import { TopMatches } from '../../../src/collections/query/top-k.ts'
-import type { Definition } from '../../../src/collections/schema/definitions.ts'
 
 const texts = ['', '1', 'a', 'a\0', 'é', '\uffff', '😀', '\ud83d', '\udc00']
 const numbers = [0, -0, -1, 2, 10, Number.NaN, Number.NEGATIVE_INFINITY, new Date(2), 3n]
@@ -17,7 +16,7 @@ test('values that are compared without their encoding have the same order', () =
   fc.assert(
     fc.property(rows, columns, fc.integer({ min: 1, max: 40 }), (rows, columns, limit) => {
       const documents = rows.map((row, id) => ({ ...row, id }))
-      const order = new Order(columns, { name: 'notes', key: 'id' } as Definition, false)
+      const order = new Order(columns, 'id', false)
       const top = new TopMatches(limit, { order, reverse: order.isDescending } as QueryPlan)
       for (const document of documents) top.take({ document, place: undefined })
       const found: Fields[] = []

@@ -144,3 +144,35 @@ export function sortSwitch(db: App, sort: 'byDue' | 'byTitle', any: 'byDue' | 'b
   // @ts-expect-error one of them is no index
   list.live({ index: sort as typeof sort | 'byNothing' })
 }
+
+export async function sortsAndPages({ collections: { cards: list } }: App, url: URL): Promise<void> {
+  await list.find({ where: { or: [{ done: true }, { or: [{ due: { lt: new Date() } }] }] }, orderBy: 'due', offset: 9 })
+  list.live({ index: 'byTag', eq: ['a'], orderBy: [{ 'place.city': 'desc' }, 'title'] })
+  const page = await list.page({ orderBy: { due: 'desc' }, after: url.searchParams.get('after'), limit: 9 })
+  same<typeof page, { documents: Card[]; cursor: string | null }>(true)
+  const { documents } = await list.page({ include: { author: true } })
+  same<(typeof documents)[number]['author'], Person | undefined>(true)
+  let after: string | null = null
+  do {
+    const { cursor }: typeof page = await list.page({ limit: 9, after })
+    after = cursor
+  } while (after !== null)
+  // @ts-expect-error no such field
+  await list.find({ where: { done: true, titel: 'a' } })
+  // @ts-expect-error no such field
+  await list.find({ where: { done: true, titel: 'a' }, include: { author: true } })
+  // @ts-expect-error no such field
+  await list.count({ where: { or: [{ done: true, titel: 'a' }] } })
+  // @ts-expect-error no such field
+  list.live({ index: 'byTag', where: { done: true, titel: 'a' } })
+  // @ts-expect-error no such field
+  await list.find({ orderBy: 'titel' })
+  // @ts-expect-error no such field
+  await list.page({ orderBy: ['due', { done: 'asc', titel: 'asc' }] })
+  // @ts-expect-error no such direction
+  await list.find({ orderBy: { due: 'down' } })
+  // @ts-expect-error a title is no number
+  await list.find({ where: { or: [{ title: { gt: 3 } }] } })
+  // @ts-expect-error it is anyOf
+  await list.find({ where: { title: { gt: 'a', in: ['a'] } } })
+}
