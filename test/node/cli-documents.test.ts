@@ -169,6 +169,12 @@ describe('--collection', () => {
     expect(ended).toEqual({ status: 0, out: "3\n'8'\n", err: '' })
   })
 
+  test('the shell writes by query, with operators', async () => {
+    const stdin = `await collection.updateMany({ orderBy: 'slug', limit: 1 }, { n: increment(2) })\n(await collection.get('8')).n\n`
+    const ended = await run((await bundle()).cli, ['shell', '--dir', dir, '--collection', 'notes'], { stdin })
+    expect(ended).toEqual({ status: 0, out: '{ count: 1 }\n2\n', err: '' })
+  })
+
   test('without rules, the shell has the references and totals, and names --rules for the rest', async () => {
     {
       await using db = await openTill(5)

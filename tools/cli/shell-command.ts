@@ -6,7 +6,16 @@ import { createInterface } from 'node:readline'
 import { type REPLEval, type REPLServer, Recoverable, start, writer } from 'node:repl'
 import { PassThrough } from 'node:stream'
 import { inspect } from 'node:util'
-import { type Database, HarmonyError, isHarmonyError } from '../../src/index.ts'
+import {
+  anyOf,
+  arrayRemove,
+  arrayUnion,
+  type Database,
+  HarmonyError,
+  increment,
+  isHarmonyError,
+  patch,
+} from '../../src/index.ts'
 import { withTarget } from './data-commands.ts'
 import { CommandExit, exitStatus } from './exit-status.ts'
 import { harmless, type Output } from './output.ts'
@@ -82,7 +91,7 @@ function withDatabase(repl: REPLServer, names: Names): REPLServer {
     value: () => "Database: try await db.get('a'), db.status() or db.cluster.members()",
   })
   Object.defineProperty(names.db, 'collections', { value: explained(names.db.collections) })
-  Object.assign(repl.context, { ...names, isHarmonyError })
+  Object.assign(repl.context, { ...names, isHarmonyError, anyOf, increment, arrayUnion, arrayRemove, patch })
   return repl
 }
 
