@@ -103,7 +103,7 @@ const rootOf = (schema: StandardSchemaV1, choicesOf: ChoicesOf): readonly Choice
 export function hasUnknownOutput(schema: StandardSchemaV1): boolean {
   const choicesOf = vendors.get(schema['~standard'].vendor)
   try {
-    return choicesOf !== undefined && rootOf(schema, choicesOf).some(one => typeof one === 'string')
+    return choicesOf !== undefined && rootOf(schema, choicesOf).some(isUnknown)
   } catch {
     return false
   }
