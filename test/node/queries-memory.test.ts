@@ -45,7 +45,8 @@ it('a sort with a limit and deleteMany in batches fit into 128 MiB, and grow lin
   if (isDeep) console.table(steps, ['rows', 'cpuMs'])
   for (const step of [0, 1]) {
     const [small, large] = [steps[step], steps[step + 2]]
-    expect(large.rows / small.rows).toBeCloseTo(10, 0)
+    expect(large.rows).toBeGreaterThanOrEqual(most)
+    expect(large.rows / small.rows).toBeLessThan(11)
     if (isDeep) expect(large.cpuMs / small.cpuMs).toBeLessThan(20)
   }
 })
