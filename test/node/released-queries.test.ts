@@ -16,7 +16,7 @@ test.each(seedsOf(3, 60))('over a store that 0.4 has written, SEED=%i', async se
   onTestFinished(() => rmSync(dir, { recursive: true }))
   const indexes = indexesOf(random)
   const openWith = (build: typeof open, declared: typeof indexes) => {
-    const items: CollectionDefinition<Item, Item, number, object> = {
+    const items: CollectionDefinition<Item, Item, number, object, object> = {
       schema,
       key: 'id',
       indexes: { ...declared } as never,
