@@ -19,7 +19,11 @@ export function keyText(key: Uint8Array): string {
 }
 
 /** The inverse of `keyText`. */
-export const keyOfText = (text: string): Uint8Array => Uint8Array.from(text, character => character.charCodeAt(0))
+export function keyOfText(text: string): Uint8Array {
+  const key = new Uint8Array(text.length)
+  for (let i = 0; i < text.length; i++) key[i] = text.charCodeAt(i)
+  return key
+}
 
 export class KeyMap<V> {
   private keys: Uint8Array[] = none

@@ -78,7 +78,9 @@ export async function selectedIn(
     return matches < limit
   }
   const filtered: Visit = match => !passes(plan, match) || add(match)
-  if (!Number.isFinite(limit) && plan.offset === 0) await select(state, definition, plan, limit, filtered)
+  // Without a function, the app cannot tell in which order all matches are deleted.
+  const orderedUpTo = kind === 'deleteMany' && plan.filter === undefined ? plan.limit : limit
+  if (!Number.isFinite(orderedUpTo) && plan.offset === 0) await select(state, definition, plan, limit, filtered)
   // So many documents may not fit into memory.
   else if (plan.sorts && limit > batchOpsMax) await selectInRounds(state, definition, plan, filtered)
   else await selectInOrder(state, definition, plan, limit, add)
