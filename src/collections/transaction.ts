@@ -26,6 +26,7 @@ import { countIn } from './query/count.ts'
 import { encodeIds, getIn } from './query/get.ts'
 import { copyOfCounted, copyOfQuery, type GivenQuery } from './query/given.ts'
 import { splitOptions } from './query/include.ts'
+import { KeyBudget } from './query/key-budget.ts'
 import { findIn, pageOf } from './query/page.ts'
 import { explainIn } from './query/planning.ts'
 import type { State } from './query/state.ts'
@@ -83,7 +84,7 @@ export function documentsIn<C>(
       throw error
     }
   })
-  const part: Part = { access, target, catalogs, queue, ahead, onFailed }
+  const part: Part = { budget: new KeyBudget(), access, target, catalogs, queue, ahead, onFailed }
   const made = definitions.map(definition => [definition.name, new DocumentsInTransaction(part, definition)] as const)
   return {
     collections: Object.freeze(Object.fromEntries(made)) as unknown as TransactionCollections<C>,
@@ -109,6 +110,7 @@ export function readersIn<C>(
     noConsistency,
     source,
     readsOneState: true,
+    isSnapshot: true,
     look: keys => source.entriesOf(keys, readDefaults, undefined),
     readAhead: refuse,
     lookAt: async () => refuse(),
@@ -123,6 +125,7 @@ interface Part {
   readonly target: WriteTarget
   readonly access: TransactionAccess
   readonly catalogs: CatalogMemory
+  readonly budget: KeyBudget
   readonly ahead: LookAhead
   readonly queue: WriteQueue<WaitingEdit>
   readonly onFailed: OnFailed
@@ -156,7 +159,7 @@ class DocumentsInTransaction implements TransactionCollection<Fields, Fields, un
   /** @throws VALIDATION for a query that is none, and as `Transaction.scan`. */
   async find(given?: GivenQuery, options?: Options): Promise<Fields[]> {
     const query = copyOfQuery(given)
-    return this.read(options, state => findIn(state, this.definition, query))
+    return this.query(findIn, query, options)
   }
 
   /** @throws As `find`. */
@@ -173,7 +176,7 @@ class DocumentsInTransaction implements TransactionCollection<Fields, Fields, un
   /** @throws As `find`. */
   async count(given?: GivenQuery, options?: Options): Promise<number> {
     const query = copyOfCounted(this.definition, given)
-    return this.read(options, state => countIn(state, this.definition, query))
+    return this.query(countIn, query, options)
   }
 
   /** @throws VALIDATION for an unknown total or wrong values, and as `Transaction.get`. */
@@ -249,7 +252,10 @@ class DocumentsInTransaction implements TransactionCollection<Fields, Fields, un
     const { part, source, definition } = this
     const { read, lock } = this.reader.reading(undefined)
     const state = { source, options: read, lock, catalogs: part.catalogs, isOne: part.access.readsOneState }
-    return writeByQuery({ ...part, definition }, state, write, ids)
+    // All its reads by query come before its first write.
+    return part.budget.run(definition, write.query, (budget, query = {}) =>
+      writeByQuery({ ...part, definition }, { ...state, budget }, { ...write, query }, ids),
+    )
   }
 
   /** For hosts of guests: deletes existing documents that may refer to each other. */
@@ -266,6 +272,19 @@ class DocumentsInTransaction implements TransactionCollection<Fields, Fields, un
       const write = queryWriteOf(kind, this.definition, query, change)
       return { run: async () => ({ count: (await this.writeByQuery(write)).count }) }
     })
+  }
+
+  private query<T>(
+    run: (state: State, definition: Definition, query: GivenQuery | undefined) => Promise<T>,
+    given: GivenQuery | undefined,
+    options: Options | undefined,
+  ): Promise<T> {
+    const { definition, part } = this
+    return this.read(options, state =>
+      part.access.isSnapshot
+        ? run(state, definition, given)
+        : part.budget.run(definition, given, (budget, query) => run({ ...state, budget }, definition, query)),
+    )
   }
 
   private async read<T>(options: Options | undefined, run: (state: State) => Promise<T>): Promise<T> {

@@ -165,6 +165,8 @@ export interface TransactionAccess {
   /** Reads for the application, as its isolation level and locking say. */
   readonly source: ReadSource
   readonly readsOneState: boolean
+  /** It has no commit, and so no limit of reads. */
+  readonly isSnapshot?: boolean
   /** Undefined where nothing can be written. `space` is the `SpaceRef.name` of this part. */
   readonly defaults?: { readonly defaults: TransactionDefaults; readonly space: string }
   /** Reads without a lock. The commit checks at every isolation level that nothing has changed. */

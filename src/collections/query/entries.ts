@@ -1,4 +1,5 @@
 /** The entries in the ranges of a query, in its order. Each range is read only as far as needed. */
+
 import { equalBytes } from '../../base/bytes.ts'
 import { partitionPoint } from '../../base/search.ts'
 import { EntryReader, lastKey } from '../../core/entries.ts'
@@ -6,6 +7,7 @@ import type { CorePage, CoreReadOptions, CoreScan } from '../../core/ports.ts'
 import type { ReadSource } from '../../database/reader.ts'
 import { pageEntries } from '../../database/scan.ts'
 import type { LockMode } from '../../locks/lock-kinds.ts'
+import type { KeyBudget } from './key-budget.ts'
 import type { QueryPlan } from './plan.ts'
 import type { QueryRange } from './ranges.ts'
 
@@ -18,6 +20,8 @@ export interface EntrySource {
   readonly source: ReadSource
   readonly options: CoreReadOptions
   readonly lock: LockMode | undefined
+  /** Only in transactions. */
+  readonly budget?: KeyBudget | 'spent' | undefined
 }
 
 /** How a range is read. */

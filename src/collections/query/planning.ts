@@ -33,7 +33,9 @@ export async function planIn(
     return { plan: undefined, catalog }
   }
   const hiding: StoredIndex[] = []
-  const readsAll = keepsRows(state, definition) && collection.open === undefined && query?.orderBy === undefined
+  const readsAll =
+    state.budget === 'spent' ||
+    (keepsRows(state, definition) && collection.open === undefined && query?.orderBy === undefined)
   for (;;) {
     const plan = new QueryPlan(definition, collection, query, { avoids: index => readsAll || hiding.includes(index) })
     if (!needsCheck(plan) || !(await hidesDocuments(state, plan))) return { plan, catalog }

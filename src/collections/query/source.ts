@@ -55,10 +55,11 @@ export async function* batchesIn(
 }
 
 export async function rowsAt(
-  { source, options, lock }: EntrySource,
-  { collection }: QueryPlan,
+  { source, options, lock, budget }: EntrySource,
+  { collection, isPlanned }: QueryPlan,
   entries: readonly { readonly id: Uint8Array }[],
 ): Promise<EntryReader> {
+  if (isPlanned && collection.open === undefined && budget !== 'spent') budget?.spend(entries.length)
   const keys = entries.map(({ id }) => keyIn(collection.number, id))
   return new EntryReader(await source.entriesOf(keys, options, lock))
 }

@@ -104,6 +104,19 @@ describe('the planner', () => {
       }
   })
 
+  it('does not use up the reads of a transaction, which a scan would not', async () => {
+    const db = createDatabase(core, undefined, { collections: collectionLayer({ tasks: declared }) })
+    const seen: number[] = []
+    await db.transaction(async tx => {
+      const where = { title: 'tea' }
+      expect(await tx.collections.tasks.find({ where, filter: ({ id }) => seen.push(id) === 1 })).toHaveLength(1)
+      expect(await tx.collections.tasks.deleteMany({ where: { ...where, or: 9 } })).toEqual({ count: 0 })
+      await tx.getMany(idsOf(stored))
+      tx.put('done', true)
+    })
+    expect(seen).toEqual(idsOf(stored.filter(({ title }) => title === 'tea')))
+  })
+
   it('sorts up to a large offset, by a field that is called "or"', async () => {
     expect(idsOf(await tasks.find({ orderBy: { or: 'desc' }, offset: size - 2 }))).toEqual([3, 0])
     expect(await tasks.count({ where: { or: 1 } })).toBe(size / 3)
