@@ -149,10 +149,11 @@ const meets = (item: Item, where: Where): boolean =>
     field === 'or' ? (test as Where[]).some(one => meets(item, one)) : passes(valuesIn(item, field), test),
   )
 
-/** Fields and signs, with the id. */
+/** Fields and signs, up to the id. */
 export function columnsIn({ orderBy = [], reverse }: Query): (readonly [string, number])[] {
   const given = orderBy.flatMap(one => Object.entries(one))
   const all = [...given, ['id', given.at(-1)?.[1]] as const]
+  all.length = all.findIndex(([field]) => field === 'id') + 1
   return all.map(([field, direction]) => [field, (direction === 'desc') === reverse ? 1 : -1])
 }
 
