@@ -9,7 +9,7 @@ import { index, peerId } from '../../src/base/ids.ts'
 import { randomBytes } from '../../src/base/random.ts'
 import { WitnessConnection } from '../../src/cluster/witness/connection.ts'
 import { WitnessKeys } from '../../src/cluster/witness/keys.ts'
-import { decodeLink } from '../../src/core/link.ts'
+import { decodeLink } from '../../src/core-ports/link.ts'
 import type { LogPoint } from '../../src/raft/types.ts'
 import type { Answer } from '../../src/witness/wire.ts'
 

@@ -2,7 +2,7 @@
 
 import type { Database } from '../../src/api/types.ts'
 import { HarmonyError } from '../../src/base/errors.ts'
-import { optionsOf } from '../../src/core/option-names.ts'
+import { optionsOf } from '../../src/core-ports/option-names.ts'
 import { action, el, svg } from './dom.ts'
 import { createFrame, createHost, type Frame, panels } from './frame.ts'
 import type { DevtoolsOptions, OpenDatabase, PanelName } from './options.ts'

@@ -2,8 +2,8 @@
  * `harmonydb/vite`: the server side of an app on Vite's own port, and a page that loads offline.
  */
 import { type Plugin, resolveConfig } from 'vite'
-import { optionsOf } from '../../src/core/option-names.ts'
-import { flag } from '../../src/core/options.ts'
+import { optionsOf } from '../../src/core-ports/option-names.ts'
+import { flag } from '../../src/core-ports/options.ts'
 import { HarmonyError } from '../../src/index.ts'
 import { serviceWorkerPlugin } from './service-worker.ts'
 import { dataFolder, type Served, serveOn } from './serving.ts'

@@ -8,10 +8,10 @@
  */
 import { HarmonyError } from '../base/errors.ts'
 import type { PeerId } from '../base/ids.ts'
+import { pairsIn } from '../peer-files/files.ts'
+import { closeFiles, openStore, type Store, type StoreOptions } from '../peer-files/store.ts'
 import type { Completion, Directory, SlotEntry, Slots } from '../platform.ts'
 import { openSuperblock } from '../storage/page-file/superblock.ts'
-import { pairsIn } from '../store/files.ts'
-import { closeFiles, openStore, type Store, type StoreOptions } from '../store/store.ts'
 import { Life, type LifeOptions } from './life/driver.ts'
 import { decodeHome, isElsewhere, roomHash } from './life/home.ts'
 import { hasCaughtUp, hasNoMembers, isSole, type PeerJoin, votersInAll, votersOf } from './peer-types.ts'

@@ -1,6 +1,6 @@
 /**
  * Checks on each link, and in each term, that the leader's history contains that of this replica
- * (`shard/position.ts`). Links to releases up to 0.3 are not checked.
+ * (`raft-group/position.ts`). Links to releases up to 0.3 are not checked.
  *
  * FORK2  A leader sends its position before its first message. So the check costs no round trip.
  * FORK3  A replica takes nothing from a leader before the check has passed. It holds the messages
@@ -13,9 +13,9 @@ import type { Clock } from '../platform.ts'
 import { isWitnessed } from '../raft/configuration.ts'
 import { isDrawn } from '../raft/drawn-terms.ts'
 import type { Message } from '../raft/types.ts'
-import { contradicts, hasAllCommands, type LeaderPosition, shareHistory } from '../shard/position.ts'
-import type { Replica } from '../shard/replica.ts'
-import { epochIdOf } from '../shard/state-machine/epochs.ts'
+import { contradicts, hasAllCommands, type LeaderPosition, shareHistory } from '../raft-group/position.ts'
+import type { Replica } from '../raft-group/replica.ts'
+import { epochIdOf } from '../raft-group/state-machine/epochs.ts'
 import type { Links } from './links.ts'
 import { stretchedMs } from './margin.ts'
 import { othersCanLead } from './peer-types.ts'

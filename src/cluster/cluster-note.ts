@@ -7,10 +7,10 @@
  */
 import type { HarmonyError } from '../base/errors.ts'
 import type { ClusterId, PeerId } from '../base/ids.ts'
+import { noMembers } from '../peer-files/group-replay.ts'
+import { type Store, writeSuperblock } from '../peer-files/store.ts'
 import { levelOf, membersOf } from '../raft/configuration.ts'
 import type { Configuration, RaftStatus } from '../raft/types.ts'
-import { noMembers } from '../store/group-replay.ts'
-import { type Store, writeSuperblock } from '../store/store.ts'
 import type { Group } from './group.ts'
 import { membershipOf, othersCanLead } from './peer-types.ts'
 

@@ -14,9 +14,9 @@ import { concatBytes, equalBytes } from '../base/bytes.ts'
 import { HarmonyError } from '../base/errors.ts'
 import { hexDecode, hexEncode } from '../base/hex.ts'
 import type { ClusterId, PeerId } from '../base/ids.ts'
-import type { Replica } from '../shard/replica.ts'
-import type { Command, Write } from '../shard/state-machine/command.ts'
-import { headBytes } from '../shard/versioned.ts'
+import type { Replica } from '../raft-group/replica.ts'
+import type { Command, Write } from '../raft-group/state-machine/command.ts'
+import { headBytes } from '../raft-group/versioned.ts'
 import type { GroupEngine, View } from '../storage/engine.ts'
 
 export const sealRow = Uint8Array.of(0x60, 0, 0x0a, 0)

@@ -7,7 +7,7 @@
  *       the vote, because an absent member may have later commits.
  */
 import type { PeerId } from '../base/ids.ts'
-import type { Replica } from '../shard/replica.ts'
+import type { Replica } from '../raft-group/replica.ts'
 import type { Links } from './links.ts'
 import { membershipOf, type PeerEvent } from './peer-types.ts'
 import { type LostVote, lostVoteError } from './refusals.ts'

@@ -1,6 +1,6 @@
 /** What a peer gets from the driver of its life, and what it tells the driver. */
 import type { HarmonyError } from '../base/errors.ts'
-import type { Store } from '../store/store.ts'
+import type { Store } from '../peer-files/store.ts'
 import type { AwakeClock } from './awake-clock.ts'
 import type { State } from './life/machine.ts'
 import type { AcknowledgedCommits } from './peer-types.ts'

@@ -6,15 +6,15 @@ import { type ClusterId, type GroupId, type Index, index, type PeerId, term } fr
 import type { OutdatedSide } from '../base/levels.ts'
 import type { LockStatus } from '../locks/lock-service.ts'
 import type { Advert, LinkInfo, Mesh, MeshCounters, MeshEvents } from '../mesh/types.ts'
+import { noMembers } from '../peer-files/group-replay.ts'
 import type { Platform, Rendezvous } from '../platform.ts'
 import { membersOf, votersOf } from '../raft/configuration.ts'
 import type { Configuration, Message, RaftLimits, RaftStatus } from '../raft/types.ts'
-import type { RestoredGroup } from '../shard/group-log.ts'
-import type { Progress } from '../shard/part-rows.ts'
-import type { SessionId } from '../shard/state-machine/command.ts'
-import type { PreparedStatus } from '../shard/state-machine/prepared.ts'
+import type { RestoredGroup } from '../raft-group/group-log.ts'
+import type { Progress } from '../raft-group/part-rows.ts'
+import type { SessionId } from '../raft-group/state-machine/command.ts'
+import type { PreparedStatus } from '../raft-group/state-machine/prepared.ts'
 import type { EngineStatus } from '../storage/engine.ts'
-import { noMembers } from '../store/group-replay.ts'
 import type { AutopilotPolicy } from './voters/autopilot.ts'
 import type { RequestedRole, Voting } from './wire.ts'
 import type { WitnessStatus } from './witness/finding.ts'
@@ -52,7 +52,7 @@ export interface PeerOptions {
   readonly timing?: Partial<PeerTiming>
   /**
    * Enables reads under the leader's lease. The value is the highest accepted ratio between a
-   * voter's clock speed and the leader's (`shard/lease.ts`). Undefined: no lease.
+   * voter's clock speed and the leader's (`raft-group/lease.ts`). Undefined: no lease.
    */
   readonly leaseDriftMax?: number | undefined
   /** See `OpenOptions.levelMax`. */

@@ -1,5 +1,5 @@
 /** What the life machine sees of a peer, on every tick. */
-import type { Store } from '../store/store.ts'
+import type { Store } from '../peer-files/store.ts'
 import type { Group } from './group.ts'
 import type { Vitals } from './life/health.ts'
 import { decodeHome } from './life/home.ts'

@@ -3,9 +3,10 @@
  * or from a running peer, and what they say. With them a process knows the stores of its browser
  * profile without opening them, also those that a frozen tab holds.
  */
+
+import type { Store } from '../peer-files/store.ts'
 import type { Cancel, Clock, SlotEntry, Slots } from '../platform.ts'
-import type { RestoredGroup } from '../shard/group-log.ts'
-import type { Store } from '../store/store.ts'
+import type { RestoredGroup } from '../raft-group/group-log.ts'
 import type { Life } from './life/driver.ts'
 import { decodeHome, encodeHome, isAtHome, roomHash } from './life/home.ts'
 

@@ -11,7 +11,7 @@
  *     4 admit          u8 role (0 auto, 1 voter, 2 learner). Asks any member for admission.
  *     5 depart         u8 (0 stay as a learner, 1 be removed). To the leader.
  *     6 departed       no fields. From the leader: the change is committed.
- *     7 snapshotAsk    varint group | a request (`shard/snapshot/wire.ts`). To the leader.
+ *     7 snapshotAsk    varint group | a request (`raft-group/snapshot/wire.ts`). To the leader.
  *     8 snapshotPiece  varint group | a piece
  *     9 order          u8 (0 promote, 1 remove; 2 everyone may vote, 3 servers may) | id128 member.
  *                      To the leader.
@@ -30,7 +30,7 @@
  *    16 raise          u16 level. To the leader, if its build has levels.
  *    17 notRaised      u16 level | varint count | count × (id128 voter | u8 why: 0 its build is too
  *                      old, 1 its build is not known, 2 its `levelMax`). From the leader.
- *    19 position       varint group | the leader's position (`shard/position.ts`)
+ *    19 position       varint group | the leader's position (`raft-group/position.ts`)
  *    20 positionAsk    varint group. To the leader, for its position with all epochs.
  *    21 refuted        varint group. To a leader whose history has to give way (FORK4).
  *    22 committed      varint commit index of group 0. To its sole voter (FORK7).
@@ -79,8 +79,8 @@ import {
 import type { Result } from '../platform.ts'
 import { decodeMessage, writeMessage } from '../raft/message-codec.ts'
 import type { Message } from '../raft/types.ts'
-import { type LeaderPosition, readPosition, writePosition } from '../shard/position.ts'
-import type { StateFingerprint } from '../shard/replica-host.ts'
+import { type LeaderPosition, readPosition, writePosition } from '../raft-group/position.ts'
+import type { StateFingerprint } from '../raft-group/replica-host.ts'
 import {
   decodeAsk,
   decodePiece,
@@ -88,8 +88,8 @@ import {
   encodePiece,
   type SnapshotAsk,
   type SnapshotPiece,
-} from '../shard/snapshot/wire.ts'
-import type { SessionId } from '../shard/state-machine/command.ts'
+} from '../raft-group/snapshot/wire.ts'
+import type { SessionId } from '../raft-group/state-machine/command.ts'
 import { basesMax } from './traffic/packed.ts'
 
 export const requestedRoles = ['auto', 'voter', 'learner'] as const

@@ -3,11 +3,11 @@
  * imports no code, and `update` checks the operands (`schema/operators.ts`).
  */
 import type { ArrayOperator, Increment, Operand, Patch } from '../api/operator-types.ts'
-import type { OperatorKind } from '../core/encoding/operator.ts'
+import type { OperatorKind } from '../core-ports/encoding/operator.ts'
 
 type Elements<Expected, Given extends unknown[]> = [Expected] extends [never] ? Given : Expected[]
 
-/** In the form that `core/encoding/operator.ts` describes. */
+/** In the form that `core-ports/encoding/operator.ts` describes. */
 const operator = (kind: OperatorKind, operand: unknown): never =>
   Object.assign(Object.create({ [Symbol.for('harmonydb.operator')]: true }), { kind, operand }) as never
 

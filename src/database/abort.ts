@@ -1,7 +1,7 @@
 /** Lets a caller abandon a call. The call itself continues; only the waiting ends. */
 
 import type { AbortSignalLike } from '../api/types.ts'
-import { aborted } from '../core/options.ts'
+import { aborted } from '../core-ports/options.ts'
 
 /**
  * Settles like `promise`, or rejects with ABORTED as soon as the signal fires, also if it has fired

@@ -6,7 +6,7 @@
  *       Writes with additions do not wait for each other: they would take a round trip each.
  */
 import { keyText } from '../base/key-map.ts'
-import type { CoreOp, CoreWrite } from '../core/ports.ts'
+import type { CoreOp, CoreWrite } from '../core-ports/ports.ts'
 
 interface Unanswered {
   readonly text: string

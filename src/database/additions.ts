@@ -1,14 +1,14 @@
-/** Additions as users give them. `shard/additions/` has their rules. */
+/** Additions as users give them. `raft-group/additions/` has their rules. */
 
 import type { Bounds } from '../api/addition-types.ts'
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { KeyMap, keyText } from '../base/key-map.ts'
-import { AdditionError } from '../core/addition-error.ts'
-import { EntryReader, type PackedEntries } from '../core/entries.ts'
-import { invalid, readDefaults, shown } from '../core/options.ts'
-import { onlyOf } from '../core/own-row.ts'
-import { isPeer } from '../core/peers-only.ts'
-import type { CoreOp, CoreWrite, CoreWritten, Data } from '../core/ports.ts'
+import { AdditionError } from '../core-ports/addition-error.ts'
+import { EntryReader, type PackedEntries } from '../core-ports/entries.ts'
+import { invalid, readDefaults, shown } from '../core-ports/options.ts'
+import { onlyOf } from '../core-ports/own-row.ts'
+import { isPeer } from '../core-ports/peers-only.ts'
+import type { CoreOp, CoreWrite, CoreWritten, Data } from '../core-ports/ports.ts'
 import {
   type Addition,
   bigintBitsMax,
@@ -20,7 +20,7 @@ import {
   numberAfter,
   opOfSum,
   sumOf,
-} from '../shard/additions/addition.ts'
+} from '../raft-group/additions/addition.ts'
 
 /**
  * @param place Stands before the names of arguments in messages.

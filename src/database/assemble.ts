@@ -10,8 +10,8 @@
  * Drafts and timers lie above this layer and are loaded on demand, so the platform passes them in.
  */
 import type { DatabaseEvent } from '../api/types.ts'
-import type { GivenJoin } from '../core/join-options.ts'
-import type { Backend } from '../core/ports.ts'
+import type { GivenJoin } from '../core-ports/join-options.ts'
+import type { Backend } from '../core-ports/ports.ts'
 import { CoreDatabase } from './core-database.ts'
 import { joinOnOpen } from './joins.ts'
 import type { LayersAbove } from './layers-above.ts'

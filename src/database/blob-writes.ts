@@ -8,10 +8,10 @@
  */
 import { HarmonyError } from '../base/errors.ts'
 import { formatLevels } from '../base/levels.ts'
-import { filled, hasBlob } from '../core/encoding/blobs.ts'
-import { endsWithin } from '../core/pause.ts'
-import type { CoreWrite, Data } from '../core/ports.ts'
-import { timeoutClock } from '../core/timeout-clock.ts'
+import { filled, hasBlob } from '../core-ports/encoding/blobs.ts'
+import { endsWithin } from '../core-ports/pause.ts'
+import type { CoreWrite, Data } from '../core-ports/ports.ts'
+import { timeoutClock } from '../core-ports/timeout-clock.ts'
 import { requireLevelIn } from './require-level.ts'
 
 type Ops = readonly { readonly key?: Uint8Array; readonly value?: Uint8Array }[]

@@ -1,7 +1,7 @@
 /** The guests that this peer serves, for `db.cluster.guests()`. */
 
 import type { ConnectedGuest } from '../api/types.ts'
-import type { Backend } from '../core/ports.ts'
+import type { Backend } from '../core-ports/ports.ts'
 
 export function guestsOf(core: Backend): ConnectedGuest[] {
   const found = new Map<string, ConnectedGuest>()

@@ -1,7 +1,7 @@
 /** Creates the public `Database` over a core, with the types of its collections and mutators. */
 import type { NoNames } from '../api/collection-types.ts'
 import type { Database } from '../api/types.ts'
-import type { Backend } from '../core/ports.ts'
+import type { Backend } from '../core-ports/ports.ts'
 import { CoreDatabase } from './core-database.ts'
 import type { LayersAbove } from './layers-above.ts'
 

@@ -5,8 +5,8 @@
  * D28  Code that knows no operators neither runs nor refuses such a draft. Its `version` is above
  *      that of any schema, so released tabs and hosts let it wait. `schemaVersion` has the real one.
  */
-import { isPlainObject } from '../core/encoding/intrinsics.ts'
-import { isOperator, operatorOf } from '../core/encoding/operator.ts'
+import { isPlainObject } from '../core-ports/encoding/intrinsics.ts'
+import { isOperator, operatorOf } from '../core-ports/encoding/operator.ts'
 import type { Fields } from './collection-layer.ts'
 
 const aboveAnySchema = Number.MAX_SAFE_INTEGER

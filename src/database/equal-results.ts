@@ -10,8 +10,8 @@
  */
 
 import { equalBytes } from '../base/bytes.ts'
-import { areEqualBlobs, isBlob } from '../core/encoding/blobs.ts'
-import { isPlainObject } from '../core/encoding/intrinsics.ts'
+import { areEqualBlobs, isBlob } from '../core-ports/encoding/blobs.ts'
+import { isPlainObject } from '../core-ports/encoding/intrinsics.ts'
 
 type Fields = Readonly<Record<string, unknown>>
 type Binary = ArrayBuffer | ArrayBufferView

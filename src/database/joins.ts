@@ -5,10 +5,10 @@
 import type { AbortSignalLike, LinkOptions } from '../api/types.ts'
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { pairForms } from '../base/text-forms.ts'
-import { coreJoin, type GivenJoin, isByLink } from '../core/join-options.ts'
-import { aborted, signalOf, timeoutOf } from '../core/options.ts'
-import { asPeer } from '../core/peers-only.ts'
-import type { Admin, Backend, CoreJoin } from '../core/ports.ts'
+import { coreJoin, type GivenJoin, isByLink } from '../core-ports/join-options.ts'
+import { aborted, signalOf, timeoutOf } from '../core-ports/options.ts'
+import { asPeer } from '../core-ports/peers-only.ts'
+import type { Admin, Backend, CoreJoin } from '../core-ports/ports.ts'
 
 const leaveAgainMs = 50
 

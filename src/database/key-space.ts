@@ -36,12 +36,12 @@ import type {
 import { isDeletion } from '../base/deleted.ts'
 import type { HarmonyError } from '../base/errors.ts'
 import { giveBackCopy } from '../base/spare-memory.ts'
-import { checkOf } from '../core/conflicts.ts'
-import { encodeKey, encodeKeyBriefly } from '../core/encoding/key.ts'
-import { decodeValue } from '../core/encoding/value-decode.ts'
-import { encodeWithGaps, lentBytesMin } from '../core/encoding/value-encode.ts'
-import { batchBytesMax, batchOpsMax } from '../core/limits.ts'
-import { addNames, batchNames, optionsOf, writeNames } from '../core/option-names.ts'
+import { checkOf } from '../core-ports/conflicts.ts'
+import { encodeKey, encodeKeyBriefly } from '../core-ports/encoding/key.ts'
+import { decodeValue } from '../core-ports/encoding/value-decode.ts'
+import { encodeWithGaps, lentBytesMin } from '../core-ports/encoding/value-encode.ts'
+import { batchBytesMax, batchOpsMax } from '../core-ports/limits.ts'
+import { addNames, batchNames, optionsOf, writeNames } from '../core-ports/option-names.ts'
 import {
   idempotencyKeyOf,
   invalid,
@@ -54,9 +54,9 @@ import {
   timeoutMsDefault,
   timeoutOf,
   transferMs,
-} from '../core/options.ts'
-import { onlyOf } from '../core/own-row.ts'
-import { asPeer } from '../core/peers-only.ts'
+} from '../core-ports/options.ts'
+import { onlyOf } from '../core-ports/own-row.ts'
+import { asPeer } from '../core-ports/peers-only.ts'
 import type {
   Backend,
   CoreOp,
@@ -66,9 +66,9 @@ import type {
   CoreWrite,
   CoreWritten,
   Data,
-} from '../core/ports.ts'
-import type { Addition, Integer } from '../shard/additions/addition.ts'
-import { headBytes } from '../shard/versioned.ts'
+} from '../core-ports/ports.ts'
+import type { Addition, Integer } from '../raft-group/additions/addition.ts'
+import { headBytes } from '../raft-group/versioned.ts'
 import { unlessAborted } from './abort.ts'
 import { AdditionOrder } from './addition-order.ts'
 import { additionOf, separated, withFirstSum } from './additions.ts'

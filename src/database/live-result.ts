@@ -5,10 +5,10 @@ import type { LiveState } from '../api/types.ts'
 import { bindContext } from '../base/async-context.ts'
 import { isDeletion } from '../base/deleted.ts'
 import { isHarmonyError } from '../base/errors.ts'
-import { isCacheMiss } from '../core/cache-miss.ts'
-import { invalid, shown } from '../core/options.ts'
-import type { CoreOp, CoreSnapshot, Data, LiveOverlay } from '../core/ports.ts'
-import type { RangeSet } from '../core/range-set.ts'
+import { isCacheMiss } from '../core-ports/cache-miss.ts'
+import { invalid, shown } from '../core-ports/options.ts'
+import type { CoreOp, CoreSnapshot, Data, LiveOverlay } from '../core-ports/ports.ts'
+import type { RangeSet } from '../core-ports/range-set.ts'
 
 export type LiveRead = (state: LiveState) => unknown
 

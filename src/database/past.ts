@@ -1,11 +1,11 @@
 /** `Database.history()`: the changes of one key, fetched in parts. */
 
 import type { Key, PastVersion, ReadOptions } from '../api/types.ts'
-import { encodeKey } from '../core/encoding/key.ts'
-import { EntryReader } from '../core/entries.ts'
-import { aborted } from '../core/options.ts'
-import { asPeer } from '../core/peers-only.ts'
-import type { CoreVersions, Data } from '../core/ports.ts'
+import { encodeKey } from '../core-ports/encoding/key.ts'
+import { EntryReader } from '../core-ports/entries.ts'
+import { aborted } from '../core-ports/options.ts'
+import { asPeer } from '../core-ports/peers-only.ts'
+import type { CoreVersions, Data } from '../core-ports/ports.ts'
 import { unlessAborted } from './abort.ts'
 import { decodeEntry, type EntriesReader } from './reader.ts'
 

@@ -7,10 +7,10 @@ import type {
   PreparedTransactions,
   PrepareOptions,
 } from '../api/types.ts'
-import { decideNames, optionsOf, prepareNames } from '../core/option-names.ts'
-import { idOf, invalid, shown, signalOf, timeoutOf } from '../core/options.ts'
-import { asPeer } from '../core/peers-only.ts'
-import type { CorePrepare, Data } from '../core/ports.ts'
+import { decideNames, optionsOf, prepareNames } from '../core-ports/option-names.ts'
+import { idOf, invalid, shown, signalOf, timeoutOf } from '../core-ports/options.ts'
+import { asPeer } from '../core-ports/peers-only.ts'
+import type { CorePrepare, Data } from '../core-ports/ports.ts'
 import { unlessAborted } from './abort.ts'
 
 const holdMsDefault = 60_000

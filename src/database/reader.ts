@@ -17,12 +17,12 @@ import type {
   ScanOptions,
 } from '../api/types.ts'
 import { HarmonyError, unwrap } from '../base/errors.ts'
-import { decodeKey, encodeKey } from '../core/encoding/key.ts'
-import { encodeRange } from '../core/encoding/range.ts'
-import { decodeValue } from '../core/encoding/value-decode.ts'
-import { EntryReader, mayShare, ownEntries, type PackedEntries } from '../core/entries.ts'
-import { getManyKeysMax } from '../core/limits.ts'
-import { optionsOf, readNames, scanNames } from '../core/option-names.ts'
+import { decodeKey, encodeKey } from '../core-ports/encoding/key.ts'
+import { encodeRange } from '../core-ports/encoding/range.ts'
+import { decodeValue } from '../core-ports/encoding/value-decode.ts'
+import { EntryReader, mayShare, ownEntries, type PackedEntries } from '../core-ports/entries.ts'
+import { getManyKeysMax } from '../core-ports/limits.ts'
+import { optionsOf, readNames, scanNames } from '../core-ports/option-names.ts'
 import {
   flag,
   invalid,
@@ -33,9 +33,9 @@ import {
   shown,
   shownKey,
   signalOf,
-} from '../core/options.ts'
-import { onlyOf } from '../core/own-row.ts'
-import type { CorePage, CoreReadOptions, CoreScan, CoreSnapshot } from '../core/ports.ts'
+} from '../core-ports/options.ts'
+import { onlyOf } from '../core-ports/own-row.ts'
+import type { CorePage, CoreReadOptions, CoreScan, CoreSnapshot } from '../core-ports/ports.ts'
 import type { LockMode } from '../locks/lock-kinds.ts'
 import { unlessAborted } from './abort.ts'
 import { PagedScan, type ScanRequest } from './scan.ts'

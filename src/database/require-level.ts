@@ -1,5 +1,5 @@
 /** Raises the level of a room before a write in a newer format (`base/levels.ts`). */
-import type { Admin, Core, Data } from '../core/ports.ts'
+import type { Admin, Core, Data } from '../core-ports/ports.ts'
 
 /** As `Admin.requireLevel`. */
 export type RequireLevel = Admin['requireLevel']

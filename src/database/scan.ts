@@ -16,10 +16,10 @@ import { ByteReader, ByteWriter } from '../base/byte-codec.ts'
 import type { ByteRange } from '../base/bytes.ts'
 import type { HarmonyError } from '../base/errors.ts'
 import { fnv1a } from '../base/fnv1a.ts'
-import { isEmptyRange } from '../core/encoding/range.ts'
-import { EntryReader, mayShare, ownEntries } from '../core/entries.ts'
-import { aborted, invalid } from '../core/options.ts'
-import type { CorePage, CoreScan } from '../core/ports.ts'
+import { isEmptyRange } from '../core-ports/encoding/range.ts'
+import { EntryReader, mayShare, ownEntries } from '../core-ports/entries.ts'
+import { aborted, invalid } from '../core-ports/options.ts'
+import type { CorePage, CoreScan } from '../core-ports/ports.ts'
 
 /**
  * Iterating over pages costs a tenth of an async generator over single entries. Decoding a page of

@@ -3,8 +3,8 @@
 import type { CollectionReaders, NoNames } from '../api/collection-types.ts'
 import type { Snapshot } from '../api/types.ts'
 import { HarmonyError } from '../base/errors.ts'
-import { inState, invalid } from '../core/options.ts'
-import type { CoreReadOptions, CoreScan, CoreSnapshot, Data } from '../core/ports.ts'
+import { inState, invalid } from '../core-ports/options.ts'
+import type { CoreReadOptions, CoreScan, CoreSnapshot, Data } from '../core-ports/ports.ts'
 import type { SpaceDocuments } from './collection-layer.ts'
 import { ReadableSource } from './reader.ts'
 

@@ -1,7 +1,7 @@
 /** Finds the core of a space that a user passes to `Transaction.in`. */
 
-import { invalid, shown } from '../core/options.ts'
-import type { Backend, Data } from '../core/ports.ts'
+import { invalid, shown } from '../core-ports/options.ts'
+import type { Backend, Data } from '../core-ports/ports.ts'
 import type { SpaceDocuments } from './collection-layer.ts'
 import type { Scheduler } from './timers/schedule.ts'
 

@@ -4,7 +4,7 @@
  * like any other, because the host runs them.
  */
 import type { Transaction } from '../api/types.ts'
-import { invalid } from '../core/options.ts'
+import { invalid } from '../core-ports/options.ts'
 import type { DraftedArgument, DraftedWrite, DraftedWriter } from '../database/collection-layer.ts'
 import type { NewDraft } from './outbox/outbox.ts'
 import { decodeArgument } from './record/arguments.ts'

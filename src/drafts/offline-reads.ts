@@ -5,7 +5,7 @@
  *      there is none. Only the first read waits to find out that a quorum has fallen silent.
  */
 import { isHarmonyError } from '../base/errors.ts'
-import type { Backend, CoreReadOptions, StatusSnapshot } from '../core/ports.ts'
+import type { Backend, CoreReadOptions, StatusSnapshot } from '../core-ports/ports.ts'
 import type { ReadFallback } from '../database/reader.ts'
 
 /** A quorum that has not answered in this time counts as lost, until it does. */

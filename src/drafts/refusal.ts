@@ -5,7 +5,7 @@
 
 import { detailsOf } from '../base/error-details.ts'
 import { type ErrorCode, HarmonyError, type Issue, isHarmonyError } from '../base/errors.ts'
-import { shown } from '../core/options.ts'
+import { shown } from '../core-ports/options.ts'
 
 const refusing: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'VALIDATION',

@@ -5,7 +5,7 @@
  *       can write. A restart in between leaves a room whose directory is lost (HOST3).
  */
 import { HarmonyError } from '../base/errors.ts'
-import { pause } from '../core/pause.ts'
+import { pause } from '../core-ports/pause.ts'
 import { isTransient } from '../sync/protocol/errors.ts'
 import { noteDeletion, placeKey } from './backup/registry-rows.ts'
 import { hostClosed } from './hibernation.ts'

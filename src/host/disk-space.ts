@@ -6,8 +6,8 @@
  *       to the other hosts. It catches up in those rooms before it is ready again.
  */
 import { HarmonyError } from '../base/errors.ts'
-import type { LocalCore } from '../local/local-core.ts'
-import { probeBytes } from '../store/disk-space-probe.ts'
+import type { LocalCore } from '../peer-core/local-core.ts'
+import { probeBytes } from '../peer-files/disk-space-probe.ts'
 import type { HostDisk } from './ports.ts'
 
 const freeBytesMin = 1024 * 1024

@@ -15,7 +15,7 @@ import { hexEncode } from '../base/hex.ts'
 import { randomBytes } from '../base/random.ts'
 import { isGeneratedSecret } from '../base/secret.ts'
 import { decodeText, encodeText } from '../base/text.ts'
-import { invalid, isArray } from '../core/options.ts'
+import { invalid, isArray } from '../core-ports/options.ts'
 import type { Random } from '../platform.ts'
 import type { RoomRow } from './ports.ts'
 

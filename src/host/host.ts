@@ -5,8 +5,8 @@
 
 import type { Database, Who } from '../api/types.ts'
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
-import { invalid, shown } from '../core/options.ts'
-import { pause } from '../core/pause.ts'
+import { invalid, shown } from '../core-ports/options.ts'
+import { pause } from '../core-ports/pause.ts'
 import { ForGuest, isTransient, LimitError, withReason } from '../sync/protocol/errors.ts'
 import { inTime } from '../sync/rules/in-time.ts'
 import { limitsOf } from '../sync/rules/limits.ts'

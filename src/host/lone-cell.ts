@@ -6,9 +6,9 @@
  */
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { membershipOf } from '../cluster/peer-types.ts'
-import type { LocalCore } from '../local/local-core.ts'
+import type { LocalCore } from '../peer-core/local-core.ts'
+import { storeFileKind } from '../peer-files/files.ts'
 import type { Directory } from '../platform.ts'
-import { storeFileKind } from '../store/files.ts'
 import { lostRoom } from './marker.ts'
 import type { Cell, HostPlatform, RoomPlace } from './ports.ts'
 import { howToRebuild } from './registry.ts'

@@ -6,12 +6,12 @@
  *       from another host, or refuses the room and says so.
  */
 import { HarmonyError } from '../base/errors.ts'
-import { collectionsTag } from '../core/encoding/range.ts'
-import { encodeValue } from '../core/encoding/value-encode.ts'
-import { EntryReader } from '../core/entries.ts'
-import { readDefaults } from '../core/options.ts'
-import { nextRow } from '../core/own-row.ts'
-import type { CoreOp, Data } from '../core/ports.ts'
+import { collectionsTag } from '../core-ports/encoding/range.ts'
+import { encodeValue } from '../core-ports/encoding/value-encode.ts'
+import { EntryReader } from '../core-ports/entries.ts'
+import { readDefaults } from '../core-ports/options.ts'
+import { nextRow } from '../core-ports/own-row.ts'
+import type { CoreOp, Data } from '../core-ports/ports.ts'
 import type { HostDisk, RoomPlace } from './ports.ts'
 
 export const markerRow = Uint8Array.of(collectionsTag, 0, 0x0c)

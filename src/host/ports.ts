@@ -3,10 +3,10 @@
  */
 import type { Database } from '../api/types.ts'
 import type { CommitBudget } from '../base/commit-budget.ts'
-import type { Core } from '../core/ports.ts'
+import type { Core } from '../core-ports/ports.ts'
 import type { OpenSpool } from '../database/backup/spool.ts'
-import type { LocalCore } from '../local/local-core.ts'
-import type { LocalCoreOptions } from '../local/options.ts'
+import type { LocalCore } from '../peer-core/local-core.ts'
+import type { LocalCoreOptions } from '../peer-core/options.ts'
 import type { Clock, Directory, Random } from '../platform.ts'
 import type { CellStats, RoomLimits } from './types.ts'
 

@@ -10,9 +10,9 @@
  *   ['rebuilt', name]   `createdMs` of the room that the rebuild has found under this name
  */
 
-import { latestVersion } from '../core/latest-version.ts'
-import { epochAt, epochsMax } from '../shard/state-machine/epochs.ts'
-import { parseVersion } from '../shard/versioned.ts'
+import { latestVersion } from '../core-ports/latest-version.ts'
+import { epochAt, epochsMax } from '../raft-group/state-machine/epochs.ts'
+import { parseVersion } from '../raft-group/versioned.ts'
 import type { Registration } from '../sync/server/way-in.ts'
 import { restoredKey } from './backup/registry-rows.ts'
 import type { RoomRow } from './ports.ts'

@@ -4,8 +4,8 @@
  * with an older registry. The file has the format of `row-copies.ts`.
  */
 import type { WatchEvent } from '../api/types.ts'
-import { latestVersion } from '../core/latest-version.ts'
-import { parseVersion } from '../shard/versioned.ts'
+import { latestVersion } from '../core-ports/latest-version.ts'
+import { parseVersion } from '../raft-group/versioned.ts'
 import { restoredKey, restoringKey } from './backup/registry-rows.ts'
 import type { HostDisk, RoomRow } from './ports.ts'
 import { formerKey, mergedPositions, type Positions, positionsUpTo } from './registration.ts'

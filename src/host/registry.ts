@@ -17,9 +17,9 @@
 
 import type { Database, Entry, Op, ReadOptions, Transaction, WatchEvent } from '../api/types.ts'
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
-import { pause } from '../core/pause.ts'
+import { pause } from '../core-ports/pause.ts'
 import { createDatabase } from '../database/database.ts'
-import type { LocalCore } from '../local/local-core.ts'
+import type { LocalCore } from '../peer-core/local-core.ts'
 import { isTransient, LimitError } from '../sync/protocol/errors.ts'
 import { fingerprintOf, type HostKeys } from './host-keys.ts'
 import { JointTransactions } from './joint-transactions.ts'

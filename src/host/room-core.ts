@@ -4,11 +4,11 @@
  */
 
 import type { HarmonyError } from '../base/errors.ts'
-import { invalid } from '../core/options.ts'
-import type { Core, CoreContext, CoreWrite } from '../core/ports.ts'
+import { invalid } from '../core-ports/options.ts'
+import type { Core, CoreContext, CoreWrite } from '../core-ports/ports.ts'
 import { CoreDatabase } from '../database/core-database.ts'
-import type { LocalCore } from '../local/local-core.ts'
-import { roughOps } from '../shard/additions/addition.ts'
+import type { LocalCore } from '../peer-core/local-core.ts'
+import { roughOps } from '../raft-group/additions/addition.ts'
 import type { WriteLimits } from './write-limits.ts'
 
 const keptByHost = (what: string): HarmonyError =>

@@ -1,7 +1,7 @@
 /** Checks what an app says about hosts and rooms: names, limits, labels. */
 import type { Who } from '../api/types.ts'
-import { optionsOf } from '../core/option-names.ts'
-import { flag, invalid, record, shown } from '../core/options.ts'
+import { optionsOf } from '../core-ports/option-names.ts'
+import { flag, invalid, record, shown } from '../core-ports/options.ts'
 import type { RoomRow } from './ports.ts'
 import type { CreateRoomOptions, HostLimits, Labels, RoomChanges, RoomLimits } from './types.ts'
 

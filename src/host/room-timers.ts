@@ -5,9 +5,9 @@
 
 import type { TimerFailure } from '../api/types.ts'
 import { HarmonyError } from '../base/errors.ts'
-import { EntryReader } from '../core/entries.ts'
-import { shown } from '../core/options.ts'
-import { nextStops, rowsOf, scanTimers } from '../core/timer-rows.ts'
+import { EntryReader } from '../core-ports/entries.ts'
+import { shown } from '../core-ports/options.ts'
+import { nextStops, rowsOf, scanTimers } from '../core-ports/timer-rows.ts'
 import { hasTimerCode } from '../database/options/open-options.ts'
 import type { Rules } from '../sync/rules/rules.ts'
 import { timerShareOf } from '../sync/server/fair/tenants.ts'

@@ -1,7 +1,7 @@
 /** `host.rooms`: checks arguments, and shows rows of the registry without their secrets. */
 import { HarmonyError } from '../base/errors.ts'
-import { optionsOf } from '../core/option-names.ts'
-import { flag, invalid, limitOf, shown } from '../core/options.ts'
+import { optionsOf } from '../core-ports/option-names.ts'
+import { flag, invalid, limitOf, shown } from '../core-ports/options.ts'
 import { momentOf } from './backup/options.ts'
 import type { RoomRow } from './ports.ts'
 import type { ChangesHost, Creation } from './room-changes.ts'

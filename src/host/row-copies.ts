@@ -6,8 +6,8 @@
  */
 import { sha256 } from '@noble/hashes/sha2.js'
 import { concatBytes, equalBytes } from '../base/bytes.ts'
-import { decodeValue } from '../core/encoding/value-decode.ts'
-import { encodeValue } from '../core/encoding/value-encode.ts'
+import { decodeValue } from '../core-ports/encoding/value-decode.ts'
+import { encodeValue } from '../core-ports/encoding/value-encode.ts'
 import type { HostKeys } from './host-keys.ts'
 import type { LocalList } from './local-list.ts'
 import type { HostDisk, RoomRow } from './ports.ts'

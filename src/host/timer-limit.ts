@@ -3,11 +3,11 @@
  * counts them only when the bound is old or reaches the limit.
  */
 import { KeyMap } from '../base/key-map.ts'
-import { EntryReader, lastKey } from '../core/entries.ts'
-import { inState } from '../core/options.ts'
-import type { CoreOp } from '../core/ports.ts'
-import { decodeTimer, scheduledRows, timerIdOf } from '../core/timer-rows.ts'
-import type { LocalCore } from '../local/local-core.ts'
+import { EntryReader, lastKey } from '../core-ports/entries.ts'
+import { inState } from '../core-ports/options.ts'
+import type { CoreOp } from '../core-ports/ports.ts'
+import { decodeTimer, scheduledRows, timerIdOf } from '../core-ports/timer-rows.ts'
+import type { LocalCore } from '../peer-core/local-core.ts'
 import { locally } from '../timers/agenda.ts'
 
 /** Other hosts of a cell schedule, too. */

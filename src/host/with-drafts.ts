@@ -4,8 +4,8 @@
  */
 import type { Draft } from '../api/types.ts'
 import { HarmonyError } from '../base/errors.ts'
-import { timeoutMsDefault } from '../core/options.ts'
-import { endsWithin } from '../core/pause.ts'
+import { timeoutMsDefault } from '../core-ports/options.ts'
+import { endsWithin } from '../core-ports/pause.ts'
 import type { Clock } from '../platform.ts'
 
 type Sent = Pick<Draft, 'id' | 'state' | 'mutator'> & { readonly committed: Promise<unknown> }

@@ -4,7 +4,7 @@
  * L5  The screen shows what was awaited: a write resolves once the results have taken it in. A live
  *     function that does not return holds up a write no longer than the write's own time.
  */
-import type { Data } from '../core/ports.ts'
+import type { Data } from '../core-ports/ports.ts'
 
 interface AwaitedWrite {
   readonly serial: number

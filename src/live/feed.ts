@@ -4,11 +4,11 @@
  * L1  A commit crosses from the worker once, however many results show it.
  */
 
-import { timeoutMsDefault } from '../core/options.ts'
-import type { Cursor, Data } from '../core/ports.ts'
-import { RangeSet } from '../core/range-set.ts'
-import { type CoreBatch, unpackBatches } from '../core/watch-batches.ts'
-import { versionOf } from '../shard/versioned.ts'
+import { timeoutMsDefault } from '../core-ports/options.ts'
+import type { Cursor, Data } from '../core-ports/ports.ts'
+import { RangeSet } from '../core-ports/range-set.ts'
+import { type CoreBatch, unpackBatches } from '../core-ports/watch-batches.ts'
+import { versionOf } from '../raft-group/versioned.ts'
 
 const nothing = new RangeSet([])
 

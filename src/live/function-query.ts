@@ -4,10 +4,10 @@
  * L3  The ranges that a function reads are recorded. A commit in one of them runs it again.
  */
 import { HarmonyError } from '../base/errors.ts'
-import { timeoutMsDefault } from '../core/options.ts'
-import type { CoreSnapshot } from '../core/ports.ts'
-import { RangeSet } from '../core/range-set.ts'
-import { timeoutClock } from '../core/timeout-clock.ts'
+import { timeoutMsDefault } from '../core-ports/options.ts'
+import type { CoreSnapshot } from '../core-ports/ports.ts'
+import { RangeSet } from '../core-ports/range-set.ts'
+import { timeoutClock } from '../core-ports/timeout-clock.ts'
 import { type Originals, originalsOf, sharedWith } from '../database/equal-results.ts'
 import type { LiveHost } from '../database/live-query-registry.ts'
 import type { LiveEffect, LiveQuery, LiveRead, LiveResult, RangesGroup } from '../database/live-result.ts'

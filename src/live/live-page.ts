@@ -10,14 +10,14 @@
  */
 
 import { isHarmonyError } from '../base/errors.ts'
-import { importRange, importRow, isReplacingAt, isReplacingMark, underReplacement } from '../core/backup-rows.ts'
-import { formerAt } from '../core/merge-watermark.ts'
-import { inState, readOptions } from '../core/options.ts'
-import { onlyOf } from '../core/own-row.ts'
-import type { CoreSnapshot, CoreWrite } from '../core/ports.ts'
-import { RangeSet } from '../core/range-set.ts'
-import { timeoutClock } from '../core/timeout-clock.ts'
-import type { CoreBatch } from '../core/watch-batches.ts'
+import { importRange, importRow, isReplacingAt, isReplacingMark, underReplacement } from '../core-ports/backup-rows.ts'
+import { formerAt } from '../core-ports/merge-watermark.ts'
+import { inState, readOptions } from '../core-ports/options.ts'
+import { onlyOf } from '../core-ports/own-row.ts'
+import type { CoreSnapshot, CoreWrite } from '../core-ports/ports.ts'
+import { RangeSet } from '../core-ports/range-set.ts'
+import { timeoutClock } from '../core-ports/timeout-clock.ts'
+import type { CoreBatch } from '../core-ports/watch-batches.ts'
 import type { FramedPage, LiveHost, LivePage } from '../database/live-query-registry.ts'
 import {
   isDenial,
@@ -28,7 +28,7 @@ import {
   tellListeners,
   tracing,
 } from '../database/live-result.ts'
-import { parseVersion } from '../shard/versioned.ts'
+import { parseVersion } from '../raft-group/versioned.ts'
 import { AwaitedWrites } from './awaited-writes.ts'
 import { Feed } from './feed.ts'
 import { FunctionQuery } from './function-query.ts'

@@ -4,7 +4,7 @@
  * Understandable Consensus Algorithm" (Ongaro and Ousterhout, extended version) and Ongaro's
  * thesis.
  *
- * The caller (the replica in `shard/`) must:
+ * The caller (the replica in `raft-group/`) must:
  *
  * RAFT1  Call `ready()` after every input (step, tick, propose, readIndex, appended, applied,
  *       fetched) until there is nothing left, and carry out its effects:

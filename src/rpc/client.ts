@@ -12,7 +12,7 @@
 import type { DatabaseEvent } from '../api/types.ts'
 import { assert } from '../base/assert.ts'
 import { type ErrorCode, errorFromRecord, HarmonyError } from '../base/errors.ts'
-import type { PackedEntries } from '../core/entries.ts'
+import type { PackedEntries } from '../core-ports/entries.ts'
 import {
   type Args,
   implemented,
@@ -21,9 +21,9 @@ import {
   peerMethods,
   type Result,
   spaceMethods,
-} from '../core/methods.ts'
-import { buffersOf } from '../core/pack.ts'
-import type { Core, CorePage, Cursor, PeekedRange, SpaceCore, StatusSnapshot } from '../core/ports.ts'
+} from '../core-ports/methods.ts'
+import { buffersOf } from '../core-ports/pack.ts'
+import type { Core, CorePage, Cursor, PeekedRange, SpaceCore, StatusSnapshot } from '../core-ports/ports.ts'
 import { loadPart } from '../database/load-part.ts'
 import { Gathered } from './gathered.ts'
 import {

@@ -3,9 +3,9 @@
  */
 
 import { keyText } from '../base/key-map.ts'
-import { watchEnded } from '../core/cursor.ts'
-import { invoke, type MethodName, type Result } from '../core/methods.ts'
-import type { Core, CoreLock, CoreWatch, Cursor, SpaceCore } from '../core/ports.ts'
+import { watchEnded } from '../core-ports/cursor.ts'
+import { invoke, type MethodName, type Result } from '../core-ports/methods.ts'
+import type { Core, CoreLock, CoreWatch, Cursor, SpaceCore } from '../core-ports/ports.ts'
 
 /** The call that gives back a snapshot or a watch. */
 export type Ending = readonly [space: Uint8Array | undefined, method: 'release' | 'unwatch', name: string]

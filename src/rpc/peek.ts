@@ -2,8 +2,8 @@
  * `Core.peek` for a page whose core runs in a worker. Reads the shared page cache without waiting.
  * Loaded only if memory is shared.
  */
-import { EntryPacker } from '../core/entries.ts'
-import { entriesOf, pageOf } from '../local/page-read.ts'
+import { EntryPacker } from '../core-ports/entries.ts'
+import { entriesOf, pageOf } from '../peer-core/page-read.ts'
 import type { SharedPool } from '../storage/buffer-pool/pool-memory.ts'
 import type { View } from '../storage/engine.ts'
 import { SharedTreeReader } from '../storage/threads/shared-reader.ts'

@@ -6,14 +6,14 @@
  *   because structured clone loses the class and fields of errors.
  * - State is pushed in plain messages on the same port. At most one push is unacknowledged, and
  *   later changes are merged into the next one. So a busy page finds one message, not thousands.
- * - Entries (`core/entries.ts`) and writes (`pack.ts`) are packed: one transferred buffer
+ * - Entries (`core-ports/entries.ts`) and writes (`pack.ts`) are packed: one transferred buffer
  *   instead of hundreds of small cloned ones.
  */
 
 import type { DatabaseEvent } from '../api/types.ts'
 import { type ErrorRecord, errorFromRecord, errorToRecord, isHarmonyError } from '../base/errors.ts'
-import { type MethodName, methods } from '../core/methods.ts'
-import type { CoreJoin, StatusSnapshot } from '../core/ports.ts'
+import { type MethodName, methods } from '../core-ports/methods.ts'
+import type { CoreJoin, StatusSnapshot } from '../core-ports/ports.ts'
 
 /**
  * Both ends must come from one build. If a bundler or a cache has mixed two, opening fails instead

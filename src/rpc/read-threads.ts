@@ -7,11 +7,11 @@
  * A dead thread declines its pending calls and gets no more.
  */
 
-import { EntryPacker, ownEntries, type PackedEntries } from '../core/entries.ts'
-import { packKeys, unpackKeys } from '../core/pack.ts'
-import type { PeekedRange } from '../core/ports.ts'
-import { entriesOf, type Page, pageOf } from '../local/page-read.ts'
-import type { ReadThreads } from '../local/read-threads.ts'
+import { EntryPacker, ownEntries, type PackedEntries } from '../core-ports/entries.ts'
+import { packKeys, unpackKeys } from '../core-ports/pack.ts'
+import type { PeekedRange } from '../core-ports/ports.ts'
+import { entriesOf, type Page, pageOf } from '../peer-core/page-read.ts'
+import type { ReadThreads } from '../peer-core/read-threads.ts'
 import type { SharedPool } from '../storage/buffer-pool/pool-memory.ts'
 import { SharedTreeReader } from '../storage/threads/shared-reader.ts'
 

@@ -10,9 +10,9 @@
 
 import type { DatabaseEvent } from '../api/types.ts'
 import { errorToRecord, HarmonyError } from '../base/errors.ts'
-import { type MethodName, methods } from '../core/methods.ts'
-import { buffersOf } from '../core/pack.ts'
-import type { Core, CoreJoin, StatusSnapshot } from '../core/ports.ts'
+import { type MethodName, methods } from '../core-ports/methods.ts'
+import { buffersOf } from '../core-ports/pack.ts'
+import type { Core, CoreJoin, StatusSnapshot } from '../core-ports/ports.ts'
 import { Gathered } from './gathered.ts'
 import { Holdings } from './holdings.ts'
 import {

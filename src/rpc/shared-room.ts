@@ -1,7 +1,7 @@
 /**
  * The room of a database that tabs share, in the holder. No secret is stored, so each tab learns
  * the room from the holder, and tells it to the next one. A link is the exception: the store
- * remembers it (`local/room.ts`).
+ * remembers it (`peer-core/room.ts`).
  *
  * RPC6  A `join` of the same room with the same secret gets the answer of the first one. Any other
  *       is refused with VALIDATION.
@@ -9,7 +9,7 @@
  *       leaves on disk: a frozen tab may miss a leave, and the holder that saw it.
  */
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
-import type { Core, CoreJoin } from '../core/ports.ts'
+import type { Core, CoreJoin } from '../core-ports/ports.ts'
 import type { KnownRoom } from './protocol.ts'
 
 export interface LeaveCount {

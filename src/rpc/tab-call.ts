@@ -1,6 +1,6 @@
 /** A call of a shared tab. It lasts until it has an answer, through any number of holders. */
 import { HarmonyError } from '../base/errors.ts'
-import { type MethodName, methods } from '../core/methods.ts'
+import { type MethodName, methods } from '../core-ports/methods.ts'
 import type { Connection, SpaceName } from './client.ts'
 
 export class TabCall {

@@ -2,8 +2,8 @@
 
 import { HarmonyError } from '../base/errors.ts'
 import { timestamp } from '../base/ids.ts'
-import type { Args } from '../core/methods.ts'
-import { hasChanges, roughOps } from '../shard/additions/addition.ts'
+import type { Args } from '../core-ports/methods.ts'
+import { hasChanges, roughOps } from '../raft-group/additions/addition.ts'
 import type { Connection, SpaceName } from './client.ts'
 import type { TabCall } from './tab-call.ts'
 

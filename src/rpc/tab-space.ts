@@ -11,9 +11,9 @@
  */
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { SerialWindow } from '../base/serial-window.ts'
-import { timeoutMsDefault } from '../core/options.ts'
-import type { CorePrepare, CoreReadOptions, CoreWrite, NamedAnswer } from '../core/ports.ts'
-import { hasFound } from '../shard/versioned.ts'
+import { timeoutMsDefault } from '../core-ports/options.ts'
+import type { CorePrepare, CoreReadOptions, CoreWrite, NamedAnswer } from '../core-ports/ports.ts'
+import { hasFound } from '../raft-group/versioned.ts'
 import type { Connection, SpaceName } from './client.ts'
 import { insertInOrder, type TabCall, unanswered } from './tab-call.ts'
 

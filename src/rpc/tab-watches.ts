@@ -7,11 +7,11 @@
 
 import { isHarmonyError } from '../base/errors.ts'
 import { timestamp } from '../base/ids.ts'
-import { resyncAt, watchEnded } from '../core/cursor.ts'
-import type { Result } from '../core/methods.ts'
-import type { CoreWatch } from '../core/ports.ts'
-import { packBatches, unpackBatches } from '../core/watch-batches.ts'
-import { versionOf } from '../shard/versioned.ts'
+import { resyncAt, watchEnded } from '../core-ports/cursor.ts'
+import type { Result } from '../core-ports/methods.ts'
+import type { CoreWatch } from '../core-ports/ports.ts'
+import { packBatches, unpackBatches } from '../core-ports/watch-batches.ts'
+import { versionOf } from '../raft-group/versioned.ts'
 import type { Connection, SpaceName } from './client.ts'
 
 export interface TabWatchHost {

@@ -37,7 +37,7 @@ import { TreeVerification } from './btree/verify.ts'
 import type { BufferPool } from './buffer-pool/buffer-pool.ts'
 import type { PageId, PageSource } from './buffer-pool/page-source.ts'
 import type { Change, Counted, Counting, Row, View } from './engine.ts'
-import type { Displaced } from './history/displaced.ts'
+import type { Displaced } from './mvcc/displaced.ts'
 import type { TogetherWriter } from './threads/parallel-batch.ts'
 import { type SectionOptions, TreeSection } from './threads/tree-section.ts'
 
@@ -95,7 +95,7 @@ export interface BTreeOptions {
 }
 
 export class BTree implements TreeReader {
-  /** For `storage/history/`, whose runs are read as the tree is. */
+  /** For `storage/mvcc/`, whose runs are read as the tree is. */
   readonly core: TreeCore
   private readonly change: TreeChange
   private readonly newKeys: NewKeys

@@ -110,7 +110,7 @@ export interface PastVersion {
   readonly end: number
 }
 
-/** See `storage/history/`. Times are timestamps of commits. */
+/** See `storage/mvcc/`. Times are timestamps of commits. */
 export interface PastVersions {
   /** Everything that was displaced after this moment is here. */
   readonly from: number

@@ -2,7 +2,7 @@
  * The metadata of a checkpoint (little-endian): u8 1, u32 root page, u64 applied index, u64 keys,
  * u64 bytes of keys and values. Rows of other groups than group 0 do not count.
  *
- * With a history (`storage/history/`) the first byte is 2, and there follow: varint runs, the
+ * With a history (`storage/mvcc/`) the first byte is 2, and there follow: varint runs, the
  * oldest first, each with the overflow chain that describes it: u32 first page, u32 bytes.
  */
 import { ByteReader, ByteWriter } from '../base/byte-codec.ts'
@@ -11,7 +11,7 @@ import { type Index, index } from '../base/ids.ts'
 import { damagedStorage } from '../base/storage-errors.ts'
 import type { Result } from '../platform.ts'
 import type { PageId } from './buffer-pool/page-source.ts'
-import type { DisplacedChain } from './history/displaced-rows.ts'
+import type { DisplacedChain } from './mvcc/displaced-rows.ts'
 
 /** The content of a checkpoint besides its pages. */
 export interface Meta {

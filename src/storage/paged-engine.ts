@@ -37,8 +37,8 @@ import {
   type View,
 } from './engine.ts'
 import { engineSnapshot } from './engine-snapshot.ts'
-import type { HistoryHost, HistoryRuns } from './history/history-runs.ts'
 import { encodeMeta, type Meta } from './meta.ts'
+import type { HistoryHost, HistoryRuns } from './mvcc/history-runs.ts'
 import { noWriters } from './no-cache.ts'
 import { type CompactOptions, compact } from './page-file/compact.ts'
 import type { PageStore } from './page-file/page-store.ts'

@@ -5,11 +5,11 @@
 
 import { compareBytes, equalBytes, keySuccessor } from '../base/bytes.ts'
 import { partitionPoint } from '../base/search.ts'
-import { importRow } from '../core/backup-rows.ts'
-import { EntryReader } from '../core/entries.ts'
-import { follow } from '../core/follow.ts'
-import { readDefaults } from '../core/options.ts'
-import type { CoreOp, CoreReadOptions, Data } from '../core/ports.ts'
+import { importRow } from '../core-ports/backup-rows.ts'
+import { EntryReader } from '../core-ports/entries.ts'
+import { follow } from '../core-ports/follow.ts'
+import { readDefaults } from '../core-ports/options.ts'
+import type { CoreOp, CoreReadOptions, Data } from '../core-ports/ports.ts'
 import {
   decodeTimer,
   isStoppedBy,
@@ -22,7 +22,7 @@ import {
   scheduledRows,
   type TimerRow,
   timerIdOf,
-} from '../core/timer-rows.ts'
+} from '../core-ports/timer-rows.ts'
 import type { Cancel } from '../platform.ts'
 import { decodeLease, type Lease, leaseIdOf, leaseRows } from './lease.ts'
 

@@ -6,13 +6,13 @@
  */
 import { type ByteRange, concatBytes, startsWith } from '../base/bytes.ts'
 import { decodeText, encodeText } from '../base/text.ts'
-import { decodeValue } from '../core/encoding/value-decode.ts'
-import { encodeValue } from '../core/encoding/value-encode.ts'
-import { EntryReader } from '../core/entries.ts'
-import { readDefaults, timeoutMsDefault } from '../core/options.ts'
-import { nextRow } from '../core/own-row.ts'
-import type { CoreOp, Data } from '../core/ports.ts'
-import type { Stop } from '../core/timer-rows.ts'
+import { decodeValue } from '../core-ports/encoding/value-decode.ts'
+import { encodeValue } from '../core-ports/encoding/value-encode.ts'
+import { EntryReader } from '../core-ports/entries.ts'
+import { readDefaults, timeoutMsDefault } from '../core-ports/options.ts'
+import { nextRow } from '../core-ports/own-row.ts'
+import type { CoreOp, Data } from '../core-ports/ports.ts'
+import type { Stop } from '../core-ports/timer-rows.ts'
 
 export interface Lease {
   /** These two identify the try. */

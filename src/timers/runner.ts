@@ -9,8 +9,8 @@
 
 import type { Database, TimerFailure, Who } from '../api/types.ts'
 import { Backoff } from '../base/backoff.ts'
-import type { Backend } from '../core/ports.ts'
-import type { Stop } from '../core/timer-rows.ts'
+import type { Backend } from '../core-ports/ports.ts'
+import type { Stop } from '../core-ports/timer-rows.ts'
 import type { Cancel } from '../platform.ts'
 import { type Aborter, type ActionHost, ActionTry, type AnyAction, claimMs } from './action.ts'
 import { Agenda, type Listed, ownStops } from './agenda.ts'

@@ -5,8 +5,8 @@
  */
 import type { TimerFailure } from '../api/timer-types.ts'
 import { backoffMs } from '../base/backoff.ts'
-import { shown } from '../core/options.ts'
-import type { TimerRow } from '../core/timer-rows.ts'
+import { shown } from '../core-ports/options.ts'
+import type { TimerRow } from '../core-ports/timer-rows.ts'
 
 export const triesMax = 10
 const firstPauseMs = 1000

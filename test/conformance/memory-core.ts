@@ -8,8 +8,8 @@ import type { DatabaseEvent } from '../../src/api/types.ts'
 import { compareBytes } from '../../src/base/bytes.ts'
 import { HarmonyError } from '../../src/base/errors.ts'
 import { peerId, term } from '../../src/base/ids.ts'
-import type { PackedEntries } from '../../src/core/entries.ts'
-import { noStatus } from '../../src/core/no-status.ts'
+import type { PackedEntries } from '../../src/core-ports/entries.ts'
+import { noStatus } from '../../src/core-ports/no-status.ts'
 import type {
   Core,
   CoreAcross,
@@ -31,7 +31,7 @@ import type {
   Cursor,
   SpaceState,
   StatusSnapshot,
-} from '../../src/core/ports.ts'
+} from '../../src/core-ports/ports.ts'
 import { Locks } from '../../src/locks/locks.ts'
 import { type CoreEntry, numberOf, packed, versionText } from './memory-entries.ts'
 import { MemoryPrepared } from './memory-prepared.ts'

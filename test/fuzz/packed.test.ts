@@ -14,7 +14,7 @@ import { RecentValues } from '../../src/cluster/traffic/recent-values.ts'
 import { encodePeerMessage, type LinkMessage } from '../../src/cluster/wire.ts'
 import { packedMark } from '../../src/cluster/witness/appends.ts'
 import { Intake, type IntakeHost } from '../../src/cluster/witness/intake.ts'
-import { partRowOf } from '../../src/shard/part-rows.ts'
+import { partRowOf } from '../../src/raft-group/part-rows.ts'
 import { MemoryEngine } from '../../src/storage/memory-engine.ts'
 import { samples } from '../golden/levels/samples.ts'
 

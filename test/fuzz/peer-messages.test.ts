@@ -14,7 +14,7 @@ import {
 } from '../../src/cluster/wire.ts'
 import { deadlockPolicies, lockModes } from '../../src/locks/lock-kinds.ts'
 import { lockOutcomes } from '../../src/locks/lock-wire.ts'
-import { packRows, unpackRows } from '../../src/shard/snapshot/wire.ts'
+import { packRows, unpackRows } from '../../src/raft-group/snapshot/wire.ts'
 import { MemoryEngine } from '../../src/storage/memory-engine.ts'
 import { damaged } from '../damaged.ts'
 import { anyConfiguration, anyMessage, anyPeer } from '../unit/raft/arbitrary.ts'

@@ -8,7 +8,7 @@ import { seededRandom } from '../../src/base/random.ts'
 import { entryKeys } from '../../src/collections/format/layout.ts'
 import { provideTextRules } from '../../src/collections/words/loaded.ts'
 import { textRules } from '../../src/collections/words/text-rules.ts'
-import { encodeKey } from '../../src/core/encoding/key.ts'
+import { encodeKey } from '../../src/core-ports/encoding/key.ts'
 import { samples } from '../conformance/word-samples.ts'
 
 const { folded, addWords } = textRules

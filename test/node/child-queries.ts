@@ -8,8 +8,8 @@ import { collection, openDatabase } from '../../platform/node/entry.ts'
 import { decodeCatalog } from '../../src/collections/format/catalog.ts'
 import { indexStateIn } from '../../src/collections/format/index-state.ts'
 import { catalogKey } from '../../src/collections/format/layout.ts'
-import { EntryReader } from '../../src/core/entries.ts'
-import { readDefaults } from '../../src/core/options.ts'
+import { EntryReader } from '../../src/core-ports/entries.ts'
+import { readDefaults } from '../../src/core-ports/options.ts'
 import { spaceRefOf } from '../../src/database/space-ref.ts'
 
 const [dir = '', ...numbers] = process.argv.slice(2)

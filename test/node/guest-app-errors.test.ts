@@ -6,7 +6,7 @@ import { z } from 'zod'
 import { collection } from '../../platform/node/entry.ts'
 import { nextTurn } from '../../platform/node/host.ts'
 import type { Database, Transaction } from '../../src/api/types.ts'
-import type { Core } from '../../src/core/ports.ts'
+import type { Core } from '../../src/core-ports/ports.ts'
 import type { Rules, WriteRule } from '../../src/sync/rules/rules.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 

@@ -15,7 +15,7 @@ import type {
   NoNames,
   OpenOptions,
 } from '../../src/api/types.ts'
-import type { Core } from '../../src/core/ports.ts'
+import type { Core } from '../../src/core-ports/ports.ts'
 import { createDatabase } from '../../src/database/database.ts'
 import { createLivePage } from '../../src/live/live-page.ts'
 import type { Rules } from '../../src/sync/rules/rules.ts'

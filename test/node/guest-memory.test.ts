@@ -2,8 +2,8 @@
 
 import { expect, it } from 'vitest'
 import { nextTurn, nodeClock, nodeRandom } from '../../platform/node/host.ts'
-import { encodeRange } from '../../src/core/encoding/range.ts'
-import { unpackBatches } from '../../src/core/watch-batches.ts'
+import { encodeRange } from '../../src/core-ports/encoding/range.ts'
+import { unpackBatches } from '../../src/core-ports/watch-batches.ts'
 import { createDatabase } from '../../src/database/database.ts'
 import { createLivePage } from '../../src/live/live-page.ts'
 import { openGuestCore, type SocketEvents } from '../../src/sync/client/guest-core.ts'

@@ -1,9 +1,9 @@
 /** Rights that a guest loses while its requests wait. */
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { timestamp } from '../../src/base/ids.ts'
-import { encodeKey } from '../../src/core/encoding/key.ts'
-import { encodeValue } from '../../src/core/encoding/value-encode.ts'
-import type { Core } from '../../src/core/ports.ts'
+import { encodeKey } from '../../src/core-ports/encoding/key.ts'
+import { encodeValue } from '../../src/core-ports/encoding/value-encode.ts'
+import type { Core } from '../../src/core-ports/ports.ts'
 import type { Answer } from '../../src/sync/protocol/answers.ts'
 import { encodeRequest, type GuestRequest } from '../../src/sync/protocol/requests.ts'
 import type { Rules } from '../../src/sync/rules/rules.ts'

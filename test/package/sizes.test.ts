@@ -51,7 +51,7 @@ it('collections do not load the Unicode tables by themselves', () => {
 
 it('a page that opens a database loads no code of the store, of Raft or of the mesh', () => {
   const { modules } = sizeOf(all)
-  expect(Object.keys(modules).filter(module => /^src\/(store|raft|mesh)\//.test(module))).toEqual([])
+  expect(Object.keys(modules).filter(module => /^src\/(peer-files|raft|mesh)\//.test(module))).toEqual([])
 })
 
 it.runIf(process.env.NOTE_SIZES === '1')('notes the sizes', () => {

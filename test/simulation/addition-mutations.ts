@@ -1,18 +1,18 @@
 /** Deliberate bugs in additions, each with the beginning of the name of the scenes that find it. */
 import type { NamedMutation } from './mutations.ts'
 
-const forecast = 'src/shard/additions/forecast.ts'
+const forecast = 'src/raft-group/additions/forecast.ts'
 
 export const additionMutations: readonly (NamedMutation & { readonly scene: string })[] = [
   {
     name: 'a sum does not depend on the version that it was added to',
-    file: 'src/shard/additions/plain.ts',
+    file: 'src/raft-group/additions/plain.ts',
     edits: [['    checks.push({ key, at })\n', '']],
     scene: 'ADD7',
   },
   {
     name: 'a refusal ignores undecided transactions',
-    file: 'src/shard/state-machine/apply.ts',
+    file: 'src/raft-group/state-machine/apply.ts',
     edits: [["return lock?.type === 'busy' ?", "return lock?.type === 'busy' && false ?"]],
     scene: 'ADD5',
   },
@@ -42,7 +42,7 @@ export const additionMutations: readonly (NamedMutation & { readonly scene: stri
   },
   {
     name: 'a bound in another space refuses the repetition of a commit',
-    file: 'src/local/across-spaces.ts',
+    file: 'src/peer-core/across-spaces.ts',
     edits: [['if (earlier !== undefined) return earlier', '']],
     scene: 'ADD10',
   },

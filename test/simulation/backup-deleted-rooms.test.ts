@@ -1,7 +1,7 @@
 /** Rooms that were deleted, replaced, or left behind by a change of owner, in virtual time. */
 import { describe, expect, it } from 'vitest'
 import { HarmonyError } from '../../src/base/errors.ts'
-import { pause } from '../../src/core/pause.ts'
+import { pause } from '../../src/core-ports/pause.ts'
 import type { Bucket } from '../../src/host/backup/bucket.ts'
 import { SimulatedBucket } from '../../tools/runs/hosts/bucket.ts'
 import { CellWorld } from '../../tools/runs/hosts/cell.ts'

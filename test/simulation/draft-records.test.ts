@@ -6,7 +6,7 @@ import type { Database, DatabaseEvent, Draft, Transaction } from '../../src/api/
 import { seededRandom } from '../../src/base/random.ts'
 import { collection } from '../../src/collections/define.ts'
 import { collectionLayer } from '../../src/collections/layer.ts'
-import { pause } from '../../src/core/pause.ts'
+import { pause } from '../../src/core-ports/pause.ts'
 import { createDatabase } from '../../src/database/database.ts'
 import { openDrafts } from '../../src/drafts/open-drafts.ts'
 import { EncryptedOutbox } from '../../src/drafts/outbox/encrypted-outbox.ts'

@@ -1,15 +1,15 @@
 /**
  * Mutations of a store that several groups share: deliberate bugs that the simulation of
  * `groups-run.ts` has to find. (What a replay makes of entries that were appended again is tested
- * in `test/unit/store/group-replay.test.ts`.) As in `mutations.ts`, each edit replaces a text that
- * occurs exactly once in its file.
+ * in `test/unit/peer-files/group-replay.test.ts`.) As in `mutations.ts`, each edit replaces a text
+ * that occurs exactly once in its file.
  */
 import type { NamedMutation } from './mutations.ts'
 
 export const groupsMutations: readonly NamedMutation[] = [
   {
     name: 'an entry of one group is replayed into another',
-    file: 'src/store/store-replay.ts',
+    file: 'src/peer-files/store-replay.ts',
     edits: [
       [
         'const replay = this.others.get(group)\n',
@@ -19,13 +19,13 @@ export const groupsMutations: readonly NamedMutation[] = [
   },
   {
     name: 'the front of the log is dropped as far as any group allows',
-    file: 'src/shard/checkpoints.ts',
+    file: 'src/raft-group/checkpoints.ts',
     edits: [['Math.min(...needed', 'Math.max(...needed']],
   },
   {
     name: 'a checkpoint starts while another group is in the middle of an entry',
     seed: 7,
-    file: 'src/shard/checkpoints.ts',
+    file: 'src/raft-group/checkpoints.ts',
     edits: [['!(member.isWhole || held.has(member))', 'member.group === 0 && !member.isWhole']],
   },
   {
@@ -41,7 +41,7 @@ export const groupsMutations: readonly NamedMutation[] = [
   {
     name: 'the superblock admits other groups after their first record',
     seed: 36,
-    file: 'src/store/groups.ts',
+    file: 'src/peer-files/groups.ts',
     edits: [
       [
         'superblock.admitGroups(refused => {',

@@ -5,7 +5,7 @@ import { simulate } from '../../platform/simulation/entry.ts'
 import { concatBytes } from '../../src/base/bytes.ts'
 import { collection } from '../../src/collections/define.ts'
 import { behindAll, prefixOf } from '../../src/collections/format/layout.ts'
-import type { Core } from '../../src/core/ports.ts'
+import type { Core } from '../../src/core-ports/ports.ts'
 import { defineRules } from '../../src/sync/rules/typed-rules.ts'
 import { GuestWorld } from './guest-world.ts'
 

@@ -1,7 +1,7 @@
 /** Timers in the rooms of a host: sleep, kills, missing code, limits and fairness. */
 import { describe, expect, it } from 'vitest'
 import { simulate } from '../../platform/simulation/cluster.ts'
-import { encodeValue } from '../../src/core/encoding/value-encode.ts'
+import { encodeValue } from '../../src/core-ports/encoding/value-encode.ts'
 import type { CoreTransaction } from '../../src/database/transaction/transaction.ts'
 import { roomTimers } from '../../src/host/room-timers.ts'
 import type { ActionContext, ScheduleOptions, Transaction } from '../../src/index.ts'

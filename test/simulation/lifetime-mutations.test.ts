@@ -66,7 +66,7 @@ const breaches: readonly Breach[] = [
     promise: 'Screen',
     fault: 'a peer shows commits before it has stored their index',
     needs: ['link', 'reload'],
-    file: 'src/shard/group-log.ts',
+    file: 'src/raft-group/group-log.ts',
     edits: [['if (commit <= this.stored.commit) return done(undefined)', 'return done(undefined)']],
   },
   {

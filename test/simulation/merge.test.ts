@@ -1,12 +1,12 @@
-/** `onConflict: 'merge'`: the STAGE rules of `local/merge/staging.ts`. */
+/** `onConflict: 'merge'`: the STAGE rules of `peer-core/merge/staging.ts`. */
 
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { coreOf } from '../../platform/simulation/cluster.ts'
 import { type SimulatedCluster, simulate } from '../../platform/simulation/entry.ts'
 import type { Life } from '../../src/cluster/life/driver.ts'
-import { encodeKey } from '../../src/core/encoding/key.ts'
-import { readDefaults } from '../../src/core/options.ts'
+import { encodeKey } from '../../src/core-ports/encoding/key.ts'
+import { readDefaults } from '../../src/core-ports/options.ts'
 import { collection, type Database, type MergeConflict, type Transaction } from '../../src/index.ts'
 import { isDeep, seedsOf } from '../seeds.ts'
 

@@ -197,7 +197,7 @@ export const ofClusters: readonly NamedMutation[] = [
   {
     name: 'terms and votes are not written',
     seed: 10,
-    file: 'src/shard/replica.ts',
+    file: 'src/raft-group/replica.ts',
     edits: [['this.log.writeHardState(isOptional, ready.entries)\n', '']],
   },
   {
@@ -207,12 +207,12 @@ export const ofClusters: readonly NamedMutation[] = [
   },
   {
     name: 'a new leader issues timestamps before it knows the newest',
-    file: 'src/shard/oracle.ts',
+    file: 'src/raft-group/oracle.ts',
     edits: [['return applied >= this.leadingSince.index', 'return applied >= 0']],
   },
   {
     name: "a lease outlasts the voters' promise",
-    file: 'src/shard/lease.ts',
+    file: 'src/raft-group/lease.ts',
     edits: [['this.clock.now() - newest.nowMs) < this.ms', 'this.clock.now() - newest.nowMs) < this.ms * 16']],
   },
   {
@@ -256,7 +256,7 @@ export const elusive: readonly NamedMutation[] = [
   },
   {
     name: 'a repeated write is executed again',
-    file: 'src/shard/state-machine/sessions.ts',
+    file: 'src/raft-group/state-machine/sessions.ts',
     edits: [
       [
         'return this.outcomes.get(serial) ?? (serial < this.floor ? stale : undefined)',
@@ -282,7 +282,7 @@ export const ofSpaces: readonly (NamedMutation & { readonly run: keyof typeof ru
   },
   {
     name: 'a quiesced space does not wake for the member that it missed',
-    file: 'src/shard/replica.ts',
+    file: 'src/raft-group/replica.ts',
     edits: [['if (isMissed || !isLed) this.wake()', 'if (isMissed && !isLed) this.wake()']],
     run: 'a quiesced space wakes for a member that returns',
   },
@@ -299,7 +299,7 @@ export const ofSpaces: readonly (NamedMutation & { readonly run: keyof typeof ru
   },
   {
     name: 'reader threads answer while a transaction across spaces is undecided',
-    file: 'src/local/local-space.ts',
+    file: 'src/peer-core/local-space.ts',
     edits: [
       ['calm === undefined ? undefined : await threads.getMany', 'await threads.getMany'],
       ['entries !== undefined && calm === this.clients.calm', 'entries !== undefined'],

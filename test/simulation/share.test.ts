@@ -1,7 +1,7 @@
-/** Rooms by link: the INVITE rules of `local/room.ts`. */
+/** Rooms by link: the INVITE rules of `peer-core/room.ts`. */
 import { expect, test } from 'vitest'
 import { type PeerOptions, type SimulatedPeer, simulate } from '../../platform/simulation/entry.ts'
-import { decodeLink } from '../../src/core/link.ts'
+import { decodeLink } from '../../src/core-ports/link.ts'
 
 const via = 'wss://app.example/signal'
 

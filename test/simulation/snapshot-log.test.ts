@@ -7,15 +7,15 @@ import { isHarmonyError } from '../../src/base/errors.ts'
 import { groupId, index, peerId, term, timestamp } from '../../src/base/ids.ts'
 import { encodeText } from '../../src/base/text.ts'
 import { defaultLimits } from '../../src/cluster/peer-types.ts'
+import type { OpenedGroup } from '../../src/peer-files/groups.ts'
+import { openStore, type Store } from '../../src/peer-files/store.ts'
 import type { Directory, LogFile } from '../../src/platform.ts'
 import type { Entry, Message } from '../../src/raft/types.ts'
-import { Checkpoints } from '../../src/shard/checkpoints.ts'
-import { Replica } from '../../src/shard/replica.ts'
-import type { SnapshotPiece } from '../../src/shard/snapshot/wire.ts'
-import { encodeNote } from '../../src/shard/state-machine/apply-note.ts'
-import { noSettlements } from '../../src/shard/state-machine/settlements.ts'
-import type { OpenedGroup } from '../../src/store/groups.ts'
-import { openStore, type Store } from '../../src/store/store.ts'
+import { Checkpoints } from '../../src/raft-group/checkpoints.ts'
+import { Replica } from '../../src/raft-group/replica.ts'
+import type { SnapshotPiece } from '../../src/raft-group/snapshot/wire.ts'
+import { encodeNote } from '../../src/raft-group/state-machine/apply-note.ts'
+import { noSettlements } from '../../src/raft-group/state-machine/settlements.ts'
 
 const leader = peerId('1'.repeat(32))
 const base = 5
@@ -104,7 +104,7 @@ function replicaOf(
 
 function pieceOf({ restored: { cluster, log } }: Store, key = 'key'): SnapshotPiece {
   const value = new Uint8Array(20)
-  // In the format of `shard/versioned.ts`.
+  // In the format of `raft-group/versioned.ts`.
   value[0] = 1
   const rows = new ByteWriter(64).bytes(encodeText(key)).bytes(value).finish()
   const note = encodeNote({

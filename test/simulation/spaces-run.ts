@@ -6,10 +6,10 @@ import { type SimulatedPeer, simulate } from '../../platform/simulation/entry.ts
 import { isHarmonyError } from '../../src/base/errors.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import type { Life } from '../../src/cluster/life/driver.ts'
-import { EntryPacker } from '../../src/core/entries.ts'
-import type { LocalCore } from '../../src/local/local-core.ts'
-import { entriesOf } from '../../src/local/page-read.ts'
-import type { ReadThreads } from '../../src/local/read-threads.ts'
+import { EntryPacker } from '../../src/core-ports/entries.ts'
+import type { LocalCore } from '../../src/peer-core/local-core.ts'
+import { entriesOf } from '../../src/peer-core/page-read.ts'
+import type { ReadThreads } from '../../src/peer-core/read-threads.ts'
 
 const spaces = 6
 

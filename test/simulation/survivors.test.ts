@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { World } from '../../platform/simulation/world.ts'
 import { HarmonyError } from '../../src/base/errors.ts'
-import type { Recovery } from '../../src/store/recover.ts'
+import type { Recovery } from '../../src/peer-files/recover.ts'
 import { someOf } from './seeds.ts'
 import { Host, hosts } from './simulated-host.ts'
 

@@ -14,10 +14,10 @@ import { type SeededRandom, seededRandom } from '../../src/base/random.ts'
 import { collection } from '../../src/collections/define.ts'
 import { decodeCatalog, type StoredTotal } from '../../src/collections/format/catalog.ts'
 import { catalogKey, rowsOf } from '../../src/collections/format/layout.ts'
-import { decodeKey } from '../../src/core/encoding/key.ts'
-import { decodeValue } from '../../src/core/encoding/value-decode.ts'
-import type { CoreOp, Cursor } from '../../src/core/ports.ts'
-import { unpackBatches } from '../../src/core/watch-batches.ts'
+import { decodeKey } from '../../src/core-ports/encoding/key.ts'
+import { decodeValue } from '../../src/core-ports/encoding/value-decode.ts'
+import type { CoreOp, Cursor } from '../../src/core-ports/ports.ts'
+import { unpackBatches } from '../../src/core-ports/watch-batches.ts'
 
 const schema = z.object({ id: z.number(), event: z.string(), price: z.number() })
 const events = ['a', 'b', 'c']

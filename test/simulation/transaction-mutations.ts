@@ -23,14 +23,14 @@ export const transactionMutations: readonly TransactionMutation[] = [
   },
   {
     name: 'newer keys in a range are not noticed',
-    file: 'src/shard/state-machine/validation.ts',
+    file: 'src/raft-group/state-machine/validation.ts',
     edits: [['if (found > at) newer = found', '']],
     workload: 'bank',
     isolation: 'serializable',
   },
   {
     name: 'deleted keys in a range are not noticed',
-    file: 'src/shard/state-machine/validation.ts',
+    file: 'src/raft-group/state-machine/validation.ts',
     edits: [['(over && this.seen !== range.count)', '(over && this.seen > range.count)']],
     workload: 'bank',
     isolation: 'serializable',
@@ -134,7 +134,7 @@ export const transactionMutations: readonly TransactionMutation[] = [
   },
   {
     name: 'a repeated transaction with an idempotency key is executed again',
-    file: 'src/shard/state-machine/apply.ts',
+    file: 'src/raft-group/state-machine/apply.ts',
     edits: [
       [
         "if (bySerial !== undefined || idempotencyKey === undefined || phase?.type === 'settle') return bySerial",
@@ -146,14 +146,14 @@ export const transactionMutations: readonly TransactionMutation[] = [
   },
   {
     name: 'a write ignores prepared transactions',
-    file: 'src/shard/state-machine/phased-writes.ts',
+    file: 'src/raft-group/state-machine/phased-writes.ts',
     edits: [['isFree ? undefined : this.prepared', 'isFree || phase === undefined ? undefined : this.prepared']],
     workload: 'prepared-bank',
     isolation: 'snapshot',
   },
   {
     name: 'the reads of a prepared transaction are not locked',
-    file: 'src/shard/state-machine/prepared.ts',
+    file: 'src/raft-group/state-machine/prepared.ts',
     edits: [
       ['if (!written.has(keyText(key))) locks.push({ span: keySpan(key), ...owner, isExclusive: false })', ''],
       ['for (const span of joined(ranges)) locks.push({ span, ...owner, isExclusive: false })', ''],
@@ -163,14 +163,14 @@ export const transactionMutations: readonly TransactionMutation[] = [
   },
   {
     name: 'a prepare may have read what another prepared transaction will write',
-    file: 'src/shard/state-machine/prepared.ts',
+    file: 'src/raft-group/state-machine/prepared.ts',
     edits: [['if (phase === undefined && this.joined === 0) return undefined', 'if (phase !== null) return undefined']],
     workload: 'prepared-list-append',
     isolation: 'serializable',
   },
   {
     name: 'the first decision does not win',
-    file: 'src/shard/state-machine/prepared.ts',
+    file: 'src/raft-group/state-machine/prepared.ts',
     edits: [["const isSame = (known.decision === 'committed') === (decision === 'committed')", 'const isSame = true']],
     workload: 'prepared-list-append',
     isolation: 'snapshot',
@@ -191,7 +191,7 @@ export const transactionMutations: readonly TransactionMutation[] = [
   },
   {
     name: 'a read does not wait for the decision about a transaction across spaces',
-    file: 'src/shard/undecided.ts',
+    file: 'src/raft-group/undecided.ts',
     edits: [['if (met !== undefined) throw new MetUndecided(met[1])', 'void met']],
     workload: 'spaces-list-append',
     isolation: 'serializable',
@@ -224,7 +224,7 @@ export const transactionMutations: readonly TransactionMutation[] = [
   },
   {
     name: 'a checkpoint forgets prepared transactions',
-    file: 'src/shard/state-machine/prepared.ts',
+    file: 'src/raft-group/state-machine/prepared.ts',
     edits: [
       [
         'for (const { sinceMs, write } of kept) this.keep(',
@@ -236,7 +236,7 @@ export const transactionMutations: readonly TransactionMutation[] = [
   },
   {
     name: 'a past version ends when it began',
-    file: 'src/storage/history/displaced-rows.ts',
+    file: 'src/storage/mvcc/displaced-rows.ts',
     edits: [
       [
         'const at = this.reserve(key, end, 1 + to - from)',
@@ -248,7 +248,7 @@ export const transactionMutations: readonly TransactionMutation[] = [
   },
   {
     name: 'a run of past versions is deleted while a merge reads it',
-    file: 'src/storage/history/history-runs.ts',
+    file: 'src/storage/mvcc/history-runs.ts',
     edits: [['if (this.merge?.inputs.includes(oldest) === true) this.cancelMerge()', '']],
     workload: 'past',
     isolation: 'serializable',

@@ -204,13 +204,13 @@ export const witnessMutations: readonly WitnessMutation[] = [
   {
     name: 'case 9: an upload begins anew',
     foundBy: ['simulation/witness-cases', 'the upload of'],
-    file: 'src/local/witness/transfer.ts',
+    file: 'src/peer-core/witness/transfer.ts',
     edits: [['if (!this.isSpooled(witness)) await', 'await']],
   },
   {
     name: 'case 9: a download begins anew',
     foundBy: ['simulation/witness-cases', 'the download of'],
-    file: 'src/local/witness/transfer.ts',
+    file: 'src/peer-core/witness/transfer.ts',
     edits: [['if (spool.manifest?.snapshot !== snapshot) await', 'await']],
   },
   {

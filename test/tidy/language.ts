@@ -131,7 +131,8 @@ function declaredInFile(code: ts.SourceFile, name: string): boolean {
  * their order does not depend on the microtask queue.
  */
 export function promisesBelowDatabase(tree: Tree): Violation[] {
-  const below = /^src\/(base|raft|commit|storage|mesh|locks|shard|store|cluster)\/|^src\/platform\.ts$/
+  const below =
+    /^src\/(base|raft|two-phase-commit|storage|mesh|locks|raft-group|peer-files|cluster)\/|^src\/platform\.ts$/
   return inCode(
     tree,
     path => below.test(path),

@@ -7,7 +7,7 @@ import { posix } from 'node:path'
 import { isRelative, type Tree, type Violation } from './tree.ts'
 
 type Area =
-  | `src/${'base' | 'platform.ts' | 'raft' | 'commit' | 'storage' | 'mesh' | 'locks' | 'presence' | 'shard' | 'store' | 'witness' | 'cluster' | 'api' | 'core' | 'local' | 'database' | 'collections' | 'live' | 'rpc' | 'drafts' | 'timers' | 'sync' | 'host' | 'index.ts'}`
+  | `src/${'base' | 'platform.ts' | 'raft' | 'two-phase-commit' | 'storage' | 'mesh' | 'locks' | 'presence' | 'raft-group' | 'peer-files' | 'witness' | 'cluster' | 'api' | 'core-ports' | 'peer-core' | 'database' | 'collections' | 'live' | 'rpc' | 'drafts' | 'timers' | 'sync' | 'host' | 'index.ts'}`
   | 'platform/network'
   | 'tools/checkers'
   | 'platform/memory'
@@ -36,9 +36,17 @@ type Area =
 
 const ports = ['src/base', 'src/platform.ts'] as const
 const core = [...ports, 'src/raft', 'src/storage', 'src/locks'] as const
-const peer = [...core, 'src/commit', 'src/mesh', 'src/presence', 'src/shard', 'src/store', 'src/witness'] as const
+const peer = [
+  ...core,
+  'src/two-phase-commit',
+  'src/mesh',
+  'src/presence',
+  'src/raft-group',
+  'src/peer-files',
+  'src/witness',
+] as const
 
-const database = ['src/api', 'src/core', 'src/local', 'src/database'] as const
+const database = ['src/api', 'src/core-ports', 'src/peer-core', 'src/database'] as const
 
 /** Everything below the public interface. */
 const layers = [
@@ -56,32 +64,32 @@ const layers = [
 const allowed: Readonly<Record<Area, readonly Area[]>> = {
   'src/base': [],
   'src/raft': ['src/base'],
-  'src/commit': ['src/base'],
+  'src/two-phase-commit': ['src/base'],
   'src/platform.ts': ['src/base'],
   'src/storage': ports,
   'src/mesh': ports,
   'src/locks': ports,
   'src/presence': ports,
-  'src/shard': core,
-  'src/store': [...core, 'src/mesh', 'src/shard'],
+  'src/raft-group': core,
+  'src/peer-files': [...core, 'src/mesh', 'src/raft-group'],
   // Its server gets a database, and knows only the public types of that.
   'src/witness': [...ports, 'src/raft', 'src/mesh', 'src/api'],
   'src/cluster': peer,
   'src/api': ['src/base', 'src/locks'],
-  'src/core': [...peer, 'src/cluster', 'src/api'],
-  'src/local': [...peer, 'src/cluster', 'src/api', 'src/core'],
-  'src/database': [...peer, 'src/cluster', 'src/api', 'src/core'],
+  'src/core-ports': [...peer, 'src/cluster', 'src/api'],
+  'src/peer-core': [...peer, 'src/cluster', 'src/api', 'src/core-ports'],
+  'src/database': [...peer, 'src/cluster', 'src/api', 'src/core-ports'],
   'src/collections': [...peer, 'src/cluster', ...database],
   'src/live': [...peer, 'src/cluster', ...database],
   'src/rpc': [...peer, 'src/cluster', ...database],
-  'src/drafts': [...ports, 'src/shard', ...database, 'src/live'],
+  'src/drafts': [...ports, 'src/raft-group', ...database, 'src/live'],
   'src/timers': [...ports, ...database],
   // Guests are clients of the database: nothing that they send reaches consensus or members.
   'src/sync': [
     ...ports,
     'src/mesh',
     'src/presence',
-    'src/shard',
+    'src/raft-group',
     ...database,
     'src/collections',
     'src/live',
@@ -220,7 +228,7 @@ const layerEntries = [
  * The page's entries import from these folders directly, because `index.ts` would load the whole
  * core with the page.
  */
-const pageMayImport = /^src\/(api|core|database|collections|live|rpc|drafts|timers|sync)\//
+const pageMayImport = /^src\/(api|core-ports|database|collections|live|rpc|drafts|timers|sync)\//
 const pageEntries = /^platform\/browser\/(page\/[\w-]+|tabs\/(client-link|holder|notices))\.ts$/
 
 /** A signalling server runs the service of a witness. */
@@ -235,12 +243,12 @@ interface Exception {
 const exceptions: readonly Exception[] = [
   {
     from: 'demo/witness/stored-log.ts',
-    to: /^(src\/(base|cluster\/witness|core|raft|witness)|platform\/browser\/worker)\//,
+    to: /^(src\/(base|cluster\/witness|core-ports|raft|witness)|platform\/browser\/worker)\//,
     why: 'the demo shows the encrypted entries of a witness, which no public call returns',
   },
   {
     from: 'tools/cli/stored-collections.ts',
-    to: /^src\/(api|collections|core|database)\//,
+    to: /^src\/(api|collections|core-ports|database)\//,
     why: 'commands take the collections from the catalog; the file is loaded only for documents',
   },
   ...['destination', 'fit'].map(name => ({
@@ -287,7 +295,7 @@ const exceptions: readonly Exception[] = [
 const demoMayImport = /^src\/(api\/types|base\/errors)\.ts$/
 
 /** The only layers that may import both consensus and the storage engine at run time. */
-const joinsRaftAndStorage = /^src\/(shard|store)\//
+const joinsRaftAndStorage = /^src\/(raft-group|peer-files)\//
 
 /** The longest come first, because an area may lie inside another. */
 const areas = Object.keys(allowed)
@@ -332,7 +340,7 @@ export function raftMeetsStorage(tree: Tree): Violation[] {
     const raft = values.find(one => one.target?.startsWith('src/raft/'))
     const storage = values.find(one => one.target?.startsWith('src/storage/'))
     if (raft !== undefined && storage !== undefined) {
-      found.push({ path, line: raft.line, message: 'raft and storage meet only in shard/ and store/' })
+      found.push({ path, line: raft.line, message: 'raft and storage meet only in raft-group/ and peer-files/' })
     }
   }
   return found

@@ -74,12 +74,12 @@ const rules: readonly Rule[] = [
         breaks: ['src/base/a.ts:2'],
       },
       {
-        files: { 'src/shard/a.ts': `const b = import('../cluster/b.ts')`, 'src/cluster/b.ts': '' },
-        breaks: ['src/shard/a.ts:1'],
+        files: { 'src/raft-group/a.ts': `const b = import('../cluster/b.ts')`, 'src/cluster/b.ts': '' },
+        breaks: ['src/raft-group/a.ts:1'],
       },
       {
-        files: { 'src/shard/a.ts': `type B = import('../cluster/b.ts').B`, 'src/cluster/b.ts': '' },
-        breaks: ['src/shard/a.ts:1'],
+        files: { 'src/raft-group/a.ts': `type B = import('../cluster/b.ts').B`, 'src/cluster/b.ts': '' },
+        breaks: ['src/raft-group/a.ts:1'],
       },
       {
         files: { 'src/index.ts': `import '../platform/node/a.ts'`, 'platform/node/a.ts': '' },
@@ -117,8 +117,14 @@ const rules: readonly Rule[] = [
         files: { 'platform/node/a.ts': `import '../../tools/cli/b.ts'`, 'tools/cli/b.ts': '' },
         breaks: ['platform/node/a.ts:1'],
       },
-      { files: { 'src/shard/a.ts': `import '../store/b.ts'`, 'src/store/b.ts': '' }, breaks: ['src/shard/a.ts:1'] },
-      { files: { 'src/store/a.ts': `import '../cluster/b.ts'`, 'src/cluster/b.ts': '' }, breaks: ['src/store/a.ts:1'] },
+      {
+        files: { 'src/raft-group/a.ts': `import '../peer-files/b.ts'`, 'src/peer-files/b.ts': '' },
+        breaks: ['src/raft-group/a.ts:1'],
+      },
+      {
+        files: { 'src/peer-files/a.ts': `import '../cluster/b.ts'`, 'src/cluster/b.ts': '' },
+        breaks: ['src/peer-files/a.ts:1'],
+      },
       { files: { 'src/cluster/a.ts': `import '../../test/b.ts'`, 'test/b.ts': '' }, breaks: ['src/cluster/a.ts:1'] },
       { files: { 'demo/start.mjs': `import '../test/b.mjs'`, 'test/b.mjs': '' }, breaks: ['demo/start.mjs:1'] },
       // Allowed imports: lower layers, the same area, and the public interface from an entry.
@@ -136,14 +142,14 @@ const rules: readonly Rule[] = [
     ],
   },
   {
-    title: 'raft and storage meet only in shard/ and store/',
+    title: 'raft and storage meet only in raft-group/ and peer-files/',
     check: raftMeetsStorage,
     samples: [
       {
         files: {
           'src/cluster/a.ts': `import { r } from '../raft/r.ts'\nimport { s } from '../storage/s.ts'`,
-          'src/shard/a.ts': `import { r } from '../raft/r.ts'\nimport { s } from '../storage/s.ts'`,
-          'src/store/a.ts': `import { r } from '../raft/r.ts'\nimport { s } from '../storage/s.ts'`,
+          'src/raft-group/a.ts': `import { r } from '../raft/r.ts'\nimport { s } from '../storage/s.ts'`,
+          'src/peer-files/a.ts': `import { r } from '../raft/r.ts'\nimport { s } from '../storage/s.ts'`,
           'src/cluster/types.ts': `import type { r } from '../raft/r.ts'\nimport { type s } from '../storage/s.ts'`,
           'src/raft/r.ts': '',
           'src/storage/s.ts': '',
@@ -282,9 +288,9 @@ const rules: readonly Rule[] = [
           ].join('\n'),
           'platform/node/entry.ts': `export type * from '../../src/api/types.ts'`,
           'platform/browser/page/entry.ts': `export type * from '../../../src/api/types.ts'`,
-          'src/core/ports.ts': `export type * from './api/types.ts'`,
+          'src/core-ports/ports.ts': `export type * from './api/types.ts'`,
         },
-        breaks: ['src/index.ts:2', 'src/index.ts:3', 'src/index.ts:4', 'src/core/ports.ts:1'],
+        breaks: ['src/index.ts:2', 'src/index.ts:3', 'src/index.ts:4', 'src/core-ports/ports.ts:1'],
       },
     ],
   },

@@ -19,8 +19,8 @@ import { CatalogMemory } from '../../src/collections/format/known-catalog.ts'
 import { catalogKey } from '../../src/collections/format/layout.ts'
 import { layerOf } from '../../src/collections/layer.ts'
 import { type Definition, definitionsOf } from '../../src/collections/schema/definitions.ts'
-import { EntryReader } from '../../src/core/entries.ts'
-import { readOptions } from '../../src/core/options.ts'
+import { EntryReader } from '../../src/core-ports/entries.ts'
+import { readOptions } from '../../src/core-ports/options.ts'
 import { spaceRefOf } from '../../src/database/space-ref.ts'
 import {
   type CollectionDefinition,

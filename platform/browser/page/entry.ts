@@ -6,7 +6,13 @@ export { type ErrorCode, type Issue, isHarmonyError } from '../../../src/base/er
 export { collection } from '../../../src/collections/define.ts'
 export { arrayRemove, arrayUnion, increment, patch } from '../../../src/collections/operators.ts'
 export { anyOf } from '../../../src/collections/query/any-of.ts'
-export { batchBytesMax, batchOpsMax, getManyKeysMax, keyBytesMax, valueBytesMax } from '../../../src/core/limits.ts'
+export {
+  batchBytesMax,
+  batchOpsMax,
+  getManyKeysMax,
+  keyBytesMax,
+  valueBytesMax,
+} from '../../../src/core-ports/limits.ts'
 export type { RulesResult, RulesTest } from '../../../src/sync/rules/explain.ts'
 export type { GuestLimits, MemberLimits } from '../../../src/sync/rules/limits.ts'
 export type {

@@ -24,9 +24,9 @@ import type {
   OpenOptions,
 } from '../../../src/api/types.ts'
 import { HarmonyError, messageOf } from '../../../src/base/errors.ts'
-import { shareDecodedBlobs } from '../../../src/core/encoding/blobs.ts'
-import type { GivenJoin } from '../../../src/core/join-options.ts'
-import type { Backend, Core } from '../../../src/core/ports.ts'
+import { shareDecodedBlobs } from '../../../src/core-ports/encoding/blobs.ts'
+import type { GivenJoin } from '../../../src/core-ports/join-options.ts'
+import type { Backend, Core } from '../../../src/core-ports/ports.ts'
 import { type Assembly, assemble } from '../../../src/database/assemble.ts'
 import { outsideCore } from '../../../src/database/callbacks.ts'
 import { type CoreDatabase, deletionWarning } from '../../../src/database/core-database.ts'

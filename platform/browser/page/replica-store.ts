@@ -2,7 +2,7 @@
 import { openDB } from 'idb'
 import type { DatabaseEvent } from '../../../src/api/types.ts'
 import { databaseClosed, type HarmonyError } from '../../../src/base/errors.ts'
-import type { Core } from '../../../src/core/ports.ts'
+import type { Core } from '../../../src/core-ports/ports.ts'
 import { connectCore } from '../../../src/rpc/client.ts'
 import { isForApp, Replica, type ReplicaHost } from '../../../src/sync/replica/replica.ts'
 import { replicaNoteName } from '../tabs/names.ts'

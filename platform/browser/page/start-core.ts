@@ -6,7 +6,7 @@
  *       lives, also while it opens the database.
  */
 import { type HarmonyError, isHarmonyError, messageOf } from '../../../src/base/errors.ts'
-import { invalid } from '../../../src/core/options.ts'
+import { invalid } from '../../../src/core-ports/options.ts'
 import { loadPart } from '../../../src/database/load-part.ts'
 import type { ConnectOptions, Peek } from '../../../src/rpc/client.ts'
 import type { RpcPort } from '../../../src/rpc/protocol.ts'

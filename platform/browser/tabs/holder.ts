@@ -1,7 +1,7 @@
 /**
  * The holder's side of shared tabs, in the realm of its peer: serves the core to all other tabs.
  */
-import type { Core } from '../../../src/core/ports.ts'
+import type { Core } from '../../../src/core-ports/ports.ts'
 import { endClients, type OpenedCore, serveClient } from '../../../src/rpc/service.ts'
 import { SharedRoom } from '../../../src/rpc/shared-room.ts'
 import { bridgeVersion } from '../../network/opening-wire.ts'

@@ -7,8 +7,8 @@ import type { CollectionDefinitions, Database, NoNames } from '../../../src/api/
 import { CommitBudget } from '../../../src/base/commit-budget.ts'
 import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import { definitionsOf } from '../../../src/collections/schema/definitions.ts'
-import { optionsOf } from '../../../src/core/option-names.ts'
-import { invalid, shown } from '../../../src/core/options.ts'
+import { optionsOf } from '../../../src/core-ports/option-names.ts'
+import { invalid, shown } from '../../../src/core-ports/options.ts'
 import { wholeRestoreOf } from '../../../src/host/backup/options.ts'
 import { CellOfThree } from '../../../src/host/cell/cell.ts'
 import { HostCore } from '../../../src/host/host.ts'
@@ -27,7 +27,7 @@ import type {
   VerifiedBackup,
   VerifyBackupOptions,
 } from '../../../src/host/types.ts'
-import { openLocalCore } from '../../../src/local/local-core.ts'
+import { openLocalCore } from '../../../src/peer-core/local-core.ts'
 import type { Clock, Platform } from '../../../src/platform.ts'
 import { CacheBudget } from '../../../src/storage/buffer-pool/cache-budget.ts'
 import { memberWarnings } from '../../../src/sync/rules/member-warnings.ts'

@@ -1,8 +1,8 @@
 /** What a host answers below its path: its rooms, `/health` and `/ready` (HOST7). */
 import type http from 'node:http'
 import type { Duplex } from 'node:stream'
-import { optionsOf } from '../../../src/core/option-names.ts'
-import { invalid, shown } from '../../../src/core/options.ts'
+import { optionsOf } from '../../../src/core-ports/option-names.ts'
+import { invalid, shown } from '../../../src/core-ports/options.ts'
 import type { HostCore } from '../../../src/host/host.ts'
 import { RoomGuests } from '../../../src/host/room-guests.ts'
 import { GuestListener } from '../guests/listener.ts'

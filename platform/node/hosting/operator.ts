@@ -3,8 +3,8 @@
  */
 
 import type { RequestCounts } from '../../../src/base/request-counts.ts'
-import { optionsOf } from '../../../src/core/option-names.ts'
-import { invalid, shown } from '../../../src/core/options.ts'
+import { optionsOf } from '../../../src/core-ports/option-names.ts'
+import { invalid, shown } from '../../../src/core-ports/options.ts'
 import type { HostCore } from '../../../src/host/host.ts'
 import type { HostStats } from '../../../src/host/types.ts'
 import {

@@ -5,7 +5,7 @@ import { copyOf } from '../../../src/collections/format/values.ts'
 import { definitionsOf } from '../../../src/collections/schema/definitions.ts'
 import { issueOf } from '../../../src/collections/schema/validation.ts'
 import { createCollections } from '../../../src/collections/write/create.ts'
-import type { Data } from '../../../src/core/ports.ts'
+import type { Data } from '../../../src/core-ports/ports.ts'
 import { type CollectionDefinition, type CollectionDefinitions, encodeValue } from '../../../src/index.ts'
 
 type Schema = CollectionDefinition['schema']

@@ -1,10 +1,10 @@
 /** The writes of a commit across spaces, and what their results mean for it. */
 
 import { type GroupId, timestamp } from '../../base/ids.ts'
-import type { DecideReply, JoinReply, SettleReply, UndoReply } from '../../commit/coordinator.ts'
-import type { Addition } from '../../shard/additions/addition.ts'
-import type { RangeCheck, WriteCheck, WriteOp } from '../../shard/state-machine/command.ts'
-import type { HeldPart, Phase, SettledCommit } from '../../shard/state-machine/phase.ts'
+import type { Addition } from '../../raft-group/additions/addition.ts'
+import type { RangeCheck, WriteCheck, WriteOp } from '../../raft-group/state-machine/command.ts'
+import type { HeldPart, Phase, SettledCommit } from '../../raft-group/state-machine/phase.ts'
+import type { DecideReply, JoinReply, SettleReply, UndoReply } from '../../two-phase-commit/coordinator.ts'
 import type { WriteRequest, WriteResult } from './writes.ts'
 
 /** What a transaction reads and writes in one space. */

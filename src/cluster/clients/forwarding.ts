@@ -19,11 +19,11 @@ import type { GroupId, PeerId } from '../../base/ids.ts'
 import { keyText } from '../../base/key-map.ts'
 import type { Clock } from '../../platform.ts'
 import type { ProposeResult } from '../../raft/types.ts'
-import { roughOps } from '../../shard/additions/addition.ts'
-import type { StoredNumbers } from '../../shard/additions/forecast.ts'
-import { plainWrite } from '../../shard/additions/plain.ts'
-import type { Replica } from '../../shard/replica.ts'
-import { createsSpace, isReadable, withBirth } from '../../shard/space-rows.ts'
+import { roughOps } from '../../raft-group/additions/addition.ts'
+import type { StoredNumbers } from '../../raft-group/additions/forecast.ts'
+import { plainWrite } from '../../raft-group/additions/plain.ts'
+import type { Replica } from '../../raft-group/replica.ts'
+import { createsSpace, isReadable, withBirth } from '../../raft-group/space-rows.ts'
 import {
   type Command,
   decodeBody,
@@ -33,7 +33,7 @@ import {
   type SessionId,
   stampsOf,
   type WritesCommand,
-} from '../../shard/state-machine/command.ts'
+} from '../../raft-group/state-machine/command.ts'
 import { firstKey } from '../../storage/engine.ts'
 import type { Links } from '../links.ts'
 import { stretchedMs } from '../margin.ts'

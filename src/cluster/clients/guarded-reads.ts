@@ -1,6 +1,6 @@
 /**
- * Reads of one group that take undecided transactions into account (`shard/undecided.ts`). While
- * nothing is undecided, they cost one comparison.
+ * Reads of one group that take undecided transactions into account (`raft-group/undecided.ts`).
+ * While nothing is undecided, they cost one comparison.
  *
  * GUARD1  A read that meets a key which an undecided transaction writes waits for the decision, if
  *        it is `linearizable` or `bounded`, or if this process was told that the transaction is
@@ -14,9 +14,9 @@ import { HarmonyError } from '../../base/errors.ts'
 import { groupId } from '../../base/ids.ts'
 import { rangeSpan } from '../../locks/spans.ts'
 import type { Clock, Completion } from '../../platform.ts'
-import type { Write } from '../../shard/state-machine/command.ts'
-import { validate } from '../../shard/state-machine/validation.ts'
-import { type Fate, MetUndecided, type Undecided, type UndecidedKeys } from '../../shard/undecided.ts'
+import type { Write } from '../../raft-group/state-machine/command.ts'
+import { validate } from '../../raft-group/state-machine/validation.ts'
+import { type Fate, MetUndecided, type Undecided, type UndecidedKeys } from '../../raft-group/undecided.ts'
 import type { EngineSnapshot, View } from '../../storage/engine.ts'
 import type { ReadLevel } from '../peer-types.ts'
 import type { ReadableEngine } from './reported-damage.ts'

@@ -9,9 +9,9 @@
 import { HarmonyError } from '../../base/errors.ts'
 import type { GroupId, Term } from '../../base/ids.ts'
 import type { Clock } from '../../platform.ts'
-import type { Replica } from '../../shard/replica.ts'
-import type { Decision, HeldParts, Whole } from '../../shard/state-machine/phase.ts'
-import type { FoundHeld } from '../../shard/state-machine/prepared.ts'
+import type { Replica } from '../../raft-group/replica.ts'
+import type { Decision, HeldParts, Whole } from '../../raft-group/state-machine/phase.ts'
+import type { FoundHeld } from '../../raft-group/state-machine/prepared.ts'
 import type { WriteRequest, WriteResult } from './writes.ts'
 
 const askTimeoutMs = 5000

@@ -8,7 +8,7 @@
  */
 import { keyText } from '../../base/key-map.ts'
 import { overlap, rangeSpan, type Span } from '../../locks/spans.ts'
-import type { AppliedWrite } from '../../shard/state-machine/apply.ts'
+import type { AppliedWrite } from '../../raft-group/state-machine/apply.ts'
 import type { Reads } from './guarded-reads.ts'
 
 class Followed {

@@ -1,11 +1,11 @@
 /**
  * Finishes commits across spaces whose coordinator is gone, while this peer leads a group: carries
- * out what `commit/settler.ts` decides. One object for each group.
+ * out what `two-phase-commit/settler.ts` decides. One object for each group.
  */
 import type { GroupId, Term } from '../../base/ids.ts'
-import { Settler, type SettlerCommand } from '../../commit/settler.ts'
 import type { Clock } from '../../platform.ts'
-import type { Replica } from '../../shard/replica.ts'
+import type { Replica } from '../../raft-group/replica.ts'
+import { Settler, type SettlerCommand } from '../../two-phase-commit/settler.ts'
 import { decideOf, decideReply, forgetOf, undoOf, undoReply } from './commit-requests.ts'
 import type { WriteRequest, WriteResult } from './writes.ts'
 

@@ -9,7 +9,7 @@
  * WATCH2  A commit is reported after it was applied here, so a local read can see it.
  * WATCH3  A watcher's position is an index of the log. Only the log is retained for it.
  * WATCH4  A checkpoint keeps the entries that an open watcher has not read, if they are within the
- *       last 32 MiB of the log (`chooseBase` in `shard/checkpoints.ts`).
+ *       last 32 MiB of the log (`chooseBase` in `raft-group/checkpoints.ts`).
  */
 import { type ByteRange, compareBytes, isInRange } from '../../base/bytes.ts'
 import type { CommitBudget } from '../../base/commit-budget.ts'
@@ -18,11 +18,11 @@ import { type Index, index, type Timestamp, timestamp } from '../../base/ids.ts'
 import { repeat } from '../../base/repeat.ts'
 import { partitionPoint } from '../../base/search.ts'
 import { sharedError } from '../../base/shared-error.ts'
-import type { Commit } from '../../shard/history.ts'
-import type { Replica } from '../../shard/replica.ts'
-import type { AppliedWrite } from '../../shard/state-machine/apply.ts'
-import type { WriteOp } from '../../shard/state-machine/command.ts'
-import { acrossId } from '../../shard/state-machine/phase.ts'
+import type { Commit } from '../../raft-group/history.ts'
+import type { Replica } from '../../raft-group/replica.ts'
+import type { AppliedWrite } from '../../raft-group/state-machine/apply.ts'
+import type { WriteOp } from '../../raft-group/state-machine/command.ts'
+import { acrossId } from '../../raft-group/state-machine/phase.ts'
 import { RangeIndex } from './range-index.ts'
 
 /**

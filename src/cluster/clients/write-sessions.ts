@@ -2,7 +2,7 @@
  * The writes of one group in all sessions here: that of this process, and those of clients
  * (WRITE5).
  */
-import type { SessionId } from '../../shard/state-machine/command.ts'
+import type { SessionId } from '../../raft-group/state-machine/command.ts'
 import { type WriteName, Writes, type WritesHost } from './writes.ts'
 
 export class WriteSessions {

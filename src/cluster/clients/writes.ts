@@ -2,10 +2,10 @@
  * The client side of exactly-once writes. Every write of this process gets a serial in the
  * process's session. It is sent to the leader until this replica has applied it, and the caller
  * gets the outcome from there. Sending a write twice is harmless, because the state machine
- * executes each serial once (`shard/state-machine/sessions.ts`).
+ * executes each serial once (`raft-group/state-machine/sessions.ts`).
  *
  * Writes submitted in one event-loop turn go out together, in as few commands as can hold them
- * (`shard/state-machine/command.ts`).
+ * (`raft-group/state-machine/command.ts`).
  *
  * WRITE1  At most `inflightMax` writes or `inflightBytesMax` bytes are with the leader. The rest
  *       wait here in order, up to `queuedBytesMax`.
@@ -26,15 +26,15 @@ import { withDetails } from '../../base/error-details.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { timestamp } from '../../base/ids.ts'
 import { SerialWindow } from '../../base/serial-window.ts'
+import { randomId } from '../../peer-files/store.ts'
 import type { Clock, Random } from '../../platform.ts'
-import { type Addition, type Integer, numberAfter } from '../../shard/additions/addition.ts'
-import { type AdditionOutcome, meaningOf } from '../../shard/additions/plain.ts'
-import type { AppliedWrite } from '../../shard/state-machine/apply.ts'
-import { type Command, needsOwnEntry, type SessionId, type Write } from '../../shard/state-machine/command.ts'
-import { isAcrossSpaces } from '../../shard/state-machine/phase.ts'
-import type { Outcome } from '../../shard/state-machine/sessions.ts'
-import { hasFound } from '../../shard/versioned.ts'
-import { randomId } from '../../store/store.ts'
+import { type Addition, type Integer, numberAfter } from '../../raft-group/additions/addition.ts'
+import { type AdditionOutcome, meaningOf } from '../../raft-group/additions/plain.ts'
+import type { AppliedWrite } from '../../raft-group/state-machine/apply.ts'
+import { type Command, needsOwnEntry, type SessionId, type Write } from '../../raft-group/state-machine/command.ts'
+import { isAcrossSpaces } from '../../raft-group/state-machine/phase.ts'
+import type { Outcome } from '../../raft-group/state-machine/sessions.ts'
+import { hasFound } from '../../raft-group/versioned.ts'
 import { noSpacesBesideWitness } from '../refusals.ts'
 import type { ReturnReason } from '../wire.ts'
 import { witnessIsFull } from '../witness/standing.ts'

@@ -5,9 +5,8 @@
  */
 import { unreachable } from '../../base/assert.ts'
 import type { HarmonyError } from '../../base/errors.ts'
-import type { Cancel, Completion, Done } from '../../platform.ts'
-import { probeSpace } from '../../store/disk-space-probe.ts'
-import { type Recovery, recoverStore } from '../../store/recover.ts'
+import { probeSpace } from '../../peer-files/disk-space-probe.ts'
+import { type Recovery, recoverStore } from '../../peer-files/recover.ts'
 import {
   abandonStore,
   closeFiles,
@@ -16,7 +15,8 @@ import {
   replaceDamagedStore,
   type Store,
   type StoreOptions,
-} from '../../store/store.ts'
+} from '../../peer-files/store.ts'
+import type { Cancel, Completion, Done } from '../../platform.ts'
 import { AwakeClock } from '../awake-clock.ts'
 import { Peer } from '../peer.ts'
 import { type AcknowledgedCommits, committedIfSole, type PeerJoin, type PeerOptions } from '../peer-types.ts'
@@ -147,8 +147,8 @@ export class Life {
 
   /**
    * Starts a new cluster with this peer as its only member, after the majority was lost for good
-   * (`store/recover.ts`). Calls in flight fail. Errors: VALIDATION (there is a leader, or this peer
-   * is alone or has no data), CLOSED, CORRUPT, and those of the storage.
+   * (`peer-files/recover.ts`). Calls in flight fail. Errors: VALIDATION (there is a leader, or this
+   * peer is alone or has no data), CLOSED, CORRUPT, and those of the storage.
    */
   recover(done: (result: Recovery | HarmonyError) => void): void {
     this.send({ type: 'recover', id: this.callOf(error => done(error ?? this.recovery!)) })

@@ -233,7 +233,7 @@ interface Paused {
 export type Job =
   /** Closes the files and starts a paused peer from what is on disk. */
   | { readonly type: 'opening'; readonly full: FullDisk }
-  /** The same, but the peer becomes the only member of a new cluster (`store/recover.ts`). */
+  /** The same, but the peer becomes the only member of a new cluster (`peer-files/recover.ts`). */
   | { readonly type: 'recovering'; readonly caller: CallId; readonly replaces?: ClusterId }
   /** Reopens a copied store under a new id. The peer then asks for admission (ROOM4). */
   | { readonly type: 'renaming' }

@@ -4,7 +4,7 @@
 import { HarmonyError } from '../../base/errors.ts'
 import type { ClusterId } from '../../base/ids.ts'
 import type { HeardPeer } from '../../mesh/types.ts'
-import { isSuccessor } from '../../store/lineage.ts'
+import { isSuccessor } from '../../peer-files/lineage.ts'
 import { forkError } from '../refusals.ts'
 import type { Origin } from './choose.ts'
 

@@ -6,7 +6,7 @@
 import type { HarmonyError } from '../../base/errors.ts'
 import type { ClusterId, PeerId } from '../../base/ids.ts'
 import type { Advert, HeardPeer } from '../../mesh/types.ts'
-import { isSuccessor } from '../../store/lineage.ts'
+import { isSuccessor } from '../../peer-files/lineage.ts'
 import type { Membership, PeerHealth } from '../peer-types.ts'
 import type { Home } from './home.ts'
 

@@ -1,13 +1,13 @@
 /**
  * Commits transactions across spaces for this peer's clients: sends the coordinator's commands
- * (`commit/coordinator.ts`) as writes of the groups, and returns their results to it. Each write is
- * repeated until its group answers or its time is up (`writes.ts`).
+ * (`two-phase-commit/coordinator.ts`) as writes of the groups, and returns their results to it.
+ * Each write is repeated until its group answers or its time is up (`writes.ts`).
  */
 import { HarmonyError } from '../../base/errors.ts'
 import type { GroupId, Timestamp } from '../../base/ids.ts'
-import { Coordinator, type CoordinatorCommand } from '../../commit/coordinator.ts'
+import { randomId } from '../../peer-files/store.ts'
 import type { Clock, Random } from '../../platform.ts'
-import { randomId } from '../../store/store.ts'
+import { Coordinator, type CoordinatorCommand } from '../../two-phase-commit/coordinator.ts'
 import {
   decideOf,
   decideReply,

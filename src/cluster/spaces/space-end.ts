@@ -7,9 +7,9 @@
  */
 import { HarmonyError } from '../../base/errors.ts'
 import type { ClusterId, GroupId } from '../../base/ids.ts'
+import { group0 } from '../../peer-files/group-replay.ts'
 import type { Cancel, Clock, Done } from '../../platform.ts'
-import type { SpaceRow } from '../../shard/space-rows.ts'
-import { group0 } from '../../store/group-replay.ts'
+import type { SpaceRow } from '../../raft-group/space-rows.ts'
 import type { Group } from '../group.ts'
 import { noSession } from '../peer-types.ts'
 import type { Settlement } from './settlement.ts'

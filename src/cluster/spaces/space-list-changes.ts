@@ -5,6 +5,7 @@
 import { HarmonyError } from '../../base/errors.ts'
 import { type ClusterId, groupId, type Timestamp, timestamp } from '../../base/ids.ts'
 import { keyText } from '../../base/key-map.ts'
+import { noMembers } from '../../peer-files/group-replay.ts'
 import type { Clock } from '../../platform.ts'
 import {
   counterKey,
@@ -16,8 +17,7 @@ import {
   type SpaceRows,
   spacesMax,
   unchanged,
-} from '../../shard/space-rows.ts'
-import { noMembers } from '../../store/group-replay.ts'
+} from '../../raft-group/space-rows.ts'
 import type { Clients } from '../clients/clients.ts'
 import type { WriteRequest } from '../clients/writes.ts'
 

@@ -1,12 +1,12 @@
 /**
- * The list of all spaces, in rows of space 0 (`shard/space-rows.ts`). This peer knows it as far as
- * its replica of space 0 has applied the log. `space-list-changes.ts` changes it.
+ * The list of all spaces, in rows of space 0 (`raft-group/space-rows.ts`). This peer knows it as
+ * far as its replica of space 0 has applied the log. `space-list-changes.ts` changes it.
  */
 import type { HarmonyError } from '../../base/errors.ts'
 import type { GroupId } from '../../base/ids.ts'
 import { keyText } from '../../base/key-map.ts'
-import { counterKey, noSpaces, readSpaces, type SpaceRow, type SpaceRows } from '../../shard/space-rows.ts'
-import type { AppliedWrite } from '../../shard/state-machine/apply.ts'
+import { counterKey, noSpaces, readSpaces, type SpaceRow, type SpaceRows } from '../../raft-group/space-rows.ts'
+import type { AppliedWrite } from '../../raft-group/state-machine/apply.ts'
 import type { GroupEngine } from '../../storage/engine.ts'
 
 export interface DirectoryHost {

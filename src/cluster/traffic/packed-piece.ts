@@ -6,7 +6,7 @@
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { compress, expand } from '../../base/compression/deflate.ts'
 import type { RowDecoder, RowEncoder } from '../../base/compression/rows.ts'
-import { decodePiece, encodePiece, type SnapshotPiece, unpackRows } from '../../shard/snapshot/wire.ts'
+import { decodePiece, encodePiece, type SnapshotPiece, unpackRows } from '../../raft-group/snapshot/wire.ts'
 import { unpackedBytesMax } from './packed.ts'
 
 /** More than a piece of the shortest rows has. */

@@ -12,8 +12,8 @@
 import { type Part, stagedBytesMin } from '../../base/compression/parts.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import type { Clock, Done } from '../../platform.ts'
-import { listParts, type Progress } from '../../shard/part-rows.ts'
-import type { WriteOp } from '../../shard/state-machine/command.ts'
+import { listParts, type Progress } from '../../raft-group/part-rows.ts'
+import type { WriteOp } from '../../raft-group/state-machine/command.ts'
 import type { GroupEngine } from '../../storage/engine.ts'
 import {
   backlogError,

@@ -5,7 +5,7 @@
  */
 import type { PeerId } from '../../base/ids.ts'
 import type { ConfigurationChange, RaftStatus } from '../../raft/types.ts'
-import type { Replica } from '../../shard/replica.ts'
+import type { Replica } from '../../raft-group/replica.ts'
 
 /** @param isAlive Whether a member can answer, as far as the leader knows. */
 export function approach(

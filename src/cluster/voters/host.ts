@@ -2,7 +2,7 @@
 import type { PeerId } from '../../base/ids.ts'
 import type { Advert } from '../../mesh/types.ts'
 import type { Clock } from '../../platform.ts'
-import type { Replica } from '../../shard/replica.ts'
+import type { Replica } from '../../raft-group/replica.ts'
 import type { Links } from '../links.ts'
 import { leaderOf } from '../peer-types.ts'
 

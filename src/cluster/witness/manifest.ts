@@ -8,7 +8,7 @@ import { HarmonyError } from '../../base/errors.ts'
 import type { ClusterId, Index, PeerId, Term, Timestamp } from '../../base/ids.ts'
 import { buildLevel, levelTooHigh } from '../../base/levels.ts'
 import { predecessorsMax } from '../../raft/configuration.ts'
-import { readEpochs, writeEpochs } from '../../shard/state-machine/epochs.ts'
+import { readEpochs, writeEpochs } from '../../raft-group/state-machine/epochs.ts'
 import { id, list, struct, text, type ValueOf, varint } from '../../witness/fields.ts'
 import type { WitnessKeys } from './keys.ts'
 

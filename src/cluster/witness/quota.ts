@@ -6,9 +6,9 @@
  * room at its limit needs no snapshot for each write. The other half is for plain deletes alone.
  */
 
-import { roughOps } from '../../shard/additions/addition.ts'
-import { isPartKey, partRowOf } from '../../shard/part-rows.ts'
-import type { WritesCommand } from '../../shard/state-machine/command.ts'
+import { roughOps } from '../../raft-group/additions/addition.ts'
+import { isPartKey, partRowOf } from '../../raft-group/part-rows.ts'
+import type { WritesCommand } from '../../raft-group/state-machine/command.ts'
 import { type Answer, entryOverheadBytes, type LogSummary, reserveOf } from '../../witness/wire.ts'
 
 export interface Usage extends Pick<Answer<'state'>, 'allowedBytes' | 'reserveBytes'> {

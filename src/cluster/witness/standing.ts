@@ -1,7 +1,7 @@
 /** What a device tells its application about the witness: a pure function. */
 import { HarmonyError } from '../../base/errors.ts'
 import { hasWitnessVote, isWitnessed } from '../../raft/configuration.ts'
-import type { Replica } from '../../shard/replica.ts'
+import type { Replica } from '../../raft-group/replica.ts'
 import type { Finding, WitnessStatus } from './finding.ts'
 import type { WitnessSession } from './session.ts'
 

@@ -1,7 +1,7 @@
-/** What the client needs of the transfer of a snapshot. `local/witness/` implements it. */
+/** What the client needs of the transfer of a snapshot. `peer-core/witness/` implements it. */
 import { HarmonyError } from '../../base/errors.ts'
 import type { Directory, Done, Random } from '../../platform.ts'
-import type { Replica } from '../../shard/replica.ts'
+import type { Replica } from '../../raft-group/replica.ts'
 import type { Answer } from '../../witness/wire.ts'
 import type { Report, WitnessConnection } from './connection.ts'
 import type { WitnessKeys } from './keys.ts'

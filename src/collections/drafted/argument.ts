@@ -13,8 +13,8 @@
  */
 
 import { equalBytes } from '../../base/bytes.ts'
-import { isOperator } from '../../core/encoding/operator.ts'
-import { invalid, isArray, shown } from '../../core/options.ts'
+import { isOperator } from '../../core-ports/encoding/operator.ts'
+import { invalid, isArray, shown } from '../../core-ports/options.ts'
 import type { DraftedArgument, DraftedWrite } from '../../database/collection-layer.ts'
 import { operandsOf, packOperators } from '../../database/drafted-operators.ts'
 import { encodeId, type Fields } from '../format/layout.ts'

@@ -1,7 +1,7 @@
 /** What drafts ask about documents, in whichever version those are stored. */
 
-import { EntryReader } from '../../core/entries.ts'
-import { onlyOf } from '../../core/own-row.ts'
+import { EntryReader } from '../../core-ports/entries.ts'
+import { onlyOf } from '../../core-ports/own-row.ts'
 import type { DraftDocuments } from '../../database/collection-layer.ts'
 import { collectionIn, decodeCatalog } from '../format/catalog.ts'
 import { catalogKey, encodeId, type Fields, keyIn } from '../format/layout.ts'

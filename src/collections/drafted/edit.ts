@@ -1,7 +1,7 @@
 /** The edit that a draft of `db.draft` becomes when it runs, on this device or on a host. */
 
 import { HarmonyError } from '../../base/errors.ts'
-import { invalid } from '../../core/options.ts'
+import { invalid } from '../../core-ports/options.ts'
 import type { DraftedWrite } from '../../database/collection-layer.ts'
 import { unpackOperators } from '../../database/drafted-operators.ts'
 import type { Fields } from '../format/layout.ts'

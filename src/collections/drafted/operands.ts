@@ -1,6 +1,6 @@
 /** What the author's schema says of the operands of a draft, without the document. */
 import type { StandardSchemaV1 } from '@standard-schema/spec'
-import { isOperator, operatorOf } from '../../core/encoding/operator.ts'
+import { isOperator, operatorOf } from '../../core-ports/encoding/operator.ts'
 import type { Fields } from '../format/layout.ts'
 import { fieldOf, isRecord, type Path } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'

@@ -6,7 +6,7 @@
  * would change again keeps its input, as does one with an asynchronous schema.
  */
 import type { StandardSchemaV1 } from '@standard-schema/spec'
-import { isArray } from '../../core/options.ts'
+import { isArray } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { copyOf, fieldOf, isRecord, isSame, withoutUndefined } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'

@@ -2,7 +2,7 @@
  * The document that a draft of `db.draft` writes, as this device has it (`drafts/record/bases.ts`).
  */
 
-import { onlyOf } from '../../core/own-row.ts'
+import { onlyOf } from '../../core-ports/own-row.ts'
 import type { DraftedWrite, DraftTarget } from '../../database/collection-layer.ts'
 import { unpackOperators } from '../../database/drafted-operators.ts'
 import { collectionIn, decodeCatalog } from '../format/catalog.ts'

@@ -8,8 +8,8 @@
  */
 import { HarmonyError } from '../../base/errors.ts'
 import { formatLevels } from '../../base/levels.ts'
-import { decodeValue } from '../../core/encoding/value-decode.ts'
-import { encodeValue } from '../../core/encoding/value-encode.ts'
+import { decodeValue } from '../../core-ports/encoding/value-decode.ts'
+import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
 import { combined, type DeclaredTotal, distinctTotals, isSameTotal } from '../totals/declared.ts'
 import { isTextual, type TextOptions } from '../words/loaded.ts'
 

@@ -7,7 +7,7 @@
 import { compareParts, copyBytes } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { type Timestamp, timestamp } from '../../base/ids.ts'
-import { EntryReader, type PackedEntries } from '../../core/entries.ts'
+import { EntryReader, type PackedEntries } from '../../core-ports/entries.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { type Catalog, collectionIn, decodeCatalog, emptyCatalog, type StoredCollection } from './catalog.ts'
 import { catalogKey, prefixOf } from './layout.ts'

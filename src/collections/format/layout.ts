@@ -1,7 +1,7 @@
 /**
  * Where collections are in the key space, and how columns become keys.
  *
- * All keys begin with the tag 60, which no key of a user has (`core/encoding/key.ts`), and
+ * All keys begin with the tag 60, which no key of a user has (`core-ports/encoding/key.ts`), and
  * which sorts after all of those:
  *   60 0000              the catalog (`catalog.ts`)
  *   60 0001 to 60 000f   reserved
@@ -24,10 +24,10 @@ import type { KeyPart } from '../../api/types.ts'
 import { concatBytes, copyInto } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
-import { encodeKey, encodeKeyBriefly, partEnd } from '../../core/encoding/key.ts'
-import { collectionsTag } from '../../core/encoding/range.ts'
-import { keyBytesMax } from '../../core/limits.ts'
-import { isArray, shown } from '../../core/options.ts'
+import { encodeKey, encodeKeyBriefly, partEnd } from '../../core-ports/encoding/key.ts'
+import { collectionsTag } from '../../core-ports/encoding/range.ts'
+import { keyBytesMax } from '../../core-ports/limits.ts'
+import { isArray, shown } from '../../core-ports/options.ts'
 import { tooManyWords, wordsIn, wordsMax } from '../words/document-words.ts'
 import { isTextual, loadedTextRules, type TextOptions } from '../words/loaded.ts'
 import type { StoredIndex } from './catalog.ts'

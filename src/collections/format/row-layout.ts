@@ -1,7 +1,7 @@
 /** Tells a guest's screen what the keys of collections stand for. */
 import { type ByteRange, startsWith } from '../../base/bytes.ts'
-import { decodeKey, partEnd } from '../../core/encoding/key.ts'
-import { collectionsTag } from '../../core/encoding/range.ts'
+import { decodeKey, partEnd } from '../../core-ports/encoding/key.ts'
+import { collectionsTag } from '../../core-ports/encoding/range.ts'
 import type { RowLayout } from '../../database/collection-layer.ts'
 import { type Catalog, decodeCatalog, type IndexKey, type StoredCollection } from './catalog.ts'
 import { keyIn, prefixBytes, rowsOf } from './layout.ts'

@@ -2,11 +2,11 @@
 
 import { concatBytes } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
-import { gapsIn, leaveGaps } from '../../core/encoding/blobs.ts'
-import { encodeHead, headOf } from '../../core/encoding/document-head.ts'
-import { decodeValue } from '../../core/encoding/value-decode.ts'
-import { encodeWithGaps } from '../../core/encoding/value-encode.ts'
-import type { EntryReader } from '../../core/entries.ts'
+import { gapsIn, leaveGaps } from '../../core-ports/encoding/blobs.ts'
+import { encodeHead, headOf } from '../../core-ports/encoding/document-head.ts'
+import { decodeValue } from '../../core-ports/encoding/value-decode.ts'
+import { encodeWithGaps } from '../../core-ports/encoding/value-encode.ts'
+import type { EntryReader } from '../../core-ports/entries.ts'
 import type { StoredCollection } from './catalog.ts'
 import type { Fields } from './layout.ts'
 

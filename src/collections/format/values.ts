@@ -1,13 +1,13 @@
 /** Copies and comparisons of the values in documents. */
 
 import { equalBytes } from '../../base/bytes.ts'
-import { gapsIn, isBlob } from '../../core/encoding/blobs.ts'
-import { isDirectInstance, isPlainObject, typedArrayName } from '../../core/encoding/intrinsics.ts'
-import { isOperator, type Operator } from '../../core/encoding/operator.ts'
-import { decodeValue } from '../../core/encoding/value-decode.ts'
-import { encodeValue, encodeWithGaps } from '../../core/encoding/value-encode.ts'
-import { isIndex, valueDepthMax } from '../../core/encoding/value-format.ts'
-import { isArray } from '../../core/options.ts'
+import { gapsIn, isBlob } from '../../core-ports/encoding/blobs.ts'
+import { isDirectInstance, isPlainObject, typedArrayName } from '../../core-ports/encoding/intrinsics.ts'
+import { isOperator, type Operator } from '../../core-ports/encoding/operator.ts'
+import { decodeValue } from '../../core-ports/encoding/value-decode.ts'
+import { encodeValue, encodeWithGaps } from '../../core-ports/encoding/value-encode.ts'
+import { isIndex, valueDepthMax } from '../../core-ports/encoding/value-format.ts'
+import { isArray } from '../../core-ports/options.ts'
 import type { Fields } from './layout.ts'
 
 /** Names of fields and positions in lists, from the document down. */

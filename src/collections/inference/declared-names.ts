@@ -6,7 +6,7 @@
  * D17  A draft keeps the fields that its author's schema does not declare, and never loses a field
  *      that only this schema declares.
  */
-import { isArray } from '../../core/options.ts'
+import { isArray } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { copyOf, fieldOf, isRecord, withValueAt } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'

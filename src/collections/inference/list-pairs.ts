@@ -2,7 +2,7 @@
  * Which element of one list stands for which of another. Elements have no identity, and callers
  * move, insert, remove and rebuild them, so this goes by their contents.
  */
-import { isArray } from '../../core/options.ts'
+import { isArray } from '../../core-ports/options.ts'
 import { fieldOf, isRecord, isSame } from '../format/values.ts'
 
 /** For each element of a list: its position in the other list, or -1. */

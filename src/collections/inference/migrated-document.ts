@@ -1,7 +1,7 @@
 /** A document of an older schema version is migrated when it is read, until it is rewritten. */
 import { copyBytes, equalBytes } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
-import { shown } from '../../core/options.ts'
+import { shown } from '../../core-ports/options.ts'
 import { noteCollection } from '../../database/equal-results.ts'
 import { encodeId, type Fields } from '../format/layout.ts'
 import { isOutdated, type StoredBytes, schemaVersionOf, storedFields } from '../format/stored-document.ts'

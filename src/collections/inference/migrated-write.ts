@@ -6,8 +6,8 @@
  *      field only while the stored one equals that of its base, and is refused otherwise. What
  *      `migrate` draws is no edit.
  */
-import { isOperator } from '../../core/encoding/operator.ts'
-import { isArray } from '../../core/options.ts'
+import { isOperator } from '../../core-ports/encoding/operator.ts'
+import { isArray } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { areTimesInOrder, fieldOf, isRecord, isSame, valueAt, withoutUndefined } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'

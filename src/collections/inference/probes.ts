@@ -3,7 +3,7 @@
  * one does, but never that none does. No value that comes from a probe is stored.
  */
 import type { HarmonyError } from '../../base/errors.ts'
-import { invalid, isArray } from '../../core/options.ts'
+import { invalid, isArray } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { copyOf, fieldOf, isRecord, isSame, valueAt } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'

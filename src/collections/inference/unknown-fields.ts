@@ -5,7 +5,7 @@
  *     schema strips it from the stored document, refuses its name, or (ArkType) does not declare
  *     it.
  */
-import { isArray } from '../../core/options.ts'
+import { isArray } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { fieldOf, isRecord, isSame, type Path, valueAt, withValueAt } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'

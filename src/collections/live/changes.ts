@@ -1,8 +1,8 @@
 /** Documents as commits have changed them: decoded once for all live results that show them. */
 
 import { keyText } from '../../base/key-map.ts'
-import { historyOf } from '../../core/conflicts.ts'
-import type { CoreOp } from '../../core/ports.ts'
+import { historyOf } from '../../core-ports/conflicts.ts'
+import type { CoreOp } from '../../core-ports/ports.ts'
 import { originalDocuments } from '../../database/equal-results.ts'
 import { type Fields, prefixBytes } from '../format/layout.ts'
 import { documentOf } from '../inference/migrated-document.ts'

@@ -5,7 +5,7 @@
 import { compareBytes, startsWith } from '../../base/bytes.ts'
 import { keyText } from '../../base/key-map.ts'
 import { RangeIndex } from '../../cluster/clients/range-index.ts'
-import type { CoreOp } from '../../core/ports.ts'
+import type { CoreOp } from '../../core-ports/ports.ts'
 import type { LiveGroup, LiveQuery } from '../../database/live-result.ts'
 import { catalogKey, prefixOf } from '../format/layout.ts'
 import type { QueryPlan } from '../query/plan.ts'

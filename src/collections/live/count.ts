@@ -4,7 +4,7 @@
  */
 
 import { startsWith } from '../../base/bytes.ts'
-import type { CoreOp } from '../../core/ports.ts'
+import type { CoreOp } from '../../core-ports/ports.ts'
 import type { LiveEffect } from '../../database/live-result.ts'
 import { prefixBytes, prefixOf } from '../format/layout.ts'
 import { selectIds } from '../query/count.ts'

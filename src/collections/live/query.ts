@@ -7,9 +7,9 @@
 
 import { startsWith } from '../../base/bytes.ts'
 import { keyText } from '../../base/key-map.ts'
-import type { EntryReader } from '../../core/entries.ts'
-import type { CoreOp, Data } from '../../core/ports.ts'
-import { RangeSet } from '../../core/range-set.ts'
+import type { EntryReader } from '../../core-ports/entries.ts'
+import type { CoreOp, Data } from '../../core-ports/ports.ts'
+import { RangeSet } from '../../core-ports/range-set.ts'
 import { markDrafted, originalDocuments } from '../../database/equal-results.ts'
 import type { LiveEffect, LiveResult } from '../../database/live-result.ts'
 import { encodeId, type Fields, prefixOf } from '../format/layout.ts'

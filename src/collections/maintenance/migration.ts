@@ -5,9 +5,9 @@
 
 import { equalBytes } from '../../base/bytes.ts'
 import { type ErrorCode, type HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import { EntryReader } from '../../core/entries.ts'
-import type { CoreOp } from '../../core/ports.ts'
-import type { WriteCheck } from '../../shard/state-machine/command.ts'
+import { EntryReader } from '../../core-ports/entries.ts'
+import type { CoreOp } from '../../core-ports/ports.ts'
+import type { WriteCheck } from '../../raft-group/state-machine/command.ts'
 import {
   collectionIn,
   encodeCatalog,

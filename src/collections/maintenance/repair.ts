@@ -10,9 +10,9 @@
  * still writes. Queries then check each entry against its document, and each `open` repairs again.
  */
 import { equalBytes } from '../../base/bytes.ts'
-import { EntryReader } from '../../core/entries.ts'
-import type { CoreOp } from '../../core/ports.ts'
-import type { WriteCheck } from '../../shard/state-machine/command.ts'
+import { EntryReader } from '../../core-ports/entries.ts'
+import type { CoreOp } from '../../core-ports/ports.ts'
+import type { WriteCheck } from '../../raft-group/state-machine/command.ts'
 import {
   collectionIn,
   copiesOf,

@@ -3,9 +3,9 @@
  * run the schema, so each handle looks once at a sample of each collection.
  */
 import { HarmonyError } from '../../base/errors.ts'
-import { EntryReader } from '../../core/entries.ts'
-import { readOptions, shown } from '../../core/options.ts'
-import type { Data } from '../../core/ports.ts'
+import { EntryReader } from '../../core-ports/entries.ts'
+import { readOptions, shown } from '../../core-ports/options.ts'
+import type { Data } from '../../core-ports/ports.ts'
 import { collectionIn, type StoredCollection } from '../format/catalog.ts'
 import type { KnownCatalog } from '../format/known-catalog.ts'
 import { type Fields, rowsOf } from '../format/layout.ts'

@@ -1,5 +1,5 @@
 /** How a query reads an index, which the catalog may lack, or not have complete. */
-import { invalid, shown } from '../../core/options.ts'
+import { invalid, shown } from '../../core-ports/options.ts'
 import { indexIn, newIndex, type StoredCollection, type StoredIndex } from '../format/catalog.ts'
 import { indexStateIn } from '../format/index-state.ts'
 import type { DeclaredIndex, Definition } from '../schema/definitions.ts'

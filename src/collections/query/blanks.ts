@@ -4,7 +4,7 @@
  * The ranges of a planned query would miss it, so the planner then avoids that index (K20).
  */
 import { isHarmonyError } from '../../base/errors.ts'
-import type { CoreReadOptions, Data, PeekedRange } from '../../core/ports.ts'
+import type { CoreReadOptions, Data, PeekedRange } from '../../core-ports/ports.ts'
 import { pageEntries } from '../../database/scan.ts'
 import type { StoredIndex } from '../format/catalog.ts'
 import { assertEntriesFit, blanksOf, catalogKey, type Fields } from '../format/layout.ts'

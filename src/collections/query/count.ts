@@ -1,7 +1,7 @@
 /** Counts what a query selects. It keeps no documents, and reads none if entries tell enough. */
 
-import { lastKey } from '../../core/entries.ts'
-import type { CoreReadOptions, CoreScan, PeekedRange } from '../../core/ports.ts'
+import { lastKey } from '../../core-ports/entries.ts'
+import type { CoreReadOptions, CoreScan, PeekedRange } from '../../core-ports/ports.ts'
 import { pageEntries } from '../../database/scan.ts'
 import { catalogKey, columnsIn, encodeId } from '../format/layout.ts'
 import type { Definition } from '../schema/definitions.ts'

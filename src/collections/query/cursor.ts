@@ -12,8 +12,8 @@ import { concatBytes, equalBytes } from '../../base/bytes.ts'
 import type { HarmonyError } from '../../base/errors.ts'
 import { fnv1a } from '../../base/fnv1a.ts'
 import { encodeText } from '../../base/text.ts'
-import { partEnd } from '../../core/encoding/key.ts'
-import { invalid, shown } from '../../core/options.ts'
+import { partEnd } from '../../core-ports/encoding/key.ts'
+import { invalid, shown } from '../../core-ports/options.ts'
 import type { Position } from './order.ts'
 
 const checkBytes = 4

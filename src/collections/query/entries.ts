@@ -2,8 +2,8 @@
 
 import { equalBytes } from '../../base/bytes.ts'
 import { partitionPoint } from '../../base/search.ts'
-import { EntryReader, lastKey } from '../../core/entries.ts'
-import type { CorePage, CoreReadOptions, CoreScan } from '../../core/ports.ts'
+import { EntryReader, lastKey } from '../../core-ports/entries.ts'
+import type { CorePage, CoreReadOptions, CoreScan } from '../../core-ports/ports.ts'
 import type { ReadSource } from '../../database/reader.ts'
 import { pageEntries } from '../../database/scan.ts'
 import type { LockMode } from '../../locks/lock-kinds.ts'

@@ -7,7 +7,7 @@
 
 import { equalBytes } from '../../base/bytes.ts'
 import { keyText } from '../../base/key-map.ts'
-import type { EntryReader } from '../../core/entries.ts'
+import type { EntryReader } from '../../core-ports/entries.ts'
 import { isRewritten } from '../format/index-state.ts'
 import type { Fields } from '../format/layout.ts'
 import { storedFields } from '../format/stored-document.ts'

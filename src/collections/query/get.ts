@@ -2,9 +2,9 @@
 
 import { concatBytes, keySuccessor } from '../../base/bytes.ts'
 import { keyText } from '../../base/key-map.ts'
-import { EntryReader } from '../../core/entries.ts'
-import { getManyKeysMax } from '../../core/limits.ts'
-import { invalid, isArray, shown } from '../../core/options.ts'
+import { EntryReader } from '../../core-ports/entries.ts'
+import { getManyKeysMax } from '../../core-ports/limits.ts'
+import { invalid, isArray, shown } from '../../core-ports/options.ts'
 import { tooMany } from '../../database/reader.ts'
 import { pageEntries } from '../../database/scan.ts'
 import { readWithCatalog } from '../format/known-catalog.ts'

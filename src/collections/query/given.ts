@@ -1,7 +1,7 @@
 /** A query as a caller without types may pass it: its names, its copy, and its offset and limit. */
 
-import { optionsOf } from '../../core/option-names.ts'
-import { invalid, limitOf, shown } from '../../core/options.ts'
+import { optionsOf } from '../../core-ports/option-names.ts'
+import { invalid, limitOf, shown } from '../../core-ports/options.ts'
 import { originOf } from '../../database/equal-results.ts'
 import { copyOf, isRecord } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'

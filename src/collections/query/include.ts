@@ -4,7 +4,7 @@
  */
 import { concatBytes } from '../../base/bytes.ts'
 import { keyText } from '../../base/key-map.ts'
-import { invalid, isArray, record, shown } from '../../core/options.ts'
+import { invalid, isArray, record, shown } from '../../core-ports/options.ts'
 import { noteOrigin, originOf } from '../../database/equal-results.ts'
 import { type Catalog, collectionIn } from '../format/catalog.ts'
 import { assertReadable } from '../format/known-catalog.ts'

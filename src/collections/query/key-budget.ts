@@ -3,7 +3,7 @@
  * but a page of a scan counts once. So the planner gets a share of that limit, and then scans.
  */
 import { keyText } from '../../base/key-map.ts'
-import { batchOpsMax } from '../../core/limits.ts'
+import { batchOpsMax } from '../../core-ports/limits.ts'
 import { encodeId, type Fields } from '../format/layout.ts'
 import type { Definition } from '../schema/definitions.ts'
 import type { GivenQuery } from './given.ts'

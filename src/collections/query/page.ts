@@ -1,8 +1,8 @@
 /** The last stage of `find`: takes matches up to the limit, and adds what they include. */
 
-import { EntryReader } from '../../core/entries.ts'
-import { invalid, limitOf } from '../../core/options.ts'
-import type { CorePage, CoreReadOptions } from '../../core/ports.ts'
+import { EntryReader } from '../../core-ports/entries.ts'
+import { invalid, limitOf } from '../../core-ports/options.ts'
+import type { CorePage, CoreReadOptions } from '../../core-ports/ports.ts'
 import { originOf } from '../../database/equal-results.ts'
 import { collectionIn } from '../format/catalog.ts'
 import { catalogKey, type Fields } from '../format/layout.ts'

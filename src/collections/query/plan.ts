@@ -17,7 +17,7 @@ import { assert } from '../../base/assert.ts'
 import { type ByteRange, compareBytes, concatBytes, isInRange, keySuccessor } from '../../base/bytes.ts'
 import { keyText } from '../../base/key-map.ts'
 import { partitionPoint } from '../../base/search.ts'
-import { flag, invalid, shown } from '../../core/options.ts'
+import { flag, invalid, shown } from '../../core-ports/options.ts'
 import { indexKeyOf, type StoredCollection } from '../format/catalog.ts'
 import {
   blanksOf,

@@ -6,8 +6,8 @@
  *     do not decide exactly is tested on the documents.
  */
 import { concatBytes, equalBytes, startsWith } from '../../base/bytes.ts'
-import { keyBytesMax } from '../../core/limits.ts'
-import { isArray } from '../../core/options.ts'
+import { keyBytesMax } from '../../core-ports/limits.ts'
+import { isArray } from '../../core-ports/options.ts'
 import type { StoredCollection, StoredIndex } from '../format/catalog.ts'
 import { encodePart, type Fields, idBytesMax, prefixBytes, prefixOf } from '../format/layout.ts'
 import { fieldOf, isRecord } from '../format/values.ts'

@@ -1,7 +1,7 @@
 /** Makes the plan of a query: from the catalog in its state, or from the one that is known. */
 import { isHarmonyError } from '../../base/errors.ts'
-import { EntryReader } from '../../core/entries.ts'
-import type { CorePage, CoreReadOptions, Data, PeekedRange } from '../../core/ports.ts'
+import { EntryReader } from '../../core-ports/entries.ts'
+import type { CorePage, CoreReadOptions, Data, PeekedRange } from '../../core-ports/ports.ts'
 import { type Catalog, collectionIn, emptyCatalog, type StoredIndex, withCollection } from '../format/catalog.ts'
 import type { CatalogMemory } from '../format/known-catalog.ts'
 import { catalogKey } from '../format/layout.ts'

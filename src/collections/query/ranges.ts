@@ -2,7 +2,7 @@
 import { compareBytes, concatBytes, keySuccessor } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
-import { invalid, isArray, shown } from '../../core/options.ts'
+import { invalid, isArray, shown } from '../../core-ports/options.ts'
 import { behindAll, behindMissing, encodeColumn, prefixOf } from '../format/layout.ts'
 import { isRecord } from '../format/values.ts'
 import type { DeclaredIndex } from '../schema/definitions.ts'

@@ -6,9 +6,9 @@
  * and its answer says whether that is still the catalog. So a small query takes one message.
  */
 
-import { EntryReader } from '../../core/entries.ts'
-import { inState } from '../../core/options.ts'
-import type { CorePage, CoreReadOptions, CoreScan, PeekedRange } from '../../core/ports.ts'
+import { EntryReader } from '../../core-ports/entries.ts'
+import { inState } from '../../core-ports/options.ts'
+import type { CorePage, CoreReadOptions, CoreScan, PeekedRange } from '../../core-ports/ports.ts'
 import { pageEntries } from '../../database/scan.ts'
 import { catalogKey, keyIn, prefixBytes, prefixOf, rowsOf } from '../format/layout.ts'
 import { type EntrySource, entriesFor, indexEntriesIn, pagesIn, pagingOf } from './entries.ts'

@@ -1,8 +1,8 @@
 /** The state that a query reads. The catalog in that state decides the plan. */
 
-import type { EntryReader } from '../../core/entries.ts'
-import { inState } from '../../core/options.ts'
-import type { Data } from '../../core/ports.ts'
+import type { EntryReader } from '../../core-ports/entries.ts'
+import { inState } from '../../core-ports/options.ts'
+import type { Data } from '../../core-ports/ports.ts'
 import type { CatalogMemory } from '../format/known-catalog.ts'
 import { type Fields, rowsOf } from '../format/layout.ts'
 import type { Definition } from '../schema/definitions.ts'

@@ -2,7 +2,7 @@
  * Refuses a bound, or an `after`, with a type that its field cannot have. Types have an order, too,
  * so a Date that JSON has made text would select all documents, or none.
  */
-import { invalid, isArray, shown } from '../../core/options.ts'
+import { invalid, isArray, shown } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { fieldOf } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'

@@ -5,7 +5,7 @@
  * K9  A write that is repeated gets the values that the schema filled in the first time.
  */
 
-import { isArray } from '../../core/options.ts'
+import { isArray } from '../../core-ports/options.ts'
 import type { DraftWrite, DrawnId, TransactionDefaults, Write } from '../../database/transaction/defaults.ts'
 import type { Fields } from '../format/layout.ts'
 import { copyOf, fieldOf, isRecord, isSame, type Path, valueAt, withValueAt } from '../format/values.ts'

@@ -2,8 +2,8 @@
 
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import type { CollectionDefinitions } from '../../api/collection-types.ts'
-import { optionsOf } from '../../core/option-names.ts'
-import { invalid, isArray, record, shown } from '../../core/options.ts'
+import { optionsOf } from '../../core-ports/option-names.ts'
+import { invalid, isArray, record, shown } from '../../core-ports/options.ts'
 import type { EditedCollection } from '../../database/equal-results.ts'
 import type { RecentDocuments } from '../drafted/recent-documents.ts'
 import { type DeclaredTotal, totalsOf } from '../totals/declared.ts'

@@ -3,7 +3,7 @@
  * released ones read it in that way. So a name that is evidently meant as a path is refused.
  */
 import type { HarmonyError } from '../../base/errors.ts'
-import { invalid } from '../../core/options.ts'
+import { invalid } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { fieldOf } from '../format/values.ts'
 import type { DeclaredIndex, Definition } from './definitions.ts'

@@ -1,7 +1,7 @@
 /** The ids among the defaults of a write, and the list elements that they belong to. */
 import { crc32c } from '../../base/checksum.ts'
-import { isBlob } from '../../core/encoding/blobs.ts'
-import { isArray } from '../../core/options.ts'
+import { isBlob } from '../../core-ports/encoding/blobs.ts'
+import { isArray } from '../../core-ports/options.ts'
 import type { Digests, DrawnId, FilledDefaults, FilledElement } from '../../database/transaction/defaults.ts'
 import { paired } from '../../database/transaction/pairing.ts'
 import type { Fields } from '../format/layout.ts'

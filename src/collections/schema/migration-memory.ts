@@ -5,7 +5,7 @@
  *     also if `migrate` or a default draws random values or reads the clock.
  */
 import { crc32c } from '../../base/checksum.ts'
-import type { EntryReader } from '../../core/entries.ts'
+import type { EntryReader } from '../../core-ports/entries.ts'
 import type { Fields } from '../format/layout.ts'
 import { areTimesInOrder, copyOf, fieldOf, isSame } from '../format/values.ts'
 

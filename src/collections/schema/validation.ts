@@ -7,8 +7,8 @@
 
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { HarmonyError, type Issue } from '../../base/errors.ts'
-import { misplaced, type Operator } from '../../core/encoding/operator.ts'
-import { invalid, shown } from '../../core/options.ts'
+import { misplaced, type Operator } from '../../core-ports/encoding/operator.ts'
+import { invalid, shown } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { copyOf, isRecord } from '../format/values.ts'
 import type { Definition } from './definitions.ts'

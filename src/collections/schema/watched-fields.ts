@@ -3,7 +3,7 @@
  * an absent one, and also in an invalid input.
  */
 import type { StandardSchemaV1 } from '@standard-schema/spec'
-import { isArray } from '../../core/options.ts'
+import { isArray } from '../../core-ports/options.ts'
 import { copyOf, isRecord } from '../format/values.ts'
 import { issueOf, resultAtOnce } from './validation.ts'
 

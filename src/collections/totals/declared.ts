@@ -1,8 +1,8 @@
 /** The totals that an app declares, as `open` checks them, and which bounds a write has to keep. */
 
-import { optionsOf } from '../../core/option-names.ts'
-import { invalid, isArray, record, shown } from '../../core/options.ts'
-import { bigintBitsMax, type Integer } from '../../shard/additions/addition.ts'
+import { optionsOf } from '../../core-ports/option-names.ts'
+import { invalid, isArray, record, shown } from '../../core-ports/options.ts'
+import { bigintBitsMax, type Integer } from '../../raft-group/additions/addition.ts'
 
 const columnsMax = 16
 

@@ -13,11 +13,11 @@ import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { timestamp } from '../../base/ids.ts'
 import { keyText } from '../../base/key-map.ts'
 import { isLevelRefusal } from '../../base/levels.ts'
-import { encodeValue } from '../../core/encoding/value-encode.ts'
-import { EntryReader } from '../../core/entries.ts'
-import { readDefaults, shown } from '../../core/options.ts'
-import type { CoreOp } from '../../core/ports.ts'
-import type { WriteCheck } from '../../shard/state-machine/command.ts'
+import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
+import { EntryReader } from '../../core-ports/entries.ts'
+import { readDefaults, shown } from '../../core-ports/options.ts'
+import type { CoreOp } from '../../core-ports/ports.ts'
+import type { WriteCheck } from '../../raft-group/state-machine/command.ts'
 import {
   type Catalog,
   collectionIn,

@@ -8,10 +8,10 @@
  * SUM3  Bounds apply only to a complete total. Until then, a write towards a bound waits.
  */
 import type { KeyMap } from '../../base/key-map.ts'
-import { encodeValue } from '../../core/encoding/value-encode.ts'
-import type { CoreOp } from '../../core/ports.ts'
-import type { Addition } from '../../shard/additions/addition.ts'
-import type { WriteCheck } from '../../shard/state-machine/command.ts'
+import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
+import type { CoreOp } from '../../core-ports/ports.ts'
+import type { Addition } from '../../raft-group/additions/addition.ts'
+import type { WriteCheck } from '../../raft-group/state-machine/command.ts'
 import { isComplete, type StoredCollection, totalIn } from '../format/catalog.ts'
 import type { Fields } from '../format/layout.ts'
 import type { Definition } from '../schema/definitions.ts'

@@ -12,9 +12,9 @@
 import { concatBytes } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
-import { decodeKey, partEnd } from '../../core/encoding/key.ts'
-import { invalid, isArray, shown } from '../../core/options.ts'
-import { bigintBitsMax, type Integer } from '../../shard/additions/addition.ts'
+import { decodeKey, partEnd } from '../../core-ports/encoding/key.ts'
+import { invalid, isArray, shown } from '../../core-ports/options.ts'
+import { bigintBitsMax, type Integer } from '../../raft-group/additions/addition.ts'
 import type { StoredTotal } from '../format/catalog.ts'
 import {
   assertEntriesFit,

@@ -1,24 +1,24 @@
 /**
  * Adds a peer's staged data to its room, one batch in each transaction. The STAGE rules
- * are in `local/merge/staging.ts`. This file is loaded with the first merge.
+ * are in `peer-core/merge/staging.ts`. This file is loaded with the first merge.
  */
 
 import type { Database, MergeConflict } from '../../api/types.ts'
 import { outsideScope } from '../../base/async-context.ts'
-import { partsOf } from '../../core/encoding/key.ts'
-import { EntryReader } from '../../core/entries.ts'
+import { partsOf } from '../../core-ports/encoding/key.ts'
+import { EntryReader } from '../../core-ports/entries.ts'
 import {
   deletionMark,
   type Item,
   type MergeBatch,
   type PlacedBatch,
   type RejectedItem,
-} from '../../core/merge-batch.ts'
-import { encodeWatermark, type Watermark, watermarkIn, watermarkRow } from '../../core/merge-watermark.ts'
-import { readDefaults } from '../../core/options.ts'
-import { nextRow } from '../../core/own-row.ts'
-import type { Core } from '../../core/ports.ts'
-import { type TimerRow, timerIdOf } from '../../core/timer-rows.ts'
+} from '../../core-ports/merge-batch.ts'
+import { encodeWatermark, type Watermark, watermarkIn, watermarkRow } from '../../core-ports/merge-watermark.ts'
+import { readDefaults } from '../../core-ports/options.ts'
+import { nextRow } from '../../core-ports/own-row.ts'
+import type { Core } from '../../core-ports/ports.ts'
+import { type TimerRow, timerIdOf } from '../../core-ports/timer-rows.ts'
 import type { DeclaredCollection } from '../../database/collection-layer.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import type { StoredCollection } from '../format/catalog.ts'

@@ -1,9 +1,9 @@
 /** Checks the rows of collections in a backup, before an import depends on them. */
 import { equalBytes } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
-import { collectionsTag } from '../../core/encoding/range.ts'
-import { isArray } from '../../core/options.ts'
-import type { CoreOp } from '../../core/ports.ts'
+import { collectionsTag } from '../../core-ports/encoding/range.ts'
+import { isArray } from '../../core-ports/options.ts'
+import type { CoreOp } from '../../core-ports/ports.ts'
 import type { DeclaredCollection } from '../../database/collection-layer.ts'
 import {
   decodeCatalog,

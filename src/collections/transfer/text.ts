@@ -4,8 +4,8 @@
  * the catalog knows, so that an import needs no code of the app.
  */
 import { HarmonyError } from '../../base/errors.ts'
-import type { EntryReader } from '../../core/entries.ts'
-import type { CoreOp } from '../../core/ports.ts'
+import type { EntryReader } from '../../core-ports/entries.ts'
+import type { CoreOp } from '../../core-ports/ports.ts'
 import {
   type Catalog,
   decodeCatalog,

@@ -1,13 +1,13 @@
 /**
  * Decides which side has changed a row since a fork, from versions and notes
- * (`core/merge-notes.ts`). All is read in the transaction that acts on it.
+ * (`core-ports/merge-notes.ts`). All is read in the transaction that acts on it.
  *
  * FORK8  A merge replaces or deletes a row only if the device's history has its last edit.
  * FORK9  A merge leaves out a row if an earlier merge has brought it, or a later state of it.
  */
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
-import { EntryReader } from '../../core/entries.ts'
-import type { Item } from '../../core/merge-batch.ts'
+import { EntryReader } from '../../core-ports/entries.ts'
+import type { Item } from '../../core-ports/merge-batch.ts'
 import {
   type Branch,
   type Divergence,
@@ -15,7 +15,7 @@ import {
   isShared,
   readBranches,
   writeBranches,
-} from '../../core/merge-branch.ts'
+} from '../../core-ports/merge-branch.ts'
 import {
   branchesRow,
   decodeOrigin,
@@ -24,9 +24,9 @@ import {
   originOf,
   originRow,
   refusalRow,
-} from '../../core/merge-notes.ts'
-import { readDefaults } from '../../core/options.ts'
-import { type RawRow, rawRows } from '../../core/own-row.ts'
+} from '../../core-ports/merge-notes.ts'
+import { readDefaults } from '../../core-ports/options.ts'
+import { type RawRow, rawRows } from '../../core-ports/own-row.ts'
 import type { TransactionPart } from '../../database/transaction/space-part.ts'
 import { type Catalog, collectionIn } from '../format/catalog.ts'
 import { CatalogMemory } from '../format/known-catalog.ts'

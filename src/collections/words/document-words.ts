@@ -1,6 +1,6 @@
 /** The words that a document has in an index, and the limit on their number. */
 import { HarmonyError } from '../../base/errors.ts'
-import { isArray, shown } from '../../core/options.ts'
+import { isArray, shown } from '../../core-ports/options.ts'
 import { loadedTextRules } from './loaded.ts'
 
 /** Different words. A write that replaces all of them must stay below 10,000 operations. */

@@ -3,8 +3,8 @@
  * of a word take, so it cannot stay below that limit by itself.
  */
 import { detailsOf } from '../../base/error-details.ts'
-import { pause } from '../../core/pause.ts'
-import type { Data } from '../../core/ports.ts'
+import { pause } from '../../core-ports/pause.ts'
+import type { Data } from '../../core-ports/ports.ts'
 
 /** By default, a guest gains ten requests in this time. */
 const pauseMs = 500

@@ -1,6 +1,6 @@
 /** Passes over the branches of a search that have no entries, as most spellings have none. */
 import { compareBytes } from '../../base/bytes.ts'
-import { lastKey } from '../../core/entries.ts'
+import { lastKey } from '../../core-ports/entries.ts'
 import type { EntrySource } from '../query/entries.ts'
 import type { QueryPlan } from '../query/plan.ts'
 import { spanOf } from '../query/ranges.ts'

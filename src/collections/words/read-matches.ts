@@ -1,7 +1,7 @@
 /** Reads the documents of a query whose `match` has several terms, from one state. */
 
 import { concatBytes, equalBytes } from '../../base/bytes.ts'
-import { EntryReader } from '../../core/entries.ts'
+import { EntryReader } from '../../core-ports/entries.ts'
 import { prefixOf } from '../format/layout.ts'
 import type { EntrySource } from '../query/entries.ts'
 import type { Filter, Match } from '../query/filter.ts'

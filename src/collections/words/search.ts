@@ -13,7 +13,7 @@
 
 import { compareBytes, concatBytes, isInRange, keySuccessor } from '../../base/bytes.ts'
 import { keyText } from '../../base/key-map.ts'
-import { EntryReader, type PackedEntries } from '../../core/entries.ts'
+import { EntryReader, type PackedEntries } from '../../core-ports/entries.ts'
 import { behindAll } from '../format/layout.ts'
 import type { Match } from '../query/filter.ts'
 

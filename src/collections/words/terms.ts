@@ -1,6 +1,6 @@
 /** What `match` selects of an index with words: ranges of entries, and conditions. */
 import { concatBytes } from '../../base/bytes.ts'
-import { invalid, shown } from '../../core/options.ts'
+import { invalid, shown } from '../../core-ports/options.ts'
 import { behindAll, encodePart, type Fields } from '../format/layout.ts'
 import { fieldOf } from '../format/values.ts'
 import { allOf, type Condition } from '../query/where.ts'

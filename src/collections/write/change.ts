@@ -11,9 +11,9 @@ import { equalBytes } from '../../base/bytes.ts'
 import { HarmonyError, type Issue, isHarmonyError } from '../../base/errors.ts'
 import { type Timestamp, timestamp } from '../../base/ids.ts'
 import { KeyMap } from '../../base/key-map.ts'
-import { importRow, underImport } from '../../core/backup-rows.ts'
-import type { CoreOp } from '../../core/ports.ts'
-import type { WriteCheck } from '../../shard/state-machine/command.ts'
+import { importRow, underImport } from '../../core-ports/backup-rows.ts'
+import type { CoreOp } from '../../core-ports/ports.ts'
+import type { WriteCheck } from '../../raft-group/state-machine/command.ts'
 import {
   type Catalog,
   collectionIn,

@@ -5,7 +5,7 @@
 
 import { equalBytes } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import { invalid, isArray, shown } from '../../core/options.ts'
+import { invalid, isArray, shown } from '../../core-ports/options.ts'
 import { encodeId, type Fields } from '../format/layout.ts'
 import type { StoredBytes } from '../format/stored-document.ts'
 import { copyOf, fieldOf, isRecord, isSame, withoutUndefined } from '../format/values.ts'

@@ -1,8 +1,8 @@
 /** The edits of `insertMany` and `putMany`, and errors that name one of their documents. */
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
-import { batchOpsMax } from '../../core/limits.ts'
-import { invalid, isArray, shown } from '../../core/options.ts'
+import { batchOpsMax } from '../../core-ports/limits.ts'
+import { invalid, isArray, shown } from '../../core-ports/options.ts'
 import { tooMany } from '../../database/reader.ts'
 import type { DefaultsIn } from '../schema/defaults.ts'
 import type { Definition } from '../schema/definitions.ts'

@@ -4,10 +4,10 @@
  */
 
 import type { ExportOptions, ExportStream, ImportOptions } from '../../api/types.ts'
-import { exportNames, importNames, optionsOf } from '../../core/option-names.ts'
-import { flag, invalid, oneOf, readOptions, shown, signalOf } from '../../core/options.ts'
-import { asPeer } from '../../core/peers-only.ts'
-import type { Backend, Core, Data } from '../../core/ports.ts'
+import { exportNames, importNames, optionsOf } from '../../core-ports/option-names.ts'
+import { flag, invalid, oneOf, readOptions, shown, signalOf } from '../../core-ports/options.ts'
+import { asPeer } from '../../core-ports/peers-only.ts'
+import type { Backend, Core, Data } from '../../core-ports/ports.ts'
 import { partOf } from '../load-part.ts'
 import type { ReadFallback } from '../reader.ts'
 import type { Importing } from './importing.ts'

@@ -11,12 +11,12 @@ import {
   keysAndCatalog,
   savedRanges,
   underImport,
-} from '../../core/backup-rows.ts'
-import { EntryReader, lastKey } from '../../core/entries.ts'
-import { aborted } from '../../core/options.ts'
-import type { Backend, CorePage, CoreReadOptions, CoreSnapshot, Data } from '../../core/ports.ts'
-import { releaseStates, type SavedState, takeStates } from '../../core/space-snapshots.ts'
-import { parseVersion } from '../../shard/versioned.ts'
+} from '../../core-ports/backup-rows.ts'
+import { EntryReader, lastKey } from '../../core-ports/entries.ts'
+import { aborted } from '../../core-ports/options.ts'
+import type { Backend, CorePage, CoreReadOptions, CoreSnapshot, Data } from '../../core-ports/ports.ts'
+import { releaseStates, type SavedState, takeStates } from '../../core-ports/space-snapshots.ts'
+import { parseVersion } from '../../raft-group/versioned.ts'
 import { PieceWriter } from './format.ts'
 import type { Chunked } from './stream-of.ts'
 import { emptyLine, LineWriter } from './text.ts'

@@ -5,7 +5,7 @@
  *   piece    u32 length of the content | u32 CRC-32C | content
  *   content  u8 1 | id128 cluster | varint milliseconds since 1970 | varint count, that many
  *                   { bytes name | varint version }        the head: first
- *            u8 2 | varint place | varint count | entries (`core/entries.ts`)
+ *            u8 2 | varint place | varint count | entries (`core-ports/entries.ts`)
  *            u8 3 | varint entries of the whole file       the end: last
  *
  * The head lists the spaces in the file; the empty name is the database itself. `place` counts from
@@ -20,7 +20,7 @@ import { equalBytes, viewOf } from '../../base/bytes.ts'
 import { crc32c } from '../../base/checksum.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { type ClusterId, clusterId, type Timestamp, timestamp } from '../../base/ids.ts'
-import { isPacked, type PackedEntries } from '../../core/entries.ts'
+import { isPacked, type PackedEntries } from '../../core-ports/entries.ts'
 import type { Input } from './streams.ts'
 
 const format = 1

@@ -1,7 +1,7 @@
 /** What one call of `import` works on: its destination, its options, and its platform. */
 import type { AbortSignalLike, ImportProgress } from '../../api/types.ts'
 import type { HarmonyError } from '../../base/errors.ts'
-import type { Core, SpaceCore } from '../../core/ports.ts'
+import type { Core, SpaceCore } from '../../core-ports/ports.ts'
 import type { RequireLevel } from '../require-level.ts'
 import type { Destination } from './check.ts'
 import type { OpenSpool } from './spool.ts'

@@ -2,7 +2,7 @@
 
 import { concatBytes } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
-import { invalid, shown } from '../../core/options.ts'
+import { invalid, shown } from '../../core-ports/options.ts'
 import { streamOf } from './stream-of.ts'
 
 interface ByteReading {

@@ -1,11 +1,11 @@
 /** Whether a witness has the space for a file that replaces the data of its room. */
 
 import { HarmonyError } from '../../base/errors.ts'
-import { replacedRanges } from '../../core/backup-rows.ts'
-import { EntryReader } from '../../core/entries.ts'
-import { readDefaults } from '../../core/options.ts'
-import type { Core } from '../../core/ports.ts'
-import { partRows } from '../../core/replacement/rows.ts'
+import { replacedRanges } from '../../core-ports/backup-rows.ts'
+import { EntryReader } from '../../core-ports/entries.ts'
+import { readDefaults } from '../../core-ports/options.ts'
+import type { Core } from '../../core-ports/ports.ts'
+import { partRows } from '../../core-ports/replacement/rows.ts'
 import { rowOverheadBytes } from './check.ts'
 import { pagesIn } from './export.ts'
 

@@ -14,9 +14,9 @@ import type {
   OpenOptions,
 } from '../../api/types.ts'
 import { isDatabaseName, nameLengthMax } from '../../base/database-name.ts'
-import { coreJoin, levelMaxOf } from '../../core/join-options.ts'
-import { guestNames, hostedNames, openNames, optionsOf } from '../../core/option-names.ts'
-import { flag, invalid, oneOf, record, shown } from '../../core/options.ts'
+import { coreJoin, levelMaxOf } from '../../core-ports/join-options.ts'
+import { guestNames, hostedNames, openNames, optionsOf } from '../../core-ports/option-names.ts'
+import { flag, invalid, oneOf, record, shown } from '../../core-ports/options.ts'
 
 const storages: readonly unknown[] = ['auto', 'opfs', 'indexeddb', 'memory']
 const cacheBytesMin = 1024 * 1024

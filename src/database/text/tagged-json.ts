@@ -21,8 +21,8 @@
 
 import type { Key, KeyPart } from '../../api/types.ts'
 import { base64Decode, base64Encode } from '../../base/base64.ts'
-import { type BlobHead, contentOfBlob, headOfBlob, isBlob, newBlob } from '../../core/encoding/blobs.ts'
-import { isIndex } from '../../core/encoding/value-format.ts'
+import { type BlobHead, contentOfBlob, headOfBlob, isBlob, newBlob } from '../../core-ports/encoding/blobs.ts'
+import { isIndex } from '../../core-ports/encoding/value-format.ts'
 import type { Result } from '../../platform.ts'
 import { parseJson } from './exact-json.ts'
 import { type Invalid, invalidKey, invalidValue } from './invalid.ts'

@@ -1,12 +1,12 @@
 /** `Database.timers`: lists, retries, deletes and pauses timers. It needs no code of jobs. */
 import type { Timer, TimerFilter, Timers } from '../../api/timer-types.ts'
-import { encodeValue } from '../../core/encoding/value-encode.ts'
-import { optionsOf } from '../../core/option-names.ts'
-import { limitOf, oneOf, readDefaults, timeoutMsDefault } from '../../core/options.ts'
-import { onlyOf } from '../../core/own-row.ts'
-import { asPeer } from '../../core/peers-only.ts'
-import type { CoreOp, Data } from '../../core/ports.ts'
-import { changeTimer, pausedRow, scanTimers, type TimerRow, timerAt, timerRow } from '../../core/timer-rows.ts'
+import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
+import { optionsOf } from '../../core-ports/option-names.ts'
+import { limitOf, oneOf, readDefaults, timeoutMsDefault } from '../../core-ports/options.ts'
+import { onlyOf } from '../../core-ports/own-row.ts'
+import { asPeer } from '../../core-ports/peers-only.ts'
+import type { CoreOp, Data } from '../../core-ports/ports.ts'
+import { changeTimer, pausedRow, scanTimers, type TimerRow, timerAt, timerRow } from '../../core-ports/timer-rows.ts'
 import { checkedText } from './schedule.ts'
 
 const filterNames: { readonly [Name in keyof Required<TimerFilter>]: 1 } = { state: 1, name: 1, limit: 1 }

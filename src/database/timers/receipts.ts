@@ -10,9 +10,9 @@ import { sha256 } from '@noble/hashes/sha2.js'
 import { concatBytes } from '../../base/bytes.ts'
 import { hexEncode } from '../../base/hex.ts'
 import { encodeText } from '../../base/text.ts'
-import { encodeValue } from '../../core/encoding/value-encode.ts'
-import type { CoreOp } from '../../core/ports.ts'
-import { receiptRows } from '../../core/timer-rows.ts'
+import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
+import type { CoreOp } from '../../core-ports/ports.ts'
+import { receiptRows } from '../../core-ports/timer-rows.ts'
 
 export interface Receipt {
   /** Identifies what has run. For a timer, it is `TimerRow.key`. */

@@ -5,7 +5,7 @@
 
 import type { AbortSignalLike, Isolation } from '../../api/types.ts'
 import type { HarmonyError } from '../../base/errors.ts'
-import type { CoreSnapshot, Data } from '../../core/ports.ts'
+import type { CoreSnapshot, Data } from '../../core-ports/ports.ts'
 import type { DeadlockPolicy } from '../../locks/lock-kinds.ts'
 import type { SpaceRef } from '../space-ref.ts'
 import type { Deadlines } from './deadlines.ts'

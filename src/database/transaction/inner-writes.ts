@@ -12,8 +12,8 @@ import { isInRange } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import type { Timestamp } from '../../base/ids.ts'
 import { keyText } from '../../base/key-map.ts'
-import type { CoreWrite, Data } from '../../core/ports.ts'
-import { parseVersion } from '../../shard/versioned.ts'
+import type { CoreWrite, Data } from '../../core-ports/ports.ts'
+import { parseVersion } from '../../raft-group/versioned.ts'
 
 /**
  * Before Node 24, a context slows down every promise of the process. So of the runs of one

@@ -5,8 +5,8 @@
  */
 
 import type { Isolation } from '../../api/types.ts'
-import type { PackedEntries } from '../../core/entries.ts'
-import type { CoreOp, CorePage, CoreReadOptions, CoreScan } from '../../core/ports.ts'
+import type { PackedEntries } from '../../core-ports/entries.ts'
+import type { CoreOp, CorePage, CoreReadOptions, CoreScan } from '../../core-ports/ports.ts'
 import type { LockMode } from '../../locks/lock-kinds.ts'
 import { keySpan, rangeSpan, type Span } from '../../locks/spans.ts'
 import type { SpaceLocks } from './own-locks.ts'

@@ -3,9 +3,9 @@
  * so only a transaction that looks at a sum can conflict over it.
  */
 import { KeyMap } from '../../base/key-map.ts'
-import { type EntryPacker, EntryReader, type PackedEntries } from '../../core/entries.ts'
-import type { CoreOp } from '../../core/ports.ts'
-import type { Integer, KeyAdditions } from '../../shard/additions/addition.ts'
+import { type EntryPacker, EntryReader, type PackedEntries } from '../../core-ports/entries.ts'
+import type { CoreOp } from '../../core-ports/ports.ts'
+import type { Integer, KeyAdditions } from '../../raft-group/additions/addition.ts'
 import { numberAt, opAfter } from '../additions.ts'
 import { mergedEntries } from './merged-page.ts'
 

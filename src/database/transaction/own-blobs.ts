@@ -1,8 +1,8 @@
 /** Reads of a transaction that meet its own writes, whose Blobs may not have been read yet. */
 import { equalBytes } from '../../base/bytes.ts'
-import { filled, gapsIn } from '../../core/encoding/blobs.ts'
-import { EntryReader, type PackedEntries } from '../../core/entries.ts'
-import type { CoreOp, CorePage } from '../../core/ports.ts'
+import { filled, gapsIn } from '../../core-ports/encoding/blobs.ts'
+import { EntryReader, type PackedEntries } from '../../core-ports/entries.ts'
+import type { CoreOp, CorePage } from '../../core-ports/ports.ts'
 
 /**
  * The read has copied these writes as they were at its call. This fills the gaps in the copies.

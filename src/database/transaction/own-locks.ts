@@ -5,8 +5,8 @@
  * the first one, which then prevents deadlocks that no single table can see (LOCK6).
  */
 
-import { asPeer } from '../../core/peers-only.ts'
-import type { Data, SpaceCore } from '../../core/ports.ts'
+import { asPeer } from '../../core-ports/peers-only.ts'
+import type { Data, SpaceCore } from '../../core-ports/ports.ts'
 import type { DeadlockPolicy, LockMode } from '../../locks/lock-kinds.ts'
 import { covers, isEmpty, isOneKey, type Span } from '../../locks/spans.ts'
 import type { ReadingTransaction } from './transaction-reads.ts'

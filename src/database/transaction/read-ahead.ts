@@ -3,7 +3,7 @@
  * message: each read still sees the transaction's own writes, and is recorded when it is made.
  */
 import { KeyMap } from '../../base/key-map.ts'
-import { type EntryPacker, EntryReader, type PackedEntries } from '../../core/entries.ts'
+import { type EntryPacker, EntryReader, type PackedEntries } from '../../core-ports/entries.ts'
 
 interface Found {
   readonly at: number

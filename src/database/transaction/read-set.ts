@@ -5,10 +5,10 @@
 import { HarmonyError } from '../../base/errors.ts'
 import type { Timestamp } from '../../base/ids.ts'
 import { KeyMap } from '../../base/key-map.ts'
-import { EntryReader, lastKey } from '../../core/entries.ts'
-import { batchOpsMax } from '../../core/limits.ts'
-import type { CoreReadOptions, CoreScan, CoreSnapshot, Data } from '../../core/ports.ts'
-import type { RangeCheck, WriteCheck } from '../../shard/state-machine/command.ts'
+import { EntryReader, lastKey } from '../../core-ports/entries.ts'
+import { batchOpsMax } from '../../core-ports/limits.ts'
+import type { CoreReadOptions, CoreScan, CoreSnapshot, Data } from '../../core-ports/ports.ts'
+import type { RangeCheck, WriteCheck } from '../../raft-group/state-machine/command.ts'
 
 const keysAtOnce = 1000
 

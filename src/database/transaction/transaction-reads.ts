@@ -10,11 +10,19 @@
 import { type ByteRange, compareBytes } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { type Timestamp, timestamp } from '../../base/ids.ts'
-import { historyOf } from '../../core/conflicts.ts'
-import { EntryPacker, EntryReader, lastKey, newestIn, type PackedEntries } from '../../core/entries.ts'
-import { inState, invalid } from '../../core/options.ts'
-import type { CoreOp, CorePage, CorePart, CoreReadOptions, CoreScan, CoreSnapshot, Data } from '../../core/ports.ts'
-import { parseVersion } from '../../shard/versioned.ts'
+import { historyOf } from '../../core-ports/conflicts.ts'
+import { EntryPacker, EntryReader, lastKey, newestIn, type PackedEntries } from '../../core-ports/entries.ts'
+import { inState, invalid } from '../../core-ports/options.ts'
+import type {
+  CoreOp,
+  CorePage,
+  CorePart,
+  CoreReadOptions,
+  CoreScan,
+  CoreSnapshot,
+  Data,
+} from '../../core-ports/ports.ts'
+import { parseVersion } from '../../raft-group/versioned.ts'
 import type { AttemptOptions } from './attempt.ts'
 import { type InnerChange, outdatedReads } from './inner-writes.ts'
 import { coveredBy, mergedEntries, mergedPage } from './merged-page.ts'

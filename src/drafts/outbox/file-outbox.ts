@@ -9,7 +9,7 @@
  * anew: what a failed sync has left behind is only known from the disk.
  */
 import { databaseClosed, HarmonyError } from '../../base/errors.ts'
-import { type NextTurn, Turns } from '../../local/turns.ts'
+import { type NextTurn, Turns } from '../../peer-core/turns.ts'
 import type { Clock, Directory, Done, LogFile, Random } from '../../platform.ts'
 import type { NewDraft, Outbox, StoredDefaults, StoredDraft } from './outbox.ts'
 import { decodeRecords, encodeRecord, type OutboxRecord } from './outbox-records.ts'

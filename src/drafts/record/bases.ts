@@ -8,10 +8,10 @@
  * The draft itself is stored first, because a page that is being left cannot wait for a read.
  */
 
-import { gapsIn } from '../../core/encoding/blobs.ts'
-import { readOptions } from '../../core/options.ts'
-import { pause } from '../../core/pause.ts'
-import type { Backend } from '../../core/ports.ts'
+import { gapsIn } from '../../core-ports/encoding/blobs.ts'
+import { readOptions } from '../../core-ports/options.ts'
+import { pause } from '../../core-ports/pause.ts'
+import type { Backend } from '../../core-ports/ports.ts'
 import type { DraftTarget, DraftTargets, Fields } from '../../database/collection-layer.ts'
 import { hasBase, parseBuiltIn } from '../built-in.ts'
 import type { Call } from '../draft.ts'

@@ -1,7 +1,7 @@
 /** The committed documents as this device reads them, and the ones that drafts write. */
 import { isHarmonyError } from '../../base/errors.ts'
-import { readOptions } from '../../core/options.ts'
-import type { Backend } from '../../core/ports.ts'
+import { readOptions } from '../../core-ports/options.ts'
+import type { Backend } from '../../core-ports/ports.ts'
 import type {
   CollectionLayer,
   DocumentRef,

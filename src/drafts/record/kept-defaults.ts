@@ -9,8 +9,8 @@
  */
 
 import { equalBytes } from '../../base/bytes.ts'
-import { decodeValue } from '../../core/encoding/value-decode.ts'
-import { encodeValue } from '../../core/encoding/value-encode.ts'
+import { decodeValue } from '../../core-ports/encoding/value-decode.ts'
+import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
 import type { Fields } from '../../database/collection-layer.ts'
 import { type FilledDefaults, idsOf, type TransactionDefaults } from '../../database/transaction/defaults.ts'
 import type { StoredDefaults } from '../outbox/outbox.ts'

@@ -1,8 +1,8 @@
 /** What changes on the screen when the writes of one preview take the place of another's. */
 import { equalBytes } from '../../base/bytes.ts'
-import { EntryReader } from '../../core/entries.ts'
-import { inState, readOptions } from '../../core/options.ts'
-import type { CoreOp } from '../../core/ports.ts'
+import { EntryReader } from '../../core-ports/entries.ts'
+import { inState, readOptions } from '../../core-ports/options.ts'
+import type { CoreOp } from '../../core-ports/ports.ts'
 import type { OwnWrites } from '../../database/transaction/own-writes.ts'
 import type { KnownRows } from './known-rows.ts'
 import type { Ground } from './preview.ts'

@@ -7,9 +7,9 @@ import { assert } from '../../base/assert.ts'
 import { concatBytes, equalBytes, keySuccessor } from '../../base/bytes.ts'
 import { isHarmonyError } from '../../base/errors.ts'
 import { KeyMap, keyText } from '../../base/key-map.ts'
-import { isCacheMiss } from '../../core/cache-miss.ts'
-import { EntryPacker, EntryReader, lastKey, type PackedEntries } from '../../core/entries.ts'
-import { inState, readOptions } from '../../core/options.ts'
+import { isCacheMiss } from '../../core-ports/cache-miss.ts'
+import { EntryPacker, EntryReader, lastKey, type PackedEntries } from '../../core-ports/entries.ts'
+import { inState, readOptions } from '../../core-ports/options.ts'
 import type {
   Core,
   CoreContext,
@@ -20,11 +20,11 @@ import type {
   CoreSnapshot,
   CoreWrite,
   Data,
-} from '../../core/ports.ts'
+} from '../../core-ports/ports.ts'
 import { opsOfAdditions } from '../../database/additions.ts'
 import { coveredBy, mergedEntries, mergedPage } from '../../database/transaction/merged-page.ts'
 import { OwnWrites } from '../../database/transaction/own-writes.ts'
-import { byKey } from '../../shard/additions/addition.ts'
+import { byKey } from '../../raft-group/additions/addition.ts'
 import { digestOf, type ReadKey, Trace, valueAt } from './trace.ts'
 
 /** What transactions use of a core. */

@@ -1,11 +1,11 @@
 /** Performs the effects of `machine.ts`: it reads and watches the core, and runs the drafts. */
 
 import { unreachable } from '../../base/assert.ts'
-import { EntryReader } from '../../core/entries.ts'
-import { inState, readDefaults, readOptions } from '../../core/options.ts'
-import type { Backend, CoreSnapshot, Cursor } from '../../core/ports.ts'
-import { unpackBatches } from '../../core/watch-batches.ts'
-import { parseVersion, versionOf } from '../../shard/versioned.ts'
+import { EntryReader } from '../../core-ports/entries.ts'
+import { inState, readDefaults, readOptions } from '../../core-ports/options.ts'
+import type { Backend, CoreSnapshot, Cursor } from '../../core-ports/ports.ts'
+import { unpackBatches } from '../../core-ports/watch-batches.ts'
+import { parseVersion, versionOf } from '../../raft-group/versioned.ts'
 import type { Call } from '../draft.ts'
 import { difference } from './difference.ts'
 import type { GuestResults, View } from './guest-results.ts'

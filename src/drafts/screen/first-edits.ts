@@ -1,7 +1,7 @@
 /** Finds the edits that a mutator makes before it waits for anything, for `optimistic-edits.ts`. */
 
 import type { Transaction } from '../../api/types.ts'
-import { isOperator, operatorOf } from '../../core/encoding/operator.ts'
+import { isOperator, operatorOf } from '../../core-ports/encoding/operator.ts'
 import type { DeclaredCollection, Fields } from '../../database/collection-layer.ts'
 import { unpackOperators } from '../../database/drafted-operators.ts'
 import { byName } from '../by-name.ts'

@@ -1,8 +1,8 @@
 /** Finds the waiting drafts that would free space in a full room (D27). */
 import { isHarmonyError } from '../../base/errors.ts'
-import { inState, readOptions } from '../../core/options.ts'
-import { rawRows } from '../../core/own-row.ts'
-import type { Backend, CoreOp, CoreReadOptions } from '../../core/ports.ts'
+import { inState, readOptions } from '../../core-ports/options.ts'
+import { rawRows } from '../../core-ports/own-row.ts'
+import type { Backend, CoreOp, CoreReadOptions } from '../../core-ports/ports.ts'
 import { parseBuiltIn } from '../built-in.ts'
 import type { Call } from '../draft.ts'
 import { groundOf, Preview, type PreviewHost } from './preview.ts'

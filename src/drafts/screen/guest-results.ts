@@ -3,7 +3,7 @@
  * not wait for the host. A *prefetch* does: it is a copy of the result that reads beside the page,
  * only to load what it touches. Then the page reads the result again.
  */
-import type { CoreSnapshot } from '../../core/ports.ts'
+import type { CoreSnapshot } from '../../core-ports/ports.ts'
 import type { FramedPage } from '../../database/live-query-registry.ts'
 import type { LiveQuery, LiveResult } from '../../database/live-result.ts'
 import type { OwnWrites } from '../../database/transaction/own-writes.ts'

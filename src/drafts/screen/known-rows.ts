@@ -5,9 +5,9 @@
 import { type ByteRange, copyBytes } from '../../base/bytes.ts'
 import { keyOfText, keyText } from '../../base/key-map.ts'
 import { partitionPoint } from '../../base/search.ts'
-import { collectionsTag } from '../../core/encoding/range.ts'
-import { RangeSet } from '../../core/range-set.ts'
-import type { CoreBatch } from '../../core/watch-batches.ts'
+import { collectionsTag } from '../../core-ports/encoding/range.ts'
+import { RangeSet } from '../../core-ports/range-set.ts'
+import type { CoreBatch } from '../../core-ports/watch-batches.ts'
 import type { RowLayout } from '../../database/collection-layer.ts'
 
 export interface Row {

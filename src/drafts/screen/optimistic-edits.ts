@@ -5,8 +5,8 @@
  * the preview.
  */
 
-import { isOperator } from '../../core/encoding/operator.ts'
-import type { Data, LiveOverlay } from '../../core/ports.ts'
+import { isOperator } from '../../core-ports/encoding/operator.ts'
+import type { Data, LiveOverlay } from '../../core-ports/ports.ts'
 import type { Fields } from '../../database/collection-layer.ts'
 import { collectionOf, mapDocuments, noteOrigin, originOf } from '../../database/equal-results.ts'
 import type { Call } from '../draft.ts'

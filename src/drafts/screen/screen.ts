@@ -5,8 +5,8 @@
  */
 
 import { equalBytes } from '../../base/bytes.ts'
-import { watchEnded } from '../../core/cursor.ts'
-import { encodeValue } from '../../core/encoding/value-encode.ts'
+import { watchEnded } from '../../core-ports/cursor.ts'
+import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
 import type {
   Backend,
   CoreContext,
@@ -17,14 +17,14 @@ import type {
   CoreWrite,
   Cursor,
   Data,
-} from '../../core/ports.ts'
-import { RangeSet } from '../../core/range-set.ts'
-import { type CoreBatch, packBatches } from '../../core/watch-batches.ts'
+} from '../../core-ports/ports.ts'
+import { RangeSet } from '../../core-ports/range-set.ts'
+import { type CoreBatch, packBatches } from '../../core-ports/watch-batches.ts'
 import { originOf } from '../../database/equal-results.ts'
 import type { FramedPage, Frames } from '../../database/live-query-registry.ts'
 import type { LiveQuery } from '../../database/live-result.ts'
 import type { OwnWrites } from '../../database/transaction/own-writes.ts'
-import { versionOf } from '../../shard/versioned.ts'
+import { versionOf } from '../../raft-group/versioned.ts'
 import type { Call } from '../draft.ts'
 import { type Below, DraftedState } from './drafted-state.ts'
 import { Driver, type PageEffect, type PageSide } from './driver.ts'

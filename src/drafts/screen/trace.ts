@@ -4,8 +4,8 @@
  */
 import type { ByteRange } from '../../base/bytes.ts'
 import { crc32c } from '../../base/checksum.ts'
-import { EntryReader } from '../../core/entries.ts'
-import type { CorePage, CoreScan } from '../../core/ports.ts'
+import { EntryReader } from '../../core-ports/entries.ts'
+import type { CorePage, CoreScan } from '../../core-ports/ports.ts'
 
 export interface ReadKey {
   readonly key: Uint8Array

@@ -5,21 +5,21 @@
  *
  * The same key followed by 00 and 01 has the first and the last serial of the latest transaction
  * with several drafts. Releases up to 0.3 ignore these rows, which stay true when the watermark
- * moves on. So do the gaps below it (`core/serial-gaps.ts`), which release 0.4 ignores.
+ * moves on. So do the gaps below it (`core-ports/serial-gaps.ts`), which release 0.4 ignores.
  */
 
 import { type ByteRange, equalBytes, keySuccessor } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
-import { importRow, isReplacingAt, underReplacement } from '../../core/backup-rows.ts'
-import { encodeValue } from '../../core/encoding/value-encode.ts'
-import { EntryReader, type PackedEntries } from '../../core/entries.ts'
-import { inState, readDefaults } from '../../core/options.ts'
-import { nextRow, onlyOf } from '../../core/own-row.ts'
-import type { Backend, CoreReadOptions, CoreSnapshot } from '../../core/ports.ts'
-import { afterDrafts, decodeGaps, gapsSuffix, type Watermark } from '../../core/serial-gaps.ts'
+import { importRow, isReplacingAt, underReplacement } from '../../core-ports/backup-rows.ts'
+import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
+import { EntryReader, type PackedEntries } from '../../core-ports/entries.ts'
+import { inState, readDefaults } from '../../core-ports/options.ts'
+import { nextRow, onlyOf } from '../../core-ports/own-row.ts'
+import type { Backend, CoreReadOptions, CoreSnapshot } from '../../core-ports/ports.ts'
+import { afterDrafts, decodeGaps, gapsSuffix, type Watermark } from '../../core-ports/serial-gaps.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
-import { versionOf } from '../../shard/versioned.ts'
+import { versionOf } from '../../raft-group/versioned.ts'
 
 const prefix = [0x60, 0, 1]
 const locally: CoreReadOptions = { ...readDefaults, consistency: 'local' }

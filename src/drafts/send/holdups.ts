@@ -2,7 +2,7 @@
 
 import type { DatabaseEvent } from '../../api/types.ts'
 import { HarmonyError } from '../../base/errors.ts'
-import type { Backend } from '../../core/ports.ts'
+import type { Backend } from '../../core-ports/ports.ts'
 import type { Cancel } from '../../platform.ts'
 import type { Call } from '../draft.ts'
 import { hiddenName, type Outbox } from '../outbox/outbox.ts'

@@ -3,11 +3,11 @@
  * then cover an earlier sale beyond the stock. So this checks the change of each draft.
  */
 import { KeyMap } from '../../base/key-map.ts'
-import { EntryReader } from '../../core/entries.ts'
-import { readDefaults } from '../../core/options.ts'
+import { EntryReader } from '../../core-ports/entries.ts'
+import { readDefaults } from '../../core-ports/options.ts'
 import { numberAt, opAfter } from '../../database/additions.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
-import type { Addition } from '../../shard/additions/addition.ts'
+import type { Addition } from '../../raft-group/additions/addition.ts'
 
 export class TotalSteps {
   private readonly tx: CoreTransaction

@@ -1,8 +1,8 @@
 /** A base: an export of a room (`database/backup/format.ts`), cut into objects. */
 import { concatBytes } from '../../base/bytes.ts'
-import { EntryReader } from '../../core/entries.ts'
-import { readDefaults } from '../../core/options.ts'
-import type { CoreOp, CoreSnapshot, Data } from '../../core/ports.ts'
+import { EntryReader } from '../../core-ports/entries.ts'
+import { readDefaults } from '../../core-ports/options.ts'
+import type { CoreOp, CoreSnapshot, Data } from '../../core-ports/ports.ts'
 import { chunksOfExport } from '../../database/backup/export.ts'
 import { PieceReader } from '../../database/backup/format.ts'
 import { Input } from '../../database/backup/streams.ts'

@@ -5,7 +5,7 @@
  * SAVE16  A host leaves uploads to the leaders only while all linked hosts name its bucket. The
  *       longest retention counts. A difference is reported once a minute.
  */
-import { invalid } from '../../core/options.ts'
+import { invalid } from '../../core-ports/options.ts'
 import type { Cancel, Clock } from '../../platform.ts'
 import { shownDays } from './retention.ts'
 

@@ -8,8 +8,8 @@
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { type ByteRange, isInRange } from '../../base/bytes.ts'
 import { type Timestamp, timestamp } from '../../base/ids.ts'
-import { collectionsTag as tag } from '../../core/encoding/range.ts'
-import type { CoreOp } from '../../core/ports.ts'
+import { collectionsTag as tag } from '../../core-ports/encoding/range.ts'
+import type { CoreOp } from '../../core-ports/ports.ts'
 
 const row = (number: number): Uint8Array => Uint8Array.of(tag, 0, number)
 

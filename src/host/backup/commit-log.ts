@@ -4,8 +4,8 @@
  */
 import { HarmonyError } from '../../base/errors.ts'
 import { type Index, index, type Timestamp } from '../../base/ids.ts'
-import type { LocalCore } from '../../local/local-core.ts'
-import type { Part } from '../../shard/history.ts'
+import type { LocalCore } from '../../peer-core/local-core.ts'
+import type { Part } from '../../raft-group/history.ts'
 import { bytesOf, isSavedOp, type SavedCommit } from './changes.ts'
 import type { Reserve } from './upload-limiter.ts'
 import { within } from './waits.ts'

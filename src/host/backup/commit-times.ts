@@ -5,7 +5,7 @@
  * step, or slow after it. The commits on the wrong side have no known time, and a moment among them
  * is refused.
  */
-import { invalid } from '../../core/options.ts'
+import { invalid } from '../../core-ports/options.ts'
 import type { SavedCommit } from './changes.ts'
 import { type Changes, isSameGeneration, type Saved } from './names.ts'
 

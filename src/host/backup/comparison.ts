@@ -6,9 +6,9 @@
  */
 import { compareBytes, equalBytes } from '../../base/bytes.ts'
 import { hexEncode } from '../../base/hex.ts'
-import { EntryReader } from '../../core/entries.ts'
-import { readDefaults } from '../../core/options.ts'
-import type { CoreOp, Data } from '../../core/ports.ts'
+import { EntryReader } from '../../core-ports/entries.ts'
+import { readDefaults } from '../../core-ports/options.ts'
+import type { CoreOp, Data } from '../../core-ports/ports.ts'
 import { pagesIn } from '../../database/backup/export.ts'
 import { roomRanges } from './changes.ts'
 import type { Sink } from './replay.ts'

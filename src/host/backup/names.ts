@@ -11,7 +11,7 @@
  * decimal. A base consists of the objects `-0.part` to `-<n - 1>.part`, and then `-<n>.base`.
  */
 import { type Timestamp, timestamp } from '../../base/ids.ts'
-import { invalid } from '../../core/options.ts'
+import { invalid } from '../../core-ports/options.ts'
 import type { Bucket, Listed } from './bucket.ts'
 
 /** One history of a room. The next one begins when its versions count anew, as after a restore. */

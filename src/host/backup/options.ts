@@ -1,7 +1,7 @@
 /** What an operator says about a restore, and its checks. */
 
-import { optionsOf } from '../../core/option-names.ts'
-import { flag, invalid, shown } from '../../core/options.ts'
+import { optionsOf } from '../../core-ports/option-names.ts'
+import { flag, invalid, shown } from '../../core-ports/options.ts'
 import type { Moment, RestoreOptions } from '../types.ts'
 
 export interface WholeRestore {

@@ -13,9 +13,9 @@
  */
 import type { Op } from '../../api/types.ts'
 import { unwrap } from '../../base/errors.ts'
-import { decodeKey } from '../../core/encoding/key.ts'
-import { decodeValue } from '../../core/encoding/value-decode.ts'
-import type { CoreOp } from '../../core/ports.ts'
+import { decodeKey } from '../../core-ports/encoding/key.ts'
+import { decodeValue } from '../../core-ports/encoding/value-decode.ts'
+import type { CoreOp } from '../../core-ports/ports.ts'
 import type { RoomRow } from '../ports.ts'
 import { usedVersionsKey } from '../used-versions.ts'
 import type { BackupHost } from './backup-host.ts'

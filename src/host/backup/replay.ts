@@ -9,7 +9,7 @@
  *       (`commit-times.ts`).
  */
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import type { CoreOp } from '../../core/ports.ts'
+import type { CoreOp } from '../../core-ports/ports.ts'
 import { rowsOfBase } from './base.ts'
 import { decodeCommits, type SavedCommit } from './changes.ts'
 import { correctedTimes, shownTime, skewMsMax, type TimeOf } from './commit-times.ts'

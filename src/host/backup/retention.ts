@@ -3,7 +3,7 @@
  * it may be wrong. The clock must have been steady for a grace period, or a stored time that is a
  * grace period old must prove the age.
  */
-import { invalid } from '../../core/options.ts'
+import { invalid } from '../../core-ports/options.ts'
 import type { Clock } from '../../platform.ts'
 import type { BackupHost } from './backup-host.ts'
 import { shownTime } from './commit-times.ts'

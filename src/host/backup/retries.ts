@@ -1,7 +1,7 @@
 /** Lets a restore outlast a bucket that fails for a while, such as one that throttles. */
 import { backoffMs } from '../../base/backoff.ts'
 import { isHarmonyError } from '../../base/errors.ts'
-import { pause } from '../../core/pause.ts'
+import { pause } from '../../core-ports/pause.ts'
 import { hostClosed } from '../hibernation.ts'
 import type { BackupHost } from './backup-host.ts'
 import type { Bucket } from './bucket.ts'

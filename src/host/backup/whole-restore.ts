@@ -9,8 +9,8 @@
  * a restore that fails or is killed can go on, or begin again with another moment.
  */
 import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
-import { invalid } from '../../core/options.ts'
-import { pause } from '../../core/pause.ts'
+import { invalid } from '../../core-ports/options.ts'
+import { pause } from '../../core-ports/pause.ts'
 import { isTransient } from '../../sync/protocol/errors.ts'
 import { hostClosed } from '../hibernation.ts'
 import type { RoomRow } from '../ports.ts'

@@ -14,7 +14,7 @@
  * the next wake. If it closes without that word, it wakes the room again after a while.
  */
 import { leaderOf } from '../../cluster/peer-types.ts'
-import type { LocalCore } from '../../local/local-core.ts'
+import type { LocalCore } from '../../peer-core/local-core.ts'
 import type { Cancel, Clock } from '../../platform.ts'
 import { LimitError } from '../../sync/protocol/errors.ts'
 import type { Listed, LocalList } from '../local-list.ts'

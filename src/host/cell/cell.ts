@@ -11,7 +11,7 @@
  *       has caught up, and votes in every room. So a rolling restart never takes two away.
  */
 import { isHarmonyError } from '../../base/errors.ts'
-import type { LocalCore } from '../../local/local-core.ts'
+import type { LocalCore } from '../../peer-core/local-core.ts'
 import type { Cancel } from '../../platform.ts'
 import { isTransient, LimitError } from '../../sync/protocol/errors.ts'
 import type { HostCore } from '../host.ts'

@@ -6,9 +6,9 @@
  */
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { membershipOf } from '../../cluster/peer-types.ts'
-import { pause } from '../../core/pause.ts'
-import type { LocalCore } from '../../local/local-core.ts'
-import type { LocalCoreOptions } from '../../local/options.ts'
+import { pause } from '../../core-ports/pause.ts'
+import type { LocalCore } from '../../peer-core/local-core.ts'
+import type { LocalCoreOptions } from '../../peer-core/options.ts'
 import { isTransient } from '../../sync/protocol/errors.ts'
 import { hostClosed } from '../hibernation.ts'
 import type { HostPlatform } from '../ports.ts'

@@ -8,7 +8,7 @@
  *       are admitted to each. Nothing recovers from a lost majority by itself.
  */
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import type { LocalCore } from '../../local/local-core.ts'
+import type { LocalCore } from '../../peer-core/local-core.ts'
 import { howToRebuild } from '../registry.ts'
 import type { Channels } from './channels.ts'
 import type { HostedPeers } from './hosted-peers.ts'

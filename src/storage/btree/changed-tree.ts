@@ -4,7 +4,7 @@
  */
 
 import type { PageId } from '../buffer-pool/page-source.ts'
-import type { DisplacedSink } from '../history/displaced.ts'
+import type { DisplacedSink } from '../mvcc/displaced.ts'
 import type { HashIndex } from './hash-index.ts'
 import type { Chains } from './overflow.ts'
 import type { Pages, RestOrder } from './page.ts'

@@ -12,7 +12,7 @@
  *   12 u32  offset of the lowest cell
  *   16 u32  bytes of dead cells among the cells
  *   20 u16  length of the prefix that all keys share, stored at the very end of the page
- *   22 u16  1: a page of a run (`storage/history/`), which is not in the tree; else 0
+ *   22 u16  1: a page of a run (`storage/mvcc/`), which is not in the tree; else 0
  *   24      slots in the order of keys, 6 bytes each: u32 hint, u16 offset of the cell
  *   …       free, then the cells, then the prefix
  *   cell    u16: length of the key's suffix, bit 15 `long`; then

@@ -28,7 +28,7 @@ export interface TreeReport {
 
 export const problemsMax = 1000
 
-/** Another tree than the current one: a run of the history (`storage/history/`). */
+/** Another tree than the current one: a run of the history (`storage/mvcc/`). */
 export interface OtherTree {
   readonly root: PageId
   /** Overflow chains that belong to it, besides those of its own cells. */

@@ -29,7 +29,7 @@
  * 128   4  the room of the peer's cluster (`cluster/life/home.ts`);
  *           0: none, or last written by a version that does not know this field
  * 132   1  1: the next field is set; 0: last written by a version that does not know it
- * 133   8  space for past versions in bytes, as f64 (`store/history-limit.ts`)
+ * 133   8  space for past versions in bytes, as f64 (`peer-files/history-limit.ts`)
  * 141 115  zeros
  *
  * Format 5 is that of an encrypted store: see `encrypted-superblock.ts`.

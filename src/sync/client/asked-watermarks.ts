@@ -2,9 +2,9 @@
  * A host of 0.4 does not report an outbox's watermark in its feed. This cursor holds back commits
  * until the request `done` has told which drafts they contain, and adds that row itself.
  */
-import { encodeValue } from '../../core/encoding/value-encode.ts'
-import type { Cursor } from '../../core/ports.ts'
-import { type CoreBatch, packBatches, unpackBatches } from '../../core/watch-batches.ts'
+import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
+import type { Cursor } from '../../core-ports/ports.ts'
+import { type CoreBatch, packBatches, unpackBatches } from '../../core-ports/watch-batches.ts'
 
 /** The watermark of a state that has all commits which the feed has delivered. */
 type AskDone = () => Promise<{ readonly serial: number; readonly version: number }>

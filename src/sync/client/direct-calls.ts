@@ -1,9 +1,9 @@
 /** `db.call`: the host runs a function of its rules now, or never. */
 
 import type { DirectCallOptions, UntypedCalls } from '../../api/types.ts'
-import { optionsOf } from '../../core/option-names.ts'
-import { aborted, idempotencyKeyOf, invalid, signalOf, timeoutOf } from '../../core/options.ts'
-import type { Data } from '../../core/ports.ts'
+import { optionsOf } from '../../core-ports/option-names.ts'
+import { aborted, idempotencyKeyOf, invalid, signalOf, timeoutOf } from '../../core-ports/options.ts'
+import type { Data } from '../../core-ports/ports.ts'
 import { unlessAborted } from '../../database/abort.ts'
 import { inOrder } from '../../database/blob-writes.ts'
 import { byName } from '../../drafts/by-name.ts'

@@ -3,8 +3,8 @@
  * the database (`drafts/send/executed-watermark.ts`). A guest asks its host instead, and makes up
  * the row.
  */
-import { EntryPacker, type PackedEntries } from '../../core/entries.ts'
-import type { Watermark } from '../../core/serial-gaps.ts'
+import { EntryPacker, type PackedEntries } from '../../core-ports/entries.ts'
+import type { Watermark } from '../../core-ports/serial-gaps.ts'
 import { hostedWatermark } from '../../drafts/send/executed-watermark.ts'
 
 export function watermarkEntry(key: Uint8Array, watermark: Watermark): PackedEntries {

@@ -5,8 +5,8 @@
 
 import type { DatabaseEvent, HostedOptions, Who } from '../../api/types.ts'
 import type { HarmonyError } from '../../base/errors.ts'
-import type { Backend, CoreContext, CoreWrite, CoreWritten, HostCalls, StatusSnapshot } from '../../core/ports.ts'
-import { withTimeouts } from '../../core/timeout-clock.ts'
+import type { Backend, CoreContext, CoreWrite, CoreWritten, HostCalls, StatusSnapshot } from '../../core-ports/ports.ts'
+import { withTimeouts } from '../../core-ports/timeout-clock.ts'
 import { makeIdentity } from '../../mesh/identity.ts'
 import { hostedAddress, parseGuestAddress } from '../protocol/guest-address.ts'
 import { historyIn } from '../protocol/history-fingerprint.ts'

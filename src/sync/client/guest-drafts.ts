@@ -6,7 +6,7 @@
 import type { DatabaseEvent } from '../../api/types.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
-import { endsWithin } from '../../core/pause.ts'
+import { endsWithin } from '../../core-ports/pause.ts'
 import { FormerDrafts } from '../../drafts/outbox/former-drafts.ts'
 import type { Outbox } from '../../drafts/outbox/outbox.ts'
 import type { DraftsElsewhere } from '../../drafts/send/channel.ts'

@@ -1,6 +1,6 @@
 /** The status of a client. It knows nearly nothing of the cluster behind its host. */
-import { noStatus } from '../../core/no-status.ts'
-import type { StatusSnapshot } from '../../core/ports.ts'
+import { noStatus } from '../../core-ports/no-status.ts'
+import type { StatusSnapshot } from '../../core-ports/ports.ts'
 import { accessOf, healthOf, type State } from './machine.ts'
 
 /** @param version The newest one that the guest has seen. */

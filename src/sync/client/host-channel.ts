@@ -13,7 +13,7 @@
  */
 
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import { hasPassed } from '../../core/serial-gaps.ts'
+import { hasPassed } from '../../core-ports/serial-gaps.ts'
 import { storesOperators, unpackOperators } from '../../database/drafted-operators.ts'
 import { baseOnRequest, hasBase, parseBuiltIn } from '../../drafts/built-in.ts'
 import { decodeArgument, encodeArgument } from '../../drafts/record/arguments.ts'
@@ -28,7 +28,7 @@ import {
   untraceable,
   windowOfOne,
 } from '../../drafts/send/channel.ts'
-import { versionOf } from '../../shard/versioned.ts'
+import { versionOf } from '../../raft-group/versioned.ts'
 import { draftIds, encodeRecord } from '../protocol/draft-ids.ts'
 import { refusesDraft, windowBytes } from '../protocol/pipelining.ts'
 import { visitorName } from '../protocol/requests.ts'

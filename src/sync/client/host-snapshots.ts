@@ -1,5 +1,5 @@
 /** The names of the states that a guest reads at its host. */
-import type { CoreReadOptions } from '../../core/ports.ts'
+import type { CoreReadOptions } from '../../core-ports/ports.ts'
 import type { SnapshotSelector } from '../protocol/requests.ts'
 import type { HostLink } from './host-link.ts'
 

@@ -3,9 +3,9 @@
 import { viewOf } from '../../base/bytes.ts'
 import { DistinctValues } from '../../base/distinct-values.ts'
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import { withResync } from '../../core/cursor.ts'
-import { EntryReader, isPacked, type PackedEntries } from '../../core/entries.ts'
-import { readDefaults } from '../../core/options.ts'
+import { withResync } from '../../core-ports/cursor.ts'
+import { EntryReader, isPacked, type PackedEntries } from '../../core-ports/entries.ts'
+import { readDefaults } from '../../core-ports/options.ts'
 import type {
   Backend,
   CorePage,
@@ -15,13 +15,13 @@ import type {
   CoreWatch,
   Cursor,
   Source,
-} from '../../core/ports.ts'
-import { ResumingCursor } from '../../core/resuming-cursor.ts'
-import type { Watermark } from '../../core/serial-gaps.ts'
-import { unpackBatches } from '../../core/watch-batches.ts'
+} from '../../core-ports/ports.ts'
+import { ResumingCursor } from '../../core-ports/resuming-cursor.ts'
+import type { Watermark } from '../../core-ports/serial-gaps.ts'
+import { unpackBatches } from '../../core-ports/watch-batches.ts'
 import { limitOf } from '../../drafts/refusal.ts'
 import { outboxOf, splitWatermark } from '../../drafts/send/executed-watermark.ts'
-import { parseVersion, versionOf } from '../../shard/versioned.ts'
+import { parseVersion, versionOf } from '../../raft-group/versioned.ts'
 import { wrongAnswer } from '../protocol/answers.ts'
 import type { FirstPage } from '../protocol/requests.ts'
 import { withAskedWatermarks } from './asked-watermarks.ts'

@@ -1,6 +1,6 @@
 /** Why a request of a guest is not sent, or has failed (`host-link.ts`). */
 import { HarmonyError, receivedError } from '../../base/errors.ts'
-import { conflict } from '../../core/conflicts.ts'
+import { conflict } from '../../core-ports/conflicts.ts'
 import { refusedBy } from '../../drafts/refusal.ts'
 import type { Answer, Welcome } from '../protocol/answers.ts'
 

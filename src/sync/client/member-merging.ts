@@ -1,7 +1,7 @@
 /** The capability of a member to merge the data of its device into the room. */
 
-import { forbiddenToGuests } from '../../core/peers-only.ts'
-import type { Backend, CoreConflicts, CoreMerge, HostedMerging } from '../../core/ports.ts'
+import { forbiddenToGuests } from '../../core-ports/peers-only.ts'
+import type { Backend, CoreConflicts, CoreMerge, HostedMerging } from '../../core-ports/ports.ts'
 import type { MergeWork } from '../../database/merge/hosted.ts'
 import type { Device, ReplicaDriver } from './replica-driver.ts'
 

@@ -5,8 +5,8 @@
  */
 import { backoffMs } from '../../base/backoff.ts'
 import { isHarmonyError } from '../../base/errors.ts'
-import { pause } from '../../core/pause.ts'
-import type { Data } from '../../core/ports.ts'
+import { pause } from '../../core-ports/pause.ts'
+import type { Data } from '../../core-ports/ports.ts'
 
 const windowAtFirst = 32
 const windowMax = 100

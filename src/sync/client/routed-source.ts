@@ -5,10 +5,10 @@
  */
 
 import { databaseClosed, HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import { withResync } from '../../core/cursor.ts'
-import type { PackedEntries } from '../../core/entries.ts'
-import { pause } from '../../core/pause.ts'
-import { forbiddenToGuests } from '../../core/peers-only.ts'
+import { withResync } from '../../core-ports/cursor.ts'
+import type { PackedEntries } from '../../core-ports/entries.ts'
+import { pause } from '../../core-ports/pause.ts'
+import { forbiddenToGuests } from '../../core-ports/peers-only.ts'
 import type {
   Backend,
   CorePage,
@@ -18,10 +18,10 @@ import type {
   CoreWatch,
   Cursor,
   Source,
-} from '../../core/ports.ts'
-import { ResumingCursor } from '../../core/resuming-cursor.ts'
+} from '../../core-ports/ports.ts'
+import { ResumingCursor } from '../../core-ports/resuming-cursor.ts'
 import { limitOf } from '../../drafts/refusal.ts'
-import { parseVersion } from '../../shard/versioned.ts'
+import { parseVersion } from '../../raft-group/versioned.ts'
 import type { ReplicaView } from '../replica/replica-view.ts'
 import type { HostLink } from './host-link.ts'
 import type { HostSource } from './host-source.ts'

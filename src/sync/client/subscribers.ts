@@ -1,6 +1,6 @@
 /** Sends the status of a client to its subscribers, and an event for each change that has one. */
 import type { DatabaseEvent } from '../../api/types.ts'
-import type { StatusSnapshot } from '../../core/ports.ts'
+import type { StatusSnapshot } from '../../core-ports/ports.ts'
 
 interface Observed {
   statusSnapshot(): StatusSnapshot

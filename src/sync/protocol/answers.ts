@@ -10,12 +10,12 @@
  *    4 ancestry  that of the versions in the next messages (`ancestry.ts`), if the guest has asked
  *    5 expiring  nothing. The guest should `renew` its token.
  *    6 to 9      see `chunks.ts` and `value-table.ts`
- *   16 entries   number | varint version | varint count | packed entries (`core/entries.ts`)
+ *   16 entries   number | varint version | varint count | packed entries (`core-ports/entries.ts`)
  *   17 page      number | varint version | varint state | bool done | bool has last | [bytes last]
  *                | varint count | packed entries
  *   18 state     number | varint version | varint state
  *   19 watching  number | varint version | varint watch | varint fingerprint of its rights
- *   20 commits   number | packed batches (`core/watch-batches.ts`)
+ *   20 commits   number | packed batches (`core-ports/watch-batches.ts`)
  *   21 pong      number
  *   23 written   number | varint version | from version 2 on: [the result of a call, as a value]
  *   24 done      number | varint version | varint serial (0: none)
@@ -45,10 +45,10 @@ import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { concatBytes } from '../../base/bytes.ts'
 import type { Details } from '../../base/error-details.ts'
 import { type ErrorCode, errorCodes, HarmonyError, type Issue } from '../../base/errors.ts'
-import { decodeValue } from '../../core/encoding/value-decode.ts'
-import { encodeValue } from '../../core/encoding/value-encode.ts'
-import { isPacked, type PackedEntries } from '../../core/entries.ts'
-import { isPackedBatches } from '../../core/watch-batches.ts'
+import { decodeValue } from '../../core-ports/encoding/value-decode.ts'
+import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
+import { isPacked, type PackedEntries } from '../../core-ports/entries.ts'
+import { isPackedBatches } from '../../core-ports/watch-batches.ts'
 import { signatureBytes } from '../../mesh/identity.ts'
 import { type Ancestry, readAncestry, writeAncestry } from './ancestry.ts'
 import { fieldsOf } from './handshake-options.ts'
@@ -160,7 +160,7 @@ export interface About {
   readonly registration?: string | undefined
   /** How many writes may be unanswered (`pipelining.ts`). Such a host also takes `moreChanges`. */
   readonly writeWindow?: number | undefined
-  /** A member gets and writes the notes of merges (`core/merge-notes.ts`). */
+  /** A member gets and writes the notes of merges (`core-ports/merge-notes.ts`). */
   readonly notes?: boolean | undefined
   /** The host takes the request `renew`. */
   readonly renewal?: boolean | undefined

@@ -10,7 +10,7 @@
  */
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { type Row, RowDecoder, RowEncoder } from '../../base/compression/rows.ts'
-import type { CoreOp } from '../../core/ports.ts'
+import type { CoreOp } from '../../core-ports/ports.ts'
 
 export type CompactOp = CoreOp | { readonly type: 'delta'; readonly key: Uint8Array; readonly value: Uint8Array }
 

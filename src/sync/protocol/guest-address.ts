@@ -3,7 +3,7 @@
  * `wss://host/guest#hg1_…`, or a room of a host, `wss://host/path/rooms/R/guest`.
  */
 import type { HostedOptions } from '../../api/types.ts'
-import { invalid, shown } from '../../core/options.ts'
+import { invalid, shown } from '../../core-ports/options.ts'
 import { decodeGuestKey } from '../../mesh/guest-key.ts'
 
 export interface GuestAddress {

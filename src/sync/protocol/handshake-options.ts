@@ -7,8 +7,8 @@
  * A host leaves out the handshake options that it does not know, so a new one needs no new version.
  */
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
-import { decodeValue } from '../../core/encoding/value-decode.ts'
-import { encodeValue } from '../../core/encoding/value-encode.ts'
+import { decodeValue } from '../../core-ports/encoding/value-decode.ts'
+import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
 import { optionsBytesMax } from '../../mesh/guest-handshake.ts'
 
 export interface HandshakeOptions {

@@ -1,7 +1,7 @@
 /** Which rows the replica of a member has. Both ends know them. */
 import type { ByteRange } from '../../base/bytes.ts'
-import { dataRanges } from '../../core/backup-rows.ts'
-import { collectionsTag } from '../../core/encoding/range.ts'
+import { dataRanges } from '../../core-ports/backup-rows.ts'
+import { collectionsTag } from '../../core-ports/encoding/range.ts'
 
 /** Keys, the catalog, documents and index entries. A member may read all of them. */
 export const replicatedRanges: readonly ByteRange[] = dataRanges
@@ -12,7 +12,7 @@ export const replicatedRanges: readonly ByteRange[] = dataRanges
  */
 export const executedRow = Uint8Array.of(collectionsTag, 0, 2)
 
-/** For each outbox of the device: its id, and its watermark (`core/serial-gaps.ts`). */
+/** For each outbox of the device: its id, and its watermark (`core-ports/serial-gaps.ts`). */
 export type Executed = readonly (readonly [outbox: string, serial: number, gaps?: Uint8Array])[]
 
 const sealedRows = (kind: number) => ({

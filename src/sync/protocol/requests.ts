@@ -32,7 +32,7 @@
  *                  | varint count | { bytes key | varint version (0: absent) }…
  *                  | varint count | { range | varint version | varint keys in it }…
  *                  | from version 2 on: [additions, if there are any:
- *                  `shard/additions/addition.ts`]
+ *                  `raft-group/additions/addition.ts`]
  *   call           number | id128 outbox | varint serial | varint start | text name
  *                  | bytes argument | [bytes record (`draft-ids.ts`)]
  *   done           number | state | id128 outbox
@@ -60,15 +60,15 @@
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import type { ByteRange } from '../../base/bytes.ts'
 import { timestamp } from '../../base/ids.ts'
-import { decodeKey } from '../../core/encoding/key.ts'
-import { decodeValue } from '../../core/encoding/value-decode.ts'
-import { keyBytesMax } from '../../core/limits.ts'
-import { isNote } from '../../core/merge-notes.ts'
-import type { CoreOp } from '../../core/ports.ts'
+import { decodeKey } from '../../core-ports/encoding/key.ts'
+import { decodeValue } from '../../core-ports/encoding/value-decode.ts'
+import { keyBytesMax } from '../../core-ports/limits.ts'
+import { isNote } from '../../core-ports/merge-notes.ts'
+import type { CoreOp } from '../../core-ports/ports.ts'
 import { signedBytesMax, tokenBytesMax } from '../../mesh/guest-handshake.ts'
 import { signatureBytes } from '../../mesh/identity.ts'
-import { type Addition, bigintBitsMax, readAdditions, writeAdditions } from '../../shard/additions/addition.ts'
-import type { RangeCheck, WriteCheck } from '../../shard/state-machine/command.ts'
+import { type Addition, bigintBitsMax, readAdditions, writeAdditions } from '../../raft-group/additions/addition.ts'
+import type { RangeCheck, WriteCheck } from '../../raft-group/state-machine/command.ts'
 import { type Ancestry, readAncestry, writeAncestry } from './ancestry.ts'
 import { decodeRecord } from './draft-ids.ts'
 import { pipelinedType, readSequence, type Sequence, withSequence } from './pipelining.ts'

@@ -1,5 +1,5 @@
 /** Tells rows of collections from keys of users, for guests and hosts. */
-import { collectionsTag } from '../../core/encoding/range.ts'
+import { collectionsTag } from '../../core-ports/encoding/range.ts'
 
 export const isRow = (key: Uint8Array): boolean => key[0] === collectionsTag
 /** The row that says which collections there are (`collections/format/layout.ts`). */

@@ -2,7 +2,7 @@
  * The follower's requests for commits. Several wait at the host, so a commit leaves at once, also
  * while the answer with the one before is on its way. A host of 0.3 gets one at a time.
  */
-import { unpackBatches } from '../../core/watch-batches.ts'
+import { unpackBatches } from '../../core-ports/watch-batches.ts'
 import type { HostLink } from '../client/host-link.ts'
 import type { Position } from '../protocol/ancestry.ts'
 import { type Compact, wrongAnswer } from '../protocol/answers.ts'

@@ -11,11 +11,11 @@ import { catalogKey, entryKeys, prefixBytes, rowsOf } from '../../collections/fo
 import { storedFields } from '../../collections/format/stored-document.ts'
 import { entryKeyOf, noShare, type Share, shareOf, stepsOf } from '../../collections/totals/shares.ts'
 import { loadTextRules } from '../../collections/words/loaded.ts'
-import { EntryReader } from '../../core/entries.ts'
-import { readDefaults } from '../../core/options.ts'
-import type { CorePart } from '../../core/ports.ts'
-import type { SavedState } from '../../core/space-snapshots.ts'
-import type { WriteCheck } from '../../shard/state-machine/command.ts'
+import { EntryReader } from '../../core-ports/entries.ts'
+import { readDefaults } from '../../core-ports/options.ts'
+import type { CorePart } from '../../core-ports/ports.ts'
+import type { SavedState } from '../../core-ports/space-snapshots.ts'
+import type { WriteCheck } from '../../raft-group/state-machine/command.ts'
 
 type Store = SavedState['core']
 

@@ -4,17 +4,17 @@
  *
  *   73 00          `true` while a merge is under way
  *   73 01          a `Sending`, encoded as a value
- *   73 02 | name   a conflict: a batch (`core/merge-batch.ts`) with one item
+ *   73 02 | name   a conflict: a batch (`core-ports/merge-batch.ts`) with one item
  *   73 03 | generation | key   a row of a forked replica that waits for its merge (`forks.ts`)
  */
 import { ByteReader } from '../../base/byte-codec.ts'
 import { concatBytes, keySuccessor } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { encodeText } from '../../base/text.ts'
-import { readMergeBatch } from '../../core/merge-batch.ts'
-import { timeoutMsDefault } from '../../core/options.ts'
-import { onlyOf } from '../../core/own-row.ts'
-import type { CoreConflicts, CoreOp, Data } from '../../core/ports.ts'
+import { readMergeBatch } from '../../core-ports/merge-batch.ts'
+import { timeoutMsDefault } from '../../core-ports/options.ts'
+import { onlyOf } from '../../core-ports/own-row.ts'
+import type { CoreConflicts, CoreOp, Data } from '../../core-ports/ports.ts'
 import { encodeVersion } from './replica-layout.ts'
 import { keysIn, locally } from './stored-replica.ts'
 

@@ -5,8 +5,8 @@
 
 import type { DatabaseEvent } from '../../api/types.ts'
 import { type HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import { follow } from '../../core/follow.ts'
-import type { Backend, Core, CoreConflicts } from '../../core/ports.ts'
+import { follow } from '../../core-ports/follow.ts'
+import type { Backend, Core, CoreConflicts } from '../../core-ports/ports.ts'
 import { partOf } from '../../database/load-part.ts'
 import type { MergeWork } from '../../database/merge/hosted.ts'
 import type { Cancel } from '../../platform.ts'

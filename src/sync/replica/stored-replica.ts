@@ -9,11 +9,11 @@
 import { type ByteRange, equalBytes, keySuccessor } from '../../base/bytes.ts'
 import { isHarmonyError } from '../../base/errors.ts'
 import { type Timestamp, timestamp } from '../../base/ids.ts'
-import { encodeValue } from '../../core/encoding/value-encode.ts'
-import { EntryReader, keysOf, lastKey, type PackedEntries } from '../../core/entries.ts'
-import { readOptions } from '../../core/options.ts'
-import type { CoreOp, CoreScan, CoreWrite, Data } from '../../core/ports.ts'
-import type { CoreBatch } from '../../core/watch-batches.ts'
+import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
+import { EntryReader, keysOf, lastKey, type PackedEntries } from '../../core-ports/entries.ts'
+import { readOptions } from '../../core-ports/options.ts'
+import type { CoreOp, CoreScan, CoreWrite, Data } from '../../core-ports/ports.ts'
+import type { CoreBatch } from '../../core-ports/watch-batches.ts'
 import type { Position } from '../protocol/ancestry.ts'
 import {
   type Admission,

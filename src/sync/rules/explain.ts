@@ -3,12 +3,12 @@
  */
 
 import type { AddOp, Database, Key, Op, Reader, Who } from '../../api/types.ts'
-import { encodeKey, partsOf } from '../../core/encoding/key.ts'
-import { encodeValue, encodeWithGaps } from '../../core/encoding/value-encode.ts'
-import type { CoreOp, Data } from '../../core/ports.ts'
+import { encodeKey, partsOf } from '../../core-ports/encoding/key.ts'
+import { encodeValue, encodeWithGaps } from '../../core-ports/encoding/value-encode.ts'
+import type { CoreOp, Data } from '../../core-ports/ports.ts'
 import { additionOf, opAfter, separated } from '../../database/additions.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
-import { byKey, decodeInteger } from '../../shard/additions/addition.ts'
+import { byKey, decodeInteger } from '../../raft-group/additions/addition.ts'
 import { ForGuest } from '../protocol/errors.ts'
 import { limitsOf } from './limits.ts'
 import { ReadRule } from './read-rule.ts'

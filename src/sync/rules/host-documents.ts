@@ -31,9 +31,9 @@ import { type DeclaredIndex, type Definition, definitionsOf } from '../../collec
 import { provideTextRules } from '../../collections/words/loaded.ts'
 import { textRules } from '../../collections/words/text-rules.ts'
 import { createCollections } from '../../collections/write/create.ts'
-import { EntryReader, type PackedEntries } from '../../core/entries.ts'
-import { readOptions } from '../../core/options.ts'
-import type { Data } from '../../core/ports.ts'
+import { EntryReader, type PackedEntries } from '../../core-ports/entries.ts'
+import { readOptions } from '../../core-ports/options.ts'
+import type { Data } from '../../core-ports/ports.ts'
 import { isRow } from '../protocol/rows.ts'
 
 /** What a row of collections belongs to. */

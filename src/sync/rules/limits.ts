@@ -1,7 +1,7 @@
 /** What guests may cost a host (`Rules.guests.limits`). */
 
-import { optionsOf } from '../../core/option-names.ts'
-import { invalid, shown } from '../../core/options.ts'
+import { optionsOf } from '../../core-ports/option-names.ts'
+import { invalid, shown } from '../../core-ports/options.ts'
 
 const kibibyte = 1024
 const mebibyte = 1024 * kibibyte

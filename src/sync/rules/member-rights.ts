@@ -6,8 +6,8 @@
 
 import { type ByteRange, compareBytes, isInRange } from '../../base/bytes.ts'
 import type { HarmonyError } from '../../base/errors.ts'
-import { dataRanges } from '../../core/backup-rows.ts'
-import { isNote } from '../../core/merge-notes.ts'
+import { dataRanges } from '../../core-ports/backup-rows.ts'
+import { isNote } from '../../core-ports/merge-notes.ts'
 import { isRow } from '../protocol/rows.ts'
 import { DocumentRights, forbidden, restoring } from './document-rights.ts'
 import type { HostDocuments } from './host-documents.ts'

@@ -1,6 +1,6 @@
 /** What a host tells its operator at the start about the rights of members. */
-import { partsOf } from '../../core/encoding/key.ts'
-import { shownKey } from '../../core/options.ts'
+import { partsOf } from '../../core-ports/encoding/key.ts'
+import { shownKey } from '../../core-ports/options.ts'
 import { prefixBytes, type Rules } from './rules.ts'
 
 export interface MemberWarning {

@@ -5,8 +5,8 @@
 
 import type { Reader, Who } from '../../api/types.ts'
 import { keyText } from '../../base/key-map.ts'
-import { encodeValue } from '../../core/encoding/value-encode.ts'
-import { invalid, shown } from '../../core/options.ts'
+import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
+import { invalid, shown } from '../../core-ports/options.ts'
 import { whoBytesMax } from '../../presence/limits.ts'
 import { ForGuest, isTransient } from '../protocol/errors.ts'
 import { inTime } from './in-time.ts'

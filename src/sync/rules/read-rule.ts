@@ -5,7 +5,7 @@
 import type { Access, Reader, Who } from '../../api/types.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { isPermanentDamage } from '../../base/permanent-damage.ts'
-import { invalid, isArray, shown } from '../../core/options.ts'
+import { invalid, isArray, shown } from '../../core-ports/options.ts'
 import { noAccess } from '../protocol/access.ts'
 import { ForGuest, isTransient } from '../protocol/errors.ts'
 import type { HostDocuments } from './host-documents.ts'

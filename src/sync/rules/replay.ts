@@ -7,10 +7,10 @@
  *      either, and only if a count has grown: a write may remove the role that allows it.
  */
 import { isInRange } from '../../base/bytes.ts'
-import { encodeRange } from '../../core/encoding/range.ts'
-import { readDefaults } from '../../core/options.ts'
-import { onlyOf } from '../../core/own-row.ts'
-import type { CoreOp } from '../../core/ports.ts'
+import { encodeRange } from '../../core-ports/encoding/range.ts'
+import { readDefaults } from '../../core-ports/options.ts'
+import { onlyOf } from '../../core-ports/own-row.ts'
+import type { CoreOp } from '../../core-ports/ports.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import type { DocumentWrites } from './document-writes.ts'
 import type { Count } from './rule-reader.ts'

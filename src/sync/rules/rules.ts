@@ -14,9 +14,9 @@ import type {
   Who,
 } from '../../api/types.ts'
 import { keyText } from '../../base/key-map.ts'
-import { encodeKey } from '../../core/encoding/key.ts'
-import { optionsOf } from '../../core/option-names.ts'
-import { invalid, isArray, record, shown } from '../../core/options.ts'
+import { encodeKey } from '../../core-ports/encoding/key.ts'
+import { optionsOf } from '../../core-ports/option-names.ts'
+import { invalid, isArray, record, shown } from '../../core-ports/options.ts'
 import { assertTimerCode } from '../../database/options/open-options.ts'
 import { isCallName } from '../../drafts/by-name.ts'
 import type { Clock } from '../../platform.ts'

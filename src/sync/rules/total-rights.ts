@@ -12,7 +12,7 @@ import { encodePart, isMissing, prefixBytes } from '../../collections/format/lay
 import type { Definition } from '../../collections/schema/definitions.ts'
 import { type DeclaredTotal, isSameTotal } from '../../collections/totals/declared.ts'
 import { columnsIn, isSumKey } from '../../collections/totals/shares.ts'
-import { invalid, isArray, shown } from '../../core/options.ts'
+import { invalid, isArray, shown } from '../../core-ports/options.ts'
 
 /** The documents with these values in the first columns of an index. */
 interface IndexScope {

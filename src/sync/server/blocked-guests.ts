@@ -7,7 +7,7 @@
  * - Before a host admits a token from the future, it records how far the clock of that login is
  *   ahead. `revoke` adds this lead to its own time.
  */
-import type { Data } from '../../core/ports.ts'
+import type { Data } from '../../core-ports/ports.ts'
 import { blockedRow, type ClockLead, changeRow, leadRow, valuesOfRows } from '../../database/guest-access.ts'
 
 export interface Admitted {

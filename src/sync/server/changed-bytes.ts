@@ -3,10 +3,10 @@
  * So a keystroke in a long document is cheap, while stored data never grow by more than is counted.
  */
 import { commonBytes } from '../../base/compression/matches.ts'
-import { EntryReader } from '../../core/entries.ts'
-import { readDefaults } from '../../core/options.ts'
+import { EntryReader } from '../../core-ports/entries.ts'
+import { readDefaults } from '../../core-ports/options.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
-import { parseVersion } from '../../shard/versioned.ts'
+import { parseVersion } from '../../raft-group/versioned.ts'
 import { isRow } from '../protocol/rows.ts'
 import { sizeOf } from './commit-group.ts'
 import type { RightsWatch } from './rights-watch.ts'

@@ -8,7 +8,7 @@
 import { isInRange } from '../../base/bytes.ts'
 import { bytesOf } from '../../database/transaction/own-writes.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
-import { roughOps } from '../../shard/additions/addition.ts'
+import { roughOps } from '../../raft-group/additions/addition.ts'
 import { type CallRequest, idempotencyKeyIn, isDraft, type WriteRequest } from '../protocol/requests.ts'
 import { isCatalog, isRow } from '../protocol/rows.ts'
 import { isLight } from './decoded-load.ts'

@@ -9,9 +9,9 @@ import { copyBytes, isInRange } from '../../base/bytes.ts'
 import { encodeDelta } from '../../base/compression/delta.ts'
 import { partBytesMax, partsOf, stagedBytesMin } from '../../base/compression/parts.ts'
 import { keyText } from '../../base/key-map.ts'
-import { EntryReader } from '../../core/entries.ts'
-import type { CoreOp } from '../../core/ports.ts'
-import type { CoreBatch } from '../../core/watch-batches.ts'
+import { EntryReader } from '../../core-ports/entries.ts'
+import type { CoreOp } from '../../core-ports/ports.ts'
+import type { CoreBatch } from '../../core-ports/watch-batches.ts'
 import type { Answer, Compact } from '../protocol/answers.ts'
 import {
   type CompactCommit,

@@ -4,10 +4,10 @@
  * is at least as new as those data.
  */
 
-import { EntryReader, type PackedEntries } from '../../core/entries.ts'
-import { readOptions } from '../../core/options.ts'
-import { nextRow } from '../../core/own-row.ts'
-import type { Data } from '../../core/ports.ts'
+import { EntryReader, type PackedEntries } from '../../core-ports/entries.ts'
+import { readOptions } from '../../core-ports/options.ts'
+import { nextRow } from '../../core-ports/own-row.ts'
+import type { Data } from '../../core-ports/ports.ts'
 import { blockedRow } from '../../database/guest-access.ts'
 import { type Admitted, isBlockedBy } from './blocked-guests.ts'
 import { type RulesInForce, rulesRow } from './guest-rows.ts'

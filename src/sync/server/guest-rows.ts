@@ -16,11 +16,11 @@
  */
 import { concatBytes, isInRange } from '../../base/bytes.ts'
 import { encodeText } from '../../base/text.ts'
-import { collectionsTag } from '../../core/encoding/range.ts'
-import { decodeValue } from '../../core/encoding/value-decode.ts'
-import { encodeValue } from '../../core/encoding/value-encode.ts'
-import type { CoreOp } from '../../core/ports.ts'
-import type { Stop } from '../../core/timer-rows.ts'
+import { collectionsTag } from '../../core-ports/encoding/range.ts'
+import { decodeValue } from '../../core-ports/encoding/value-decode.ts'
+import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
+import type { CoreOp } from '../../core-ports/ports.ts'
+import type { Stop } from '../../core-ports/timer-rows.ts'
 
 const rowKey = (number: number, ...parts: readonly Uint8Array[]): Uint8Array =>
   concatBytes(Uint8Array.of(collectionsTag, 0, number), ...parts)
@@ -63,7 +63,9 @@ export interface VisitorTab {
   readonly run: string
   /** Its last write that took effect. */
   readonly serial: number
-  /** Only for an outbox (`core/serial-gaps.ts`). A host of 0.4 drops them with its next write. */
+  /**
+   * Only for an outbox (`core-ports/serial-gaps.ts`). A host of 0.4 drops them with its next write.
+   */
   readonly gaps?: Uint8Array
   /** The version of that write; 0 if it is that of the row. */
   readonly at: number

@@ -10,7 +10,7 @@
  */
 import { type ByteRange, isInRange } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
-import { type CoreBatch, packBatches, unpackBatches } from '../../core/watch-batches.ts'
+import { type CoreBatch, packBatches, unpackBatches } from '../../core-ports/watch-batches.ts'
 import type { Clock } from '../../platform.ts'
 import { ForGuest, overLimit } from '../protocol/errors.ts'
 import { watchRangesMax } from '../protocol/requests.ts'

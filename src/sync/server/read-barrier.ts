@@ -3,9 +3,9 @@
  * beside the log, so it can reach a follower before a commit that its sender has seen.
  */
 
-import { latestVersion } from '../../core/latest-version.ts'
-import { readDefaults } from '../../core/options.ts'
-import type { CoreReadOptions, Data } from '../../core/ports.ts'
+import { latestVersion } from '../../core-ports/latest-version.ts'
+import { readDefaults } from '../../core-ports/options.ts'
+import type { CoreReadOptions, Data } from '../../core-ports/ports.ts'
 
 /** Well below the time after which the hub gives up a tab. */
 const timeoutMs = 2_000

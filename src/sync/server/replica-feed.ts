@@ -8,19 +8,25 @@
 
 import { type ByteRange, compareBytes, equalBytes, isInRange, keySuccessor } from '../../base/bytes.ts'
 import { HarmonyError, unwrap } from '../../base/errors.ts'
-import { importRange, importRow, isReplacingAt, isReplacingMark, underReplacement } from '../../core/backup-rows.ts'
-import { decodeValue } from '../../core/encoding/value-decode.ts'
-import { encodeValue } from '../../core/encoding/value-encode.ts'
-import { EntryPacker, EntryReader } from '../../core/entries.ts'
-import { latestVersion } from '../../core/latest-version.ts'
-import { noteRows } from '../../core/merge-notes.ts'
-import { inState } from '../../core/options.ts'
-import { onlyOf } from '../../core/own-row.ts'
-import type { CoreOp, CoreReadOptions, Cursor, Data } from '../../core/ports.ts'
-import { receiptRows, scheduledRows, timerRows } from '../../core/timer-rows.ts'
-import { type CoreBatch, packBatches, unpackBatches } from '../../core/watch-batches.ts'
+import {
+  importRange,
+  importRow,
+  isReplacingAt,
+  isReplacingMark,
+  underReplacement,
+} from '../../core-ports/backup-rows.ts'
+import { decodeValue } from '../../core-ports/encoding/value-decode.ts'
+import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
+import { EntryPacker, EntryReader } from '../../core-ports/entries.ts'
+import { latestVersion } from '../../core-ports/latest-version.ts'
+import { noteRows } from '../../core-ports/merge-notes.ts'
+import { inState } from '../../core-ports/options.ts'
+import { onlyOf } from '../../core-ports/own-row.ts'
+import type { CoreOp, CoreReadOptions, Cursor, Data } from '../../core-ports/ports.ts'
+import { receiptRows, scheduledRows, timerRows } from '../../core-ports/timer-rows.ts'
+import { type CoreBatch, packBatches, unpackBatches } from '../../core-ports/watch-batches.ts'
 import { CoreStateReader } from '../../database/snapshot.ts'
-import { parseVersion, versionOf } from '../../shard/versioned.ts'
+import { parseVersion, versionOf } from '../../raft-group/versioned.ts'
 import type { Answer } from '../protocol/answers.ts'
 import { ForGuest } from '../protocol/errors.ts'
 import { endsPrefetch } from '../protocol/pipelining.ts'

@@ -3,7 +3,7 @@
  * so none can name a snapshot of another.
  */
 import { HarmonyError } from '../../base/errors.ts'
-import type { CoreSnapshot, Data } from '../../core/ports.ts'
+import type { CoreSnapshot, Data } from '../../core-ports/ports.ts'
 import type { Clock } from '../../platform.ts'
 import { ForGuest } from '../protocol/errors.ts'
 import type { GuestLimits } from '../rules/limits.ts'

@@ -6,10 +6,10 @@
  * before the rule runs again, the rights between them stay unknown.
  */
 import type { ByteRange } from '../../base/bytes.ts'
-import { timeoutMsDefault } from '../../core/options.ts'
-import type { Data } from '../../core/ports.ts'
-import { unpackBatches } from '../../core/watch-batches.ts'
-import { versionOf } from '../../shard/versioned.ts'
+import { timeoutMsDefault } from '../../core-ports/options.ts'
+import type { Data } from '../../core-ports/ports.ts'
+import { unpackBatches } from '../../core-ports/watch-batches.ts'
+import { versionOf } from '../../raft-group/versioned.ts'
 import type { ReadRights } from '../rules/read-rights.ts'
 
 /** Watches are a few seconds behind at most. Few rights change more often in that time. */

@@ -11,10 +11,10 @@ import type { ByteRange } from '../../base/bytes.ts'
 import type { CommitBudget } from '../../base/commit-budget.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
-import type { Cursor, Data } from '../../core/ports.ts'
-import { type CoreBatch, packBatches, unpackBatches } from '../../core/watch-batches.ts'
+import type { Cursor, Data } from '../../core-ports/ports.ts'
+import { type CoreBatch, packBatches, unpackBatches } from '../../core-ports/watch-batches.ts'
 import { bytesOf } from '../../database/transaction/own-writes.ts'
-import { parseVersion, versionOf } from '../../shard/versioned.ts'
+import { parseVersion, versionOf } from '../../raft-group/versioned.ts'
 
 const startMs = 5_000
 /** Guests ask much more often, unless they have received too much. */

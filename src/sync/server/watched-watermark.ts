@@ -3,9 +3,9 @@
  * in the row of the visitor, so a guest learns only of its own outboxes.
  */
 import { type ByteRange, equalBytes, keySuccessor } from '../../base/bytes.ts'
-import { decodeValue } from '../../core/encoding/value-decode.ts'
-import type { CoreOp } from '../../core/ports.ts'
-import type { CoreBatch } from '../../core/watch-batches.ts'
+import { decodeValue } from '../../core-ports/encoding/value-decode.ts'
+import type { CoreOp } from '../../core-ports/ports.ts'
+import type { CoreBatch } from '../../core-ports/watch-batches.ts'
 import { hostedWatermark, outboxOf } from '../../drafts/send/executed-watermark.ts'
 import { type VisitorRecord, visitorRow } from './guest-rows.ts'
 

@@ -1,7 +1,7 @@
 /** Charges the time that the app's code takes for one guest (`busyMsPerSecond`). */
 
 import type { Budget } from '../../base/budget.ts'
-import { pause } from '../../core/pause.ts'
+import { pause } from '../../core-ports/pause.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import type { Clock } from '../../platform.ts'
 import { overLimit } from '../protocol/errors.ts'

@@ -1,4 +1,4 @@
-/** Additions, alike over every way in. The rules are in `src/shard/additions/`. */
+/** Additions, alike over every way in. The rules are in `src/raft-group/additions/`. */
 import { expect } from 'vitest'
 import { eventually, type Way } from './ways.ts'
 

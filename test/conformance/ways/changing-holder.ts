@@ -4,7 +4,7 @@
  */
 import { simulate } from '../../../platform/simulation/entry.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
-import type { Core } from '../../../src/core/ports.ts'
+import type { Core } from '../../../src/core-ports/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { openDrafts } from '../../../src/drafts/open-drafts.ts'
 import { openFileOutbox } from '../../../src/drafts/outbox/file-outbox.ts'

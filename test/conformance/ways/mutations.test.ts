@@ -17,7 +17,7 @@ const faults: readonly Fault[] = [
   {
     title: 'a commit leaves out the ranges that were read',
     mutations: [
-      { file: 'src/core/methods.ts', edits: [['[packWrite(write)]', '[packWrite({ ...write, ranges: [] })]']] },
+      { file: 'src/core-ports/methods.ts', edits: [['[packWrite(write)]', '[packWrite({ ...write, ranges: [] })]']] },
     ],
     way: 'control channel',
     foundBy: ['WAY2 a range', 'WAY2 a query that', 'WAY2 a query with', 'WAY9'],

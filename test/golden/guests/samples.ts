@@ -1,8 +1,8 @@
 /** One message of each type that guests and hosts exchange: first those of 0.3, then later ones. */
 
 import { timestamp } from '../../../src/base/ids.ts'
-import { encodeKey } from '../../../src/core/encoding/key.ts'
-import { encodeValue } from '../../../src/core/encoding/value-encode.ts'
+import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
+import { encodeValue } from '../../../src/core-ports/encoding/value-encode.ts'
 import type { Answer, HostMessage } from '../../../src/sync/protocol/answers.ts'
 import { draftIds, encodeRecord } from '../../../src/sync/protocol/draft-ids.ts'
 import type { HandshakeOptions } from '../../../src/sync/protocol/handshake-options.ts'

@@ -4,8 +4,8 @@ import { clusterId, groupId, timestamp } from '../../../src/base/ids.ts'
 import { keyText } from '../../../src/base/key-map.ts'
 import { Directory, type DirectoryHost } from '../../../src/cluster/spaces/space-list.ts'
 import { DirectoryChanges, type DirectoryChangesHost } from '../../../src/cluster/spaces/space-list-changes.ts'
-import { noSpaces, type SpaceRows } from '../../../src/shard/space-rows.ts'
-import { noMembers } from '../../../src/store/group-replay.ts'
+import { noMembers } from '../../../src/peer-files/group-replay.ts'
+import { noSpaces, type SpaceRows } from '../../../src/raft-group/space-rows.ts'
 
 it('takes only spaces without a row for dropped: neither the database itself nor newer ones', () => {
   const row = { name: Uint8Array.of(1), group: groupId(1), floor: noSpaces.floor, at: noSpaces.at }

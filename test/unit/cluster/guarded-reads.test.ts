@@ -3,7 +3,7 @@ import { HarmonyError } from '../../../src/base/errors.ts'
 import { groupId } from '../../../src/base/ids.ts'
 import { GuardedReads } from '../../../src/cluster/clients/guarded-reads.ts'
 import type { Clock } from '../../../src/platform.ts'
-import { Undecided } from '../../../src/shard/undecided.ts'
+import { Undecided } from '../../../src/raft-group/undecided.ts'
 import { MemoryEngine } from '../../../src/storage/memory-engine.ts'
 
 const key = Uint8Array.of(40)

@@ -9,7 +9,7 @@ import { settleOf } from '../../../src/cluster/clients/commit-requests.ts'
 import { decisionOf } from '../../../src/cluster/clients/prepared-deadlines.ts'
 import { type WriteResult, Writes } from '../../../src/cluster/clients/writes.ts'
 import type { Clock } from '../../../src/platform.ts'
-import type { Command } from '../../../src/shard/state-machine/command.ts'
+import type { Command } from '../../../src/raft-group/state-machine/command.ts'
 
 const clock: Clock = { now: () => 0, wall: () => 0, after: () => () => {}, soon: run => run() }
 

@@ -8,7 +8,7 @@ import type { CollectionDefinitions } from '../../../src/api/collection-types.ts
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { collection } from '../../../src/collections/define.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
-import type { Core } from '../../../src/core/ports.ts'
+import type { Core } from '../../../src/core-ports/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { openLoneCore } from '../../lone-core.ts'
 

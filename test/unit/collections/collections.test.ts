@@ -6,9 +6,9 @@ import type { Collection, CollectionDefinitions, NoNames } from '../../../src/ap
 import type { Database, WatchBatch } from '../../../src/api/types.ts'
 import { collection } from '../../../src/collections/define.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
-import type { Core } from '../../../src/core/ports.ts'
+import type { Core } from '../../../src/core-ports/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
-import type { LocalCore } from '../../../src/local/local-core.ts'
+import type { LocalCore } from '../../../src/peer-core/local-core.ts'
 import { openLoneCore } from '../../lone-core.ts'
 import { openApp, typedCalls } from './typed-app.ts'
 

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest'
 import { concatBytes } from '../../../src/base/bytes.ts'
 import { keyText } from '../../../src/base/key-map.ts'
 import { assertEntriesFit, encodePart, entryKeys, isMissing } from '../../../src/collections/format/layout.ts'
-import { keyBytesMax } from '../../../src/core/limits.ts'
+import { keyBytesMax } from '../../../src/core-ports/limits.ts'
 
 const number = 0x1234
 const id = encodePart(7, 'id')

@@ -7,9 +7,9 @@ import { HarmonyError } from '../../../src/base/errors.ts'
 import { keyText } from '../../../src/base/key-map.ts'
 import { collection } from '../../../src/collections/define.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
-import type { Core, CoreWrite } from '../../../src/core/ports.ts'
+import type { Core, CoreWrite } from '../../../src/core-ports/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
-import type { LocalCore } from '../../../src/local/local-core.ts'
+import type { LocalCore } from '../../../src/peer-core/local-core.ts'
 import { openLoneCore } from '../../lone-core.ts'
 
 const definitions = {

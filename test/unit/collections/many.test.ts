@@ -10,9 +10,9 @@ import { hexEncode } from '../../../src/base/hex.ts'
 import { collection } from '../../../src/collections/define.ts'
 import { catalogKey } from '../../../src/collections/format/layout.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
-import type { Core, CoreWrite } from '../../../src/core/ports.ts'
+import type { Core, CoreWrite } from '../../../src/core-ports/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
-import type { LocalCore } from '../../../src/local/local-core.ts'
+import type { LocalCore } from '../../../src/peer-core/local-core.ts'
 import { openLoneCore } from '../../lone-core.ts'
 
 const schema = z.object({

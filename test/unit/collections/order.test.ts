@@ -5,9 +5,9 @@ import { z } from 'zod'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { collection } from '../../../src/collections/define.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
-import type { Core, CoreWrite } from '../../../src/core/ports.ts'
+import type { Core, CoreWrite } from '../../../src/core-ports/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
-import type { LocalCore } from '../../../src/local/local-core.ts'
+import type { LocalCore } from '../../../src/peer-core/local-core.ts'
 import { openLoneCore } from '../../lone-core.ts'
 
 const fields = z.object({ id: z.string().toLowerCase(), text: z.string().max(20), mail: z.string().optional() })

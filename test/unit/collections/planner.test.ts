@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import { collection } from '../../../src/collections/define.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
-import type { Core } from '../../../src/core/ports.ts'
+import type { Core } from '../../../src/core-ports/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { openLoneCore } from '../../lone-core.ts'
 

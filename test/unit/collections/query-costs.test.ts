@@ -1,7 +1,7 @@
 /** A search and a page by `anyOf` read at most twice as much of ten times as many documents. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { collectionLayer } from '../../../src/collections/layer.ts'
-import type { Core } from '../../../src/core/ports.ts'
+import type { Core } from '../../../src/core-ports/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { collections, loadNotes, queryCases } from '../../bench/query-cases.ts'
 import { openLoneCore } from '../../lone-core.ts'

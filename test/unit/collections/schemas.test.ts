@@ -10,7 +10,7 @@ import { collectionLayer } from '../../../src/collections/layer.ts'
 import { definitionsOf } from '../../../src/collections/schema/definitions.ts'
 import { carriedOut } from '../../../src/collections/schema/validation.ts'
 import { createDatabase } from '../../../src/database/database.ts'
-import type { LocalCore } from '../../../src/local/local-core.ts'
+import type { LocalCore } from '../../../src/peer-core/local-core.ts'
 import { openLoneCore } from '../../lone-core.ts'
 
 type Row = Record<string, unknown>

@@ -6,7 +6,7 @@ import type { CollectionDefinitions } from '../../../src/api/collection-types.ts
 import { collection } from '../../../src/collections/define.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
 import { createDatabase } from '../../../src/database/database.ts'
-import type { LocalCore } from '../../../src/local/local-core.ts'
+import type { LocalCore } from '../../../src/peer-core/local-core.ts'
 import { openLoneCore } from '../../lone-core.ts'
 
 const cores: LocalCore[] = []

@@ -4,9 +4,9 @@ import { z } from 'zod'
 import type { Database } from '../../../src/api/types.ts'
 import { collection } from '../../../src/collections/define.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
-import { unpackBatches } from '../../../src/core/watch-batches.ts'
+import { unpackBatches } from '../../../src/core-ports/watch-batches.ts'
 import { createDatabase } from '../../../src/database/database.ts'
-import type { LocalCore } from '../../../src/local/local-core.ts'
+import type { LocalCore } from '../../../src/peer-core/local-core.ts'
 import { openLoneCore } from '../../lone-core.ts'
 
 const seats = collection({

@@ -9,12 +9,12 @@ import { decodeCatalog, type StoredCollection } from '../../../src/collections/f
 import { catalogKey, encodeId, entryKeys, prefixOf, rowsOf } from '../../../src/collections/format/layout.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
 import { pagesOf } from '../../../src/collections/maintenance/background.ts'
-import { encodeValue } from '../../../src/core/encoding/value-encode.ts'
-import { EntryReader } from '../../../src/core/entries.ts'
-import { readDefaults } from '../../../src/core/options.ts'
-import type { Core, CoreOp, CoreScan } from '../../../src/core/ports.ts'
+import { encodeValue } from '../../../src/core-ports/encoding/value-encode.ts'
+import { EntryReader } from '../../../src/core-ports/entries.ts'
+import { readDefaults } from '../../../src/core-ports/options.ts'
+import type { Core, CoreOp, CoreScan } from '../../../src/core-ports/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
-import type { LocalCore } from '../../../src/local/local-core.ts'
+import type { LocalCore } from '../../../src/peer-core/local-core.ts'
 import { openLoneCore } from '../../lone-core.ts'
 
 let core: LocalCore

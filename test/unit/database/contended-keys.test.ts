@@ -2,7 +2,7 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import type { KeySpace, Transaction } from '../../../src/api/types.ts'
-import type { SpaceCore } from '../../../src/core/ports.ts'
+import type { SpaceCore } from '../../../src/core-ports/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { ContendedKeys, type Touched, type Turn } from '../../../src/database/transaction/contended-keys.ts'
 import { openLoneCore } from '../../lone-core.ts'

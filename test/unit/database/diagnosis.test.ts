@@ -2,8 +2,8 @@
 import { expect, test } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { peerId } from '../../../src/base/ids.ts'
-import { checkPeers, type PeersSeen } from '../../../src/local/diagnosis/peers.ts'
 import type { CandidateKind, LinkInfo, Trial } from '../../../src/mesh/types.ts'
+import { checkPeers, type PeersSeen } from '../../../src/peer-core/diagnosis/peers.ts'
 
 const id = peerId('b'.repeat(32))
 const failed = (ownCandidates: CandidateKind[], otherCandidates: CandidateKind[]): Trial => ({

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { clusterId, groupId, timestamp } from '../../../src/base/ids.ts'
 import type { Spaces } from '../../../src/cluster/spaces/spaces.ts'
-import { decideAcrossIn, type HeldSpacesHost, prepareAcrossIn } from '../../../src/local/held-spaces.ts'
+import { decideAcrossIn, type HeldSpacesHost, prepareAcrossIn } from '../../../src/peer-core/held-spaces.ts'
 
 const part = { space: undefined, ops: [], checks: [], ranges: [] }
 const cluster = () => clusterId('1'.repeat(32))

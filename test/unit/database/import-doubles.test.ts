@@ -1,6 +1,6 @@
 /** Files of text in which two documents exclude each other. */
 import { expect, test } from 'vitest'
-import { encodeKey } from '../../../src/core/encoding/key.ts'
+import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
 import { SeenKeys } from '../../../src/database/backup/seen-keys.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { openLoneCore } from '../../lone-core.ts'

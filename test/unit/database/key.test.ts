@@ -2,9 +2,9 @@ import { describe, expect, test } from 'vitest'
 import type { Key, Range } from '../../../src/api/types.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { hexDecode, hexEncode } from '../../../src/base/hex.ts'
-import { decodeKey, encodeKey } from '../../../src/core/encoding/key.ts'
-import { encodeRange, isEmptyRange } from '../../../src/core/encoding/range.ts'
-import { keyBytesMax } from '../../../src/core/limits.ts'
+import { decodeKey, encodeKey } from '../../../src/core-ports/encoding/key.ts'
+import { encodeRange, isEmptyRange } from '../../../src/core-ports/encoding/range.ts'
+import { keyBytesMax } from '../../../src/core-ports/limits.ts'
 
 const hex = (key: Key) => hexEncode(encodeKey(key))
 

@@ -2,8 +2,8 @@ import { expect, it } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { groupId } from '../../../src/base/ids.ts'
 import type { Moment } from '../../../src/cluster/spaces/settlement.ts'
-import type { CoreSnapshot } from '../../../src/core/ports.ts'
-import { type MomentHost, takeMoment } from '../../../src/local/moment.ts'
+import type { CoreSnapshot } from '../../../src/core-ports/ports.ts'
+import { type MomentHost, takeMoment } from '../../../src/peer-core/moment.ts'
 
 it('a state that arrives after the moment has failed is released', async () => {
   const error = new HarmonyError('NO_QUORUM', 'a space has no majority')

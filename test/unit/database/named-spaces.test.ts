@@ -1,8 +1,8 @@
 /** Spaces that a program names without writing there. */
 import { expect, it } from 'vitest'
 import type { KeySpace } from '../../../src/api/types.ts'
-import { encodeKey } from '../../../src/core/encoding/key.ts'
-import { inState, readDefaults } from '../../../src/core/options.ts'
+import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
+import { inState, readDefaults } from '../../../src/core-ports/options.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { spaceRefOf } from '../../../src/database/space-ref.ts'
 import { openLoneCore } from '../../lone-core.ts'

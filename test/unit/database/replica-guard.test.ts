@@ -1,7 +1,7 @@
 /** REPL5 for a store that cannot be read. */
 import { expect, it } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
-import { ReplicaGuard } from '../../../src/local/replica-guard.ts'
+import { ReplicaGuard } from '../../../src/peer-core/replica-guard.ts'
 
 it.each([
   ['CORRUPT', 'joined'],

@@ -2,10 +2,10 @@
 import { describe, expect, it } from 'vitest'
 import type { Database, Op, Transaction } from '../../../src/api/types.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
-import type { Core, CoreWrite } from '../../../src/core/ports.ts'
+import type { Core, CoreWrite } from '../../../src/core-ports/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { pageEntries } from '../../../src/database/scan.ts'
-import type { LocalCore } from '../../../src/local/local-core.ts'
+import type { LocalCore } from '../../../src/peer-core/local-core.ts'
 import { openLoneCore } from '../../lone-core.ts'
 
 async function withCore(run: (db: Database, core: LocalCore) => Promise<void>): Promise<void> {

@@ -2,10 +2,10 @@ import { runInNewContext } from 'node:vm'
 import { describe, expect, test } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { hexDecode, hexEncode } from '../../../src/base/hex.ts'
-import { decodeValue } from '../../../src/core/encoding/value-decode.ts'
-import { encodeValue } from '../../../src/core/encoding/value-encode.ts'
-import { valueDepthMax } from '../../../src/core/encoding/value-format.ts'
-import { valueBytesMax } from '../../../src/core/limits.ts'
+import { decodeValue } from '../../../src/core-ports/encoding/value-decode.ts'
+import { encodeValue } from '../../../src/core-ports/encoding/value-encode.ts'
+import { valueDepthMax } from '../../../src/core-ports/encoding/value-format.ts'
+import { valueBytesMax } from '../../../src/core-ports/limits.ts'
 
 function trip(value: unknown): unknown {
   const result = decodeValue(encodeValue(value))

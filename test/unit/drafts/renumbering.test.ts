@@ -2,7 +2,7 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { createMemoryDirectory } from '../../../platform/memory/directory.ts'
 import { nodeRandom as random } from '../../../platform/node/host.ts'
-import { encodeValue } from '../../../src/core/encoding/value-encode.ts'
+import { encodeValue } from '../../../src/core-ports/encoding/value-encode.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { encryptionFrom } from '../../../src/database/encryption.ts'
 import { openDrafts } from '../../../src/drafts/open-drafts.ts'

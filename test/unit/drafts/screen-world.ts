@@ -5,9 +5,9 @@
 import { expect } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import type { SeededRandom } from '../../../src/base/random.ts'
-import type { CoreOp } from '../../../src/core/ports.ts'
-import { RangeSet } from '../../../src/core/range-set.ts'
-import type { CoreBatch } from '../../../src/core/watch-batches.ts'
+import type { CoreOp } from '../../../src/core-ports/ports.ts'
+import { RangeSet } from '../../../src/core-ports/range-set.ts'
+import type { CoreBatch } from '../../../src/core-ports/watch-batches.ts'
 import { rangeOfKey } from '../../../src/drafts/screen/known-reads.ts'
 import { KnownRows } from '../../../src/drafts/screen/known-rows.ts'
 import {

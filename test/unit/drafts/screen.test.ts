@@ -1,7 +1,7 @@
 /** The screen's machine, and the rows that a guest knows, under random inputs. */
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../../../src/base/random.ts'
-import { RangeSet } from '../../../src/core/range-set.ts'
+import { RangeSet } from '../../../src/core-ports/range-set.ts'
 import { KnownRows } from '../../../src/drafts/screen/known-rows.ts'
 import { seedsOf } from '../../seeds.ts'
 import { ScreenWorld } from './screen-world.ts'

@@ -2,8 +2,8 @@
 import { expect, it } from 'vitest'
 import { z } from 'zod'
 import { collection } from '../../../src/collections/define.ts'
-import { encodeKey } from '../../../src/core/encoding/key.ts'
-import type { SpaceCore } from '../../../src/core/ports.ts'
+import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
+import type { SpaceCore } from '../../../src/core-ports/ports.ts'
 import { HostDocuments } from '../../../src/sync/rules/host-documents.ts'
 import { ReadRights } from '../../../src/sync/rules/read-rights.ts'
 

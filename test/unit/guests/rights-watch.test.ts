@@ -1,10 +1,10 @@
 /** What guests may read while a rule is slow. */
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import type { Database, Who } from '../../../src/api/types.ts'
-import { encodeKey } from '../../../src/core/encoding/key.ts'
+import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'
-import type { LocalCore } from '../../../src/local/local-core.ts'
+import type { LocalCore } from '../../../src/peer-core/local-core.ts'
 import { defaultLimits } from '../../../src/sync/rules/limits.ts'
 import { ReadRule } from '../../../src/sync/rules/read-rule.ts'
 import type { RuleRead } from '../../../src/sync/rules/rules.ts'

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { RelaySession } from '../../../platform/network/nostr/relay-session.ts'
 import type { SocketLike } from '../../../platform/network/socket-rendezvous.ts'
-import { coreJoin } from '../../../src/core/join-options.ts'
+import { coreJoin } from '../../../src/core-ports/join-options.ts'
 import { nostrRelayAt } from '../../../src/mesh/nostr-meeting.ts'
 import type { Rendezvous } from '../../../src/platform.ts'
 import { Relay } from '../../nostr-relay.ts'

@@ -9,8 +9,8 @@ import {
   type StoreFormat,
 } from '../../../platform/browser/worker/storage/store-place.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
+import { storeFileKind } from '../../../src/peer-files/files.ts'
 import type { Directory, LogFile, PageFile } from '../../../src/platform.ts'
-import { storeFileKind } from '../../../src/store/files.ts'
 import { type Fault, MemorySite } from './memory-site.ts'
 
 const name = 'notes'

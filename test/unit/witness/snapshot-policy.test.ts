@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest'
 import { abandonedParts } from '../../../src/cluster/traffic/upload-plan.ts'
 import { isReplayLong, isSnapshotDue, type Usage } from '../../../src/cluster/witness/quota.ts'
-import { partKey, partRowOf } from '../../../src/shard/part-rows.ts'
+import { partKey, partRowOf } from '../../../src/raft-group/part-rows.ts'
 
 /** The snapshot has 7 MB of documents in 700 kB. */
 const usage = (entryBytes: number, growth: number): Usage => ({

@@ -5,7 +5,7 @@ import { CellOfThree } from '../../../src/host/cell/cell.ts'
 import type { CellSocket, SocketEvents } from '../../../src/host/cell/mux-connection.ts'
 import { HostCore } from '../../../src/host/host.ts'
 import type { HostPlatform } from '../../../src/host/ports.ts'
-import type { LocalCoreOptions } from '../../../src/local/options.ts'
+import type { LocalCoreOptions } from '../../../src/peer-core/options.ts'
 import type { Clock } from '../../../src/platform.ts'
 import { HostMachine, type MachineOptions } from './machine.ts'
 

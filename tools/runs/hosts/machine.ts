@@ -5,7 +5,7 @@ import type { SimulatedProcess } from '../../../platform/simulation/process.ts'
 import { isId128 } from '../../../src/base/ids.ts'
 import { HostCore, type HostCoreOptions } from '../../../src/host/host.ts'
 import type { HostDisk, HostPlatform } from '../../../src/host/ports.ts'
-import { openLocalCore } from '../../../src/local/local-core.ts'
+import { openLocalCore } from '../../../src/peer-core/local-core.ts'
 
 export const hostKey = `hs1_${'k'.repeat(26)}`
 

@@ -1,7 +1,7 @@
 /** Moves the clock of a test host from timer to timer. The room's own runner runs them. */
-import { invalid } from '../../../../src/core/options.ts'
-import { pause } from '../../../../src/core/pause.ts'
-import { scanTimers } from '../../../../src/core/timer-rows.ts'
+import { invalid } from '../../../../src/core-ports/options.ts'
+import { pause } from '../../../../src/core-ports/pause.ts'
+import { scanTimers } from '../../../../src/core-ports/timer-rows.ts'
 import { hostClosed } from '../../../../src/host/hibernation.ts'
 import type { HostCore } from '../../../../src/host/host.ts'
 import type { AwakeRoom } from '../../../../src/host/ports.ts'

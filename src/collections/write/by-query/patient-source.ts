@@ -2,9 +2,9 @@
 import type { AbortSignalLike } from '../../../api/types.ts'
 import { detailsOf } from '../../../base/error-details.ts'
 import { isHarmonyError } from '../../../base/errors.ts'
-import { inState, signalOf } from '../../../core/options.ts'
-import { pause } from '../../../core/pause.ts'
-import type { CoreReadOptions, CoreScan, Data } from '../../../core/ports.ts'
+import { inState, signalOf } from '../../../core-ports/options.ts'
+import { pause } from '../../../core-ports/pause.ts'
+import type { CoreReadOptions, CoreScan, Data } from '../../../core-ports/ports.ts'
 import { unlessAborted } from '../../../database/abort.ts'
 import type { ReadSource } from '../../../database/reader.ts'
 

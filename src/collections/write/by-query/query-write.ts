@@ -6,8 +6,8 @@
 
 import { HarmonyError } from '../../../base/errors.ts'
 import { keyText } from '../../../base/key-map.ts'
-import { EntryReader } from '../../../core/entries.ts'
-import { batchOpsMax } from '../../../core/limits.ts'
+import { EntryReader } from '../../../core-ports/entries.ts'
+import { batchOpsMax } from '../../../core-ports/limits.ts'
 import type { TransactionAccess } from '../../../database/collection-layer.ts'
 import { catalogKey, encodeId, keyIn } from '../../format/layout.ts'
 import { isRecord } from '../../format/values.ts'

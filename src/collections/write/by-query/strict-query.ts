@@ -2,7 +2,7 @@
  * The query of `updateMany` and `deleteMany`. A read skips an `undefined` condition, and takes a
  * misspelt field for a missing value. A write would then change the wrong documents.
  */
-import { invalid, isArray, shown } from '../../../core/options.ts'
+import { invalid, isArray, shown } from '../../../core-ports/options.ts'
 import { isRecord } from '../../format/values.ts'
 import { copyOfQuery, type GivenQuery } from '../../query/given.ts'
 import { planWithoutCatalog } from '../../query/plan.ts'

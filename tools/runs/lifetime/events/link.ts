@@ -1,5 +1,5 @@
 /** A user moves the room to a new link, and brings that link to the other devices. */
-import { decodeLink } from '../../../../src/core/link.ts'
+import { decodeLink } from '../../../../src/core-ports/link.ts'
 import { said } from '../context.ts'
 import { type Events, occupy, type Scene } from './scene.ts'
 

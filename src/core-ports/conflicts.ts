@@ -1,0 +1,40 @@
+/** The conditions of a write. `refusals.ts` has the errors for those that do not hold. */
+import { HarmonyError, isHarmonyError } from '../base/errors.ts'
+import { timestamp } from '../base/ids.ts'
+import type { WriteCheck } from '../raft-group/state-machine/command.ts'
+import { parseVersion } from '../raft-group/versioned.ts'
+import { invalid, type Name, nameText, shown } from './options.ts'
+
+/**
+ * The condition that a key still has the version of an earlier read, or is absent (null).
+ * @throws VALIDATION, or CONFLICT for a version that this database has never used, because no key
+ *   can match it.
+ */
+export function checkOf(key: Uint8Array, version: string | null, name: Name): WriteCheck {
+  if (version === null) return { key, at: timestamp(0) }
+  if (typeof version !== 'string')
+    throw invalid(
+      `${nameText(name)} must be a version that a read returned, or null for "absent", not ${shown(version)}`,
+    )
+  const at = parseVersion(version)
+  // 0 is the version of a transaction's own writes. In a check it would mean "absent".
+  if (at === undefined || at === 0) throw conflict(`no key has ever had the version "${version}"`)
+  return { key, at }
+}
+
+/**
+ * The history that a snapshot belongs to, by its name. In another one, the same versions name other
+ * data.
+ */
+export const historyOf = (state: string): string => (state.includes('.') ? state.slice(0, 8) : '')
+
+/** The part of `Data.timeline` that is equal on all peers. */
+export const clusterIn = (timeline = ''): string => timeline.split('/', 1)[0]!
+
+export const conflict = (message: string): HarmonyError => new HarmonyError('CONFLICT', message, { retryable: false })
+
+/** Makes a conflict retryable, because a new attempt reads the present versions. */
+export function retryableConflict(error: unknown): unknown {
+  if (!isHarmonyError(error, 'CONFLICT') || error.retryable) return error
+  return new HarmonyError('CONFLICT', `another write came first: ${error.message}`, { retryable: true, cause: error })
+}

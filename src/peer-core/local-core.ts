@@ -1,0 +1,657 @@
+/** The `Core` of a peer in this realm. `local-space.ts` has the part that reads and writes data. */
+
+import type { DatabaseEvent } from '../api/types.ts'
+import type { Diagnosis } from '../base/diagnosis.ts'
+import { HarmonyError } from '../base/errors.ts'
+import { isId128, peerId } from '../base/ids.ts'
+import { keyText } from '../base/key-map.ts'
+import { anyLevel, formatLevels } from '../base/levels.ts'
+import { VanishedStorage } from '../base/vanished-storage.ts'
+import { Adoption } from '../cluster/adoption.ts'
+import type { Clients } from '../cluster/clients/clients.ts'
+import type { Life } from '../cluster/life/driver.ts'
+import { fullDiskIn } from '../cluster/life/machine.ts'
+import { closed } from '../cluster/life/messages.ts'
+import { roomHasMoved } from '../cluster/lockout.ts'
+import type { Peer } from '../cluster/peer.ts'
+import { membershipOf, type PeerJoin, type PeerStatus, votersOf } from '../cluster/peer-types.ts'
+import { fatalError, withOutages } from '../cluster/refusals.ts'
+import type { DataClients } from '../cluster/spaces/space-clients.ts'
+import { clusterIn } from '../core-ports/conflicts.ts'
+import { decodeKey } from '../core-ports/encoding/key.ts'
+import { encodeValue } from '../core-ports/encoding/value-encode.ts'
+import { releasePackerSource } from '../core-ports/entries.ts'
+import { isDirectOnly } from '../core-ports/join-options.ts'
+import { formerOf } from '../core-ports/link.ts'
+import type { MergeBatch, PlacedBatch, RejectedItem } from '../core-ports/merge-batch.ts'
+import { shownKey } from '../core-ports/options.ts'
+import type {
+  Core,
+  CoreAcross,
+  CoreConflicts,
+  CoreJoin,
+  CoreMerge,
+  CoreMove,
+  CoreOrder,
+  CorePart,
+  CoreShare,
+  CoreStatus,
+  CoreWatch,
+  Cursor,
+  SpaceState,
+  StatusSnapshot,
+} from '../core-ports/ports.ts'
+import { quorumLost } from '../core-ports/quorum-loss.ts'
+import { linkFile } from '../peer-files/files.ts'
+import { openStore, type Store, type StoreOptions } from '../peer-files/store.ts'
+import type { Epoch } from '../raft-group/state-machine/epochs.ts'
+import type { SharedPool } from '../storage/buffer-pool/pool-memory.ts'
+import type { Compacted } from '../storage/engine.ts'
+import { AbandonedImport } from './abandoned-import.ts'
+import { areCurrentIn, commitAcrossIn } from './across-spaces.ts'
+import { clusterStatus } from './cluster-status.ts'
+import { CompressOption } from './compress-option.ts'
+import { diagnose } from './diagnosis/diagnose.ts'
+import { discarded, LocalSpace } from './local-space.ts'
+import { Staging } from './merge/staging.ts'
+import { type MomentHost, takeMoment } from './moment.ts'
+import { Moves } from './move/moves.ts'
+import { recordRemoval } from './move/removal.ts'
+import { NamedSpace } from './named-space.ts'
+import { assertMemory, type LocalCoreOptions } from './options.ts'
+import { later, outcome } from './outcome.ts'
+import { ReplicaGuard } from './replica-guard.ts'
+import { Room, type RoomHost } from './room.ts'
+import { underAllNames } from './room-names.ts'
+import { coreStatus } from './status.ts'
+import { EventFeed, StatusFeed } from './status-feed.ts'
+import { Turns } from './turns.ts'
+import { setWitness } from './witness/set-witness.ts'
+import { startTransfer } from './witness/transfer.ts'
+import { WriteGate } from './write-gate.ts'
+
+/** Objects for names of spaces, whether the spaces exist or not. */
+const namedMax = 1024
+const cacheBytesDefault = 64 * 1024 * 1024
+
+/**
+ * Opens or creates the store in `directory` and starts its peer. Rejects with CORRUPT,
+ * VERSION_MISMATCH, QUOTA, STORAGE_LOST.
+ */
+export function openLocalCore(options: LocalCoreOptions): Promise<LocalCore> {
+  return new Promise((resolve, reject) => {
+    const {
+      directory,
+      platform,
+      cacheBytes = cacheBytesDefault,
+      cacheBudget,
+      shared = false,
+      writeHelpers,
+      historyBytes,
+      refuseDamaged = false,
+    } = options
+    // Releases the directory's lock if opening fails.
+    const fail = (error: unknown): void => directory.close(() => reject(error))
+    const cache = { cacheBytes, cacheBudget, shared, writeHelpers }
+    const storeOptions = { directory, platform, ...cache, historyBytes, refuseDamaged }
+    try {
+      assertMemory(cacheBytes)
+    } catch (error) {
+      return fail(error)
+    }
+    openStore(storeOptions, store => {
+      if (!store.ok) return fail(store.error)
+      try {
+        const core = new LocalCore(options, storeOptions, store.value)
+        const { permanentFiles = [] } = store.value
+        const ready = () => core.abandonedImport.endIfAlone()?.then(() => core) ?? core
+        const opened = (): void =>
+          resolve(permanentFiles.length === 0 ? ready() : core.loaded(permanentFiles).then(ready))
+        // Past versions can be recovered from the log until a checkpoint has dropped it.
+        if (store.value.history.isDropped) core.compact().then(opened, opened)
+        else opened()
+      } catch (error) {
+        store.value.engine.close()
+        fail(error)
+      }
+    })
+  })
+}
+
+const noReads = { answered: 0, declined: 0 }
+
+export class LocalCore extends LocalSpace implements Core {
+  /** See `PeerOptions.onDamaged`. */
+  onDamaged: ((error: HarmonyError) => void) | undefined
+  /** Its opening has found the store damaged, and has begun a new one. */
+  readonly wasDamaged: boolean
+  protected readonly life: Life
+  private readonly adoption: Adoption
+  private readonly room: Room
+  private readonly compress: CompressOption
+  private readonly moves: Moves
+  protected readonly staging: Staging
+  private readonly options: LocalCoreOptions
+  private readonly spacesByName = new Map<string, NamedSpace>()
+  private readonly eventFeed = new EventFeed()
+  readonly abandonedImport = new AbandonedImport({
+    core: this,
+    role: () => {
+      const { health, role } = clusterStatus(this.peer.summary())
+      if (this.closed !== undefined || (health !== 'ok' && health !== 'solo')) return undefined
+      return health === 'solo' ? 'alone' : role === 'leader' ? role : 'follower'
+    },
+    report: error => this.eventFeed.emit({ type: 'error', error }),
+  })
+  private readonly statusFeed: StatusFeed
+  /** Only a peer that is alone gets a replica. */
+  private readonly replicaGuard = new ReplicaGuard(
+    this,
+    () => this.options.mayHaveReplica === true && !membershipOf(this.peer.id, this.peer.summary().raft).hasOtherMembers,
+  )
+  /** For `diagnose`. */
+  private lastJoin: Pick<CoreJoin, 'signaling' | 'rtc'> | undefined
+  private closed: Promise<void> | undefined
+
+  constructor(options: LocalCoreOptions, storeOptions: StoreOptions, store: Store) {
+    const { clock } = options.platform
+    super(options.platform, new Turns(clock, options.nextTurn), new WriteGate(clock), options.heldBytesMin)
+    this.options = options
+    this.wasDamaged = store.isReplacement && store.repairs.length > 0
+    const { platform, limits, timing, policy, checkpointBytes, leaseDriftMax, levelMax, slots } = options
+    this.adoption = new Adoption(
+      {
+        platform,
+        storeOptions,
+        ...(checkpointBytes === undefined ? {} : { checkpointBytes }),
+        keepsLog: options.keepsLog,
+        feedsReplicas: options.feedsReplicas,
+        commitBudget: options.commitBudget,
+        leaseDriftMax,
+        startTransfer,
+        compresses: () => this.room.file.compress,
+        levelMax,
+        ...(limits === undefined ? {} : { limits }),
+        ...(timing === undefined ? {} : { timing }),
+        ...(policy === undefined ? {} : { policy }),
+        shownSpace: name => {
+          const parts = decodeKey(name)
+          return parts.ok ? shownKey(parts.value) : parts.error.message
+        },
+        onChange: () => this.onChange(),
+        onEvent: event => this.eventFeed.emitPeerEvent(event),
+        stageData: (job, done) =>
+          this.staging.stageData(job, error => done(error === undefined ? undefined : fatalError(error))),
+        // A tool that inspects a store leaves it as it is.
+        hasStagedData: () =>
+          options.refuseDamaged !== true && this.staging?.hasItems === true && !this.staging.followsMove,
+        onDamaged: error => this.onDamaged?.(error),
+        onReplaced: () => this.onReplaced(),
+        onForkDropped: () =>
+          this.eventFeed.emit({ type: 'replaced', message: "this peer follows its room's history now" }),
+        onPaused: ({ code, message }) =>
+          this.eventFeed.emit({ type: 'paused', code: code === 'QUOTA' ? code : 'CORRUPT', message }),
+        onRepaired: message => this.eventFeed.emit({ type: 'repaired', message }),
+      },
+      store,
+      slots && {
+        slots,
+        mode: options.adoption ?? 'voters',
+        onEvent: event => {
+          this.eventFeed.emit(event)
+          this.onChange()
+        },
+      },
+    )
+    this.life = this.adoption.life
+    const report = (error: HarmonyError): void => this.eventFeed.emit({ type: 'error', error })
+    const host = { life: this.life, directory: options.directory, report }
+    const roomHost: RoomHost = {
+      ...host,
+      platform,
+      join: join => this.enter(join),
+      leave: () => this.settle(done => this.adoption.leave(done)),
+    }
+    this.room = new Room(roomHost)
+    this.compress = new CompressOption(this.life, this.room.file, report)
+    const onMoved = (): void => this.eventFeed.emit({ type: 'roomMoved', message: roomHasMoved })
+    this.moves = new Moves({ ...roomHost, rows: this, onMoved, onChange: () => this.peer.changed() }, this.room)
+    const onChange = (): void => this.statusFeed.onChange()
+    const isFollowingFrom = (origin: string | undefined): boolean => this.moves.isFollowingFrom(origin)
+    this.staging = new Staging({
+      ...host,
+      isFollowingFrom,
+      core: this,
+      gate: this.gate,
+      random: platform.random,
+      onChange,
+    })
+    this.startThreads()
+    store.engine.show(this.clients.localReady)
+    this.statusFeed = new StatusFeed({
+      platform,
+      events: this.eventFeed,
+      timeline: () => this.timeline(),
+      peerSummary: () => this.peer.summary(),
+      peerStatus: () => this.peer.status(),
+      merge: () => this.staging.state,
+      hasMoved: () => this.moves.hasMoved,
+      coreStatus: status => this.coreStatus(status),
+      onPush: () => {
+        this.expire()
+        for (const space of this.spacesByName.values()) space.expire()
+        this.abandonedImport.look()
+      },
+    })
+    this.eventFeed.emit({ type: 'opened', storage: options.storageKind })
+    for (const event of options.events ?? []) this.eventFeed.emit(event)
+    for (const message of store.repairs) this.eventFeed.emit({ type: 'repaired', message })
+  }
+
+  /** Reads the link, and the data that wait for a merge. If that fails, the core is closed. */
+  async loaded(files: readonly string[]): Promise<this> {
+    try {
+      if (files.includes(linkFile)) await this.room.file.load()
+      await this.staging.load(files)
+      this.life.refresh()
+      // ROOM14: no call must meet the peer that is being replaced.
+      if (this.life.current.phase.type === 'replacing')
+        await new Promise(resolve => this.life.whenReplaced(this.peer, resolve))
+    } catch (error) {
+      await this.close().catch(() => {})
+      throw error
+    }
+    this.statusFeed.onChange()
+    return this
+  }
+
+  /** The link whose room `rejoin` joins. */
+  get rememberedLink(): string | undefined {
+    return this.room.file.remembered?.link
+  }
+
+  /** For `open`, and not for tools: joins the room of the remembered link in the background. */
+  rejoin(): void {
+    this.moves.rejoin()
+  }
+
+  /** For tests and tools. The peer is replaced after a recovery or a full disk. */
+  get peer(): Peer {
+    return this.life.peer
+  }
+
+  protected get spaceName(): undefined {
+    return undefined
+  }
+
+  protected get clients(): Clients {
+    return this.life.peer.clients
+  }
+
+  epochs(): readonly Epoch[] {
+    return this.peer.replica?.epochs ?? []
+  }
+
+  space(name: Uint8Array): NamedSpace {
+    const text = keyText(name)
+    let space = this.spacesByName.get(text)
+    if (space === undefined) {
+      // It may come over a socket or a port, and is decoded for `status`.
+      const parts = decodeKey(name)
+      if (!parts.ok) throw parts.error
+      const { life, staging, turns, gate } = this
+      const { platform, heldBytesMin } = this.options
+      const statusSnapshot = (): StatusSnapshot => this.statusSnapshot()
+      space = new NamedSpace({
+        name,
+        life,
+        staging,
+        turns,
+        gate,
+        platform,
+        statusSnapshot,
+        ...(heldBytesMin && { heldBytesMin }),
+      })
+      if (this.spacesByName.size >= namedMax) this.forgetIdle()
+      this.spacesByName.set(text, space)
+    }
+    return space
+  }
+
+  /**
+   * A program may ask for any number of names, most of which do not exist. The others keep their
+   * object, because the program may still use it.
+   */
+  private forgetIdle(): void {
+    const { byName } = this.peer.spaces.directory.spaces
+    for (const [text, { isIdle }] of this.spacesByName) if (isIdle && !byName.has(text)) this.spacesByName.delete(text)
+  }
+
+  async spaces(timeoutMs: number): Promise<readonly Uint8Array[]> {
+    return this.inTurn(later<readonly Uint8Array[]>(done => this.peer.spaces.names(timeoutMs, done)))
+  }
+
+  async spaceId(name: Uint8Array, timeoutMs: number): Promise<number> {
+    return this.inTurn(later<number>(done => this.peer.spaces.idOf(name, timeoutMs, done)))
+  }
+
+  async dropSpace(name: Uint8Array, timeoutMs: number, timeline = this.timeline(), id?: number): Promise<void> {
+    if (this.gate.isShut) return this.gate.later(timeoutMs, () => this.dropSpace(name, timeoutMs, timeline, id))
+    if (clusterIn(timeline) !== this.peer.cluster) throw discarded()
+    const dropping = this.settle(done => this.peer.spaces.clientsOf(name).drop(timeoutMs, done, id))
+    return this.inTurn(this.gate.during(dropping))
+  }
+
+  private get store(): Store {
+    return this.life.store
+  }
+
+  /** The size of all keys and values, without the cost of a whole status. */
+  get dataBytes(): number {
+    return this.store.engine.status().bytes
+  }
+
+  /** An error has ended the peer, and no other follows it. */
+  get isStopped(): boolean {
+    return this.life.current.phase.type === 'stopped'
+  }
+
+  /** It is paused until its disk has space. */
+  get isOutOfSpace(): boolean {
+    return fullDiskIn(this.life.current.phase) !== undefined
+  }
+
+  /** What other threads need to read cached pages. */
+  get sharedPool(): SharedPool | undefined {
+    return this.store.engine.shared
+  }
+
+  async commitAcross(request: CoreAcross): Promise<{ readonly version: string }> {
+    if (this.gate.isShut) return this.gate.later(request.timeoutMs, () => this.commitAcross(request))
+    if ([request.home, ...request.others].some(part => this.isDiscarded(part))) throw discarded()
+    try {
+      return await this.inTurn(this.gate.during(commitAcrossIn(this.peer.spaces, request)))
+    } finally {
+      // Other threads must not read a state that lacks the commit, once its caller knows of it.
+      this.showState()
+    }
+  }
+
+  areCurrent(parts: readonly CorePart[], timeoutMs: number): Promise<boolean> {
+    if (parts.some(part => this.isDiscarded(part))) return Promise.resolve(false)
+    return this.inTurn(areCurrentIn(this.peer.spaces, parts, timeoutMs))
+  }
+
+  moment(names: readonly Uint8Array[] | undefined, timeoutMs: number): Promise<readonly SpaceState[]> {
+    const of = (name: Uint8Array | undefined): LocalSpace => (name === undefined ? this : this.space(name))
+    const host: MomentHost = {
+      clock: this.clock,
+      spaces: this.peer.spaces,
+      snapshot: (space, limitMs) => of(space).calmSnapshot(limitMs),
+      release: (space, snapshot) => of(space).release(snapshot),
+    }
+    return this.inTurn(takeMoment(host, names, timeoutMs))
+  }
+
+  override watch(request: CoreWatch): Promise<Cursor> {
+    const { spaces } = request
+    if (spaces === undefined) return super.watch(request)
+    const clientsOf = (name: Uint8Array | undefined): DataClients =>
+      name === undefined ? this.clients : this.peer.spaces.clientsOf(name)
+    return this.watches.startIn(spaces, clientsOf, request, this.options.platform.clock)
+  }
+
+  join(options: CoreJoin): Promise<void> {
+    const join = (): Promise<void> => this.compress.during(options.compress, () => this.moves.join(options))
+    const joining = this.replicaGuard.unlessReplica(join).catch(error => {
+      // The caller may read the status before the peer has announced its change.
+      if (this.closed === undefined) this.statusFeed.onChange()
+      throw error
+    })
+    // A join that is late is undone.
+    const mayWait = options.background !== true && options.timeoutMs === undefined
+    return mayWait ? joining.then(() => this.abandonedImport.untilFinished()) : joining
+  }
+
+  /** For the hosts of a cell, which have links of their own. */
+  joinAsPeer(join: PeerJoin): Promise<void> {
+    return this.settle(done => this.adoption.join(join, done))
+  }
+
+  share(options: CoreShare): Promise<string> {
+    return this.replicaGuard.unlessReplica(() =>
+      this.compress.during(options.compress, () => this.moves.share(options)),
+    )
+  }
+
+  move(options: CoreMove): Promise<string> {
+    return this.replicaGuard.inOrder(() => this.moves.move(options))
+  }
+
+  private enter(options: CoreJoin): Promise<void> {
+    const { room, secret, role, voters: voting, bootstrap, onConflict, background, levelMax } = options
+    const server = role === 'server'
+    return this.settle(done => {
+      const rendezvous = underAllNames(this.options.rendezvous(options), room)
+      this.lastJoin = { signaling: options.signaling, rtc: options.rtc }
+      this.adoption.join(
+        {
+          room,
+          secret,
+          rendezvous,
+          isDirectOnly: isDirectOnly(options),
+          requestedRole: server ? 'auto' : role,
+          server,
+          isByLink: options.link !== undefined || this.options.joinsByLink,
+          formerClusters: formerOf(options.link).map(({ cluster }) => cluster),
+          voting,
+          bootstrap,
+          onConflict,
+          background,
+          levelMax,
+        },
+        error => done(withOutages(this.peer.witness.explain(error), this.peer.links.troubles)),
+      )
+    })
+  }
+
+  async leave(): Promise<void> {
+    const before = membershipOf(this.peer.id, this.peer.progress().raft)
+    await this.replicaGuard.inOrder(() => this.moves.leave())
+    const { id, raft } = this.peer.progress()
+    const voters = votersOf(raft.configuration)
+    // A hand-over may have stopped halfway. After a complete one, this peer has voted for its heir.
+    const isNeeded = voters.includes(id) && (voters.length === 1 || raft.vote === id)
+    if (before.isSoleVoter && before.hasOtherMembers && isNeeded) this.eventFeed.emit(quorumLost())
+  }
+
+  async merge(): Promise<CoreMerge | undefined> {
+    return this.whileOpen(() => this.staging.merge)
+  }
+
+  async mergePiece(id: string, from: number): Promise<PlacedBatch | undefined> {
+    return this.whileOpen(() => this.staging.batch(id, from))
+  }
+
+  async mergeLacking(id: string, space: Uint8Array, collection: string, keys: readonly Uint8Array[]) {
+    return this.whileOpen(() => this.staging.lacking(id, space, collection, keys))
+  }
+
+  async mergeConflict(id: string, conflict: MergeBatch): Promise<void> {
+    return this.whileOpen(() => this.staging.addConflict(id, conflict))
+  }
+
+  async mergeSetBack(id: string, at: number, rejectedItems: readonly RejectedItem[]): Promise<void> {
+    return this.whileOpen(() => this.staging.setBack(id, at, rejectedItems))
+  }
+
+  async conflicts(after: Pick<CoreConflicts, 'id' | 'next'> | undefined): Promise<CoreConflicts | undefined> {
+    return this.whileOpen(() => this.staging.conflicts(after))
+  }
+
+  async dismissConflict(name: string): Promise<void> {
+    return this.whileOpen(() => this.staging.dismiss(name))
+  }
+
+  private whileOpen<T>(call: () => T): T {
+    if (this.closed !== undefined) throw closed()
+    return call()
+  }
+
+  adopt(remote: string, connection: unknown): Promise<void> {
+    return this.replicaGuard.inOrder(async () => this.peer.links.adopt(peerId(remote), connection))
+  }
+
+  transferLeadership(to: string | undefined): Promise<void> {
+    return this.settle(done => {
+      if (to !== undefined && !isId128(to)) {
+        return done(new HarmonyError('VALIDATION', `"${to}" is not the id of a peer; see cluster.members()`))
+      }
+      this.peer.transferLeadership(to === undefined ? undefined : peerId(to), done)
+    })
+  }
+
+  async order(order: CoreOrder, id: string): Promise<void> {
+    await this.settle(done => this.peer.order(order, peerId(id), done))
+    if (order !== 'remove' || id === this.peer.id || this.rememberedLink === undefined) return
+    const error = await recordRemoval(this.life, this, peerId(id))
+    if (error !== undefined) this.eventFeed.emit({ type: 'error', error })
+  }
+
+  setWitness(isWanted: boolean, waits: boolean, packs = false): Promise<void> {
+    const { levelMax = anyLevel } = this.options
+    return setWitness(this.life, isWanted, waits, packs && levelMax >= formatLevels.packedEntry)
+  }
+
+  async witnessFreeBytes(): Promise<number | undefined> {
+    return this.peer.witness.freeBytes
+  }
+
+  requireLevel(level: number, timeoutMs: number): Promise<void> {
+    return this.settle(done => this.peer.requireLevel(level, timeoutMs, done))
+  }
+
+  async recover(): Promise<readonly Uint8Array[]> {
+    // The new cluster would be open to the old link.
+    if (this.peer.lockout.isSealed && this.room.stay !== undefined) throw new HarmonyError('VALIDATION', roomHasMoved)
+    return outcome<readonly Uint8Array[]>(done => {
+      this.life.recover(result => done(result instanceof HarmonyError ? result : result.lostSpaces))
+    })
+  }
+
+  partition(cut: boolean): void {
+    this.peer.partition(cut)
+  }
+
+  presence(tab: string, request: Uint8Array, who = encodeValue({ id: 'member', claims: {} })): Promise<Uint8Array> {
+    return new Promise((resolve, reject) => {
+      if (this.closed !== undefined) throw closed()
+      if (!isId128(tab)) throw new HarmonyError('VALIDATION', 'the id of a tab has 32 hexadecimal digits')
+      this.peer.links.presence.request(tab, who, request, result =>
+        result.ok ? resolve(result.value) : reject(result.error),
+      )
+    })
+  }
+
+  diagnose(): Promise<Diagnosis> {
+    const isWorking = (): boolean => this.statusSnapshot().cluster.health === 'ok'
+    return diagnose(this.options, this.peer, this.lastJoin, isWorking)
+  }
+
+  async compact(): Promise<Compacted> {
+    return this.inTurn(later<Compacted>(done => this.clients.compact(done)))
+  }
+
+  /** For a caller that has freed space on a full disk. See `Life.retryDisk`. */
+  retryDisk(): boolean {
+    return this.life.retryDisk()
+  }
+
+  /** See `Checkpoints.make`. A paused peer refuses it. */
+  checkpoint(): Promise<void> {
+    const refusal = this.peer.refusal()
+    return refusal === undefined ? this.settle(done => this.peer.checkpoints.make(done)) : Promise.reject(refusal)
+  }
+
+  /** See `Checkpoints.makeAtOnce`. */
+  checkpointAtOnce(): void {
+    this.peer.checkpoints.makeAtOnce()
+  }
+
+  statusSnapshot(): StatusSnapshot {
+    return this.statusFeed.statusSnapshot()
+  }
+
+  subscribe(listener: (statusSnapshot: StatusSnapshot) => void, isPatient = false): () => void {
+    return this.statusFeed.subscribe(listener, isPatient)
+  }
+
+  events(listener: (event: DatabaseEvent) => void): () => void {
+    return this.eventFeed.subscribe(listener)
+  }
+
+  close(): Promise<void> {
+    this.closed ??= this.settle(done => {
+      this.peer.links.closePresence()
+      this.restartSpaces()
+      this.readThreads?.close()
+      this.statusFeed.cancel()
+      this.adoption.close(error => {
+        this.statusFeed.cancel()
+        this.staging.stopTiming()
+        releasePackerSource()
+        done(error instanceof VanishedStorage ? undefined : error)
+      })
+    })
+    return this.closed
+  }
+
+  /** Another process has taken over the storage: stops answering and writing. */
+  lose(why: HarmonyError): void {
+    this.restartSpaces()
+    this.adoption.lose(why)
+  }
+
+  private settle(run: (done: (error: HarmonyError | undefined) => void) => void): Promise<void> {
+    return new Promise((resolve, reject) => run(error => (error === undefined ? resolve() : reject(error))))
+  }
+
+  /** A new peer has replaced the store, so snapshots, watches and threads of the old one end. */
+  private onReplaced(): void {
+    this.restartSpaces()
+    this.readThreads?.close()
+    this.startThreads()
+    this.onChange()
+  }
+
+  private restartSpaces(): void {
+    this.restart()
+    for (const space of this.spacesByName.values()) space.restart()
+  }
+
+  private startThreads(): void {
+    const { shared } = this.store.engine
+    this.readThreads = shared === undefined ? undefined : this.options.readThreads?.(shared)
+  }
+
+  private showState(): void {
+    this.store.engine.show(this.clients.localReady && !this.clients.undecided.isBehind)
+  }
+
+  private onChange(): void {
+    this.showState()
+    this.room.onChange()
+    this.moves.onChange()
+    this.compress.onChange()
+    this.staging.refresh()
+    this.statusFeed.onChange()
+  }
+
+  private coreStatus(status: PeerStatus): CoreStatus {
+    const { storageKind, durability = 'strict' } = this.options
+    const { threads = 0, counts } = this.readThreads ?? {}
+    const readers = { threads, ...(counts ?? noReads) }
+    const { snapshots, adoption } = this
+    return coreStatus(this.store, status, { storageKind, durability, readers, snapshots, adopted: adoption.adopted })
+  }
+}

@@ -1,0 +1,432 @@
+/**
+ * The data that a peer has staged for a merge, in the realm of the peer. The application's realm
+ * adds them to the room (`collections/transfer/merge.ts`), because the schemas are there.
+ *
+ * STAGE1  The peer gives up its data only after a durable copy of all acknowledged writes exists.
+ * STAGE2  A file counts once the peer has another cluster than the file's origin. So the one write
+ *       that drops the data also makes their copy count, and no crash comes between the two.
+ * STAGE3  A batch is added in one transaction with the watermark (`merge-watermark.ts`). A key that
+ *       is deleted in the room afterwards stays deleted.
+ * STAGE4  What the room refuses is durable in the file before that transaction commits.
+ * STAGE5  One file counts at a time. A new one takes over what is left in the one before: items
+ *       behind the watermark, and conflicts.
+ * STAGE6  The file is added to the cluster that the peer ends up in. If its join fails or stalls
+ *       after the data were dropped, that is a new one of its own, and the peer has its data again.
+ * STAGE7  Until the merge ends, local snapshots show the state from before it. So do other local
+ *       reads while no batch can be added. That ends early if the merge stalls despite a quorum.
+ * STAGE8  A peer that follows a recovery with all its commits stages no items, only that state.
+ *       It shows it until it is a member again, also after a restart.
+ */
+
+import type { ClusterStatus } from '../../api/types.ts'
+import { concatBytes } from '../../base/bytes.ts'
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { keyText } from '../../base/key-map.ts'
+import type { Life } from '../../cluster/life/driver.ts'
+import { roomPhaseIn } from '../../cluster/life/machine.ts'
+import { membershipOf } from '../../cluster/peer-types.ts'
+import { catalogRow } from '../../core-ports/backup-rows.ts'
+import { latestVersion } from '../../core-ports/latest-version.ts'
+import type { MergeBatch, PlacedBatch, RejectedItem } from '../../core-ports/merge-batch.ts'
+import { type Divergence, isShared } from '../../core-ports/merge-branch.ts'
+import { watermarkIn, watermarkRow } from '../../core-ports/merge-watermark.ts'
+import { readDefaults } from '../../core-ports/options.ts'
+import { formerPages, type OwnState, ownBatches, prefixIn } from '../../core-ports/own-batches.ts'
+import type { Core, CoreMerge, CoreReadOptions } from '../../core-ports/ports.ts'
+import { releaseStates, takeStates } from '../../core-ports/space-snapshots.ts'
+import { mergeNumberOf } from '../../peer-files/files.ts'
+import { randomId } from '../../peer-files/store.ts'
+import type { Cancel, Directory, Random } from '../../platform.ts'
+import { TaskQueue } from '../record-file.ts'
+import type { WriteGate } from '../write-gate.ts'
+import { FormerState, finderIn } from './former-state.ts'
+import { branchOf, divergenceOf, unknownTo } from './provenance.ts'
+import { type Contents, StagingFile } from './staging-file.ts'
+
+export interface StagingHost {
+  readonly core: Core
+  readonly life: Life
+  readonly gate: WriteGate
+  readonly directory: Directory
+  readonly random: Random
+  isFollowingFrom(origin: string | undefined): boolean
+  onChange(): void
+  report(error: HarmonyError): void
+}
+
+/** A merge may wait for weeks, for a level or a newer page. The screen must not stop that long. */
+const stalledMs = 30_000
+/** The watermark after the deletions of a three-way merge. */
+const endOffset = Number.MAX_SAFE_INTEGER
+
+export class Staging {
+  private readonly host: StagingHost
+  private readonly queue = new TaskQueue()
+  /** The oldest first. There are two from a copy until the new file is known to count for good. */
+  private files: StagingFile[] = []
+  private lastNumber = 0
+  /** The cluster to which the last file was added. */
+  private addedTo: string | undefined
+  /** What reads have used of a file, by the text of the space's name. */
+  private shown: { readonly file: StagingFile; readonly spaces: Map<string, FormerState> } | undefined
+  /** Since the watermark has reached `from`, batches could be added, and none was. */
+  private stall: { readonly from: number; readonly cancel: Cancel } | undefined
+
+  constructor(host: StagingHost) {
+    this.host = host
+  }
+
+  /** STAGE2 */
+  private get current(): StagingFile | undefined {
+    return this.files.filter(({ origin }) => origin !== this.host.life.peer.cluster).at(-1)
+  }
+
+  /** The data wait for the room to which theirs has moved, and are added nowhere else. */
+  get followsMove(): boolean {
+    return this.host.isFollowingFrom(this.current?.origin)
+  }
+
+  /** Whether items have yet to be added. */
+  get hasItems(): boolean {
+    return this.isUnfinished && !this.current!.isRedundant
+  }
+
+  private get isUnfinished(): boolean {
+    return this.files.length > 0 && Boolean(this.current?.origin)
+  }
+
+  /** The peer has its data back, and still looks for the room to merge them (ROOM14). */
+  private get isSetBack(): boolean {
+    const { peer, current } = this.host.life
+    if (this.addedTo !== peer.cluster) return false
+    return current.phase.type === 'looking' && current.phase.visit.desired.options.onConflict === 'merge'
+  }
+
+  private get isDiscarding(): boolean {
+    return roomPhaseIn(this.host.life.current.phase)?.visit.desired.options.onConflict === 'discard-local'
+  }
+
+  private get isAlone(): boolean {
+    const { peer } = this.host.life
+    const { isSoleVoter, hasOtherMembers } = membershipOf(peer.id, peer.progress().raft)
+    return isSoleVoter && !hasOtherMembers
+  }
+
+  /** A newcomer adds items only to a cluster of its own: it may drop any other without a copy. */
+  get state(): ClusterStatus['merge'] {
+    if (this.host.gate.isShut) return 'waiting'
+    if (!this.isUnfinished) return this.isSetBack ? 'waiting' : undefined
+    if (this.followsMove) return 'waiting'
+    const { desired, phase } = this.host.life.current
+    if (this.isAlone && !this.isDiscarding && this.hasItems) return 'adding'
+    return phase.type === 'member' || (phase.type === 'outside' && desired.type !== 'room') ? 'adding' : 'waiting'
+  }
+
+  get merge(): CoreMerge | undefined {
+    const { state } = this
+    return state && { id: state === 'adding' ? this.current?.id : undefined }
+  }
+
+  private get fileToShow(): StagingFile | undefined {
+    const file = this.files.length === 0 ? undefined : this.current
+    return file?.isSealed && !file.isExpired && file.pages.size > 0 ? file : undefined
+  }
+
+  private get canAdd(): boolean {
+    return this.state === 'adding' && ['ok', 'solo'].includes(this.host.life.peer.summary().health)
+  }
+
+  /** STAGE7. Undefined: the store answers. */
+  former(space: Uint8Array | undefined, by: 'snapshot' | 'read'): FormerState | undefined {
+    const file = this.fileToShow
+    if (file === undefined || (by === 'read' && this.canAdd)) return undefined
+    const name = keyText(space ?? new Uint8Array())
+    const pages = file.pages.get(name)
+    if (pages === undefined) return undefined
+    this.refresh()
+    this.shown ??= { file, spaces: new Map() }
+    const load = async (at: number) => {
+      if (this.files.includes(file)) return (await file.page(at)).items
+      throw new HarmonyError('SNAPSHOT_TOO_OLD', 'this state was from before a merge, which has ended; read again')
+    }
+    const state = this.shown.spaces.get(name) ?? new FormerState(pages, at => this.queue.run(() => load(at)))
+    this.shown.spaces.set(name, state)
+    return state
+  }
+
+  /** Call it when the peer or the files have changed. @param from Where the watermark is. */
+  refresh(from = this.stall?.from ?? 0): void {
+    const { fileToShow: file, shown } = this
+    if (shown !== undefined && shown.file !== file) {
+      this.shown = undefined
+      for (const state of shown.spaces.values()) state.end()
+    }
+    if (file === undefined || !this.canAdd) return this.stopTiming()
+    if (this.stall !== undefined && from <= this.stall.from) return
+    const expire = async (): Promise<void> => {
+      if (file === this.fileToShow && this.canAdd) await file.expirePages().catch(this.host.report)
+      this.stopTiming()
+      this.refresh()
+    }
+    this.stopTiming()
+    this.stall = { from, cancel: this.host.core.clock.after(stalledMs, () => void this.queue.run(expire)) }
+  }
+
+  stopTiming(): void {
+    this.stall?.cancel()
+    this.stall = undefined
+  }
+
+  /** Reads the files among these names, and removes those that do not count. */
+  async load(names: readonly string[]): Promise<void> {
+    const { directory, life } = this.host
+    for (const number of names.flatMap(name => mergeNumberOf(name) ?? []).sort((a, b) => a - b)) {
+      const file = new StagingFile(directory, number)
+      this.lastNumber = number
+      await file.load()
+      const isCutShort = !file.isSealed && (file.id === '' || (file.origin === '' && this.files.length > 0))
+      if (isCutShort || file.origin === life.peer.cluster) {
+        await file.remove()
+        continue
+      }
+      this.files.push(file)
+      if (file.isSealed) continue
+      const message = 'the data that wait for a merge are damaged; only the part before the damage is merged'
+      this.host.report(new HarmonyError('CORRUPT', message))
+    }
+    await this.keepOnly(this.current)
+  }
+
+  /**
+   * STAGE1. Writes wait from now until `done` has returned. For `discard-local`, it removes the
+   * copy of an earlier merge instead.
+   * @param done Drops the data, unless it gets an error, or the join has ended meanwhile.
+   */
+  stageData(job: 'saving' | 'following', done: (error: unknown) => void): void {
+    const { gate, life, onChange } = this.host
+    const drained = gate.shut()
+    onChange()
+    const end = (error: unknown): void => {
+      done(error)
+      gate.open()
+      onChange()
+    }
+    void this.queue.run(async () => {
+      if (job === 'saving' && this.isDiscarding) return this.keepOnly(undefined).then(end, end)
+      const origin = life.peer.cluster
+      const isRedundant = job === 'following' && !this.hasItems
+      const copy = (): Promise<StagingFile> => this.copy(origin, isRedundant)
+      // The other voters may follow a recovery meanwhile. The second copy then needs no leader.
+      const again = (error: unknown) => (isHarmonyError(error, 'NO_QUORUM') ? copy() : Promise.reject(error))
+      const file = await (isRedundant ? copy() : drained.then(copy)).catch(again).catch(error => void end(error))
+      if (file === undefined) return
+      end(undefined)
+      // It must not come to count when the data are dropped for another reason.
+      if (life.peer.cluster === origin && life.current.phase.type !== 'replacing')
+        await this.keepOnly(this.current).catch(() => {})
+    })
+  }
+
+  private async copy(origin: string, isRedundant: boolean): Promise<StagingFile> {
+    const { core, life } = this.host
+    const before = this.current
+    await this.keepOnly(before)
+    // A peer that has left the others has no leader, and takes no writes.
+    const { health } = life.peer.summary()
+    const hasLeader = !isRedundant && (health === 'ok' || health === 'solo')
+    const read: CoreReadOptions = hasLeader ? readDefaults : { ...readDefaults, consistency: 'local', isOfStore: true }
+    if (hasLeader) await assertAllDecided(core)
+    const snapshot = await core.snapshot({ ...read, isWhole: true })
+    const states = await takeStates({ name: new Uint8Array(), core, snapshot }, core, read)
+    try {
+      const found = await Promise.all(states.map(one => branchOf(life.peer, randomId(this.host.random), one, read)))
+      const own = states.map((one, n) => ({ ...one, history: found[n]!.histories[0]! }))
+      // The store has only a part of the data if an earlier merge is unfinished.
+      const earlier =
+        this.fileToShow ?? (this.hasItems && before!.isSealed && before!.branches.size > 0 ? before : undefined)
+      const pages = earlier?.allPages() ?? formerPages(states, read)
+      // An import notes its progress in one space, and may concern all.
+      const isWhole = earlier === undefined && !this.hasItems && found.every(one => one.isWhole)
+      const isContinued = earlier !== undefined && earlier.branches.size > 0
+      const branches = isContinued ? [...earlier.branches.values()] : found.map(one => ({ ...one, isWhole }))
+      const batches = isRedundant ? all(async at => before?.conflicts(at), 0) : withRestOf(before, own, read)
+      return await this.write(origin, { batches, pages, branches: isRedundant ? [] : branches, isRedundant })
+    } finally {
+      releaseStates(states)
+    }
+  }
+
+  /** The next batch to add. If there is none, the merge ends, and only its conflicts are kept. */
+  batch(id: string, from: number): Promise<PlacedBatch | undefined> {
+    return this.queue.run(async () => {
+      const { current } = this
+      if (current?.id !== id || current.origin === '') return undefined
+      this.refresh(from)
+      const batch = (await this.nextUnknown(current, from)) ?? (await this.lastBatch(current, from))
+      if (batch !== undefined) return batch
+      this.addedTo = this.host.life.peer.cluster
+      // An older file would count again without this one.
+      await this.keepOnly(current)
+      const hasConflicts = (await current.conflicts(0)) !== undefined
+      await this.keepOnly(
+        hasConflicts ? await this.write('', { batches: all(at => current.conflicts(at), 0) }) : undefined,
+      )
+      this.host.onChange()
+      return undefined
+    })
+  }
+
+  /** FORK6 */
+  private async nextUnknown(file: StagingFile, from: number): Promise<PlacedBatch | undefined> {
+    const compared = new Map<string, Divergence | undefined>()
+    for (let batch = await file.open(from); batch !== undefined; batch = await file.open(batch.next)) {
+      if (batch.items[0]?.written === undefined) return batch
+      const name = keyText(batch.space)
+      const branch = file.branches.get(name)
+      if (!compared.has(name)) compared.set(name, await this.compare(file, batch.space))
+      const fork = compared.get(name)
+      const items = unknownTo(this.host.life.peer, batch.space, batch.items).filter(
+        ({ written }) => !fork || !isShared(fork, written),
+      )
+      // Also unrelated data have rows of the room, if it has moved during their merge.
+      if (items.length === 0) continue
+      if (branch?.isForked === false && fork === undefined)
+        return { ...batch, items: items.map(item => ({ ...item, written: undefined })) }
+      return { ...batch, items, forks: fork ? [fork] : [] }
+    }
+    return undefined
+  }
+
+  /** It stands for the deletions. A tab of 0.4 passes over it. */
+  private async lastBatch(file: StagingFile, from: number): Promise<PlacedBatch | undefined> {
+    if (from === endOffset) return undefined
+    const compared = await Promise.all([...file.branches.values()].map(({ space }) => this.compare(file, space)))
+    const forks = compared.filter(fork => fork !== undefined)
+    const none = new Uint8Array()
+    if (forks.length === 0) return undefined
+    return { space: none, collection: none, source: 0, items: [], at: from, next: endOffset, forks }
+  }
+
+  /** Undefined: the two have no common past. */
+  private async compare(file: StagingFile, space: Uint8Array): Promise<Divergence | undefined> {
+    const { core, life } = this.host
+    const { peer } = life
+    // A replica that is behind lacks the epochs.
+    const latest = await latestVersion(space.length === 0 ? core : core.space(space), readDefaults)
+    if (peer !== life.peer)
+      throw new HarmonyError('CONFLICT', 'the peer has restarted during a merge', { retryable: true })
+    const branch = file.branches.get(keyText(space))
+    if (branch === undefined) return undefined
+    const fork = divergenceOf(peer, { ...branch, isWhole: branch.isWhole && file.isSealed }, latest)
+    // Data that the peer gets back (STAGE6) keep their provenance for the next attempt.
+    const isRelated = this.isAlone || (branch.isForked && space.length === 0) || fork.shared.some(at => at > 0)
+    return isRelated ? fork : undefined
+  }
+
+  /** As `Merging.mergeLacking`. */
+  lacking(
+    id: string,
+    space: Uint8Array,
+    collection: string,
+    keys: readonly Uint8Array[],
+  ): Promise<readonly Uint8Array[]> {
+    return this.queue.run(async () => {
+      const { current } = this
+      if (current?.id !== id) return []
+      const find = finderIn(current.pages.get(keyText(space)) ?? [], async at => (await current.page(at)).items)
+      const prefix = prefixIn((await find(catalogRow))?.value, collection)
+      if (prefix === undefined) return keys
+      const lacking: Uint8Array[] = []
+      for (const key of keys) if ((await find(concatBytes(prefix, key))) === undefined) lacking.push(key)
+      return lacking
+    })
+  }
+
+  addConflict(id: string, conflict: MergeBatch): Promise<void> {
+    return this.queue.run(async () => {
+      const { current } = this
+      if (current?.id === id) await current.addConflict(conflict)
+    })
+  }
+
+  /** STAGE4 */
+  setBack(id: string, at: number, rejectedItems: readonly RejectedItem[]): Promise<void> {
+    return this.queue.run(async () => {
+      const { current } = this
+      if (current?.id === id) await current.setBackIn(at, rejectedItems)
+    })
+  }
+
+  /** @param after The last answer. If another file has taken over since, the list starts again. */
+  conflicts(after: { readonly id: string; readonly next: number } | undefined) {
+    return this.queue.run(async () => {
+      const { current } = this
+      const batch = await current?.conflicts(after?.id === current.id ? after.next : 0)
+      return batch && current && { ...batch, id: current.id }
+    })
+  }
+
+  dismiss(name: string): Promise<void> {
+    return this.queue.run(async () => {
+      const { current } = this
+      await current?.dismiss(name)
+      if (current?.origin !== '' || (await current.conflicts(0)) !== undefined) return
+      await current.remove()
+      this.files = this.files.filter(file => file !== current)
+    })
+  }
+
+  private async write(origin: string, contents: Contents): Promise<StagingFile> {
+    const file = new StagingFile(this.host.directory, ++this.lastNumber)
+    try {
+      await file.write(randomId(this.host.random), origin, contents)
+    } catch (error) {
+      await file.remove().catch(() => {})
+      throw error
+    }
+    this.files.push(file)
+    return file
+  }
+
+  private async keepOnly(kept: StagingFile | undefined): Promise<void> {
+    for (const file of this.files) {
+      if (file === kept) continue
+      await file.remove()
+      this.files = this.files.filter(other => other !== file)
+    }
+    this.refresh()
+  }
+}
+
+/** STAGE5 */
+async function* withRestOf(
+  before: StagingFile | undefined,
+  states: readonly OwnState[],
+  read: CoreReadOptions,
+): AsyncGenerator<MergeBatch> {
+  const { core, snapshot } = states.find(({ name }) => name.length === 0)!
+  const watermark =
+    before && watermarkIn(await core.getMany([watermarkRow(before.id)], { ...read, snapshot: snapshot.name }))
+  yield* ownBatches(states, read)
+  if (before === undefined || watermark === undefined) return
+  yield* all(at => before.open(at), watermark.next)
+  yield* all(at => before.conflicts(at), 0)
+}
+
+async function* all(
+  find: (from: number) => Promise<PlacedBatch | undefined>,
+  from: number,
+): AsyncGenerator<MergeBatch> {
+  for (let batch = await find(from); batch !== undefined; batch = await find(batch.next)) yield { ...batch, source: 0 }
+}
+
+/** A prepared transaction has promised to commit, and could not do so in another cluster. */
+async function assertAllDecided(core: Core): Promise<void> {
+  const { timeoutMs } = readDefaults
+  for (const space of [core, ...(await core.spaces(timeoutMs)).map(name => core.space(name))]) {
+    const [first] = await space.prepared(timeoutMs)
+    if (first === undefined) continue
+    const message = `nothing was merged, because the transaction ${JSON.stringify(first.id)} is prepared; commit it or roll it back, then join again`
+    throw new HarmonyError('CONFLICT', message, { retryable: true })
+  }
+}

@@ -1,0 +1,54 @@
+/** The data of a space that the application names, on the peer in this realm. */
+
+import type { Life } from '../cluster/life/driver.ts'
+import type { Peer } from '../cluster/peer.ts'
+import type { DataClients } from '../cluster/spaces/space-clients.ts'
+import type { StatusSnapshot } from '../core-ports/ports.ts'
+import { LocalSpace } from './local-space.ts'
+import type { Staging } from './merge/staging.ts'
+import type { LocalCoreOptions } from './options.ts'
+import type { Turns } from './turns.ts'
+import type { WriteGate } from './write-gate.ts'
+
+export interface NamedSpaceOptions extends Pick<LocalCoreOptions, 'platform' | 'heldBytesMin'> {
+  /** Encoded. */
+  readonly name: Uint8Array
+  readonly life: Life
+  readonly staging: Staging
+  readonly turns: Turns
+  readonly gate: WriteGate
+  readonly statusSnapshot: () => StatusSnapshot
+}
+
+export class NamedSpace extends LocalSpace {
+  protected readonly life: Life
+  protected readonly staging: Staging
+  private readonly options: NamedSpaceOptions
+  private current: { readonly peer: Peer; readonly clients: DataClients } | undefined
+
+  constructor(options: NamedSpaceOptions) {
+    super(options.platform, options.turns, options.gate, options.heldBytesMin)
+    this.options = options
+    this.life = options.life
+    this.staging = options.staging
+  }
+
+  protected get spaceName(): Uint8Array {
+    return this.options.name
+  }
+
+  protected get clients(): DataClients {
+    const { peer } = this.life
+    if (this.current?.peer !== peer) this.current = { peer, clients: peer.spaces.clientsOf(this.options.name) }
+    return this.current.clients
+  }
+
+  /** No snapshot and no watch needs this object. */
+  get isIdle(): boolean {
+    return this.snapshots.count === 0 && this.watches.count === 0
+  }
+
+  statusSnapshot(): StatusSnapshot {
+    return this.options.statusSnapshot()
+  }
+}
