@@ -3,7 +3,7 @@
  */
 import { defineConfig } from '@playwright/test'
 import { chromiumAdvice, findChromium } from './test/browser/find-chromium.mjs'
-import { filesOf } from './test/selection.mjs'
+import { filesOf } from './test/runner/selection.mjs'
 
 const executablePath = findChromium()
 if (executablePath === undefined) throw new Error(chromiumAdvice)

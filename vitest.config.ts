@@ -9,7 +9,7 @@ const sources = new RegExp(
   `^${import.meta.dirname.replace(/\W/g, '\\$&')}/(?:src|platform|tools|integrations)/.*\\.ts(?:\\?|$)`,
 )
 
-const loader = ['--import', new URL('test/typescript-loader.mjs', import.meta.url).href]
+const loader = ['--import', new URL('test/runner/typescript-loader.mjs', import.meta.url).href]
 
 /**
  * Tests run much code, and most of it for a short time. V8 takes longer to optimise functions with
@@ -24,7 +24,7 @@ const lessInlining = '--max-inlined-bytecode-size-cumulative=100'
  */
 const shared = {
   isolate: false,
-  setupFiles: ['test/hang-watch.ts'],
+  setupFiles: ['test/runner/hang-watch.ts'],
   execArgv: [lessInlining, ...loader],
   server: { deps: { external: [sources] } },
 }
@@ -52,7 +52,7 @@ export default defineConfig({
     diff: { truncateThreshold: comparedLinesMax },
     // The default leaves one core idle, but most tests wait more than they compute.
     maxWorkers: '100%',
-    setupFiles: ['test/property-setup.ts', 'test/byte-equality.ts'],
+    setupFiles: ['test/runner/property-setup.ts', 'test/runner/byte-equality.ts'],
     testTimeout: hangMs,
     hookTimeout: hangMs,
     expect: { poll: { timeout: 60_000 } },

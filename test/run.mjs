@@ -14,9 +14,9 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { installPackages } from '../scripts/install-packages.mjs'
 import { chromiumAdvice, findChromium, installChromium } from './browser/find-chromium.mjs'
-import { help, planOf } from './plan.mjs'
-import { readProgress } from './progress.mjs'
-import { countPlaywright, countVitest, none, oneFailure, readReport } from './reports.mjs'
+import { help, planOf } from './runner/plan.mjs'
+import { readProgress } from './runner/progress.mjs'
+import { countPlaywright, countVitest, none, oneFailure, readReport } from './runner/reports.mjs'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const reports = join(root, 'test-results', 'reports')
@@ -28,7 +28,7 @@ const slowestShown = 10
 const bin = path => join(root, 'node_modules', path)
 const reportOf = ({ name }) => join(reports, `${name}.json`)
 const progressOf = ({ name }) => join(reports, `${name}.progress.jsonl`)
-const reporter = './test/progress.mjs'
+const reporter = './test/runner/progress.mjs'
 
 const vitest = part => ({
   command: [

@@ -7,8 +7,8 @@ import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { ProcessGroup } from '../engines/driver/process-group.ts'
-import { npm } from '../npm.ts'
 import { pack, root } from '../package/packing.ts'
+import { npm } from '../support/npm.ts'
 
 /** What running an example in the checkout leaves there. */
 const generated = new Set(['node_modules', 'dist', '.harmonydb', 'package-lock.json'])

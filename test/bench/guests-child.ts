@@ -10,7 +10,7 @@ import { nextTurn, nodeRandom } from '../../platform/node/host.ts'
 import { openNodeCore } from '../../platform/node/open.ts'
 import { createDatabase } from '../../src/database/database.ts'
 import { createLivePage } from '../../src/live/live-page.ts'
-import { secret } from '../room-secret.ts'
+import { secret } from '../support/room-secret.ts'
 import { type Measured, measure } from './measure.ts'
 
 const changesPerSecond = 100

@@ -7,7 +7,7 @@ import { readFile } from 'node:fs/promises'
 import http from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { type Browser, chromium, expect, type Page, test } from '@playwright/test'
-import { secret } from '../room-secret.ts'
+import { secret } from '../support/room-secret.ts'
 import { type DemoSite, harmonydb, startNodePeer, startSite } from './demo-kit.ts'
 
 const root = new URL('../../', import.meta.url)

@@ -8,7 +8,7 @@ import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { secret } from '../room-secret.ts'
+import { secret } from '../support/room-secret.ts'
 
 const root = new URL('../../', import.meta.url)
 const { publicKey, privateKey } = generateKeyPairSync('ed25519')

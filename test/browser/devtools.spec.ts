@@ -11,7 +11,7 @@ import { expect, type Page, test } from '@playwright/test'
 import { build } from 'esbuild'
 import { z } from 'zod'
 import { root } from '../examples/markdown.ts'
-import { secret } from '../room-secret.ts'
+import { secret } from '../support/room-secret.ts'
 import { appStyle, appText } from './devtools-page.ts'
 
 const policy = "default-src 'self'; img-src data:; require-trusted-types-for 'script'"

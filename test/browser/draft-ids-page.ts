@@ -2,7 +2,7 @@
 import { z } from 'zod'
 import { collection, open } from '../../platform/browser/page/entry.ts'
 import type { Transaction } from '../../src/api/types.ts'
-import { secret } from '../room-secret.ts'
+import { secret } from '../support/room-secret.ts'
 
 const schema = z.object({ id: z.string().default(() => crypto.randomUUID()), done: z.boolean().default(false) })
 const collections = { tasks: collection({ schema, key: 'id' }) }

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { expect, type Page, test } from '@playwright/test'
 import type { Host, HostOptions } from '../../platform/node/hosting/entry.ts'
 import type { Transaction } from '../../src/api/types.ts'
-import { secret } from '../room-secret.ts'
+import { secret } from '../support/room-secret.ts'
 
 const root = new URL('../../', import.meta.url)
 const html = `<!doctype html><link rel="icon" href="data:,"><script type="module">

@@ -1,6 +1,6 @@
 /** Two browsers with the built package meet at a Nostr relay on the loopback interface. */
 import { expect, type Page, test } from '@playwright/test'
-import { startRelay } from '../nostr-relay.ts'
+import { startRelay } from '../support/nostr-relay.ts'
 import { serveProgram } from './program-site.ts'
 
 const program = `

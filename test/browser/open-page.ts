@@ -3,7 +3,7 @@
 import { isHarmonyError, open } from '../../platform/browser/page/entry.ts'
 import { openSharedOutbox } from '../../platform/browser/page/shared-outbox.ts'
 import type { Database, DatabaseEvent, OpenOptions, Signaling } from '../../src/api/types.ts'
-import { secret } from '../room-secret.ts'
+import { secret } from '../support/room-secret.ts'
 import { patchedWorker } from './patched-worker.ts'
 
 const databases: Database[] = []

@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from '@playwright/test'
 import { build, type Plugin } from 'esbuild'
-import { npm } from '../npm.ts'
+import { npm } from '../support/npm.ts'
 import { startPageServer } from './page-server.ts'
 
 const packages = ['react@18.3.1', 'react-dom@18.3.1', 'svelte@5.61.1', 'solid-js@1.9.21']

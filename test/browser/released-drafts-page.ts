@@ -2,7 +2,7 @@
 import { z } from 'zod'
 import * as current from '../../platform/browser/page/entry.ts'
 import type { Transaction } from '../../src/api/types.ts'
-import { secret } from '../room-secret.ts'
+import { secret } from '../support/room-secret.ts'
 
 const cluster = { room: 'notes', secret }
 const notes = current.collection({ schema: z.object({ id: z.string(), title: z.string() }), key: 'id' })

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { expect, test } from '@playwright/test'
 import express from 'express'
 import { root } from '../examples/markdown.ts'
-import { npm } from '../npm.ts'
+import { npm } from '../support/npm.ts'
 
 test('the site has the path, the search and the linked code', async ({ page }) => {
   test.setTimeout(300_000)

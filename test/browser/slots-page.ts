@@ -3,7 +3,7 @@ import * as current from '../../platform/browser/page/entry.ts'
 import { readEntries } from '../../platform/browser/tabs/list.ts'
 import { slotsWithStore } from '../../platform/browser/tabs/slots.ts'
 import type { Database, DatabaseEvent } from '../../src/api/types.ts'
-import { secret } from '../room-secret.ts'
+import { secret } from '../support/room-secret.ts'
 
 export type Build = 'released' | 'separate' | 'shared'
 

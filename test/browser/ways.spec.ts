@@ -4,7 +4,7 @@
  */
 import { expect, test } from '@playwright/test'
 import { appRules, startAppHost } from '../conformance/ways/app-host.ts'
-import { isDeep, seedsOf } from '../seeds.ts'
+import { isDeep, seedsOf } from '../support/seeds.ts'
 import { callsTo } from './page-calls.ts'
 import { type PageServer, startPageServer } from './page-server.ts'
 

@@ -8,7 +8,7 @@ import { createDatabase } from '../../src/database/database.ts'
 import { connectCore } from '../../src/rpc/client.ts'
 import type { RpcPort } from '../../src/rpc/protocol.ts'
 import { exposeCore } from '../../src/rpc/service.ts'
-import { openLoneCore } from '../lone-core.ts'
+import { openLoneCore } from '../support/lone-core.ts'
 import { preparedSuite } from './prepared-suite.ts'
 
 const here = async () => createDatabase(await openLoneCore())

@@ -1,7 +1,7 @@
 /** `deleteDatabase` and `listDatabases` in browsers. */
 import { startPageServer } from '../browser/page-server.ts'
 import { serveReleasedTab } from '../released/browser-build.ts'
-import { secret } from '../room-secret.ts'
+import { secret } from '../support/room-secret.ts'
 import { expect, test } from './fixtures.ts'
 import { openingPage, sharedPage } from './pages.ts'
 

@@ -5,7 +5,7 @@ import { root } from '../examples/markdown.ts'
 import { Site } from '../released/board-site.ts'
 import type { HostBuild } from '../released/builds.ts'
 import { type Files, readFixture } from '../released/fixture.ts'
-import { userNames } from '../user-names.ts'
+import { userNames } from '../support/user-names.ts'
 import type { Tab } from './driver/tab.ts'
 import { test as base, expect } from './fixtures.ts'
 

@@ -1,6 +1,6 @@
 /** `open` settles: with a database, or with an error that names the cause. */
 import { startPageServer } from '../browser/page-server.ts'
-import { secret } from '../room-secret.ts'
+import { secret } from '../support/room-secret.ts'
 import { expect, test } from './fixtures.ts'
 import type { Setup } from './opening-page.ts'
 import { openingPage } from './pages.ts'

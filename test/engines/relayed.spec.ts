@@ -1,6 +1,6 @@
 /** WebKitGTK is built without WebRTC, so its links stay on the signalling server. */
 import { startSignalingServer } from '../../platform/node/signaling/server.ts'
-import { secret } from '../room-secret.ts'
+import { secret } from '../support/room-secret.ts'
 import { expect, test } from './fixtures.ts'
 import { openPage } from './pages.ts'
 

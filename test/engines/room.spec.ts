@@ -1,7 +1,7 @@
 /** One room of Firefox, Chromium and Node, over WebRTC. WebKitGTK is built without it. */
 import { startSignalingServer } from '../../platform/node/signaling/server.ts'
 import { harmonydb, startNodePeer } from '../browser/demo-kit.ts'
-import { secret } from '../room-secret.ts'
+import { secret } from '../support/room-secret.ts'
 import { expect, test } from './fixtures.ts'
 import { openPage } from './pages.ts'
 

@@ -1,7 +1,7 @@
 /** Tabs that share one database: holders that end or freeze, keys, rooms, and other builds. */
 import { startPageServer } from '../browser/page-server.ts'
 import { serveReleasedTab } from '../released/browser-build.ts'
-import { secret } from '../room-secret.ts'
+import { secret } from '../support/room-secret.ts'
 import type { Tab } from './driver/tab.ts'
 import { expect, test } from './fixtures.ts'
 import { openPage, sharedPage } from './pages.ts'

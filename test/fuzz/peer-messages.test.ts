@@ -16,7 +16,7 @@ import { deadlockPolicies, lockModes } from '../../src/locks/lock-kinds.ts'
 import { lockOutcomes } from '../../src/locks/lock-wire.ts'
 import { packRows, unpackRows } from '../../src/raft-group/snapshot/wire.ts'
 import { MemoryEngine } from '../../src/storage/memory-engine.ts'
-import { damaged } from '../damaged.ts'
+import { damaged } from '../support/damaged.ts'
 import { anyConfiguration, anyMessage, anyPeer } from '../unit/raft/arbitrary.ts'
 
 const id = fc.string({ unit: fc.constantFrom(...'0123456789abcdef'), minLength: 32, maxLength: 32 })

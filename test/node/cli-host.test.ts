@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { afterAll, expect, test } from 'vitest'
 import { open } from '../../platform/node/entry.ts'
-import { secret } from '../room-secret.ts'
+import { secret } from '../support/room-secret.ts'
 import { bundle, eventOf, type Listening, startServe, temporaryFolder, type Watched } from './cli-kit.ts'
 
 const folder = temporaryFolder()

@@ -6,7 +6,7 @@ import http from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { open } from '../../platform/node/entry.ts'
-import { secret } from '../room-secret.ts'
+import { secret } from '../support/room-secret.ts'
 import { type Bundle, bundle, runHere, type TemporaryFolder, temporaryFolder, Watched } from './cli-kit.ts'
 
 let built: Bundle

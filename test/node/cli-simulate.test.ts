@@ -6,9 +6,9 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { TraceLine } from '../../platform/simulation/trace.ts'
 import { diagram } from '../../tools/runs/diagram/diagram.ts'
-import { mutating } from '../mutated-bundle.ts'
 import { mutations } from '../simulation/mutations.ts'
 import { likelyFirst } from '../simulation/seeds.ts'
+import { mutating } from '../support/mutated-bundle.ts'
 import { type Bundle, bundle, bundleWith, linesOf, run, runHere, temporaryFolder } from './cli-kit.ts'
 
 const folder = temporaryFolder()

@@ -4,8 +4,8 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { mutating } from '../mutated-bundle.ts'
 import { transactionMutations } from '../simulation/transaction-mutations.ts'
+import { mutating } from '../support/mutated-bundle.ts'
 import { type Bundle, bundle, bundleWith, linesOf, run, runHere, temporaryFolder } from './cli-kit.ts'
 
 const folder = temporaryFolder()

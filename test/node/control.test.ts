@@ -5,9 +5,9 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
 import { connectControl } from '../../platform/node/control/client.ts'
 import { createDatabase } from '../../src/database/database.ts'
-import { openLoneCore } from '../lone-core.ts'
-import { prepareOrder } from '../prepared-order.ts'
-import { serveControl } from '../served-control.ts'
+import { openLoneCore } from '../support/lone-core.ts'
+import { prepareOrder } from '../support/prepared-order.ts'
+import { serveControl } from '../support/served-control.ts'
 import { until } from './network-kit.ts'
 
 async function serve(idleMs?: number) {

@@ -10,7 +10,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { isHarmonyError } from '../../platform/node/entry.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import type { Database } from '../../src/index.ts'
-import { firstSeed } from '../seeds.ts'
+import { firstSeed } from '../support/seeds.ts'
 import { type TemporaryFolder, temporaryFolder } from './cli-kit.ts'
 import { checkStore, openLocal, unsyncedFiles } from './local-kit.ts'
 

@@ -2,7 +2,7 @@
 import fs from 'node:fs'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { deleteDatabase, listDatabases, openDatabase } from '../../platform/node/entry.ts'
-import { userNames } from '../user-names.ts'
+import { userNames } from '../support/user-names.ts'
 import { runHere, type TemporaryFolder, temporaryFolder } from './cli-kit.ts'
 
 let folder: TemporaryFolder

@@ -20,7 +20,7 @@ import { groupId } from '../../src/base/ids.ts'
 import { probeFile } from '../../src/peer-files/disk-space-probe.ts'
 import { pairOf } from '../../src/peer-files/files.ts'
 import { incomingFile } from '../../src/raft-group/snapshot/incoming-file.ts'
-import { secret } from '../room-secret.ts'
+import { secret } from '../support/room-secret.ts'
 import { bundle, runText, type TemporaryFolder, temporaryFolder, Watched } from './cli-kit.ts'
 import { startHost } from './guest-kit.ts'
 

@@ -11,7 +11,7 @@ import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest'
 import { createProgram } from '../../tools/cli/program.ts'
-import { isDeep } from '../seeds.ts'
+import { isDeep } from '../support/seeds.ts'
 import { temporaryFolder } from './cli-kit.ts'
 
 const root = join(import.meta.dirname, '../..')

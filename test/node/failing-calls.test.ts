@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { deleteDatabase, listDatabases, open } from '../../platform/node/entry.ts'
 import { createHost } from '../../platform/node/hosting/entry.ts'
-import { secret } from '../room-secret.ts'
+import { secret } from '../support/room-secret.ts'
 import { startHosted } from './hosted-kit.ts'
 
 type Fails = 'once' | 'onward'

@@ -7,7 +7,7 @@ import { collectionLayer } from '../../src/collections/layer.ts'
 import type { Core, SpaceCore } from '../../src/core-ports/ports.ts'
 import { createDatabase } from '../../src/database/database.ts'
 import { createLivePage } from '../../src/live/live-page.ts'
-import { smallCacheBytes } from '../lone-core.ts'
+import { smallCacheBytes } from '../support/lone-core.ts'
 
 const notes = collection({ schema: z.object({ id: z.number() }), key: 'id' })
 

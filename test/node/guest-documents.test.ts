@@ -16,7 +16,7 @@ import { type CoreBatch, unpackBatches } from '../../src/core-ports/watch-batche
 import { createDatabase } from '../../src/database/database.ts'
 import { spaceRefOf } from '../../src/database/space-ref.ts'
 import { isCatalog } from '../../src/sync/protocol/rows.ts'
-import { openLoneCore } from '../lone-core.ts'
+import { openLoneCore } from '../support/lone-core.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 
 let host: TestHost

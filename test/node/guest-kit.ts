@@ -19,8 +19,8 @@ import type { Core } from '../../src/core-ports/ports.ts'
 import { createDatabase } from '../../src/database/database.ts'
 import { createLivePage } from '../../src/live/live-page.ts'
 import type { Rules } from '../../src/sync/rules/rules.ts'
-import { openLoneCore } from '../lone-core.ts'
-import { secret } from '../room-secret.ts'
+import { openLoneCore } from '../support/lone-core.ts'
+import { secret } from '../support/room-secret.ts'
 
 export interface TestHost {
   readonly db: Database

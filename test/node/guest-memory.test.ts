@@ -8,8 +8,8 @@ import { createDatabase } from '../../src/database/database.ts'
 import { createLivePage } from '../../src/live/live-page.ts'
 import { openGuestCore, type SocketEvents } from '../../src/sync/client/guest-core.ts'
 import { GuestHost } from '../../src/sync/server/guest-host.ts'
-import { openLoneCore } from '../lone-core.ts'
-import { secret } from '../room-secret.ts'
+import { openLoneCore } from '../support/lone-core.ts'
+import { secret } from '../support/room-secret.ts'
 
 it('commits wait while the messages of all guests take more memory than they may', async () => {
   const core = await openLoneCore()

@@ -12,8 +12,8 @@ import { readDefaults } from '../../src/core-ports/options.ts'
 import { createDatabase } from '../../src/database/database.ts'
 import { spaceRefOf } from '../../src/database/space-ref.ts'
 import type { ReadScope } from '../../src/sync/rules/rules.ts'
-import { openLoneCore } from '../lone-core.ts'
 import { buildOf } from '../released/builds.ts'
+import { openLoneCore } from '../support/lone-core.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 
 const schema = z.object({ id: z.number(), event: z.string(), user: z.string(), price: z.number().default(1) })

@@ -5,7 +5,7 @@ import { open } from '../../platform/node/entry.ts'
 import type { Live } from '../../src/api/types.ts'
 import { encodeGuestKey } from '../../src/mesh/guest-key.ts'
 import { parseGuestAddress } from '../../src/sync/protocol/guest-address.ts'
-import { secret } from '../room-secret.ts'
+import { secret } from '../support/room-secret.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 
 let host: TestHost

@@ -3,7 +3,7 @@ import { randomBytes, webcrypto } from 'node:crypto'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { type Database, type OpenOptions, open, startSignalingServer } from '../../platform/node/entry.ts'
 import { buildOf } from '../released/builds.ts'
-import { secret } from '../room-secret.ts'
+import { secret } from '../support/room-secret.ts'
 import { bundle, runHere, runText, type TemporaryFolder, temporaryFolder } from './cli-kit.ts'
 
 let folder: TemporaryFolder

@@ -9,7 +9,7 @@ import { open } from '../../platform/node/entry.ts'
 import { post } from './hosted-kit.ts'
 
 it('names each limit that it refuses by, and lives', async () => {
-  const loader = new URL('../typescript-loader.mjs', import.meta.url).href
+  const loader = new URL('../runner/typescript-loader.mjs', import.meta.url).href
   const script = fileURLToPath(new URL('hosted-heap-child.ts', import.meta.url))
   const child = spawn(process.execPath, ['--max-old-space-size=256', '--import', loader, script], {
     stdio: ['pipe', 'pipe', 'inherit'],

@@ -5,7 +5,7 @@ import { execFileSync } from 'node:child_process'
 import { cpSync, existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
-import { npm } from '../npm.ts'
+import { npm } from '../support/npm.ts'
 import { temporaryFolder } from './cli-kit.ts'
 
 test('installs the build tools with NODE_ENV=production, too', () => {

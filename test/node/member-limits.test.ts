@@ -6,7 +6,7 @@ import { encodeKey } from '../../src/core-ports/encoding/key.ts'
 import { encodeValue } from '../../src/core-ports/encoding/value-encode.ts'
 import type { Answer } from '../../src/sync/protocol/answers.ts'
 import { encodeRequest, type WriteRequest } from '../../src/sync/protocol/requests.ts'
-import { secret } from '../room-secret.ts'
+import { secret } from '../support/room-secret.ts'
 import { bundle, temporaryFolder, Watched } from './cli-kit.ts'
 import { RawGuest } from './raw-guest.ts'
 

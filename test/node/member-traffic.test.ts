@@ -7,7 +7,7 @@ import { collection, type Database } from '../../src/index.ts'
 import type { Rules } from '../../src/sync/rules/rules.ts'
 import { until } from '../released/board-content.ts'
 import { Site } from '../released/board-site.ts'
-import { startProxy, type TcpProxy } from '../tcp-proxy.ts'
+import { startProxy, type TcpProxy } from '../support/tcp-proxy.ts'
 import { current } from './any-build.ts'
 import { type TemporaryFolder, temporaryFolder } from './cli-kit.ts'
 

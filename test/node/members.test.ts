@@ -11,7 +11,7 @@ import { deleteDatabase, listDatabases, open, startSignalingServer, testRules } 
 import type { Access, Database, DatabaseEvent, OpenOptions, Transaction } from '../../src/api/types.ts'
 import { collection } from '../../src/collections/define.ts'
 import type { Rules } from '../../src/sync/rules/rules.ts'
-import { secret } from '../room-secret.ts'
+import { secret } from '../support/room-secret.ts'
 import { runHere } from './cli-kit.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 

@@ -1,7 +1,7 @@
 /** Node peers that meet at Nostr relays on the loopback interface, and link by WebRTC. */
 import { expect, onTestFinished, test } from 'vitest'
 import { open } from '../../platform/node/entry.ts'
-import { startRelay } from '../nostr-relay.ts'
+import { startRelay } from '../support/nostr-relay.ts'
 
 test('peers meet at the one relay of three that works, and go on without it', async () => {
   const relays = await Promise.all([startRelay(), startRelay(), startRelay()])

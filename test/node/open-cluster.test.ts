@@ -14,7 +14,7 @@ import {
   startSignalingServer,
   type Transaction,
 } from '../../platform/node/entry.ts'
-import { secret } from '../room-secret.ts'
+import { secret } from '../support/room-secret.ts'
 import { type Bundle, bundle, runHere, runText, type TemporaryFolder, temporaryFolder } from './cli-kit.ts'
 import { application, until } from './network-kit.ts'
 

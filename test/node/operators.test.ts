@@ -13,7 +13,7 @@ import {
   increment,
   open,
 } from '../../platform/node/entry.ts'
-import { secret } from '../room-secret.ts'
+import { secret } from '../support/room-secret.ts'
 import { load, thisBuild } from './any-build.ts'
 import { temporaryFolder } from './cli-kit.ts'
 import { authenticate, originOf } from './hosted-kit.ts'

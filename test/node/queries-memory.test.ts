@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, it, onTestFinished } from 'vitest'
-import { bundle, removeBundles } from '../mutated-bundle.ts'
-import { isDeep } from '../seeds.ts'
+import { bundle, removeBundles } from '../support/mutated-bundle.ts'
+import { isDeep } from '../support/seeds.ts'
 
 const [count, bytes] = isDeep ? [500_000, 2200] : [10_000, 10_000]
 

@@ -11,7 +11,7 @@ import { appDifferences, changeDocuments, fillApp } from '../released/app-conten
 import { buildOf, type Entries, entriesOf, type Host, startHost } from '../released/builds.ts'
 import { type Files, putFiles, readFixture, releasesWith } from '../released/fixture.ts'
 import { localSignaling, tokenOf } from '../released/make-app.ts'
-import { isDeep } from '../seeds.ts'
+import { isDeep } from '../support/seeds.ts'
 import { bundle, type TemporaryFolder, temporaryFolder } from './cli-kit.ts'
 
 let folder: TemporaryFolder

@@ -7,7 +7,7 @@ import { open } from '../../platform/node/entry.ts'
 import type { CollectionDefinition } from '../../src/api/types.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import { buildOf } from '../released/builds.ts'
-import { seedsOf } from '../seeds.ts'
+import { seedsOf } from '../support/seeds.ts'
 import { type Item, indexesOf, itemOf, queryOf, schema } from '../unit/collections/sorted-model.ts'
 
 test.each(seedsOf(3, 60))('over a store that 0.4 has written, SEED=%i', async seed => {

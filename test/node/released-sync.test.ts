@@ -18,7 +18,7 @@ import {
   shop,
   shopRules,
 } from '../released/shop.ts'
-import { startProxy, type TcpProxy } from '../tcp-proxy.ts'
+import { startProxy, type TcpProxy } from '../support/tcp-proxy.ts'
 import { current, load, thisBuild } from './any-build.ts'
 import { type TemporaryFolder, temporaryFolder } from './cli-kit.ts'
 

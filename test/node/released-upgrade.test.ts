@@ -11,7 +11,7 @@ import { type Build, room } from '../released/app.ts'
 import { Bank } from '../released/bank.ts'
 import { buildOf, type Entries, entriesOf, startHost } from '../released/builds.ts'
 import { releasesWith } from '../released/fixture.ts'
-import { isDeep } from '../seeds.ts'
+import { isDeep } from '../support/seeds.ts'
 import { bundle, temporaryFolder, Watched } from './cli-kit.ts'
 
 const rules = `export default {

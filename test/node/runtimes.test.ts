@@ -14,7 +14,7 @@ import { open } from '../../platform/node/entry.ts'
 import { asJavaScript, promised, readExamples } from '../examples/markdown.ts'
 import { room } from '../released/app.ts'
 import { differences } from '../released/content.ts'
-import { isDeep } from '../seeds.ts'
+import { isDeep } from '../support/seeds.ts'
 import { eventOf, run, type TemporaryFolder, temporaryFolder } from './cli-kit.ts'
 import { findRuntime, runtimes } from './find-runtime.ts'
 

@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { AwsClient } from 'aws4fetch'
 import { expect, vi } from 'vitest'
-import { isDeep } from '../seeds.ts'
+import { isDeep } from '../support/seeds.ts'
 import { originOf } from './hosted-kit.ts'
 import { s3Keys } from './s3-mock.ts'
 

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { expect, it, onTestFinished } from 'vitest'
 import { open, type Transaction } from '../../platform/node/entry.ts'
-import { secret } from '../room-secret.ts'
+import { secret } from '../support/room-secret.ts'
 import { bundle, eventOf, startServe, temporaryFolder } from './cli-kit.ts'
 import { startHost } from './guest-kit.ts'
 

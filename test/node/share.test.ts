@@ -5,8 +5,8 @@ import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { deleteDatabase, type MergeConflict, open, startSignalingServer } from '../../platform/node/entry.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import { buildOf } from '../released/builds.ts'
-import { secret } from '../room-secret.ts'
-import { firstSeed, isDeep } from '../seeds.ts'
+import { secret } from '../support/room-secret.ts'
+import { firstSeed, isDeep } from '../support/seeds.ts'
 import { bundle, eventOf, startServe, type TemporaryFolder, temporaryFolder, Watched } from './cli-kit.ts'
 
 let folder: TemporaryFolder

@@ -7,7 +7,7 @@
 import { Worker } from 'node:worker_threads'
 import { afterAll, describe, expect, test } from 'vitest'
 import type { SharedPool } from '../../src/storage/buffer-pool/pool-memory.ts'
-import { bundle, type Mutation, removeBundles } from '../mutated-bundle.ts'
+import { bundle, type Mutation, removeBundles } from '../support/mutated-bundle.ts'
 import { progress } from './thread-oracle.ts'
 import type { OwnerOrder, OwnerReport, ReaderOrder, ReaderReport } from './thread-worker.ts'
 

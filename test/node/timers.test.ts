@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { afterAll, expect, test } from 'vitest'
 import { type ActionContext, defineRules, generateSecret, open, type Transaction } from '../../platform/node/entry.ts'
 import { createHost } from '../../platform/node/hosting/entry.ts'
-import { secret } from '../room-secret.ts'
+import { secret } from '../support/room-secret.ts'
 import { bundle, eventOf, type Listening, runText, startServe, temporaryFolder } from './cli-kit.ts'
 
 const folder = temporaryFolder()

@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { expect, onTestFinished, test } from 'vitest'
 import { open } from '../../platform/node/entry.ts'
-import { secret } from '../room-secret.ts'
+import { secret } from '../support/room-secret.ts'
 import { bundle, startServe, temporaryFolder } from './cli-kit.ts'
 
 const hook = `const Module = require('node:module'); const load = Module._load

@@ -6,7 +6,7 @@
  */
 import { Worker } from 'node:worker_threads'
 import { afterAll, describe, expect, test } from 'vitest'
-import { bundle, type Mutation, removeBundles } from '../mutated-bundle.ts'
+import { bundle, type Mutation, removeBundles } from '../support/mutated-bundle.ts'
 import type { OwnerOrder, OwnerReport } from './writers-threads.ts'
 
 const deep = process.env.DEEP === '1'

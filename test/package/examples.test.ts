@@ -20,7 +20,7 @@ import ts from 'typescript'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { asJavaScript, examplesIn, missing, promised, readExamples, root } from '../examples/markdown.ts'
 import { environmentIn, installNpx, startServing } from '../examples/serving.ts'
-import { secret } from '../room-secret.ts'
+import { secret } from '../support/room-secret.ts'
 
 const folder = realpathSync(mkdtempSync(join(tmpdir(), 'harmonydb-examples-')))
 const programs = readExamples('ts', 'ts tab', 'ts tabs', 'ts guest', 'ts guide', 'ts file').map((example, at) => ({

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, expect, it } from 'vitest'
-import { npm } from '../npm.ts'
+import { npm } from '../support/npm.ts'
 import { manifest, nodeProgram } from './consumer.ts'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))

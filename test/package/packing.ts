@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { npm } from '../npm.ts'
+import { npm } from '../support/npm.ts'
 import { manifest } from './consumer.ts'
 
 export const root = fileURLToPath(new URL('../..', import.meta.url))

@@ -29,7 +29,7 @@ import { pathToFileURL } from 'node:url'
 import { build, transform } from 'esbuild'
 import { chromium } from 'playwright-core'
 import { findChromium } from '../browser/find-chromium.mjs'
-import '../typescript-loader.mjs'
+import '../runner/typescript-loader.mjs'
 
 const here = import.meta.dirname
 const [packageFolder, release, killedFolder] = process.argv.slice(2)

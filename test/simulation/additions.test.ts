@@ -2,9 +2,9 @@
  * Additions in a room: their cost, their bounds under faults, and their peers of older releases.
  */
 import { afterAll, describe, expect, test } from 'vitest'
-import { bundle, expectToApply, removeBundles } from '../mutated-bundle.ts'
 import { releasesWith } from '../released/fixture.ts'
-import { isDeep, seedsOf } from '../seeds.ts'
+import { bundle, expectToApply, removeBundles } from '../support/mutated-bundle.ts'
+import { isDeep, seedsOf } from '../support/seeds.ts'
 import { additionMutations } from './addition-mutations.ts'
 import type * as Scenes from './addition-scenes.ts'
 import { scenes, stockUnderFaults } from './addition-scenes.ts'

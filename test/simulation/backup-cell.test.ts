@@ -6,7 +6,7 @@ import type { BackupSettings } from '../../src/host/backup/backup-host.ts'
 import { SimulatedBucket } from '../../tools/runs/hosts/bucket.ts'
 import { type CellMachine, CellWorld } from '../../tools/runs/hosts/cell.ts'
 import { HostMachine } from '../../tools/runs/hosts/machine.ts'
-import { seedsOf } from '../seeds.ts'
+import { seedsOf } from '../support/seeds.ts'
 import { latest, Steps } from './backup-world.ts'
 
 async function world(seed: number, names: readonly string[]) {

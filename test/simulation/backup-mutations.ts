@@ -1,5 +1,5 @@
 /** Guards of the backup that are taken out: `backup-run.ts` has to notice each. */
-import type { Mutation } from '../mutated-bundle.ts'
+import type { Mutation } from '../support/mutated-bundle.ts'
 
 export const backupMutations: readonly (Mutation & { readonly name: string })[] = [
   {

@@ -8,7 +8,7 @@ import { openDrafts } from '../../src/drafts/open-drafts.ts'
 import { createDatabase, createLivePage, type Database, type Transaction } from '../../src/index.ts'
 import { Profile } from '../../tools/runs/lifetime/profile.ts'
 import { SimulatedBrowser } from '../../tools/runs/workloads/tabs/browser.ts'
-import { seedsOf } from '../seeds.ts'
+import { seedsOf } from '../support/seeds.ts'
 import { delay } from './shared-tabs-setup.ts'
 
 const schema = z.object({ id: z.number(), holder: z.number() })

@@ -1,6 +1,6 @@
 /** A cell under faults (`cell-run.ts`). */
 import { describe, expect, it } from 'vitest'
-import { seedsOf } from '../seeds.ts'
+import { seedsOf } from '../support/seeds.ts'
 import { runCell } from './cell-run.ts'
 
 describe('a cell under faults', () => {

@@ -3,8 +3,8 @@
  * control: the same run without the rule has to break it.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { bundle, expectToApply, type Mutation, removeBundles } from '../mutated-bundle.ts'
-import { isDeep, seedsOf } from '../seeds.ts'
+import { bundle, expectToApply, type Mutation, removeBundles } from '../support/mutated-bundle.ts'
+import { isDeep, seedsOf } from '../support/seeds.ts'
 import type * as Run from './collections-run.ts'
 import { runMigration, runTakeOver, runVersions } from './collections-run.ts'
 import { firstBroken } from './seeds.ts'

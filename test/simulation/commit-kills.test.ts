@@ -5,7 +5,7 @@
 import { expect, test } from 'vitest'
 import { insideOf } from '../../platform/simulation/cluster.ts'
 import { type SimulatedCluster, type SimulatedPeer, simulate } from '../../platform/simulation/entry.ts'
-import { isDeep } from '../seeds.ts'
+import { isDeep } from '../support/seeds.ts'
 
 const spaces = ['one', 'two'] as const
 

@@ -7,8 +7,8 @@
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../../src/base/random.ts'
 import { encryptedDirectory } from '../../src/database/encryption.ts'
-import { fixedKey } from '../fixed-key.ts'
-import { isDeep, seedsOf } from '../seeds.ts'
+import { fixedKey } from '../support/fixed-key.ts'
+import { isDeep, seedsOf } from '../support/seeds.ts'
 import { CrashRun, type Encrypt } from './crash-run.ts'
 import { makeScript, type Script } from './crash-script.ts'
 

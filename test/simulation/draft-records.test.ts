@@ -17,7 +17,7 @@ import { draftsOf, type Note } from '../../src/sync/client/guest-drafts.ts'
 import { Replica } from '../../src/sync/replica/replica.ts'
 import type { Rules } from '../../src/sync/rules/rules.ts'
 import { Profile } from '../../tools/runs/lifetime/profile.ts'
-import { fixedKey } from '../fixed-key.ts'
+import { fixedKey } from '../support/fixed-key.ts'
 import { GuestWorld } from './guest-world.ts'
 
 const uuid = z.string().default(() => crypto.randomUUID())

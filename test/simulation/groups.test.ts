@@ -3,7 +3,7 @@
  * up: the runs must find each of them.
  */
 import { afterAll, describe, expect, it } from 'vitest'
-import { bundle, expectToApply, removeBundles } from '../mutated-bundle.ts'
+import { bundle, expectToApply, removeBundles } from '../support/mutated-bundle.ts'
 import { groupsMutations } from './groups-mutations.ts'
 import type * as Runs from './groups-run.ts'
 import { runGroups } from './groups-run.ts'

@@ -3,8 +3,8 @@
  * mutations; `DEEP=1` runs all.
  */
 import { afterAll, describe, expect, it } from 'vitest'
-import { bundle, expectToApply, removeBundles } from '../mutated-bundle.ts'
-import { isDeep } from '../seeds.ts'
+import { bundle, expectToApply, removeBundles } from '../support/mutated-bundle.ts'
+import { isDeep } from '../support/seeds.ts'
 import { guestMutations } from './guest-mutations.ts'
 import type * as Runs from './guest-runs.ts'
 import { firstBroken } from './seeds.ts'

@@ -2,7 +2,7 @@
  * Guards that are taken out: deliberate bugs that the simulation of guests has to find. As in
  * `mutations.ts`, each edit replaces a text that occurs exactly once in its file.
  */
-import type { Mutation } from '../mutated-bundle.ts'
+import type { Mutation } from '../support/mutated-bundle.ts'
 
 export interface GuestMutation extends Mutation {
   readonly name: string

@@ -12,7 +12,7 @@ import { Connection } from '../../src/sync/client/connection.ts'
 import type { GuestCore } from '../../src/sync/client/guest-core.ts'
 import { draftsOf } from '../../src/sync/client/guest-drafts.ts'
 import { defineRules } from '../../src/sync/rules/typed-rules.ts'
-import { seedsOf } from '../seeds.ts'
+import { seedsOf } from '../support/seeds.ts'
 import { advance, GuestWorld } from './guest-world.ts'
 
 const collections = {

@@ -1,6 +1,6 @@
 /** Guests in simulated clusters, whose hosts die, and whose rules change. */
 import { expect, it } from 'vitest'
-import { seedsOf } from '../seeds.ts'
+import { seedsOf } from '../support/seeds.ts'
 import { runClients } from './guest-clients-run.ts'
 import { runForgeries } from './guest-forgeries-run.ts'
 import { runGateway } from './guest-gateway-run.ts'

@@ -1,7 +1,7 @@
 /** One host under kills (`host-run.ts`), and the same without one guard at a time. */
 import { afterAll, describe, expect, it } from 'vitest'
-import { bundle, expectToApply, removeBundles } from '../mutated-bundle.ts'
-import { isDeep, seedsOf } from '../seeds.ts'
+import { bundle, expectToApply, removeBundles } from '../support/mutated-bundle.ts'
+import { isDeep, seedsOf } from '../support/seeds.ts'
 import { hostMutations } from './host-mutations.ts'
 import { runHost } from './host-run.ts'
 import { firstBroken } from './seeds.ts'

@@ -1,5 +1,5 @@
 /** Guards of a host that are taken out: deliberate bugs that `host-run.ts` has to find. */
-import type { Mutation } from '../mutated-bundle.ts'
+import type { Mutation } from '../support/mutated-bundle.ts'
 
 export interface HostMutation extends Mutation {
   readonly name: string

@@ -8,7 +8,7 @@ import type { ActionContext, ScheduleOptions, Transaction } from '../../src/inde
 import type { Rules } from '../../src/sync/rules/rules.ts'
 import { rulesRow } from '../../src/sync/server/guest-rows.ts'
 import { HostMachine, type MachineOptions } from '../../tools/runs/hosts/machine.ts'
-import { isDeep } from '../seeds.ts'
+import { isDeep } from '../support/seeds.ts'
 import { fewerSeeds } from './seeds.ts'
 
 const never = (): Promise<never> => new Promise(() => {})

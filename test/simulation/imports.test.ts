@@ -8,7 +8,7 @@ import type { Database } from '../../src/api/types.ts'
 import { type ErrorCode, type HarmonyError, isHarmonyError } from '../../src/base/errors.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import { Joins } from '../../src/database/joins.ts'
-import { seedsOf } from '../seeds.ts'
+import { seedsOf } from '../support/seeds.ts'
 
 const secret = 'hs1_simulationsimulationsimulation'
 const entries = 2200

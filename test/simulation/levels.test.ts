@@ -8,10 +8,10 @@ import { buildLevel } from '../../src/base/levels.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import { encryptionFrom, masterOf } from '../../src/database/encryption.ts'
 import { membersOf, votersOf } from '../../src/raft/configuration.ts'
-import { removeBundles } from '../mutated-bundle.ts'
 import { encryptionKey, room as joined } from '../released/app.ts'
 import { Bank } from '../released/bank.ts'
-import { isDeep, seedsOf } from '../seeds.ts'
+import { removeBundles } from '../support/mutated-bundle.ts'
+import { isDeep, seedsOf } from '../support/seeds.ts'
 import {
   type Build,
   type Device,

@@ -3,7 +3,7 @@ import { setImmediate } from 'node:timers/promises'
 import { afterAll, expect, it } from 'vitest'
 import type { EventKind, Setup, Trait } from '../../tools/runs/lifetime/plan.ts'
 import type * as Run from '../../tools/runs/lifetime/run.ts'
-import { bundle, type Mutation, removeBundles } from '../mutated-bundle.ts'
+import { bundle, type Mutation, removeBundles } from '../support/mutated-bundle.ts'
 import { lifetimePlans } from './lifetime-seeds.ts'
 
 interface Breach extends Mutation {

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { drawLifetimePlan, isLifetimePlan, type LifetimePlan } from '../../tools/runs/lifetime/plan.ts'
-import { seedsOf } from '../seeds.ts'
+import { seedsOf } from '../support/seeds.ts'
 
 const folder = join(import.meta.dirname, 'lifetime-plans')
 

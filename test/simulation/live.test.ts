@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest'
 import { simulate } from '../../platform/simulation/cluster.ts'
 import type { Database, Live, LiveState } from '../../src/api/types.ts'
 import { seededRandom } from '../../src/base/random.ts'
-import { seedsOf } from '../seeds.ts'
+import { seedsOf } from '../support/seeds.ts'
 
 const rows = 10
 const total = 2 * rows * 100

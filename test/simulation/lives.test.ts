@@ -11,7 +11,7 @@ import { decodeHome } from '../../src/cluster/life/home.ts'
 import { Peer } from '../../src/cluster/peer.ts'
 import type { PeerJoin } from '../../src/cluster/peer-types.ts'
 import { writeOf } from '../../tools/runs/client.ts'
-import { seedsOf } from '../seeds.ts'
+import { seedsOf } from '../support/seeds.ts'
 import { Host } from './simulated-host.ts'
 
 interface Call {

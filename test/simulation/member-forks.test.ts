@@ -12,7 +12,7 @@ import { visitorName } from '../../src/sync/protocol/requests.ts'
 import { loadOwnMerge, Replica } from '../../src/sync/replica/replica.ts'
 import { sideOf, versionBytes } from '../../src/sync/replica/replica-layout.ts'
 import { keysIn as scanOf } from '../../src/sync/replica/stored-replica.ts'
-import { seedsOf } from '../seeds.ts'
+import { seedsOf } from '../support/seeds.ts'
 import { GuestWorld } from './guest-world.ts'
 import { ofTab } from './member-run.ts'
 

@@ -1,6 +1,6 @@
 /** The replicas of members with a login, in simulated clusters. */
 import { expect, it } from 'vitest'
-import { seedsOf } from '../seeds.ts'
+import { seedsOf } from '../support/seeds.ts'
 import { runMembers } from './member-run.ts'
 
 it('USER3 REPL1 REPL2 a replica is a state of the room in which its user was a member', async () => {

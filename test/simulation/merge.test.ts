@@ -8,7 +8,7 @@ import type { Life } from '../../src/cluster/life/driver.ts'
 import { encodeKey } from '../../src/core-ports/encoding/key.ts'
 import { readDefaults } from '../../src/core-ports/options.ts'
 import { collection, type Database, type MergeConflict, type Transaction } from '../../src/index.ts'
-import { isDeep, seedsOf } from '../seeds.ts'
+import { isDeep, seedsOf } from '../support/seeds.ts'
 
 const via = 'wss://app.example/signal'
 const merging = { onConflict: 'merge' } as const

@@ -11,10 +11,10 @@ import type { Encryption } from '../../src/base/encryption.ts'
 import { buildLevel } from '../../src/base/levels.ts'
 import { encryptedDirectory } from '../../src/database/encryption.ts'
 import type { DatabaseEvent, JoinOptions, LocalCore } from '../../src/index.ts'
-import { bundle } from '../mutated-bundle.ts'
 import { type App, collections, mutators, room } from '../released/app.ts'
 import type { Bank } from '../released/bank.ts'
 import { type Files, putFiles, readFixture } from '../released/fixture.ts'
+import { bundle } from '../support/mutated-bundle.ts'
 import * as parts from './build-parts.ts'
 
 export type Build = typeof parts

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { insideOf, type SimulatedPeer } from '../../platform/simulation/cluster.ts'
 import { randomBytes } from '../../src/base/random.ts'
 import { decodeLink } from '../../src/core-ports/link.ts'
-import { isDeep } from '../seeds.ts'
+import { isDeep } from '../support/seeds.ts'
 import { via, witnessWorld } from './witness-world.ts'
 
 const local = { consistency: 'local' } as const

@@ -5,7 +5,7 @@
  */
 import { afterAll, describe, expect, it } from 'vitest'
 import type * as Runs from '../../tools/runs/run.ts'
-import { bundle, expectToApply, removeBundles } from '../mutated-bundle.ts'
+import { bundle, expectToApply, removeBundles } from '../support/mutated-bundle.ts'
 import type * as Network from '../unit/raft/network-run.ts'
 import { elusive, type NamedMutation, ofClusters, ofConsensus } from './mutations.ts'
 import { firstBroken } from './seeds.ts'

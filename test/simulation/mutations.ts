@@ -3,7 +3,7 @@
  * Each edit replaces a text that occurs exactly once in its file. `mutations.test.ts` checks that,
  * so that the list stays up to date.
  */
-import type { Mutation } from '../mutated-bundle.ts'
+import type { Mutation } from '../support/mutated-bundle.ts'
 import type { runs } from './spaces-run.ts'
 
 export interface NamedMutation extends Mutation {

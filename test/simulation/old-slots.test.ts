@@ -10,7 +10,7 @@ import { encodeText } from '../../src/base/text.ts'
 import { encodeKey } from '../../src/core-ports/encoding/key.ts'
 import { membersOf } from '../../src/raft/configuration.ts'
 import { writeOf } from '../../tools/runs/client.ts'
-import { isDeep } from '../seeds.ts'
+import { isDeep } from '../support/seeds.ts'
 import { Host, type HostOptions } from './simulated-host.ts'
 
 const minuteMs = 60_000

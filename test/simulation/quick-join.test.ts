@@ -1,7 +1,7 @@
 /** How long a join takes, in round trips of the newcomer's line. */
 import { expect, test } from 'vitest'
 import { simulate } from '../../platform/simulation/entry.ts'
-import { secret } from '../room-secret.ts'
+import { secret } from '../support/room-secret.ts'
 
 const room = { room: 'hall', secret }
 

@@ -14,7 +14,7 @@ import { createDatabase } from '../../src/database/database.ts'
 import { openDrafts } from '../../src/drafts/open-drafts.ts'
 import { openFileOutbox } from '../../src/drafts/outbox/file-outbox.ts'
 import { encodeArgument } from '../../src/drafts/record/arguments.ts'
-import { openLoneCore } from '../lone-core.ts'
+import { openLoneCore } from '../support/lone-core.ts'
 
 const items = collection({ schema: z.object({ id: z.number(), at: z.number() }), key: 'id', indexes: { at: ['at'] } })
 const append: Mutator<number> = async (tx, n) => {

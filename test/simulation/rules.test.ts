@@ -3,7 +3,7 @@
  * breaks it. L4 and D2 have tests of their own: `unit/live/documents.test.ts`, `drafts.test.ts`.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { bundle, type Mutation, removeBundles } from '../mutated-bundle.ts'
+import { bundle, type Mutation, removeBundles } from '../support/mutated-bundle.ts'
 import type * as Runs from './rules-run.ts'
 import { runs } from './rules-run.ts'
 

@@ -1,5 +1,5 @@
 /** The seeds of this run, and how two test files share them. */
-import { isDeep, seedsOf } from '../seeds.ts'
+import { isDeep, seedsOf } from '../support/seeds.ts'
 
 const seeds = seedsOf(100, 2000)
 

@@ -5,7 +5,7 @@ import { type LineOptions, type SimulatedPeer, simulate } from '../../platform/s
 import { seededRandom } from '../../src/base/random.ts'
 import { collection } from '../../src/collections/define.ts'
 import type { Database } from '../../src/index.ts'
-import { isDeep } from '../seeds.ts'
+import { isDeep } from '../support/seeds.ts'
 import { someOf } from './seeds.ts'
 
 const collections = {

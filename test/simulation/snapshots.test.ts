@@ -4,7 +4,7 @@
  */
 import { describe, expect, it } from 'vitest'
 import { encodeText } from '../../src/base/text.ts'
-import { isDeep, seedsOf } from '../seeds.ts'
+import { isDeep, seedsOf } from '../support/seeds.ts'
 import { agree, expectWhole, fill, leftBehind, options, rows } from './left-behind.ts'
 import { Host } from './simulated-host.ts'
 

@@ -2,8 +2,8 @@
 import { pathToFileURL } from 'node:url'
 import { afterAll, expect, test } from 'vitest'
 import { simulate } from '../../platform/simulation/cluster.ts'
-import { bundle, expectToApply, type Mutation, removeBundles } from '../mutated-bundle.ts'
-import { isDeep, seedsOf } from '../seeds.ts'
+import { bundle, expectToApply, type Mutation, removeBundles } from '../support/mutated-bundle.ts'
+import { isDeep, seedsOf } from '../support/seeds.ts'
 import { Device, releasedBuild, thisBuild } from './mixed-builds.ts'
 import { cases, statesAt, wavesAt } from './tab-presence-cases.ts'
 

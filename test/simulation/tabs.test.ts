@@ -4,8 +4,8 @@
  */
 import { afterAll, describe, expect, test } from 'vitest'
 import * as Runs from '../../tools/runs/workloads/run.ts'
-import { bundle, expectToApply, removeBundles } from '../mutated-bundle.ts'
-import { isDeep, seedsOf } from '../seeds.ts'
+import { bundle, expectToApply, removeBundles } from '../support/mutated-bundle.ts'
+import { isDeep, seedsOf } from '../support/seeds.ts'
 import { firstBroken } from './seeds.ts'
 import { tabMutations } from './tab-mutations.ts'
 

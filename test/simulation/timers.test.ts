@@ -5,7 +5,7 @@ import { coreOf, type PeerOptions, type SimulatedPeer, simulate } from '../../pl
 import { collection } from '../../src/collections/define.ts'
 import type { ActionContext, ScheduleOptions, TimerFailure, Transaction } from '../../src/index.ts'
 import { openTimers } from '../../src/timers/open-timers.ts'
-import { bundle, expectToApply, removeBundles } from '../mutated-bundle.ts'
+import { bundle, expectToApply, removeBundles } from '../support/mutated-bundle.ts'
 import { MixedRoom, releasedBuild, thisBuild } from './mixed-builds.ts'
 import type { NamedMutation } from './mutations.ts'
 import { fewerSeeds, firstBroken } from './seeds.ts'

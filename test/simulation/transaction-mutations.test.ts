@@ -5,7 +5,7 @@
  */
 import { afterAll, describe, expect, it } from 'vitest'
 import type * as Runs from '../../tools/runs/workloads/run.ts'
-import { bundle, expectToApply, removeBundles } from '../mutated-bundle.ts'
+import { bundle, expectToApply, removeBundles } from '../support/mutated-bundle.ts'
 import { firstBroken } from './seeds.ts'
 import { transactionMutations } from './transaction-mutations.ts'
 

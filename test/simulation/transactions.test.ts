@@ -7,7 +7,7 @@ import { describe, expect, test } from 'vitest'
 import type { Isolation } from '../../src/index.ts'
 import { isolations, workloadNames } from '../../tools/runs/workloads/names.ts'
 import { drawWorkloadPlan, runWorkload } from '../../tools/runs/workloads/run.ts'
-import { seedsOf } from '../seeds.ts'
+import { seedsOf } from '../support/seeds.ts'
 
 /** `tabs.test.ts` has the other one. */
 const workloads = workloadNames.filter(name => name !== 'tabs')

@@ -6,7 +6,7 @@ import { beforeAll, describe, expect, test } from 'vitest'
 import { seededRandom } from '../../src/base/random.ts'
 import { Bank } from '../released/bank.ts'
 import { releasesWith } from '../released/fixture.ts'
-import { seedsOf } from '../seeds.ts'
+import { seedsOf } from '../support/seeds.ts'
 import { type Build, type Device, MixedRoom, releasedBuild, thisBuild } from './mixed-builds.ts'
 
 describe.each(releasesWith('package'))('release %s and this build', release => {

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { type SimulatedCluster, type SimulatedPeer, simulate } from '../../platform/simulation/entry.ts'
 import type { Database, SpaceBatch } from '../../src/api/types.ts'
-import { seedsOf } from '../seeds.ts'
+import { seedsOf } from '../support/seeds.ts'
 
 const spaces = ['a', 'b', 'c'] as const
 

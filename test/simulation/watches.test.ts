@@ -11,7 +11,7 @@ import { encodeText } from '../../src/base/text.ts'
 import type { WatchStart } from '../../src/cluster/clients/clients.ts'
 import type { WatchedCommit, Watcher } from '../../src/cluster/clients/watchers.ts'
 import { payloadOf } from '../../src/raft-group/versioned.ts'
-import { seedsOf } from '../seeds.ts'
+import { seedsOf } from '../support/seeds.ts'
 import { leftBehind } from './left-behind.ts'
 import { type Host, hosts } from './simulated-host.ts'
 

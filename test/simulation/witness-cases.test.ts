@@ -4,7 +4,7 @@ import { insideOf, type SimulatedPeer } from '../../platform/simulation/cluster.
 import { buildLevel } from '../../src/base/levels.ts'
 import { randomBytes } from '../../src/base/random.ts'
 import { answerCodec } from '../../src/witness/wire.ts'
-import { isDeep } from '../seeds.ts'
+import { isDeep } from '../support/seeds.ts'
 import { via, witnessWorld } from './witness-world.ts'
 
 type World = Awaited<ReturnType<typeof witnessWorld>>

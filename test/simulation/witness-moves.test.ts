@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { insideOf, type SimulatedPeer } from '../../platform/simulation/cluster.ts'
 import { SimulatedWitness } from '../../platform/simulation/witness.ts'
-import { isDeep } from '../seeds.ts'
+import { isDeep } from '../support/seeds.ts'
 import { via, witnessWorld } from './witness-world.ts'
 
 type World = Awaited<ReturnType<typeof witnessWorld>>

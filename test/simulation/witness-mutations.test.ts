@@ -1,9 +1,9 @@
 /** Would the tests of the witness notice a broken rule? By default a few; `DEEP=1` tries all. */
 import { dirname, join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
-import type * as Collected from '../collected-tests.ts'
-import { bundle, expectToApply, type Mutation, removeBundles } from '../mutated-bundle.ts'
-import { isDeep } from '../seeds.ts'
+import type * as Collected from '../support/collected-tests.ts'
+import { bundle, expectToApply, type Mutation, removeBundles } from '../support/mutated-bundle.ts'
+import { isDeep } from '../support/seeds.ts'
 import { type WitnessMutation, witnessMutations } from './witness-mutations.ts'
 
 const isGolden = (file: string): boolean => file.startsWith('golden/')
@@ -12,7 +12,7 @@ const isGolden = (file: string): boolean => file.startsWith('golden/')
 async function failureOf([name, part]: WitnessMutation['foundBy'], ...mutations: readonly Mutation[]) {
   const file = `test/${name}.test.ts`
   const pathOf = (path: string): string => JSON.stringify(join(import.meta.dirname, '..', path))
-  const collector = pathOf('collected-tests.ts')
+  const collector = pathOf('support/collected-tests.ts')
   const exported = `; export { collected } from ${collector}`
   const collecting: readonly Mutation[] = isGolden(name)
     ? [
@@ -33,7 +33,7 @@ async function failureOf([name, part]: WitnessMutation['foundBy'], ...mutations:
       ]
     : [{ file, edits: [["'vitest'", collector + exported]] }]
   // The large sizes of a deep run would find nothing more.
-  const small: Mutation = { file: 'test/seeds.ts', edits: [['const isDeep =', 'const isDeep = false &&']] }
+  const small: Mutation = { file: 'test/support/seeds.ts', edits: [['const isDeep =', 'const isDeep = false &&']] }
   const { collected } = (await import(await bundle(file, small, ...collecting, ...mutations))) as typeof Collected
   const tests = collected.filter(({ title }) => title.includes(part))
   expect(tests, part).not.toEqual([])

@@ -1,5 +1,5 @@
 /** Breaks each rule and hard case of the witness (`docs/internals/witness.md`). */
-import type { Mutation } from '../mutated-bundle.ts'
+import type { Mutation } from '../support/mutated-bundle.ts'
 
 export interface WitnessMutation extends Mutation {
   readonly name: string

@@ -160,7 +160,7 @@ function isPublicTypes(node: ts.ExportDeclaration, path: string): boolean {
 
 /** Also the rules for guests, which `harmonydb serve --rules` loads, and the tests' reporter. */
 const mayExportDefault =
-  /(^|\/)(vite|vitest|tsup|playwright)\.config\.ts$|(^|\/)test\/browser\/.*\.config\.ts$|^site\/\.vitepress\/|^test\/progress\.mjs$|^demo\/office\/rules\.mjs$|^examples\/\w+\/server\/rules\.ts$/
+  /(^|\/)(vite|vitest|tsup|playwright)\.config\.ts$|(^|\/)test\/browser\/.*\.config\.ts$|^site\/\.vitepress\/|^test\/runner\/progress\.mjs$|^demo\/office\/rules\.mjs$|^examples\/\w+\/server\/rules\.ts$/
 
 /**
  * The only `any` is in `db.call` of a page that lacks the type of the rules. With `unknown`, such a

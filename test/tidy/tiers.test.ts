@@ -1,9 +1,9 @@
 /** The options of `npm test` lose no test, and run none twice. */
 import { describe, expect, it } from 'vitest'
-import { areas } from '../areas.mjs'
-import { planOf } from '../plan.mjs'
-import { filesOf, hasTerm, isNamedBy, projects, testFiles, tiers, wordsOf } from '../selection.mjs'
-import { split } from '../tiers.mjs'
+import { areas } from '../runner/areas.mjs'
+import { planOf } from '../runner/plan.mjs'
+import { filesOf, hasTerm, isNamedBy, projects, testFiles, tiers, wordsOf } from '../runner/selection.mjs'
+import { split } from '../runner/tiers.mjs'
 
 const partsOf = (...args: string[]): string[] => planOf(args).parts.map(({ name }) => name)
 
@@ -42,7 +42,7 @@ describe('the tiers', () => {
       const files = filesOf(project)
       const patterns = Object.values(lists).flatMap(wordsOf)
       const stale = patterns.filter(pattern => !files.some(path => isNamedBy(pattern, project, path)))
-      expect(stale, `${project} in test/tiers.mjs`).toEqual([])
+      expect(stale, `${project} in test/runner/tiers.mjs`).toEqual([])
     }
   })
 })
@@ -58,7 +58,7 @@ describe('an area', () => {
   it('has only terms that name a file', () => {
     const terms = Object.values(areas).flatMap(wordsOf)
     const stale = terms.filter(term => !testFiles.some(path => hasTerm(term, path)))
-    expect(stale, 'test/areas.mjs').toEqual([])
+    expect(stale, 'test/runner/areas.mjs').toEqual([])
   })
 })
 

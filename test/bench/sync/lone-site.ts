@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { Worker } from 'node:worker_threads'
 import type { WitnessStats } from '../../../src/witness/server/service.ts'
-import { startProxy } from '../../tcp-proxy.ts'
+import { startProxy } from '../../support/tcp-proxy.ts'
 import type { SuiteOptions } from '../suite-options.ts'
 import type { Calls } from './lone-device.ts'
 

@@ -11,7 +11,7 @@ import * as Y from 'yjs'
 import type * as harmonydb from '../../../platform/node/entry.ts'
 import type * as hosting from '../../../platform/node/hosting/entry.ts'
 import { decodeLink, encodeLink } from '../../../src/core-ports/link.ts'
-import { startProxy } from '../../tcp-proxy.ts'
+import { startProxy } from '../../support/tcp-proxy.ts'
 import { collections } from './budget.ts'
 import { deviceOf, runStory, type System } from './story.ts'
 

@@ -1,5 +1,5 @@
 import { describe, test } from 'vitest'
-import { seedsOf } from '../../seeds.ts'
+import { seedsOf } from '../../support/seeds.ts'
 import { nodeWays } from '../ways/node-ways.ts'
 import { runOver } from '../ways/suite.ts'
 import { postsApp } from './app.ts'

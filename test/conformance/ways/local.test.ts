@@ -1,5 +1,5 @@
 import { describe, test } from 'vitest'
-import { seedsOf } from '../../seeds.ts'
+import { seedsOf } from '../../support/seeds.ts'
 import { localWays } from './node-ways.ts'
 import { rulesOf, runOver } from './suite.ts'
 

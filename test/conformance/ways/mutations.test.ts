@@ -1,7 +1,7 @@
 /** The suite has to find a way in that forgets something. */
 import { pathToFileURL } from 'node:url'
 import { afterAll, expect, test } from 'vitest'
-import { bundle, type Mutation, removeBundles } from '../../mutated-bundle.ts'
+import { bundle, type Mutation, removeBundles } from '../../support/mutated-bundle.ts'
 
 type Bundled = typeof import('./node-ways.ts')
 

@@ -1,8 +1,8 @@
 /** Real peers behind real routers, without any ICE server. Runs with `--deep`, as root on Linux. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { secret } from '../../room-secret.ts'
-import { isDeep } from '../../seeds.ts'
+import { secret } from '../../support/room-secret.ts'
+import { isDeep } from '../../support/seeds.ts'
 import { bundle, type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 import { canMakeNetworks, Internet, type Machine, type RouterOptions } from './internet.ts'
 

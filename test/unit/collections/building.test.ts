@@ -17,7 +17,7 @@ import { openDrafts } from '../../../src/drafts/open-drafts.ts'
 import { openFileOutbox } from '../../../src/drafts/outbox/file-outbox.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'
 import type { LocalCore } from '../../../src/peer-core/local-core.ts'
-import { openLoneCore } from '../../lone-core.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
 
 const schema = z.object({ id: z.number(), mail: z.string(), tags: z.array(z.string()).optional() })
 const old = { people: collection({ schema, key: 'id' }) }

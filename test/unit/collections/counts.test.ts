@@ -4,7 +4,7 @@ import { z } from 'zod'
 import { collection } from '../../../src/collections/define.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
 import { createDatabase } from '../../../src/database/database.ts'
-import { openLoneCore } from '../../lone-core.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
 
 const schema = z.object({ id: z.number(), tags: z.array(z.number()) })
 const collections = { notes: collection({ schema, key: 'id', indexes: { byTag: ['tags'] } }) }

@@ -10,7 +10,7 @@ import { collectionLayer } from '../../../src/collections/layer.ts'
 import type { Core, CoreWrite } from '../../../src/core-ports/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import type { LocalCore } from '../../../src/peer-core/local-core.ts'
-import { openLoneCore } from '../../lone-core.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
 
 const definitions = {
   halls: collection({ schema: z.object({ id: z.number() }).refine(async ({ id }) => id !== 3), key: 'id' }),

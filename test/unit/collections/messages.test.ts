@@ -6,7 +6,7 @@ import { collectionLayer } from '../../../src/collections/layer.ts'
 import type { Core, CoreScan } from '../../../src/core-ports/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import type { LocalCore } from '../../../src/peer-core/local-core.ts'
-import { openLoneCore } from '../../lone-core.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
 
 const notes = collection({
   schema: z.object({ id: z.number(), at: z.number(), text: z.string().optional(), mail: z.string().optional() }),

@@ -8,7 +8,7 @@ import { collectionLayer } from '../../../src/collections/layer.ts'
 import type { Core, CoreWrite } from '../../../src/core-ports/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import type { LocalCore } from '../../../src/peer-core/local-core.ts'
-import { openLoneCore } from '../../lone-core.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
 
 const fields = z.object({ id: z.string().toLowerCase(), text: z.string().max(20), mail: z.string().optional() })
 /** Short texts take longest, so later calls are validated before earlier ones. */

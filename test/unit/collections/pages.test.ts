@@ -11,7 +11,7 @@ import { readDefaults } from '../../../src/core-ports/options.ts'
 import type { Core, CoreScan } from '../../../src/core-ports/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import type { LocalCore } from '../../../src/peer-core/local-core.ts'
-import { openLoneCore } from '../../lone-core.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
 
 const schema = z.object({ id: z.number(), at: z.number() })
 const collections = {

@@ -4,8 +4,8 @@ import { collectionLayer } from '../../../src/collections/layer.ts'
 import type { Core } from '../../../src/core-ports/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { collections, loadNotes, queryCases } from '../../bench/query-cases.ts'
-import { openLoneCore } from '../../lone-core.ts'
-import { isDeep } from '../../seeds.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
+import { isDeep } from '../../support/seeds.ts'
 
 async function loaded(size: number) {
   const core = await openLoneCore({ cacheBytes: 64 * 1024 * 1024 })

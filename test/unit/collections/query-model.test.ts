@@ -6,8 +6,8 @@ import { collectionLayer } from '../../../src/collections/layer.ts'
 import { anyOf } from '../../../src/collections/query/any-of.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'
-import { openLoneCore } from '../../lone-core.ts'
-import { seedsOf } from '../../seeds.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
+import { seedsOf } from '../../support/seeds.ts'
 import { type Post, people, posts } from './posts.ts'
 
 type Value = string | number | null

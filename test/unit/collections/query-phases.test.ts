@@ -13,8 +13,8 @@ import { readDefaults } from '../../../src/core-ports/options.ts'
 import type { Core } from '../../../src/core-ports/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'
-import { openLoneCore } from '../../lone-core.ts'
-import { seedsOf } from '../../seeds.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
+import { seedsOf } from '../../support/seeds.ts'
 
 const schema = z.object({ id: z.number(), rank: z.number(), days: z.array(z.number()), isBad: z.boolean() })
 type Task = z.infer<typeof schema>

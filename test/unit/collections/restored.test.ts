@@ -12,7 +12,7 @@ import { readDefaults } from '../../../src/core-ports/options.ts'
 import type { Core } from '../../../src/core-ports/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'
-import { openLoneCore } from '../../lone-core.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
 
 const schema = z.object({ id: z.number(), tag: z.string(), text: z.string() })
 const notes = collection({ schema, key: 'id' })

@@ -11,7 +11,7 @@ import { definitionsOf } from '../../../src/collections/schema/definitions.ts'
 import { carriedOut } from '../../../src/collections/schema/validation.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import type { LocalCore } from '../../../src/peer-core/local-core.ts'
-import { openLoneCore } from '../../lone-core.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
 
 type Row = Record<string, unknown>
 type Rows = CollectionDefinition<Row, Row, unknown, object>

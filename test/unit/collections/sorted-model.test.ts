@@ -7,8 +7,8 @@ import { collectionLayer } from '../../../src/collections/layer.ts'
 import type { Core } from '../../../src/core-ports/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'
-import { openLoneCore } from '../../lone-core.ts'
-import { isDeep, seedsOf } from '../../seeds.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
+import { isDeep, seedsOf } from '../../support/seeds.ts'
 import { offlineDevice } from '../drafts/device.ts'
 import {
   columnsIn,

@@ -7,7 +7,7 @@ import { collectionLayer } from '../../../src/collections/layer.ts'
 import { unpackBatches } from '../../../src/core-ports/watch-batches.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import type { LocalCore } from '../../../src/peer-core/local-core.ts'
-import { openLoneCore } from '../../lone-core.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
 
 const seats = collection({
   schema: z.object({ id: z.string(), holder: z.string().optional(), row: z.number().default(1) }),

@@ -16,7 +16,7 @@ import type { CoreOp } from '../../../src/core-ports/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'
 import type { LocalCore } from '../../../src/peer-core/local-core.ts'
-import { openLoneCore } from '../../lone-core.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
 
 const people = collection({ schema: z.object({ id: z.string() }), key: 'id' })
 const todos = collection({

@@ -7,7 +7,7 @@ import type { Core } from '../../../src/core-ports/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import type { LocalCore } from '../../../src/peer-core/local-core.ts'
 import { spellingSamples } from '../../conformance/spelling-samples.ts'
-import { openLoneCore } from '../../lone-core.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
 
 const notes = collection({
   schema: z.object({ id: z.number(), text: z.string(), boards: z.array(z.string()).default(['p', 'q']) }),

@@ -8,8 +8,8 @@ import { collectionLayer } from '../../../src/collections/layer.ts'
 import type { Core } from '../../../src/core-ports/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import type { LocalCore } from '../../../src/peer-core/local-core.ts'
-import { openLoneCore } from '../../lone-core.ts'
-import { seedsOf } from '../../seeds.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
+import { seedsOf } from '../../support/seeds.ts'
 
 const schema = z.object({
   id: z.number(),

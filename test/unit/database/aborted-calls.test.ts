@@ -2,7 +2,7 @@
 import { afterEach, expect, test } from 'vitest'
 import type { Database } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/database/database.ts'
-import { openLoneCore } from '../../lone-core.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
 
 const opened: Database[] = []
 afterEach(async () => {

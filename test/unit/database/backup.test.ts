@@ -13,7 +13,7 @@ import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
 import { EntryReader } from '../../../src/core-ports/entries.ts'
 import type { Core, CoreOp, CoreScan, SpaceCore } from '../../../src/core-ports/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
-import { openLoneCore } from '../../lone-core.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
 
 const opened: Pick<Database, 'close'>[] = []
 const isDeep = process.env.DEEP === '1'

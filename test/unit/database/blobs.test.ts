@@ -9,7 +9,7 @@ import { encodeValue, encodeWithGaps } from '../../../src/core-ports/encoding/va
 import { valueBytesMax } from '../../../src/core-ports/limits.ts'
 import { collection, parseValue, type Transaction, valueToText } from '../../../src/index.ts'
 import { slowFile } from '../../conformance/ways/blobs.ts'
-import { smallCacheBytes } from '../../lone-core.ts'
+import { smallCacheBytes } from '../../support/lone-core.ts'
 
 const photos = collection({
   schema: z.object({ id: z.string(), file: z.instanceof(Blob), all: z.map(z.string(), z.file()).optional() }),

@@ -5,7 +5,7 @@ import type { KeySpace, Transaction } from '../../../src/api/types.ts'
 import type { SpaceCore } from '../../../src/core-ports/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { ContendedKeys, type Touched, type Turn } from '../../../src/database/transaction/contended-keys.ts'
-import { openLoneCore } from '../../lone-core.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
 import { HandClock } from './hand-clock.ts'
 
 const clash = (a: readonly Touched[], b: readonly Touched[]): boolean =>

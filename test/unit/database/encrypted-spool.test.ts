@@ -4,7 +4,7 @@ import { encodeText } from '../../../src/base/text.ts'
 import { encryptedSpool } from '../../../src/database/backup/encrypted-spool.ts'
 import { importFrom } from '../../../src/database/backup/import.ts'
 import type { Importing } from '../../../src/database/backup/importing.ts'
-import { fixedKey } from '../../fixed-key.ts'
+import { fixedKey } from '../../support/fixed-key.ts'
 
 it('returns what was added, however the file is cut into pieces, and keeps nothing readable', async () => {
   const words = ['', 'Zwetschgenkuchen', 'Apfelstrudel'.repeat(1000), 'x']

@@ -5,7 +5,7 @@ import type { Life } from '../../../src/cluster/life/driver.ts'
 import { readDefaults } from '../../../src/core-ports/options.ts'
 import { HeldSnapshots, type HeldState } from '../../../src/peer-core/held-snapshots.ts'
 import type { EngineSnapshot } from '../../../src/storage/engine.ts'
-import { openLoneCore } from '../../lone-core.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
 
 /** Of a state that stays the present one. */
 function snapshotOf(released: string[], name: string): EngineSnapshot {

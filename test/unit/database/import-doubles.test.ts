@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
 import { SeenKeys } from '../../../src/database/backup/seen-keys.ts'
 import { createDatabase } from '../../../src/database/database.ts'
-import { openLoneCore } from '../../lone-core.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
 
 const definition = { key: 'id', version: 1, isMigrating: false, indexes: [{ on: ['mail'], unique: true }] }
 const line = (id: number, mail: string, more: object = {}): string =>

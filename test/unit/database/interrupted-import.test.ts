@@ -6,8 +6,8 @@ import { equalBytes } from '../../../src/base/bytes.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { importRow } from '../../../src/core-ports/backup-rows.ts'
 import { createDatabase } from '../../../src/database/database.ts'
-import { openLoneCore } from '../../lone-core.ts'
-import { prepareOrder } from '../../prepared-order.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
+import { prepareOrder } from '../../support/prepared-order.ts'
 
 const notes = collection({
   schema: z.object({ id: z.number(), mail: z.string() }),

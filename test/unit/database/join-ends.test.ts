@@ -5,7 +5,7 @@ import type { JoinOptions } from '../../../src/api/types.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { MemoryCore } from '../../conformance/memory-core.ts'
-import { secret } from '../../room-secret.ts'
+import { secret } from '../../support/room-secret.ts'
 
 const room = { room: 'r', secret }
 

@@ -5,7 +5,7 @@
 import { expect, it } from 'vitest'
 import { timestamp } from '../../../src/base/ids.ts'
 import type { CorePrepare, CoreWrite } from '../../../src/core-ports/ports.ts'
-import { openLoneCore } from '../../lone-core.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
 
 const timeoutMs = 5000
 const write = (key: number, more: Partial<CoreWrite> = {}): CoreWrite => ({

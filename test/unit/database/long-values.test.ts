@@ -1,7 +1,7 @@
 /** Scans of values that fill a page before the limit is reached. */
 import { expect, test } from 'vitest'
 import { createDatabase } from '../../../src/database/database.ts'
-import { openLoneCore, smallCacheBytes } from '../../lone-core.ts'
+import { openLoneCore, smallCacheBytes } from '../../support/lone-core.ts'
 
 test('a scan with a limit keeps its state until the limit is reached', async () => {
   const db = createDatabase(await openLoneCore({ cacheBytes: smallCacheBytes }))

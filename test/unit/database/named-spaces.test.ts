@@ -5,7 +5,7 @@ import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
 import { inState, readDefaults } from '../../../src/core-ports/options.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { spaceRefOf } from '../../../src/database/space-ref.ts'
-import { openLoneCore } from '../../lone-core.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
 
 it('a space that is still used reads the states that transactions across spaces take', async () => {
   const core = await openLoneCore()

@@ -5,7 +5,7 @@ import type { Database, OpenTransaction } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { openOptions } from '../../../src/database/options/open-options.ts'
 import { MemoryCore } from '../../conformance/memory-core.ts'
-import { secret } from '../../room-secret.ts'
+import { secret } from '../../support/room-secret.ts'
 
 // What a program in JavaScript can pass.
 const any = (options: object): never => options as never

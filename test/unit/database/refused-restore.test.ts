@@ -11,7 +11,7 @@ import type { Core } from '../../../src/core-ports/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { blockedRow } from '../../../src/database/guest-access.ts'
 import { blockedOf } from '../../../src/sync/server/blocked-guests.ts'
-import { openLoneCore } from '../../lone-core.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
 
 const formats = ['binary', 'jsonl'] as const
 const schema = z.object({ id: z.number(), code: z.number().default(0) })

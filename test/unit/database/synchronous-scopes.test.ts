@@ -1,7 +1,7 @@
 /** The scopes of a platform without async contexts, such as a browser. */
 import { pathToFileURL } from 'node:url'
 import { afterAll, expect, it } from 'vitest'
-import { bundle, removeBundles } from '../../mutated-bundle.ts'
+import { bundle, removeBundles } from '../../support/mutated-bundle.ts'
 
 type Contexts = typeof import('../../../src/base/async-context.ts')
 

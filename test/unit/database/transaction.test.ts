@@ -6,7 +6,7 @@ import type { Core, CoreWrite } from '../../../src/core-ports/ports.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { pageEntries } from '../../../src/database/scan.ts'
 import type { LocalCore } from '../../../src/peer-core/local-core.ts'
-import { openLoneCore } from '../../lone-core.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
 
 async function withCore(run: (db: Database, core: LocalCore) => Promise<void>): Promise<void> {
   const core = await openLoneCore()

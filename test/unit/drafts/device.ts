@@ -10,7 +10,7 @@ import { openDrafts } from '../../../src/drafts/open-drafts.ts'
 import { openFileOutbox } from '../../../src/drafts/outbox/file-outbox.ts'
 import type { Outbox } from '../../../src/drafts/outbox/outbox.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'
-import { openLoneCore } from '../../lone-core.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
 
 /** Each call of `start` is another run of the app, on the same data and outbox. */
 export async function offlineDevice<const C extends CollectionDefinitions, M>(

@@ -4,7 +4,7 @@ import { z } from 'zod'
 import type { Space, Transaction } from '../../../src/api/types.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { collection } from '../../../src/collections/define.ts'
-import { seedsOf } from '../../seeds.ts'
+import { seedsOf } from '../../support/seeds.ts'
 import { offlineDevice, shownBy } from './device.ts'
 
 const rows = collection({

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../../../src/base/random.ts'
 import { RangeSet } from '../../../src/core-ports/range-set.ts'
 import { KnownRows } from '../../../src/drafts/screen/known-rows.ts'
-import { seedsOf } from '../../seeds.ts'
+import { seedsOf } from '../../support/seeds.ts'
 import { ScreenWorld } from './screen-world.ts'
 
 describe.each(['peer', 'guest'])('the screen of a %s', kind => {

@@ -11,7 +11,7 @@ import { EncryptedOutbox } from '../../../src/drafts/outbox/encrypted-outbox.ts'
 import { openFileOutbox } from '../../../src/drafts/outbox/file-outbox.ts'
 import type { Outbox, OutboxChange } from '../../../src/drafts/outbox/outbox.ts'
 import { MemoryCore } from '../../conformance/memory-core.ts'
-import { fixedKey } from '../../fixed-key.ts'
+import { fixedKey } from '../../support/fixed-key.ts'
 import { holdTimers } from '../held-timers.ts'
 
 /** A browser profile whose tabs share a database, too. */

@@ -12,7 +12,7 @@ import { createDatabase } from '../../../src/database/database.ts'
 import { parseVersion } from '../../../src/raft-group/versioned.ts'
 import { DocumentRights } from '../../../src/sync/rules/document-rights.ts'
 import { HostDocuments } from '../../../src/sync/rules/host-documents.ts'
-import { openLoneCore } from '../../lone-core.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
 
 it('hears of the documents that have left its view, and of no others with a similar id', async () => {
   const schema = z.object({ id: z.string(), owner: z.string(), at: z.number().nullable() })

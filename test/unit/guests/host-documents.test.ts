@@ -8,7 +8,7 @@ import { importRow } from '../../../src/core-ports/backup-rows.ts'
 import { timeoutMsDefault } from '../../../src/core-ports/options.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { HostDocuments } from '../../../src/sync/rules/host-documents.ts'
-import { openLoneCore } from '../../lone-core.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
 
 it('no rows belong to a collection while an import replaces all data', async () => {
   const core = await openLoneCore()

@@ -9,7 +9,7 @@ import { defaultLimits } from '../../../src/sync/rules/limits.ts'
 import { ReadRule } from '../../../src/sync/rules/read-rule.ts'
 import type { RuleRead } from '../../../src/sync/rules/rules.ts'
 import { RightsWatch } from '../../../src/sync/server/rights-watch.ts'
-import { openLoneCore } from '../../lone-core.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
 
 type Read = (who: Who, state: Pick<RuleRead, 'get'>) => Promise<string[]>
 

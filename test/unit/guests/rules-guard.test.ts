@@ -5,7 +5,7 @@ import type { CoreWrite, SpaceCore } from '../../../src/core-ports/ports.ts'
 import { changeRow, valuesOfRows } from '../../../src/database/guest-access.ts'
 import { type RulesInForce, rulesRow } from '../../../src/sync/server/guest-rows.ts'
 import { RulesGuard } from '../../../src/sync/server/rules-guard.ts'
-import { openLoneCore } from '../../lone-core.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
 
 test('newer rules replace only those that the host has read, not those of a room that it joins meanwhile', async () => {
   let timeline = 'own'

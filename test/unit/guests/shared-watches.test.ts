@@ -7,8 +7,8 @@ import { unpackBatches } from '../../../src/core-ports/watch-batches.ts'
 import { createDatabase } from '../../../src/database/database.ts'
 import { parseVersion } from '../../../src/raft-group/versioned.ts'
 import { type SharedWatch, SharedWatches } from '../../../src/sync/server/shared-watches.ts'
-import { openLoneCore } from '../../lone-core.ts'
-import { seedsOf } from '../../seeds.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
+import { seedsOf } from '../../support/seeds.ts'
 
 /** No checkpoint cuts the log, so guests need no resync. */
 const wholeLogBytes = 64 * 1024 * 1024

@@ -1,6 +1,6 @@
 /** Each rule of the life machine, broken on purpose, is found by the exploration and named. */
 import { afterAll, expect, it } from 'vitest'
-import { bundle, type Mutation, removeBundles } from '../../mutated-bundle.ts'
+import { bundle, type Mutation, removeBundles } from '../../support/mutated-bundle.ts'
 import type * as Scenes from './scenes.ts'
 
 interface Broken extends Mutation {

@@ -19,8 +19,8 @@ import { createDatabase } from '../../../src/database/database.ts'
 import { openDrafts } from '../../../src/drafts/open-drafts.ts'
 import { openFileOutbox } from '../../../src/drafts/outbox/file-outbox.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'
-import { openLoneCore } from '../../lone-core.ts'
-import { seedsOf } from '../../seeds.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
+import { seedsOf } from '../../support/seeds.ts'
 import { HandClock } from '../database/hand-clock.ts'
 
 const items = collection({

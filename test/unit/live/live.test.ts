@@ -7,7 +7,7 @@ import { createLivePage } from '../../../src/live/live-page.ts'
 import { connectCore } from '../../../src/rpc/client.ts'
 import type { RpcPort } from '../../../src/rpc/protocol.ts'
 import { exposeCore } from '../../../src/rpc/service.ts'
-import { openLoneCore } from '../../lone-core.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
 
 const here = async () => createDatabase(await openLoneCore(), undefined, { live: createLivePage })
 /** As in a browser: the core is in another realm, and the layer has to be loaded. */

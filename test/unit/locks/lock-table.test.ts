@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { type DeadlockPolicy, deadlockPolicies, type LockMode } from '../../../src/locks/lock-kinds.ts'
 import { type AbortReason, LockTable } from '../../../src/locks/lock-table.ts'
 import { overlap, type Span } from '../../../src/locks/spans.ts'
-import { seedsOf } from '../../seeds.ts'
+import { seedsOf } from '../../support/seeds.ts'
 import { runSchedule } from './schedules.ts'
 
 const key = (from: string): Span => ({ from, to: `${from}\0` })

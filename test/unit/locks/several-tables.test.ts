@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
 import { type DeadlockPolicy, deadlockPolicies } from '../../../src/locks/lock-kinds.ts'
 import { LockTable } from '../../../src/locks/lock-table.ts'
-import { seedsOf } from '../../seeds.ts'
+import { seedsOf } from '../../support/seeds.ts'
 
 interface Transaction {
   readonly name: string

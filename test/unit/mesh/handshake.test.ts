@@ -10,7 +10,7 @@ import { Handshake, type HandshakeOptions, type HandshakeStep } from '../../../s
 import { makeIdentity } from '../../../src/mesh/identity.ts'
 import { deriveRoomKey, hashRoom, lazyRoomKey } from '../../../src/mesh/room-key.ts'
 import type { Identity } from '../../../src/mesh/types.ts'
-import { secret } from '../../room-secret.ts'
+import { secret } from '../../support/room-secret.ts'
 import { identityOf, patterned } from './mesh-kit.ts'
 
 const binding = patterned(32, 7)

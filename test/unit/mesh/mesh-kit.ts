@@ -8,7 +8,7 @@ import { makeIdentity } from '../../../src/mesh/identity.ts'
 import { startMesh } from '../../../src/mesh/mesh.ts'
 import type { Advert, Identity, Mesh, MeshOptions } from '../../../src/mesh/types.ts'
 import type { Lane, Rendezvous, RendezvousEvents } from '../../../src/platform.ts'
-import { secret } from '../../room-secret.ts'
+import { secret } from '../../support/room-secret.ts'
 
 const cluster: ClusterId = clusterId('c'.repeat(32))
 export const advert: Advert = {

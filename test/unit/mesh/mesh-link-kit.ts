@@ -13,7 +13,7 @@ import type { Traffic } from '../../../src/mesh/outbox.ts'
 import { deriveRoomKey, hashRoom } from '../../../src/mesh/room-key.ts'
 import type { Advert, LinkEnd, Pace } from '../../../src/mesh/types.ts'
 import type { Clock, Endpoint, EndpointEvents, Lane } from '../../../src/platform.ts'
-import { secret } from '../../room-secret.ts'
+import { secret } from '../../support/room-secret.ts'
 import { advert, identityOf, patterned } from './mesh-kit.ts'
 
 const key = deriveRoomKey('room', secret)

@@ -5,8 +5,8 @@ import type { SocketLike } from '../../../platform/network/socket-rendezvous.ts'
 import { coreJoin } from '../../../src/core-ports/join-options.ts'
 import { nostrRelayAt } from '../../../src/mesh/nostr-meeting.ts'
 import type { Rendezvous } from '../../../src/platform.ts'
-import { Relay } from '../../nostr-relay.ts'
-import { secret } from '../../room-secret.ts'
+import { Relay } from '../../support/nostr-relay.ts'
+import { secret } from '../../support/room-secret.ts'
 import { identityOf, Room } from './mesh-kit.ts'
 
 class RelayedRoom extends Room {

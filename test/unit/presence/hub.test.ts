@@ -16,7 +16,7 @@ import {
   noNews,
   type OwnMessage,
 } from '../../../src/presence/wire.ts'
-import { seedsOf } from '../../seeds.ts'
+import { seedsOf } from '../../support/seeds.ts'
 
 const idOf = (n: number): string => `${n}`.padStart(32, '0')
 const who = Uint8Array.of(7)

@@ -15,7 +15,7 @@ import type { Outcome } from '../../../src/raft-group/state-machine/sessions.ts'
 import { noSettlements, type SettlementTable } from '../../../src/raft-group/state-machine/settlements.ts'
 import type { Change, EngineSnapshot, GroupEngine, Update, View } from '../../../src/storage/engine.ts'
 import { MemoryEngine } from '../../../src/storage/memory-engine.ts'
-import { damaged } from '../../damaged.ts'
+import { damaged } from '../../support/damaged.ts'
 
 const id = fc.string({ unit: fc.constantFrom(...'0123456789abcdef'), minLength: 32, maxLength: 32 })
 const count = fc.nat(2 ** 40)

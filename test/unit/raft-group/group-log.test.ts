@@ -15,7 +15,7 @@ import {
   type LogBegin,
 } from '../../../src/raft-group/state-machine/checkpoint-note.ts'
 import { noSettlements } from '../../../src/raft-group/state-machine/settlements.ts'
-import { damaged } from '../../damaged.ts'
+import { damaged } from '../../support/damaged.ts'
 import { anyConfiguration } from '../raft/arbitrary.ts'
 import { configurationOf, idOf } from '../raft/model-node.ts'
 

@@ -31,7 +31,7 @@ import {
 import { decidedMax, preparedBytesMax, preparedMax } from '../../../src/raft-group/state-machine/prepared-limits.ts'
 import { payloadOf } from '../../../src/raft-group/versioned.ts'
 import { MemoryEngine } from '../../../src/storage/memory-engine.ts'
-import { casesOf } from '../../seeds.ts'
+import { casesOf } from '../../support/seeds.ts'
 
 const session = 'a'.repeat(32)
 const cluster = clusterId('c'.repeat(32))

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { seedsOf } from '../../seeds.ts'
+import { seedsOf } from '../../support/seeds.ts'
 import { runNetwork } from './network-run.ts'
 
 const seeds = seedsOf(200, 4000)

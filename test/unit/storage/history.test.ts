@@ -20,7 +20,7 @@ import { readRuns } from '../../../src/storage/mvcc/history-runs.ts'
 import { HistoryVerification } from '../../../src/storage/mvcc/verify.ts'
 import { openPagedEngine } from '../../../src/storage/open-paged-engine.ts'
 import type { PagedEngine } from '../../../src/storage/paged-engine.ts'
-import { casesOf } from '../../seeds.ts'
+import { casesOf } from '../../support/seeds.ts'
 import { applyTo, entryOf, expected, type Model, randomBytes } from './engine-kit.ts'
 import { mustOpenStore, TestPages } from './store-kit.ts'
 

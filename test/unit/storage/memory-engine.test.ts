@@ -4,7 +4,7 @@ import { index } from '../../../src/base/ids.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import type { EngineSnapshot } from '../../../src/storage/engine.ts'
 import { MemoryEngine } from '../../../src/storage/memory-engine.ts'
-import { casesOf } from '../../seeds.ts'
+import { casesOf } from '../../support/seeds.ts'
 import {
   applyTo,
   change,

@@ -13,7 +13,7 @@ import { decodeRoot } from '../../../src/storage/page-file/load.ts'
 import { createPageCodec } from '../../../src/storage/page-file/page-codec.ts'
 import type { PageStore } from '../../../src/storage/page-file/page-store.ts'
 import type { Finding, VerifySummary } from '../../../src/storage/page-file/verify.ts'
-import { withAndWithoutKey } from '../../fixed-key.ts'
+import { withAndWithoutKey } from '../../support/fixed-key.ts'
 import { useKey } from './key-in-use.ts'
 import { checkpoint, content, mustOpenStore, openStore, readPage, someMeta, TestPages } from './store-kit.ts'
 

@@ -6,7 +6,7 @@ import { seededRandom } from '../../../src/base/random.ts'
 import type { Done, Result } from '../../../src/platform.ts'
 import type { Position, WalRecord } from '../../../src/storage/wal/record.ts'
 import { Wal } from '../../../src/storage/wal/wal.ts'
-import { casesOf } from '../../seeds.ts'
+import { casesOf } from '../../support/seeds.ts'
 import { FakeLog } from './fake-log.ts'
 import { entry, mustOpen, randomRecord, show } from './wal-kit.ts'
 

@@ -4,7 +4,7 @@
  * ones.
  */
 import { expect, it } from 'vitest'
-import { seedsOf } from '../../seeds.ts'
+import { seedsOf } from '../../support/seeds.ts'
 import { runModel } from './run.ts'
 
 const seeds = seedsOf(60, 2000)

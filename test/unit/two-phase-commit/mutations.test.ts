@@ -3,8 +3,8 @@
  * tries all. Each run has a short memory of rollbacks, so that what is forgotten matters.
  */
 import { afterAll, expect, it } from 'vitest'
-import { bundle, expectToApply, removeBundles } from '../../mutated-bundle.ts'
 import { firstBroken } from '../../simulation/seeds.ts'
+import { bundle, expectToApply, removeBundles } from '../../support/mutated-bundle.ts'
 import { commitMutations, shortMemory } from './mutations.ts'
 import type * as Model from './run.ts'
 

@@ -1,5 +1,5 @@
 /** Deliberate bugs in commits across spaces, which the model has to find. */
-import type { Mutation } from '../../mutated-bundle.ts'
+import type { Mutation } from '../../support/mutated-bundle.ts'
 
 /** Lets a home forget rollbacks within a short run. */
 export const shortMemory: Mutation = {

@@ -1,10 +1,10 @@
 /** Opens a database core with storage in memory and no network, for tests and measurements. */
 
-import { createMemoryDirectory } from '../platform/memory/directory.ts'
-import { nextTurn, nodeClock, nodeRandom } from '../platform/node/host.ts'
-import { type LocalCore, openLocalCore } from '../src/peer-core/local-core.ts'
-import type { LocalCoreOptions } from '../src/peer-core/options.ts'
-import type { Transport } from '../src/platform.ts'
+import { createMemoryDirectory } from '../../platform/memory/directory.ts'
+import { nextTurn, nodeClock, nodeRandom } from '../../platform/node/host.ts'
+import { type LocalCore, openLocalCore } from '../../src/peer-core/local-core.ts'
+import type { LocalCoreOptions } from '../../src/peer-core/options.ts'
+import type { Transport } from '../../src/platform.ts'
 
 /** A transport without any peers. */
 export const loneTransport: Transport = {

@@ -37,7 +37,7 @@ export const tiers = ['basic', 'extended']
  * @returns {string[]}
  */
 const filesBelow = folder =>
-  readdirSync(join(import.meta.dirname, folder), { withFileTypes: true })
+  readdirSync(join(import.meta.dirname, '..', folder), { withFileTypes: true })
     .filter(({ name }) => name !== 'node_modules')
     .flatMap(entry => (entry.isDirectory() ? filesBelow(`${folder}${entry.name}/`) : `${folder}${entry.name}`))
 

@@ -7,7 +7,7 @@
 import { url as debuggerUrl } from 'node:inspector'
 import { Worker } from 'node:worker_threads'
 import { beforeEach } from 'vitest'
-import { isDeep } from './seeds.ts'
+import { isDeep } from '../support/seeds.ts'
 
 const isWatched = Symbol.for('harmonydb.hangWatch')
 const beatMs = 1_000

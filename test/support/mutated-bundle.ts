@@ -15,7 +15,7 @@ export interface Mutation {
   readonly edits: readonly (readonly [from: string, to: string])[]
 }
 
-const root = join(import.meta.dirname, '..')
+const root = join(import.meta.dirname, '../..')
 const scripts: string[] = []
 export const removeBundles = (): Promise<unknown> => Promise.all(scripts.map(script => rm(script, { force: true })))
 

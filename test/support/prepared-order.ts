@@ -1,5 +1,5 @@
 /** A prepared transaction whose part in a space is decided by another one. */
-import type { Database, Space } from '../src/api/types.ts'
+import type { Database, Space } from '../../src/api/types.ts'
 
 /**
  * Prepares `order-17`, which sells the free seat of the space `room`. The database decides it.

@@ -18,7 +18,7 @@ if (isMainThread) {
   process.setSourceMapsEnabled(true)
 }
 
-const root = join(import.meta.dirname, '..')
+const root = join(import.meta.dirname, '../..')
 const kept = join(root, 'node_modules/.cache/harmonydb-test-sources')
 
 /** Node calls this in a thread of its own. */

@@ -5,7 +5,7 @@
 import { relative } from 'node:path'
 import fc from 'fast-check'
 import { afterEach, beforeEach } from 'vitest'
-import { firstSeed, forgetSeedInUse, isDeep, seedInUse } from './seeds.ts'
+import { firstSeed, forgetSeedInUse, isDeep, seedInUse } from '../support/seeds.ts'
 
 fc.configureGlobal({ seed: firstSeed })
 
