@@ -289,7 +289,7 @@ export interface Database<C = NoNames, M = NoNames, Calls = UntypedCalls> extend
   /**
    * The space with this name, a key of up to 1,000 bytes. Its first write creates it; until then,
    * reads find nothing. There can be 64 spaces. Use one only for data that needs a log of its own:
-   * see `docs/spaces.md`.
+   * see `docs/reference/spaces.md`.
    */
   space(name: Key): Space<C>
   /** All spaces that exist, in the order of their names. */

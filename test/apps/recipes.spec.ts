@@ -1,4 +1,4 @@
-/** The apps of docs/recipes.md, with the real libraries. */
+/** The apps of docs/guides/recipes.md, with the real libraries. */
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { type BrowserContext, test as base, expect, type Page } from '@playwright/test'

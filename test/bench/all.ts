@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- all`: the runs that `docs/benchmarks.md` reports, one after the other. Each has
- * a process of its own, so a failure does not end the others.
+ * `npm run bench -- all`: the runs that `docs/reference/benchmarks.md` reports, one after the
+ * other. Each has a process of its own, so a failure does not end the others.
  */
 import { spawn } from 'node:child_process'
 import { appendFileSync, mkdirSync, rmSync } from 'node:fs'

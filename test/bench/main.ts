@@ -219,7 +219,7 @@ const help = `npm run bench -- SUITE [options]
   queries           searches and pages by anyOf, with 20,000 and with 200,000 documents
   endurance         three nodes of HarmonyDB: a follower returns after a long time, or never.
                     Fails if a guarantee is broken
-  all               every run that docs/benchmarks.md reports, with the results in a folder
+  all               every run that docs/reference/benchmarks.md reports, with the results in a folder
 
 All but threads and guests measure the build in dist/ through its public interface, with durable writes.
 

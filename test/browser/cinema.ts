@@ -1,4 +1,6 @@
-/** A booking page for everyone, written from docs/guests.md, with its rules and its host. */
+/**
+ * A booking page for everyone, written from docs/reference/guests.md, with its rules and its host.
+ */
 import { spawn } from 'node:child_process'
 import { generateKeyPairSync, sign } from 'node:crypto'
 import { once } from 'node:events'

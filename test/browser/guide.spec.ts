@@ -1,4 +1,4 @@
-/** The app that docs/guide.md builds, exactly as it stands there, in three tabs. */
+/** The app that docs/tutorials/first-app.md builds, exactly as it stands there, in three tabs. */
 import { expect, type Page, test } from '@playwright/test'
 import { startSignalingServer } from '../../platform/node/entry.ts'
 import { readExamples } from '../examples/markdown.ts'

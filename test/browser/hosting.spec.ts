@@ -1,4 +1,7 @@
-/** "A server in five minutes" of docs/hosting.md, exactly as it stands there, with two users. */
+/**
+ * "A server in five minutes" of docs/reference/hosting.md, exactly as it stands there, with two
+ * users.
+ */
 import { execFile } from 'node:child_process'
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -20,7 +23,7 @@ test('a server in five minutes signs a user in, outlasts its restart, and shares
   symlinkSync(root, join(project, 'node_modules/harmonydb'), 'junction')
   symlinkSync(join(root, 'node_modules/zod'), join(project, 'node_modules/zod'), 'junction')
   installNpx(project)
-  const script = readExamples('sh serves').find(({ place }) => place.startsWith('docs/hosting.md'))!
+  const script = readExamples('sh serves').find(({ place }) => place.startsWith('docs/reference/hosting.md'))!
   const stored = async (...args: readonly string[]) =>
     (
       await promisify(execFile)('npx', ['harmonydb', ...args, '--room', 'plans'], {

@@ -1,6 +1,6 @@
 /**
- * The store for Keyv in `docs/level.md` works under Keyv itself. Keyv's own test suite would bring
- * a native build of SQLite into every install.
+ * The store for Keyv in `docs/reference/level.md` works under Keyv itself. Keyv's own test suite
+ * would bring a native build of SQLite into every install.
  */
 import { writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'

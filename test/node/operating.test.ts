@@ -1,6 +1,7 @@
 /**
- * The procedures of `docs/operating.md` and `docs/host-backups.md`, step by step. Each ends with a
- * restore into an empty directory. The bucket is a mock, and with `--deep` SeaweedFS.
+ * The procedures of `docs/reference/operating.md` and `docs/reference/host-backups.md`, step by
+ * step. Each ends with a restore into an empty directory. The bucket is a mock, and with `--deep`
+ * SeaweedFS.
  */
 import fs, { cpSync, readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -320,7 +321,7 @@ test('each section of the pages has a procedure here, or has no steps', () => {
     'How many rooms a host bears',
   ]
   const pages = ['operating', 'host-backups']
-    .map(name => readFileSync(new URL(`../../docs/${name}.md`, import.meta.url), 'utf8'))
+    .map(name => readFileSync(new URL(`../../docs/reference/${name}.md`, import.meta.url), 'utf8'))
     .join('\n')
   const headings = [...pages.matchAll(/^##+ (.*)$/gm)].map(([, heading]) => heading)
   expect(headings.filter(heading => !covered.has(heading!) && !others.includes(heading!))).toEqual([])

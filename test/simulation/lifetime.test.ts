@@ -1,4 +1,4 @@
-/** The seven promises of `docs/promises.md`, under all events. */
+/** The seven promises of `docs/concepts/promises.md`, under all events. */
 import { setImmediate } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { drawLifetimePlan, isLifetimePlan } from '../../tools/runs/lifetime/plan.ts'

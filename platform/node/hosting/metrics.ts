@@ -1,6 +1,7 @@
 /**
  * The numbers of a host for Prometheus. They are sums: a label for each room would make ten
- * thousand series, and tell the names of the rooms. `docs/operating.md` says what to alert on.
+ * thousand series, and tell the names of the rooms. `docs/reference/operating.md` says what to
+ * alert on.
  */
 
 import type { RequestCounts } from '../../../src/base/request-counts.ts'

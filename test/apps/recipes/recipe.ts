@@ -1,6 +1,6 @@
 /**
- * An app of docs/recipes.md: its files and commands as they stand there, with the packed package.
- * Only `npm install` is replaced, by links to the pinned packages of this folder.
+ * An app of docs/guides/recipes.md: its files and commands as they stand there, with the packed
+ * package. Only `npm install` is replaced, by links to the pinned packages of this folder.
  */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
@@ -20,7 +20,7 @@ const npx = `npx() {
 }`
 
 function blocksOf(heading: string): Example[] {
-  const sections = readFileSync(`${root}docs/recipes.md`, 'utf8').split(/^## /m)
+  const sections = readFileSync(`${root}docs/guides/recipes.md`, 'utf8').split(/^## /m)
   return examplesIn(heading, sections.find(text => text.startsWith(`${heading}\n`))!)
 }
 

@@ -1,5 +1,6 @@
 /**
- * Judges a history by the seven promises (`docs/promises.md`). It imports nothing of the product.
+ * Judges a history by the seven promises (`docs/concepts/promises.md`). It imports nothing of the
+ * product.
  *
  * Users do not see the order of all commits, only a part of it: an edit *precedes* the later ones
  * of its queue, and all that were made after it was known to be committed. A register is right if
