@@ -21,7 +21,7 @@ import { findRuntime, runtimes } from './find-runtime.ts'
 const root = join(import.meta.dirname, '../..')
 
 const inReadme = (kind: string) => readExamples(kind).find(({ place }) => place.startsWith('README.md'))!.text
-const samples = readExamples('ts').filter(({ place }) => /^(README|docs\/node)\.md/.test(place))
+const samples = readExamples('ts').filter(({ place }) => /^(README|docs\/reference\/node)\.md/.test(place))
 
 let project: TemporaryFolder
 let cli: string
