@@ -488,7 +488,7 @@ export class Peer {
   /** Flushes and closes the storage. Requests in flight fail with CLOSED. */
   close(done: Done): void {
     if (this.end !== undefined) return closeStore(this.store, done)
-    this.end = { error: new HarmonyError('CLOSED', 'the database is closed'), isSpare: false }
+    this.end = { error: new HarmonyError('CLOSED', 'the database is closed; open it again'), isSpare: false }
     this.ticker.stop()
     const why = 'the database was closed before the answer came'
     const closed = (sent: boolean): HarmonyError => new HarmonyError('CLOSED', why, { maybeCommitted: sent })

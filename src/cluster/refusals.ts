@@ -118,4 +118,4 @@ export function withOutages(error: HarmonyError | undefined, { outages }: Troubl
 }
 
 export const noSpacesBesideWitness = (): HarmonyError =>
-  new HarmonyError('VALIDATION', 'a room with a witness cannot have spaces')
+  new HarmonyError('VALIDATION', 'a room with a witness cannot have spaces; use collections or key prefixes instead')

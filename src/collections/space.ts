@@ -215,14 +215,15 @@ export class CollectionSpace {
       totals: this.totals,
       assertWaiting(total) {
         if (timeoutClock(core.clock).now() < untilMs) return
-        const message = `this write moves the total "${total}" towards its bound, and waited in vain until that is built, or its documents are migrated; it was not sent. Try again`
+        const message = `this write moves the total "${total}" towards its bound, and timed out while that total was being built, or its documents migrated; it was not sent. Try again`
         throw new HarmonyError('TIMEOUT', message)
       },
       hasWaited(ms) {
         // Each read of the check has its own time limit, so it makes progress or fails.
         if (allowsForSize) untilMs += ms
         if (allowsForSize || timeoutClock(core.clock).now() < untilMs) return
-        const message = 'the check of a new unique index took all the time; this write was not sent. Try again'
+        const message =
+          'the check of a new unique index did not finish within timeoutMs; this write was not sent. Try again'
         throw new HarmonyError('TIMEOUT', message)
       },
       look: keys => look(keys, 'linearizable'),
@@ -252,7 +253,10 @@ export class CollectionSpace {
       })
       const first = await Promise.race([creating, late]).finally(cancel)
       if (first !== 'late') return undefined
-      throw new HarmonyError('TIMEOUT', 'another write that creates a collection took all the time; try again')
+      throw new HarmonyError(
+        'TIMEOUT',
+        'another write that creates a collection did not finish within timeoutMs; try again',
+      )
     }
     const sending = send()
     this.creating = sending.catch(() => {})

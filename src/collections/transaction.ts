@@ -103,7 +103,7 @@ export function readersIn<C>(
   const refuse = (): never => {
     throw new HarmonyError(
       'READ_ONLY',
-      'this is one state of the database, which can only be read; write outside of it',
+      'this is a snapshot of the database, which can only be read; write through db.collections, or in a transaction',
     )
   }
   const access: TransactionAccess = {

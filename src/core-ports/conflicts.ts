@@ -18,7 +18,8 @@ export function checkOf(key: Uint8Array, version: string | null, name: Name): Wr
     )
   const at = parseVersion(version)
   // 0 is the version of a transaction's own writes. In a check it would mean "absent".
-  if (at === undefined || at === 0) throw conflict(`no key has ever had the version "${version}"`)
+  if (at === undefined || at === 0)
+    throw conflict(`no key has ever had the version "${version}"; pass a version that a read returned`)
   return { key, at }
 }
 

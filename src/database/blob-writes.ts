@@ -97,6 +97,10 @@ async function prepared(database: Data, ops: Ops, leftMs: () => number): Promise
 }
 
 const tooLate = (): HarmonyError =>
-  new HarmonyError('TIMEOUT', 'a Blob or an earlier write took all the time; this write was not sent', {
-    retryable: true,
-  })
+  new HarmonyError(
+    'TIMEOUT',
+    'reading a Blob or an earlier write did not finish within timeoutMs; this write was not sent. Retry, or raise timeoutMs',
+    {
+      retryable: true,
+    },
+  )

@@ -214,7 +214,7 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
     const given: WriteOptions & { check?: readonly Check[] } = this.writing(options, batchNames)
     const { check = [] } = given
     if (!isArray(ops)) throw invalid(`batch takes an array of operations, not ${shown(ops)}`)
-    if (ops.length === 0) throw invalid('a batch has at least one operation')
+    if (ops.length === 0) throw invalid('a batch has at least one operation; skip the call if your list is empty')
     if (!isArray(check)) throw invalid(`check must be an array of { key, version }, not ${shown(check)}`)
     if (given.ifVersion !== undefined)
       throw invalid('ifVersion goes with put and delete; a batch takes check: [{ key, version }]')

@@ -8,7 +8,7 @@ import type { CoreReadOptions, CoreScan, CoreSnapshot, Data } from '../core-port
 import type { SpaceDocuments } from './collection-layer.ts'
 import { ReadableSource } from './reader.ts'
 
-const noConsistency = 'reads of a snapshot take no consistency: they see its state'
+const noConsistency = 'reads of a snapshot take no consistency: they see its state. Leave that option out'
 
 export class CoreStateReader extends ReadableSource implements Snapshot {
   readonly version: string

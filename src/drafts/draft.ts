@@ -155,7 +155,9 @@ export class Call implements Draft {
   /** A function of its own, because views pass it on as a listener. */
   readonly dismiss = async (): Promise<void> => {
     if (this.state === 'kept' || this.state === 'sending')
-      throw invalid(`${this.mutator} has not been decided yet: only a refused draft can be dismissed`)
+      throw invalid(
+        `${this.mutator} has not been decided yet: only a refused draft can be dismissed. To cancel a pending one, call withdraw()`,
+      )
     await this.host.dismiss(this)
   }
 

@@ -325,7 +325,10 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       const drafts = await outbox.drafts()
       const stored = drafts.find(({ id, reason }) => id === call.id && reason === undefined)
       if (stored === undefined || call.isDecided || (await outbox.attempted()) >= stored.serial)
-        throw new HarmonyError('CONFLICT', `${call.mutator} was sent already, so it cannot be withdrawn`)
+        throw new HarmonyError(
+          'CONFLICT',
+          `${call.mutator} was sent already, so it cannot be withdrawn; wait for its result, and undo it with another write`,
+        )
       // Other tabs do not announce the bases that they store.
       for (const draft of drafts) if (draft.reason === undefined) this.add(draft)
       await this.bases.settled

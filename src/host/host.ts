@@ -394,7 +394,7 @@ export class HostCore implements RoomsHost {
   create(name: string, creation: Creation = {}): Promise<RoomRow> {
     return this.call(async () => {
       const hold = await this.created(roomNameOf(name), creation)
-      if (hold === undefined) throw new HarmonyError('EXISTS', `there is a room "${name}" already`)
+      if (hold === undefined) throw new HarmonyError('EXISTS', `there is a room "${name}" already; choose another name`)
       hold.release()
       return hold.room.row
     })

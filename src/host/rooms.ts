@@ -21,7 +21,10 @@ export interface RoomsHost extends ChangesHost {
 }
 
 export const noRoom = (name: string): HarmonyError =>
-  new HarmonyError('ABSENT', `there is no room "${name}"; it was never created, or it was deleted`)
+  new HarmonyError(
+    'ABSENT',
+    `there is no room "${name}"; it was never created, or it was deleted. Check the name, or create the room first`,
+  )
 
 export function roomInfoOf(host: Pick<RoomsHost, 'roomLimits' | 'hibernation'>, row: RoomRow): RoomInfo {
   const { name, id, state, labels, createdMs, creator, timersPaused = false } = row

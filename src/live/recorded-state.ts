@@ -12,7 +12,7 @@ import type { LiveHost } from '../database/live-query-registry.ts'
 import { ReadableSource } from '../database/reader.ts'
 import { coveredBy } from '../database/transaction/merged-page.ts'
 
-const noConsistency = 'live functions take no consistency: they read one state'
+const noConsistency = 'live functions take no consistency: they read one snapshot. Leave that option out'
 
 export class RecordedState extends ReadableSource implements LiveState {
   readonly ranges: ByteRange[] = []
@@ -49,7 +49,10 @@ export class RecordedState extends ReadableSource implements LiveState {
 
   ended(): HarmonyError | undefined {
     if (!this.isOver) return undefined
-    return new HarmonyError('CLOSED', 'this live function has returned; await what it reads')
+    return new HarmonyError(
+      'CLOSED',
+      'this live function has returned, so it can no longer read; await what it reads before it returns',
+    )
   }
 
   async entriesOf(keys: readonly Uint8Array[], options: CoreReadOptions): Promise<PackedEntries> {

@@ -221,6 +221,6 @@ function late({ timeoutMs, message }: Pending): HarmonyError {
   const what = message.mode === 'exclusive' ? 'an exclusive lock' : 'a shared lock'
   return new HarmonyError(
     'TIMEOUT',
-    `waited ${Math.round(timeoutMs)} ms for ${what}: other transactions hold it, or there is no leader`,
+    `waited ${Math.round(timeoutMs)} ms for ${what}: other transactions hold it, or there is no leader. Retry, or raise timeoutMs`,
   )
 }

@@ -28,7 +28,7 @@ export function assertMemory(cacheBytes: number): void {
     // The system provides the memory only when it is used.
     if (cacheBytes > certainBytes) new ArrayBuffer(cacheBytes * 1.1)
   } catch (cause) {
-    const message = `this host cannot provide ${cacheBytes} bytes of memory; choose a smaller cacheBytes`
+    const message = `this device cannot provide ${cacheBytes} bytes of memory; choose a smaller cacheBytes`
     throw new HarmonyError('VALIDATION', message, { cause })
   }
 }

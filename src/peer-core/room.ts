@@ -252,7 +252,12 @@ export class Room {
         const { desired, phase } = life.current
         if (phase.type === 'member' || isInVain()) end()
         else if (desired.type !== 'room')
-          end(new HarmonyError('ABORTED', 'this peer left the room while it was joining'))
+          end(
+            new HarmonyError(
+              'ABORTED',
+              'this peer left the room while it was joining; to return, call cluster.join again',
+            ),
+          )
       }
       const cancel = platform.clock.after(admissionMsMax, () => end(notAdmitted()))
       this.waiting.add(look)

@@ -97,7 +97,7 @@ export class Hub {
     const refuse = (error: HarmonyError): void => done({ ok: false, error })
     const request = decodeTabRequest(bytes)
     if (request === undefined) return refuse(new HarmonyError('VALIDATION', 'a tab sent a malformed request'))
-    if (this.isClosed) return refuse(new HarmonyError('CLOSED', 'the database is closed'))
+    if (this.isClosed) return refuse(new HarmonyError('CLOSED', 'the database is closed; open it again'))
     if (request.type === 'lost') {
       this.unseat(id, 'lost')
       return done({ ok: true, value: noBytes })

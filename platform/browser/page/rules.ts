@@ -10,4 +10,4 @@ export const defineRules: DefineRules = rules => rules as never
 // With `moduleResolution: "Bundler"`, the compiler takes these declarations for tests in Node, too.
 /** Tries out the rules on a database in memory. Only in Node.js: a page gets `VALIDATION`. */
 export const testRules: (rules: Rules, test: RulesTest) => Promise<RulesResult> = () =>
-  Promise.reject(new HarmonyError('VALIDATION', 'testRules runs only in Node.js'))
+  Promise.reject(new HarmonyError('VALIDATION', 'testRules runs only in Node.js; move this test out of the browser'))

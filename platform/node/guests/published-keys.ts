@@ -76,7 +76,12 @@ export class PublishedKeys {
       this.fetchedMs = this.askedMs = now()
       return this.remote
     } catch (cause) {
-      if (!this.hasFailed) this.report(new Error(`the key server ${this.url} has not answered with keys`, { cause }))
+      if (!this.hasFailed)
+        this.report(
+          new Error(`the key server ${this.url} has not answered with keys; check jwks of the login in defineRules`, {
+            cause,
+          }),
+        )
       this.askedMs = now()
       return undefined
     }

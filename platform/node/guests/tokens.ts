@@ -47,7 +47,10 @@ export function createTokenVerifier(report: (error: unknown) => void, times?: Ke
   }
 }
 
-const wrongSignature: TokenCheck = { type: 'refused', why: 'its signature is wrong' }
+const wrongSignature: TokenCheck = {
+  type: 'refused',
+  why: 'its signature is wrong. Check jwks of the login in defineRules',
+}
 
 /** @throws If a key is unusable, such as an RSA key of less than 2,048 bits. */
 async function checked(
@@ -75,5 +78,8 @@ function refusalOf(error: unknown): TokenCheck {
   if (!(error instanceof errors.JOSEError) || error instanceof errors.JWKSInvalid) throw error
   const isEarly = error instanceof errors.JWTClaimValidationFailed && error.reason === 'check_failed'
   // These messages speak of the token alone.
-  return { type: 'refused', why: isEarly ? 'it is not valid yet' : error.message }
+  return {
+    type: 'refused',
+    why: isEarly ? 'it is not valid yet. Check the clocks of the host and the login server' : error.message,
+  }
 }

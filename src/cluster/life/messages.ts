@@ -8,13 +8,16 @@ import { isSuccessor } from '../../peer-files/lineage.ts'
 import { forkError } from '../refusals.ts'
 import type { Origin } from './choose.ts'
 
-export const closed = (): HarmonyError => new HarmonyError('CLOSED', 'the database is closed')
+export const closed = (): HarmonyError => new HarmonyError('CLOSED', 'the database is closed; open it again')
 
 export const closedWhileJoining = (): HarmonyError =>
-  new HarmonyError('CLOSED', 'the database was closed while it was joining')
+  new HarmonyError(
+    'CLOSED',
+    'the database was closed while it was joining; open it again, and await the join before you close it',
+  )
 
 export const leftWhileJoining = (): HarmonyError =>
-  new HarmonyError('ABORTED', 'this peer left the room while it was joining')
+  new HarmonyError('ABORTED', 'this peer left the room while it was joining; to return, call cluster.join again')
 
 export const inRoomAlready = (room: string): HarmonyError =>
   new HarmonyError('VALIDATION', `this peer is in the room "${room}" already; leave it before you join another`)
@@ -121,7 +124,10 @@ export function nobody(origin: Origin, room: string, isAwaited: boolean, isByLin
 }
 
 export const noSignalling = (room: string): HarmonyError =>
-  new HarmonyError('TIMEOUT', `the room "${room}" could not be joined: no signalling server could be reached`)
+  new HarmonyError(
+    'TIMEOUT',
+    `the room "${room}" could not be joined: no signalling server could be reached. Check its address, that it runs, and this device's network`,
+  )
 
 export function noWayTo(members: readonly HeardPeer[], room: string): HarmonyError {
   const found = members.length === 1 ? '1 member, but no way to it' : `${members.length} members, but no way to them`

@@ -73,7 +73,10 @@ export class CatalogMemory {
     if (collection !== undefined || this.isFiltered?.() !== true) return collection
     if (catalog === emptyCatalog)
       throw new HarmonyError('TIMEOUT', 'an import into this room is under way; retry later')
-    throw new HarmonyError('FORBIDDEN', `the rules of this room have no collection "${declared.name}" for guests`)
+    throw new HarmonyError(
+      'FORBIDDEN',
+      `the rules of this room have no collection "${declared.name}" for guests; add it to collections in defineRules`,
+    )
   }
 
   /** A catalog that the transaction has written has no version by which to recognize it. */

@@ -85,7 +85,8 @@ export function blanksOf({ number, on }: Pick<StoredIndex, 'number' | 'on'>) {
  */
 export function encodePart(value: unknown, name: string, encode = encodeKey): Uint8Array {
   if (value === undefined || value === null) return missing
-  if (isArray(value)) throw new HarmonyError('INVALID_KEY', `${name} is an array, which has no order`)
+  if (isArray(value))
+    throw new HarmonyError('INVALID_KEY', `${name} is an array, which has no order; use a single value`)
   const time = timeOf(value)
   if (Number.isNaN(time)) throw new HarmonyError('INVALID_KEY', `${name} is an invalid Date`)
   return encode((time ?? value) as KeyPart, name)
@@ -123,7 +124,10 @@ export function encodeId(id: unknown, name: string): Uint8Array {
     throw new HarmonyError('INVALID_KEY', `${name} must be a string, a number, a bigint or bytes, not ${shown(id)}`)
   const encoded = encodePart(id, name)
   if (encoded.length <= idBytesMax) return encoded
-  throw new HarmonyError('TOO_LARGE', `${name} takes ${encoded.length} bytes; the limit for an id is ${idBytesMax}`)
+  throw new HarmonyError(
+    'TOO_LARGE',
+    `${name} takes ${encoded.length} bytes; the limit for an id is ${idBytesMax}. Use a shorter id`,
+  )
 }
 
 /** The id at the end of an entry, which those of unique indexes do not have. */
@@ -241,7 +245,10 @@ function headsOf(index: Layout, document: Fields, id: Uint8Array, words: number)
 }
 
 const tooLong = (on: readonly string[], most: number): HarmonyError =>
-  new HarmonyError('TOO_LARGE', `${on.join(' and ')} and the id take more than ${most} bytes, the limit for an index`)
+  new HarmonyError(
+    'TOO_LARGE',
+    `${on.join(' and ')} and the id take more than ${most} bytes, the limit for an index; shorten the value, or index a shorter field`,
+  )
 
 const distinct = (keys: readonly Uint8Array[]): readonly Uint8Array[] =>
   keys.length < 2 ? keys : [...new Map(keys.map(key => [keyText(key), key])).values()]
@@ -271,7 +278,7 @@ function combinations(index: Columns, values: readonly unknown[]): readonly (rea
     if (rows.length * elements.length > entriesMax)
       throw new HarmonyError(
         'TOO_LARGE',
-        `${column} has too many elements: a document has at most ${entriesMax} entries in an index`,
+        `${column} has too many elements: a document has at most ${entriesMax} entries in an index; move the elements to a collection of their own`,
       )
     rows = rows.flatMap(row => elements.map(element => [...row, element]))
   }

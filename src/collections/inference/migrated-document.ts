@@ -40,7 +40,9 @@ export async function migrated(fields: Fields, from: number, definition: Definit
     const document = await carriedOut(upgraded(definition, fields, given))
     // It stays where it is, so under another id no read would find it.
     if (equalBytes(encodeId(document[key], key), encodeId(fields[key], key))) return document
-    throw invalidDocument(name, [{ message: 'a migration cannot change the id', path: [key] }])
+    throw invalidDocument(name, [
+      { message: 'a migration cannot change the id; return it unchanged from migrate', path: [key] },
+    ])
   } catch (cause) {
     const { issues } = isHarmonyError(cause) ? cause : { issues: undefined }
     const message = `the document of "${name}" with the id ${shown(fields[key])} cannot be migrated from version ${from}: ${messageOf(cause)}`

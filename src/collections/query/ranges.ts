@@ -129,7 +129,9 @@ function equalValues(eq: unknown, index: DeclaredIndex | undefined): readonly un
   if (isRecord(eq) && 'anyOf' in eq) throw invalid('eq has a value for each column: write eq: [anyOf(…)]')
   if (!isArray(eq)) throw invalid(`eq must be an array of values for the first columns, not ${shown(eq)}`)
   if (eq.length <= index.on.length) return eq
-  throw invalid(`eq has ${eq.length} values, but "${index.name}" has only ${index.on.length} columns`)
+  throw invalid(
+    `eq has ${eq.length} values, but "${index.name}" has only ${index.on.length} columns; put the other conditions in where`,
+  )
 }
 
 /** The encoded values of an `anyOf`, in their order, and each once. */

@@ -143,7 +143,10 @@ function valueTestOf(operator: string, given: unknown, at: string): Test<Found> 
   if (operator === 'anyOf') {
     if (!isArray(given)) throw invalid(`${at} must be an array, not ${shown(given)}`)
     if (given.length > valuesMax)
-      throw new HarmonyError('TOO_LARGE', `${at} has ${given.length} values; the limit is ${valuesMax}`)
+      throw new HarmonyError(
+        'TOO_LARGE',
+        `${at} has ${given.length} values; the limit is ${valuesMax}. Split the query`,
+      )
     return oneOf(Array.from(given, (value, i) => soughtOf(value, `${at}[${i}]`)))
   }
   const sought = soughtOf(given, at)

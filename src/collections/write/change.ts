@@ -192,7 +192,7 @@ export function planChange(
   }
   if (taken.length > 0) throw notUnique(definition.name, taken)
   if (missing.length > 0) {
-    const message = `a document of "${definition.name}" refers to one that is not there: ${listed(missing)}`
+    const message = `a document of "${definition.name}" refers to one that is not there: ${listed(missing)}; insert that document first, or correct the reference`
     throw new HarmonyError('ABSENT', message, { issues: missing })
   }
   const creates = catalog !== known.catalog
@@ -284,7 +284,11 @@ export const takenIn = ({ on }: StoredIndex): Issue[] => on.map(column => ({ mes
 
 export function notUnique(name: string, issues: readonly Issue[]): HarmonyError {
   const columns = new Set(issues.flatMap(({ path }) => path))
-  return new HarmonyError('UNIQUE', `another document of "${name}" has the same ${[...columns].join(' and ')}`, {
-    issues,
-  })
+  return new HarmonyError(
+    'UNIQUE',
+    `another document of "${name}" has the same ${[...columns].join(' and ')}; choose another value`,
+    {
+      issues,
+    },
+  )
 }

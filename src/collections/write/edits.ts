@@ -62,7 +62,7 @@ export function insertedOf(definition: Definition, document: Fields, defaults?: 
       defaults?.defaults.onCreated?.(name, document[key])
       return document
     }
-    const message = `"${name}" already has a document with the ${key} ${shown(document[key])}`
+    const message = `"${name}" already has a document with the ${key} ${shown(document[key])}; choose another ${key}, or use put to replace it`
     throw new HarmonyError('EXISTS', message, { issues: [{ message: 'is taken', path: [key] }] })
   }
   return { id: idOf(definition, document), kind: 'insert', decide, mayDiffer, likely: document }
@@ -135,7 +135,11 @@ export function updateOf(definition: Definition, id: unknown, change: unknown, d
   /** The app's code runs again only for another document. */
   let last: { readonly stored: Fields; readonly result: Soon<Fields> } | undefined
   const decide = (stored: Fields | undefined): Soon<Fields> => {
-    if (stored === undefined) throw new HarmonyError('ABSENT', `"${name}" has no document with the ${key} ${shown(id)}`)
+    if (stored === undefined)
+      throw new HarmonyError(
+        'ABSENT',
+        `"${name}" has no document with the ${key} ${shown(id)}; check the ${key}, and whether the document was deleted`,
+      )
     if (last === undefined || !isSame(last.stored, stored)) last = { stored, result: carriedOut(updating(stored)) }
     return last.result
   }

@@ -91,8 +91,8 @@ class Call {
     this.cancelTimer ??= clock.after(Math.max(0, this.untilMs - clock.now()), () => {
       const maybeCommitted = this.state === 'sent'
       const message = maybeCommitted
-        ? 'this write has no answer yet, and may still be committed'
-        : 'earlier writes, a schema or the function of an update took all the time; this write was not sent'
+        ? 'this write has no answer yet, and may still be committed; read the document before you retry'
+        : 'earlier writes, a schema or the function of an update did not finish within timeoutMs; this write was not sent. Retry, or raise timeoutMs'
       this.fail(new HarmonyError('TIMEOUT', message, { maybeCommitted }))
     })
   }

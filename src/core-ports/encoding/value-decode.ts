@@ -83,7 +83,7 @@ export function decodeValue(bytes: Uint8Array, from = 0, to = bytes.length, shar
     if (state.missingKind !== undefined) {
       const error = new HarmonyError(
         'VERSION_MISMATCH',
-        `the value contains a ${state.missingKind}, which this host does not support`,
+        `the value contains a ${state.missingKind}, which this runtime does not support; read it in a newer browser or Node.js`,
       )
       return { ok: false, error }
     }

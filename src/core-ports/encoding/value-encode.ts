@@ -168,7 +168,7 @@ function encodeItem(writer: ByteWriter, value: unknown, path: ValuePath): void {
       else encodeContainer(writer, value, path)
       break
     default:
-      throw invalid(path, `is a ${typeof value}`)
+      throw invalid(path, `is a ${typeof value}`, '; leave it out')
   }
   need(writer, 0, path)
 }
@@ -176,7 +176,7 @@ function encodeItem(writer: ByteWriter, value: unknown, path: ValuePath): void {
 function encodeContainer(writer: ByteWriter, value: object, path: ValuePath): void {
   const depth = path.within.length
   if (path.within.includes(value)) throw invalid(path, 'contains itself', '; store an id in place of the reference')
-  if (depth >= valueDepthMax) throw invalid(path, `is nested more than ${valueDepthMax} deep`)
+  if (depth >= valueDepthMax) throw invalid(path, `is nested more than ${valueDepthMax} deep`, '; flatten it')
   path.within.push(value)
   if (isArray(value) && isDirectInstance(value)) encodeArray(writer, value, path)
   else if (isPlainObject(value)) encodePlain(writer, value as Record<string, unknown>, path)
@@ -246,7 +246,7 @@ function encodeBuiltIn(writer: ByteWriter, value: object, path: ValuePath): void
   const content = isDirectInstance(value) ? contentOf(value) : undefined
   if (content === undefined && isBlob(value)) return encodeBlob(writer, value, path)
   if (isOperator(value)) throw new HarmonyError('VALIDATION', `${pathOf(path)}: ${misplaced(value)}`)
-  if (content === undefined) throw invalid(path, `is ${kindOf(value)}`)
+  if (content === undefined) throw invalid(path, `is ${kindOf(value)}`, '; convert it to a plain object or a string')
   switch (content.kind) {
     case 'Date':
       writer.u8(tagDate).f64(content.ms)

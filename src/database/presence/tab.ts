@@ -173,7 +173,7 @@ export class PresenceTab {
       unlessOld(bytes => {
         const heard = decodeHeard(bytes)
         if (heard !== undefined) return this.onHeard(number, heard)
-        this.onFailure(new HarmonyError('VERSION_MISMATCH', 'the host has answered something else; reload the page'))
+        this.onFailure(new HarmonyError('VERSION_MISMATCH', 'the host has sent an unexpected answer; reload the page'))
       }),
       unlessOld(error => this.onFailure(error)),
     )

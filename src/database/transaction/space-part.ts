@@ -27,7 +27,8 @@ import type { OwnLocks } from './own-locks.ts'
 import { OwnWrites, type WritesThen } from './own-writes.ts'
 import { type ReadingTransaction, TransactionReads } from './transaction-reads.ts'
 
-const noConsistency = 'reads of a transaction take no consistency: its isolation level says what they see'
+const noConsistency =
+  'reads of a transaction take no consistency: its isolation level says what they see. Leave that option out'
 
 /** For a database that was opened without collections. */
 const noDocuments: TransactionDocuments<unknown> = { collections: {}, finish: async () => {} }

@@ -356,7 +356,10 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
     const { isolation, locking, readOnly } = this.options
     if (flag(options?.forUpdate, 'forUpdate')) {
       if (readOnly)
-        throw new HarmonyError('READ_ONLY', 'this transaction was started with readOnly: true, so it cannot lock')
+        throw new HarmonyError(
+          'READ_ONLY',
+          'this transaction was started with readOnly: true, so it cannot lock; leave out readOnly, or read without a lock',
+        )
       return 'exclusive'
     }
     return locking === 'pessimistic' && isolation === 'serializable' && !readOnly ? 'shared' : undefined

@@ -133,7 +133,7 @@ export interface DraftsElsewhere {
  */
 export function untraceable(watermark?: number): Outcome {
   const reason =
-    'the storage of this device was restored or cleared in part, so it is not known whether this was done; look, and repeat it if not'
+    'the storage of this device was restored or cleared in part, so it is not known whether this was done; check the data, and repeat it if not'
   return { reason, cause: new HarmonyError('COMMIT_UNKNOWN', reason), watermark }
 }
 

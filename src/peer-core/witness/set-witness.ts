@@ -94,7 +94,8 @@ function hasMoved({ peer }: Life, isWanted: boolean): boolean {
 async function until(life: Life, isDone: () => boolean): Promise<boolean> {
   const clock = life.clientClock
   for (let sinceMs = clock.now(); !isDone(); await pause(clock, lookEveryMs)) {
-    if (life.current.desired.type === 'closed') throw new HarmonyError('CLOSED', 'the database is closed')
+    if (life.current.desired.type === 'closed')
+      throw new HarmonyError('CLOSED', 'the database is closed; open it again')
     if (
       life.peer.witness.server?.report !== undefined &&
       life.peer.witness.standing?.status === 'joining' &&

@@ -31,7 +31,10 @@ export class GuestPresence {
     const { last } = this.link
     if (last === undefined || last.about?.access === 'member' || last.about?.presence === true) return undefined
     if (last.protocol >= 2) return noPresence()
-    return new HarmonyError('VERSION_MISMATCH', 'the host runs an older version of HarmonyDB, which has no presence')
+    return new HarmonyError(
+      'VERSION_MISMATCH',
+      'the host runs an older version of HarmonyDB, which has no presence; update the host',
+    )
   }
 
   /** Fails when its connection ends, and is never repeated on the next one. */

@@ -273,7 +273,7 @@ const withoutOperators = (): HarmonyError =>
 
 function merged(): Outcome {
   const reason =
-    'the host did this and then lost it, and its result was merged from this device; look, and repeat it if it is missing'
+    'the host did this and then lost it, and its result was merged from this device; check the data, and repeat it if it is missing'
   return { reason, cause: new HarmonyError('COMMIT_UNKNOWN', reason) }
 }
 

@@ -132,7 +132,11 @@ export class HostWrites {
 
   private async writeNow(request: Numbered, history: string | undefined, endMs: number, user: string) {
     const timeoutMs = endMs - this.link.timeouts.now()
-    if (timeoutMs <= 0) throw new HarmonyError('TIMEOUT', 'earlier writes took all the time; this one was not sent')
+    if (timeoutMs <= 0)
+      throw new HarmonyError(
+        'TIMEOUT',
+        'earlier writes did not finish within timeoutMs; this one was not sent. Retry, or raise timeoutMs',
+      )
     // A new run has to be admitted first.
     if (this.link.startVersion === undefined) await this.link.ready(timeoutMs)
     const startVersion = this.link.startVersion ?? 0

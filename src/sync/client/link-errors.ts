@@ -53,4 +53,7 @@ export const unknown = (why: string): HarmonyError =>
   )
 
 export const lost = (): HarmonyError =>
-  new HarmonyError('SNAPSHOT_TOO_OLD', 'the connection to the host was lost, and with it this state; read again')
+  new HarmonyError(
+    'SNAPSHOT_TOO_OLD',
+    'the connection to the host was lost, and with it the snapshot that was being read; read again',
+  )

@@ -227,7 +227,7 @@ export type HostMessage =
 export const uploadPong = Uint8Array.of(types.pong, 0)
 
 export const wrongAnswer = (): HarmonyError =>
-  new HarmonyError('VERSION_MISMATCH', 'the host has answered something else; reload the page')
+  new HarmonyError('VERSION_MISMATCH', 'the host has sent an unexpected answer; reload the page')
 
 export function encodeHostMessage(message: HostMessage): Uint8Array {
   if (message.type === 'answer') return encodeAnswer(message.number, message.answer)

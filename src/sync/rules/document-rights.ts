@@ -66,7 +66,7 @@ export class DocumentRights {
       for (const [name, wanted] of Object.entries(scope)) {
         const definition = documents.definitions.find(one => one.name === name)
         if (definition === undefined)
-          throw invalid(`read names "${name}", which is not in the collections of the rules`)
+          throw invalid(`read names "${name}", which is not in the collections of the rules; add it there`)
         const known = this.scopes.get(name)
         if (wanted === true || known === 'all') {
           this.scopes.set(name, 'all')
@@ -354,7 +354,10 @@ function isOneDocument(from: Uint8Array, to: Uint8Array): boolean {
 }
 
 export const forbidden = (what: string): HarmonyError =>
-  new HarmonyError('FORBIDDEN', `the rules of this room do not let guests like this one read ${what}`)
+  new HarmonyError(
+    'FORBIDDEN',
+    `the rules of this room do not let guests like this one read ${what}. See read in defineRules`,
+  )
 
 /**
  * Passes. After a permanent refusal, a live result would not read again when the data are there.

@@ -102,7 +102,11 @@ export class DocumentWrites {
     for (const row of rows) {
       if (!isRow(row.key) || isCatalog(row.key)) continue
       const owner = this.host.documents?.ownerOf(row.key)
-      if (owner === undefined) throw refusal('FORBIDDEN', 'the rules of this room have no such collection for guests')
+      if (owner === undefined)
+        throw refusal(
+          'FORBIDDEN',
+          'the rules of this room have no such collection for guests; add it to collections in defineRules',
+        )
       const { definition, index } = owner
       if (index !== undefined) continue
       const parts = decodeKey(row.key.subarray(prefixBytes))
@@ -157,7 +161,10 @@ export class DocumentWrites {
   /** Call it after the rules. @throws ForGuest with EXISTS */
   assertNotTaken({ taken }: Found): void {
     if (taken.size === 0) return
-    const error = new HarmonyError('EXISTS', 'there is a document with this id already')
+    const error = new HarmonyError(
+      'EXISTS',
+      'there is a document with this id already; choose another id, or use put to replace it',
+    )
     const op = this.ops.find(({ row }) => taken.has(keyText(row.key)))
     throw op === undefined ? new ForGuest(error) : this.refusalOf(op, error)
   }

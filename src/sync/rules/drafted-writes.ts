@@ -42,7 +42,12 @@ export async function writeOfDraft(
 ): Promise<WriteRequest> {
   const definition = documents?.definitions.find(({ name }) => name === collection)
   if (documents === undefined || definition === undefined)
-    throw new ForGuest(new HarmonyError('FORBIDDEN', `the rules of this room have no collection "${collection}"`))
+    throw new ForGuest(
+      new HarmonyError(
+        'FORBIDDEN',
+        `the rules of this room have no collection "${collection}"; add it to collections in defineRules`,
+      ),
+    )
   const prefix = documents.prefixOf(collection)
   const from = await documents.rightFrom(keys => tx.entriesOf(keys, readDefaults, undefined))
   if (prefix === undefined || from === Number.POSITIVE_INFINITY) throw new ForGuest(restoring())
@@ -61,7 +66,10 @@ export async function writeOfDraft(
   // The delete of one that was on the screen would count as committed without its effect.
   const deletesSeen = write === 'delete' && fieldOf(fieldOf(argument, 'names'), 'isBlind') !== true
   if (deletesSeen && stored === undefined && rights.documents?.hidesIn({ from: key, to: undefined }))
-    throw new HarmonyError('ABSENT', `"${collection}" has no document with this id that this guest may read`)
+    throw new HarmonyError(
+      'ABSENT',
+      `"${collection}" has no document with this id that this guest may read; check the id, the permission, and whether it was deleted`,
+    )
   // Another host of the room was updated first. This schema would misjudge what it has migrated.
   if (stored !== undefined && schemaVersionOf(stored) > definition.version) throw olderThan('the room')
   const current = stored && write !== 'delete' ? await formerOf(stored, definition, write === 'put') : undefined

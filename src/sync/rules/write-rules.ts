@@ -272,7 +272,10 @@ function assertAllowed({ key, collection, allowed, rule, reason, returned }: Dec
   if (allowed) return
   const shown = collection === undefined ? shownKey(key) : `${collection} ${shownKey(key)}`
   const users = isMember ? 'members' : 'guests'
-  const message = rule === undefined ? `no rule lets ${users} write ${shown}` : `rule "${rule}": ${reason} (${shown})`
+  const message =
+    rule === undefined
+      ? `no rule lets ${users} write ${shown}; add one to write in defineRules`
+      : `rule "${rule}": ${reason} (${shown})`
   throw new ForGuest(withReason(new HarmonyError('FORBIDDEN', message), returned))
 }
 

@@ -57,7 +57,12 @@ export class GuestCalls {
     const { name, direct } = request
     const call = this.calls.get(name)
     if (call === undefined)
-      throw new ForGuest(new HarmonyError('FORBIDDEN', `the rules of this room have no function "${name}" for guests`))
+      throw new ForGuest(
+        new HarmonyError(
+          'FORBIDDEN',
+          `the rules of this room have no function "${name}" for guests; check the name, or add it to calls in defineRules`,
+        ),
+      )
     if (page !== undefined) tx.defaults.check = page.assertStored
     tx.defaults.timerShare = timerShareOf(who.id)
     const result = await this.timed(request, tx, async () => {

@@ -143,7 +143,10 @@ export class GuestHost implements OpenRoom {
     const collectionsIn = (state: Reader): object =>
       spaceRefOf(db)
         .documents?.()
-        ?.reading(state as ReadableSource, 'rules take no consistency: they read one state') ?? {}
+        ?.reading(
+          state as ReadableSource,
+          'rules take no consistency: they read one snapshot. Leave that option out',
+        ) ?? {}
     const staged = new StagedParts({ core, report, limits: gateway.memberLimits, freeBytes: options.freeBytes })
     this.host = {
       ...ofRules,

@@ -75,7 +75,8 @@ async function heldBy(token: string, { rules, inviteKeys, tokens, clock }: Login
     return checked('token', { sub, exp: expiresMs / 1000, iat: claims.iat }, claims, clock.wall())
   }
   const claims = tokens?.claimsOf(token)
-  if (tokens === undefined || claims === undefined) throw refused('it is no JWT')
+  if (tokens === undefined || claims === undefined)
+    throw refused('it is no JWT. Return the raw token from the function token, without "Bearer"')
   const [name, keys] = claims.iss === inviteIssuer ? ['invite', await inviteKeys()] : loginOf(claims, rules)
   const check = await tokens.verify(token, keys, clock.wall(), toleranceMs)
   switch (check.type) {
@@ -92,11 +93,15 @@ async function heldBy(token: string, { rules, inviteKeys, tokens, clock }: Login
 
 function loginOf(claims: Claims, { logins = {} }: Rules): readonly [name: string, keys: TokenKeys] {
   const ofIssuer = Object.entries(logins).filter(([, { issuer }]) => issuer === claims.iss)
-  if (ofIssuer.length === 0) throw refused('it is of no login that the rules know (iss)')
+  if (ofIssuer.length === 0)
+    throw refused('it is of no login that the rules know (iss). Add its issuer to logins in defineRules')
   const found = ofIssuer.find(([, login]) => isMeantFor(login, claims))
-  if (found === undefined) throw refused('it is meant for another app (aud, azp or client_id)')
+  if (found === undefined)
+    throw refused(
+      'it is meant for another app (aud, azp or client_id). Check audience and authorizedParties of the login in defineRules',
+    )
   // Clerk issues tokens while the user has yet to set up a second factor, or replace a password.
-  if (claims.sts === 'pending') throw refused('it is not complete yet (sts)')
+  if (claims.sts === 'pending') throw refused('it is not complete yet (sts). Finish signing in')
   return [found[0], found[1].jwks]
 }
 
@@ -111,14 +116,17 @@ function isMeantFor({ audience, authorizedParties = [] }: Login, claims: Claims)
 }
 
 function checked(login: string, { sub, exp, iat }: Claims, claims: Claims, nowMs: number): SignedIn {
-  if (typeof sub !== 'string' || sub === '' || sub.length > subLengthMax) throw refused('it names no user (sub)')
+  if (typeof sub !== 'string' || sub === '' || sub.length > subLengthMax)
+    throw refused('it names no user (sub). Use the token of a signed-in user')
   // Rows of guests have it between the id and what follows (`guest-rows.ts`).
   if (sub.includes('\0')) throw refused('the name of its user has a zero character (sub)')
-  if (typeof exp !== 'number' || !Number.isFinite(exp)) throw refused('it never expires (exp)')
+  if (typeof exp !== 'number' || !Number.isFinite(exp))
+    throw refused('it never expires (exp). Issue tokens with an expiry time')
   if (exp * 1000 <= nowMs) throw expired()
   // Not a number would be after each block.
   const issuedMs = typeof iat === 'number' && iat > 0 ? iat * 1000 : 0
-  if (issuedMs > nowMs + toleranceMs) throw refused('it is not valid yet')
+  if (issuedMs > nowMs + toleranceMs)
+    throw refused('it is not valid yet. Check the clocks of the host and the login server')
   return { who: { id: `${login}:${sub}`, claims }, issuedMs, expiresMs: exp * 1000 }
 }
 
@@ -129,4 +137,6 @@ const expired = (): ForGuest =>
   new ForGuest(new HarmonyError('UNAUTHORIZED', 'your sign-in has expired; sign in again'))
 
 const unavailable = (): ForGuest =>
-  new ForGuest(new HarmonyError('TIMEOUT', 'your sign-in cannot be checked while its login server is away; retry'))
+  new ForGuest(
+    new HarmonyError('TIMEOUT', 'your sign-in cannot be checked while its login server is unreachable; retry'),
+  )

@@ -102,7 +102,7 @@ describe('documents', () => {
     expect(await refusal(list.insert({ id: 'b', at: 1, mail: 'a@x' }))).toEqual(taken)
     // Apps show this text as the reason of a refused draft.
     await expect(list.insert({ id: 'b', at: 1, mail: 'a@x' })).rejects.toThrow(
-      /^another document .* has the same mail$/,
+      /^another document .* has the same mail; choose another value$/,
     )
     await list.insert({ id: 'b', at: 1 })
     await list.insert({ id: 'c', at: 1 })
