@@ -28,6 +28,25 @@ export function brokenLinks(tree: Tree): Violation[] {
   })
 }
 
+/** A page, with or without a heading. It may be the end of a longer path or of a web address. */
+const pageName = /(?<![\w-])(docs\/[\w./-]+\.md|(?<!\/)(?:README|CHANGELOG|CONTRIBUTING|SECURITY)\.md)(?:#([\w-]+))?/g
+
+/** Comments, error messages and help texts name pages by their paths from the root. */
+export function missingPages(tree: Tree): Violation[] {
+  const found: Violation[] = []
+  for (const { path, text } of tree.values()) {
+    // The samples of these rules name pages that do not exist.
+    if (path.endsWith('.md') || path.startsWith('test/tidy/')) continue
+    for (const { index, 1: target = '', 2: heading } of text.matchAll(pageName)) {
+      const page = tree.get(target)
+      if (page !== undefined && (heading === undefined || headingsOf(page.text).has(heading))) continue
+      const message = page === undefined ? `there is no page ${target}` : `${target} has no heading #${heading}`
+      found.push({ path, line: text.slice(0, index).split('\n').length, message })
+    }
+  }
+  return found
+}
+
 /** Source files named in the manual must exist. */
 export function missingSources(tree: Tree): Violation[] {
   const paths = [...tree.keys()].map(path => `/${path}`)

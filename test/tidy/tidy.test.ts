@@ -17,7 +17,7 @@ import {
   wideComments,
 } from './language.ts'
 import { brokenImports, collectionFolders, cycles, deadFiles, importDirection, raftMeetsStorage } from './layers.ts'
-import { brokenLinks, lostPages, missingSources, wideLines } from './manual.ts'
+import { brokenLinks, lostPages, missingPages, missingSources, wideLines } from './manual.ts'
 import { readTree, shown, type Tree, treeOf, type Violation } from './tree.ts'
 
 interface Sample {
@@ -428,6 +428,26 @@ const rules: readonly Rule[] = [
           'src/a.ts': '',
         },
         breaks: ['docs/b.md:2', 'docs/b.md:3'],
+      },
+    ],
+  },
+  {
+    title: 'pages named in comments, messages and help texts exist, with their headings',
+    check: missingPages,
+    samples: [
+      {
+        files: {
+          'docs/in/a.md': '# Two `words`',
+          'SECURITY.md': '# Keys',
+          'src/a.ts': [
+            '// See `docs/in/a.md`, docs/in/a.md#two-words and SECURITY.md#keys.',
+            `throw new Error('see docs/a.md')`,
+            `help('https://example.com/blob/main/docs/in/a.md#two')`,
+            '// SECURITY.md#tokens',
+          ].join('\n'),
+          'deploy/a.yaml': '# node_modules/harmonydb/docs/b.md',
+        },
+        breaks: ['src/a.ts:2', 'src/a.ts:3', 'src/a.ts:4', 'deploy/a.yaml:1'],
       },
     ],
   },
