@@ -302,6 +302,18 @@ test('the form refuses invalid keys, works from the keyboard, and deletes', asyn
   await tab.expectResult('absent', 'no such key')
 })
 
+test('the navigation stays on one line, within the window', async ({ context }) => {
+  const [tab] = await openTabs(context, room(), 1)
+  const links = tab!.page.getByRole('navigation', { name: 'Demos' }).getByRole('link')
+  for (const width of [1280, 800, 390]) {
+    await tab!.page.setViewportSize({ width, height: 800 })
+    const first = (await links.first().boundingBox())!
+    const last = (await links.last().boundingBox())!
+    expect(last.y, `at ${width} pixels`).toBe(first.y)
+    expect(last.x + last.width, `at ${width} pixels`).toBeLessThanOrEqual(width)
+  }
+})
+
 test('without a mouse, the focus stays where rows change, and moves on where a row or button goes', async ({
   context,
 }) => {
