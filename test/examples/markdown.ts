@@ -3,6 +3,8 @@
  * docs/. The words after the language say how a block runs:
  *
  *   ts           in Node, in a directory of its own
+ *   ts page      the same, and all such blocks of a page are one program
+ *   tsx page     React components that build on that program; they run with it in a browser
  *   ts tab       on a page in a browser
  *   ts tabs      on two pages of one browser at once
  *   ts guest     in Node, as a guest of the host that the page's first `sh serves` block starts
@@ -35,6 +37,7 @@ export interface Example {
 const kinds = new Set([
   ...['ts', 'ts tab', 'ts tabs', 'ts guest', 'ts guide', 'ts file', 'tsx'],
   ...['html file', 'sh', 'sh serves', 'sh beside'],
+  ...['ts page', 'tsx page'],
   ...['js recipe', 'jsx recipe', 'svelte recipe', 'html recipe', 'sh recipe'],
 ])
 /** Blocks that show text, and are not run. */
@@ -59,7 +62,17 @@ export function examplesIn(page: string, markdown: string): Example[] {
     }
   }
   if (block !== undefined) throw new Error(`${block.place}: this block has no end`)
-  return found
+  return withPagesJoined(found)
+}
+
+function withPagesJoined(blocks: readonly Example[]): Example[] {
+  const joined = (kind: string, parts: readonly Example[]): Example[] =>
+    parts.some(part => part.kind === kind)
+      ? [{ place: parts[0]!.place, kind, text: parts.map(({ text }) => text).join('\n\n') }]
+      : []
+  const all = blocks.filter(({ kind }) => kind === 'ts page' || kind === 'tsx page')
+  const inNode = all.filter(({ kind }) => kind === 'ts page')
+  return [...blocks.filter(block => !all.includes(block)), ...joined('ts page', inNode), ...joined('tsx page', all)]
 }
 
 /** Of README.md and every page in docs/. */

@@ -23,15 +23,20 @@ import { environmentIn, installNpx, startServing } from '../examples/serving.ts'
 import { secret } from '../support/room-secret.ts'
 
 const folder = realpathSync(mkdtempSync(join(tmpdir(), 'harmonydb-examples-')))
-const programs = readExamples('ts', 'ts tab', 'ts tabs', 'ts guest', 'ts guide', 'ts file').map((example, at) => ({
-  ...example,
-  at,
-}))
+const programs = readExamples('ts', 'ts page', 'ts tab', 'ts tabs', 'ts guest', 'ts guide', 'ts file').map(
+  (example, at) => ({
+    ...example,
+    at,
+  }),
+)
 const scripts = readExamples('sh', 'sh serves').map((example, at) => ({ ...example, at }))
 const beside = readExamples('sh beside')
 
 const file = (at: number, extension: string): string => join(folder, `example-${at}`, `main.${extension}`)
-const components = readExamples('tsx').map((example, i) => ({ ...example, path: join(folder, `component-${i}.tsx`) }))
+const components = readExamples('tsx', 'tsx page').map((example, i) => ({
+  ...example,
+  path: join(folder, `component-${i}.tsx`),
+}))
 
 beforeAll(() => {
   // A project that has installed the package.
@@ -78,7 +83,7 @@ describe('examples in TypeScript', () => {
   })
 
   it('do in Node what they say', () => {
-    const here = programs.filter(({ kind }) => kind === 'ts')
+    const here = programs.filter(({ kind }) => kind === 'ts' || kind === 'ts page')
     expect(here.length).toBeGreaterThan(10)
     const runner = join(root, 'test/examples/run.mjs')
     const out = execFileSync(process.execPath, [runner, ...here.map(({ at }) => file(at, 'js'))], {
@@ -171,6 +176,15 @@ describe('the reading of examples', () => {
   it('refuses a block that nothing would run', () => {
     expect(() => examplesIn('a.md', '```python\nprint(1)\n```')).toThrow('a.md:1')
     expect(() => examplesIn('a.md', 'text\n```ts\n')).toThrow('a.md:2')
+  })
+
+  it('joins the blocks of a page, for Node without the components', () => {
+    const page = ['ts page\na', 'tsx page\nb', 'ts\nc', 'ts page\nd'].map(block => `\`\`\`${block}\n\`\`\``)
+    expect(examplesIn('a.md', page.join('\n'))).toEqual([
+      { place: 'a.md:7', kind: 'ts', text: 'c' },
+      { place: 'a.md:1', kind: 'ts page', text: 'a\n\nd' },
+      { place: 'a.md:1', kind: 'tsx page', text: 'a\n\nb\n\nd' },
+    ])
   })
 
   it('finds what a shell block names in vain', () => {
