@@ -1,0 +1,115 @@
+/** The React components of docs/guides/, exactly as they stand there, used as a visitor would. */
+import { expect, type Page, test } from '@playwright/test'
+import { build } from 'esbuild'
+import { startSignalingServer } from '../../platform/node/entry.ts'
+import { readExamples, root } from '../examples/markdown.ts'
+import { type ProgramSite, serveProgram } from './program-site.ts'
+
+const guides = readExamples('tsx page')
+const nameOf = (place: string): string => /([\w-]+)\.md/.exec(place)![1]!
+
+/** Runs the samples of the guide, and then renders this JSX in their scope. */
+type Show = (elements: string) => Promise<void>
+
+const visits: Record<string, (page: Page, show: Show) => Promise<void>> = {
+  async 'sort-and-page'(page, show) {
+    await show('<Tasks />')
+    await expect(page.locator('li')).toHaveText(['wash', 'cook'])
+    await page.getByText('Load more').click()
+    await expect(page.locator('li')).toHaveText(['wash', 'cook', 'shop'])
+    await expect(page.getByText('Load more')).toHaveCount(0)
+  },
+
+  async search(page, show) {
+    await show('<Search />')
+    await expect(page.locator('li')).toHaveText(['Café', 'bakery'])
+    await page.getByRole('searchbox').pressSequentially('bre')
+    await expect(page.locator('li')).toHaveText(['bakery'])
+  },
+
+  async photos(page, show) {
+    await show('<AddPhoto note="trip" /><Gallery note="trip" />')
+    await page.setViewportSize({ width: 1600, height: 400 })
+    const buffer = await page.screenshot()
+    await page.locator('input').setInputFiles({ name: 'wide.png', mimeType: 'image/png', buffer })
+    const sizes = (images: HTMLImageElement[]) => images.map(one => `${one.naturalWidth}x${one.naturalHeight}`).sort()
+    await expect.poll(() => page.locator('img').evaluateAll(sizes)).toEqual(['1024x256', '8x8'])
+  },
+
+  async 'sync-state'(page, show) {
+    const witness = { dir: test.info().outputPath('witness') }
+    let server = await startSignalingServer({ port: 0, witness })
+    const add = async (name: string): Promise<void> => {
+      await page.getByLabel('New item').fill(name)
+      await page.keyboard.press('Enter')
+      await expect(page.getByLabel('New item')).toHaveValue('')
+    }
+    try {
+      await show(`<SyncBadge /><Items /><Refused /><Warnings />
+        <button onClick={() => db.cluster.share({ via: '${server.url}/signal', witness: true })}>Share</button>`)
+      await expect(page.getByRole('status')).toHaveText('Only on this device')
+      await add('Milk')
+      await expect(page.getByRole('alert')).toHaveText(['That is already on the list. OK'])
+      await page.getByText('OK').click()
+      await expect(page.getByRole('alert')).toHaveCount(0)
+
+      await page.getByText('Share').click()
+      await page.waitForFunction(`db.cluster.status().witness === 'ok'`)
+      await expect(page.getByRole('status')).toHaveText('Saved')
+      await server.close()
+      await expect(page.getByRole('status')).toHaveText('Offline, 0 pending')
+      await add('Tea')
+      await expect(page.locator('li')).toHaveText(['Milk', 'Tea (pending)'])
+      await add('Milk')
+      await expect(page.getByRole('alert')).toHaveText(['That is already on the list. Cancel'])
+      await page.getByText('Cancel').click()
+      await expect(page.getByRole('status')).toHaveText('Offline, 1 pending')
+
+      server = await startSignalingServer({ port: Number(new URL(server.url).port), witness })
+      await expect(page.getByRole('status')).toHaveText('Saved')
+      await expect(page.locator('li')).toHaveText(['Milk', 'Tea'])
+    } finally {
+      await server.close()
+    }
+  },
+}
+
+async function serveRendered(text: string, elements: string): Promise<ProgramSite> {
+  const contents = `${text}
+    import { createRoot } from 'react-dom/client'
+    globalThis.db = db
+    createRoot(document.body.appendChild(document.createElement('main'))).render(<>${elements}</>)`
+  const { outputFiles } = await build({
+    stdin: { contents, loader: 'tsx', resolveDir: root },
+    alias: { 'harmonydb/react': `${root}dist/bindings/react.js` },
+    external: ['harmonydb'],
+    jsx: 'automatic',
+    bundle: true,
+    format: 'esm',
+    write: false,
+  })
+  return serveProgram(outputFiles[0]!.text)
+}
+
+test('each guide with components is visited', () => {
+  expect(guides.map(({ place }) => nameOf(place)).sort()).toEqual(Object.keys(visits).sort())
+})
+
+for (const { place, text } of guides) {
+  test(`the components of ${nameOf(place)}.md work`, async ({ page }) => {
+    const errors: Error[] = []
+    page.on('pageerror', error => errors.push(error))
+    let site: ProgramSite | undefined
+    try {
+      await visits[nameOf(place)]!(page, async elements => {
+        site = await serveRendered(text, elements)
+        await page.goto(site.url)
+        await expect(page).toHaveTitle('done')
+      })
+      expect(errors).toEqual([])
+    } finally {
+      await page.close()
+      await site?.stop()
+    }
+  })
+}
