@@ -26,9 +26,7 @@ export class App {
       recursive: true,
       filter: path => !generated.has(basename(path)),
     })
-    if (process.env.DEEP === '1')
-      this.npm('install', '--ignore-scripts', '--no-audit', '--no-fund', '--prefer-offline', tarball)
-    else installByLinks(this.folder, tarball)
+    install(this.folder, tarball)
   }
 
   npm(...args: readonly string[]): string {
@@ -60,10 +58,21 @@ export function packInto(folder: string): string {
   return join(folder, pack(folder).filename)
 }
 
+export const manifestIn = (at: string) => JSON.parse(readFileSync(join(at, 'package.json'), 'utf8'))
+
+export const inCheckout = (name: string): string =>
+  join(root, 'node_modules', name === 'typescript' ? 'typescript-native' : name)
+
+/** Installs the packed package, and what the folder's `package.json` names. */
+export function install(folder: string, tarball: string): void {
+  if (process.env.DEEP === '1')
+    npm(['install', '--ignore-scripts', '--no-audit', '--no-fund', '--prefer-offline', tarball], folder)
+  else installByLinks(folder, tarball)
+}
+
 /** Unpacks the package, and links the others to those of the checkout, which npm takes long for. */
 function installByLinks(folder: string, tarball: string): void {
   const modules = join(folder, 'node_modules')
-  const manifestIn = (at: string) => JSON.parse(readFileSync(join(at, 'package.json'), 'utf8'))
   const link = (target: string, path: string): void => {
     mkdirSync(dirname(path), { recursive: true })
     symlinkSync(target, path)
@@ -78,11 +87,12 @@ function installByLinks(folder: string, tarball: string): void {
     ...own.devDependencies,
   }
   for (const [name, version] of Object.entries(wanted)) {
-    const installed = join(root, 'node_modules', name === 'typescript' ? 'typescript-native' : name)
+    const installed = inCheckout(name)
     if (!(name in packed.optionalDependencies) && manifestIn(installed).version !== version)
       throw new Error(`the example pins ${name} ${version}, and the checkout has another version`)
     link(installed, join(modules, name))
   }
+  link('../harmonydb/dist/node/cli.js', join(modules, '.bin/harmonydb'))
   link('../vite/bin/vite.js', join(modules, '.bin/vite'))
   if ('vitest' in wanted) link('../vitest/vitest.mjs', join(modules, '.bin/vitest'))
   link('../typescript/bin/tsc', join(modules, '.bin/tsc'))

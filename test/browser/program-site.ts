@@ -5,7 +5,6 @@
 import { readFile } from 'node:fs/promises'
 import http from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { build } from 'esbuild'
 import { asJavaScript, root } from '../examples/markdown.ts'
 
 /** What a bundler does: names of the package become addresses of its files. */
@@ -31,7 +30,7 @@ export interface ProgramSite {
 }
 
 /** An origin of its own for a program that imports the built package. */
-export async function serveProgram(program: string | Uint8Array): Promise<ProgramSite> {
+export async function serveProgram(program: string): Promise<ProgramSite> {
   const answer = async (path: string): Promise<[type: string, body: string | Uint8Array]> => {
     if (path === '/') return ['text/html', page]
     if (path === '/worker-class.js') return ['text/javascript', workerClass]
@@ -53,18 +52,6 @@ export async function serveProgram(program: string | Uint8Array): Promise<Progra
       server.closeAllConnections()
     },
   }
-}
-
-/** As `serveProgram`, for TypeScript that imports other packages, too. */
-export async function serveApp(text: string): Promise<ProgramSite> {
-  const { outputFiles } = await build({
-    stdin: { contents: text, loader: 'ts', resolveDir: root },
-    external: ['harmonydb'],
-    bundle: true,
-    format: 'esm',
-    write: false,
-  })
-  return serveProgram(outputFiles[0]!.contents)
 }
 
 /** As `serveProgram`, for an example of the manual. Its signalling server runs on loopback. */

@@ -1,5 +1,5 @@
-/** The programs of the README, the guide and the manual, exactly as they stand there. */
-import { serveApp, serveExample } from '../browser/program-site.ts'
+/** The programs of the README and the manual, exactly as they stand there. */
+import { serveExample } from '../browser/program-site.ts'
 import { missing, promised, readExamples } from '../examples/markdown.ts'
 import type { Tab } from './driver/tab.ts'
 import { until } from './driver/until.ts'
@@ -22,30 +22,6 @@ test('the README sells the seat once, however often it runs', async ({ newTab, s
   await expect.poll(told).toEqual(['the seat is taken', 'the seat is yours'])
   await Promise.all(tabs.map(tab => tab.reload().then(() => ran(tab))))
   await expect.poll(told).toEqual([...Array(3).fill('the seat is taken'), 'the seat is yours'])
-})
-
-test('the guide builds a booking app that sells each seat once', async ({ newTab, serve }) => {
-  const url = await serve(serveApp(readExamples('ts guide')[0]!.text))
-  const tabs = await Promise.all([newTab(url), newTab(url), newTab(url)])
-  const [first, second, third] = tabs
-  const seat = async (tab: Tab, id: number) => (await tab.texts('main button'))[id - 1]
-  for (const tab of tabs) {
-    await ran(tab)
-    await expect.poll(() => seat(tab, 7)).toBe('7')
-  }
-  await Promise.all(tabs.map(tab => tab.press('7')))
-  for (const tab of tabs) await expect.poll(() => tab.texts('p button')).toHaveLength(2)
-  const [refusal] = await first.texts('p button')
-  const holder = /^seat 7 is taken by (guest \d+): OK$/.exec(refusal!)![1]
-  for (const tab of tabs) await expect.poll(() => seat(tab, 7)).toBe(`7: ${holder}`)
-
-  await first.press('seat 7')
-  for (const tab of tabs) await expect.poll(() => tab.texts('p button')).toHaveLength(1)
-  await first.close()
-  await second.press('3')
-  await expect.poll(() => seat(third, 3)).toMatch(/^3: guest/)
-  await second.reload()
-  await expect.poll(() => seat(second, 7)).toBe(`7: ${holder}`)
 })
 
 /** Each costs a second or two of processor time, and `test/browser` runs them all in Chromium. */

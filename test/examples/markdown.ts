@@ -8,15 +8,15 @@
  *   ts tab       on a page in a browser
  *   ts tabs      on two pages of one browser at once
  *   ts guest     in Node, as a guest of the host that the page's first `sh serves` block starts
- *   ts guide     all blocks of the page are one app, which runs in three tabs
  *   ts file      a file in the directory of the page's `sh serves`; its first line has the name
- *   html file    the same
  *   sh           in a directory of its own, with `npx harmonydb`
  *   sh serves    the same; the last command runs until it is stopped
  *   sh beside    in the directory of the page's first `sh serves` block, while that runs
  *   tsx          is compiled, and not run
  *   js recipe    a file of the app under its heading; also `jsx`, `svelte` and `html`
  *   sh recipe    installs, builds and serves that app
+ *   ts tutorial  a file of the reader's project; also `tsx`, `js`, `jsonc` and `html`
+ *   sh tutorial  commands in that project, which test/apps/tutorials.spec.ts follows step by step
  *
  * A comment behind a `console.log(…)` is what it prints.
  */
@@ -35,10 +35,11 @@ export interface Example {
 }
 
 const kinds = new Set([
-  ...['ts', 'ts tab', 'ts tabs', 'ts guest', 'ts guide', 'ts file', 'tsx'],
-  ...['html file', 'sh', 'sh serves', 'sh beside'],
+  ...['ts', 'ts tab', 'ts tabs', 'ts guest', 'ts file', 'tsx'],
+  ...['sh', 'sh serves', 'sh beside'],
   ...['ts page', 'tsx page'],
   ...['js recipe', 'jsx recipe', 'svelte recipe', 'html recipe', 'sh recipe'],
+  ...['ts tutorial', 'tsx tutorial', 'js tutorial', 'jsonc tutorial', 'html tutorial', 'sh tutorial'],
 ])
 /** Blocks that show text, and are not run. */
 const texts = new Set(['', 'http', 'text', 'json', 'nginx'])
@@ -54,9 +55,7 @@ export function examplesIn(page: string, markdown: string): Example[] {
     else {
       const { place, kind, lines } = block
       const text = lines.join('\n')
-      const before = kind === 'ts guide' ? found.findIndex(one => one.kind === kind) : -1
-      if (before >= 0) found[before] = { ...found[before]!, text: `${found[before]!.text}\n\n${text}` }
-      else if (kinds.has(kind)) found.push({ place, kind, text })
+      if (kinds.has(kind)) found.push({ place, kind, text })
       else if (!texts.has(kind)) throw new Error(`${place}: no test knows how to run "${kind}"`)
       block = undefined
     }

@@ -30,7 +30,7 @@ export interface Served {
 export async function startServing({ place, text }: Example, project: string, cwd: string): Promise<Served> {
   if (cwd !== project) symlinkSync(join(project, 'node_modules'), join(cwd, 'node_modules'), 'junction')
   const page = place.replace(/\d+$/, '')
-  for (const file of readExamples('ts file', 'html file').filter(one => one.place.startsWith(page))) {
+  for (const file of readExamples('ts file').filter(one => one.place.startsWith(page))) {
     const path = join(cwd, pathOf(file))
     mkdirSync(dirname(path), { recursive: true })
     writeFileSync(path, file.text)

@@ -23,12 +23,10 @@ import { environmentIn, installNpx, startServing } from '../examples/serving.ts'
 import { secret } from '../support/room-secret.ts'
 
 const folder = realpathSync(mkdtempSync(join(tmpdir(), 'harmonydb-examples-')))
-const programs = readExamples('ts', 'ts page', 'ts tab', 'ts tabs', 'ts guest', 'ts guide', 'ts file').map(
-  (example, at) => ({
-    ...example,
-    at,
-  }),
-)
+const programs = readExamples('ts', 'ts page', 'ts tab', 'ts tabs', 'ts guest', 'ts file').map((example, at) => ({
+  ...example,
+  at,
+}))
 const scripts = readExamples('sh', 'sh serves').map((example, at) => ({ ...example, at }))
 const beside = readExamples('sh beside')
 

@@ -16,7 +16,7 @@ export const areas = {
   demo: 'demo',
   drafts: 'lifetime draft offline simulation/rules apps/notes engines/shared-tabs node/members',
   encryption: 'encrypt',
-  examples: 'apps/ examples guide manual booking',
+  examples: 'apps/ examples manual booking',
   guests: 'guest rules call- pipelined',
   hosts: 'host(?!ile) cell room-changes operating rules-rollback deploy key-server',
   integrations: 'bindings devtools vite node/level keyv hot-update hot-reload',
