@@ -50,7 +50,7 @@ export type Result<M extends MethodName> = Awaited<ReturnType<Calls[M]>>
  * - `repeat`: sends it again. A second execution changes nothing more than the first.
  * - `name`: sends it again under the same name, so that it is executed once (`tab-space.ts`).
  * - `key`: sends it again if it has an idempotency key or an id, and fails otherwise.
- * - `resume`: continues the watch after its last version (`tab-watches.ts`).
+ * - `resume`: continues the watch after its last version (`watch-position.ts`).
  * - `drop`: nothing. The call only ends something, and that has ended with the holder.
  * - `fail`: rejects with COMMIT_UNKNOWN.
  */

@@ -3,6 +3,7 @@ import { assert } from '../base/assert.ts'
 import type { Cancel, Clock } from '../platform.ts'
 import { watchEnded } from './cursor.ts'
 import type { Cursor } from './ports.ts'
+import { packBatches } from './watch-batches.ts'
 
 export interface ResumePolicy {
   readonly clock: Pick<Clock, 'after'>
@@ -12,6 +13,8 @@ export interface ResumePolicy {
   isStale(): boolean
   /** The delay before the next `reopen`. Undefined: the error ends the cursor. */
   retryAfterMs(error: unknown, during: 'next' | 'reopen'): number | undefined
+  /** Whether this failure of `reopen` shows that there are no commits yet. It answers a `flush`. */
+  meansNoCommits?(error: unknown): boolean
   onClose?(): void
 }
 
@@ -30,6 +33,7 @@ interface PendingNext {
  *   state             on                           goes to
  *   open              the watch is stale           interrupted
  *   open, reopening   a transient error            waiting; without a delay, interrupted
+ *   reopening         an error answers `flush`     interrupted
  *   waiting           the delay ends               interrupted
  *   interrupted       `next` is pending            reopening
  *   reopening         the watch has opened         open
@@ -118,7 +122,9 @@ export class ResumingCursor implements Cursor {
       return this.close()
     }
     const retry = (): void => this.enter({ type: 'interrupted' })
-    if (delayMs === 0) retry()
+    const answersFlush = during === 'reopen' && this.pending?.isFlushed && this.policy.meansNoCommits?.(error)
+    if (answersFlush) this.take()?.resolve(packBatches([]))
+    if (answersFlush || delayMs === 0) retry()
     else this.enter({ type: 'waiting', cancel: this.policy.clock.after(delayMs, retry) })
   }
 

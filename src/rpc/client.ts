@@ -23,7 +23,7 @@ import {
   spaceMethods,
 } from '../core-ports/methods.ts'
 import { buffersOf } from '../core-ports/pack.ts'
-import type { Core, CorePage, Cursor, PeekedRange, SpaceCore, StatusSnapshot } from '../core-ports/ports.ts'
+import type { Core, CorePage, CoreWatch, Cursor, PeekedRange, SpaceCore, StatusSnapshot } from '../core-ports/ports.ts'
 import { loadPart } from '../database/load-part.ts'
 import { Gathered } from './gathered.ts'
 import {
@@ -106,7 +106,13 @@ export async function connectCore(port: RpcPort, options: ConnectOptions): Promi
     return connection.peek
   }
   const core: Core = {
-    ...coreOver({ clock, feed, peeker, call: (space, method, args) => connection.send(space, method, args) }),
+    ...coreOver({
+      clock,
+      feed,
+      peeker,
+      call: (space, method, args) => connection.send(space, method, args),
+      watch: async (space, request) => connection.cursorOf(space, await connection.ask(space, 'watch', request)),
+    }),
     async join({ ownSignaling, ...rest }) {
       let own: number | undefined
       if (ownSignaling !== undefined) {
@@ -134,6 +140,7 @@ export interface Remote {
   readonly clock: Core['clock']
   readonly feed: Feed
   call(space: SpaceName, method: MethodName, args: readonly unknown[]): unknown
+  watch(space: SpaceName, request: CoreWatch): Promise<Cursor>
   /** Undefined if no memory of the core can be read now. @throws CLOSED */
   peeker(): Peek | undefined
 }
@@ -142,10 +149,7 @@ export function coreOver(remote: Remote): Core {
   const { clock, feed } = remote
   const spaceOf = (name: SpaceName): SpaceCore => ({
     ...implemented(spaceMethods, (method, args) => remote.call(name, method, args)),
-    watch: async request =>
-      cursorOver((await remote.call(name, 'watch', [request])) as Result<'watch'>, (method, args) =>
-        remote.call(name, method, args),
-      ),
+    watch: request => remote.watch(name, request),
     context: {},
     isPeer: true,
     clock,
@@ -164,19 +168,6 @@ export function coreOver(remote: Remote): Core {
     peekPage: range => remote.peeker()?.page(range),
     subscribe: listener => feed.subscribe(listener),
     events: listener => feed.events(listener),
-  }
-}
-
-/** The client's end of a cursor that a service keeps. */
-function cursorOver(
-  { watch, ...start }: Result<'watch'>,
-  call: (method: MethodName, args: readonly unknown[]) => unknown,
-): Cursor {
-  return {
-    ...start,
-    next: () => call('watched', [watch]) as Promise<Uint8Array>,
-    flush: () => void call('requestProgress', [watch]),
-    close: () => void call('unwatch', [watch]),
   }
 }
 
@@ -293,6 +284,16 @@ export class Connection {
     if (!isOneWay) return this.expect(mayCommit, id => this.post(id, space, method, args))
     if (!this.hasEnded) this.post(0, space, method, args)
     return undefined
+  }
+
+  /** The client's end of a cursor that the service keeps. */
+  cursorOf(space: SpaceName, { watch, ...start }: Result<'watch'>): Cursor {
+    return {
+      ...start,
+      next: () => this.ask(space, 'watched', watch),
+      flush: () => void this.send(space, 'requestProgress', [watch]),
+      close: () => void this.send(space, 'unwatch', [watch]),
+    }
   }
 
   ping(): void {

@@ -7,13 +7,12 @@ import { watchEnded } from '../core-ports/cursor.ts'
 import { invoke, type MethodName, type Result } from '../core-ports/methods.ts'
 import type { Core, CoreLock, CoreWatch, Cursor, SpaceCore } from '../core-ports/ports.ts'
 
-/** The call that gives back a snapshot or a watch. */
-export type Ending = readonly [space: Uint8Array | undefined, method: 'release' | 'unwatch', name: string]
+/** The call that gives back a snapshot. */
+export type Ending = readonly [space: Uint8Array | undefined, method: 'release', name: string]
 
 /** The calls that give back what a call has taken. */
 export function endingsOf(space: Uint8Array | undefined, method: MethodName, result: unknown): readonly Ending[] {
   if (method === 'snapshot') return [[space, 'release', (result as Result<'snapshot'>).name]]
-  if (method === 'watch') return [[space, 'unwatch', (result as Result<'watch'>).watch]]
   return method === 'moment' ? (result as Result<'moment'>).map(one => [one.space, 'release', one.state.name]) : []
 }
 

@@ -22,11 +22,11 @@ import { databaseClosed, HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
 import { SerialWindow } from '../base/serial-window.ts'
 import { AwakeClock } from '../cluster/awake-clock.ts'
-import { watchEnded } from '../core-ports/cursor.ts'
 import type { Result } from '../core-ports/methods.ts'
 import { type Args, type MethodName, methods } from '../core-ports/methods.ts'
 import { timeoutMsDefault } from '../core-ports/options.ts'
-import type { Core, CoreScan, CoreWatch, StatusSnapshot } from '../core-ports/ports.ts'
+import type { Core, CoreScan, CoreWatch, Cursor, StatusSnapshot } from '../core-ports/ports.ts'
+import { ResumingCursor } from '../core-ports/resuming-cursor.ts'
 import type { Cancel } from '../platform.ts'
 import { Connection, coreOver, Feed, type OpeningOptions, type Peek, type SpaceName } from './client.ts'
 import { endingsOf } from './holdings.ts'
@@ -34,7 +34,7 @@ import type { KnownRoom, RpcPort } from './protocol.ts'
 import { insertInOrder, TabCall, unanswered } from './tab-call.ts'
 import { changedBy, findCommit, hasKey } from './tab-commits.ts'
 import { type NamedWrite, TabSpace } from './tab-space.ts'
-import { TabWatch } from './tab-watches.ts'
+import { WatchPosition } from './watch-position.ts'
 
 /** How often time limits are checked, and refused calls are sent again, while there are calls. */
 const sweepMs = 100
@@ -94,7 +94,7 @@ export class ReconnectingClient {
   private readonly starting = new Set<TabCall>()
   private parked: Parked[] = []
   private readonly spaces = new Map<string, TabSpace>()
-  private readonly watches = new Map<string, TabWatch>()
+  private readonly watches = new Set<WatchPosition>()
   private lastOrder = 0
   private lastAnswered = 0
   private cancelSweep: Cancel | undefined
@@ -104,7 +104,8 @@ export class ReconnectingClient {
     this.clock = new AwakeClock(clock)
     this.state = { type: 'connecting', sinceMs: this.clock.now(), why: noHolder, opening: undefined }
     const call = (space: SpaceName, method: MethodName, args: readonly unknown[]) => this.call(space, method, args)
-    const core = coreOver({ clock, feed: this.feed, call, peeker: () => this.peeker() })
+    const watch = (space: SpaceName, request: CoreWatch) => call(space, 'watch', [request]) as Promise<Cursor>
+    const core = coreOver({ clock, feed: this.feed, call, watch, peeker: () => this.peeker() })
     let closing: Promise<void> | undefined
     this.core = {
       ...core,
@@ -239,7 +240,6 @@ export class ReconnectingClient {
   private call(space: SpaceName, method: MethodName, args: readonly unknown[]): unknown {
     if (methods[method].isOneWay) return this.tell(space, method, args)
     const call = new TabCall(space, method, args, ++this.lastOrder, this.now)
-    if (method === 'watched') return this.watched(call)
     if (method === 'presence') return this.carry(call, true, connection => call.send(connection))
     return new Promise((resolve, reject) => {
       if (this.state.type === 'closed') throw this.state.error
@@ -250,6 +250,7 @@ export class ReconnectingClient {
         this.lastAnswered = Math.max(this.lastAnswered, call.order)
         if (this.finish(call)) return resolve(result)
         // The caller has given up, so nothing else would give back what the call has taken.
+        if (method === 'watch') return (result as Cursor).close()
         for (const [where, ending, name] of endingsOf(space, method, result)) this.tell(where, ending, [name])
       }
       this.run(call).then(answered, error => {
@@ -259,13 +260,6 @@ export class ReconnectingClient {
   }
 
   private tell(space: SpaceName, method: MethodName, args: readonly unknown[]): void {
-    const [name] = args as [string]
-    if (method === 'requestProgress') return this.watches.get(name)?.requestProgress()
-    if (method === 'unwatch') {
-      this.watches.get(name)?.close()
-      this.watches.delete(name)
-      return this.release()
-    }
     // Nothing would release a lock that the next holder grants after the end of its transaction.
     if (method === 'unlock')
       for (const call of this.locking)
@@ -315,8 +309,8 @@ export class ReconnectingClient {
 
   /** Whether the error stems from the start of a new holder. */
   private isTransient(call: TabCall, { code }: HarmonyError): boolean {
-    // A watch never fails for want of a leader once it has started.
-    if (call.method === 'watched') return code === 'NO_QUORUM' || code === 'TIMEOUT'
+    // The cursor of a watch retries by itself.
+    if (call.method === 'watched') return false
     return code === 'NO_QUORUM' && this.isRestarting && !this.spaces.get(textOf(call.space))?.hasOvertaken(call)
   }
 
@@ -346,8 +340,7 @@ export class ReconnectingClient {
     this.parked = []
     for (const one of parked) {
       const { call } = one
-      if (call.method === 'watched' && !this.watches.has(call.args[0] as string)) one.reject(watchEnded())
-      else if (call.isOver) one.reject(undefined)
+      if (call.isOver) one.reject(undefined)
       else if (state.type !== 'connected' || (methods[call.method].mayCommit && this.isBehindStart(call)))
         this.parked.push(one)
       else one.go(state.connection)
@@ -358,7 +351,7 @@ export class ReconnectingClient {
     const space = this.spaces.get(textOf(call.space))
     if (space?.isCaughtUp(connection) !== false || !isLocalRead(call)) return call.send(connection)
     return space.catchUp(connection, call.leftMs, this.isRestarting).then(isCurrent => {
-      if (!isCurrent) for (const watch of this.watches.values()) watch.wentBack(connection)
+      if (!isCurrent) for (const watch of this.watches) watch.wentBack(connection)
       return call.send(connection)
     })
   }
@@ -420,28 +413,41 @@ export class ReconnectingClient {
     })
   }
 
-  private async watch(call: TabCall): Promise<Result<'watch'>> {
+  private async watch(call: TabCall): Promise<Cursor> {
     const [request] = call.args as [CoreWatch]
     const saw = (space: SpaceName, version: string, connection: Connection): void =>
       this.spaceOf(space, connection).mark('seen', version)
-    const watch = new TabWatch(call.space, request, { cluster: this.cluster, saw })
+    const position = new WatchPosition(call.space, request, { cluster: this.cluster, saw })
     const startsNow = (request.spaces ?? [request]).some(({ since }) => since === undefined)
     if (startsNow) this.starting.add(call)
     return this.carry(call, true, async connection => {
       // An earlier holder has answered a later read. What was committed since would go unreported.
       const mayHaveMissed = startsNow && this.lastAnswered > call.order
       const watching = (await call.send(connection)) as Result<'watch'>
-      watch.started(connection, watching, request, mayHaveMissed)
-      this.watches.set(`${call.order}`, watch)
-      return { ...watching, watch: `${call.order}` }
+      return this.resuming(call.space, position, position.follow(connection, watching, request, mayHaveMissed))
     })
   }
 
-  private watched(call: TabCall): Promise<Uint8Array> {
-    const watch = this.watches.get(call.args[0] as string)
-    if (watch === undefined) return Promise.reject(watchEnded())
-    watch.asked()
-    return this.carry(call, true, connection => watch.next(connection))
+  /** RPC11 */
+  private resuming(space: SpaceName, position: WatchPosition, first: Cursor): Cursor {
+    this.watches.add(position)
+    return new ResumingCursor(first, {
+      clock: this.hostClock,
+      reopen: () => {
+        const call = new TabCall(space, 'watched', [], ++this.lastOrder, this.now)
+        return this.carry(call, true, connection => position.reopen(connection))
+      },
+      isStale: () => position.isStale,
+      retryAfterMs: (error, during) => {
+        if (during === 'next' && position.isStale) return 0
+        // A watch never fails for want of a leader once it has started.
+        const lacksLeader = isHarmonyError(error, 'NO_QUORUM') || isHarmonyError(error, 'TIMEOUT')
+        return lacksLeader && this.state.type !== 'closed' ? sweepMs : undefined
+      },
+      // The holder is behind this watch and has no leader.
+      meansNoCommits: error => isHarmonyError(error, 'NO_QUORUM'),
+      onClose: () => this.watches.delete(position),
+    })
   }
 
   /** Returns false if the caller has got an error before. */

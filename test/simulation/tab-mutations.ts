@@ -33,12 +33,12 @@ export const tabMutations: readonly NamedMutation[] = [
   },
   {
     name: 'a watch goes on from now',
-    file: 'src/rpc/tab-watches.ts',
+    file: 'src/rpc/watch-position.ts',
     edits: [['(isSameCluster ? this.versions[source] : undefined)', 'undefined']],
   },
   {
     name: 'a watch goes on from its start',
-    file: 'src/rpc/tab-watches.ts',
+    file: 'src/rpc/watch-position.ts',
     edits: [['      this.versions[source] = text\n', '']],
   },
   {
