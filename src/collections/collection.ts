@@ -10,6 +10,7 @@ import type { CoreReadOptions } from '../core-ports/ports.ts'
 import { timeoutClock } from '../core-ports/timeout-clock.ts'
 import { unlessAborted } from '../database/abort.ts'
 import { noteCollection } from '../database/equal-results.ts'
+import { paced } from '../database/pacing.ts'
 import { EntriesReader, readFrom } from '../database/reader.ts'
 import { CoreStateReader } from '../database/snapshot.ts'
 import { innerCall } from '../database/transaction/inner-writes.ts'
@@ -34,7 +35,6 @@ import type { Soon } from './schema/validation.ts'
 import type { CollectionSpace } from './space.ts'
 import { LiveTotal } from './totals/live.ts'
 import { askedOf, totalOf } from './totals/read.ts'
-import { pacedSearch } from './words/pacing.ts'
 import { QueryCall } from './write/by-query/call.ts'
 import { queryWriteOf } from './write/by-query/query-write.ts'
 import { deleteOf, type Edit, insertOf, putOf, updateOf } from './write/edits.ts'
@@ -263,8 +263,14 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
         if (isEmpty && !this.space.isGuest) await assertNoPathColumn(core, catalogs.newest, definition, query?.index)
         return found
       }) as Promise<T>
+    // Each spelling of a word may take a request.
     const isPaced = this.space.isGuest && query?.match !== undefined
-    const reading = isPaced ? pacedSearch(core.clock, read.timeoutMs, signal, attempt) : attempt()
+    const reading = isPaced
+      ? paced({ core, options: read, signal }, attempt, {
+          limit: 'requestsPerSecond',
+          untilMs: core.clock.now() + read.timeoutMs,
+        })
+      : attempt()
     return this.space.noticed(definition.name, unlessAborted(reading, signal, false))
   }
 

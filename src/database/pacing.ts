@@ -1,0 +1,43 @@
+/**
+ * Waits out a host's rate limits, for calls that take many requests. An app cannot tell how many,
+ * so it cannot stay below the limits by itself.
+ */
+import type { AbortSignalLike } from '../api/types.ts'
+import { detailsOf } from '../base/error-details.ts'
+import { isHarmonyError } from '../base/errors.ts'
+import { signalOf } from '../core-ports/options.ts'
+import { pause } from '../core-ports/pause.ts'
+import type { CoreReadOptions, Data } from '../core-ports/ports.ts'
+import { unlessAborted } from './abort.ts'
+
+export interface Patience {
+  readonly core: Data
+  /** For each step. */
+  readonly options: CoreReadOptions
+  readonly signal: AbortSignalLike | undefined
+}
+
+/** By default, a guest gains ten requests in this time, which is enough for a batch. */
+const pauseMs = 500
+
+/**
+ * Repeats a step that a rate limit has refused, until the pauses add up to its timeout.
+ * @param only Waits for no other limit, and not beyond this time.
+ */
+export async function paced<T>(
+  { core, options, signal }: Patience,
+  step: () => T | Promise<T>,
+  only?: { readonly limit: string; readonly untilMs: number },
+): Promise<T> {
+  for (let waitedMs = pauseMs; ; waitedMs += pauseMs) {
+    signalOf({ signal })
+    try {
+      return await step()
+    } catch (error) {
+      const limit = isHarmonyError(error, 'TIMEOUT') && !error.maybeCommitted ? detailsOf(error).limit : undefined
+      if (limit === undefined || waitedMs >= options.timeoutMs) throw error
+      if (only !== undefined && (limit !== only.limit || core.clock.now() + pauseMs >= only.untilMs)) throw error
+      await unlessAborted(pause(core.clock, pauseMs), signal, false)
+    }
+  }
+}
