@@ -84,10 +84,17 @@ export function copyWords(target: DataView, at: number, source: DataView, from: 
   for (; i < to; i++) target.setUint8(into++, source.getUint8(i))
 }
 
-export function concatBytes(...parts: readonly Uint8Array[]): Uint8Array {
+export function totalLength(parts: readonly { readonly length: number }[]): number {
   let length = 0
   for (const part of parts) length += part.length
-  const whole = new Uint8Array(length)
+  return length
+}
+
+export const concatBytes = (...parts: readonly Uint8Array[]): Uint8Array => concatAll(parts)
+
+/** As `concatBytes`, for more parts than a call takes arguments. */
+export function concatAll(parts: readonly Uint8Array[]): Uint8Array {
+  const whole = new Uint8Array(totalLength(parts))
   let at = 0
   for (const part of parts) {
     copyInto(whole, at, part, 0, part.length)

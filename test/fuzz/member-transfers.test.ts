@@ -1,6 +1,7 @@
 /** The decoders between a host and its members are total, and bound what they allocate. */
 import { describe, expect, it } from 'vitest'
 import { ByteWriter } from '../../src/base/byte-codec.ts'
+import { totalLength } from '../../src/base/bytes.ts'
 import { encodeDelta } from '../../src/base/compression/delta.ts'
 import { partsOf } from '../../src/base/compression/parts.ts'
 import { hexEncode } from '../../src/base/hex.ts'
@@ -12,7 +13,7 @@ import {
   downloadParts,
   encodeCommits,
 } from '../../src/sync/protocol/compact-commits.ts'
-import { decodeManifest, encodeManifest, fromPayload, lengthOf, toPayload } from '../../src/sync/protocol/payload.ts'
+import { decodeManifest, encodeManifest, fromPayload, toPayload } from '../../src/sync/protocol/payload.ts'
 import { decodeRequest, encodeRequest } from '../../src/sync/protocol/requests.ts'
 import { ValueTable } from '../../src/sync/protocol/value-table.ts'
 import { CompactAnswers } from '../../src/sync/server/compact-answers.ts'
@@ -79,7 +80,7 @@ it('a damaged payload or manifest stays within its limit', () => {
   )
   const manifest = encodeManifest(partsOf(randomBytes(random, 9000), downloadParts))
   expect(Math.max(...survivors([payload], bytes => fromPayload(bytes, 9000)?.length))).toBe(9000)
-  expect(Math.max(...survivors([manifest], bytes => decodeManifest(bytes, 9000)).map(lengthOf))).toBe(9000)
+  expect(Math.max(...survivors([manifest], bytes => decodeManifest(bytes, 9000)).map(totalLength))).toBe(9000)
 })
 
 function hostEnd() {

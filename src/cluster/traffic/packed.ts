@@ -8,6 +8,7 @@
  * The CRC only selects a version. The digest in the delta proves that it was the right one.
  */
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
+import { concatAll } from '../../base/bytes.ts'
 import { crc32c } from '../../base/checksum.ts'
 import { compress, expand } from '../../base/compression/deflate.ts'
 import { applyDelta, encodeDelta } from '../../base/compression/delta.ts'
@@ -34,12 +35,9 @@ export interface Opened {
 
 export const nameOf = ({ key, value }: Base): BaseName => ({ key, length: value.length, crc: crc32c(value) })
 
-export function joined(values: readonly Uint8Array[]): Uint8Array {
-  if (values.length === 1) return values[0]!
-  const writer = new ByteWriter(values.reduce((sum, { length }) => sum + length, 0))
-  for (const value of values) writer.raw(value)
-  return writer.finish()
-}
+/** The bytes that a delta refers to. A single value is not copied. */
+export const dictionaryOf = (values: readonly Uint8Array[]): Uint8Array =>
+  values.length === 1 ? values[0]! : concatAll(values)
 
 export function pack(bytes: Uint8Array, offered: readonly Base[]): Uint8Array {
   let left = unpackedBytesMax
@@ -49,7 +47,7 @@ export function pack(bytes: Uint8Array, offered: readonly Base[]): Uint8Array {
   })
   const writer = new ByteWriter().varint(bases.length)
   for (const { key, length, crc } of bases.map(nameOf)) writer.bytes(key).varint(length).u32(crc)
-  writer.raw(encodeDelta(joined(bases.map(({ value }) => value)), bytes))
+  writer.raw(encodeDelta(dictionaryOf(bases.map(({ value }) => value)), bytes))
   // Bases that save nothing would only cost the receiver its reads.
   return bases.length > 0 && writer.length > bytes.length ? pack(bytes, []) : compress(writer.peek())
 }
@@ -68,5 +66,5 @@ export function openPacked(packed: Uint8Array): Opened | undefined {
 /** @param values One for each name. Undefined if one of them is missing, or is another version. */
 export function unpack({ names, delta }: Opened, values: readonly (Uint8Array | undefined)[]): Uint8Array | undefined {
   if (names.some(({ length }, at) => values[at]?.length !== length)) return undefined
-  return applyDelta(joined(values as Uint8Array[]), delta, unpackedBytesMax)
+  return applyDelta(dictionaryOf(values as Uint8Array[]), delta, unpackedBytesMax)
 }

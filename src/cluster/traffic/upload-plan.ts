@@ -1,4 +1,6 @@
 /** Which parts of a write go ahead of it, and which stored parts may go: pure functions. */
+
+import { totalLength } from '../../base/bytes.ts'
 import { compress } from '../../base/compression/deflate.ts'
 import { matchesOf } from '../../base/compression/matches.ts'
 import { type Part, partsOf, stagedBytesMin } from '../../base/compression/parts.ts'
@@ -6,7 +8,7 @@ import { keyText } from '../../base/key-map.ts'
 import { type PartRow, partKey } from '../../raft-group/part-rows.ts'
 import type { WriteOp } from '../../raft-group/state-machine/command.ts'
 import { contentOf } from './bases.ts'
-import { type Base, joined } from './packed.ts'
+import { type Base, dictionaryOf } from './packed.ts'
 
 const keptMs = 7 * 24 * 3_600_000
 /** In a full room, an upload that pauses for so long gives up its space. */
@@ -14,14 +16,11 @@ const pauseMsMax = 60_000
 const storedBytesMax = 64 * 1024 * 1024
 const samples = 4
 
-export const lengthOf = (all: readonly { readonly length: number }[]): number =>
-  all.reduce((sum, { length }) => sum + length, 0)
-
 /** The parts with new content. None if the write is small on the line. */
 export function newParts(ops: readonly WriteOp[], former: readonly Uint8Array[]): Part[] {
   const content = contentOf(ops)
-  const matches = matchesOf(joined(former), content, true)
-  if (content.length - lengthOf(matches) <= stagedBytesMin) return []
+  const matches = matchesOf(dictionaryOf(former), content, true)
+  if (content.length - totalLength(matches) <= stagedBytesMin) return []
   let next = 0
   const parts = partsOf(content).filter(({ at, bytes: { length } }) => {
     let copied = 0
@@ -33,7 +32,7 @@ export function newParts(ops: readonly WriteOp[], former: readonly Uint8Array[])
   })
   const all = parts.map(({ bytes }) => bytes)
   const some = all.filter((_, at) => at % Math.ceil(all.length / samples) === 0)
-  return lengthOf(all) * lengthOf(some.map(compress)) > stagedBytesMin * lengthOf(some) ? parts : []
+  return totalLength(all) * totalLength(some.map(compress)) > stagedBytesMin * totalLength(some) ? parts : []
 }
 
 export interface UploadPlan {
@@ -46,7 +45,7 @@ export interface UploadPlan {
 
 export function planUpload(parts: readonly Part[], stored: readonly PartRow[], wallMs: number): UploadPlan {
   const wanted = new Map(parts.map(part => [keyText(part.digest), part]))
-  const bytesWanted = (): number => lengthOf([...wanted.values()].map(({ bytes }) => bytes))
+  const bytesWanted = (): number => totalLength([...wanted.values()].map(({ bytes }) => bytes))
   const total = bytesWanted()
   const found = stored.filter(({ digest }) => wanted.has(digest))
   for (const { digest } of found) wanted.delete(digest)

@@ -12,7 +12,7 @@
  * CHUNK3  Progress of a transfer pauses the clock for timeouts, until the transfer ends or stalls.
  */
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
-import { concatBytes, copyBytes } from '../../base/bytes.ts'
+import { concatAll, concatBytes, copyBytes } from '../../base/bytes.ts'
 import type { Clock } from '../../platform.ts'
 import type { PausableClock } from './pausable-clock.ts'
 import { chunkBytes, SendQueue } from './send-queue.ts'
@@ -114,7 +114,7 @@ export class Chunks {
     // A view would retain the whole buffer of the socket.
     parts.push(copyBytes(bytes))
     this.incomplete = rest === 0 ? undefined : { parts, rest, atMs: this.options.clock.now() }
-    return rest === 0 ? joined(parts) : undefined
+    return rest === 0 ? concatAll(parts) : undefined
   }
 
   private fillWindow(): void {
@@ -130,15 +130,4 @@ export class Chunks {
     this.window.onSent(frame.length)
     this.options.write(frame)
   }
-}
-
-/** As `concatBytes`, for more parts than a call takes arguments. */
-export function joined(parts: readonly Uint8Array[]): Uint8Array {
-  const whole = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0))
-  let at = 0
-  for (const part of parts) {
-    whole.set(part, at)
-    at += part.length
-  }
-  return whole
 }

@@ -39,9 +39,6 @@ export interface ListedPart {
 export const isPart = (bytes: Uint8Array, { length, name }: ListedPart): boolean =>
   bytes.length === length && keyText(digestOf(bytes)) === name
 
-export const lengthOf = (parts: readonly { readonly length: number }[]): number =>
-  parts.reduce((sum, { length }) => sum + length, 0)
-
 export function encodeManifest(parts: readonly Part[]): Uint8Array {
   const writer = new ByteWriter()
   for (const { bytes, digest } of parts) writer.varint(bytes.length).raw(digest)

@@ -8,8 +8,7 @@
  *              0 bytes literal  |  1 bytes value, which gets the next index  |  2 varint index
  */
 import { ByteReader } from '../../base/byte-codec.ts'
-import { copyBytes } from '../../base/bytes.ts'
-import { joined } from './chunks.ts'
+import { concatAll, copyBytes } from '../../base/bytes.ts'
 
 export const indexedType = 9
 export const partTypes = { literal: 0, value: 1, reference: 2 } as const
@@ -62,5 +61,5 @@ export function expanded(message: Uint8Array, table: ValueTable<number, Uint8Arr
     if (type === partTypes.value) table.add(table.nextIndex, copyBytes(part))
     parts.push(part)
   }
-  return joined(parts)
+  return concatAll(parts)
 }

@@ -4,7 +4,7 @@
  *
  * PART5  Nothing of an answer is applied unless all its parts and deltas match their digests.
  */
-import { concatBytes } from '../../base/bytes.ts'
+import { concatAll, concatBytes, totalLength } from '../../base/bytes.ts'
 import { applyDelta } from '../../base/compression/delta.ts'
 import { partBytesMax, partsOf } from '../../base/compression/parts.ts'
 import { HarmonyError } from '../../base/errors.ts'
@@ -15,7 +15,6 @@ import { onlyOf } from '../../core-ports/own-row.ts'
 import type { CoreOp } from '../../core-ports/ports.ts'
 import type { CoreBatch } from '../../core-ports/watch-batches.ts'
 import type { Compact } from '../protocol/answers.ts'
-import { joined } from '../protocol/chunks.ts'
 import {
   bodyBytesMax,
   type CompactCommit,
@@ -23,7 +22,7 @@ import {
   downloadParts,
   offeredValueBytesMin,
 } from '../protocol/compact-commits.ts'
-import { decodeManifest, fromPayload, isPart, type ListedPart, lengthOf } from '../protocol/payload.ts'
+import { decodeManifest, fromPayload, isPart, type ListedPart } from '../protocol/payload.ts'
 import { type Side, sideOf, versionBytes } from './replica-layout.ts'
 import { locally, type Owned, type StoredReplica } from './stored-replica.ts'
 import type { SenderHost } from './upload-sender.ts'
@@ -144,7 +143,7 @@ export class Downloads {
     if (listed === undefined || window === 0) return undefined
     const known = await this.knownParts(listed, keys)
     const runs = runsOf(listed, known)
-    const offered = { done: lengthOf(listed) - lengthOf(runs), total: lengthOf(listed), filled: this.filled }
+    const offered = { done: totalLength(listed) - totalLength(runs), total: totalLength(listed), filled: this.filled }
     this.offered = offered
     this.host.onProgress()
     const writes: Promise<unknown>[] = []
@@ -168,7 +167,7 @@ export class Downloads {
       runs.length = 0
       await Promise.all(writes)
     }
-    return joined(listed.map(({ name }) => known.get(name)!))
+    return concatAll(listed.map(({ name }) => known.get(name)!))
   }
 
   /** Adds the parts to `known`, and returns their rows. */

@@ -10,7 +10,7 @@
  * PART3  A user gets only its own parts. It has at most twice `messageBytes` of them, stores at
  *        most `bytesPerDay` a day, and leaves as much of the room's `bytes` free as it takes.
  */
-import { concatBytes } from '../../base/bytes.ts'
+import { concatBytes, totalLength } from '../../base/bytes.ts'
 import { isHarmonyError } from '../../base/errors.ts'
 import { type Timestamp, timestamp } from '../../base/ids.ts'
 import { keyOfText } from '../../base/key-map.ts'
@@ -21,7 +21,7 @@ import { EntryReader, keysOf } from '../../core-ports/entries.ts'
 import { readDefaults } from '../../core-ports/options.ts'
 import { nextRow } from '../../core-ports/own-row.ts'
 import type { CoreOp, Data } from '../../core-ports/ports.ts'
-import { type ListedPart, lengthOf } from '../protocol/payload.ts'
+import type { ListedPart } from '../protocol/payload.ts'
 import type { GuestLimits } from '../rules/limits.ts'
 import { resultRows } from './call-results.ts'
 import { dayOf } from './guest-rows.ts'
@@ -87,12 +87,12 @@ export class StagedParts {
       const day = dayOf(core.clock.wall())
       const known = new Set(stored.parts.map(({ name }) => name))
       const added = [...given].filter(([name]) => !known.has(name)).map(([name, { length }]) => ({ name, length, day }))
-      const bytes = (stored.day === day ? stored.bytes : 0) + lengthOf(added)
+      const bytes = (stored.day === day ? stored.bytes : 0) + totalLength(added)
       if (added.length === 0 || bytes > limits.bytesPerDay) return
-      const space = (freeBytes?.() ?? Number.POSITIVE_INFINITY) + lengthOf(stored.parts)
+      const space = (freeBytes?.() ?? Number.POSITIVE_INFINITY) + totalLength(stored.parts)
       const bytesMax = Math.max(0, Math.min(2 * limits.messageBytes, space / 2))
       const parts = [...stored.parts, ...added].slice(-partsMax)
-      for (let sum = lengthOf(parts); sum > bytesMax; ) sum -= parts.shift()!.length
+      for (let sum = totalLength(parts); sum > bytesMax; ) sum -= parts.shift()!.length
       const puts = parts
         .filter(({ name }) => !known.has(name))
         .map(

@@ -5,12 +5,11 @@
  * PART4  A restored write has at most `messageBytes`, and passes all checks of a plain one.
  *        Anything that cannot be restored ends the connection, and nothing of it runs.
  */
-import { copyBytes } from '../../base/bytes.ts'
+import { concatAll, copyBytes, totalLength } from '../../base/bytes.ts'
 import { applyDelta } from '../../base/compression/delta.ts'
 import type { Cancel } from '../../platform.ts'
 import type { Answer } from '../protocol/answers.ts'
-import { joined } from '../protocol/chunks.ts'
-import { decodeManifest, fromPayload, isPart, type ListedPart, lengthOf, writeBase } from '../protocol/payload.ts'
+import { decodeManifest, fromPayload, isPart, type ListedPart, writeBase } from '../protocol/payload.ts'
 import type { UploadRequest } from '../protocol/requests.ts'
 import { Held, type HeldHost } from './held.ts'
 import type { StagedParts } from './staged-parts.ts'
@@ -88,7 +87,7 @@ export class UploadReceiver {
     const listed = decodeManifest(manifest, host.messageBytes)
     if (listed === undefined || (former !== undefined && former.missing?.length !== 0)) return false
     const upload: Upload = { listed, parts: new Map(), missing: undefined, isBase }
-    this.upload.set(upload, lengthOf(listed))
+    this.upload.set(upload, totalLength(listed))
     void host.staged.load(host.user, new Set(listed.map(({ name }) => name))).then(stored => {
       if (this.upload.value !== upload) return
       const flags = listed.map(({ name, length }, position) => {
@@ -126,7 +125,7 @@ export class UploadReceiver {
     this.stopTimer()
     // First, so that the parts do not count against the room's size beside their write.
     const deleted = host.staged.delete(host.user, ({ name }) => parts.has(name))
-    return this.deliver(joined(listed.map(({ name }) => parts.get(name)!)), upload.isBase, deleted)
+    return this.deliver(concatAll(listed.map(({ name }) => parts.get(name)!)), upload.isBase, deleted)
   }
 
   private deliver(message: Uint8Array, isBase: boolean, after?: Promise<void>): boolean {
@@ -139,7 +138,7 @@ export class UploadReceiver {
 
   /** Returns the bytes that are there. */
   private hold(upload: Upload): number {
-    const bytes = lengthOf(upload.listed) - lengthOf(upload.missing ?? [])
+    const bytes = totalLength(upload.listed) - totalLength(upload.missing ?? [])
     this.upload.set(upload, bytes)
     return bytes
   }
