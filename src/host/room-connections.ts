@@ -2,8 +2,9 @@
  * Whose connections keep which room awake. At `awakeMax`, and at the limit `links` of a room, a
  * newcomer preempts a tenant that has far more (FAIR1).
  */
+
+import { Shares, type Tenant } from '../base/shares.ts'
 import { LimitError } from '../sync/protocol/errors.ts'
-import { Shares, type Tenant } from '../sync/server/fair/shares.ts'
 import { userOf } from '../sync/server/fair/tenants.ts'
 import type { AwakeRoom } from './ports.ts'
 

@@ -4,8 +4,8 @@
  * guest, and each connection holds the room awake.
  */
 import { type ErrorCode, isHarmonyError } from '../base/errors.ts'
+import type { Tenant } from '../base/shares.ts'
 import { ForGuest, LimitError, lostData } from '../sync/protocol/errors.ts'
-import type { Tenant } from '../sync/server/fair/shares.ts'
 import { GuestGateway } from '../sync/server/guest-gateway.ts'
 import { GuestHost, inviteKeysOf, otherRoom } from '../sync/server/guest-host.ts'
 import type { LocalRoute } from '../sync/server/local-socket.ts'

@@ -9,6 +9,7 @@
 
 import type { Database, TimerFailure, Who } from '../api/types.ts'
 import { Backoff } from '../base/backoff.ts'
+import { Shares } from '../base/shares.ts'
 import type { Backend } from '../core-ports/ports.ts'
 import type { Stop } from '../core-ports/timer-rows.ts'
 import type { Cancel } from '../platform.ts'
@@ -48,19 +49,11 @@ export class SharedRuns {
   readonly counts: TimerCounts = { jobs: 0, actions: 0, retries: 0, failed: 0 }
   readonly spare: Record<Kind, number> = { jobs: 64, actions: 256 }
   /** The timers that run for users, by kind and share. */
-  private readonly running = new Map<string, number>()
+  readonly running = new Shares()
 
   /** As for calls, a user gets more only while it holds less than is free. */
   hasSpare(kind: Kind, share: number | undefined): boolean {
-    return (this.running.get(`${kind} ${share}`) ?? 0) < this.spare[kind]
-  }
-
-  count(kind: Kind, share: number | undefined, step: 1 | -1): void {
-    if (share === undefined) return
-    const name = `${kind} ${share}`
-    const count = (this.running.get(name) ?? 0) + step
-    if (count === 0) this.running.delete(name)
-    else this.running.set(name, count)
+    return this.running.amountOf([kind, `${share}`]) < this.spare[kind]
   }
 }
 
@@ -301,11 +294,11 @@ export class TimerRunner {
   private start(timer: Listed): void {
     const code = this.codes.get(timer.name)!
     const { kind } = code
-    const { spare } = this.shared
+    const { spare, running: shares } = this.shared
     const { share = this.options.share } = timer
     const turns = this.options.turnsOf?.(share)
     this.agenda.take(timer)
-    this.shared.count(kind, share, 1)
+    const claim = share === undefined ? undefined : shares.add([kind, `${share}`], undefined)
     if (this.busy[kind]++ > 0) spare[kind]--
     const action = kind === 'actions' ? new ActionTry(this.host, timer, turns) : undefined
     const trying =
@@ -316,7 +309,7 @@ export class TimerRunner {
       .then(outcome => {
         this.running.delete(runningKeyOf(timer, kind))
         if (--this.busy[kind] > 0) spare[kind]++
-        this.shared.count(kind, share, -1)
+        if (claim !== undefined) shares.delete(claim)
         this.settle(timer, code, outcome)
         this.lookSoon()
       })

@@ -6,6 +6,7 @@
 import type http from 'node:http'
 import type { Duplex } from 'node:stream'
 import { type WebSocket, WebSocketServer } from 'ws'
+import { Shares } from '../../../src/base/shares.ts'
 import { HarmonyError } from '../../../src/index.ts'
 import {
   type CallOutcome,
@@ -13,7 +14,6 @@ import {
   type GuestGateway,
   type MemoryAccount,
   proofBytesMax,
-  Shares,
   singleCall,
   turnedAway,
 } from '../../../src/sync/server/guest-host.ts'

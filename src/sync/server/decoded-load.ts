@@ -2,10 +2,11 @@
  * Bounds the memory of the values that rules and calls hold while they run. Decoded, a value can
  * take a hundred times its bytes: an empty map has two. So writes with many objects take turns.
  */
+
+import type { Tenant } from '../../base/shares.ts'
 import { tagDate, tagNamedArray } from '../../core-ports/encoding/value-format.ts'
 import type { CallRequest, WriteRequest } from '../protocol/requests.ts'
 import type { FairSemaphore } from './fair/semaphore.ts'
-import type { Tenant } from './fair/shares.ts'
 
 /** About 50 MB. One write with more runs alone. */
 export const objectsMax = 250_000

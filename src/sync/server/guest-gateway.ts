@@ -5,6 +5,7 @@
  */
 
 import { RequestCounts } from '../../base/request-counts.ts'
+import { Shares } from '../../base/shares.ts'
 import type { Clock, Random } from '../../platform.ts'
 import { frameHeadBytesMax } from '../protocol/chunks.ts'
 import { overLimit } from '../protocol/errors.ts'
@@ -16,7 +17,6 @@ import { objectsMax } from './decoded-load.ts'
 import { Admissions } from './fair/admissions.ts'
 import { MessageMemory } from './fair/message-memory.ts'
 import { FairSemaphore } from './fair/semaphore.ts'
-import { Shares } from './fair/shares.ts'
 import { Tenants } from './fair/tenants.ts'
 import { GuestQueue } from './guest-queue.ts'
 import { signedIn, type TokenVerifier } from './logins.ts'

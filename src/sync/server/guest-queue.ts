@@ -3,8 +3,9 @@
  * slices of a few milliseconds. After each, peers have at least as long. Tenants take turns
  * (FAIR1).
  */
+
+import { Shares, type Tenant } from '../../base/shares.ts'
 import type { Clock } from '../../platform.ts'
-import { Shares, type Tenant } from './fair/shares.ts'
 
 const gatherMs = 10
 /** How often a guest hears of commits, if the host is not busy. */

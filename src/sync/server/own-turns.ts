@@ -5,8 +5,9 @@
  * them. So each write gets a turn of the event loop to itself. All that it does without waiting for
  * I/O runs in the microtasks of that turn, and has ended when the next turn begins.
  */
+
+import { Shares, type Tenant } from '../../base/shares.ts'
 import type { Clock } from '../../platform.ts'
-import { Shares, type Tenant } from './fair/shares.ts'
 
 /** The time of day can be set while a turn runs. */
 const turnMsMax = 10_000

@@ -17,6 +17,7 @@ import type { ErrorCode } from '../../base/errors.ts'
 import { peerId } from '../../base/ids.ts'
 import { randomBytes } from '../../base/random.ts'
 import type { EndRequest, RequestCounts } from '../../base/request-counts.ts'
+import type { Tenant } from '../../base/shares.ts'
 import { decodeText } from '../../base/text.ts'
 import {
   checkedGuestProof,
@@ -40,7 +41,6 @@ import { type HandshakeOptions, handshakeOptionsIn } from '../protocol/handshake
 import { helloType, proofBytesMax, proofType, proofWithOptionsType } from '../protocol/requests.ts'
 import type { Admissions } from './fair/admissions.ts'
 import type { MemoryAccount, MessageMemory } from './fair/message-memory.ts'
-import type { Tenant } from './fair/shares.ts'
 import { anonymous } from './fair/tenants.ts'
 import type { GuestQueue } from './guest-queue.ts'
 import type { Caller, Destination, Entrant, GuestLink, Inside } from './way-in.ts'

@@ -2,9 +2,9 @@
 
 import type { Who } from '../../api/types.ts'
 import type { EndRequest } from '../../base/request-counts.ts'
+import type { Tenant } from '../../base/shares.ts'
 import type { Identity } from '../../mesh/types.ts'
 import type { HandshakeOptions } from '../protocol/handshake-options.ts'
-import type { Tenant } from './fair/shares.ts'
 import type { Lane } from './guest-queue.ts'
 import type { SignedIn, TokenKeys } from './logins.ts'
 

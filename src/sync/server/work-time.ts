@@ -1,12 +1,12 @@
 /** Charges the time that the app's code takes for one guest (`busyMsPerSecond`). */
 
 import type { Budget } from '../../base/budget.ts'
+import type { Tenant } from '../../base/shares.ts'
 import { pause } from '../../core-ports/pause.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import type { Clock } from '../../platform.ts'
 import { overLimit } from '../protocol/errors.ts'
 import type { GuestLimits } from '../rules/limits.ts'
-import type { Tenant } from './fair/shares.ts'
 import type { OwnTurns } from './own-turns.ts'
 
 /** A write that would have to wait longer is refused. */

@@ -1,9 +1,9 @@
 /** FAIR1 in each kind of budget, in virtual time. */
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { Shares } from '../../../src/base/shares.ts'
 import { Admissions } from '../../../src/sync/server/fair/admissions.ts'
 import { MessageMemory } from '../../../src/sync/server/fair/message-memory.ts'
 import { FairSemaphore } from '../../../src/sync/server/fair/semaphore.ts'
-import { Shares } from '../../../src/sync/server/fair/shares.ts'
 import { Tenants } from '../../../src/sync/server/fair/tenants.ts'
 
 beforeEach(() => void vi.useFakeTimers())

@@ -3,9 +3,9 @@
  * that has had its share is refused at once, because each waiter holds a connection.
  */
 import { Budget } from '../../../base/budget.ts'
+import { type Claim, Shares, type Tenant } from '../../../base/shares.ts'
 import type { Cancel, Clock } from '../../../platform.ts'
 import { type ForGuest, overLimit } from '../../protocol/errors.ts'
-import { type Claim, Shares, type Tenant } from './shares.ts'
 import { userOf } from './tenants.ts'
 
 const waitMs = 500

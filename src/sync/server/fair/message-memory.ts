@@ -2,7 +2,7 @@
  * The limit `memoryBytes` of guests. Bytes in a socket cannot be taken back. So above the limit,
  * a tenant goes on while it stays within its share (FAIR1) of a reserve.
  */
-import { type Claim, Shares, type Tenant } from './shares.ts'
+import { type Claim, Shares, type Tenant } from '../../../base/shares.ts'
 
 /** Both are multiples of the limit. Shares shrink as tenants come, so their sum needs a ceiling. */
 const reserve = 0.25

@@ -2,8 +2,9 @@
  * A budget of work that runs at a time. Tenants that wait take turns (FAIR1). Running work cannot
  * be preempted, so a user gets more only while it holds less than is free.
  */
+
+import { Shares, type Tenant } from '../../../base/shares.ts'
 import type { Clock } from '../../../platform.ts'
-import { Shares, type Tenant } from './shares.ts'
 import { userOf } from './tenants.ts'
 
 /** Shorter than the default timeout of a call, so that the caller hears of the limit. */

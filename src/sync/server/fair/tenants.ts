@@ -1,8 +1,8 @@
 /** Names the tenant (FAIR1) that a caller counts as, before and after the check of its token. */
 import { crc32c } from '../../../base/checksum.ts'
+import type { Tenant } from '../../../base/shares.ts'
 import { encodeText } from '../../../base/text.ts'
 import { visitorName } from '../../protocol/requests.ts'
-import type { Tenant } from './shares.ts'
 
 const rememberedMax = 10_000
 
