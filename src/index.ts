@@ -5,7 +5,7 @@
  */
 
 export type * from './api/types.ts'
-export { type ErrorCode, errorCodes, HarmonyError, type Issue, isHarmonyError } from './base/errors.ts'
+export { type ErrorCode, HarmonyError, type Issue, isHarmonyError } from './base/errors.ts'
 export { generateSecret as secretFrom } from './base/secret.ts'
 export { readSlotEntry, readStoredPeer } from './cluster/adopted-replica.ts'
 export { collection } from './collections/define.ts'
@@ -71,10 +71,10 @@ export type { LocalCoreOptions } from './peer-core/options.ts'
 export { type NamedRecoveryPlan, recoveryPlanOf } from './peer-core/recovery-plan.ts'
 export { hasReplica } from './peer-core/replica-guard.ts'
 export { storeFileKind } from './peer-files/files.ts'
-export { type Finding, type StoreReport, type VerifyProgress, verifyStore } from './peer-files/verify.ts'
-export { type Connected, type ConnectOptions, connectCore } from './rpc/client.ts'
+export { type Finding, type StoreReport, verifyStore } from './peer-files/verify.ts'
+export { connectCore } from './rpc/client.ts'
 export { isRpcMessage, type RpcPort } from './rpc/protocol.ts'
-export { createReadThreads, type ReadOrder, type ReadReply, type ReadThread, serveReads } from './rpc/read-threads.ts'
+export { createReadThreads, type ReadOrder, type ReadThread, serveReads } from './rpc/read-threads.ts'
 export { ReconnectingClient } from './rpc/reconnect.ts'
 export { endClients, exposeCore, type OpenedCore, serveClient } from './rpc/service.ts'
 export { SharedRoom } from './rpc/shared-room.ts'
@@ -86,7 +86,6 @@ export type { GuestLimits, MemberLimits } from './sync/rules/limits.ts'
 export type {
   Change,
   Login,
-  PresenceVerdict,
   RuleRead,
   RuleState,
   Rules,

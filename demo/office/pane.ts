@@ -61,7 +61,7 @@ export function createPane(till: Till): Pane {
   }
 }
 
-export const personMark = (name: string): HTMLElement =>
+const personMark = (name: string): HTMLElement =>
   el('span', { class: 'person', 'data-person': personOf(name), 'aria-hidden': 'true' }, name.slice(0, 1))
 
 /** Guests have numbers after their names, and one colour. */

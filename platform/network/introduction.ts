@@ -26,7 +26,7 @@ const sdpCharsMax = 16_384
 const candidateCharsMax = 1_024
 const midCharsMax = 64
 /** A host with many interfaces sends one or two dozen. */
-export const candidatesMax = 128
+const candidatesMax = 128
 
 export function decodeIntroduction(message: unknown): RtcIntroduction | undefined {
   if (typeof message !== 'object' || message === null) return undefined

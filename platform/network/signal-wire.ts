@@ -21,7 +21,7 @@ import { textBytes } from '../../src/base/text.ts'
 export const frameBytesMax = 65_536
 /** A relayed frame has `from` and an id in place of the client's `to` and perhaps a star. */
 export const relayedBytesMax = frameBytesMax + 64
-export const roomCharsMax = 128
+const roomCharsMax = 128
 /**
  * The server sends a heartbeat after it has been silent this long, or a quarter longer. Routers
  * may forget a connection after 30 s, and each heartbeat wakes the radio of a phone.

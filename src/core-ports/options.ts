@@ -15,7 +15,7 @@ export type Name = string | (() => string)
 export const nameText = (name: Name): string => (typeof name === 'string' ? name : name())
 
 export const timeoutMsDefault = 10_000
-export const stalenessMsDefault = 10_000
+const stalenessMsDefault = 10_000
 /** The longest delay that the timers of every platform support. */
 const durationMsMax = 2 ** 31 - 1
 const idempotencyKeyLengthMax = 256

@@ -9,9 +9,9 @@ import type { DraftedArgument, DraftedWrite, DraftedWriter } from '../database/c
 import type { NewDraft } from './outbox/outbox.ts'
 import { decodeArgument } from './record/arguments.ts'
 
-export const draftedWrites: readonly DraftedWrite[] = ['insert', 'put', 'update', 'delete']
+const draftedWrites: readonly DraftedWrite[] = ['insert', 'put', 'update', 'delete']
 
-export const builtInName = (collection: string, write: DraftedWrite): string => `draft.${collection}.${write}`
+const builtInName = (collection: string, write: DraftedWrite): string => `draft.${collection}.${write}`
 
 /** Undefined for the name of another mutator. */
 export function parseBuiltIn(name: string): { readonly collection: string; readonly write: DraftedWrite } | undefined {

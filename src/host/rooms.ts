@@ -26,7 +26,7 @@ export const noRoom = (name: string): HarmonyError =>
     `there is no room "${name}"; it was never created, or it was deleted. Check the name, or create the room first`,
   )
 
-export function roomInfoOf(host: Pick<RoomsHost, 'roomLimits' | 'hibernation'>, row: RoomRow): RoomInfo {
+function roomInfoOf(host: Pick<RoomsHost, 'roomLimits' | 'hibernation'>, row: RoomRow): RoomInfo {
   const { name, id, state, labels, createdMs, creator, timersPaused = false } = row
   const limits = { ...host.roomLimits, ...row.limits }
   const isAwake = host.hibernation.stateOf(id) === 'awake'

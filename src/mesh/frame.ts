@@ -58,13 +58,13 @@ export const headerBytes = 6
 export const fragmentOverheadBytes = 1 + 4 + 4
 export const framesPerMessageMax = 4096
 export const nonceBytes = 32
-export const macBytes = 32
+const macBytes = 32
 export const instanceBytes = 8
 const helloBytesMax = 1024
 const abilitiesBytes = 8
-export const reasonBytesMax = 200
+const reasonBytesMax = 200
 export const introductionBytesMax = 16 * 1024
-export const neighboursMax = 256
+const neighboursMax = 256
 
 /** The longest message of each lane. */
 export const messageBytesMax: Readonly<Record<Lane, number>> = { consensus: 4 * 1024 * 1024, bulk: 32 * 1024 * 1024 }

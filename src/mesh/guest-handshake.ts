@@ -30,7 +30,7 @@ import { publicKeyBytes, signAs, signatureBytes } from './identity.ts'
 import type { Identity } from './types.ts'
 
 export const guestProtocolVersion = 2
-export const guestProtocolVersionMin = 1
+const guestProtocolVersionMin = 1
 export const guestNonceBytes = 32
 /** A token that lists the groups of a user can have more than 10 KB. */
 export const tokenBytesMax = 32 * 1024
@@ -43,7 +43,7 @@ const transcriptLabel = encodeText('harmonydb guest transcript v1')
 const hostLabel = encodeText('harmonydb host proof v1')
 const guestLabel = encodeText('harmonydb guest proof v1')
 /** The binding of a connection over TLS. */
-export const tlsBinding = encodeText('tls')
+const tlsBinding = encodeText('tls')
 
 interface Versions {
   readonly version: number

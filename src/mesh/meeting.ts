@@ -24,7 +24,7 @@ const label = encodeText('harmonydb meeting name v1')
 export const deriveFromRoom = (room: string, secret: string, info: Uint8Array, bytes: number): Uint8Array =>
   hkdf(sha256, deriveRoomKey(room.normalize('NFC'), secret), undefined, info, bytes)
 
-export const meetingName = (room: string, secret: string): string => hexEncode(deriveFromRoom(room, secret, label, 16))
+const meetingName = (room: string, secret: string): string => hexEncode(deriveFromRoom(room, secret, label, 16))
 
 /** Ways to meet the members of this room on a server. The first one goes first. */
 export function meetingsOn(

@@ -47,7 +47,7 @@ const bulkQueueBytesMax = 1024 * 1024
 const itemBytes = 64
 /** `onDrain` fires at this level, so that the lane is refilled before it is empty. */
 const bulkQueueBytesLow = 256 * 1024
-export const consensusBytesMax = 8 * 1024 * 1024
+const consensusBytesMax = 8 * 1024 * 1024
 const consensusBytesHigh = 1024 * 1024
 /** Endpoints with smaller messages are refused, because control frames are never fragmented. */
 export const endpointBytesMin = 20 * 1024

@@ -40,7 +40,7 @@ export const removedDevicesMax = 64
 export const movedMessage = 'the room has moved to a new link: get it from the device that has moved the room'
 export const removedMessage = 'this device was removed from the room'
 
-export const point = struct({ index: varint<Index>(), term: varint<Term>() })
+const point = struct({ index: varint<Index>(), term: varint<Term>() })
 const manifest = bytes(32 * 1024)
 const chunk = struct({ snapshot: id(), number: varint(), data: bytes(chunkBytes) })
 

@@ -17,8 +17,8 @@ import type { Change, View } from '../../src/storage/engine.ts'
 export const progress = { stop: 0, batches: 1, evictions: 2, reads: 3, words: 4 } as const
 
 export const pairs = 200
-export const accounts = 120
-export const amountAtFirst = 1000
+const accounts = 120
+const amountAtFirst = 1000
 const headBytes = 12
 
 const text = new TextEncoder()
@@ -26,9 +26,9 @@ export const keyOf = (name: string): Uint8Array => text.encode(name)
 /** Some keys exceed the length that a page stores inline. */
 export const pairKey = (i: number, which: 'x' | 'y'): Uint8Array =>
   keyOf(`p/${`${i % 5}`.repeat(i % 10 === 0 ? 300 : 3)}/${i}/${which}`)
-export const accountKey = (i: number): Uint8Array => keyOf(`s/${i}`)
+const accountKey = (i: number): Uint8Array => keyOf(`s/${i}`)
 export const comingKey = (i: number): Uint8Array => keyOf(`c/${String((i * 2654435761) >>> 0).padStart(10, '0')}`)
-export const countKey = keyOf('count')
+const countKey = keyOf('count')
 
 function hashOf(key: Uint8Array, value: Uint8Array): number {
   let hash = 0x811c9dc5

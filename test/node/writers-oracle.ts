@@ -18,7 +18,7 @@ const coming = 3000
 /** Sections per wave. */
 const waveLength = 12
 
-export const markerKey = (writer: number): Uint8Array => keyOf(`m/${writer}`)
+const markerKey = (writer: number): Uint8Array => keyOf(`m/${writer}`)
 
 export const nameOf = (key: Uint8Array): string => String.fromCharCode(...key)
 

@@ -213,13 +213,13 @@ export type Same = HarmonyError
 declare const console: { log(...values: unknown[]): void }
 `
 
-export const page = `<!doctype html>
+const page = `<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><title>consumer</title><link rel="icon" href="data:,"></head>
 <body><script type="module" src="/main.js"></script></body></html>
 `
 
 /** The same page with a strict policy: no blob, no eval. */
-export const strictPage = page.replace(
+const strictPage = page.replace(
   '<title>',
   `<meta http-equiv="Content-Security-Policy" content="default-src 'self'; img-src data:"><title>`,
 )

@@ -17,7 +17,7 @@ import { SimulatedBrowser } from '../../tools/runs/workloads/tabs/browser.ts'
 import { GuestWorld } from './guest-world.ts'
 
 /** Until a silent tab is off every list. */
-export const silenceMs = (silentTicks + 1) * tickMs + graceMs.silent
+const silenceMs = (silentTicks + 1) * tickMs + graceMs.silent
 
 export const statesAt = (db: Database): unknown[] =>
   (db.presence.live<unknown>().current ?? []).map(({ state }) => state).sort()

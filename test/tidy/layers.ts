@@ -302,7 +302,7 @@ const areas = Object.keys(allowed)
   .filter(area => area !== 'root')
   .sort((a, b) => b.length - a.length) as Area[]
 
-export function areaOf(path: string): Area | undefined {
+function areaOf(path: string): Area | undefined {
   for (const area of areas) if (path === area || path.startsWith(`${area}/`)) return area
   return path.includes('/') ? undefined : 'root'
 }

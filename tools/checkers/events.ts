@@ -75,7 +75,7 @@ export class History {
 const noFields: Fields = new Map()
 
 /** Never throws: returns an event, or the reason why the text is none. */
-export function decodeEvent(text: string): Decoded<{ client: string; type: string; fields: Fields }> {
+function decodeEvent(text: string): Decoded<{ client: string; type: string; fields: Fields }> {
   let parsed: unknown
   try {
     parsed = JSON.parse(text)

@@ -44,7 +44,7 @@ const textOf = (fields: Fields, name: string): string | undefined =>
   fields.has(name) ? canonical(fields.get(name)) : undefined
 
 /** By key, as JSON. Without failed calls. */
-export function keyValueOperations(calls: readonly Call[]): Decoded<ReadonlyMap<string, KeyValueOperation[]>> {
+function keyValueOperations(calls: readonly Call[]): Decoded<ReadonlyMap<string, KeyValueOperation[]>> {
   const byKey = new Map<string, KeyValueOperation[]>()
   const summed = new Set<string>()
   for (const [client, call] of calls.entries()) {
@@ -110,7 +110,7 @@ function inputOf(op: string, fields: Fields): RegisterInput | string {
  * observe values. Otherwise it can be removed from any order, because no get stands between it and
  * the next write.
  */
-export function withoutIdleUnknowns(operations: readonly KeyValueOperation[]): readonly KeyValueOperation[] {
+function withoutIdleUnknowns(operations: readonly KeyValueOperation[]): readonly KeyValueOperation[] {
   const known = operations.filter(({ input, returned }) => returned !== undefined || input.type !== 'read')
   if (known.some(({ input }) => input.type === 'compareAndSet' || input.type === 'add')) return known
   const seen = new Set(known.flatMap(({ output }) => (output?.type === 'value' ? [output.value] : [])))

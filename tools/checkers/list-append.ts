@@ -79,7 +79,7 @@ function isForbidden(kind: Kind, level: CheckedLevel): boolean {
   return at <= isolationLevels.indexOf(level)
 }
 
-export function transactionsOf(calls: readonly Call[]): Decoded<Transaction[]> {
+function transactionsOf(calls: readonly Call[]): Decoded<Transaction[]> {
   const transactions: Transaction[] = []
   for (const call of calls) {
     const hasResult = call.output.has('txn')

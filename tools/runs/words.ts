@@ -119,7 +119,7 @@ export function answerInWords(
   return value ?? (op === 'get' ? 'nothing' : 'ok')
 }
 
-export const isHeartbeat = (line: TraceLine): boolean =>
+const isHeartbeat = (line: TraceLine): boolean =>
   (line.event === 'sent' || line.event === 'received') && line.message.type.startsWith('heartbeat')
 
 interface StoryLine {

@@ -190,7 +190,7 @@ function assertLocks(): void {
 }
 
 /** TAB3. @param slots Lowest first. Without any, the result is 0. */
-export function bestSlot(slots: readonly number[], entries: ReadonlyMap<number, SlotEntry>): number {
+function bestSlot(slots: readonly number[], entries: ReadonlyMap<number, SlotEntry>): number {
   return slots.reduce((best, slot) => {
     const [a, b] = [entries.get(best), entries.get(slot)]
     if (a === undefined || b?.cluster !== a.cluster) return best

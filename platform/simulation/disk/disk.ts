@@ -28,7 +28,7 @@ export interface DiskOptions {
   readonly reads: 'synchronous' | 'asynchronous' | undefined
 }
 
-export const defaultDiskOptions: DiskOptions = { syncMsMin: 0.1, syncMsMax: 2, slowSyncEvery: 50, reads: undefined }
+const defaultDiskOptions: DiskOptions = { syncMsMin: 0.1, syncMsMax: 2, slowSyncEvery: 50, reads: undefined }
 
 export type DiskFault = 'powerLoss' | 'full'
 

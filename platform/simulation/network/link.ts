@@ -25,7 +25,7 @@ import type { Incarnation } from '../incarnation.ts'
 const messageBytesMax = 65_536
 const lowWaterBytes = 65_536
 const bufferedBytesMax = 16 * 1024 * 1024
-export const lanes: readonly Lane[] = ['consensus', 'bulk']
+const lanes: readonly Lane[] = ['consensus', 'bulk']
 
 /** Messages in transit from one end to the other on one lane. */
 interface LaneQueue {

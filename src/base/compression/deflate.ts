@@ -25,9 +25,6 @@ export function compress(bytes: Uint8Array): Uint8Array {
   return writer.finish()
 }
 
-/** What `expand` would return, so that a caller can charge it first. */
-export const expandedBytes = (compressed: Uint8Array): number => new ByteReader(compressed).varint()
-
 /** Total. Undefined if the input is malformed, or stands for more than `bytesMax`. */
 export function expand(compressed: Uint8Array, bytesMax: number): Uint8Array | undefined {
   const reader = new ByteReader(compressed)

@@ -10,7 +10,7 @@ import { firstKey, type GroupEngine, type View } from '../../storage/engine.ts'
 import { type Base, unpackedBytesMax } from './packed.ts'
 
 /** A delta of a shorter value does not pay for the read of its base. */
-export const deltaBytesMin = 1024
+const deltaBytesMin = 1024
 
 type Changes = Pick<Write, 'ops'>
 export type Values = readonly (Uint8Array | undefined)[]

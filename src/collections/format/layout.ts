@@ -47,7 +47,7 @@ export const behindMissing = Uint8Array.of(0x09)
 /** With a longer id, an entry might not fit into a key, whatever its columns are. */
 export const idBytesMax = 1024
 /** The most entries that a document can have in one index, because of arrays. */
-export const entriesMax = 1000
+const entriesMax = 1000
 
 /** An encoded word: 64 code points, a tag and an end. */
 const wordBytesMax = 258

@@ -18,7 +18,7 @@ import { hasTransform } from './field-types.ts'
 import { listed, type Steps, validated } from './validation.ts'
 import type { Place } from './watched-fields.ts'
 
-export const hasOperators = (change: Fields): boolean => Object.values(change).some(isOperator)
+const hasOperators = (change: Fields): boolean => Object.values(change).some(isOperator)
 
 export const withoutOperators = (change: Fields): Fields =>
   Object.fromEntries(Object.entries(change).filter(([, value]) => !isOperator(value)))

@@ -14,7 +14,7 @@ import type { Channels } from './channels.ts'
 import type { HostedPeers } from './hosted-peers.ts'
 
 /** In place of a room's id. */
-export const registryRoom = '0'.repeat(32)
+const registryRoom = '0'.repeat(32)
 
 export interface RegistryHost {
   readonly peers: HostedPeers

@@ -115,7 +115,7 @@ export const sessionsMax = 4096
 export const outcomesPerSessionMax = 4096
 export const idempotencyKeysMax = 65_536
 /** Size in UTF-8. Every checkpoint and every snapshot carries the keys. */
-export const idempotencyKeyBytesMax = 4 * 1024 * 1024
+const idempotencyKeyBytesMax = 4 * 1024 * 1024
 
 export class Sessions {
   /** In order of last use by the log. The first one is forgotten next. */

@@ -26,7 +26,7 @@ export interface TreeReport {
   readonly problems: readonly string[]
 }
 
-export const problemsMax = 1000
+const problemsMax = 1000
 
 /** Another tree than the current one: a run of the history (`storage/mvcc/`). */
 export interface OtherTree {

@@ -65,7 +65,7 @@ export interface PoolStatus {
 }
 
 /** Thrown out of an operation that needs a missing page. One object for each pool, made once. */
-export class PageMiss {
+class PageMiss {
   page = 0 as PageId
 }
 

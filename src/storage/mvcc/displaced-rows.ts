@@ -20,7 +20,7 @@ export interface DisplacedChain {
 }
 
 export const kindInline = 0
-export const kindChain = 1
+const kindChain = 1
 const chainValueBytes = 11
 /** So few new rows are inserted one by one when the rows are read. */
 const insertedMax = 64

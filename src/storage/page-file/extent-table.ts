@@ -155,7 +155,7 @@ function entryAt(words: Uint32Array, at: number): Extent | undefined {
   }
 }
 
-export function encodeWords(words: Uint32Array): Uint8Array {
+function encodeWords(words: Uint32Array): Uint8Array {
   const bytes = new Uint8Array(words.length * 4)
   const view = new DataView(bytes.buffer)
   for (let i = 0; i < words.length; i++) view.setUint32(i * 4, words[i] as number, true)

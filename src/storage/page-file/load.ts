@@ -98,7 +98,7 @@ export function readExtent(
 }
 
 /** `what` names the extent in messages. */
-export function readContent(
+function readContent(
   pages: PageFile,
   what: string,
   expected: Expected,

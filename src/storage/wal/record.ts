@@ -96,8 +96,8 @@ export const recordHeaderBytes = 25
  * A longer record is a bug when written and damage when read. Leaves room for the largest message
  * that a peer accepts.
  */
-export const recordBytesMax = 64 * 1024 * 1024
-export const walVersion = 1
+const recordBytesMax = 64 * 1024 * 1024
+const walVersion = 1
 
 const magic = [0x48, 0x61, 0x72, 0x6d, 0x6f, 0x4c, 0x6f, 0x67]
 const two32 = 0x1_0000_0000

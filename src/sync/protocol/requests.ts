@@ -137,8 +137,8 @@ export const proofWithOptionsType = 3
 export const proofBytesMax = 1 + signatureBytes + signedBytesMax
 
 export const fieldsBytesMax = 16 * 1024
-export const keysMax = 10_000
-export const pageEntriesMax = 10_000
+const keysMax = 10_000
+const pageEntriesMax = 10_000
 export const pagesMax = 50
 /** A page in the request `pages` costs as much as this many keys. */
 const lookupsPerPage = 10

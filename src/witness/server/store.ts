@@ -70,9 +70,7 @@ export const mayBePause = (error: unknown): error is HarmonyError =>
   isHarmonyError(error) && ['QUOTA', 'CLOSED', 'SNAPSHOT_TOO_OLD'].includes(error.code)
 
 /** On a full disk only local reads work. They may lack the last second, so no device gets them. */
-export const evenIfFull = <T>(
-  read: (options: { readonly consistency: 'linearizable' | 'local' }) => Promise<T>,
-): Promise<T> =>
+const evenIfFull = <T>(read: (options: { readonly consistency: 'linearizable' | 'local' }) => Promise<T>): Promise<T> =>
   read({ consistency: 'linearizable' }).catch(error =>
     mayBePause(error) ? read({ consistency: 'local' }) : Promise.reject(error),
   )

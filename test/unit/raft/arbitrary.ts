@@ -13,8 +13,8 @@ const natural = fc.oneof(
   { weight: 1, arbitrary: fc.maxSafeNat() },
   { weight: 1, arbitrary: fc.constantFrom(127, 128, 2 ** 31, 2 ** 32, 2 ** 53 - 2, 2 ** 53 - 1) },
 )
-export const anyIndex = natural.map(index)
-export const anyTerm = natural.map(term)
+const anyIndex = natural.map(index)
+const anyTerm = natural.map(term)
 const flag = fc.boolean()
 
 export const anyConfiguration = fc

@@ -9,7 +9,7 @@ import type { Call, FaultSpan, Life, Mark, Scene } from './model.ts'
 import { TimeScale } from './scale.ts'
 import type { Span } from './window.ts'
 
-export const axisPx = 250
+const axisPx = 250
 export const columnPx = 210
 const lanePx = 12
 /** Position of the fault bars, and how many fit beside each other. */
@@ -28,7 +28,7 @@ const isSignOfLife = (type: string): boolean =>
   type.startsWith('heartbeat') || type.startsWith('rest') || type === 'wake'
 
 /** CSS class of a message, which the style sheet and the checkboxes use. */
-export function classOf({ type, entries, granted, ok }: Passage['message']): string {
+function classOf({ type, entries, granted, ok }: Passage['message']): string {
   const refused = granted === false || ok === false ? ' refused' : ''
   if (isSignOfLife(type)) return 'heartbeat'
   if (type.startsWith('readIndex')) return 'readIndex'

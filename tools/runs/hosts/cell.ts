@@ -9,7 +9,7 @@ import type { LocalCoreOptions } from '../../../src/peer-core/options.ts'
 import type { Clock } from '../../../src/platform.ts'
 import { HostMachine, type MachineOptions } from './machine.ts'
 
-export const addresses = ['a', 'b', 'c'] as const
+const addresses = ['a', 'b', 'c'] as const
 
 interface End {
   readonly machine: CellMachine

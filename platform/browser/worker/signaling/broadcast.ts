@@ -11,7 +11,7 @@ import { isId128 } from '../../../../src/base/ids.ts'
 import type { Rendezvous } from '../../../../src/platform.ts'
 import { isRoom } from '../../../network/signal-wire.ts'
 
-export const broadcastName = (room: string): string => `harmonydb:room:${room}`
+const broadcastName = (room: string): string => `harmonydb:room:${room}`
 
 export function createBroadcastRendezvous(): Rendezvous {
   return {

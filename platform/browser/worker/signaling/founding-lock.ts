@@ -5,7 +5,7 @@
  */
 import type { FoundingLock } from '../../../../src/platform.ts'
 
-export const foundingLockName = (room: string): string => `harmonydb:found:${room}`
+const foundingLockName = (room: string): string => `harmonydb:found:${room}`
 
 export function createFoundingLock(): FoundingLock {
   return {
