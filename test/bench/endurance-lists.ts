@@ -21,7 +21,7 @@ const listsAtOnce = 24
 /** Lists are replaced after this time, before they are long. */
 const epochNs = 2_000_000_000n
 
-export const spaceOfList = (db: Database, list: string): KeySpace => {
+const spaceOfList = (db: Database, list: string): KeySpace => {
   const number = Number(list.slice(list.indexOf('-') + 1)) % spaces
   return number === 0 ? db : db.space(['part', number])
 }

@@ -34,7 +34,7 @@ export interface Line extends Omit<More, 'found'> {
 }
 
 /** Whether a case runs once in a round. Its figure is its duration. */
-export const isOnce = (name: string): boolean => name === 'disk' || isStart(name)
+const isOnce = (name: string): boolean => name === 'disk' || isStart(name)
 export const isStart = (name: string): boolean =>
   name === 'start' || name === 'crash-start' || name.startsWith('failover-')
 
